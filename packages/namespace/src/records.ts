@@ -169,7 +169,8 @@ export interface DriveRecord {
   state: DriveState;
 }
 
-export type NodeState = "ok" | "removed";
+/** A node that is draining still runs, and gives its data and its votes to the others. */
+export type NodeState = "ok" | "draining" | "removed";
 
 /** A server of the cluster. */
 export interface NodeRecord {

@@ -23,7 +23,7 @@ const versionWithNodes = 3;
 const shared = new ByteWriter(1024);
 /** The numbers are on disk: never changed. */
 const driveStates: readonly DriveState[] = ["ok", "failed", "draining", "removed"];
-const nodeStates: readonly NodeState[] = ["ok", "removed"];
+const nodeStates: readonly NodeState[] = ["ok", "removed", "draining"];
 /** Of drives in records of before there were several. */
 const onlyNode = 1;
 

@@ -161,7 +161,7 @@ const nodes: Arbitrary<NodeRecord> = fc.record({
   id: fc.string(),
   address: fc.string(),
   labels: fc.array(fc.string(), { maxLength: 3 }),
-  state: fc.constantFrom("ok" as const, "removed" as const),
+  state: fc.constantFrom("ok" as const, "draining" as const, "removed" as const),
 });
 export const sessions: Arbitrary<Session> = fc.record({
   clientId: clientIds,

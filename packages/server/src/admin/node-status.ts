@@ -118,7 +118,7 @@ export class NodeStatus {
 
   #others(): HealthFacts["servers"] {
     const { replicas, isUp } = this.#parts;
-    const others = (replicas.map?.nodes ?? []).filter(({ number, state }) => number !== replicas.self && state === "ok");
+    const others = (replicas.map?.nodes ?? []).filter(({ number, state }) => number !== replicas.self && state !== "removed");
     return others.map(({ number, address }) => ({ number, address, isUp: isUp(number) }));
   }
 

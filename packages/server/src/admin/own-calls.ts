@@ -26,7 +26,7 @@ function nodesOf({ replicas, isUp }: OwnCallsParts): Node[] {
     return first?.voters.includes(node) === true ? "ROLE_VOTES" : "ROLE_LEARNS";
   };
   return (map?.nodes ?? [])
-    .filter(({ state }) => state === "ok")
+    .filter(({ state }) => state !== "removed")
     .map(({ number, id, address, labels }) => ({
       number,
       nodeId: id,

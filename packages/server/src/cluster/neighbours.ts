@@ -102,7 +102,7 @@ export class Neighbours {
     const { replicas, links, onAddresses } = this.#parts;
     let hasChanged = false;
     for (const { number, address, state } of replicas.map?.nodes ?? []) {
-      const now = state === "ok" ? address : "";
+      const now = state !== "removed" ? address : "";
       if ((this.#addresses.get(number) ?? "") === now) continue;
       hasChanged = true;
       if (now === "") this.#addresses.delete(number);

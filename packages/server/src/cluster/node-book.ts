@@ -56,7 +56,7 @@ export class NodeBook {
   remove(number: number): Promise<NodeRecord> {
     return this.#turns.run(async () => {
       const { nodes, drives } = this.#map;
-      const node = nodes.find((one) => one.number === number && one.state === "ok");
+      const node = nodes.find((one) => one.number === number && one.state !== "removed");
       if (node === undefined) throw new CfsError("NOT_FOUND", `there is no server ${number} in this cluster; see: cfs admin node list`);
       await this.#first.commit({ type: "setNode", node: { ...node, state: "removed" } }, `server ${number} could not be removed`);
       for (const drive of drives.filter((one) => one.node === number && one.state !== "removed"))
@@ -70,10 +70,10 @@ export class NodeBook {
     const known = nodes.find(({ id }) => id === card.id);
     if (known?.state === "removed") throw new CfsError("NOT_PERMITTED", `node ${known.number} was removed; use empty drives to join again`);
     if (known !== undefined && isEntered(this.#map, { ...card, driveIds: [] })) return known;
-    if (known === undefined && nodes.filter(({ state }) => state === "ok").length >= nodesMax)
+    if (known === undefined && nodes.filter(({ state }) => state !== "removed").length >= nodesMax)
       throw new CfsError("TOO_BIG", `a cluster has at most ${nodesMax} nodes`);
     const { id, address, labels } = card;
-    const node: NodeRecord = { number: known?.number ?? nodes.length + 1, id, address, labels: [...labels], state: "ok" };
+    const node: NodeRecord = { number: known?.number ?? nodes.length + 1, id, address, labels: [...labels], state: known?.state ?? "ok" };
     await this.#first.commit({ type: "setNode", node }, `node ${id} at ${address} could not be entered`);
     return node;
   }
