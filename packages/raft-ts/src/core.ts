@@ -75,6 +75,8 @@ export class Core {
 
   /** Who has answered this election, and how. */
   readonly votes: Map<NodeId, boolean> = new Map();
+  /** These voters refused this replica in its last election. */
+  refusedBy: readonly NodeId[] = [];
 
   // What follows is the leader's; void in other roles.
   readonly progress: Map<NodeId, Progress> = new Map();

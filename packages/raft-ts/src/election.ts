@@ -38,6 +38,7 @@ function becomeCandidate(core: Core, force: boolean): void {
   core.becomeFollower(core.term + 1, nobody);
   core.role = "candidate";
   core.vote = core.id;
+  core.refusedBy = [];
   core.resetElectionTimer();
   assert(core.term > core.log.lastTerm, "an election is for a term without entries");
   askForVotes(core, false, force);
@@ -132,6 +133,8 @@ export function handleVote(core: Core, message: VoteMessage): void {
 }
 
 export function handleVoteReply(core: Core, message: VoteReplyMessage): void {
+  const isRefusal = !message.preVote && !message.granted && core.vote === core.id;
+  if (isRefusal && !core.refusedBy.includes(message.from)) core.refusedBy = [...core.refusedBy, message.from];
   const expected = core.role === "preCandidate" ? core.term + 1 : core.term;
   const isForThis = message.preVote ? core.role === "preCandidate" : core.role === "candidate";
   if (!isForThis || (message.granted && message.term !== expected)) return;

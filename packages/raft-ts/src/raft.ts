@@ -113,6 +113,25 @@ export class Raft {
   }
 
   /**
+   * Has a voter, which may be this replica, begin an election at once. Voters answer although they
+   * have a leader. So the host must know that nobody relies on that leader's lease.
+   */
+  nominate(node: NodeId): void {
+    const core = this.#core;
+    if (core.isLeader) return;
+    wake(core);
+    if (node === core.id) campaign(core, true);
+    else core.send({ type: "timeoutNow", from: core.id, to: node, term: core.term });
+  }
+
+  /** A leader becomes a follower. The others elect a new leader when their timers run out. */
+  resign(): void {
+    const core = this.#core;
+    wake(core);
+    if (core.isLeader) core.becomeFollower(core.term, nobody);
+  }
+
+  /**
    * Hands leadership to a voter as soon as it has the whole log; false: not leader, or no such
    * voter. Given up after electionTicks.
    */

@@ -42,6 +42,9 @@ export interface RaftStatus {
   /** Infinity when the commit gate is not used. */
   readonly gateIndex: number;
   readonly configuration: Configuration;
+  readonly isConfigurationCommitted: boolean;
+  /** These voters refused this replica in its last election. */
+  readonly refusedBy: readonly NodeId[];
   readonly isQuiescent: boolean;
   /** 0: no transfer under way. */
   readonly transferTarget: NodeId;
@@ -66,6 +69,8 @@ export function statusOf(core: Core): RaftStatus {
     stableIndex: log.stableIndex,
     gateIndex: core.gateIndex,
     configuration: core.configuration,
+    isConfigurationCommitted: core.history.currentIndex <= log.commit,
+    refusedBy: core.refusedBy,
     isQuiescent: core.isQuiescent,
     transferTarget: core.transferTarget,
     uncommittedBytes: core.uncommittedBytes,

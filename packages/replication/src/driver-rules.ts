@@ -3,6 +3,7 @@
  * bug by giving the driver a record with one of them wrong (testing/planted.ts) and see that it is found.
  */
 import type { Entry, HardState, Ready } from "raft-ts";
+import { payloadCopies } from "./payload-replicas.ts";
 
 export interface DriverRules {
   /** The hard state that must be in the log before the group's messages go out; null when nothing of it is new. */
@@ -34,7 +35,7 @@ export const standardRules: DriverRules = {
   storesSnapshot: () => true,
   gateIndex: (held) => {
     const sorted = held.toSorted((a, b) => b - a);
-    return sorted[Math.min(1, sorted.length - 1)] ?? 0;
+    return sorted[payloadCopies(sorted.length) - 1] ?? 0;
   },
   mayTakeEntry: (entry, isPayloadHere, gateIndex) => isPayloadHere || entry.index <= gateIndex,
   heldIndex: (durable) => durable,

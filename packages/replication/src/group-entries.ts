@@ -119,11 +119,16 @@ export class GroupEntries {
     this.#begin(meta, fileId);
   }
 
-  /** The state came from elsewhere: the whole log goes. */
+  /**
+   * The state came from elsewhere, and all entries go. Payloads up to its index stay: the state may
+   * use them, and a snapshot does not bring them. Readers check their term (payload-terms.ts).
+   */
   install(meta: SnapshotMeta, fileId: number): void {
     assert(meta.index >= this.#snapshot.index, "an older snapshot is not installed");
-    this.payloads.deleteFrom(this.firstIndex);
-    this.#cut(this.firstIndex);
+    this.payloads.deleteFrom(meta.index + 1);
+    this.#entries = [];
+    this.#fileIds = [];
+    this.#sizeBytes = 0;
     this.#begin(meta, fileId);
   }
 

@@ -76,10 +76,13 @@ export interface GroupLog {
    * False: there is no room for that either, and nothing happened.
    */
   compact(group: GroupId, meta: SnapshotMeta): Promise<boolean>;
-  /** NOT_FOUND when it is not here, CORRUPT when it cannot be trusted. The bytes are the caller's. */
-  readPayload(group: GroupId, index: number): Promise<Uint8Array>;
+  /**
+   * Fails with NOT_FOUND when the payload is not here or is of another term, and with CORRUPT when
+   * it is damaged. Term 0 accepts any term. The bytes are the caller's.
+   */
+  readPayload(group: GroupId, index: number, term?: number): Promise<Uint8Array>;
   /** Those of many entries, in the order asked for: neighbours come with one read. */
-  readPayloads(group: GroupId, indexes: readonly number[]): Promise<readonly Uint8Array[]>;
+  readPayloads(group: GroupId, indexes: readonly number[], terms?: readonly number[]): Promise<readonly Uint8Array[]>;
   /** Null when there is room for new work; otherwise resolves when there is: back-pressure, asked before a proposal. */
   whenRoom(): Promise<void> | null;
   /** The longest data of an entry, or payload, that it takes. */

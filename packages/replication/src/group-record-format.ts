@@ -6,7 +6,7 @@
  *   2 moved      as entry: a copy of what is in the log, written again before an old file goes; cuts nothing
  *   3 hardState  | term varint | vote varint | commit varint |
  *   4 compacted  | index varint | term varint | configuration |                                entries up to index go
- *   5 installed  as compacted, then | cutFrom varint |: all entries go; payloads below cutFrom, where the log began before, stay
+ *   5 installed  as compacted, then | cutFrom varint |: all entries go; payloads below cutFrom stay
  *   6 payload    | index varint | term varint |          its bytes are the payload of this record of the log; before its entry, or later
  *   7 removed    nothing more: the group is not here any more
  *   8 placed     | fileId varint | count varint | index, term, offsetBytes, sizeBytes: varints … |    payloads in a file that is not read at a start

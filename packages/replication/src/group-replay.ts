@@ -54,7 +54,7 @@ class GroupBuilder {
     this.#lastPayload = Math.max(this.#lastPayload, index);
   }
 
-  /** `cutFrom`: the first entry of the log that an installed snapshot takes the place of; null for a compaction. */
+  /** `cutFrom`: the first payload that an installed snapshot drops; null for a compaction. */
   snapshot(meta: SnapshotMeta, cutFrom: number | null): void {
     if (cutFrom !== null) this.#cut(cutFrom, 0);
     for (let index = this.#firstIndex; index <= Math.min(meta.index, this.#lastIndex); index++) this.kept.delete(index);

@@ -15,6 +15,7 @@ import { noUpdate } from "./group-log.ts";
 import type { GroupId, GroupUpdate } from "./group-log.ts";
 import { PayloadDesk } from "./payload-desk.ts";
 import type { PayloadBudget } from "./payload-desk.ts";
+import type { PeerRanks } from "./payload-replicas.ts";
 import type { PeerItem } from "./peers.ts";
 import type { MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";
 import { SnapshotStream } from "./snapshot-stream.ts";
@@ -47,12 +48,13 @@ export interface ReplicaParts<Result> {
   /** The group has something to do. */
   readonly wake: (replica: GroupReplica<Result>) => void;
   readonly fail: (reason: CfsError) => void;
-  /** Is the node of that replica up, as far as is known? */
-  readonly isUp: (group: GroupId, replica: number) => boolean;
+  readonly ranks: PeerRanks;
 }
 
 /** Groups that follow the wakeful one wait so many times electionTicks longer before they elect somebody by themselves. */
 const othersRank = 2;
+/** This is time for two elections. */
+const forsakenTicks = 100;
 
 export class GroupReplica<Result> {
   readonly group: GroupId;
@@ -106,6 +108,8 @@ export class GroupReplica<Result> {
         send: (replica, item) => parts.send(group, replica, item),
         wake: () => this.#gateMoved(),
         budget: parts.payloadBudget,
+        ranks: parts.ranks,
+        peerOf: (replica) => parts.driver.placement.peerOf(group, replica),
       },
       { nearBytesMax: parts.options.payloadBytesMax, mateTicks: parts.options.mateTicks },
     );
@@ -209,6 +213,11 @@ export class GroupReplica<Result> {
     this.raft.openCommitGate(index, this.#entries.term(index) ?? 0);
   }
 
+  /** This replica does not lead, and has seen no new entry for a long time. */
+  get isForsaken(): boolean {
+    return this.#soft.role !== "leader" && this.#idleTicks > forsakenTicks;
+  }
+
   /** Something was asked of the group: it stays awake. */
   touched(): void {
     this.#idleTicks = 0;
@@ -217,9 +226,9 @@ export class GroupReplica<Result> {
   tick(): void {
     this.raft.tick();
     this.waiters.tick();
-    const isUp = (replica: number): boolean => this.#parts.isUp(this.group, replica);
+    const isUp = (replica: number): boolean => this.#parts.ranks.isUp(this.#parts.driver.placement.peerOf(this.group, replica));
     const isIdle = this.desk.nearBytes > 0 && this.underWay.length === 0 && this.raft.status().lastIndex === this.#entries.lastIndex;
-    this.desk.tick(this.#soft.leader, isIdle, isUp);
+    this.desk.tick(this.#soft.leader, isIdle);
     this.#idleTicks++;
     const { quiesceTicks, wakefulGroup } = this.#parts.options;
     if (
@@ -281,7 +290,7 @@ export class GroupReplica<Result> {
       this.desk.follow();
     }
     if (soft.role === "leader" && (!wasLeader || isNewTerm)) {
-      this.desk.lead(this.#voters(), (replica) => this.#parts.isUp(this.group, replica));
+      this.desk.lead(this.#voters());
     }
     this.#parts.listener.onRole?.(this.group, soft);
   }

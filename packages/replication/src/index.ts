@@ -26,7 +26,7 @@ export { GroupReplay } from "./group-replay.ts";
 export { standardRules } from "./driver-rules.ts";
 export type { DriverRules } from "./driver-rules.ts";
 export { MultiRaft } from "./multi-raft.ts";
-export type { GroupStatus } from "./multi-raft.ts";
+export type { GroupStatus } from "./shard-options.ts";
 export type { PeerId, PeerItem, Peers, Placement } from "./peers.ts";
 export { multiRaftDefaults } from "./shard-options.ts";
 export type { MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";

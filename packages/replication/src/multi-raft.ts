@@ -10,7 +10,7 @@
  */
 import { assert, CfsError, SteadyClock } from "@cfs/core";
 import { defaultOptions, isSound, Raft } from "raft-ts";
-import type { Configuration, ConfigurationChange, HeartbeatMessage, Message, ProposeResult, RaftStatus } from "raft-ts";
+import type { Configuration, ConfigurationChange, HeartbeatMessage, Message, ProposeResult } from "raft-ts";
 import { encodeEnvelope } from "./envelope-format.ts";
 import { compactLongest } from "./compact-longest.ts";
 import { standardRules } from "./driver-rules.ts";
@@ -18,24 +18,15 @@ import { noUpdate } from "./group-log.ts";
 import type { GroupId } from "./group-log.ts";
 import { GroupReplica } from "./group-replica.ts";
 import type { ReplicaParts } from "./group-replica.ts";
+import { PeerRanks } from "./payload-replicas.ts";
 import { Outbox } from "./peers.ts";
 import type { PeerId, PeerItem } from "./peers.ts";
 import { multiRaftDefaults } from "./shard-options.ts";
-import type { MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";
+import type { GroupStatus, MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";
 import { SnapshotBudget } from "./snapshot-stream.ts";
 import { Turns } from "./turns.ts";
 import { interruptible } from "./waiters.ts";
 import type { Applied, CallOptions } from "./waiters.ts";
-
-export interface GroupStatus extends RaftStatus {
-  /** Applied to the state. */
-  readonly appliedIndex: number;
-  /** The follower that gets payloads, or 0. */
-  readonly mate: number;
-  /** How far payloads are here for certain. */
-  readonly heldIndex: number;
-  readonly entryBytes: number;
-}
 
 export class MultiRaft<Result> {
   readonly #parts: MultiRaftParts<Result>;
@@ -48,7 +39,7 @@ export class MultiRaft<Result> {
   /** Asked for and not open yet. */
   readonly #creating: Set<GroupId> = new Set();
   readonly #awake: Set<GroupReplica<Result>> = new Set();
-  readonly #down: Set<PeerId> = new Set();
+  readonly #ranks: PeerRanks = new PeerRanks();
   #state: "open" | "broken" | "closing" | "closed" = "open";
   #broken: CfsError | null = null;
   #cancelTick: (() => void) | null = null;
@@ -87,10 +78,7 @@ export class MultiRaft<Result> {
       send: (group, replica, item) => this.#send(group, replica, item),
       wake: (replica) => this.#wake(replica),
       fail: (reason) => this.#fail(reason),
-      isUp: (group, replica) => {
-        const peer = parts.placement.peerOf(group, replica);
-        return peer !== null && !this.#down.has(peer);
-      },
+      ranks: this.#ranks,
     };
   }
 
@@ -128,7 +116,7 @@ export class MultiRaft<Result> {
     const replica = this.#group(group);
     const entryBytes = this.#parts.log.groups.get(group)?.sizeBytes ?? 0;
     const { appliedIndex, desk } = replica;
-    return { ...replica.raft.status(), appliedIndex, mate: desk.mate, heldIndex: desk.heldIndex, entryBytes };
+    return { ...replica.raft.status(), appliedIndex, mates: desk.mates, heldIndex: desk.heldIndex, entryBytes };
   }
 
   /** A replica of a new group, with the group's first configuration; without voters where it joins a group that others began. */
@@ -236,18 +224,21 @@ export class MultiRaft<Result> {
     return this.#group(group).raft.holdsLease;
   }
 
-  campaign(group: GroupId): void {
+  /** Changes who leads the group. */
+  steer<T>(group: GroupId, act: (raft: Pick<Raft, "campaign" | "nominate" | "resign" | "status" | "transferLeadership">) => T): T {
     const replica = this.#group(group);
-    replica.raft.campaign();
+    const result = act(replica.raft);
     this.#wake(replica);
+    return result;
+  }
+
+  campaign(group: GroupId): void {
+    this.steer(group, (raft) => raft.campaign());
   }
 
   /** Leadership goes to that replica as soon as it has everything; false when that cannot be. */
   transferLeadership(group: GroupId, to: number): boolean {
-    const replica = this.#group(group);
-    const isBegun = replica.raft.transferLeadership(to);
-    this.#wake(replica);
-    return isBegun;
+    return this.steer(group, (raft) => raft.transferLeadership(to));
   }
 
   /** 0 is preferred as leader; others wait longer before they try. */
@@ -255,20 +246,19 @@ export class MultiRaft<Result> {
     this.#group(group).raft.setRank(rank);
   }
 
-  readPayload(group: GroupId, index: number): Promise<Uint8Array> {
-    return this.#parts.log.readPayload(group, index);
+  readPayload(group: GroupId, index: number, term = 0): Promise<Uint8Array> {
+    return this.#parts.log.readPayload(group, index, term);
   }
 
   /** Those of many entries, in the order asked for; neighbours come with one read. */
-  readPayloads(group: GroupId, indexes: readonly number[]): Promise<readonly Uint8Array[]> {
-    return this.#parts.log.readPayloads(group, indexes);
+  readPayloads(group: GroupId, indexes: readonly number[], terms: readonly number[] = []): Promise<readonly Uint8Array[]> {
+    return this.#parts.log.readPayloads(group, indexes, terms);
   }
 
   /** What membership says of a node: groups that sleep wake where it matters. */
   setPeerUp(peer: PeerId, isUp: boolean): void {
-    if (this.#down.has(peer) !== isUp) return;
-    if (isUp) this.#down.delete(peer);
-    else this.#down.add(peer);
+    if (this.#ranks.isUp(peer) === isUp) return;
+    this.#ranks.setUp(peer, isUp);
     for (const replica of this.#groups.values()) {
       if (!replica.raft.isQuiescent) continue;
       // Asked of the core: what the replica took from its last Ready is older while it waits for its drive.
@@ -334,7 +324,7 @@ export class MultiRaft<Result> {
 
   /** A leader went quiet before its node was lost: who fell asleep by that now would not be woken, for the news of the loss came before. */
   #isLastWords(from: PeerId, message: Message): message is HeartbeatMessage {
-    return message.type === "heartbeat" && message.quiesce && this.#down.has(from);
+    return message.type === "heartbeat" && message.quiesce && !this.#ranks.isUp(from);
   }
 
   #isFromOwnTerm(replica: GroupReplica<Result>, term: number): boolean {
@@ -444,11 +434,17 @@ export class MultiRaft<Result> {
       for (let count = replica.role === "leader" ? leaderTicks : otherTicks; count > 0; count--) replica.tick();
       if (isFull) replica.compact();
       if (replica.raft.hasReady) this.#turns.add(replica);
-      else if (replica.raft.isQuiescent) this.#awake.delete(replica);
+      else if (replica.raft.isQuiescent || (replica.isForsaken && this.#isSpare(replica))) this.#awake.delete(replica);
     }
     compactLongest(this.#groups.values(), this.#options.nodeCompactBytes);
     this.#turns.schedule();
     if (this.#parts.log.fileCount > 1) this.#startReclaim();
+  }
+
+  /** A node without a vote in the wakeful group needs no timers for the other groups. */
+  #isSpare(replica: GroupReplica<Result>): boolean {
+    const wakeful = this.#groups.get(this.#options.wakefulGroup ?? replica.group) ?? replica;
+    return wakeful !== replica && !wakeful.raft.status().configuration.voters.includes(wakeful.self);
   }
 
   #fail(reason: unknown): void {

@@ -12,6 +12,7 @@ import type { KeySpace, KvSnapshot, KvStateOptions, Outcome, SnapshotKv } from "
 import { appliedKey, applyEntry, KvState, runOf } from "@cfs/namespace";
 import { decodeEntry } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
+import { PayloadTerms } from "./payload-terms.ts";
 import { clearSpace, generationAfter, readStateHead, stateHeadWrite, stateSpace } from "./shard-store.ts";
 import type { StateHead } from "./shard-store.ts";
 import type { AppliedCommand, SnapshotReader, SnapshotWriter, StateMachine } from "./state-machine.ts";
@@ -39,6 +40,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   #state: KvState;
   #appliedIndex: number;
   #storedIndex: number;
+  #payloadTerms: PayloadTerms;
   #cancelStore: (() => void) | null = null;
   /**
    * While snapshots are being opened nothing goes to the store, so that they show the state at
@@ -56,6 +58,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.#space = stateSpace(parts.kv, group, head.generation);
     this.#state = this.#openState();
     this.#appliedIndex = readIndex(this.#space);
+    this.#payloadTerms = readPayloadTerms(this.#space);
     this.#storedIndex = this.#appliedIndex;
   }
 
@@ -98,7 +101,9 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   apply(commands: readonly AppliedCommand[], appliedIndex: number): readonly Outcome[] {
     assert(!this.#isClosed, "a closed shard applies nothing");
     let isReleased = false;
-    const outcomes = commands.map(({ index, term, command }) => {
+    const outcomes = commands.map(({ index, term, command, payloadBytes }) => {
+      if (payloadBytes !== null && term !== this.#payloadTerms.lastTerm)
+        this.#payloadTerms.begin(index, term, this.#state.usage().journalLiveBytes > 0);
       const entry = decodeEntry(command);
       isReleased ||= entry.command.type === "finish";
       return applyEntry(this.#state, entry, { index, term });
@@ -129,7 +134,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.#cancelStore = null;
     if (this.#storedIndex === this.#appliedIndex || this.#opening.size > 0) return;
     const batch = this.#state.encodeDirty();
-    batch.push({ key: appliedKey, value: new ByteWriter(8).varint(this.#appliedIndex).take() });
+    batch.push({ key: appliedKey, value: this.#payloadTerms.write(new ByteWriter(32).varint(this.#appliedIndex)).take() });
     this.#space.write(batch);
     this.#storedIndex = this.#appliedIndex;
   }
@@ -187,6 +192,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.#space = space;
     this.#state = this.#openState();
     this.#appliedIndex = readIndex(space);
+    this.#payloadTerms = readPayloadTerms(space);
     this.#storedIndex = this.#appliedIndex;
     if (this.#appliedIndex !== index)
       throw new CfsError("CORRUPT", `a snapshot of shard ${this.#group} for entry ${index} is of entry ${this.#appliedIndex}`);
@@ -194,6 +200,11 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.wake();
     await this.#parts.kv.flush({ sync: true });
     await clearSpace(old);
+  }
+
+  /** Returns the term of the committed entry that has this payload, or 0 when it is not known. */
+  payloadTerm(index: number): number {
+    return this.#payloadTerms.termOf(index);
   }
 
   isPayloadInUse(index: number): boolean {
@@ -215,4 +226,13 @@ export class NamespaceMachine implements StateMachine<Outcome> {
 function readIndex(space: Pick<KvSnapshot, "get">): number {
   const bytes = space.get(appliedKey);
   return bytes === null ? 0 : new ByteReader(bytes, "applied index").varint();
+}
+
+/** The terms follow the applied index in its record. */
+function readPayloadTerms(space: Pick<KvSnapshot, "get">): PayloadTerms {
+  const bytes = space.get(appliedKey);
+  if (bytes === null) return new PayloadTerms();
+  const reader = new ByteReader(bytes, "applied index");
+  reader.varint();
+  return PayloadTerms.read(reader);
 }

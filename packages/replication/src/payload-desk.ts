@@ -1,10 +1,11 @@
 /**
  * Payloads of one group on their way: which are at hand, who holds which, and how far the commit gate is open.
  *
- * The rule: an entry commits when a majority has the entry and two nodes have its payload durably. The leader sends
- * payloads beside the append to one follower, the mate, and to the others only appends whose payloads two nodes have ("the gate passed").
- * A follower takes an entry only together with its payload, or when the gate passed it. So wherever an entry is found after one node was lost,
- * its payload is found too, and a new leader never inherits an entry that it can neither commit nor drop.
+ * The rule: an entry commits when a majority has the entry and enough voters have its payload
+ * durably: two of three, or three of five. The leader sends payloads beside the append to so many
+ * followers, its mates. The others get an append when its payloads have all their copies ("the gate
+ * passed"). A follower takes an entry only with its payload, or when the gate passed it. So every
+ * majority that has an entry also has its payload, and a new leader can commit what it inherits.
  *
  * `held` of a replica: it has the payload of every entry up to there, not counting entries that are committed or that the gate passed: both
  * are facts about an entry (not an index) that stay true whoever leads. So a follower keeps the second only for entries that are known to be
@@ -15,7 +16,9 @@ import type { DriverRules } from "./driver-rules.ts";
 import { hasPayload, payloadOf } from "./envelope-format.ts";
 import type { GroupEntries } from "./group-entries.ts";
 import type { GroupId, Payload } from "./group-log.ts";
-import type { PeerItem } from "./peers.ts";
+import { payloadCopies } from "./payload-replicas.ts";
+import type { PeerRanks } from "./payload-replicas.ts";
+import type { PeerId, PeerItem } from "./peers.ts";
 
 export interface PayloadDeskParts {
   readonly group: GroupId;
@@ -31,6 +34,8 @@ export interface PayloadDeskParts {
   readonly wake: () => void;
   /** Shared by all groups of the node. */
   readonly budget: PayloadBudget;
+  readonly ranks: PeerRanks;
+  readonly peerOf: (replica: number) => PeerId | null;
 }
 
 export interface PayloadDeskOptions {
@@ -75,7 +80,11 @@ export class PayloadDesk {
   #told = { term: 0, gate: 0, match: 0, reported: 0 };
   #isLeader = false;
   #voters: readonly number[] = [];
-  #mate = 0;
+  #mates: readonly number[] = [];
+  /** The change of the ranks after which the mates were chosen. */
+  #matesAt = 0;
+  /** The gate is stuck, so every voter gets payloads until it moves. */
+  #isSpreading = false;
   #stuckTicks = 0;
   #stuckAt = 0;
   readonly #queues: Map<number, AppendMessage[]> = new Map();
@@ -94,9 +103,9 @@ export class PayloadDesk {
     return this.#gate;
   }
 
-  /** The follower that gets payloads; 0 when this replica does not lead or there is none. */
-  get mate(): number {
-    return this.#isLeader ? this.#mate : 0;
+  /** The followers that get payloads while this replica leads. */
+  get mates(): readonly number[] {
+    return this.#mates;
   }
 
   get nearBytes(): number {
@@ -113,6 +122,7 @@ export class PayloadDesk {
   /** The payload of an entry that this leader just proposed. */
   propose(payload: Payload): void {
     this.#put(payload, true);
+    if (this.#matesAt !== this.#parts.ranks.changeCount) this.#chooseMates();
   }
 
   /** Payloads from another node. What finds no room is lost, the last ones first: the entries before them can be taken. */
@@ -247,24 +257,26 @@ export class PayloadDesk {
   }
 
   /** This replica leads now, from this commit index. */
-  lead(voters: readonly number[], isUp: (replica: number) => boolean): void {
+  lead(voters: readonly number[]): void {
     this.#isLeader = true;
     this.#voters = voters;
-    this.#gate = this.#committed;
+    // This node may lack the payloads that passed an earlier gate, so it cannot send them.
+    this.#gate = Math.max(this.#committed, this.#passed);
     this.#heldByOthers.clear();
     this.#queues.clear();
-    this.#chooseMate(isUp);
+    this.#chooseMates();
   }
 
   setVoters(voters: readonly number[]): void {
     this.#voters = voters;
+    if (this.#isLeader) this.#chooseMates();
   }
 
   follow(): void {
     this.#isLeader = false;
     this.#heldByOthers.clear();
     this.#queues.clear();
-    this.#mate = 0;
+    this.#mates = [];
   }
 
   /** A follower told, in this leader's term, how far it has payloads. */
@@ -280,6 +292,7 @@ export class PayloadDesk {
     const gate = this.#parts.rules.gateIndex([own, ...others]);
     if (gate <= this.#gate) return;
     this.#gate = gate;
+    this.#isSpreading = false;
     this.#forget();
     this.#flush();
     this.#parts.wake();
@@ -335,7 +348,7 @@ export class PayloadDesk {
   #trySend(message: AppendMessage): boolean {
     const wanting = message.entries.filter((entry) => entry.index > this.#gate && hasPayload(entry));
     if (wanting.length > 0) {
-      if (message.to !== this.#mate) return false;
+      if (!(this.#isSpreading ? this.#voters : this.#mates).includes(message.to)) return false;
       const payloads: Payload[] = [];
       for (const entry of wanting) {
         const near = this.#near.get(keyOf(entry.index, entry.term));
@@ -383,17 +396,15 @@ export class PayloadDesk {
    * Time passed: looks for another mate when this one does not answer, and asks for what is missing here. `isIdle`: Raft has nothing that is not
    * durable, so what waits for an entry waits in vain.
    */
-  tick(leader: number, isIdle: boolean, isUp: (replica: number) => boolean): void {
+  tick(leader: number, isIdle: boolean): void {
     const { entries } = this.#parts;
     if (isIdle) this.#dropOutdated();
     if (this.#isLeader) {
       const isStuck = this.#gate < entries.lastIndex && this.#gate === this.#stuckAt;
       this.#stuckTicks = isStuck ? this.#stuckTicks + 1 : 0;
       this.#stuckAt = this.#gate;
-      if (this.#mate === 0 || !isUp(this.#mate) || this.#stuckTicks >= this.#options.mateTicks) {
-        this.#stuckTicks = 0;
-        this.#chooseMate(isUp);
-      }
+      if (this.#stuckTicks >= this.#options.mateTicks) this.#blameMates();
+      if (this.#matesAt !== this.#parts.ranks.changeCount) this.#chooseMates();
       this.#flush();
     } else this.#report(leader);
     const missing = this.#missing();
@@ -413,12 +424,20 @@ export class PayloadDesk {
     return missing;
   }
 
-  /** The next voter in a ring after the one before. */
-  #chooseMate(isUp: (replica: number) => boolean): void {
-    const others = this.#voters.filter((voter) => voter !== this.#parts.self);
-    const usable = others.filter(isUp);
-    const ring = (usable.length > 0 ? usable : others).toSorted((a, b) => a - b);
-    this.#mate = ring.find((voter) => voter > (this.#mate === 0 ? this.#parts.self : this.#mate)) ?? ring[0] ?? 0;
+  #blameMates(): void {
+    const { ranks, peerOf } = this.#parts;
+    this.#stuckTicks = 0;
+    this.#isSpreading = true;
+    for (const mate of this.#mates) if ((this.#heldByOthers.get(mate) ?? 0) <= this.#gate) ranks.noteLate(peerOf(mate));
+  }
+
+  #chooseMates(): void {
+    const { self, ranks, peerOf } = this.#parts;
+    const others = this.#voters.filter((voter) => voter !== self);
+    const ring = [...others.filter((voter) => voter > self), ...others.filter((voter) => voter < self)];
+    const best = ring.toSorted((one, other) => ranks.rankOf(peerOf(one)) - ranks.rankOf(peerOf(other)));
+    this.#mates = best.slice(0, payloadCopies(others.length + 1) - 1);
+    this.#matesAt = ranks.changeCount;
     this.#flush();
   }
 }

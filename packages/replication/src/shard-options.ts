@@ -1,6 +1,6 @@
 /** Settings and facts of the multi-group driver. */
 import type { CfsError, Clock, Logger, Random } from "@cfs/core";
-import type { Raft, RaftOptions, RaftParts, SoftState, SnapshotMeta } from "raft-ts";
+import type { Raft, RaftOptions, RaftParts, RaftStatus, SoftState, SnapshotMeta } from "raft-ts";
 import type { DriverRules } from "./driver-rules.ts";
 import type { GroupId, GroupLog } from "./group-log.ts";
 import type { PeerId, Peers, Placement } from "./peers.ts";
@@ -75,6 +75,16 @@ export const multiRaftDefaults: MultiRaftOptions = {
   snapshotBytesPerSecond: 64 << 20,
   readTicks: 50,
 };
+
+export interface GroupStatus extends RaftStatus {
+  /** Applied to the state. */
+  readonly appliedIndex: number;
+  /** The followers that get payloads. */
+  readonly mates: readonly number[];
+  /** How far payloads are here for certain. */
+  readonly heldIndex: number;
+  readonly entryBytes: number;
+}
 
 /** Facts, as they happen; every one may be left out. Listeners must not call the driver back in the same turn. */
 export interface MultiRaftListener {

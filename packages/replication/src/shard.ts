@@ -65,7 +65,7 @@ export class Shard {
   /**
    * Reads a payload that this node has no good copy of from another one; null where there is none.
    */
-  fetchPayload: ((entryIndex: number) => Promise<Uint8Array>) | null = null;
+  fetchPayload: ((entryIndex: number, term: number) => Promise<Uint8Array>) | null = null;
 
   constructor(id: GroupId, parts: ShardParts, options: ShardOptions = shardDefaults) {
     this.id = id;
@@ -164,18 +164,20 @@ export class Shard {
 
   /** Bytes that came beside the entry; NOT_FOUND when nothing needs them any more. */
   async readPayload(entryIndex: number): Promise<Uint8Array> {
+    const term = this.machine.payloadTerm(entryIndex);
     try {
-      return await this.#parts.driver.readPayload(this.id, entryIndex);
+      return await this.#parts.driver.readPayload(this.id, entryIndex, term);
     } catch (reason) {
       if (this.fetchPayload === null || !isMissing(reason)) throw reason;
-      return this.fetchPayload(entryIndex);
+      return this.fetchPayload(entryIndex, term);
     }
   }
 
   /** As readPayload, for many that lie close to each other. */
   async readPayloads(entryIndexes: readonly number[]): Promise<readonly Uint8Array[]> {
     try {
-      return await this.#parts.driver.readPayloads(this.id, entryIndexes);
+      const terms = entryIndexes.map((index) => this.machine.payloadTerm(index));
+      return await this.#parts.driver.readPayloads(this.id, entryIndexes, terms);
     } catch (reason) {
       if (this.fetchPayload === null || !isMissing(reason)) throw reason;
       return Promise.all(entryIndexes.map((index) => this.readPayload(index)));

@@ -310,7 +310,7 @@ export class Node {
     await this.#serving.current?.engine.sessions.farewell();
     if (this.#replicas.isOnlyVoter) return;
     await this.#serving.close();
-    await this.#replicas.handOver();
+    await this.#replicas.handOver(this.#replicas.voters.filter((node) => this.#neighbours.isUp(node)));
   }
 
   async close(): Promise<void> {

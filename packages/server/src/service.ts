@@ -88,7 +88,8 @@ export async function openService(parts: ServiceParts, { isScattered, startedMs 
   atStop("work on drives", () => driveSet.close());
   const status = new NodeStatus({ ...parts, engine, driveSet, open }, { clusterId, nodeId, version: ownVersion(), startedMs });
   const book = new NodeBook(engine.shards.first);
-  const keeper = new ReplicaKeeper({ replicas, clock, logger });
+  const isLost = (number: number): boolean => engine.others.list.some(({ node, isGivenUp }) => node === number && isGivenUp);
+  const keeper = new ReplicaKeeper({ ...parts, isLost, packNow: () => engine.packer.hurry() });
   keeper.start();
   atStop("changes of replicas", () => keeper.close());
   const calls = adminHandlers({

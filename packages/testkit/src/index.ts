@@ -3,9 +3,10 @@ export { Cluster, ClusterMount, startCluster, whyNoMounts, withCluster } from ".
 export type { ClusterMountOptions, ClusterOptions } from "./cluster/cluster.ts";
 export { NodeCluster, TestNode, withNodes } from "./cluster/node-cluster.ts";
 export type { NodeClusterOptions } from "./cluster/node-cluster.ts";
+export { Janitor, testbedVariable } from "./cluster/janitor.ts";
 export { driveKinds, TestDrive, whyNoDrives } from "./cluster/drive-bed.ts";
 export type { DriveKind } from "./cluster/drive-bed.ts";
-export { programArguments, run, scriptArguments } from "./cluster/program.ts";
+export { programArguments, run, scriptArguments, tail } from "./cluster/program.ts";
 export type { CommandResult } from "./cluster/program.ts";
 export { ioSuite } from "./conformance/io-suite.ts";
 export type { IoFixture } from "./conformance/io-suite.ts";

@@ -15,7 +15,7 @@ import type { NodeCard } from "./node-book.ts";
 import type { PeerLinks } from "./peer-links.ts";
 
 export interface NeighboursParts {
-  readonly replicas: Pick<Replicas, "driver" | "leader" | "map" | "self" | "succeed">;
+  readonly replicas: Pick<Replicas, "driver" | "leader" | "map" | "self" | "succeed" | "voters">;
   readonly links: PeerLinks;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -68,7 +68,7 @@ export class Neighbours {
     const { replicas } = this.#parts;
     replicas.driver.setPeerUp(peer, isUp);
     if (isUp || peer !== replicas.leader) return;
-    const heirs = [...this.#addresses.keys()].filter((node) => this.isUp(node)).toSorted((one, other) => one - other);
+    const heirs = replicas.voters.filter((node) => this.isUp(node)).toSorted((one, other) => one - other);
     replicas.succeed(Math.max(0, heirs.indexOf(replicas.self)));
   }
 

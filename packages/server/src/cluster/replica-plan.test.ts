@@ -1,38 +1,52 @@
-/** Who gets a replica, and who votes, while nodes come and go. */
-import type { NodeRecord } from "@cfs/namespace";
+/** Who votes while nodes come and go, and which steps a group takes. */
 import { expect, test } from "vitest";
-import { nextSteps } from "./replica-plan.ts";
+import { chooseVoters, nextSteps } from "./replica-plan.ts";
 
-const none = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
-
-function nodes(count: number, ...removed: readonly number[]): NodeRecord[] {
-  return Array.from({ length: count }, (_, index) => {
-    const number = index + 1;
-    return { number, id: `n${number}`, address: `n${number}:1`, labels: [], state: removed.includes(number) ? "removed" : "ok" };
-  });
+interface Troubles {
+  readonly removed?: readonly number[];
+  readonly down?: readonly number[];
+  readonly lost?: readonly number[];
 }
 
-test("a second node learns, and the third one makes all three vote", () => {
-  expect(nextSteps(nodes(1), { configuration: { ...none, voters: [1] }, caughtUp: new Set() })).toEqual([]);
-  expect(nextSteps(nodes(2), { configuration: { ...none, voters: [1] }, caughtUp: new Set() })).toEqual([{ type: "addLearner", node: 2 }]);
-  const two = { ...none, voters: [1], learners: [2] };
-  expect(nextSteps(nodes(2), { configuration: two, caughtUp: new Set([2]) })).toEqual([]);
-  const three = { ...none, voters: [1], learners: [2, 3] };
-  expect(nextSteps(nodes(3), { configuration: three, caughtUp: new Set([3]) })).toEqual([]);
-  expect(nextSteps(nodes(3), { configuration: three, caughtUp: new Set([2, 3]) })).toEqual([
-    { type: "addVoter", node: 2 },
-    { type: "addVoter", node: 3 },
-  ]);
-  expect(nextSteps(nodes(3), { configuration: { ...three, votersOutgoing: [1] }, caughtUp: new Set([2, 3]) })).toEqual([]);
+/** Each letter is the rack of one node; "-" is a node without a label. */
+function choose(racks: string, voters: readonly number[], { removed = [], lost = [], down = lost }: Troubles = {}): readonly number[] {
+  const nodes = racks.split("").map((rack, index) => {
+    const number = index + 1;
+    const state = removed.includes(number) ? ("removed" as const) : ("ok" as const);
+    return { number, id: `n${number}`, address: `n${number}:1`, labels: rack === "-" ? [] : [`rack=${rack}`], state };
+  });
+  return chooseVoters({ nodes, voters, leader: 1, isUp: (node) => !down.includes(node), isLost: (node) => lost.includes(node) });
+}
+
+test("one, three or five nodes vote", () => {
+  expect([1, 2, 3, 4, 5, 6, 20].map((count) => choose("-".repeat(count), [1]).length)).toEqual([1, 1, 3, 3, 5, 5, 5]);
+  expect(choose("---", [1], { down: [3] })).toEqual([1]);
+  expect(choose("------", [1, 3, 4, 5, 6])).toEqual([1, 3, 4, 5, 6]);
 });
 
-test("a fourth node learns, and takes the place of a voter that was removed", () => {
-  const four = { ...none, voters: [1, 2, 3], learners: [4] };
-  expect(nextSteps(nodes(4), { configuration: four, caughtUp: new Set([4]) })).toEqual([]);
-  expect(nextSteps(nodes(4, 2), { configuration: four, caughtUp: new Set() })).toEqual([]);
-  expect(nextSteps(nodes(4, 2), { configuration: four, caughtUp: new Set([4]) })).toEqual([
-    { type: "addVoter", node: 4 },
-    { type: "remove", node: 2 },
-  ]);
-  expect(nextSteps(nodes(4, 4), { configuration: four, caughtUp: new Set([4]) })).toEqual([{ type: "remove", node: 4 }]);
+test("voters are spread over racks", () => {
+  expect(choose("aabc", [1, 2, 3])).toEqual([1, 3, 4]);
+  expect(choose("aaabbbccc", [1, 2, 3, 4, 5])).toEqual([1, 2, 4, 5, 7]);
+  expect(choose("aaabbbccc", [1, 2, 4, 5, 7])).toEqual([1, 2, 4, 5, 7]);
+});
+
+test("a voter is replaced when it is removed or lost, and only if another node can vote", () => {
+  expect(choose("----", [1, 2, 3], { down: [2] })).toEqual([1, 2, 3]);
+  expect(choose("----", [1, 2, 3], { lost: [2] })).toEqual([1, 3, 4]);
+  expect(choose("----", [1, 2, 3], { removed: [2] })).toEqual([1, 3, 4]);
+  expect(choose("----", [1, 2, 3], { removed: [2], down: [4] })).toEqual([1, 2, 3]);
+  expect(choose("-----", [1, 2, 3, 4, 5], { removed: [2], down: [3] })).toEqual([1, 4, 5]);
+});
+
+test("a node learns before it votes, and no change leaves a group without a quorum", () => {
+  const steps = (voters: number[], learners: number[], caughtUp: number[]): string => {
+    const configuration = { voters, votersOutgoing: [], learners, learnersNext: [], autoLeave: false };
+    const found = nextSteps({ voters: [1, 2, 3], learners: [] }, { configuration, caughtUp: new Set(caughtUp) });
+    return found.map(({ type, node }) => `${type} ${node}`).join(", ");
+  };
+  expect(steps([1], [2, 7], [1])).toBe("addLearner 3, remove 7");
+  expect(steps([1], [2, 3], [1, 2])).toBe("");
+  expect(steps([1], [2, 3], [1, 2, 3])).toBe("addVoter 2, addVoter 3");
+  expect(steps([1, 2, 3, 4, 5], [], [1, 4, 5])).toBe("");
+  expect(steps([1, 2, 3, 4, 5], [], [1, 2, 5])).toBe("remove 4, remove 5");
 });

@@ -1,41 +1,87 @@
 /**
- * Which nodes have a replica of a shard, and which of them vote. Pure.
+ * Decides which nodes vote, and how a group gets there (docs/adr/0012-five-voters.md). Pure.
  *
- * Every node has one. Three vote, as soon as there are three that have everything; before that the
- * first node votes alone: two voters would need each other. A voter that was removed from the
- * cluster gives way when another one can take its place.
+ * All shards have the same voters, because one node leads all of them. Other nodes are learners of
+ * the first shard only, which has the cluster map.
+ *
+ * Invariant: a voter of the first shard votes in all shards, so the winner of its election can lead
+ * them. A new voter therefore enters the first shard last, and an old one leaves it first.
  */
 import type { NodeRecord } from "@cfs/namespace";
 import type { Configuration, ConfigurationStep } from "@cfs/replication";
 
-export const votersWanted = 3;
+export interface ClusterView {
+  readonly nodes: readonly NodeRecord[];
+  /** The present voters of the first shard. */
+  readonly voters: readonly number[];
+  readonly leader: number;
+  readonly isUp: (node: number) => boolean;
+  /** The node has been down for the whole grace time. */
+  readonly isLost: (node: number) => boolean;
+}
 
-export interface ReplicaView {
+/** A node without the label is a rack of its own. */
+function rackOf({ labels, number }: NodeRecord): string {
+  return labels.find((label) => label.startsWith("rack=")) ?? `node ${number}`;
+}
+
+/** Returns the nodes that should vote. A voter stays as long as no other node can replace it. */
+export function chooseVoters({ nodes, voters, leader, isUp, isLost }: ClusterView): readonly number[] {
+  const isFit = ({ number, state }: NodeRecord): boolean => state === "ok" && !isLost(number);
+  const candidates = new Set(nodes.filter((node) => voters.includes(node.number) || (isFit(node) && isUp(node.number))));
+  // Two voters are worse than one, because each needs the other.
+  if (candidates.size < 3) return voters;
+  const count = [...candidates].filter(({ state }) => state === "ok").length >= 5 ? 5 : 3;
+  const chosen: NodeRecord[] = [];
+  // The first number that differs decides, and the lower one wins.
+  const costsOf = (node: NodeRecord): readonly number[] => [
+    Number(!isFit(node)),
+    Number(count < voters.length && !isUp(node.number)),
+    chosen.filter((other) => rackOf(other) === rackOf(node)).length,
+    Number(node.number !== leader),
+    Number(!voters.includes(node.number)),
+    Number(!isUp(node.number)),
+    node.number,
+  ];
+  while (chosen.length < count) {
+    const best = [...candidates].reduce((one, other) => (isLower(costsOf(other), costsOf(one)) ? other : one));
+    chosen.push(best);
+    candidates.delete(best);
+  }
+  return chosen.map(({ number }) => number).toSorted((one, other) => one - other);
+}
+
+function isLower(one: readonly number[], other: readonly number[]): boolean {
+  const at = one.findIndex((cost, index) => cost !== other[index]);
+  return (one[at] ?? 0) < (other[at] ?? 0);
+}
+
+export interface GroupGoal {
+  readonly voters: readonly number[];
+  /** These nodes keep a replica without a vote. */
+  readonly learners: readonly number[];
+}
+
+export interface GroupView {
   readonly configuration: Configuration;
-  /** Learners that have all but the last few entries. */
+  /** The leader, and the members that are up and have all but the last few entries. */
   readonly caughtUp: ReadonlySet<number>;
 }
 
-/** The next change of a group, or nothing while everything is as it should be or has to wait. */
-export function nextSteps(nodes: readonly NodeRecord[], { configuration, caughtUp }: ReplicaView): readonly ConfigurationStep[] {
+/** Returns the next change of a group. It is empty when the group is at its goal or has to wait. */
+export function nextSteps(goal: GroupGoal, { configuration, caughtUp }: GroupView): readonly ConfigurationStep[] {
   const { voters, votersOutgoing, learners } = configuration;
   if (votersOutgoing.length > 0) return [];
-  const present = new Set(nodes.filter(({ state }) => state === "ok").map(({ number }) => number));
-  const missing = [...present].filter((node) => !voters.includes(node) && !learners.includes(node));
-  const gone = learners.filter((node) => !present.has(node));
-  if (missing.length + gone.length > 0) {
-    return [
-      ...missing.map((node): ConfigurationStep => ({ type: "addLearner", node })),
-      ...gone.map((node): ConfigurationStep => ({ type: "remove", node })),
-    ];
-  }
-  const leaving = voters.filter((node) => !present.has(node));
-  const staying = voters.length - leaving.length;
-  const ready = learners.filter((node) => caughtUp.has(node)).toSorted((one, other) => one - other);
-  const joining = ready.slice(0, Math.max(0, votersWanted - staying));
-  if (joining.length === 0 || staying + joining.length < votersWanted) return [];
+  const members = new Set([...goal.voters, ...goal.learners]);
+  const withoutVote = (node: number): ConfigurationStep => ({ type: members.has(node) ? "addLearner" : "remove", node });
+  const missing = [...members].filter((node) => !voters.includes(node) && !learners.includes(node));
+  const surplus = learners.filter((node) => !members.has(node));
+  if (missing.length + surplus.length > 0) return [...missing, ...surplus].map(withoutVote);
+  const joining = goal.voters.filter((node) => !voters.includes(node));
+  const hasQuorum = 2 * goal.voters.filter((node) => caughtUp.has(node)).length > goal.voters.length;
+  if (!hasQuorum || !joining.every((node) => caughtUp.has(node))) return [];
   return [
     ...joining.map((node): ConfigurationStep => ({ type: "addVoter", node })),
-    ...leaving.map((node): ConfigurationStep => ({ type: "remove", node })),
+    ...voters.filter((node) => !goal.voters.includes(node)).map(withoutVote),
   ];
 }

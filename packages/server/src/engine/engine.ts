@@ -164,7 +164,7 @@ export class Engine {
     await Promise.all(shards.list.map((shard) => endTruncations({ shard, clock, logger })));
     const { segments, others } = await openSegments(parts, { ...options, term: shards.leadership.term }, state);
     stack.defer(() => others.close());
-    for (const shard of shards.list) shard.fetchPayload = (index) => others.payloads.read(shard.id, index);
+    for (const shard of shards.list) shard.fetchPayload = (index, term) => others.payloads.read(shard.id, index, term);
     const measure = (): ReturnType<typeof measureAll> => measureAll({ segments, others, space: parts.own.space }, state, replicas.self);
     const promised = (): number => shards.list.reduce((sum, shard) => sum + shard.state.usage().reservedBytes, 0);
     const capacity = await Capacity.open({ measure, promisedBytes: promised, clock, logger });

@@ -87,7 +87,7 @@ test("the leader of the first shard gets the others, and another node takes over
   await leadership.over;
   await first.lead();
   expect(second.driver.status(3).role).toBe("follower");
-  await expect(second.lead()).rejects.toThrow("node 1 leads the first shard");
+  await expect(second.lead()).rejects.toThrow("does not lead the first shard");
 
   const before = await first.lead();
   net.cut.add(1);
@@ -100,7 +100,7 @@ test("the leader of the first shard gets the others, and another node takes over
 test("a node that is about to stop hands over at once", async () => {
   const [first, second, third] = await threeNodes();
   await first.lead();
-  await first.handOver();
+  await first.handOver([1, 2, 3]);
   expect(first.driver.status(firstGroup).role).toBe("follower");
   await Promise.any([second, third].map((node) => vi.waitFor(() => node.lead(), patience)));
 }, 60_000);

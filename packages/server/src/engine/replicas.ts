@@ -11,6 +11,7 @@ import { crc32c } from "@cfs/native";
 import { MultiRaft, NamespaceMachine } from "@cfs/replication";
 import type { DriverRules, GroupId, GroupLog, MultiRaftListener, Peers, SoftState } from "@cfs/replication";
 import type { KvStateOptions, Outcome, SnapshotKv, Superblock } from "@cfs/namespace";
+import { TakeOver } from "./take-over.ts";
 
 export interface ReplicasParts {
   readonly log: GroupLog;
@@ -61,10 +62,9 @@ const shardCountDefault = 256;
 const payloadBytesMax = 64 << 20;
 /** Entries behind the state that a start applies again, at most. */
 const compactEntries = 20_000;
-/**
- * How often who waits for leadership looks again, and who gives it away tries again, milliseconds.
- */
+/** A node that gives a leadership away tries again this often, milliseconds. */
 const lookAgainMs = 200;
+const takeOverLookMs = 50;
 /** Voters keep faith with a leader for ten ticks after they have heard from it. */
 const faithMs = 1_000;
 /** An election takes less. */
@@ -162,8 +162,15 @@ export class Replicas {
 
   /** This node can lead without asking anybody. */
   get isOnlyVoter(): boolean {
-    const { voters, votersOutgoing } = this.driver.status(firstGroup).configuration;
-    return votersOutgoing.length === 0 && voters.length === 1 && voters[0] === this.self;
+    return this.groups.every((group) => {
+      const { voters, votersOutgoing } = this.driver.status(group).configuration;
+      return votersOutgoing.length === 0 && voters.length === 1 && voters[0] === this.self;
+    });
+  }
+
+  /** The nodes that can serve. */
+  get voters(): readonly number[] {
+    return this.driver.status(firstGroup).configuration.voters;
   }
 
   /** Resolves when who leads the first shard has changed, or after the time. */
@@ -177,19 +184,14 @@ export class Replicas {
    */
   async lead(): Promise<Leadership> {
     const { driver, self } = this;
-    let askedMs = Number.NEGATIVE_INFINITY;
+    const takeOver = new TakeOver(driver, this.#clock);
+    const { isOnlyVoter } = this;
     for (let others = this.#notLed(); others.length > 0; others = this.#notLed()) {
       if (this.#isClosed || driver.broken !== null) throw driver.broken ?? new CfsError("IO", "the server is closing");
       const { leader } = this.#roles.of(firstGroup);
-      if (leader !== 0 && leader !== self) throw new CfsError("AGAIN", `node ${leader} leads the first shard`, { details: { leader } });
-      // Voters do not answer while they keep faith with the last leader, so it asks them again.
-      const isDue = this.#clock.monotonicMs() >= askedMs + askAgainMs;
-      if (isDue) askedMs = this.#clock.monotonicMs();
-      for (const group of others) {
-        const { role } = driver.status(group);
-        if (role === "follower" || (isDue && role === "preCandidate")) driver.campaign(group);
-      }
-      await this.changed(lookAgainMs);
+      if (leader !== self && !isOnlyVoter) throw new CfsError("AGAIN", "this node does not lead the first shard", { details: { leader } });
+      for (const group of others) takeOver.step(group);
+      await this.changed(takeOverLookMs);
     }
     const leadership = this.#roles.watch();
     await Promise.all(this.groups.map((group) => driver.readIndex(group)));
@@ -226,21 +228,28 @@ export class Replicas {
     this.#cancelSuccession();
     const ask = (): void => {
       const { leader: now, role } = this.#roles.of(firstGroup);
-      if (this.#isClosed || this.driver.broken !== null || role !== "follower" || (now !== leader && now !== 0)) return;
-      this.driver.campaign(firstGroup);
+      if (this.#isClosed || this.driver.broken !== null || role === "leader" || (now !== leader && now !== 0)) return;
+      // Voters ignore the question while they keep faith, so a pre-candidate asks again.
+      if (role !== "candidate") this.driver.campaign(firstGroup);
       this.#cancelSuccession = this.#clock.after(askAgainMs, ask);
     };
     this.#cancelSuccession = this.#clock.after(faithMs + order * askAgainMs, ask);
   }
 
-  /** This node is about to stop: another one that can leads at once. */
-  async handOver(): Promise<void> {
-    const { role } = this.#roles.of(firstGroup);
-    if (role !== "leader") return;
-    const { progress, configuration } = this.driver.status(firstGroup);
-    const heirs = progress.filter(({ node, isActive }) => isActive && configuration.voters.includes(node));
-    const [heir] = heirs.toSorted((one, other) => other.match - one.match);
-    if (heir !== undefined && this.driver.transferLeadership(firstGroup, heir.node)) await this.changed(handOverMs);
+  /** Gives the leadership to one of these voters. Returns false when none of them follows. */
+  async handOver(heirs: readonly number[]): Promise<boolean> {
+    const { driver } = this;
+    const { progress, term } = driver.status(firstGroup);
+    const [heir] = progress
+      .filter(({ node, state }) => state === "replicate" && heirs.includes(node))
+      .toSorted((one, other) => Number(other.isActive) - Number(one.isActive) || other.match - one.match);
+    if (heir === undefined || !driver.transferLeadership(firstGroup, heir.node)) return false;
+    const untilMs = this.#clock.monotonicMs() + handOverMs;
+    const isWaiting = (): boolean => !this.#isClosed && (this.leader === this.self || this.leader === 0);
+    while (isWaiting() && this.#clock.monotonicMs() < untilMs) await this.changed(takeOverLookMs);
+    // A leader that has tried a transfer gets no lease in that term, so it could answer no mount.
+    if (!this.#isClosed && driver.status(firstGroup).term === term) driver.steer(firstGroup, (raft) => raft.resign());
+    return true;
   }
 
   async close(): Promise<void> {

@@ -155,7 +155,7 @@ export class DriveServiceLink {
       case "space":
         return { reply: { kind: "spaces", drives: await this.#parts.space.measure() } };
       default: {
-        const bytes = await this.#parts.readPayload(request.group, request.index);
+        const bytes = await this.#parts.readPayload(request.group, request.index, request.term);
         return { reply: { kind: "bytes", crc: this.#parts.crc32c(bytes) }, payload: bytes };
       }
     }

@@ -18,7 +18,7 @@ export interface DriveServiceParts {
   readonly containers: Pick<NodeContainers, "get" | "driveIds">;
   readonly space: Pick<NodeSpace, "measure">;
   /** Of the log; NOT_FOUND when this node does not have it. */
-  readonly readPayload: (group: number, index: number) => Promise<Uint8Array>;
+  readonly readPayload: (group: number, index: number, term: number) => Promise<Uint8Array>;
   readonly pool: BufferPool;
   /** Takes back the memory of a received payload. */
   readonly release: (payload: Uint8Array) => void;

@@ -18,7 +18,7 @@ const requests: fc.Arbitrary<DriveRequest> = fc.oneof(
   fc.record({ kind: fc.constant("free" as const), ...place, sizeBytes: count }),
   fc.record({ kind: fc.constant("listOld" as const), driveId }),
   fc.record({ kind: fc.constant("trim" as const), driveId, container: count, usedBytes: count }),
-  fc.record({ kind: fc.constant("payload" as const), group: count, index: count }),
+  fc.record({ kind: fc.constant("payload" as const), group: count, index: count, term: count }),
 );
 const drives = fc.record({ driveId, device: count, totalBytes: count, freeBytes: count, preparedBytes: count });
 const replies: fc.Arbitrary<DriveReply> = fc.oneof(

@@ -10,7 +10,7 @@
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 
-export const drivesVersion = 1;
+export const drivesVersion = 2;
 
 export type DriveRequest =
   | { readonly kind: "hello"; readonly version: number; readonly clusterId: string; readonly term: number }
@@ -33,7 +33,7 @@ export type DriveRequest =
   | { readonly kind: "listOld"; readonly driveId: string }
   | { readonly kind: "trim"; readonly driveId: string; readonly container: number; readonly usedBytes: number }
   | { readonly kind: "space" }
-  | { readonly kind: "payload"; readonly group: number; readonly index: number };
+  | { readonly kind: "payload"; readonly group: number; readonly index: number; readonly term: number };
 
 export interface ReportedDrive {
   readonly driveId: string;
@@ -111,7 +111,7 @@ export function encodeRequest(id: number, request: DriveRequest, checksum: Check
       writer.latin1(request.driveId).varint(request.container).varint(request.usedBytes);
       break;
     case "payload":
-      writer.varint(request.group).varint(request.index);
+      writer.varint(request.group).varint(request.index).varint(request.term);
       break;
     default: // Nothing but its kind.
   }
@@ -146,7 +146,7 @@ function readRequest(kind: DriveRequest["kind"], reader: ByteReader): DriveReque
     case "trim":
       return { kind, driveId: reader.latin1(), container: reader.varint(), usedBytes: reader.varint() };
     case "payload":
-      return { kind, group: reader.varint(), index: reader.varint() };
+      return { kind, group: reader.varint(), index: reader.varint(), term: reader.varint() };
     default:
       return { kind };
   }

@@ -45,7 +45,7 @@ export class OwnDrives {
       clusterId,
       containers,
       space: this.space,
-      readPayload: (group, index) => log.log.readPayload(group, index),
+      readPayload: (group, index, term) => log.log.readPayload(group, index, term),
       pool: io.pool,
       release: payloadPool(io.pool).release,
       crc32c,

@@ -210,8 +210,8 @@ test("a payload of the log comes from the node that has it", async () => {
   const payloads = new RemotePayloads({ links: () => nodes.map(({ link }) => link), crc32c });
   const bytes = randomFillSync(new Uint8Array(100_000));
   other.payloads.set("3/17", bytes);
-  expect(Buffer.from(await payloads.read(3, 17)).equals(bytes)).toBe(true);
-  await expect(payloads.read(3, 18)).rejects.toMatchObject({ code: "NOT_FOUND" });
+  expect(Buffer.from(await payloads.read(3, 17, 1)).equals(bytes)).toBe(true);
+  await expect(payloads.read(3, 18, 1)).rejects.toMatchObject({ code: "NOT_FOUND" });
   await other.kill();
-  await expect(payloads.read(3, 17)).rejects.toMatchObject(unreachable);
+  await expect(payloads.read(3, 17, 1)).rejects.toMatchObject(unreachable);
 });

@@ -59,6 +59,11 @@ export class RemoteNode {
     return this.#options.node;
   }
 
+  /** The node has not answered for the whole grace time. */
+  get isGivenUp(): boolean {
+    return this.#isGivenUp;
+  }
+
   get drives(): readonly RemoteDrive[] {
     return [...this.#drives.values()];
   }

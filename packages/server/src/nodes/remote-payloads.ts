@@ -1,8 +1,7 @@
 /**
  * Payloads of the log that another node has: for a serving node that got the entry without it.
  *
- * Two nodes have the payload of each committed entry, so one of the reachable ones answers, unless
- * more nodes are lost than the log is made for.
+ * A majority of the voters has the payload of each committed entry, so a reachable node answers.
  */
 import { CfsError } from "@cfs/core";
 import type { NodeLink } from "./node-link.ts";
@@ -27,12 +26,12 @@ export class RemotePayloads {
    * The bytes are the caller's. UNREACHABLE when a node that may have them does not answer,
    * NOT_FOUND when none has them.
    */
-  async read(group: number, index: number): Promise<Uint8Array> {
+  async read(group: number, index: number, term: number): Promise<Uint8Array> {
     const links = this.#parts.links();
     let failure: CfsError | null = null;
     for (const link of links.filter(({ isOpen }) => isOpen)) {
       try {
-        return await link.request({ kind: "payload", group, index }, null, costBytes, ({ reply, payload }) => {
+        return await link.request({ kind: "payload", group, index, term }, null, costBytes, ({ reply, payload }) => {
           if (reply.kind === "bytes" && reply.crc === this.#parts.crc32c(payload)) return Uint8Array.from(payload);
           throw new CfsError("CORRUPT", `the payload of entry ${index} of group ${group} was changed on its way`);
         });

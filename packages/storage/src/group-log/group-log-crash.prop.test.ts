@@ -53,7 +53,6 @@ function step(random: Random, models: Map<number, Model>, group: number): GroupU
     const index = last + 1 + Math.floor(random.next() * 5);
     model.term++;
     model.terms = [];
-    for (const payload of [...model.payloads.keys()]) if (payload >= model.firstIndex) model.payloads.delete(payload);
     model.firstIndex = index + 1;
     const { commit } = model;
     model.commit = index;

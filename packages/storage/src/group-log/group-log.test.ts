@@ -55,7 +55,7 @@ test("compaction keeps the suffix, an installed snapshot drops it; both are reme
   ]);
   const before = viewOf(log);
   expect(before.get(1)?.entries.length).toBe(2);
-  expect(before.get(2)).toMatchObject({ entries: [], payloads: [], snapshot: "9/1/1,2,3" });
+  expect(before.get(2)).toMatchObject({ entries: [], payloads: { length: 5 }, snapshot: "9/1/1,2,3" });
   expect(viewOf(await reopened(io, log))).toEqual(before);
 });
 

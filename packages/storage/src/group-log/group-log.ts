@@ -23,7 +23,7 @@ import type { JournalFileInfo } from "../journal/journal.ts";
 import { reserveBytes } from "./group-log-options.ts";
 import type { FileLogStatistics, GroupLogListener, GroupLogOptions, GroupLogParts } from "./group-log-options.ts";
 import { GroupsUnderWay } from "./groups-under-way.ts";
-import { PayloadFiles } from "./payload-files.ts";
+import { isOfTerm, PayloadFiles, payloadNotHere } from "./payload-files.ts";
 import { appendBytesMax, isNews, RecordSink } from "./record-sink.ts";
 import type { Written } from "./record-sink.ts";
 import { Reclaimer } from "./reclaimer.ts";
@@ -360,10 +360,10 @@ export class FileGroupLog implements GroupLog {
     this.#onStep?.();
   }
 
-  async readPayload(group: GroupId, index: number): Promise<Uint8Array> {
+  async readPayload(group: GroupId, index: number, term = 0): Promise<Uint8Array> {
     for (;;) {
       const place = this.groups.get(group)?.payloads.get(index) ?? null;
-      if (place === null) throw new CfsError("NOT_FOUND", `the payload of entry ${index} of group ${group} is not here`);
+      if (place === null || !isOfTerm(place.term, term)) throw payloadNotHere(group, index);
       try {
         return await this.#journal.readPayload(place.fileId, place.offsetBytes, place.sizeBytes);
       } catch (reason) {
@@ -379,13 +379,12 @@ export class FileGroupLog implements GroupLog {
   }
 
   /** File by file, neighbours with one read. */
-  async readPayloads(group: GroupId, indexes: readonly number[]): Promise<Uint8Array[]> {
+  async readPayloads(group: GroupId, indexes: readonly number[], terms: readonly number[] = []): Promise<Uint8Array[]> {
     const places = this.groups.get(group)?.payloads;
     const byFile = new Map<number, { at: number; offsetBytes: number; payloadBytes: number }[]>();
     for (const [at, index] of indexes.entries()) {
       const row = places?.rowOf(index) ?? -1;
-      if (places === undefined || row === -1)
-        throw new CfsError("NOT_FOUND", `the payload of entry ${index} of group ${group} is not here`);
+      if (places === undefined || row === -1 || !isOfTerm(places.termAt(row), terms[at])) throw payloadNotHere(group, index);
       const wanted = { at, offsetBytes: places.offsetAt(row), payloadBytes: places.sizeAt(row) };
       const list = byFile.get(places.fileIdAt(row));
       if (list === undefined) byFile.set(places.fileIdAt(row), [wanted]);

@@ -5,6 +5,7 @@
  * uses it. Neither comes back, so a file remembers how far its list was found to be of no use, and
  * most questions are answered by one look.
  */
+import { CfsError } from "@cfs/core";
 import type { GroupEntries, GroupId, PayloadUse } from "@cfs/replication";
 
 interface FilePayloads {
@@ -14,6 +15,15 @@ interface FilePayloads {
   cursor: number;
   /** A start learns where the payloads lie from this file on; the file itself at first. */
   placedFileId: number;
+}
+
+/** A reader that does not know the term asks for term 0. */
+export function isOfTerm(storedTerm: number, wantedTerm = 0): boolean {
+  return wantedTerm === 0 || storedTerm === wantedTerm;
+}
+
+export function payloadNotHere(group: GroupId, index: number): CfsError {
+  return new CfsError("NOT_FOUND", `the payload of entry ${index} of group ${group} is not here`);
 }
 
 export class PayloadFiles {

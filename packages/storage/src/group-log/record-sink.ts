@@ -103,7 +103,7 @@ export class RecordSink {
       const { voters, votersOutgoing, learners, learnersNext } = snapshot.meta.configuration;
       const nodeCount = voters.length + votersOutgoing.length + learners.length + learnersNext.length;
       this.reserve(recordOverheadBytes + 8 * nodeCount, written);
-      writeSnapshot(this.writer, group, snapshot.meta, snapshot.how === "installed" ? (held?.firstIndex ?? 1) : null);
+      writeSnapshot(this.writer, group, snapshot.meta, snapshot.how === "installed" ? snapshot.meta.index + 1 : null);
     }
     if (update.payloads.length === 0) for (const entry of update.entries) this.#putEntry(group, entry, written);
     else this.#putWithPayloads(update, written);

@@ -103,7 +103,9 @@ export class NodeCluster implements AsyncDisposable {
       const [first, ...others] = list;
       await first?.start(["start", ...serverFlags], cluster.environment);
       for (const node of others) await node.start(["join", "--seed", first?.address ?? ""], cluster.environment);
-      await cluster.until((all) => all.length === nodes && (nodes < 3 || all.filter(({ role }) => role === "ROLE_VOTES").length === 2));
+      await cluster.until(
+        (all) => all.length === nodes && (nodes < 3 || all.filter(({ role }) => role === "ROLE_VOTES").length === (nodes < 5 ? 2 : 4)),
+      );
       return cluster;
     } catch (reason) {
       const report = cluster.report();

@@ -290,8 +290,8 @@ export class Chaos {
       if (isDone) return;
     }
     const states = bed.nodes.map(({ number, driver }) => {
-      const { role, term, commit, lastIndex, gateIndex, heldIndex, appliedIndex, mate } = driver?.status(group) ?? {};
-      return JSON.stringify({ number, role, term, commit, lastIndex, gateIndex, heldIndex, appliedIndex, mate });
+      const { role, term, commit, lastIndex, gateIndex, heldIndex, appliedIndex, mates } = driver?.status(group) ?? {};
+      return JSON.stringify({ number, role, term, commit, lastIndex, gateIndex, heldIndex, appliedIndex, mates });
     });
     this.#broken(`group ${group} does not go on after faults stopped: ${states.join(" ")}`);
   }

@@ -64,6 +64,8 @@ export class Packer {
   #running: Promise<void> | null = null;
   #cancelTimer: (() => void) | null = null;
   #isClosed = false;
+  /** So many items are packed whatever the pace says. */
+  #urgentCount = 0;
   /** Segments published so far. */
   segmentsPacked = 0;
 
@@ -71,6 +73,12 @@ export class Packer {
     this.#parts = parts;
     this.#pace = pace;
     parts.queue.onAdded = () => this.#added();
+  }
+
+  /** Packs as much as waits now, also while programs write. */
+  hurry(): void {
+    this.#urgentCount = this.#parts.queue.length;
+    this.#wake();
   }
 
   #added(): void {
@@ -81,7 +89,7 @@ export class Packer {
   #wake(): void {
     if (this.#isClosed || this.#running || this.#parts.queue.length === 0) return;
     const waitMs = this.#pace.waitMs(this.#load());
-    if (waitMs <= 0) this.#start();
+    if (waitMs <= 0 || this.#urgentCount > 0) this.#start();
     // One timer at most: while items come it is not set anew, but looks again when it fires.
     else this.#cancelTimer ??= this.#parts.clock.after(waitMs, () => this.#look());
   }
@@ -118,7 +126,7 @@ export class Packer {
   async #packAll(): Promise<void> {
     const { queue } = this.#parts;
     this.#pace.begin(this.#load());
-    while (queue.length > 0 && !this.#isClosed && this.#pace.goesOn(this.#load())) {
+    while (queue.length > 0 && !this.#isClosed && (this.#urgentCount > 0 || this.#pace.goesOn(this.#load()))) {
       const count = Math.min(inParallel, Math.ceil(queue.bytes / segmentRawBytesMax));
       await Promise.all(Array.from({ length: Math.max(1, count) }, () => this.#packOnce()));
     }
@@ -129,6 +137,7 @@ export class Packer {
     const items = queue.take(writer.rawBytesMax, itemsMax, itemOverheadBytes);
     const [first] = items;
     if (first === undefined) return;
+    this.#urgentCount = Math.max(0, this.#urgentCount - items.length);
     const shard = shards.ofInode(first.ino);
     try {
       const sources = await gather(shard, items);
