@@ -58,6 +58,9 @@ export const kvStateDefaults: KvStateOptions = {
 /** Damage that is remembered, one by one. */
 const damageMax = 100;
 
+/** The capacity of a cache for one record: it never fills a generation, so the record stays. */
+const loneCapacity = 4;
+
 const noBytes: Uint8Array = new Uint8Array(0);
 const markKind = { encode: (): Uint8Array => noBytes, decode: (): true => true };
 const sameKey = (key: KvKey): KvKey => key;
@@ -71,6 +74,8 @@ export class KvState implements State, ContentState {
   onDamage: ((what: string) => void) | null = null;
   /** Hears of each name that is put into a directory. */
   onName: ((parent: InodeNumber, name: Name) => void) | null = null;
+  /** Is called by each command that changes the usage, possibly before the change. */
+  onUsage: (() => void) | null = null;
   readonly #kv: OrderedKv;
   readonly #inodes: RecordCache<InodeNumber, Inode>;
   readonly #dirents: DirentCache;
@@ -120,10 +125,14 @@ export class KvState implements State, ContentState {
       { keyOf: keys.sessionKey, encode: system.encodeSession, decode: system.decodeSession },
       max.others,
     );
-    this.#superblocks = new RecordCache(kv, { keyOf: sameKey, encode: system.encodeSuperblock, decode: system.decodeSuperblock }, 2);
-    this.#usages = new RecordCache(kv, { keyOf: sameKey, encode: system.encodeUsage, decode: system.decodeUsage }, 2);
-    this.#books = new RecordCache(kv, { keyOf: sameKey, encode: encodeBook, decode: decodeBook }, 2);
-    this.#trust = new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, 2);
+    this.#superblocks = new RecordCache(
+      kv,
+      { keyOf: sameKey, encode: system.encodeSuperblock, decode: system.decodeSuperblock },
+      loneCapacity,
+    );
+    this.#usages = new RecordCache(kv, { keyOf: sameKey, encode: system.encodeUsage, decode: system.decodeUsage }, loneCapacity);
+    this.#books = new RecordCache(kv, { keyOf: sameKey, encode: encodeBook, decode: decodeBook }, loneCapacity);
+    this.#trust = new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity);
     this.#caches = [
       this.#inodes,
       this.#dirents,
@@ -376,5 +385,6 @@ export class KvState implements State, ContentState {
   setUsage(usage: Usage): void {
     assert(usage.inodes >= 0, "there are not fewer than no inodes");
     this.#usages.set(keys.usageKey, usage);
+    this.onUsage?.();
   }
 }

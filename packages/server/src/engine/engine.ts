@@ -33,6 +33,7 @@ import { SegmentWriter } from "./segment-writer.ts";
 import type { SegmentWriterParts } from "./segment-writer.ts";
 import { formatOrCheck } from "./format.ts";
 import type { Replicas } from "./replicas.ts";
+import { ReservedSpace } from "./reserved-space.ts";
 import { Shards } from "./shards.ts";
 import { Sweeper } from "./reclaim/sweeper.ts";
 import { endTruncations } from "./reclaim/truncations.ts";
@@ -166,8 +167,8 @@ export class Engine {
     stack.defer(() => others.close());
     for (const shard of shards.list) shard.fetchPayload = (index, term) => others.payloads.read(shard.id, index, term);
     const measure = (): ReturnType<typeof measureAll> => measureAll({ segments, others, space: parts.own.space }, state, replicas.self);
-    const promised = (): number => shards.list.reduce((sum, shard) => sum + shard.state.usage().reservedBytes, 0);
-    const capacity = await Capacity.open({ measure, promisedBytes: promised, clock, logger });
+    const reserved = new ReservedSpace(shards.list.map((shard) => shard.state));
+    const capacity = await Capacity.open({ measure, promisedBytes: () => reserved.bytes, clock, logger });
     const engine = new Engine(parts, { shards, segments, others, capacity, clusterId: options.clusterId });
     stack.move();
     try {

@@ -1,0 +1,31 @@
+/**
+ * The space that fallocate has reserved in all shards together. Every write needs this sum, so only
+ * the shards whose usage has changed are read again.
+ */
+import type { KvState } from "@cfs/namespace";
+
+type CountedState = Pick<KvState, "usage" | "onUsage">;
+
+export class ReservedSpace {
+  readonly #countedBytes: Map<CountedState, number> = new Map();
+  readonly #changed: CountedState[];
+  #bytes = 0;
+
+  constructor(states: readonly CountedState[]) {
+    this.#changed = [...states];
+    for (const state of states) {
+      state.onUsage = () => {
+        if (!this.#changed.includes(state)) this.#changed.push(state);
+      };
+    }
+  }
+
+  get bytes(): number {
+    for (let state = this.#changed.pop(); state !== undefined; state = this.#changed.pop()) {
+      const { reservedBytes } = state.usage();
+      this.#bytes += reservedBytes - (this.#countedBytes.get(state) ?? 0);
+      this.#countedBytes.set(state, reservedBytes);
+    }
+    return this.#bytes;
+  }
+}
