@@ -7,6 +7,9 @@ export type { Ring, RingEngine, RingOptions } from "./ring.ts";
 // Between processes of one machine
 export { localConnect, localPeerUid, LocalListener, LocalStream } from "./local.ts";
 export type { LocalListenerHandlers, LocalStreamHandlers } from "./local.ts";
+// Between machines
+export { WireSession } from "./wire.ts";
+export type { WireHeaders, WireLoss, WireOptions, WireStream } from "./wire.ts";
 export { exitAfter } from "./exit.ts";
 export { trimMemory } from "./memory.ts";
 export { SharedMemory } from "./shared-memory.ts";

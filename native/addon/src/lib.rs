@@ -16,3 +16,4 @@ mod shared;
 mod uv;
 mod views;
 mod watch;
+mod wire;

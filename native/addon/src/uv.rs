@@ -30,6 +30,7 @@ unsafe extern "C" {
     pub fn uv_close(handle: *mut UvPoll, callback: CloseCallback);
     pub fn uv_handle_get_data(handle: *const UvPoll) -> *mut c_void;
     pub fn uv_handle_set_data(handle: *mut UvPoll, data: *mut c_void);
+    pub fn uv_is_active(handle: *const UvPoll) -> c_int;
     pub fn uv_ref(handle: *mut UvPoll);
     pub fn uv_unref(handle: *mut UvPoll);
     pub fn uv_handle_size(kind: c_int) -> usize;

@@ -86,6 +86,12 @@ impl Watch {
         self.state.get() == State::Watching
     }
 
+    /// libuv stops a watch by itself when the descriptor reports an error.
+    pub fn is_active(&self) -> bool {
+        // SAFETY: the handle is initialised and not closing.
+        self.is_watching() && unsafe { uv::uv_is_active(self.handle) } != 0
+    }
+
     /// Begins, or goes on with other events. False once closed.
     pub fn start(&self, events: c_int) -> bool {
         if self.state.get() == State::Closed {

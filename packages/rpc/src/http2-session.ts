@@ -1,6 +1,7 @@
 /**
- * What both ends of an HTTP/2 session share: settings, windows, and opening one from the client's
- * side within a deadline.
+ * Opens connections within a deadline, and has the session on which a client makes admin calls.
+ * That session uses node:http2, because its messages are few and small. Servers and hot streams use
+ * native-session.ts.
  *
  * On this machine sessions are h2c: HTTP/2 with prior knowledge on plain TCP. Between machines they
  * use the sockets of security.ts.
@@ -8,11 +9,11 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import { connect as connectHttp2, constants } from "node:http2";
-import type { ClientHttp2Session, Http2Session, Settings } from "node:http2";
+import type { ClientHttp2Session, Settings } from "node:http2";
 import { connect as connectSocket } from "node:net";
 import type { Socket } from "node:net";
 import type { Clock } from "@cfs/core";
-import { keepAlive } from "./keep-alive.ts";
+import { KeepAlive } from "./keep-alive.ts";
 import { limits } from "./limits.ts";
 import { fromNodeError } from "./node-error.ts";
 import { connectSecurely } from "./security.ts";
@@ -29,7 +30,7 @@ export const grpcContentType = "application/grpc+proto";
 /** Of a unary call that a node passes on for somebody else. */
 export const forwardedHeader = "cfs-forwarded";
 
-export const sessionSettings: Readonly<Settings> = {
+const sessionSettings: Readonly<Settings> = {
   initialWindowSize: limits.streamWindowBytes,
   maxFrameSize: limits.http2FrameBytes,
   maxConcurrentStreams: limits.streamsPerSessionMax,
@@ -39,11 +40,7 @@ export const sessionSettings: Readonly<Settings> = {
 /**
  * Node refuses new streams when a session's buffers pass this; our own limits are reached first.
  */
-export const sessionMemoryMebi = 256;
-
-export function widenSession(session: Http2Session): void {
-  session.setLocalWindowSize(limits.sessionWindowBytes);
-}
+const sessionMemoryMebi = 256;
 
 /** A client's session and why it ended. */
 export interface OpenSession {
@@ -118,18 +115,19 @@ export async function openSession(parts: SessionParts, address: Address, options
   session.on("goaway", (code) => {
     if (code !== constants.NGHTTP2_NO_ERROR) failure ??= new CfsError("UNREACHABLE", `${peer} ended the session with HTTP/2 error ${code}`);
   });
-  widenSession(session);
-  if (options.keepAliveMs > 0) {
-    const stop = keepAlive({ session, peer, after: (delayMs, call) => parts.clock.after(delayMs, call) }, options.keepAliveMs, (reason) => {
-      failure ??= reason;
-      cut();
-    });
-    session.once("close", stop);
-  }
+  session.setLocalWindowSize(limits.sessionWindowBytes);
+  const onDead = (reason: CfsError): void => {
+    failure ??= reason;
+    cut();
+  };
+  const ping = (): void => void (session.destroyed || session.ping((error) => error === null && keepAlive.answered()));
+  const keepAlive: KeepAlive = new KeepAlive({ clock: parts.clock, peer, ping, onDead }, options);
+  session.once("goaway", () => keepAlive.peerIsGoing()).once("close", () => keepAlive.stop());
+  keepAlive.start();
   return { session, peer, failure: () => failure, cut };
 }
 
-function openSocket(
+export function openSocket(
   { security = null }: SessionParts,
   address: Address,
   doing: string,

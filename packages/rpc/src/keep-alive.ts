@@ -2,54 +2,67 @@
  * Finds out that the other end of an HTTP/2 session is dead although its socket says nothing (power
  * loss, a cut cable).
  *
- * Every `intervalMs` a PING is sent; if it is unanswered when the next is due, the session is
+ * Every `keepAliveMs` a PING is sent; if it is unanswered when the next is due, the session is
  * ended. The check runs after the loop has polled, so that a long pause of our own process is not
  * blamed on a peer whose answer already waits in the socket.
  *
- * A session whose other end said that it goes (GOAWAY) takes no pings any more (node:http2 cancels
- * them): it has one interval to end.
+ * A peer that has announced its end (GOAWAY) gets no more pings. It has one interval to end.
  */
 import { CfsError } from "@cfs/core";
-import type { Http2Session } from "node:http2";
+import type { Clock } from "@cfs/core";
 
 export interface KeepAliveParts {
-  readonly session: Http2Session;
+  readonly clock: Pick<Clock, "after">;
   readonly peer: string;
-  readonly after: (delayMs: number, callback: () => void) => () => void;
+  readonly ping: () => void;
+  /** Must end the session. */
+  readonly onDead: (reason: CfsError) => void;
 }
 
-/**
- * Runs until the session closes or `onDead` was called, which must end the session. Returns how to
- * stop.
- */
-export function keepAlive(parts: KeepAliveParts, intervalMs: number, onDead: (reason: CfsError) => void): () => void {
-  const { session, peer, after } = parts;
-  let isAnswered = true;
-  let isGoing = false;
-  let isStopped = false;
-  let cancel: () => void = () => {};
-  const check = (): void => {
-    if (isStopped || session.destroyed) return;
-    if (isGoing) {
-      onDead(new CfsError("TIMED_OUT", `${peer} announced its end, but did not close within ${intervalMs} ms`));
-      return;
+export class KeepAlive {
+  readonly #parts: KeepAliveParts;
+  readonly #intervalMs: number;
+  #isAnswered = true;
+  #state: "open" | "going" | "overdue" | "stopped" = "open";
+  #cancel: () => void = () => {};
+
+  /** With an interval of 0 it does nothing. */
+  constructor(parts: KeepAliveParts, { keepAliveMs }: { readonly keepAliveMs: number }) {
+    this.#parts = parts;
+    this.#intervalMs = keepAliveMs;
+  }
+
+  start(): void {
+    if (this.#intervalMs > 0) this.#cancel = this.#parts.clock.after(this.#intervalMs, () => setImmediate(() => this.#check()));
+  }
+
+  answered(): void {
+    this.#isAnswered = true;
+  }
+
+  peerIsGoing(): void {
+    if (this.#state === "open") this.#state = "going";
+  }
+
+  stop(): void {
+    this.#state = "stopped";
+    this.#cancel();
+  }
+
+  #check(): void {
+    if (this.#state === "stopped") return;
+    if (this.#state === "overdue") return this.#giveUp("announced its end, but did not close");
+    if (this.#state === "going") {
+      this.#state = "overdue";
+    } else {
+      if (!this.#isAnswered) return this.#giveUp("did not answer a keep-alive ping");
+      this.#isAnswered = false;
+      this.#parts.ping();
     }
-    isGoing = session.closed;
-    if (!isGoing && !isAnswered) {
-      onDead(new CfsError("TIMED_OUT", `${peer} did not answer a keep-alive ping within ${intervalMs} ms`));
-      return;
-    }
-    if (!isGoing) {
-      isAnswered = false;
-      session.ping((error) => {
-        if (error === null) isAnswered = true;
-      });
-    }
-    cancel = after(intervalMs, () => setImmediate(check));
-  };
-  cancel = after(intervalMs, () => setImmediate(check));
-  return () => {
-    isStopped = true;
-    cancel();
-  };
+    this.start();
+  }
+
+  #giveUp(why: string): void {
+    this.#parts.onDead(new CfsError("TIMED_OUT", `${this.#parts.peer} ${why} within ${this.#intervalMs} ms`));
+  }
 }

@@ -15,6 +15,7 @@ import { LocalStream } from "@cfs/native";
 import { grpcPrefixBytes, trailersFlag } from "./batch-format.ts";
 import { errorOfTrailers, trailersOf } from "./grpc-status.ts";
 import { limits } from "./limits.ts";
+import { deliverRead } from "./stream-connection.ts";
 import type { HotStreamEnd, StreamHandlers } from "./stream-connection.ts";
 import { streamServices } from "./transport.ts";
 import type { StreamService } from "./transport.ts";
@@ -28,7 +29,6 @@ const requests: ReadonlyMap<StreamService, Buffer> = new Map(
 /** A gRPC message of no bytes. */
 const signOfLife: Buffer = Buffer.alloc(grpcPrefixBytes);
 const nothing: Uint8Array = new Uint8Array(0);
-const wholeCopyBytesMax = 4_096;
 
 interface Outgoing {
   readonly views: readonly Uint8Array[];
@@ -200,17 +200,9 @@ export class LocalEnd implements HotStreamEnd {
   }
 
   #deliver(filledBytes: number, piece: Buffer): void {
-    const handlers = this.#handlers;
-    if (handlers === null) return;
-    if (filledBytes > 0) handlers.filled(filledBytes);
-    if (piece.length > 0 && !this.#isClosed) {
-      // One copy of small requests and replies is cheaper than one of each head.
-      const isSmall = piece.length <= wholeCopyBytesMax;
-      handlers.data(isSmall ? Buffer.from(piece) : piece, !isSmall);
-    }
-    if (this.#isClosed) return;
-    const room = handlers.room();
-    if (room !== null) this.#stream.aim(room);
+    if (this.#handlers === null || this.#isClosed) return;
+    const room = deliverRead(this.#handlers, filledBytes, piece);
+    if (room !== null && !this.#isClosed) this.#stream.aim(room);
   }
 
   #takePreface(piece: Buffer): Buffer {

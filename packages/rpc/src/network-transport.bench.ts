@@ -1,17 +1,20 @@
 /**
- * What the HTTP/2 transport costs: two processes on loopback, the parent as client, a child as
+ * What HTTP/2 over TLS costs: two processes on loopback, the parent as client, a child as
  * server.
  *
  * Prints calls/s, CPU µs per call (both processes) and latency for 64-byte requests with 64-byte
  * replies at 1, 16 and 64 in flight, and GiB/s and CPU s per GiB of 1 MiB payloads in each
  * direction. The first run of each is for warming up.
  * Run: node --conditions=cfs-source packages/rpc/src/network-transport.bench.ts [--only small|bulk]
- * [--profile DIR]
+ * [--local] [--profile DIR]
  */
 import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { fileURLToPath } from "node:url";
 import { NetworkTransport } from "./network-transport.ts";
+import { RpcServer } from "./rpc-server.ts";
+import type { Credentials } from "./security.ts";
+import { SecureParts } from "./testing/secure-parts.ts";
 import { machineClock } from "./testing/clock.ts";
 import type { Connection, PayloadPool } from "./transport.ts";
 
@@ -33,10 +36,10 @@ function recyclingPool(): PayloadPool {
 
 async function serve(): Promise<void> {
   const pool = recyclingPool();
-  const transport = new NetworkTransport({ clock: machineClock, pool });
+  const cluster = await SecureParts.create();
   const block = Buffer.alloc(mebi, 7);
   const reply = Buffer.alloc(64);
-  const listener = await transport.listen({ host: "127.0.0.1", port: 0 }, (connection) => {
+  const onConnection = (connection: Connection): void => {
     connection.onClosed = () => {};
     connection.onFrames = (frames) => {
       for (const { head, payload } of frames) {
@@ -45,10 +48,12 @@ async function serve(): Promise<void> {
         if (payload.length > 0) pool.release(payload);
       }
     };
-  });
+  };
+  const parts = { clock: machineClock, pool, security: cluster.server };
+  const listener = await RpcServer.listen(parts, { host: "127.0.0.1", port: 0 }, { onConnection, routes: [] });
   process.on("message", () => process.send?.(cpuMicros()));
   process.on("disconnect", () => process.exit(0));
-  process.send?.(listener.address.port);
+  process.send?.({ port: listener.address.port, credentials: await cluster.credentials("client", "a") });
 }
 
 function cpuMicros(): number {
@@ -56,8 +61,8 @@ function cpuMicros(): number {
   return user + system;
 }
 
-function nextMessage(child: ChildProcess): Promise<number> {
-  return new Promise((resolve) => child.once("message", (message) => resolve(message as number)));
+function nextMessage<Message>(child: ChildProcess): Promise<Message> {
+  return new Promise((resolve) => child.once("message", (message) => resolve(message as Message)));
 }
 
 async function childCpu(child: ChildProcess): Promise<number> {
@@ -122,9 +127,11 @@ async function drive(): Promise<void> {
   const profileAt = process.argv.indexOf("--profile");
   const execArgv = profileAt < 0 ? process.execArgv : [...process.execArgv, "--cpu-prof", `--cpu-prof-dir=${process.argv[profileAt + 1]}`];
   const child = fork(fileURLToPath(import.meta.url), ["--serve"], { execArgv });
-  const port = await nextMessage(child);
+  const { port, credentials } = await nextMessage<{ port: number; credentials: Credentials }>(child);
   const pool = recyclingPool();
-  const connection = await new NetworkTransport({ clock: machineClock, pool }).connect({ host: "127.0.0.1", port }, { timeoutMs: 5000 });
+  const parts = { clock: machineClock, pool, security: () => ({ credentials, check: () => undefined }) };
+  const transport = new NetworkTransport(parts, { isLocalPreferred: process.argv.includes("--local") });
+  const connection = await transport.connect({ host: "127.0.0.1", port }, { timeoutMs: 5000 });
   connection.onClosed = () => {};
   if (only !== "bulk") await small(child, connection, pool);
   if (only !== "small") await bulk(child, connection, pool);
@@ -154,8 +161,8 @@ async function bulk(child: ChildProcess, connection: Connection, pool: PayloadPo
   for (const [name, kind, payload, count] of [
     ["up", sink, [block], 2048],
     ["down", source, [], 2048],
-    ["up", sink, [block], 8192],
-    ["down", source, [], 8192],
+    ["up", sink, [block], 4096],
+    ["down", source, [], 4096],
   ] as const) {
     const { seconds, cpuSeconds } = await measure(child, () => closedLoop(connection, pool, 8, count, kind, [...payload]));
     console.log(`bulk ${name}: ${(count / 1024 / seconds).toFixed(2)} GiB/s, ${(cpuSeconds / (count / 1024)).toFixed(2)} CPU s/GiB`);

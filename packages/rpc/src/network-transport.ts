@@ -11,12 +11,10 @@ import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { localConnect } from "@cfs/native";
 import { closeSync } from "node:fs";
-import { constants } from "node:http2";
-import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
-import { errorOfTrailers } from "./grpc-status.ts";
-import { Http2End } from "./http2-end.ts";
-import { grpcContentType, openSession, streamPath, withDeadline } from "./http2-session.ts";
-import type { OpenSession } from "./http2-session.ts";
+import type { Socket } from "node:net";
+import { ClientEnd } from "./http2-end.ts";
+import { grpcContentType, openSocket, streamPath, withDeadline } from "./http2-session.ts";
+import { NativeSession } from "./native-session.ts";
 import type { ClientSecurity } from "./security.ts";
 import { LocalEnd } from "./local-end.ts";
 import { isSameUser, localConnectName } from "./local-socket.ts";
@@ -72,17 +70,12 @@ export class NetworkTransport implements Transport {
     const security = this.#security();
     const local = await this.#connectLocally(address, options, security !== null);
     if (local !== null) return local;
-    const startMs = this.#clock.monotonicMs();
-    const open = await openSession({ clock: this.#clock, security }, address, { ...options, keepAliveMs: this.#keepAliveMs });
-    const timeoutMs = Math.max(1, options.timeoutMs - (this.#clock.monotonicMs() - startMs));
-    try {
-      return await withDeadline(this.#clock, { ...options, timeoutMs }, `cannot connect to ${open.peer}`, () =>
-        this.#openStream(open, options.service ?? "Session"),
-      );
-    } catch (error) {
-      open.cut();
-      throw error;
-    }
+    const peer = addressText(address);
+    const doing = `cannot connect to ${peer}`;
+    return await withDeadline(this.#clock, options, doing, async (onCancel) => {
+      const socket = await openSocket({ clock: this.#clock }, address, doing, onCancel);
+      return await this.#openStream({ socket, peer, security }, options.service ?? "Session", onCancel);
+    });
   }
 
   listen(address: Address, onConnection: OnConnection): Promise<Listener> {
@@ -119,73 +112,41 @@ export class NetworkTransport implements Transport {
     return connection;
   }
 
-  #openStream(open: OpenSession, service: StreamService): Promise<Connection> {
+  #openStream(
+    parts: { readonly socket: Socket; readonly peer: string; readonly security: ClientSecurity | null },
+    service: StreamService,
+    onCancel: (run: () => void) => void,
+  ): Promise<Connection> {
+    const { peer, security } = parts;
     const { promise, resolve, reject } = Promise.withResolvers<Connection>();
-    const stream = open.session.request(
-      { ":method": "POST", ":path": streamPath(service), "content-type": grpcContentType, te: "trailers" },
-      { endStream: false },
+    const call = (): void => {
+      const target = {
+        ":method": "POST",
+        ":scheme": security === null ? "http" : "https",
+        ":authority": peer,
+        ":path": streamPath(service),
+      };
+      const stream = session.request({ ...target, "content-type": grpcContentType, te: "trailers" });
+      const end = new ClientEnd(stream, session, (refusal) => (refusal === null ? resolve(connection) : session.cut(refusal)));
+      const connection: Connection = new StreamConnection(
+        { end, pool: this.#pool, peer, after: (delayMs, run) => this.#clock.after(delayMs, run) },
+        { closeTimeoutMs: this.#closeTimeoutMs },
+      );
+    };
+    const session: NativeSession = new NativeSession(
+      {
+        ...parts,
+        clock: this.#clock,
+        onRequest: null,
+        onClosed: () => reject(session.failure ?? new CfsError("UNREACHABLE", `${peer} closed the connection before it answered`)),
+        onOpened(chain) {
+          security?.check(chain);
+          call();
+        },
+      },
+      { keepAliveMs: this.#keepAliveMs },
     );
-    const end = new ClientEnd(stream, open);
-    const connection = new StreamConnection(
-      { end, pool: this.#pool, peer: open.peer, after: (delayMs, call) => this.#clock.after(delayMs, call) },
-      { closeTimeoutMs: this.#closeTimeoutMs },
-    );
-    stream.once("response", (headers) => {
-      const refusal = refusalOf(headers, open.peer);
-      if (refusal === null) resolve(connection);
-      else reject(refusal);
-    });
-    stream.once("close", () => {
-      const cause = end.reason();
-      reject(cause ?? new CfsError("UNREACHABLE", `${open.peer} closed the connection before it answered`));
-    });
+    onCancel(() => session.cut());
     return promise;
-  }
-}
-
-/** Why the response is not that of a cfs server, or null. */
-function refusalOf(headers: IncomingHttpHeaders & { ":status"?: number | undefined }, peer: string): CfsError | null {
-  if (headers["grpc-status"] !== undefined && headers["grpc-status"] !== "0") {
-    return errorOfTrailers(headers, `${peer} refused the connection`);
-  }
-  if (headers[":status"] !== 200 || headers["content-type"]?.startsWith("application/grpc") !== true) {
-    return new CfsError("UNREACHABLE", `${peer} is not a cfs server: it answered with HTTP status ${headers[":status"]}`);
-  }
-  return null;
-}
-
-/** The client's end: half-closes, and reads how the call ended from trailers. */
-class ClientEnd extends Http2End<ClientHttp2Stream> {
-  readonly #open: OpenSession;
-  #trailers: IncomingHttpHeaders | null = null;
-  #hasFinished = false;
-
-  constructor(stream: ClientHttp2Stream, open: OpenSession) {
-    super(stream);
-    this.#open = open;
-    stream.on("trailers", (trailers) => (this.#trailers = trailers));
-  }
-
-  finish(error: CfsError | null): void {
-    this.#hasFinished = true;
-    if (error === null) this.stream.end();
-    else this.stream.close(constants.NGHTTP2_CANCEL);
-  }
-
-  cut(): void {
-    this.#open.cut();
-  }
-
-  reason(): CfsError | null {
-    const { peer } = this.#open;
-    if (this.#trailers !== null) return errorOfTrailers(this.#trailers, `${peer} closed the connection`);
-    const failure = this.#open.failure();
-    if (failure !== null) return failure;
-    if (this.#hasFinished && this.stream.rstCode === constants.NGHTTP2_NO_ERROR) return null;
-    return new CfsError("UNREACHABLE", `the connection to ${peer} was lost`);
-  }
-
-  released(): void {
-    if (!this.#open.session.destroyed) this.#open.session.close();
   }
 }

@@ -7,6 +7,9 @@
 import { CfsError } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
 
+export const notTlsText = "the peer does not use TLS, so it does not belong to the cluster that this user knows";
+export const notHttp2Text = "the peer does not speak HTTP/2 as a cfs server does";
+
 const byNodeCode: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
   ["ECONNREFUSED", ["UNREACHABLE", "connection refused: nothing listens there"]],
   ["ECONNRESET", ["UNREACHABLE", "the peer reset the connection"]],
@@ -24,11 +27,8 @@ const byNodeCode: ReadonlyMap<string, readonly [ErrorCode, string]> = new Map([
   ["EPERM", ["ACCESS_DENIED", "the firewall or a policy forbids it"]],
   ["EMFILE", ["AGAIN", "too many open files in this process"]],
   ["ENFILE", ["AGAIN", "too many open files on this machine"]],
-  [
-    "ERR_SSL_WRONG_VERSION_NUMBER",
-    ["KEY_REJECTED", "the server does not use TLS, so it is not the cluster that this user knows at this address"],
-  ],
-  ["ERR_HTTP2_ERROR", ["UNREACHABLE", "the peer does not speak HTTP/2 as a cfs server does"]],
+  ["ERR_SSL_WRONG_VERSION_NUMBER", ["KEY_REJECTED", notTlsText]],
+  ["ERR_HTTP2_ERROR", ["UNREACHABLE", notHttp2Text]],
   ["ERR_HTTP2_SESSION_ERROR", ["UNREACHABLE", "the peer ended the HTTP/2 session with an error"]],
   ["ERR_HTTP2_STREAM_ERROR", ["UNREACHABLE", "the peer reset the stream"]],
   ["ERR_HTTP2_STREAM_CANCEL", ["UNREACHABLE", "the stream was cancelled with its session"]],

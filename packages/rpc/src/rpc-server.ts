@@ -7,23 +7,21 @@
  * tells peers to go (GOAWAY), and cuts what is left after `closeTimeoutMs`.
  * Invariant: after `close` resolves no socket, stream or timer of this server is left.
  */
-import { CfsError } from "@cfs/core";
+import { assert, CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { PeerIdentity } from "@cfs/trust";
-import { constants, performServerHandshake } from "node:http2";
-import type { IncomingHttpHeaders, ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import { createServer } from "node:net";
 import type { Server, Socket } from "node:net";
 import { LocalListener } from "@cfs/native";
+import type { WireHeaders, WireStream } from "@cfs/native";
 import { trailersOf } from "./grpc-status.ts";
-import { Http2End } from "./http2-end.ts";
-import { grpcContentType, sessionMemoryMebi, sessionSettings, streamPath, widenSession } from "./http2-session.ts";
-import { keepAlive } from "./keep-alive.ts";
+import { ServerEnd } from "./http2-end.ts";
+import { grpcContentType, streamPath } from "./http2-session.ts";
 import { limits } from "./limits.ts";
 import { LocalEnd } from "./local-end.ts";
 import { isSameUser, localListenName } from "./local-socket.ts";
+import { NativeSession } from "./native-session.ts";
 import { fromNodeError } from "./node-error.ts";
-import { createSecureServer } from "./security.ts";
 import type { KnownPeer, ServerSecurity } from "./security.ts";
 import { StreamConnection } from "./stream-connection.ts";
 import { addressText, plainPayloadPool, streamServices } from "./transport.ts";
@@ -37,6 +35,13 @@ export interface RpcServerParts {
   readonly security?: ServerSecurity | null;
 }
 
+export interface IncomingCall {
+  readonly stream: WireStream;
+  readonly headers: WireHeaders;
+  readonly peer: string;
+  readonly identity: PeerIdentity | null;
+}
+
 /** One method of a unary or server-streaming service; made by `serveUnary`. */
 export interface Route {
   /** "/package.Service/Method" */
@@ -45,7 +50,7 @@ export interface Route {
    * Answers the call; the promise settles when it is over and never rejects. `signal` aborts when
    * the server closes.
    */
-  serve(stream: ServerHttp2Stream, headers: IncomingHttpHeaders, signal: AbortSignal, identity: PeerIdentity | null): Promise<void>;
+  serve(call: IncomingCall, signal: AbortSignal): Promise<void>;
 }
 
 export interface RpcServerOptions {
@@ -61,13 +66,13 @@ export interface RpcServerOptions {
 
 /** Where no descriptors are left a waiting connection is looked at again after this. */
 const acceptAgainMs = 1_000;
+/** A peer that is slower holds a socket for nothing. */
+const handshakeMs = 10_000;
 const serviceByPath: ReadonlyMap<string, StreamService> = new Map(streamServices.map((service) => [streamPath(service), service]));
 
 export class RpcServer implements Listener {
   readonly #server: Server;
-  /** Shows a new certificate to who connects from now on. */
-  readonly renew: () => void;
-  readonly #isSecure: boolean;
+  readonly #security: ServerSecurity | null;
   /** For clients on this machine; null where there is none. */
   #local: LocalListener | null = null;
   readonly #clock: Clock;
@@ -77,7 +82,8 @@ export class RpcServer implements Listener {
   readonly #keepAliveMs: number;
   readonly #closeTimeoutMs: number;
   readonly #connectionsMax: number;
-  readonly #sessions: Map<ServerHttp2Session, SessionRecord> = new Map();
+  /** The owner is null on a plain connection, and during the handshake. */
+  readonly #sessions: Map<NativeSession, KnownPeer | null> = new Map();
   readonly #connections: Set<StreamConnection> = new Set();
   readonly #calls: Set<Promise<void>> = new Set();
   readonly #closing: AbortController = new AbortController();
@@ -98,17 +104,8 @@ export class RpcServer implements Listener {
     this.#keepAliveMs = options.keepAliveMs ?? 5000;
     this.#closeTimeoutMs = options.closeTimeoutMs ?? 2000;
     this.#connectionsMax = options.connectionsMax ?? limits.connectionsMax;
-    const { security = null } = parts;
-    this.#isSecure = security !== null;
-    if (security === null) {
-      this.#server = createServer({ noDelay: true }, (socket) => this.#accept(socket, remoteOf(socket), null));
-      this.renew = () => undefined;
-    } else {
-      const secure = createSecureServer(security, (socket, known) => this.#accept(socket, remoteOf(socket), known), remoteOf);
-      this.#server = secure;
-      this.renew = () => secure.renew();
-    }
-    this.#server.maxConnections = this.#connectionsMax;
+    this.#security = parts.security ?? null;
+    this.#server = createServer({ pauseOnConnect: true }, (socket) => this.#accept(socket));
   }
 
   get address(): Address {
@@ -152,65 +149,67 @@ export class RpcServer implements Listener {
     const stopped = new Promise<void>((resolve) => this.#server.close(() => resolve()));
     this.#local?.close();
     const cancelCut = this.#clock.after(this.#closeTimeoutMs, () => {
-      for (const record of this.#sessions.values()) record.cut();
+      for (const session of this.#sessions.keys()) session.cut();
     });
     this.#closing.abort(new CfsError("UNREACHABLE", `the server at ${addressText(this.#address)} is closing`));
     await Promise.all([...this.#connections].map((connection) => connection.close()));
     await Promise.all(this.#calls);
-    for (const session of this.#sessions.keys()) session.close();
-    await stopped;
+    for (const session of this.#sessions.keys()) session.goAway();
+    await Promise.all([stopped, ...[...this.#sessions.keys()].map((session) => session.closed)]);
     cancelCut();
   }
 
   /** Ends the connections whose owners have no access any more. */
   recheck(): void {
-    for (const record of this.#sessions.values()) {
-      const reason = record.known?.farewell() ?? null;
-      if (reason === null) continue;
-      record.failure ??= reason;
-      record.cut();
+    for (const [session, known] of this.#sessions) {
+      const reason = known?.farewell() ?? null;
+      if (reason !== null) session.cut(reason);
     }
   }
 
-  /** `peer` is null when it is gone already. */
-  #accept(socket: Socket, peer: string | null, known: KnownPeer | null): void {
-    if (this.#closing.signal.aborted || peer === null) {
+  #accept(socket: Socket): void {
+    const peer = remoteOf(socket);
+    if (this.#closing.signal.aborted || peer === null || this.#sessions.size >= this.#connectionsMax) {
       socket.destroy();
       return;
     }
-    const session = performServerHandshake(socket, { settings: sessionSettings, maxSessionMemory: sessionMemoryMebi });
-    const record: SessionRecord = {
-      peer,
-      known,
-      failure: null,
-      cut() {
-        session.destroy();
-        socket.destroy();
+    try {
+      this.#beginSession(socket, peer);
+    } catch (reason) {
+      // For example, no descriptor was left. The socket is closed, and the peer tries again.
+      this.#security?.failed(CfsError.from(reason).text, peer);
+    }
+  }
+
+  #beginSession(socket: Socket, peer: string): void {
+    const security = this.#security;
+    const session: NativeSession = new NativeSession(
+      {
+        clock: this.#clock,
+        socket,
+        peer,
+        security,
+        onOpened: ([certificate = null]) => {
+          cancelCut();
+          this.#sessions.set(session, security?.meet(certificate, peer) ?? null);
+        },
+        onRequest: (stream, headers) => this.#dispatch(session, stream, headers),
+        onClosed: () => {
+          cancelCut();
+          if (this.#sessions.get(session) === null)
+            security?.failed(session.failure?.text ?? "the connection ended in the handshake", peer);
+          this.#sessions.delete(session);
+        },
       },
-    };
-    this.#sessions.set(session, record);
-    session.on("error", (error) => {
-      record.failure ??= fromNodeError(error, `the session with ${peer} failed`);
-      record.cut();
-    });
-    session.on("stream", (stream, headers) => this.#dispatch(record, stream, headers));
-    let stopPings = (): void => {};
-    session.on("close", () => {
-      stopPings();
-      this.#sessions.delete(session);
-    });
-    widenSession(session);
-    if (this.#keepAliveMs === 0) return;
-    const after = (delayMs: number, call: () => void): (() => void) => this.#clock.after(delayMs, call);
-    stopPings = keepAlive({ session, peer, after }, this.#keepAliveMs, (reason) => {
-      record.failure ??= reason;
-      record.cut();
-    });
+      { keepAliveMs: this.#keepAliveMs },
+    );
+    const cancelCut = this.#clock.after(handshakeMs, () => session.cut(new CfsError("TIMED_OUT", `no handshake within ${handshakeMs} ms`)));
+    this.#sessions.set(session, null);
   }
 
   #acceptLocal(fd: number): void {
     const peer = "local";
-    const isWelcome = !this.#isSecure || isSameUser(fd);
+    const isWelcome = this.#security === null || isSameUser(fd);
     const after = (delayMs: number, call: () => void): (() => void) => this.#clock.after(delayMs, call);
     const onReleased = (): void => void this.#connections.delete(connection);
     const end = new LocalEnd({ fd, peer, after, onReleased, service: null }, { keepAliveMs: this.#keepAliveMs });
@@ -235,41 +234,43 @@ export class RpcServer implements Listener {
     );
   }
 
-  #dispatch(record: SessionRecord, stream: ServerHttp2Stream, headers: IncomingHttpHeaders): void {
+  #dispatch(session: NativeSession, stream: WireStream, headers: WireHeaders): void {
+    const known = this.#sessions.get(session) ?? null;
+    assert(known !== null || this.#security === null, "a secure server knows the owner of each call");
+    const identity = known?.identity ?? null;
     const path = String(headers[":path"]);
     const route = this.#routes.get(path);
     const service = serviceByPath.get(path);
     if (headers["content-type"]?.startsWith("application/grpc") !== true) {
-      stream.on("error", () => {}); // The peer is told below; that it went away meanwhile changes nothing.
-      stream.respond({ ":status": 415 }, { endStream: true });
+      stream.respond({ ":status": "415" }, { hasBody: false });
+      stream.resume();
       return;
     }
-    const refusal = this.#closing.signal.aborted
-      ? new CfsError("UNREACHABLE", "this server is closing")
-      : (record.known?.refusal(path) ?? null);
+    const refusal = this.#closing.signal.aborted ? new CfsError("UNREACHABLE", "this server is closing") : (known?.refusal(path) ?? null);
     if (refusal !== null) {
       refuse(stream, refusal);
     } else if (service !== undefined) {
-      this.#connect(record, stream, service);
+      this.#connect(session, stream, identity, service);
     } else if (route === undefined) {
       refuse(stream, new CfsError("NOT_IMPLEMENTED", `there is no method ${path}`));
     } else {
-      const identity = record.known?.identity ?? null;
-      const call = route.serve(stream, headers, this.#closing.signal, identity).finally(() => this.#calls.delete(call));
+      const call = route
+        .serve({ stream, headers, peer: session.peer, identity }, this.#closing.signal)
+        .finally(() => this.#calls.delete(call));
       this.#calls.add(call);
     }
   }
 
-  #connect(record: SessionRecord, stream: ServerHttp2Stream, service: StreamService): void {
-    const { peer, known } = record;
-    const end = new ServerEnd(stream, record, () => this.#connections.delete(connection));
+  #connect(session: NativeSession, stream: WireStream, identity: PeerIdentity | null, service: StreamService): void {
+    const { peer } = session;
+    const end = new ServerEnd(stream, session, () => this.#connections.delete(connection));
     const after = (delayMs: number, call: () => void): (() => void) => this.#clock.after(delayMs, call);
     const connection: StreamConnection = new StreamConnection(
-      { end, pool: this.#pool, peer, identity: known?.identity ?? null, after },
+      { end, pool: this.#pool, peer, identity, after },
       { closeTimeoutMs: this.#closeTimeoutMs },
     );
     this.#connections.add(connection);
-    stream.respond({ ":status": 200, "content-type": grpcContentType }, { waitForTrailers: true });
+    stream.respond({ ":status": "200", "content-type": grpcContentType }, { hasBody: true });
     this.#onConnection(connection, service);
   }
 }
@@ -278,63 +279,8 @@ function remoteOf({ remoteAddress, remotePort }: Socket): string | null {
   return remoteAddress === undefined ? null : addressText({ host: remoteAddress, port: remotePort ?? 0 });
 }
 
-interface SessionRecord {
-  readonly peer: string;
-  /** Null on a plain connection. */
-  readonly known: KnownPeer | null;
-  failure: CfsError | null;
-  /** Ends it now, whatever waits; `session.destroy()` alone would wait for a silent peer. */
-  cut(): void;
-}
-
 /** Answers with a status and nothing else. */
-export function refuse(stream: ServerHttp2Stream, error: CfsError): void {
-  stream.on("error", () => {}); // The peer is told below; that it went away meanwhile changes nothing.
-  if (stream.destroyed || stream.closed) return;
-  stream.respond({ ":status": 200, "content-type": grpcContentType, ...trailersOf(error) }, { endStream: true });
+export function refuse(stream: WireStream, error: CfsError): void {
+  stream.respond({ ":status": "200", "content-type": grpcContentType, ...trailersOf(error) }, { hasBody: false });
   stream.resume();
-}
-
-/** The server's end: says in trailers how the call ended. */
-class ServerEnd extends Http2End<ServerHttp2Stream> {
-  readonly #session: SessionRecord;
-  readonly #onReleased: () => void;
-  #error: CfsError | null = null;
-  #hasSentTrailers = false;
-  #hasPeerEnded = false;
-
-  constructor(stream: ServerHttp2Stream, session: SessionRecord, onReleased: () => void) {
-    super(stream);
-    this.#session = session;
-    this.#onReleased = onReleased;
-    stream.on("end", () => (this.#hasPeerEnded = true));
-    stream.on("wantTrailers", () => {
-      if (stream.destroyed) return;
-      this.#hasSentTrailers = true;
-      stream.sendTrailers(trailersOf(this.#error));
-    });
-  }
-
-  finish(error: CfsError | null): void {
-    this.#error = error;
-    this.stream.end();
-  }
-
-  /**
-   * The session goes with it: a peer that does not end its stream is not waited for with its other
-   * calls either.
-   */
-  cut(): void {
-    this.#session.cut();
-  }
-
-  reason(): CfsError | null {
-    if (this.#session.failure !== null) return this.#session.failure;
-    const isClean = this.#hasPeerEnded && this.#hasSentTrailers && this.stream.rstCode === constants.NGHTTP2_NO_ERROR;
-    return isClean ? null : new CfsError("UNREACHABLE", `the connection from ${this.#session.peer} was lost`);
-  }
-
-  released(): void {
-    this.#onReleased();
-  }
 }

@@ -1,6 +1,8 @@
 /** TLS between machines: who gets in, who does not, and what each hears. */
+import { createPrivateKey, hash, randomBytes } from "node:crypto";
 import { connect as connectHttp2 } from "node:http2";
-import { connect as connectTls } from "node:tls";
+import type { AddressInfo } from "node:net";
+import { connect as connectTls, createServer as createTlsServer } from "node:tls";
 import { CfsError } from "@cfs/core";
 import { accessOf } from "@cfs/trust";
 import protobuf from "protobufjs";
@@ -86,6 +88,49 @@ test("who comes without a certificate, with a foreign one or in another role is 
 test("a client sends nothing to a server of another cluster", async () => {
   const own = await stranger.credentials("client", "a");
   await expect(status(stranger.client(own))).rejects.toThrow(/^KEY_REJECTED: .*another cluster/);
+});
+
+test("a hot stream sends nothing to a server of another cluster", async () => {
+  const own = { ...(await cluster.credentials("client", "a")), authorities: stranger.server.credentials.authorities };
+  await expect(connect(cluster.client(own))).rejects.toThrow(/^KEY_REJECTED: .*another cluster/);
+  await server.close();
+  expect(await Promise.race([accepted.promise, Promise.resolve("no call")])).toBe("no call");
+});
+
+/** It has the public part of the real key, so that OpenSSL pairs it with the certificate. */
+function forged(key: string): string {
+  const der = createPrivateKey(key).export({ type: "sec1", format: "der" }).fill(7, 10, 30);
+  return createPrivateKey({ key: der, type: "sec1", format: "der" }).export({ type: "pkcs8", format: "pem" });
+}
+
+test("a copied certificate without its key is rejected, by a server and by a client", async () => {
+  const own = await cluster.credentials("client", "a");
+  await expect(status(cluster.client({ ...own, key: forged(own.key) }))).rejects.toBeInstanceOf(CfsError);
+  expect(cluster.failures.join()).toMatch(/BadSignature/);
+  const { key, certificate } = cluster.server.credentials;
+  await using impostor = createTlsServer({ key: forged(key), cert: certificate, ALPNProtocols: ["h2"] });
+  await new Promise<void>((resolve) => impostor.listen(0, "127.0.0.1", resolve));
+  const address = { host: "127.0.0.1", port: (impostor.address() as AddressInfo).port };
+  const transport = new NetworkTransport({ ...parts, security: () => cluster.client(own) });
+  await expect(transport.connect(address, { timeoutMs })).rejects.toThrow(/BadSignature/);
+});
+
+test("payloads of all sizes come back unchanged to a receiver that pauses", async () => {
+  const connection = await connect(cluster.client(await cluster.credentials("client", "a")));
+  const source = randomBytes(4 << 20);
+  const payloads = Array.from({ length: 138 }, (_, at) => source.subarray(at % 5, 2 ** ((at * 7) % 23) + (at % 3)));
+  const received: string[] = [];
+  await new Promise((resolve, reject) => {
+    connection.onClosed = reject;
+    connection.onFrames = (frames) => {
+      if (received.push(...frames.map(({ payload }) => hash("sha1", payload))) === payloads.length) resolve(null);
+      connection.pause();
+      setImmediate(() => connection.resume());
+    };
+    for (const payload of payloads) connection.send({ head: Buffer.from("x"), payload: [payload] });
+  });
+  expect(received).toEqual(payloads.map((payload) => hash("sha1", payload)));
+  await connection.close();
 });
 
 test("a revoked client loses its open connection, and gets no other", async () => {

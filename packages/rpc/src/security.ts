@@ -1,18 +1,18 @@
 /**
- * The one place where connections between machines are secured: TLS 1.3, and a certificate at both
- * ends.
+ * How connections between machines are secured: TLS 1.3, and a certificate at both ends. Servers
+ * and hot streams use rustls (native-session.ts). A client of admin calls uses node:tls.
  *
  * TLS proves here that the other end has the key of the certificate that it shows. Whose
  * certificate that is, and what its owner may do, is decided by the ports: `ServerSecurity` and
- * `ClientSecurity`. OpenSSL's own verdict is not asked for, because it would end a connection
+ * `ClientSecurity`. A library's verdict is not asked for, because it would end a connection
  * without a word on why, and because a machine that enrols has no certificate yet.
  * Invariant: a client sends nothing before `check` has accepted the server. A server answers no
  * call that `refusal` rejects.
  */
 import type { X509Certificate } from "node:crypto";
-import type { Server, Socket } from "node:net";
-import { connect as connectTls, createServer as createTlsServer } from "node:tls";
-import type { SecureContextOptions, TLSSocket, TlsOptions } from "node:tls";
+import type { Socket } from "node:net";
+import { connect as connectTls } from "node:tls";
+import type { SecureContextOptions, TLSSocket } from "node:tls";
 import type { CfsError } from "@cfs/core";
 import type { PeerIdentity } from "@cfs/trust";
 import type { Address } from "./transport.ts";
@@ -44,6 +44,7 @@ export interface KnownPeer {
 }
 
 export interface ServerSecurity {
+  /** The server reads this for each connection, so a renewed certificate counts at once. */
   readonly credentials: Credentials;
   /** `certificate`: what the peer has shown and has the key of. */
   meet(certificate: X509Certificate | null, peer: string): KnownPeer;
@@ -52,40 +53,16 @@ export interface ServerSecurity {
 }
 
 const protocol = "h2";
-/** A peer that is slower holds a socket for nothing. */
-const handshakeMs = 10_000;
 /** Certificates that one end sends along with its own, at most. */
-const chainMax = 4;
+export const chainMax = 4;
 
-function contextOf({ key, certificate, authorities }: Credentials): SecureContextOptions {
-  const [issuer = ""] = authorities;
-  // With its issuer, by which machines that enrol know the cluster.
-  return { key, cert: `${certificate.trimEnd()}\n${issuer}`, ca: [...authorities], minVersion: "TLSv1.3" };
+/** The certificate and its issuer, by which machines that enrol recognise the cluster. */
+export function chainText({ certificate, authorities: [issuer = ""] }: Credentials): string {
+  return `${certificate.trimEnd()}\n${issuer}`;
 }
 
-/** `peerOf`: null when the socket has no other end any more. */
-export function createSecureServer(
-  security: ServerSecurity,
-  onPeer: (socket: Socket, peer: KnownPeer) => void,
-  peerOf: (socket: Socket) => string | null,
-): Server & { renew(): void } {
-  const options: TlsOptions = {
-    ...contextOf(security.credentials),
-    ALPNProtocols: [protocol],
-    requestCert: true,
-    rejectUnauthorized: false,
-    handshakeTimeout: handshakeMs,
-    noDelay: true,
-  };
-  const server = createTlsServer(options, (socket) => {
-    socket.on("error", () => socket.destroy());
-    onPeer(socket, security.meet(socket.getPeerX509Certificate() ?? null, peerOf(socket) ?? "unknown"));
-  });
-  server.on("tlsClientError", (reason, socket) => {
-    security.failed((reason as NodeJS.ErrnoException).code ?? reason.message, peerOf(socket) ?? "unknown");
-    socket.destroy();
-  });
-  return Object.assign(server, { renew: () => server.setSecureContext(contextOf(security.credentials)) });
+function contextOf(credentials: Credentials): SecureContextOptions {
+  return { key: credentials.key, cert: chainText(credentials), ca: [...credentials.authorities], minVersion: "TLSv1.3" };
 }
 
 function chainOf(socket: TLSSocket): X509Certificate[] {

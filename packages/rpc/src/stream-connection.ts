@@ -35,6 +35,17 @@ export interface StreamHandlers {
   closed(): void;
 }
 
+/** One copy of small requests and replies is cheaper than one of each head. */
+const wholeCopyBytesMax = 4_096;
+
+/** Delivers one read of native code, whose piece is borrowed. Returns the next target. */
+export function deliverRead(handlers: StreamHandlers, filledBytes: number, piece: Buffer): Uint8Array | null {
+  if (filledBytes > 0) handlers.filled(filledBytes);
+  const isSmall = piece.length <= wholeCopyBytesMax;
+  if (piece.length > 0) handlers.data(isSmall ? Buffer.from(piece) : piece, !isSmall);
+  return handlers.room();
+}
+
 /**
  * One end of what carries the bytes: an HTTP/2 stream of a client or a server, or a local socket.
  * It begins paused.

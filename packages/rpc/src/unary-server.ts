@@ -8,15 +8,13 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import type { PeerIdentity } from "@cfs/trust";
-import type { IncomingHttpHeaders, ServerHttp2Stream } from "node:http2";
+import type { WireStream } from "@cfs/native";
 import { parseGrpcTimeout } from "./grpc-timeout.ts";
 import { trailersOf } from "./grpc-status.ts";
 import { forwardedHeader, grpcContentType } from "./http2-session.ts";
 import { refuse } from "./rpc-server.ts";
-import type { Route } from "./rpc-server.ts";
+import type { IncomingCall, Route } from "./rpc-server.ts";
 import type { CallContext, Handlers, Method } from "./service.ts";
-import { addressText } from "./transport.ts";
 import { MessageReader, prefixed } from "./unary-message.ts";
 
 type AnyMethod = Method<"unary" | "serverStream", unknown, unknown>;
@@ -27,8 +25,7 @@ export function serveUnary<Service extends object>(parts: { clock: Clock }, serv
   const byName = handlers as Readonly<Record<string, AnyHandler>>;
   return Object.entries(service as Readonly<Record<string, AnyMethod>>).map(([name, method]) => ({
     path: method.path,
-    serve: (stream, headers, signal, identity) =>
-      new ServedCall(parts.clock, method, byName[name] as AnyHandler, stream, identity).run(headers, signal),
+    serve: (call, signal) => new ServedCall(parts.clock, method, byName[name] as AnyHandler, call).run(signal),
   }));
 }
 
@@ -36,36 +33,36 @@ class ServedCall {
   readonly #clock: Clock;
   readonly #method: AnyMethod;
   readonly #handler: AnyHandler;
-  readonly #stream: ServerHttp2Stream;
-  readonly #identity: PeerIdentity | null;
+  readonly #stream: WireStream;
+  readonly #call: IncomingCall;
   readonly #abort: AbortController = new AbortController();
+  #hasResponded = false;
   #isAnswered = false;
 
-  constructor(clock: Clock, method: AnyMethod, handler: AnyHandler, stream: ServerHttp2Stream, identity: PeerIdentity | null) {
+  constructor(clock: Clock, method: AnyMethod, handler: AnyHandler, call: IncomingCall) {
     this.#clock = clock;
     this.#method = method;
     this.#handler = handler;
-    this.#stream = stream;
-    this.#identity = identity;
+    this.#stream = call.stream;
+    this.#call = call;
   }
 
-  async run(headers: IncomingHttpHeaders, serverSignal: AbortSignal): Promise<void> {
+  async run(serverSignal: AbortSignal): Promise<void> {
     const { signal } = this.#abort;
     const what = this.#method.path;
     let cancelTimer = (): void => {};
     const onServerClosing = (): void => this.#abort.abort(serverSignal.reason);
     const onGone = (): void => this.#abort.abort(new CfsError("INTERRUPTED", `the caller of ${what} is gone`));
     signal.addEventListener("abort", () => this.#finish(CfsError.from(signal.reason)), { once: true });
-    this.#stream.on("error", () => {}); // "close" follows and aborts the call.
-    this.#stream.once("close", onGone);
+    this.#stream.handlers.onClosed = onGone;
     serverSignal.addEventListener("abort", onServerClosing, { once: true });
     try {
-      const timeoutMs = parseGrpcTimeout(headers["grpc-timeout"]);
+      const timeoutMs = parseGrpcTimeout(this.#call.headers["grpc-timeout"]);
       if (timeoutMs !== null) {
         const late = (): void => this.#abort.abort(new CfsError("TIMED_OUT", `${what} did not finish within ${timeoutMs} ms`));
         cancelTimer = this.#clock.after(timeoutMs, late);
       }
-      await this.#answer(headers);
+      await this.#answer();
       this.#finish(null);
     } catch (error) {
       this.#finish(CfsError.from(error));
@@ -75,16 +72,15 @@ class ServedCall {
     }
   }
 
-  async #answer(headers: IncomingHttpHeaders): Promise<void> {
+  async #answer(): Promise<void> {
+    const { headers, peer, identity } = this.#call;
     const encoding = headers["grpc-encoding"];
     if (encoding !== undefined && encoding !== "identity") {
-      throw new CfsError("NOT_SUPPORTED", `requests with grpc-encoding ${String(encoding)} are not served; send identity`);
+      throw new CfsError("NOT_SUPPORTED", `requests with grpc-encoding ${encoding} are not served; send identity`);
     }
     const request = this.#method.request.decode(await this.#readRequest());
-    const { remoteAddress, remotePort } = this.#stream.session?.socket ?? {};
-    const peer = addressText({ host: remoteAddress ?? "unknown", port: remotePort ?? 0 });
     const isForwarded = headers[forwardedHeader] !== undefined;
-    const result = this.#handler(request, { signal: this.#abort.signal, peer, isForwarded, identity: this.#identity });
+    const result = this.#handler(request, { signal: this.#abort.signal, peer, isForwarded, identity });
     if (Symbol.asyncIterator in result) {
       for await (const reply of result) {
         if (this.#isAnswered) return;
@@ -99,10 +95,19 @@ class ServedCall {
   async #readRequest(): Promise<Uint8Array> {
     const reader = new MessageReader();
     const messages: Uint8Array[] = [];
-    for await (const piece of this.#stream.iterator({ destroyOnReturn: false })) {
-      messages.push(...reader.push(piece as Buffer));
-      if (messages.length > 1) break;
-    }
+    await this.#waitFor((done) => {
+      this.#stream.handlers.onEnd = done;
+      this.#stream.handlers.onRead = (_, piece) => {
+        if (this.#isAnswered || messages.length > 1) return;
+        try {
+          if (messages.push(...reader.push(Buffer.from(piece))) > 1) done();
+        } catch (malformed) {
+          this.#abort.abort(malformed);
+        }
+      };
+      this.#stream.resume();
+    });
+    this.#abort.signal.throwIfAborted();
     reader.end();
     const [message] = messages;
     if (message === undefined || messages.length > 1) {
@@ -113,36 +118,30 @@ class ServedCall {
 
   /** Waits while the caller reads slowly, and until the call is aborted at most. */
   async #write(message: Uint8Array): Promise<void> {
-    if (this.#isAnswered || this.#stream.destroyed) return;
-    this.#respond();
-    if (this.#stream.write(prefixed(message))) return;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    const go = (): void => resolve();
-    this.#stream.once("drain", go);
-    this.#abort.signal.addEventListener("abort", go, { once: true });
-    if (this.#abort.signal.aborted) go();
-    await promise;
-    this.#stream.off("drain", go);
-    this.#abort.signal.removeEventListener("abort", go);
+    if (this.#isAnswered) return;
+    if (!this.#hasResponded) this.#stream.respond({ ":status": "200", "content-type": grpcContentType }, { hasBody: true });
+    this.#hasResponded = true;
+    await this.#waitFor((done) => this.#stream.write([prefixed(message)], done));
   }
 
-  #respond(): void {
-    if (!this.#stream.headersSent) {
-      this.#stream.respond({ ":status": 200, "content-type": grpcContentType }, { waitForTrailers: true });
-    }
+  /** Resolves when the work is done, or the call is aborted. */
+  async #waitFor(work: (done: () => void) => void): Promise<void> {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const done = (): void => resolve();
+    this.#abort.signal.addEventListener("abort", done, { once: true });
+    work(done);
+    await promise;
+    this.#abort.signal.removeEventListener("abort", done);
   }
 
   /** Sends the status; the first one counts. */
   #finish(error: CfsError | null): void {
     if (this.#isAnswered) return;
     this.#isAnswered = true;
-    if (this.#stream.destroyed || this.#stream.closed) return;
-    if (!this.#stream.headersSent) {
+    if (!this.#hasResponded) {
       refuse(this.#stream, error ?? new CfsError("IO", `${this.#method.path} ended without a reply`));
       return;
     }
-    this.#stream.once("wantTrailers", () => this.#stream.sendTrailers(trailersOf(error)));
-    this.#stream.end();
-    this.#stream.resume();
+    this.#stream.finish(trailersOf(error));
   }
 }

@@ -183,7 +183,6 @@ export class NodeTrust {
     const { certificate } = await this.cluster.renew({ role: "node", id: secrets.nodeId, grants: [] }, request);
     this.cluster.secrets = { ...secrets, version: secrets.version + 1, key, certificate };
     await this.#files.write(this.cluster.secrets);
-    this.#rpc?.renew();
     this.#parts.logger.info("renewed the certificate of this node");
   }
 

@@ -1,0 +1,18 @@
+//! Connections between machines: HTTP/2 over TLS 1.3 on a socket that never blocks.
+//!
+//! The crate has no thread and no timer. Its owner reports when the socket is ready, and asks the
+//! session for events. rustls implements TLS, and nghttp2 implements HTTP/2 (docs/adr/0009).
+//! The node binary provides nghttp2, so the tests of sessions are in packages/rpc.
+
+mod callbacks;
+mod inbox;
+mod nghttp2;
+mod session;
+mod socket;
+mod state;
+mod tls;
+
+pub use session::{Session, Settings};
+pub use socket::{Failure, Socket};
+pub use state::Event;
+pub use tls::{Credentials, tls_client, tls_server};

@@ -1,0 +1,236 @@
+//! One HTTP/2 connection of a client or a server.
+//!
+//! The owner calls `next_event` until nothing is left: after `ready`, and after every change but a
+//! write. Requests for a stream that has closed are ignored, because its Closed event follows.
+//! Invariant: no byte of HTTP/2 is sent or looked at before the owner has seen the Opened event.
+
+use crate::callbacks::{self, BODY, Call};
+use crate::nghttp2::*;
+use crate::socket::{Failure, RECORD_BYTES, Socket};
+use crate::state::{Event, State};
+use std::ffi::{CStr, c_int};
+use std::io::IoSlice;
+use std::ptr::{self, NonNull};
+
+pub struct Settings {
+    pub is_server: bool,
+    /// Credit returns in steps of half a window. So it is at least twice the largest target.
+    pub stream_window_bytes: u32,
+    pub session_window_bytes: i32,
+    pub frame_bytes_max: u32,
+    pub streams_max: u32,
+}
+
+pub struct Session {
+    /// It is valid until `drop`.
+    handle: Handle,
+    state: State,
+    record: Vec<u8>,
+    is_open: bool,
+    failure: Option<Failure>,
+}
+
+impl Session {
+    pub fn new(socket: Socket, settings: &Settings) -> Self {
+        let handle = callbacks::open(settings.is_server);
+        let mut session = Self { handle, state: State::new(socket), record: vec![0; RECORD_BYTES], is_open: false, failure: None };
+        let entries = [
+            Setting(ENABLE_PUSH, 0),
+            Setting(MAX_CONCURRENT_STREAMS, settings.streams_max),
+            Setting(INITIAL_WINDOW_SIZE, settings.stream_window_bytes),
+            Setting(MAX_FRAME_SIZE, settings.frame_bytes_max),
+        ];
+        // SAFETY: the handle is valid, and nghttp2 copies the entries.
+        unsafe {
+            session.check(nghttp2_submit_settings(handle, 0, entries.as_ptr(), entries.len()));
+            session.check(nghttp2_session_set_local_window_size(handle, 0, 0, settings.session_window_bytes));
+        }
+        session
+    }
+
+    pub fn socket(&self) -> &Socket {
+        &self.state.socket
+    }
+
+    pub fn ready(&mut self, is_readable: bool, is_writable: bool) {
+        if is_readable {
+            self.state.socket.set_readable();
+        }
+        if is_writable {
+            self.state.socket.flush();
+            self.state.announce_room();
+        }
+    }
+
+    /// Received bytes that have no target go to the start of `scratch`.
+    pub fn next_event(&mut self, scratch: &mut [u8]) -> Option<Event> {
+        let mut has_sent = false;
+        loop {
+            if let Some(event) = self.state.take_event(scratch) {
+                self.give_credit(&event);
+                return Some(event);
+            }
+            if let Some(failure) = self.failure.take() {
+                return Some(Event::Lost(failure));
+            }
+            if !self.is_open && !self.state.socket.is_handshaking() {
+                self.is_open = true;
+                return Some(Event::Opened);
+            }
+            if has_sent {
+                return self.is_over().then_some(Event::Lost(Failure::Ended));
+            }
+            if !self.receive() {
+                self.send(0, &mut []);
+                has_sent = true;
+            }
+        }
+    }
+
+    /// Opens a stream and returns its number.
+    pub fn request(&mut self, text: &str) -> i32 {
+        let headers = headers_of(text);
+        // SAFETY: the handle is valid, and nghttp2 copies the headers and the provider.
+        let id = unsafe { nghttp2_submit_request2(self.handle, ptr::null(), headers.as_ptr(), headers.len(), &BODY, ptr::null_mut()) };
+        self.check(id);
+        self.state.streams.entry(id).or_default();
+        id
+    }
+
+    pub fn respond(&mut self, id: i32, text: &str, has_body: bool) {
+        let (headers, body) = (headers_of(text), BODY);
+        // SAFETY: as in `request`.
+        unsafe { nghttp2_submit_response2(self.handle, id, headers.as_ptr(), headers.len(), if has_body { &body } else { ptr::null() }) };
+    }
+
+    /// Returns how many bytes it has taken. If they are fewer than all, a Room event follows.
+    pub fn write(&mut self, id: i32, pieces: &mut [IoSlice]) -> usize {
+        let total: usize = pieces.iter().map(|piece| piece.len()).sum();
+        // SAFETY: the handle is valid.
+        unsafe { nghttp2_session_resume_data(self.handle, id) };
+        let left = self.send(id, pieces);
+        if let Some(stream) = self.state.streams.get_mut(&id) {
+            stream.is_waiting_for_room = left > 0;
+        }
+        total - left
+    }
+
+    /// Ends our direction, with trailers unless the text is empty. No write may follow.
+    pub fn finish(&mut self, id: i32, trailers: String) {
+        if let Some(stream) = self.state.streams.get_mut(&id) {
+            stream.trailers = Some(trailers);
+            // SAFETY: the handle is valid.
+            unsafe { nghttp2_session_resume_data(self.handle, id) };
+        }
+    }
+
+    pub fn cancel(&mut self, id: i32) {
+        // SAFETY: the handle is valid.
+        unsafe { nghttp2_submit_rst_stream(self.handle, 0, id, CANCEL) };
+    }
+
+    /// A stream begins paused.
+    pub fn set_reading(&mut self, id: i32, is_reading: bool) {
+        if let Some(stream) = self.state.streams.get_mut(&id) {
+            stream.is_reading = is_reading;
+        }
+    }
+
+    /// Names the place for the next bytes of the stream. Bytes in the old target are dropped.
+    ///
+    /// # Safety
+    /// The target stays writable until the next Came or Closed event of the stream, the next `aim`
+    /// or the end of the session.
+    pub unsafe fn aim(&mut self, id: i32, target: Option<NonNull<[u8]>>) {
+        let Some(stream) = self.state.streams.get_mut(&id) else { return };
+        let held_bytes = stream.inbox.held_bytes();
+        // SAFETY: the caller's promise; the handle is valid.
+        unsafe {
+            stream.inbox.aim(target);
+            nghttp2_session_consume(self.handle, id, held_bytes - stream.inbox.held_bytes());
+        }
+    }
+
+    /// Asks for a Pong event. Pings are regular, so each one also frees unused memory.
+    pub fn ping(&mut self) {
+        self.state.streams.values_mut().for_each(|stream| stream.inbox.trim());
+        // SAFETY: the handle is valid.
+        unsafe { nghttp2_submit_ping(self.handle, 0, ptr::null()) };
+    }
+
+    /// Accepts no more streams. The session ends when the open ones have closed.
+    pub fn go_away(&mut self) {
+        // SAFETY: the handle is valid.
+        unsafe { nghttp2_submit_goaway(self.handle, 0, nghttp2_session_get_last_proc_stream_id(self.handle), 0, ptr::null(), 0) };
+    }
+
+    fn give_credit(&mut self, event: &Event) {
+        let (id, count) = match *event {
+            Event::Came { id, target_bytes, scratch_bytes } => (id, target_bytes + scratch_bytes),
+            Event::Closed { id, lost_bytes, .. } => (id, lost_bytes),
+            _ => return,
+        };
+        // SAFETY: the handle is valid.
+        self.check(unsafe { nghttp2_session_consume(self.handle, id, count) });
+    }
+
+    /// Takes one step. Returns false when the socket has nothing more in this turn.
+    fn receive(&mut self) -> bool {
+        match self.state.socket.read(&mut self.record) {
+            Ok(None) => return false,
+            Ok(Some(0)) => {}
+            Ok(Some(count)) => {
+                let mut call = Call { state: &mut self.state, id: 0, pieces: &mut [] };
+                // SAFETY: `call` outlives the callbacks, and the record has `count` bytes.
+                let result = unsafe {
+                    nghttp2_session_set_user_data(self.handle, (&raw mut call).cast());
+                    nghttp2_session_mem_recv2(self.handle, self.record.as_ptr(), count)
+                };
+                self.check(result as c_int);
+            }
+            Err(failure) => self.failure = Some(failure),
+        }
+        true
+    }
+
+    /// Sends waiting frames and the pieces. Returns how many bytes of the pieces are left.
+    fn send(&mut self, id: i32, pieces: &mut [IoSlice]) -> usize {
+        let mut call = Call { state: &mut self.state, id, pieces };
+        let mut result = 0;
+        if self.is_open && self.failure.is_none() && !call.state.socket.is_blocked() {
+            // SAFETY: `call` outlives the callbacks.
+            result = unsafe {
+                nghttp2_session_set_user_data(self.handle, (&raw mut call).cast());
+                nghttp2_session_send(self.handle)
+            };
+        }
+        let left = call.pieces.iter().map(|piece| piece.len()).sum();
+        // Only `ready` flushes a blocked socket, because it also wakes the writers.
+        if !self.state.socket.is_blocked() {
+            self.state.socket.flush();
+        }
+        self.check(result);
+        left
+    }
+
+    fn is_over(&self) -> bool {
+        // SAFETY: the handle is valid.
+        !self.state.socket.is_blocked()
+            && unsafe { nghttp2_session_want_read(self.handle) == 0 && nghttp2_session_want_write(self.handle) == 0 }
+    }
+
+    fn check(&mut self, result: c_int) {
+        if result < 0 {
+            // SAFETY: nghttp2 returns a static text for every number.
+            let text = unsafe { CStr::from_ptr(nghttp2_strerror(result)) };
+            self.failure.get_or_insert(Failure::Http2(text.to_string_lossy().into_owned()));
+        }
+    }
+}
+
+impl Drop for Session {
+    fn drop(&mut self) {
+        // SAFETY: the handle is deleted once. nghttp2 calls no callback while it does that.
+        unsafe { nghttp2_session_del(self.handle) };
+    }
+}
