@@ -99,6 +99,15 @@ impl Ring {
         }
     }
 
+    /// The kernel signals only when its list of deferred work was empty. Linux 7.3 was seen with work
+    /// in that list and no signal, and then no later completion wakes the loop either. So every
+    /// submission and every collection ends with this check.
+    fn announce_deferred_work(&mut self) {
+        if self.ring.submission().taskrun() {
+            self.signal.raise();
+        }
+    }
+
     fn enter(&self, queued: usize, want: u32, flags: EnterFlags) -> io::Result<()> {
         loop {
             // SAFETY: every queued entry points to memory that its flight keeps; there is no argument.
@@ -154,6 +163,7 @@ impl Engine for Ring {
         loop {
             let queued = self.ring.submission().len();
             if queued == 0 {
+                self.announce_deferred_work();
                 return Ok(());
             }
             match self.enter(queued, 0, EnterFlags::empty()) {

@@ -242,3 +242,23 @@ fn memory_is_registered_once_it_is_backed() {
         assert_eq!(settle(&mut driver), [(0, 4096)]);
     }
 }
+
+#[test]
+fn a_lost_signal_does_not_silence_later_requests() {
+    let mut driver = driver(Choice::Automatic);
+    let scratch = Scratch::new("lost-signal");
+    let file = scratch.open(0);
+    let sync = |slot| Request { slot, operation: Operation::SyncData, file: &file, offset: 0, length: 0, direct: false, views: &[] };
+    submit(&mut driver, &[sync(0)], &[]).expect("submit");
+    if driver.kind() == "io_uring" {
+        let mut poll = libc::pollfd { fd: driver.poll_fd(), events: libc::POLLIN, revents: 0 };
+        let mut count = 0;
+        // SAFETY: both calls write to locals only.
+        unsafe {
+            assert_eq!(libc::poll(&raw mut poll, 1, WAKE_UP_MS_MAX), 1);
+            assert_eq!(libc::eventfd_read(driver.poll_fd(), &raw mut count), 0);
+        }
+    }
+    submit(&mut driver, &[sync(1)], &[]).expect("submit");
+    assert_eq!(settle(&mut driver), [(0, 0), (1, 0)]);
+}
