@@ -1,6 +1,6 @@
 /**
- * What was written while two drives were away is re-encoded when they are back, over kill -9 of the server, and then survives the loss of two others.
- * Needs root and /dev/fuse.
+ * What was written while two drives were away is re-encoded when they are back, over kill -9 of the
+ * server, and then survives the loss of two others. Needs root and /dev/fuse.
  */
 import { createHash, randomFillSync } from "node:crypto";
 import { readFile, writeFile } from "node:fs/promises";
@@ -46,7 +46,8 @@ test.skipIf(reason !== null)(
   "what four drives got is 4+2 again, after kill -9 in between, and survives two others",
   { timeout: 170_000 },
   async () => {
-    await withCluster({ replay: replayCommand("test/drives/recode.test.ts") }, async (cluster) => {
+    // The newest journal file may lie on both drives that go.
+    await withCluster({ serverFlags: ["--degraded"], replay: replayCommand("test/drives/recode.test.ts") }, async (cluster) => {
       const paths = cluster.drives.map(({ path }) => path);
       await restartWithout(cluster, cluster.drives.slice(4));
       const mount = await cluster.mount();

@@ -1,7 +1,9 @@
 /**
- * Calls of the admin service of one server: connected once, with a deadline on everything that has an end.
+ * Calls of the admin service of one server: connected once, with a deadline on everything that has
+ * an end.
  *
- * Invariant: the connection is closed when `withAdmin` returns, and an interrupted command cancels its call at the server.
+ * Invariant: the connection is closed when `withAdmin` returns, and an interrupted command cancels
+ * its call at the server.
  */
 import { OwnCertificate } from "@cfs/client";
 import { silentLogger, SteadyClock, systemClock } from "@cfs/core";
@@ -30,10 +32,13 @@ import { Option } from "commander";
 import type { Ui } from "./output.ts";
 import { defaultPort, flag, formatServers, parseServers, type ServerAddress } from "./parse.ts";
 
-/** Control commands answer within two seconds with what they know; the rest is for a machine that is busy. */
+/**
+ * Control commands answer within two seconds with what they know; the rest is for a machine that is
+ * busy.
+ */
 const connectTimeoutMs = 5_000;
 const callTimeoutMs = 15_000;
-/** Formatting a new drive fills journal files. */
+/** A new drive gets its journal files, and all segments are looked at before something leaves. */
 const driveTimeoutMs = 120_000;
 
 export const defaultServer: ServerAddress = { host: "127.0.0.1", port: defaultPort, others: [] };
@@ -47,6 +52,10 @@ export function serverOption(): Option {
 
 export interface ServerFlags {
   readonly server: ServerAddress;
+}
+
+export interface WaitFlags extends ServerFlags {
+  readonly wait: boolean;
 }
 
 export class AdminClient {
@@ -66,8 +75,8 @@ export class AdminClient {
     return this.#call(adminService.driveList, {}, callTimeoutMs);
   }
 
-  driveAdd(path: string): Promise<DriveReply> {
-    return this.#call(adminService.driveAdd, { path }, driveTimeoutMs);
+  driveAdd(node: number, path: string): Promise<DriveReply> {
+    return this.#call(adminService.driveAdd, { node, path }, driveTimeoutMs);
   }
 
   driveRemove(driveId: string, force: boolean): Promise<DriveReply> {
@@ -98,8 +107,17 @@ export class AdminClient {
     return this.#call(adminService.nodeList, {}, callTimeoutMs);
   }
 
-  async nodeRemove(number: number): Promise<void> {
-    await this.#call(adminService.nodeRemove, { number }, callTimeoutMs);
+  async nodeDrain(number: number, undo: boolean): Promise<void> {
+    await this.#call(adminService.nodeDrain, { number, undo }, driveTimeoutMs);
+  }
+
+  async nodeRemove(number: number, force: boolean): Promise<void> {
+    await this.#call(adminService.nodeRemove, { number, force }, driveTimeoutMs);
+  }
+
+  /** Resolves with the bytes that still have to move. */
+  async rebalance(): Promise<number> {
+    return (await this.#call(adminService.rebalance, {}, driveTimeoutMs)).remainingBytes;
   }
 
   shutdown(graceMs: number): Promise<ShutdownReply> {
@@ -139,7 +157,10 @@ export class AdminClient {
   }
 }
 
-/** Connects, does `work`, and disconnects. An unreachable server fails within a few seconds, naming the address. */
+/**
+ * Connects, does `work`, and disconnects. An unreachable server fails within a few seconds, naming
+ * the address.
+ */
 export async function withAdmin<T>(server: ServerAddress, ui: Pick<Ui, "signal">, work: (admin: AdminClient) => Promise<T>): Promise<T> {
   using clock = new SteadyClock(systemClock());
   const options = { timeoutMs: connectTimeoutMs, signal: ui.signal };

@@ -1,6 +1,6 @@
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "./format.ts";
+import { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "@cfs/core";
 import { parseSize } from "./parse.ts";
 
 test.each([

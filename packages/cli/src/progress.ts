@@ -7,7 +7,7 @@
  * Invariant: nothing is written with `--json`, and on a terminal the bar is gone when `end`
  * returns.
  */
-import { formatBytes, formatCount, formatDuration } from "./format.ts";
+import { formatBytes, formatCount, formatDuration } from "@cfs/core";
 import type { Terminal, Ui } from "./output.ts";
 
 export interface ProgressOptions {
@@ -73,13 +73,13 @@ export class Progress {
   }
 
   /** `done` counts from 0 to the total; call it as often as you like. */
-  update(done: number): void {
+  update(done: number, total: number | null = this.#options.total): void {
     if (this.#isSilent) return;
     const atMs = this.#nowMs();
     if (atMs - this.#drawnMs < (this.#terminal.isTerminal ? redrawMs : lineMs)) return;
-    this.#samples = [...this.#samples.filter((sample) => atMs - sample.atMs <= windowMs * 2), { atMs, done }];
+    this.#samples = [...this.#samples.filter((sample) => atMs - sample.atMs <= windowMs * 2 && sample.done <= done), { atMs, done }];
     this.#drawnMs = atMs;
-    const line = renderProgress(this.#options, done, rateOf(this.#samples));
+    const line = renderProgress({ ...this.#options, total }, done, rateOf(this.#samples));
     if (!this.#terminal.isTerminal) return this.#terminal.write(`${line}\n`);
     // Cut to the width, because a line that wraps cannot be drawn over.
     this.#terminal.write(`\r${line.slice(0, this.#terminal.columns - 1)}\u001B[K`);

@@ -14,6 +14,8 @@ const drive: Drive = {
   writeErrors: 2,
   checksumErrors: 3,
   reason: "",
+  node: 2,
+  fragmentBytes: 0,
 };
 
 test("a drive that cannot be measured is not shown as empty, and names cannot move the cursor", () => {
@@ -28,9 +30,9 @@ test("a drive that cannot be measured is not shown as empty, and names cannot mo
   } as const;
   printDrives([drive, missing], memory.ui);
   expect(memory.outText().split("\n")).toEqual([
-    "drive     state     fs used  fs size  errors  path",
-    "3f2a91bc  ok       25.0 GiB  100 GiB       6  /srv/d1",
-    "3f2a91bc  missing         ?        ?       6  /srv/d\\n2  it was not there",
+    "node  drive     state    data   fs used  fs size  errors  path",
+    "   2  3f2a91bc  ok        0 B  25.0 GiB  100 GiB       6  /srv/d1",
+    "   2  3f2a91bc  missing   0 B         ?        ?       6  /srv/d\\n2  it was not there",
     "",
   ]);
 });

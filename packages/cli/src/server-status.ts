@@ -2,10 +2,9 @@
  * How the state of a server is shown to people: one line for `cfs status`, every figure for
  * `cfs admin status`.
  */
-import { shownText } from "@cfs/core";
-import type { Client, Drive, DriveState, StatusReply } from "@cfs/rpc";
+import { formatBytes, formatCount, formatDuration, shownText } from "@cfs/core";
+import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/rpc";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
-import { formatBytes, formatCount, formatDuration } from "./format.ts";
 import type { Style, Ui } from "./output.ts";
 
 /** The server's own record behind the JSON tree; both ends are of one release. */
@@ -22,6 +21,8 @@ const wordByState: Readonly<Record<DriveState, string>> = {
   DRIVE_FAILED: "failed",
   DRIVE_MISSING: "missing",
   DRIVE_REBUILDING: "rebuilding",
+  DRIVE_SUSPECT: "suspect",
+  DRIVE_AWAY: "away",
 };
 
 const styleByState: Readonly<Record<DriveState, Style>> = {
@@ -31,6 +32,8 @@ const styleByState: Readonly<Record<DriveState, Style>> = {
   DRIVE_FAILED: "red",
   DRIVE_MISSING: "red",
   DRIVE_REBUILDING: "yellow",
+  DRIVE_SUSPECT: "yellow",
+  DRIVE_AWAY: "red",
 };
 
 /** Enough of an id to name a drive with. */
@@ -45,8 +48,10 @@ export function driveWord(state: DriveState): string {
 export function printDrives(drives: readonly Drive[], ui: Ui): void {
   const right = (title: string) => ({ title, align: "right" as const });
   const columns = [
+    right("node"),
     { title: "drive" },
     { title: "state" },
+    right("data"),
     // Of the file system under the drive, whoever uses it; what cfs uses of it is in the table of
     // space.
     right("fs used"),
@@ -58,8 +63,10 @@ export function printDrives(drives: readonly Drive[], ui: Ui): void {
   ui.table(
     columns,
     drives.map((drive) => [
+      String(drive.node),
       shortId(drive.driveId),
       ui.paint(styleByState[drive.state], driveWord(drive.state)),
+      formatBytes(drive.fragmentBytes),
       // A drive that is not there cannot be measured, which is not the same as empty.
       ...(drive.capacityBytes === 0 ? ["?", "?"] : [formatBytes(drive.usedBytes), formatBytes(drive.capacityBytes)]),
       formatCount(drive.readErrors + drive.writeErrors + drive.checksumErrors),
@@ -67,6 +74,50 @@ export function printDrives(drives: readonly Drive[], ui: Ui): void {
       shownText(drive.reason),
     ]),
   );
+}
+
+const wordByRole: Readonly<Record<NodeRole, string>> = {
+  ROLE_UNKNOWN: "unknown",
+  ROLE_SERVES: "serves",
+  ROLE_VOTES: "can take over",
+  ROLE_LEARNS: "stores data",
+};
+
+export function printNodes(nodes: readonly Node[], ui: Ui): void {
+  const right = (title: string) => ({ title, align: "right" as const });
+  const columns = [
+    right("node"),
+    { title: "state" },
+    { title: "role" },
+    { title: "address" },
+    right("replicas"),
+    right("drives"),
+    { title: "labels" },
+  ];
+  ui.table(
+    columns,
+    nodes.map(({ number, state, role, address, replicas, shards, drives, labels, isDraining }) => [
+      String(number),
+      state === "NODE_UP" ? ui.paint("green", "up") : ui.paint("red", "down"),
+      isDraining && role === "ROLE_LEARNS" ? "drains" : `${wordByRole[role]}${isDraining ? ", drains" : ""}`,
+      shownText(address),
+      `${replicas} of ${shards}`,
+      String(drives),
+      shownText(labels.join(" ")),
+    ]),
+  );
+}
+
+/** "2 drives, or 1 server, or 1 rack". */
+export function spareText({ protection, nodes }: NodeDetails): string {
+  const counted = (count: number, word: string): string => `${count === 0 ? "no" : count} ${word}${count > 1 ? "s" : ""}`;
+  const { domainLabel: label } = protection;
+  const larger = [
+    ...(nodes.length > 1 ? [[protection.nodes, "server"] as const] : []),
+    ...(label === null ? [] : [[protection.domains, label] as const]),
+  ];
+  const joint = (count: number): string => (count > 0 ? ", or " : ", and ");
+  return counted(protection.drives, "drive") + larger.map(([count, word]) => joint(count) + counted(count, word)).join("");
 }
 
 export function printWarnings(status: StatusReply, ui: Ui): void {
@@ -119,6 +170,7 @@ function rows(status: StatusReply, details: NodeDetails): string[][] {
     ["node", `${status.nodeId}, cfs ${status.version}, up ${formatDuration(status.uptimeMs / 1000)}`],
     ["files", `${formatCount(details.inodes)} inodes; free space for ${formatBytes(status.availableBytes)} of user data`],
     ["redundancy", layout === null ? "none: no healthy drive" : `new data is stored ${layout.k}+${layout.m}`],
+    ["may fail now", spareText(details)],
     ["not packed yet", `${formatBytes(packing.waitingBytes)} in ${formatCount(packing.waitingWrites)} writes; ${formatCount(packing.segmentsPacked)} segments packed since the start`],
     ["journal", `${formatCount(journal.files)} files on ${journal.copies} drives, entry ${formatCount(journal.appliedIndex)}, ${formatBytes(journal.pendingBytes)} under way`],
     ["segments", `${formatCount(segments.count)}, ${formatCount(segments.dead)} to be deleted; ${formatCount(segments.compacted)} compacted and ${formatCount(segments.dropped)} deleted since the start`],
@@ -138,6 +190,10 @@ export function printStatus(address: string, status: StatusReply, ui: Ui): void 
   ui.print();
   ui.table([{ title: "" }, { title: "" }], rows(status, details));
   ui.print();
+  if (details.nodes.length > 1) {
+    printNodes(details.nodes, ui);
+    ui.print();
+  }
   printDrives(status.drives, ui);
   ui.print();
   printSpace(details, ui);

@@ -164,7 +164,9 @@ async function checkServer({ server, home }: MountOptions, mountpoint: string): 
   });
   const { drives } = await client.call(adminService.driveList, {}, { timeoutMs: connectTimeoutMs });
   if (localConnectName(server) === null) return;
-  const hidden = drives.find(({ path }) => path !== "" && isInside(path, mountpoint));
+  const { nodes } = await client.call(adminService.nodeList, {}, { timeoutMs: connectTimeoutMs });
+  const own = drives.filter(({ node }) => node === (nodes.find(({ isSelf }) => isSelf)?.number ?? node));
+  const hidden = own.find(({ path }) => path !== "" && isInside(path, mountpoint));
   if (hidden === undefined) return;
   throw new CfsError(
     "INVALID",

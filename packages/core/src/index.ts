@@ -10,6 +10,7 @@ export type { MountEntry, Place } from "./mount-table.ts";
 export { shellWord, shownText } from "./shown-text.ts";
 export { silentLogger } from "./ports.ts";
 export type { Clock, LogFields, Logger, Random } from "./ports.ts";
+export { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "./format.ts";
 export { Fifo } from "./fifo.ts";
 export { Periodic } from "./periodic.ts";
 export type { PeriodicWork } from "./periodic.ts";

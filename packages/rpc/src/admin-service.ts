@@ -11,7 +11,15 @@ import type { ServerStreamMethod, UnaryMethod } from "./service.ts";
 import { jsonOf, structOf } from "./struct-json.ts";
 import type { JsonObject, WireStruct } from "./struct-json.ts";
 
-export type DriveState = "DRIVE_UNKNOWN" | "DRIVE_ONLINE" | "DRIVE_DRAINING" | "DRIVE_FAILED" | "DRIVE_MISSING" | "DRIVE_REBUILDING";
+export type DriveState =
+  | "DRIVE_UNKNOWN"
+  | "DRIVE_ONLINE"
+  | "DRIVE_DRAINING"
+  | "DRIVE_FAILED"
+  | "DRIVE_MISSING"
+  | "DRIVE_REBUILDING"
+  | "DRIVE_SUSPECT"
+  | "DRIVE_AWAY";
 
 export interface Drive {
   /** 32 hex digits. */
@@ -26,6 +34,10 @@ export interface Drive {
   readonly checksumErrors: number;
   /** Why it is in this state; empty when it is online. */
   readonly reason: string;
+  /** The number of its server. */
+  readonly node: number;
+  /** The fragments that it stores. */
+  readonly fragmentBytes: number;
 }
 
 export type StatusRequest = Readonly<Record<never, never>>;
@@ -55,6 +67,8 @@ export interface DriveListReply {
 }
 
 export interface DriveAddRequest {
+  /** The server that has the directory; 0 where there is only one. */
+  readonly node?: number;
   readonly path: string;
 }
 
@@ -162,6 +176,10 @@ export interface Node {
   readonly replicas: number;
   readonly shards: number;
   readonly drives: number;
+  /** It takes no data, and gives away what it has. */
+  readonly isDraining: boolean;
+  /** It has made this list. */
+  readonly isSelf: boolean;
 }
 
 export type NodeListRequest = Readonly<Record<never, never>>;
@@ -210,7 +228,9 @@ export interface AdminService {
   readonly clientEvict: UnaryMethod<ClientEvictRequest, ClientEvictReply>;
   readonly nodeList: UnaryMethod<NodeListRequest, NodeListReply>;
   readonly nodeJoin: UnaryMethod<NodeJoinRequest, NodeJoinReply>;
-  readonly nodeRemove: UnaryMethod<{ readonly number: number }, Readonly<Record<never, never>>>;
+  readonly nodeDrain: UnaryMethod<{ readonly number: number; readonly undo: boolean }, Readonly<Record<never, never>>>;
+  readonly rebalance: UnaryMethod<Readonly<Record<never, never>>, { readonly remainingBytes: number }>;
+  readonly nodeRemove: UnaryMethod<{ readonly number: number; readonly force?: boolean }, Readonly<Record<never, never>>>;
   readonly trustChange: UnaryMethod<{ readonly command: Uint8Array }, { readonly errno: number }>;
   readonly shutdown: UnaryMethod<ShutdownRequest, ShutdownReply>;
 }
@@ -252,6 +272,8 @@ export const adminService: AdminService = {
   clientEvict: method("unary", "ClientEvict", "ClientEvictReply"),
   nodeList: method("unary", "NodeList", "NodeListReply"),
   nodeJoin: method("unary", "NodeJoin", "NodeJoinReply"),
+  nodeDrain: method("unary", "NodeDrain", "NodeDrainReply"),
+  rebalance: method("unary", "Rebalance", "RebalanceReply"),
   nodeRemove: method("unary", "NodeRemove", "NodeRemoveReply"),
   trustChange: method("unary", "TrustChange", "TrustChangeReply"),
   shutdown: method("unary", "Shutdown", "ShutdownReply"),

@@ -93,17 +93,21 @@ const codeByGrpcStatus: Readonly<Record<Exclude<GrpcStatus, 0>, ErrorCode>> = {
   16: "KEY_REJECTED",
 };
 
-export type StatusTrailers = Readonly<Record<"grpc-status", string> & Partial<Record<"grpc-message" | "cfs-error-code", string>>>;
+export type StatusTrailers = Readonly<
+  Record<"grpc-status", string> & Partial<Record<"grpc-message" | "cfs-error-code" | "cfs-next-step", string>>
+>;
 
 /** A longer message is cut: peers limit the size of headers to 8 or 16 KiB. */
 const messageCharsMax = 1024;
 
 export function trailersOf(error: CfsError | null): StatusTrailers {
   if (error === null) return { "grpc-status": "0" };
+  const { next } = error.details;
   return {
     "grpc-status": String(grpcStatusByCode[error.code]),
     "grpc-message": encodeGrpcMessage(bareMessage(error).slice(0, messageCharsMax)),
     "cfs-error-code": error.code,
+    ...(typeof next === "string" ? { "cfs-next-step": encodeGrpcMessage(next.slice(0, messageCharsMax / 4)) } : {}),
   };
 }
 
@@ -117,7 +121,10 @@ export function errorOfTrailers(trailers: Readonly<Record<string, unknown>>, doi
   const message = decodeGrpcMessage(String(trailers["grpc-message"] ?? ""));
   const own = trailers["cfs-error-code"];
   if (typeof own === "string" && Object.hasOwn(errnoByCode, own)) {
-    return new CfsError(own as ErrorCode, `${doing}: ${message}`);
+    const next = trailers["cfs-next-step"];
+    return new CfsError(own as ErrorCode, `${doing}: ${message}`, {
+      details: typeof next === "string" ? { next: decodeGrpcMessage(next) } : {},
+    });
   }
   const status = Number(text) as GrpcStatus;
   const code = status in codeByGrpcStatus ? codeByGrpcStatus[status as Exclude<GrpcStatus, 0>] : "IO";

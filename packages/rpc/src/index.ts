@@ -30,6 +30,8 @@ export type {
   TrustService,
   WireRole,
 } from "./trust-service.ts";
+export { maintenanceService } from "./maintenance-service.ts";
+export type { DriveErrors, MaintenanceService, RebuildRequest, ReportReply, ReportRequest } from "./maintenance-service.ts";
 export { adminService } from "./admin-service.ts";
 export type {
   AdminService,

@@ -17,7 +17,7 @@ export interface MessageCodec<T> {
 }
 
 /** The files themselves, for clients that want to load or serve them. */
-export const protoFiles: readonly string[] = ["session.proto", "admin.proto", "trust.proto"].map((name) =>
+export const protoFiles: readonly string[] = ["session.proto", "admin.proto", "trust.proto", "maintenance.proto"].map((name) =>
   fileURLToPath(new URL(`../proto/${name}`, import.meta.url)),
 );
 

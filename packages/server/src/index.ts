@@ -1,5 +1,5 @@
 /** A storage node: the engine, its admin service, and the composition root of `cfs server`. */
-export type { MoveDetails, NodeDetails } from "./admin/details.ts";
+export type { NodeDetails } from "./admin/details.ts";
 export type { Health, HealthFacts, HealthLevel } from "./admin/health.ts";
 export type { SpaceReport } from "./admin/space.ts";
 export { endAnyway, endStopped } from "./end-anyway.ts";

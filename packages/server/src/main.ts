@@ -20,7 +20,7 @@ import { LoopWatch } from "./loop-watch.ts";
 import { MemoryTrim } from "./memory-trim.ts";
 import type { DrivePresence } from "./maintenance/drive-set.ts";
 import { Node } from "./node.ts";
-import type { NodeParts } from "./node.ts";
+import type { NodeOptions, NodeParts } from "./node.ts";
 import { openOrJoin } from "./open-or-join.ts";
 import { connectionsOfThisProcess } from "./process-limits.ts";
 import { StartTimes } from "./start-times.ts";
@@ -31,7 +31,8 @@ import { trustHandlers } from "./trust/trust-handlers.ts";
 import { stopStep, waitAtMost } from "./wait-at-most.ts";
 import { stateDirectories } from "./maintenance/state-directories.ts";
 
-export interface ServerOptions extends Omit<NodeTrustOptions, "clusterId" | "nodeId"> {
+export interface ServerOptions
+  extends Omit<NodeTrustOptions, "clusterId" | "nodeId">, Pick<NodeOptions, "nodeGraceMs" | "rebuildBytesPerSecond"> {
   /** One directory per drive. New and empty ones make a new cluster, when all of them are. */
   readonly data: readonly string[];
   readonly listen: Address;
@@ -185,13 +186,7 @@ function listen(node: Node, parts: NodeParts, { listen: address, connectionsMax,
 }
 
 function serveFigures(node: Node, logger: Logger, address: Address): Promise<HttpServer> {
-  const metrics = {
-    text: () => node.metrics.text(),
-    get contentType() {
-      return node.metrics.contentType;
-    },
-  };
-  return HttpServer.listen({ metrics, health: () => node.health, logger }, address);
+  return HttpServer.listen({ metrics: node.metrics, health: () => node.health, logger }, address);
 }
 
 /** Before any drive is touched. Returns how many connections the server may take. */

@@ -1,19 +1,22 @@
 /**
- * Whether directories can be drives: none inside a cfs mount, and what a new file system needs, looked at before a byte is written to any of them.
+ * Whether directories can be drives: none inside a cfs mount, and what a new file system needs,
+ * looked at before a byte is written to any of them.
  *
  * Invariant: what is refused here is as it was before.
  */
 import { access, constants, stat, statfs } from "node:fs/promises";
 import { CfsError, placeOf } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
-import type { DriveRecord } from "@cfs/namespace";
 import { checkNew, Drive, readIdentity } from "@cfs/storage";
 import type { DriveOwner, DriveParts } from "@cfs/storage";
 
 /** Room for a container, a journal file and the state, twice over. */
 export const driveBytesMin: number = 128 << 20;
 
-/** A drive inside a mount of cfs would wait for a server that waits for the drive. Says so without touching the mount. */
+/**
+ * A drive inside a mount of cfs would wait for a server that waits for the drive. Says so without
+ * touching the mount.
+ */
 export function mustBeOutsideCfs(paths: readonly string[], mounts?: readonly MountEntry[]): void {
   for (const path of paths) {
     const { mount } = placeOf(path, mounts);
@@ -22,7 +25,10 @@ export function mustBeOutsideCfs(paths: readonly string[], mounts?: readonly Mou
   }
 }
 
-/** `paths` exist and hold no identity. Throws INVALID for one directory under two names, READ_ONLY, ACCESS_DENIED, NO_SPACE for one that is too small. */
+/**
+ * `paths` exist and hold no identity. Throws INVALID for one directory under two names, READ_ONLY,
+ * ACCESS_DENIED, NO_SPACE for one that is too small.
+ */
 export async function mustBeFit(paths: readonly string[]): Promise<void> {
   const pathByInode = new Map<string, string>();
   for (const path of paths) {
@@ -48,8 +54,11 @@ async function mustBeWritable(path: string): Promise<void> {
   }
 }
 
-/** A drive of this node that comes back, or a new one in an empty directory; `table` has those that were removed, which stay out. */
-export async function openOrFormat(parts: DriveParts, path: string, owner: DriveOwner, table: readonly DriveRecord[]): Promise<Drive> {
+/**
+ * A drive of this node that comes back, or a new one in an empty directory; drives that were
+ * removed stay out.
+ */
+export async function openOrFormat(parts: DriveParts, path: string, owner: DriveOwner, removedIds: readonly string[]): Promise<Drive> {
   mustBeOutsideCfs([path]);
   const identity = await readIdentity(parts.io, path).catch((reason: unknown) => {
     const { code } = CfsError.from(reason);
@@ -61,7 +70,7 @@ export async function openOrFormat(parts: DriveParts, path: string, owner: Drive
     await mustBeFit([path]);
     return Drive.format(parts, path, owner);
   }
-  if (table.some(({ id, state }) => id === identity.driveId && state === "removed")) {
+  if (removedIds.includes(identity.driveId)) {
     throw new CfsError(
       "EXISTS",
       `${path} is drive ${identity.driveId}, which was removed from this server; empty the directory to use it as a new drive`,

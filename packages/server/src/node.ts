@@ -4,10 +4,11 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
-import { addressOf, adminService, NetworkTransport, serveUnary } from "@cfs/rpc";
+import { addressOf, adminService, maintenanceService, NetworkTransport, serveUnary } from "@cfs/rpc";
 import type { Address, AdminService, Client, Connection, Handlers, Route, StreamService, Transport } from "@cfs/rpc";
 import { encodeCommand } from "@cfs/namespace";
 import type { AbandonableIo, MirroredKv } from "@cfs/storage";
+import { driveWarnings } from "./admin/health.ts";
 import type { Health } from "./admin/health.ts";
 import { ownCalls } from "./admin/own-calls.ts";
 import { Members } from "./cluster/members.ts";
@@ -27,10 +28,12 @@ import { firstGroup } from "./engine/replicas.ts";
 import type { Replicas } from "./engine/replicas.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
 import type { DrivePresence } from "./maintenance/drive-set.ts";
+import { openUpkeep } from "./maintenance/upkeep.ts";
+import type { Upkeep } from "./maintenance/upkeep.ts";
 import { measureDrives } from "./measure-drives.ts";
 import { OwnDrives } from "./nodes/own-drives.ts";
-import { openService, reportFailures } from "./service.ts";
-import type { Service } from "./service.ts";
+import { openService } from "./service.ts";
+import type { Service, ServiceOptions } from "./service.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import { stopStep } from "./wait-at-most.ts";
@@ -50,15 +53,12 @@ export interface NodeParts {
   readonly trust: () => NodeTrust | null;
 }
 
-export interface NodeOptions {
+export interface NodeOptions extends ServiceOptions {
   /** Start although most drives of the newest log file are missing. */
   readonly degraded: boolean;
   /** Of a new file system; null: one. An old one must have as many, where it is not null. */
   readonly shardCount: number | null;
-  readonly isScattered: boolean;
   readonly labels: readonly string[];
-  /** When the process began, on `clock`. */
-  readonly startedMs: number;
 }
 
 const logCacheBytes = 8 << 20;
@@ -70,6 +70,7 @@ const trustTimeoutMs = 15_000;
 interface BuiltParts {
   readonly log: NodeLog;
   readonly own: OwnDrives;
+  readonly upkeep: Upkeep;
   readonly transport: Transport;
   readonly links: PeerLinks;
   readonly replicas: Replicas;
@@ -85,9 +86,8 @@ export class Node {
   readonly #replicas: Replicas;
   readonly #serving: Serving<Service>;
   readonly #neighbours: Neighbours;
-  readonly #ownMetrics: NodeMetrics = new NodeMetrics();
-  /** Drives that failed while this node did not serve. */
-  readonly #failures: Map<string, CfsError> = new Map();
+  readonly #upkeep: Upkeep;
+  readonly metrics: NodeMetrics;
   /** HOST:PORT, where others reach this node; empty before it listens. */
   #address = "";
   #listen: Address = { host: "", port: 0 };
@@ -97,7 +97,7 @@ export class Node {
   private constructor(
     parts: NodeParts,
     options: NodeOptions,
-    { log, own, transport, links, replicas }: BuiltParts,
+    { log, own, upkeep, transport, links, replicas }: BuiltParts,
     onFailed: (reason: CfsError) => void,
   ) {
     const { clock, logger } = parts;
@@ -105,6 +105,13 @@ export class Node {
     this.#options = options;
     this.#log = log;
     this.#own = own;
+    this.#upkeep = upkeep;
+    this.metrics = new NodeMetrics({
+      isServing: () => this.isServing,
+      rebuiltBytes: () => upkeep.rebuilder.rebuiltBytes,
+      rejections: () => parts.trust()?.check.rejections ?? {},
+      clusterText: async () => this.#serving.current?.metrics.text() ?? "",
+    });
     this.#transport = transport;
     this.#links = links;
     this.#replicas = replicas;
@@ -127,7 +134,8 @@ export class Node {
     const { io, store, drives, clock, machineClock, driveClock, random, logger } = parts;
     const { clusterId, nodeId, node: self, list } = drives;
     await using stack = new AsyncDisposableStack();
-    let onDriveFailed = (_driveId: string, _reason: CfsError): void => undefined;
+    const failures = new Map<string, CfsError>();
+    let onDriveFailed = (driveId: string, reason: CfsError): void => void failures.set(driveId, reason);
     let ownAddress = (): string => "";
     const log = await openNodeLog(
       { io, drives: list, driveClock, random, logger },
@@ -162,8 +170,11 @@ export class Node {
       onFailed,
     );
     stack.defer(() => replicas.close());
-    const node = new Node(parts, options, { log, own, transport, links, replicas }, onFailed);
-    onDriveFailed = (driveId, reason) => node.#driveFailed(driveId, reason);
+    const upkeep = await openUpkeep({ ...parts, log: log.log, own, connectDrives: (other, signal) => node.#connectDrives(other, signal) });
+    stack.defer(() => upkeep.close());
+    const node: Node = new Node(parts, options, { log, own, upkeep, transport, links, replicas }, onFailed);
+    onDriveFailed = (driveId, reason) => upkeep.driveSet.writeFailed(driveId, reason);
+    for (const [driveId, reason] of failures) onDriveFailed(driveId, reason);
     ownAddress = () => node.#address;
     // Who needs nobody else serves before anybody can ask.
     if (replicas.isOnlyVoter) await node.#serving.begin();
@@ -171,30 +182,20 @@ export class Node {
     return node;
   }
 
-  async #openService(): Promise<Service> {
-    const { isScattered, startedMs } = this.#options;
+  #openService(): Promise<Service> {
     const connectDrives = (node: number, signal: AbortSignal): Promise<Connection> => this.#connectDrives(node, signal);
     const parts = {
       ...this.#parts,
       log: this.#log,
       own: this.#own,
+      upkeep: this.#upkeep,
+      addressOf: (node: number) => this.#addressOf(node),
       replicas: this.#replicas,
       connectDrives,
       isUp: (node: number) => this.#neighbours.isUp(node),
       fatal: () => this.fatal,
     };
-    const service = await openService(parts, { isScattered, startedMs });
-    reportFailures(service, this.#failures);
-    this.#failures.clear();
-    return service;
-  }
-
-  #driveFailed(driveId: string, reason: CfsError): void {
-    const { current } = this.#serving;
-    if (current !== null) return current.engine.onDriveFailed?.(driveId, reason);
-    this.#failures.set(driveId, reason);
-    // The serving node sees that, and stores elsewhere what was there.
-    this.#own.fail(driveId);
+    return openService(parts, this.#options);
   }
 
   #connectDrives(node: number, signal: AbortSignal): Promise<Connection> {
@@ -205,7 +206,7 @@ export class Node {
 
   /** A copy of the state could not go on. */
   stateFailed(directory: string): void {
-    this.#serving.current?.driveSet.stateFailed(directory);
+    this.#upkeep.driveSet.stateFailed(directory);
   }
 
   get #card(): NodeCard {
@@ -223,6 +224,7 @@ export class Node {
       clock: this.#parts.clock,
       security: () => this.#parts.trust()?.security ?? null,
       addressOf: (node) => this.#addressOf(node),
+      isUp: (node) => this.#neighbours.isUp(node),
       serving: () => this.#serving.current?.calls ?? null,
     };
   }
@@ -233,9 +235,12 @@ export class Node {
     return callsOfNode(this.#callsParts, ownCalls({ replicas: this.#replicas, isUp, clock, logger, onShutdown }));
   }
 
-  /** The admin service. `onShutdown`: somebody asks the node to stop. */
+  /** The services Admin and Maintenance. `onShutdown`: somebody asks the node to stop. */
   routes(onShutdown: () => void): readonly Route[] {
-    return serveUnary(this.#parts, adminService, this.#calls(onShutdown));
+    return [
+      ...serveUnary(this.#parts, adminService, this.#calls(onShutdown)),
+      ...serveUnary(this.#parts, maintenanceService, this.#upkeep.handlers),
+    ];
   }
 
   /** Who belongs to the cluster, as this node knows it; changes go to the node that serves. */
@@ -287,12 +292,11 @@ export class Node {
 
   get health(): Health & { readonly fatal: string | null } {
     const { fatal } = this;
-    const own = this.#serving.current?.status.health() ?? { level: fatal === null ? "ok" : "critical", warnings: [], notes: [] };
-    return { ...own, fatal };
-  }
-
-  get metrics(): Pick<NodeMetrics, "text" | "contentType"> {
-    return this.#serving.current?.metrics ?? this.#ownMetrics;
+    const { current } = this.#serving;
+    if (current !== null) return { ...current.status.health(), fatal };
+    const warnings = driveWarnings(this.#upkeep.driveSet.list());
+    if (this.#replicas.leader === 0) warnings.unshift("this server knows of no server that serves; see: cfs admin node list");
+    return { level: fatal === null ? (warnings.length === 0 ? "ok" : "warning") : "critical", warnings, notes: [], fatal };
   }
 
   get isServing(): boolean {
@@ -301,8 +305,7 @@ export class Node {
 
   /** Which drives are there. */
   get drives(): DrivePresence {
-    const { list, unusable } = this.#parts.drives;
-    return this.#serving.current?.driveSet.presence ?? { count: list.length, missing: unusable.map(({ path }) => path) };
+    return this.#upkeep.driveSet.presence;
   }
 
   /** Clients send what they have. Then another node takes over, where one can. */
@@ -318,6 +321,7 @@ export class Node {
       ["the service", () => this.#serving.close()],
       ["the table of nodes", () => this.#neighbours.close()],
       ["streams to other nodes", () => this.#links.close()],
+      ["work on drives", () => this.#upkeep.close()],
       ["the drives", () => this.#own.close()],
       ["the replicas", () => this.#replicas.close()],
       ["the log", () => this.#log.log.close()],

@@ -1,4 +1,7 @@
-/** Test equipment: servers in memory, testbeds of real processes, models, conformance suites. Never a runtime dependency. */
+/**
+ * Test equipment: servers in memory, testbeds of real processes, models, conformance suites. Never
+ * a runtime dependency.
+ */
 export { Cluster, ClusterMount, startCluster, whyNoMounts, withCluster } from "./cluster/cluster.ts";
 export type { ClusterMountOptions, ClusterOptions } from "./cluster/cluster.ts";
 export { NodeCluster, TestNode, withNodes } from "./cluster/node-cluster.ts";
@@ -6,7 +9,7 @@ export type { NodeClusterOptions } from "./cluster/node-cluster.ts";
 export { Janitor, testbedVariable } from "./cluster/janitor.ts";
 export { driveKinds, TestDrive, whyNoDrives } from "./cluster/drive-bed.ts";
 export type { DriveKind } from "./cluster/drive-bed.ts";
-export { programArguments, run, scriptArguments, tail } from "./cluster/program.ts";
+export { freePort, programArguments, run, scriptArguments, tail } from "./cluster/program.ts";
 export type { CommandResult } from "./cluster/program.ts";
 export { ioSuite } from "./conformance/io-suite.ts";
 export type { IoFixture } from "./conformance/io-suite.ts";

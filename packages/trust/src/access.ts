@@ -31,9 +31,14 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Admin/ClientEvict": "admin",
   "/cfs.v1.Admin/NodeList": "enrolled",
   "/cfs.v1.Admin/NodeJoin": "node",
+  "/cfs.v1.Admin/NodeDrain": "admin",
+  "/cfs.v1.Admin/Rebalance": "admin",
   "/cfs.v1.Admin/NodeRemove": "admin",
   "/cfs.v1.Admin/TrustChange": "node",
   "/cfs.v1.Admin/Shutdown": "admin",
+  "/cfs.v1.Maintenance/Report": "node",
+  "/cfs.v1.Maintenance/OpenDrive": "node",
+  "/cfs.v1.Maintenance/Rebuild": "node",
 };
 
 export function accessOf(path: string): Access | null {

@@ -8,8 +8,7 @@
  */
 import { mkdir, rm, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { CfsError } from "@cfs/core";
-import { formatBytes } from "../format.ts";
+import { CfsError, formatBytes } from "@cfs/core";
 import { fromNodeError } from "../node-error.ts";
 import { type FigureShape, figureOf } from "./figures.ts";
 import { type BenchOptions, type Figure, type Job, type JobResult, blockBytes } from "./plan.ts";

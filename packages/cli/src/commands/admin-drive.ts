@@ -2,23 +2,18 @@
  * `cfs admin drive list|add|remove|replace`. Removing and replacing begin at the server at once and go on there whether or not somebody watches;
  * the command follows with a progress bar until everything that lay on the drive is elsewhere.
  */
-import { CfsError, shownText } from "@cfs/core";
+import { CfsError, formatCount, shownText } from "@cfs/core";
 import type { Drive } from "@cfs/rpc";
-import type { MoveDetails } from "@cfs/server";
 import { resolve } from "node:path";
-import { setTimeout as delay } from "node:timers/promises";
 import type { Command } from "commander";
-import { type AdminClient, type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
+import { type ServerFlags, serverOption, type WaitFlags, withAdmin } from "../admin-client.ts";
 import { exitCodes } from "../exit.ts";
-import { formatCount } from "../format.ts";
 import type { Ui } from "../output.ts";
-import { Progress } from "../progress.ts";
-import { flag, parsePath } from "../parse.ts";
+import { followWork } from "../follow-work.ts";
+import { countBetween, flag, parsePath } from "../parse.ts";
 import type { Ended } from "../program.ts";
 import { detailsOf, driveWord, printDrives, shortId } from "../server-status.ts";
 import { newCommand } from "./command.ts";
-
-const pollMs = 500;
 
 export async function runDriveList({ server }: ServerFlags, ui: Ui): Promise<boolean> {
   const { drives } = await withAdmin(server, ui, (admin) => admin.driveList());
@@ -37,53 +32,23 @@ interface Follow {
   readonly driveId: string;
 }
 
-/** A server that has nothing to do for so many looks in a row will not get further by itself. */
-const idleLooksMax = 4;
-
 /**
- * Watches the server until the move of the drive is done. False when fragments are left that could
- * not be moved.
+ * Watches the move of a drive to its end. False when fragments are left that could not be moved.
  */
-async function follow(admin: AdminClient, { label, driveId }: Follow, ui: Ui): Promise<boolean> {
-  let progress: Progress | null = null;
-  let totalFragments = 0;
-  let idleLooks = 0;
-  try {
-    for (;;) {
-      const { repair } = detailsOf(await admin.status());
-      const move: MoveDetails | undefined = repair.moves.find((one) => one.driveId === driveId);
-      if (move === undefined) return true;
-      if (progress === null || move.totalFragments !== totalFragments) {
-        progress?.end();
-        totalFragments = move.totalFragments;
-        progress = new Progress(ui, { label, unit: "items", total: totalFragments });
-      }
-      progress.update(totalFragments - move.remainingFragments);
-      idleLooks = repair.queued === 0 && repair.problems.length + repair.unplaced > 0 ? idleLooks + 1 : 0;
-      if (idleLooks >= idleLooksMax) {
-        progress.end();
-        if (repair.unplaced > 0)
-          ui.note(`  ${formatCount(repair.unplaced)} lost fragments have no drive with free space; add a drive: cfs admin drive add DIR`);
-        for (const problem of repair.problems.slice(0, 10)) ui.note(`  ${problem}`);
-        return false;
-      }
-      await delay(pollMs, undefined, { signal: ui.signal });
-    }
-  } finally {
-    progress?.end();
-  }
+async function follow({ server }: ServerFlags, { label, driveId }: Follow, ui: Ui): Promise<boolean> {
+  return (await followWork(server, { label, isDone: ({ repair }) => repair.moves.every((move) => move.driveId !== driveId) }, ui)).isDone;
 }
 
-interface WaitFlags extends ServerFlags {
-  readonly wait: boolean;
+interface AddFlags extends ServerFlags {
+  readonly node?: number;
 }
 
 interface RemoveFlags extends WaitFlags {
   readonly force?: true;
 }
 
-export async function runDriveAdd(path: string, { server }: ServerFlags, ui: Ui): Promise<void> {
-  const drive = driveIn(await withAdmin(server, ui, (admin) => admin.driveAdd(resolve(path))), "drive add");
+export async function runDriveAdd(path: string, { server, node = 0 }: AddFlags, ui: Ui): Promise<void> {
+  const drive = driveIn(await withAdmin(server, ui, (admin) => admin.driveAdd(node, resolve(path))), "drive add");
   ui.result({ drive }, () => {
     ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) is ${driveWord(drive.state)}; new data goes there from now on`);
   });
@@ -92,7 +57,7 @@ export async function runDriveAdd(path: string, { server }: ServerFlags, ui: Ui)
 export async function runDriveRemove(name: string, flags: RemoveFlags, ui: Ui): Promise<boolean> {
   return withAdmin(flags.server, ui, async (admin) => {
     const drive = driveIn(await admin.driveRemove(name, flags.force ?? false), "drive remove");
-    const isMoved = flags.wait ? await follow(admin, { label: `moving off ${shortId(drive.driveId)}`, driveId: drive.driveId }, ui) : true;
+    const isMoved = flags.wait ? await follow(flags, { label: `moving off ${shortId(drive.driveId)}`, driveId: drive.driveId }, ui) : true;
     ui.result({ drive, isDone: flags.wait && isMoved }, () => {
       if (!flags.wait) ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) gives its data to the others; see: cfs admin status`);
       else if (isMoved) ui.print(`drive ${shortId(drive.driveId)} (${drive.path}) is empty now; you can remove it`);
@@ -114,7 +79,7 @@ export async function runDriveReplace(name: string, newPath: string, flags: Wait
     const fragments = old?.totalFragments ?? 0;
     const isDone =
       flags.wait && old !== undefined
-        ? await follow(admin, { label: `rebuilding onto ${shortId(drive.driveId)}`, driveId: old.driveId }, ui)
+        ? await follow(flags, { label: `rebuilding onto ${shortId(drive.driveId)}`, driveId: old.driveId }, ui)
         : true;
     ui.result({ drive, fragments, isBack, isDone: flags.wait && isDone }, () => {
       ui.print(`drive ${shortId(drive.driveId)} (${shownText(drive.path)}) ${replaceEnd({ isBack, isDone, fragments, wait: flags.wait })}`);
@@ -156,11 +121,15 @@ function addCommand(ui: Ui): Command {
   return newCommand({
     name: "add",
     description: "use an empty directory of the server as a new drive",
-    examples: [["cfs admin drive add /srv/d7", "the server remembers the drive, also after a restart"]],
+    examples: [
+      ["cfs admin drive add /srv/d7", "the server remembers the drive, also after a restart"],
+      ["cfs admin drive add --node 3 /srv/d7", "a directory of server 3, from any machine"],
+    ],
   })
     .argument("<dir>", "an empty directory on the server's machine", flag(parsePath))
     .addOption(serverOption())
-    .action(async (dir: string, flags: ServerFlags) => runDriveAdd(dir, flags, ui));
+    .option("--node <number>", "the server that has the directory; a cluster of several needs it", flag(countBetween(1, 1_000_000)))
+    .action(async (dir: string, flags: AddFlags) => runDriveAdd(dir, flags, ui));
 }
 
 function removeCommand(ui: Ui, ended: Ended): Command {

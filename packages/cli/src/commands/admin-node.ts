@@ -1,83 +1,120 @@
 /**
- * `cfs admin node list|remove`: the servers of a cluster. Every one of them lists them, also when
- * none serves.
+ * `cfs admin node list|drain|undrain|remove`: the servers of a cluster. Every one of them lists them,
+ * also when none serves.
  */
-import { shownText } from "@cfs/core";
-import type { Node, NodeRole } from "@cfs/rpc";
+import { CfsError } from "@cfs/core";
+import type { NodeDetails } from "@cfs/server";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
+import { type ServerFlags, serverOption, type WaitFlags, withAdmin } from "../admin-client.ts";
+import { exitCodes } from "../exit.ts";
+import { followWork } from "../follow-work.ts";
 import type { Ui } from "../output.ts";
-import { countBetween, flag } from "../parse.ts";
+import { countBetween, flag, parseAddress, type ServerAddress } from "../parse.ts";
+import type { Ended } from "../program.ts";
+import { printNodes, spareText } from "../server-status.ts";
 import { newCommand } from "./command.ts";
-
-const wordByRole: Readonly<Record<NodeRole, string>> = {
-  ROLE_UNKNOWN: "unknown",
-  ROLE_SERVES: "serves",
-  ROLE_VOTES: "can take over",
-  ROLE_LEARNS: "copies",
-};
-
-function printNodes(nodes: readonly Node[], ui: Ui): void {
-  const right = (title: string) => ({ title, align: "right" as const });
-  const columns = [
-    right("node"),
-    { title: "state" },
-    { title: "role" },
-    { title: "address" },
-    right("replicas"),
-    right("drives"),
-    { title: "labels" },
-  ];
-  ui.table(
-    columns,
-    nodes.map(({ number, state, role, address, replicas, shards, drives, labels }) => [
-      String(number),
-      state === "NODE_UP" ? ui.paint("green", "up") : ui.paint("red", "down"),
-      wordByRole[role],
-      shownText(address),
-      `${replicas} of ${shards}`,
-      String(drives),
-      shownText(labels.join(" ")),
-    ]),
-  );
-}
 
 export async function runNodeList({ server }: ServerFlags, ui: Ui): Promise<void> {
   const { nodes } = await withAdmin(server, ui, (admin) => admin.nodeList());
   ui.result({ nodes }, () => printNodes(nodes, ui));
 }
 
-export async function runNodeRemove(number: number, { server }: ServerFlags, ui: Ui): Promise<void> {
-  await withAdmin(server, ui, (admin) => admin.nodeRemove(number));
-  ui.result({ removed: number }, () => ui.print(`server ${number} is removed; its data is rebuilt on the others: cfs admin status`));
+/** True only when the server can be switched off. */
+export async function runNodeDrain(number: number, { server, wait }: WaitFlags, ui: Ui): Promise<boolean> {
+  await withAdmin(server, ui, (admin) => admin.nodeDrain(number, false));
+  const isSafeBy = ({ drains }: NodeDetails): boolean => {
+    const drain = drains.find(({ node }) => node === number);
+    if (drain === undefined) throw new CfsError("INVALID", `somebody has ended the drain of server ${number}; see: cfs admin node list`);
+    return drain.isSafe;
+  };
+  const { details } = await followWork(server, { label: `draining server ${number}`, isDone: (now) => !wait || isSafeBy(now) }, ui);
+  const isSafe = isSafeBy(details);
+  ui.result({ node: number, isSafe }, () => {
+    if (isSafe) ui.print(`server ${number} is drained, and you can switch it off; of the others these may fail: ${spareText(details)}`);
+    else ui.print(`server ${number} is still needed, so do not switch it off; the drain goes on: cfs admin status`);
+  });
+  return isSafe;
 }
 
-export function adminNodeCommand(ui: Ui): Command {
+export async function runNodeUndrain(number: number, { server }: ServerFlags, ui: Ui): Promise<void> {
+  await withAdmin(server, ui, (admin) => admin.nodeDrain(number, true));
+  ui.result({ node: number }, () => ui.print(`server ${number} takes data again; to give it its full share: cfs admin rebalance`));
+}
+
+interface RemoveFlags extends WaitFlags {
+  readonly force?: true;
+}
+
+/** False when some data could not be rebuilt. */
+export async function runNodeRemove(number: number, { server, wait, force }: RemoveFlags, ui: Ui): Promise<boolean> {
+  const { nodes } = await withAdmin(server, ui, (admin) => admin.nodeList());
+  // The server that is removed loses its access, so it cannot pass the calls on.
+  const isAsked = nodes.some((node) => node.number === number && node.isSelf);
+  const [first = server, ...others] = nodes.filter((node) => node.number !== number).map(({ address }) => parseAddress(address));
+  const by: ServerAddress = isAsked ? { ...first, others } : server;
+  await withAdmin(by, ui, (admin) => admin.nodeRemove(number, force ?? false));
+  const isDone = ({ protection, repair }: NodeDetails): boolean =>
+    protection.isCurrent && repair.moves.every(({ node }) => node !== number);
+  const end = wait ? await followWork(by, { label: `rebuilding the data of server ${number}`, isDone }, ui) : null;
+  ui.result({ removed: number, isDone: end?.isDone ?? false }, () => {
+    if (end?.isDone === true)
+      ui.print(`server ${number} is removed, and the others have its data; these may fail now: ${spareText(end.details)}`);
+    else
+      ui.print(
+        `server ${number} is removed; ${wait ? "some of its data could not be rebuilt" : "the others rebuild its data"}: cfs admin status`,
+      );
+  });
+  return end?.isDone ?? true;
+}
+
+function aboutNode(texts: Parameters<typeof newCommand>[0]): Command {
+  return newCommand(texts)
+    .argument("<number>", "as in `cfs admin node list`", flag(countBetween(1, 1_000_000)))
+    .addOption(serverOption());
+}
+
+export function adminNodeCommand(ui: Ui, ended: Ended): Command {
+  const list = newCommand({
+    name: "list",
+    description: "list the servers of a cluster, with their state and role",
+    examples: [
+      ["cfs admin node list", "as the server of this machine knows them"],
+      ["cfs admin node list --json | jq '.nodes[] | select(.role == \"ROLE_SERVES\").address'", "the one that serves"],
+    ],
+  })
+    .addOption(serverOption())
+    .action(async (flags: ServerFlags) => runNodeList(flags, ui));
+  const drain = aboutNode({
+    name: "drain",
+    description: "move all data and votes off a server; the exit code is 0 only when you can switch it off",
+    examples: [["cfs admin node drain 3", "shows the progress and waits; the data keeps its redundancy all the time"]],
+  })
+    .option("--no-wait", "return at once, with the exit code 3 while the server is needed")
+    .action(async (number: number, flags: WaitFlags) => {
+      if (!(await runNodeDrain(number, flags, ui))) ended.exitCode = exitCodes.unhealthy;
+    });
+  const undrain = aboutNode({
+    name: "undrain",
+    description: "end a drain, so that the server takes data again",
+    examples: [["cfs admin node undrain 3", "also while the drain is under way"]],
+  }).action(async (number: number, flags: ServerFlags) => runNodeUndrain(number, flags, ui));
+  const remove = aboutNode({
+    name: "remove",
+    description: "forget a server that is drained or lost, and rebuild its data on the others at once",
+    examples: [["cfs admin node remove 3", "shows the progress and waits; the server can never come back"]],
+  })
+    .option("--force", "also when some data cannot be read without the server; that data is lost")
+    .option("--no-wait", "return at once; the servers continue")
+    .action(async (number: number, flags: RemoveFlags) => {
+      if (!(await runNodeRemove(number, flags, ui))) ended.exitCode = exitCodes.unhealthy;
+    });
   return newCommand({
     name: "node",
-    description: "list the servers of a cluster, and remove lost ones",
+    description: "list, drain and remove the servers of a cluster",
     examples: [["cfs admin node list", "the servers, which one serves, and which can take over"]],
   })
-    .addCommand(
-      newCommand({
-        name: "list",
-        description: "list the servers of a cluster, with their state and role",
-        examples: [
-          ["cfs admin node list", "as the server of this machine knows them"],
-          ["cfs admin node list --json | jq '.nodes[] | select(.role == \"ROLE_SERVES\").address'", "the one that serves"],
-        ],
-      })
-        .addOption(serverOption())
-        .action(async (flags: ServerFlags) => runNodeList(flags, ui)),
-    )
-    .addCommand(
-      newCommand({
-        name: "remove",
-        description: "forget a server that will not come back, and rebuild its data on the others at once",
-        examples: [["cfs admin node remove 3", "then add another one: cfs server join --help"]],
-      })
-        .argument("<number>", "as in `cfs admin node list`", flag(countBetween(1, 1_000_000)))
-        .addOption(serverOption())
-        .action(async (number: number, flags: ServerFlags) => runNodeRemove(number, flags, ui)),
-    );
+    .addCommand(list)
+    .addCommand(drain)
+    .addCommand(undrain)
+    .addCommand(remove);
 }

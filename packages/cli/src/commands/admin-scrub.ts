@@ -2,12 +2,11 @@
  * `cfs admin scrub`: the server reads and verifies every fragment, repairs what is wrong, and names
  * the files concerned. Ctrl-C stops it.
  */
-import { shownText } from "@cfs/core";
+import { formatBytes, formatCount, shownText } from "@cfs/core";
 import type { ScrubProgress } from "@cfs/rpc";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
 import { exitCodes } from "../exit.ts";
-import { formatBytes, formatCount } from "../format.ts";
 import type { Ui } from "../output.ts";
 import { flag, parseSize } from "../parse.ts";
 import { Progress } from "../progress.ts";

@@ -1,9 +1,9 @@
 /** `cfs admin token create|list|revoke`: the texts that let a machine into a cluster, once. */
+import { formatDuration } from "@cfs/core";
 import type { Token } from "@cfs/rpc";
 import { type Grant, grantNames, isGrant, lifetimes } from "@cfs/trust";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
-import { formatDuration } from "../format.ts";
 import type { Ui } from "../output.ts";
 import { flag, parseDuration, repeatedFlag, UsageError } from "../parse.ts";
 import { printTokens } from "../trust-tables.ts";

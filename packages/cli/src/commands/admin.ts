@@ -11,6 +11,7 @@ import { adminClientCommand } from "./admin-client.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
 import { adminAuditCommand } from "./admin-audit.ts";
 import { adminNodeCommand } from "./admin-node.ts";
+import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminTokenCommand } from "./admin-token.ts";
 import { newCommand } from "./command.ts";
@@ -80,8 +81,9 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .addCommand(adminStatusCommand(ui, ended))
-    .addCommand(adminNodeCommand(ui))
+    .addCommand(adminNodeCommand(ui, ended))
     .addCommand(adminDriveCommand(ui, ended))
+    .addCommand(adminRebalanceCommand(ui, ended))
     .addCommand(adminScrubCommand(ui, ended))
     .addCommand(adminClientCommand(ui))
     .addCommand(adminTokenCommand(ui))

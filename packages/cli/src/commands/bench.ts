@@ -1,9 +1,9 @@
 /** `cfs bench PATH`: the well-known figures of any mounted file system. */
+import { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "@cfs/core";
 import { performance } from "node:perf_hooks";
 import { type Command, Option } from "commander";
 import { type BenchOptions, type Figure, blockBytes, transferBytes } from "../bench/plan.ts";
 import { runBenchSteps } from "../bench/run.ts";
-import { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "../format.ts";
 import type { Ui } from "../output.ts";
 import { countBetween, flag, parseSize, UsageError, parsePath } from "../parse.ts";
 import { newCommand } from "./command.ts";

@@ -2,12 +2,11 @@
  * `cfs fsck`: the server proves that names, extents, reference counts and fragments agree. Reads
  * only, unless `--repair`.
  */
-import { shownText } from "@cfs/core";
+import { formatCount, shownText } from "@cfs/core";
 import type { FsckProgress } from "@cfs/rpc";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
 import { exitCodes } from "../exit.ts";
-import { formatCount } from "../format.ts";
 import type { Ui } from "../output.ts";
 import { Progress } from "../progress.ts";
 import type { Ended } from "../program.ts";

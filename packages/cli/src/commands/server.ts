@@ -1,8 +1,10 @@
 /**
- * `cfs server init`, `join` and `start`: run one storage node in the foreground until SIGINT or SIGTERM.
+ * `cfs server init`, `join` and `start`: run one storage node in the foreground until SIGINT or
+ * SIGTERM.
  *
- * Flags go before the configuration file. Log lines (one JSON object each) go to stderr. What is said while the server starts is held back
- * for a moment, so that a start that fails is one line: the reason.
+ * Flags go before the configuration file. Log lines (one JSON object each) go to stderr. What is
+ * said while the server starts is held back for a moment, so that a start that fails is one line:
+ * the reason.
  */
 import { CfsError, type ErrorCode, logLevels, type LogLevel } from "@cfs/core";
 import type { RunningServer, ServerOptions } from "@cfs/server";
@@ -20,8 +22,10 @@ import {
   flag,
   formatAddress,
   parseAddress,
+  parseDuration,
   parsePath,
   parseServers,
+  parseSize,
   repeatedFlag,
   type ServerAddress,
   UsageError,
@@ -50,6 +54,19 @@ function parseShards(text: string): number {
   throw new UsageError(`"${text}" is not a number of shards; say 1 to 4096`);
 }
 
+/** Timers end at 24 days. */
+function parseGrace(text: string): number {
+  const graceMs = parseDuration(text);
+  if (graceMs >= 1_000 && graceMs <= 168 * 3_600_000) return graceMs;
+  throw new UsageError(`"${text}" is not a time to wait for a server; say 1s to 168h`);
+}
+
+function parseRate(text: string): number {
+  const bytes = parseSize(text);
+  if (bytes >= 64 << 10) return bytes;
+  throw new UsageError(`a rebuild at "${text}" bytes per second would never end; say 64K or more`);
+}
+
 function parseLabel(text: string): string {
   if (/^[!-<>-~]{1,32}=[!-~]{1,64}$/.test(text)) return text;
   throw new UsageError(`"${text}" is not a label; expected NAME=VALUE, such as rack=r7`);
@@ -74,6 +91,8 @@ const configSchema = {
   advertise: list(parseAddress),
   labels: list(parseLabel),
   authoritySecret: single(parsePath),
+  rebuildAfter: single(parseGrace),
+  rebuildRate: single(parseRate),
 } satisfies ConfigSchema;
 
 export interface ServerStartFlags {
@@ -86,6 +105,8 @@ export interface ServerStartFlags {
   readonly advertise?: readonly Address[];
   readonly label?: readonly string[];
   readonly authoritySecret?: string;
+  readonly rebuildAfter?: number;
+  readonly rebuildRate?: number;
   readonly config?: string;
 }
 
@@ -110,7 +131,9 @@ const listenDefault: Address = { host: "127.0.0.1", port: defaultPort };
 /** Of a cluster, which answers nobody without a certificate. */
 const clusterDefault: Address = { host: "0.0.0.0", port: defaultPort };
 
-/** What the flags and the file say together; throws UsageError where that is nothing to start with. */
+/**
+ * What the flags and the file say together; throws UsageError where that is nothing to start with.
+ */
 export function serverOptions(flags: ServerStartFlags, kind: "init" | "join" | "start" = "start"): ServerOptions {
   const file = flags.config === undefined ? {} : readConfig(flags.config, configSchema);
   const data = flags.data ?? file.data ?? [];
@@ -130,14 +153,20 @@ export function serverOptions(flags: ServerStartFlags, kind: "init" | "join" | "
     advertise: flags.advertise ?? file.advertise ?? [],
     labels: flags.label ?? file.labels ?? [],
     authoritySecret: flags.authoritySecret ?? file.authoritySecret ?? null,
+    nodeGraceMs: flags.rebuildAfter ?? file.rebuildAfter,
+    rebuildBytesPerSecond: flags.rebuildRate ?? file.rebuildRate,
     join: null,
   };
 }
 
-/** Resolves when the server stopped by itself or by a signal; rejects with what it could not go on from. */
+/**
+ * Resolves when the server stopped by itself or by a signal; rejects with what it could not go on
+ * from.
+ */
 async function untilEnded(server: RunningServer, signal: AbortSignal): Promise<void> {
   const stop = Promise.withResolvers<void>();
-  // Timers of a server do not keep the process alive, and the last thing that closing waits for may be one.
+  // Timers of a server do not keep the process alive, and the last thing that closing waits for may
+  // be one.
   const alive = setInterval(() => undefined, 60_000);
   const onAbort = (): void => void server.close().then(stop.resolve, stop.reject);
   signal.addEventListener("abort", onAbort, { once: true });
@@ -169,7 +198,8 @@ export function startError(reason: unknown, { degraded }: Pick<ServerOptions, "d
 }
 
 export async function runServerStart(options: ServerOptions, ui: Ui): Promise<void> {
-  // A request to a drive that hangs holds a thread of the pool until the drive answers, and the other drives need some as well. Read at its first use.
+  // A request to a drive that hangs holds a thread of the pool until the drive answers, and the
+  // other drives need some as well. Read at its first use.
   process.env["UV_THREADPOOL_SIZE"] ??= poolThreads;
   // Loaded here, because no other command needs a server's parts.
   const { endAnyway, endStopped, startServer } = await import("@cfs/server");
@@ -182,7 +212,8 @@ export async function runServerStart(options: ServerOptions, ui: Ui): Promise<vo
     throw startError(reason, options);
   }
   log.open();
-  // At once, because a server may be killed at any moment, and then its next start would compile everything again.
+  // At once, because a server may be killed at any moment, and then its next start would compile
+  // everything again.
   flushCompileCache();
   const address = formatAddress(server.address);
   const http = server.httpAddress === null ? null : formatAddress(server.httpAddress);
@@ -227,7 +258,17 @@ function withServerFlags(command: Command): Command {
     .option("--http <address>", "the address for /metrics and /healthz, on this machine (default: off)", flag(parseAddress))
     .option("--config <file>", `a YAML file with the keys ${Object.keys(configSchema).join(", ")}`, flag(parsePath))
     .option("--log <level>", `how much to log: ${logLevels.join(", ")} (default: info)`, flag(parseLogLevel))
-    .option("--label <name=value>", "where the server stands, such as rack=r7; repeat it for each", repeatedFlag(parseLabel));
+    .option(
+      "--rebuild-after <duration>",
+      "how long a server may be down before the others rebuild its data (default: 10m)",
+      flag(parseGrace),
+    )
+    .option("--rebuild-rate <size>", "bytes per second that a rebuild may write for each server (default: 200M)", flag(parseRate))
+    .option(
+      "--label <name=value>",
+      "where the server stands, such as rack=r7; data is spread over the values of zone, rack or host",
+      repeatedFlag(parseLabel),
+    );
 }
 
 function withShards(command: Command): Command {

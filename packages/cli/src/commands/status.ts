@@ -4,12 +4,11 @@
  * all at once.
  */
 import { type MountAnswer, type MountStatus, queryMount } from "@cfs/client";
-import { CfsError, listCfsMounts, shellWord, shownText } from "@cfs/core";
+import { CfsError, formatBytes, formatCount, formatDuration, listCfsMounts, shellWord, shownText } from "@cfs/core";
 import type { StatusReply } from "@cfs/rpc";
 import type { Command } from "commander";
 import { defaultServer, serverOption, withAdmin } from "../admin-client.ts";
 import { describeFailure, exitCodes, type Failure } from "../exit.ts";
-import { formatBytes, formatCount, formatDuration } from "../format.ts";
 import type { Ui } from "../output.ts";
 import { formatServers, parseServers, type ServerAddress } from "../parse.ts";
 import type { Ended } from "../program.ts";

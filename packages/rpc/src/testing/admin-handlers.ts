@@ -14,6 +14,8 @@ export const drive: Drive = {
   writeErrors: 1,
   checksumErrors: 2,
   reason: "",
+  node: 1,
+  fragmentBytes: 4096,
 };
 
 export const status: StatusReply = {
@@ -98,6 +100,8 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
       observed.requests.push({ number });
       return {};
     },
+    nodeDrain: async () => ({}),
+    rebalance: async () => ({ remainingBytes: 0 }),
     async trustChange() {
       return { errno: 0 };
     },
@@ -117,6 +121,8 @@ export const node: Node = {
   replicas: 1,
   shards: 1,
   drives: 6,
+  isDraining: false,
+  isSelf: true,
 };
 
 const client: Client = {

@@ -1,8 +1,9 @@
 /**
- * The admin service of the node that serves: what `cfs admin`, `cfs fsck` and stock gRPC clients call. Each handler hands on to the part that does
- * the work.
+ * The admin service of the node that serves: what `cfs admin`, `cfs fsck` and stock gRPC clients
+ * call. Each handler hands on to the part that does the work.
  *
- * Control calls answer from memory and never wait for the data path. At most one scrub and one fsck run at a time.
+ * Control calls answer from memory and never wait for the data path. At most one scrub and one fsck
+ * run at a time.
  */
 import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
@@ -12,7 +13,8 @@ import type { NodeBook } from "../cluster/node-book.ts";
 import type { ServingCalls } from "../cluster/serving-calls.ts";
 import type { Engine } from "../engine/engine.ts";
 import { memberNamed } from "../maintenance/drive-record.ts";
-import type { DriveSet } from "../maintenance/drive-set.ts";
+import type { ClusterDrives } from "../maintenance/cluster-drives.ts";
+import type { ClusterNodes } from "../maintenance/cluster-nodes.ts";
 import { fsck } from "../maintenance/fsck.ts";
 import { scrub } from "../maintenance/scrub.ts";
 import { clientNamed } from "./client-named.ts";
@@ -20,29 +22,29 @@ import type { NodeStatus } from "./node-status.ts";
 
 export interface AdminParts {
   readonly engine: Engine;
-  readonly driveSet: DriveSet;
+  readonly drives: ClusterDrives;
+  readonly nodes: ClusterNodes;
   readonly status: NodeStatus;
   readonly book: NodeBook;
-  /** Whether a node answers. */
-  readonly isUp: (node: number) => boolean;
-  /** The certificate of this node counts for nothing from now on. */
-  readonly revoke: (nodeId: string) => Promise<void>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
 export function adminHandlers(parts: AdminParts): ServingCalls {
-  const { engine, driveSet, status, book } = parts;
+  const { engine, drives, nodes, status, book } = parts;
   const scrubs = new Exclusive("a scrub");
   const checks = new Exclusive("a check of the file system");
   return {
     status: () => status.report(),
-    driveList: async () => ({ drives: driveSet.list() }),
-    driveAdd: async ({ path }) => ({ drive: await driveSet.add(path) }),
-    driveRemove: async ({ driveId, force }) => ({ drive: await driveSet.remove(driveId, force) }),
-    driveReplace: async ({ oldDriveId, newPath }) => ({ drive: await driveSet.replace(oldDriveId, newPath) }),
+    driveList: async () => {
+      await status.askNodes();
+      return { drives: drives.members };
+    },
+    driveAdd: async ({ node = 0, path }) => ({ drive: await drives.add(node, path) }),
+    driveRemove: async ({ driveId, force }) => ({ drive: await drives.remove(driveId, force) }),
+    driveReplace: async ({ oldDriveId, newPath }) => ({ drive: await drives.replace(oldDriveId, newPath) }),
     scrub: (request, { signal }): AsyncIterable<ScrubProgress> => {
-      const drive = request.driveId === "" ? null : memberNamed(driveSet.members, request.driveId).index;
+      const drive = request.driveId === "" ? null : memberNamed(drives.members, request.driveId).index;
       return scrubs.run(() => scrub(parts, request, drive, signal));
     },
     fsck: (request, { signal }): AsyncIterable<FsckProgress> => checks.run(() => fsck(parts, request, signal)),
@@ -57,15 +59,16 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
       const { clusterId = "", shardCount: shards = 0 } = engine.shards.first.state.superblock() ?? {};
       return { clusterId, number, shards };
     },
-    nodeRemove: async ({ number }) => {
-      if (parts.isUp(number))
-        throw new CfsError("BUSY", `server ${number} is up, and only a lost one can be removed`, {
-          details: { next: "stop it first, as long as the others can do without it: cfs admin shutdown --server HOST:PORT" },
-        });
-      const { id } = await book.remove(number);
-      await parts.revoke(id);
-      engine.rebuildMissing();
-      return {};
+    nodeDrain: ({ number, undo }) => (undo ? nodes.undrain(number) : nodes.drain(number)).then(() => ({})),
+    nodeRemove: ({ number, force = false }) => nodes.remove(number, force).then(() => ({})),
+    rebalance: async () => {
+      // The data would move again when the server is back.
+      const away = engine.segments.table.find(({ index, isLeaving }) => !isLeaving && engine.segments.isAway(index));
+      if (away !== undefined)
+        throw new CfsError("AGAIN", `server ${away.node} does not answer`, { details: { next: "start it or remove it first" } });
+      engine.repairer.isBalancing = true;
+      const { moveBytes, reencodeBytes } = await engine.healer.current();
+      return { remainingBytes: moveBytes + reencodeBytes };
     },
     trustChange: async ({ command: bytes }) => {
       const command = decodeCommand(bytes);

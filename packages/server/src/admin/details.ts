@@ -1,22 +1,59 @@
 /**
- * The `details` of a status reply: figures of every part of a node, for people, dashboards and `cfs admin status`.
+ * The `details` of a status reply: figures of every part of a node, for people, dashboards and
+ * `cfs admin status`.
  *
- * Carried as a JSON tree; fields are added, never renamed. Sizes are bytes, times are milliseconds unless the name says otherwise.
+ * Carried as a JSON tree; fields are added, never renamed. Sizes are bytes, times are milliseconds
+ * unless the name says otherwise.
  */
-import type { Client } from "@cfs/rpc";
+import type { Client, Node } from "@cfs/rpc";
+import type { HealingProgress } from "../engine/repair/healer.ts";
 import type { HealthLevel } from "./health.ts";
 import type { SpaceReport } from "./space.ts";
 
 /** A drive that comes or goes, and how far its fragments have followed. */
 export interface MoveDetails {
   readonly driveId: string;
+  readonly node: number;
   readonly kind: "remove" | "replace";
   /** Fragments that still lie on the drive, or lay there and are not yet elsewhere. */
   readonly remainingFragments: number;
   readonly totalFragments: number;
 }
 
+export interface DrainDetails {
+  readonly node: number;
+  /** Of fragments that still lie on the node. */
+  readonly remainingBytes: number;
+  readonly hasVotes: boolean;
+  /** Nothing depends on the node any more. */
+  readonly isSafe: boolean;
+}
+
+/** Which losses the stored data survives now. The sizes are explained in census.ts. */
+export interface ProtectionDetails {
+  /** False when the drives have changed since these figures were counted. */
+  readonly isCurrent: boolean;
+  /** So many drives can be lost while all segments stay readable. */
+  readonly drives: number;
+  /** So many servers, or failure domains, can be lost while everything goes on. */
+  readonly nodes: number;
+  readonly domains: number;
+  /** What the failure domains are, such as "rack"; null without such labels. */
+  readonly domainLabel: string | null;
+  readonly unreadableBytes: number;
+  readonly degradedBytes: number;
+  readonly nodeRiskBytes: number;
+  readonly domainRiskBytes: number;
+  /** File data in the journal that may have too few copies, because the voters have changed. */
+  readonly exposedLogBytes: number;
+}
+
 export interface NodeDetails {
+  readonly nodes: readonly Node[];
+  readonly protection: ProtectionDetails;
+  /** Data that is being rebuilt, moved or re-encoded; null when there is none. */
+  readonly healing: HealingProgress | null;
+  readonly drains: readonly DrainDetails[];
   readonly health: { readonly level: HealthLevel; readonly notes: readonly string[] };
   readonly space: SpaceReport;
   /** k data and m parity fragments of new segments; null without a healthy drive. */
@@ -42,7 +79,7 @@ export interface NodeDetails {
     readonly moves: readonly MoveDetails[];
   };
   /** Segments that were written to fewer drives, re-encoded since the start. */
-  readonly reencode: { readonly waiting: number; readonly done: number; readonly bytes: number };
+  readonly reencode: { readonly waiting: number; readonly done: number; readonly bytes: number; readonly hasSpace: boolean };
   readonly reads: { readonly bytes: number; readonly degraded: number; readonly checksumErrors: number };
   readonly sessions: readonly Client[];
   readonly inodes: number;

@@ -1,9 +1,21 @@
 import { expect, test } from "vitest";
 import { type HealthFacts, judgeHealth } from "./health.ts";
 
+const servers = [1, 2, 3].map((number) => ({ number, address: `n${number}:9400`, isUp: true, graceLeftMs: null, isGivenUp: false }));
+const risks = { unreadableBytes: 0, degradedBytes: 0, nodeRiskBytes: 0, domainRiskBytes: 0, exposedLogBytes: 0 };
+const protection = { isCurrent: true, drives: 2, nodes: 1, domains: 1, domainLabel: "rack", ...risks };
+
 const well: HealthFacts = {
-  drives: [{ driveId: "aaaaaaaaaa", path: "/d1", state: "ok", reason: "" }],
-  servers: [{ number: 2, address: "b:9400", isUp: true }],
+  drives: [{ driveId: "aaaaaaaaaa", path: "/d1", node: 1, state: "DRIVE_ONLINE", reason: "" }],
+  servers,
+  protection,
+  reports: [],
+  lagging: [],
+  healing: null,
+  drains: [],
+  voters: [1, 2, 3],
+  spareVoters: { nodes: 1, domains: 1 },
+  isShortOfSpace: false,
   layout: { k: 4, m: 2 },
   repairQueued: 0,
   reencodeWaiting: 0,
@@ -33,14 +45,11 @@ test("segments that are coded again are a note: nothing has to be done", () => {
 });
 
 test("a server that is down is named, with what the next loss would mean", () => {
-  const servers = [
-    { number: 2, address: "b:9400", isUp: false },
-    { number: 3, address: "c:9400", isUp: true },
-  ];
-  const { level, warnings } = judgeHealth({ ...well, servers });
+  const down = servers.map((one) => (one.number === 2 ? { ...one, isUp: false, graceLeftMs: 90_000 } : one));
+  const { level, warnings } = judgeHealth({ ...well, servers: down, spareVoters: { nodes: 0, domains: 0 } });
   expect([level, warnings[0], warnings[1]]).toEqual([
     "warning",
-    "server 2 (b:9400) is down; start it again: cfs server start --data DIR",
+    "server 2 (n2:9400) is down; in 1 min 30 s the others begin to rebuild its data; start it again (cfs server start), or give it up: cfs admin node remove 2",
     "files can be read and written, but if another server is lost, everything may have to wait",
   ]);
 });
@@ -48,16 +57,22 @@ test("a server that is down is named, with what the next loss would mean", () =>
 test.each<[string, Partial<HealthFacts>, "warning" | "critical", RegExp]>([
   [
     "a failed drive",
-    { drives: [{ driveId: "bbbbbbbbbb", path: "/d2", state: "failed", reason: "it hangs" }] },
+    { drives: [{ driveId: "bbbbbbbbbb", path: "/d2", node: 1, state: "DRIVE_FAILED", reason: "it hangs" }] },
     "warning",
     /^drive bbbbbbbb \(\/d2\) is failed: it hangs; it is used again when it is back.*replace it: cfs admin drive replace bbbbbbbb/,
   ],
   [
     "a missing drive without a path",
-    { drives: [{ driveId: "bbbbbbbbbb", path: "", state: "missing", reason: "" }] },
+    { drives: [{ driveId: "bbbbbbbbbb", path: "", node: 1, state: "DRIVE_MISSING", reason: "" }] },
     "warning",
     /^drive bbbbbbbb is missing; bring it back: cfs admin drive add DIR, or replace it/,
   ],
+  ["a voter that lags", { lagging: [2] }, "warning", /^server 2 is behind/],
+  ["one voter", { voters: [1] }, "warning", /^losing server 1 would lose the file system/],
+  ["data in one log", { protection: { ...protection, exposedLogBytes: 4096 } }, "warning", /4.00 KiB in the journal lack copies/],
+  ["data in one rack", { protection: { ...protection, domainRiskBytes: 1 } }, "warning", /^losing one rack would lose data/],
+  ["figures that are old", { protection: { ...protection, isCurrent: false } }, "warning", /has not checked yet/],
+  ["data that cannot be read", { protection: { ...protection, unreadableBytes: 1 } }, "critical", /cannot be read/],
   ["one drive only", { layout: { k: 1, m: 0 } }, "warning", /one drive holds all data, without redundancy/],
   ["drives that are all silent", { silentMs: 12_400 }, "critical", /^no drive has answered for 12 s: everything waits/],
   ["no drive", { layout: null }, "critical", /no drive is healthy/],
@@ -76,7 +91,7 @@ test.each<[string, Partial<HealthFacts>, "warning" | "critical", RegExp]>([
   ],
   ["nearly full drives", { rawFreeBytes: 1_000 }, "warning", /90 % full/],
   ["fragments to repair", { repairQueued: 7 }, "warning", /7 fragments wait for repair/],
-  ["fragments without a drive", { unplacedFragments: 3 }, "warning", /3 fragments are lost, and no drive has space/],
+  ["fragments without a drive", { unplacedFragments: 3 }, "warning", /3 fragments are lost or have to move/],
   ["a problem of repair", { repairProblems: ["fragment 1 of segment 2 is lost"] }, "critical", /fragment 1 of segment 2 is lost/],
   ["too few copies of the state", { stateCopies: 1 }, "warning", /the state has 1 of 3 copies/],
   ["a node that stopped", { fatal: "the journal broke" }, "critical", /this server has stopped: the journal broke/],
@@ -97,7 +112,7 @@ test("what is by design is a note, and the node is well", () => {
     ...well,
     layout: { k: 2, m: 1 },
     ioKind: "threads",
-    drives: [{ driveId: "cccccccccc", path: "/d3", state: "draining", reason: "" }],
+    drives: [{ driveId: "cccccccccc", path: "/d3", node: 1, state: "DRIVE_DRAINING", reason: "" }],
   });
   expect(health).toMatchObject({ level: "ok", warnings: [] });
   expect(health.notes).toHaveLength(3);

@@ -5,13 +5,22 @@
  * should be, or something waits for an operator. Notes say what is by design and still worth
  * knowing; they do not make a node unhealthy.
  */
-import type { MemberState } from "../maintenance/drive-record.ts";
+import { formatBytes } from "@cfs/core";
+import type { Drive } from "@cfs/rpc";
+import { driveName } from "../maintenance/drive-record.ts";
+import { clusterNotes, clusterWarnings } from "./cluster-health.ts";
+import type { ClusterFacts } from "./cluster-health.ts";
 
-export interface HealthFacts {
+export interface HealthFacts extends ClusterFacts {
   /** Drives of the cluster's table that hold data or should. */
-  readonly drives: readonly { readonly driveId: string; readonly path: string; readonly state: MemberState; readonly reason: string }[];
-  /** Other servers of the cluster. */
-  readonly servers: readonly { readonly number: number; readonly address: string; readonly isUp: boolean }[];
+  readonly drives: readonly (Pick<Drive, "driveId" | "node" | "path" | "state" | "reason"> & { readonly isFull?: boolean })[];
+  /** What the other servers that answer report about themselves. */
+  readonly reports: readonly {
+    readonly node: number;
+    readonly silentMs: number;
+    readonly stateCopies: number;
+    readonly stateCopiesWanted: number;
+  }[];
   /** Fragments of a segment that new data gets, and how many of them may be lost. */
   readonly layout: { readonly k: number; readonly m: number } | null;
   readonly repairQueued: number;
@@ -68,6 +77,11 @@ function criticalOf(facts: HealthFacts): string[] {
       `no drive has answered for ${Math.round(facts.silentMs / 1000)} s: everything waits and goes on when they do; as all are silent at once, look at what they share (controller, cable, host, a frozen file system) and into the kernel log`,
     );
   }
+  const { unreadableBytes } = facts.protection;
+  if (unreadableBytes > 0)
+    found.push(
+      `${formatBytes(unreadableBytes)} of file data cannot be read, because too many drives are missing; bring back drives or servers`,
+    );
   if (!facts.layout) found.push("no drive is healthy, so nothing can be written; see: cfs admin drive list");
   if (facts.layout && facts.availableBytes <= 0) {
     found.push("the drives are full, and writes return ENOSPC; delete files or add a drive: cfs admin drive add DIR");
@@ -95,32 +109,37 @@ function shortened(lines: readonly string[], rest: string): string[] {
   return more > 0 ? [...lines.slice(0, problemsShown), `${more} ${rest}`] : [...lines];
 }
 
-/** Three servers vote, or one where there are fewer. */
-function afterNext(serverCount: number, downCount: number): string {
-  return serverCount >= 3 && downCount === 1
-    ? "files can be read and written, but if another server is lost, everything may have to wait"
-    : "files can be read and written, but new data has fewer copies";
+/** Also for a node that does not serve, which knows only its own drives. */
+export function driveWarnings(drives: HealthFacts["drives"]): string[] {
+  return drives.flatMap((drive) => {
+    const { driveId, path, state, reason } = drive;
+    const is = (word: string): string => `${driveName(drive, drives)} is ${word}${reason === "" ? "" : `: ${reason}`}`;
+    const replace = `replace it: cfs admin drive replace ${driveId.slice(0, 8)} NEWDIR`;
+    if (state === "DRIVE_SUSPECT") return [`${is("suspect")}; new data avoids it; if this lasts, ${replace}`];
+    if (state !== "DRIVE_FAILED" && state !== "DRIVE_MISSING") return [];
+    const back = path === "" ? "bring it back: cfs admin drive add DIR, or" : "it is used again when it is back and right; if it is lost,";
+    return [`${is(state === "DRIVE_FAILED" ? "failed" : "missing")}; ${back} ${replace}`];
+  });
 }
 
 function warningsOf(facts: HealthFacts): string[] {
-  const found: string[] = [];
-  for (const { driveId, path, state, reason } of facts.drives) {
-    if (state !== "failed" && state !== "missing") continue;
-    const where = path === "" ? "" : ` (${path})`;
-    const back =
-      path === "" ? "bring it back: cfs admin drive add DIR, or " : "it is used again when it is back and right; if it is lost, ";
-    found.push(
-      `drive ${driveId.slice(0, 8)}${where} is ${state}${reason === "" ? "" : `: ${reason}`}; ${back}replace it: cfs admin drive replace ${driveId.slice(0, 8)} NEWDIR`,
-    );
+  const found = [...driveWarnings(facts.drives), ...clusterWarnings(facts)];
+  for (const { node, silentMs, stateCopies, stateCopiesWanted } of facts.reports) {
+    if (silentMs > 0) found.push(`no drive of server ${node} has answered for ${Math.round(silentMs / 1000)} s; look into its kernel log`);
+    if (stateCopies < stateCopiesWanted) found.push(`the state of server ${node} has ${stateCopies} of ${stateCopiesWanted} copies`);
   }
-  const down = facts.servers.filter(({ isUp }) => !isUp);
-  for (const { number, address } of down) found.push(`server ${number} (${address}) is down; start it again: cfs server start --data DIR`);
-  if (down.length > 0) found.push(afterNext(facts.servers.length + 1, down.length));
+  const full = facts.availableBytes > 0 ? facts.drives.filter(({ isFull }) => isFull === true) : [];
+  found.push(
+    ...shortened(
+      full.map((drive) => `${driveName(drive, facts.drives)} is full, and new data goes to other drives`),
+      "more drives are full",
+    ),
+  );
   if (facts.layout?.m === 0) found.push("one drive holds all data, without redundancy; add a second one: cfs admin drive add DIR");
   if (facts.repairQueued > 0) found.push(`${facts.repairQueued} fragments wait for repair`);
   if (facts.unplacedFragments > 0) {
     found.push(
-      `${facts.unplacedFragments} fragments are lost, and no drive has space for them; replace the lost drive or add one: cfs admin drive add DIR`,
+      `${facts.unplacedFragments} fragments are lost or have to move, and no drive can take them; replace what is lost, or add a drive: cfs admin drive add DIR`,
     );
   }
   if (facts.stateCopies < facts.stateCopiesWanted) found.push(`the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`);
@@ -130,14 +149,15 @@ function warningsOf(facts: HealthFacts): string[] {
 }
 
 function notesOf(facts: HealthFacts): string[] {
-  const found: string[] = [];
+  const found = clusterNotes(facts);
   if (facts.layout?.m === 1) {
     found.push(
       `new data is stored ${facts.layout.k}+1: it survives the loss of one drive; with six drives it would survive the loss of two`,
     );
   }
-  for (const { driveId, path, state } of facts.drives) {
-    if (state === "draining") found.push(`drive ${driveId.slice(0, 8)} (${path}) gives its data to the others`);
+  for (const drive of facts.drives) {
+    if (drive.state !== "DRIVE_DRAINING" || facts.drains.some(({ node }) => node === drive.node)) continue;
+    found.push(`${driveName(drive, facts.drives)} gives its data to the others`);
   }
   if (facts.reencodeWaiting > 0) found.push(`${facts.reencodeWaiting} segments wait to be re-encoded to full redundancy`);
   if (facts.ioKind === "threads") found.push(`the server uses threads for disk access, which is slower: ${facts.ioDescription}`);

@@ -1,29 +1,37 @@
 /**
- * The status of a node, gathered from every part when somebody asks. Nothing here waits for the data path: figures are read from memory, but
- * the sizes of the journal and state directories, which are measured at most every few seconds and waited for a moment only.
+ * The status of the cluster, gathered from every part when somebody asks. It waits a moment for new
+ * figures of drives and nodes, and otherwise answers with the last ones.
  */
 import type { Clock } from "@cfs/core";
 import type { Client, JsonObject, StatusReply } from "@cfs/rpc";
-import type { Drive, Io, MirroredKv } from "@cfs/storage";
+import type { Drive, Io } from "@cfs/storage";
 import type { Engine } from "../engine/engine.ts";
-import type { DriveSet } from "../maintenance/drive-set.ts";
+import type { ReplicaKeeper } from "../cluster/replica-keeper.ts";
+import type { ClusterDrives } from "../maintenance/cluster-drives.ts";
+import type { ClusterNodes } from "../maintenance/cluster-nodes.ts";
+import type { NodeReports } from "../maintenance/node-reports.ts";
+import type { Upkeep } from "../maintenance/upkeep.ts";
 import { waitAtMost } from "../wait-at-most.ts";
-import type { NodeDetails } from "./details.ts";
-import { directoryBytes } from "./directory-size.ts";
+import type { NodeDetails, ProtectionDetails } from "./details.ts";
+import { nodesOf } from "./own-calls.ts";
 import { judgeHealth } from "./health.ts";
-import type { Health, HealthFacts } from "./health.ts";
+import type { ClusterFacts } from "./cluster-health.ts";
+import type { Health } from "./health.ts";
 import type { Replicas } from "../engine/replicas.ts";
 import { explainSpace } from "./space.ts";
 import type { MeasuredSpace } from "./space.ts";
 
 export interface NodeStatusParts {
   readonly engine: Engine;
-  readonly driveSet: DriveSet;
-  readonly store: Pick<MirroredKv, "directories">;
+  readonly drives: ClusterDrives;
+  readonly nodes: ClusterNodes;
+  readonly reports: NodeReports;
+  readonly keeper: Pick<ReplicaKeeper, "hasExposedPayloads">;
+  readonly upkeep: Pick<Upkeep, "driveSet" | "ownReport">;
   readonly open: readonly Drive[];
   readonly io: Io;
   readonly clock: Clock;
-  readonly replicas: Pick<Replicas, "map" | "self">;
+  readonly replicas: Replicas;
   readonly isUp: (node: number) => boolean;
   /** Why the node cannot go on; null while it can. */
   readonly fatal: () => string | null;
@@ -37,17 +45,12 @@ export interface NodeStatusOptions {
   readonly startedMs: number;
 }
 
-const measureEveryMs = 5_000;
 /** Nobody who asks waits longer for figures of drives that may hang: the last ones do. */
 const measureWaitMs = 1_000;
-const stateCopiesWanted = 3;
 
 export class NodeStatus {
   readonly #parts: NodeStatusParts;
   readonly #options: NodeStatusOptions;
-  #measured: MeasuredSpace = { journalBytes: 0, stateBytes: 0 };
-  #measuredMs = Number.NEGATIVE_INFINITY;
-  #measuring: Promise<void> | null = null;
 
   constructor(parts: NodeStatusParts, options: NodeStatusOptions) {
     this.#parts = parts;
@@ -59,8 +62,8 @@ export class NodeStatus {
   }
 
   async report(): Promise<StatusReply> {
-    await this.#measure();
-    const { engine, driveSet } = this.#parts;
+    await this.#refresh();
+    const { engine, drives } = this.#parts;
     const { report } = engine.capacity;
     const usage = engine.shards.usage();
     const health = this.health();
@@ -75,33 +78,39 @@ export class NodeStatus {
       availableBytes: engine.capacity.availableBytes,
       atRiskBytes: usage.journalLiveBytes,
       connections: engine.sessions.sessions.filter(({ isConnected }) => isConnected).length,
-      drives: driveSet.list(),
+      drives: drives.members,
       warnings: health.warnings,
       details: { ...this.details(health) } as unknown as JsonObject,
     };
   }
 
   health(): Health {
-    const { engine, driveSet, store, io, open } = this.#parts;
+    const { engine, drives, reports, upkeep, replicas, io, open } = this.#parts;
+    const { stateCopies, stateCopiesWanted } = upkeep.ownReport.now;
     const { report } = engine.capacity;
-    const { queued, homeless, problems } = engine.repairer.progress;
-    const driveOf = (index: number): Drive | null => driveSet.members.find((member) => member.index === index)?.drive ?? null;
+    const { queued, problems } = engine.repairer.progress;
+    const { records } = engine.table;
+    const driveOf = (index: number): Drive | null => open.find(({ driveId }) => driveId === records[index]?.id) ?? null;
     // Drives on one file system have one ballast between them.
     const withBallast = new Set(report.drives.filter((room) => (driveOf(room.drive)?.ballast.bytes ?? 0) > 0).map(({ device }) => device));
     return judgeHealth({
-      drives: driveSet.members,
-      servers: this.#others(),
+      ...this.#clusterFacts(),
+      drives: drives.members.map((drive) => ({ ...drive, isFull: engine.table.isFull(drive.index) })),
+      reports: reports.nodes.flatMap((node) => {
+        const reply = node === replicas.self ? null : reports.of(node);
+        return reply === null ? [] : [{ ...reply, node }];
+      }),
       layout: engine.segments.layout,
       repairQueued: queued,
       reencodeWaiting: engine.compactor.narrow.waiting,
-      unplacedFragments: homeless,
+      unplacedFragments: engine.healer.census.unplacedFragments,
       repairProblems: problems.map(
         ({ segment, fragment, reason }) =>
           `fragment ${fragment} of segment ${segment} could not be repaired: ${reason}; cfs admin scrub names the files`,
       ),
       damage: engine.shards.list.flatMap(({ state }) => [...state.damage]),
-      stateCopies: store.directories.length,
-      stateCopiesWanted: Math.min(stateCopiesWanted, open.length),
+      stateCopies,
+      stateCopiesWanted,
       availableBytes: engine.capacity.availableBytes,
       rooms: report.drives.map((room) => {
         const drive = driveOf(room.drive);
@@ -111,24 +120,66 @@ export class NodeStatus {
       rawFreeBytes: report.rawFreeBytes,
       ioDescription: io.description,
       ioKind: io.kind,
-      silentMs: driveSet.silentMs,
+      silentMs: upkeep.driveSet.silentMs,
       fatal: this.#parts.fatal(),
     });
   }
 
-  #others(): HealthFacts["servers"] {
-    const { replicas, isUp } = this.#parts;
-    const others = (replicas.map?.nodes ?? []).filter(({ number, state }) => number !== replicas.self && state !== "removed");
-    return others.map(({ number, address }) => ({ number, address, isUp: isUp(number) }));
+  #clusterFacts(): ClusterFacts {
+    const { engine, nodes, replicas, isUp } = this.#parts;
+    const { table, healer, compactor } = engine;
+    const present = table.nodes.filter(({ state }) => state !== "removed");
+    return {
+      servers: present.map(({ number, address }) => {
+        const { graceLeftMs = null, isGivenUp = false } = table.others.list.find(({ node }) => node === number) ?? {};
+        return { number, address, isUp: isUp(number) && graceLeftMs === null && !isGivenUp, graceLeftMs, isGivenUp };
+      }),
+      voters: replicas.voters,
+      lagging: nodes.lagging,
+      spareVoters: nodes.spareVoters,
+      protection: this.protection,
+      healing: healer.progress,
+      drains: nodes.drains,
+      isShortOfSpace: compactor.narrow.waiting > 0 && !compactor.hasSpace,
+    };
+  }
+
+  get nodes(): NodeDetails["nodes"] {
+    return nodesOf(this.#parts);
+  }
+
+  get protection(): ProtectionDetails {
+    const { engine, nodes, keeper } = this.#parts;
+    const { census, isCurrent } = engine.healer;
+    const { unreadableBytes, degradedBytes, nodeRiskBytes, domainRiskBytes } = census;
+    const data = census.tolerance ?? census.planner.newTolerance;
+    const exposedLogBytes = engine.table.nodes.length > 1 && keeper.hasExposedPayloads ? engine.shards.usage().journalLiveBytes : 0;
+    const log = exposedLogBytes > 0 ? { nodes: 0, domains: 0 } : nodes.spareVoters;
+    return {
+      isCurrent,
+      drives: Math.max(0, data.drives),
+      nodes: Math.max(0, Math.min(data.nodes, log.nodes)),
+      domains: Math.max(0, Math.min(data.domains, log.domains)),
+      domainLabel: engine.segments.table.find(({ domain }) => domain !== undefined)?.domain?.split("=")[0] ?? null,
+      unreadableBytes,
+      degradedBytes,
+      nodeRiskBytes,
+      domainRiskBytes,
+      exposedLogBytes,
+    };
   }
 
   details(health: Health): NodeDetails {
-    const { engine, driveSet, io } = this.#parts;
+    const { engine, drives, nodes, upkeep, io } = this.#parts;
     const { shards, packer, packQueue, reclaimer, compactor, segments } = engine;
     const usage = shards.usage();
-    const { queued, homeless, repaired, repairedBytes, problems } = engine.repairer.progress;
+    const { queued, repaired, repairedBytes, problems } = engine.repairer.progress;
     const memory = process.memoryUsage();
     return {
+      nodes: this.nodes,
+      protection: this.protection,
+      healing: engine.healer.progress,
+      drains: nodes.drains,
       health: { level: health.level, notes: health.notes },
       space: explainSpace(usage, engine.capacity.report, this.#measured),
       layout: segments.layout,
@@ -142,18 +193,23 @@ export class NodeStatus {
       },
       repair: {
         queued,
-        unplaced: homeless,
+        unplaced: engine.healer.census.unplacedFragments,
         repaired,
         repairedBytes,
         problems: problems.slice(0, 100).map(({ segment, fragment, reason }) => `fragment ${fragment} of segment ${segment}: ${reason}`),
-        moves: driveSet.moves,
+        moves: drives.moves,
       },
-      reencode: { waiting: compactor.narrow.waiting, done: compactor.narrow.reencoded, bytes: compactor.bytesReencoded },
+      reencode: {
+        waiting: compactor.narrow.waiting,
+        done: compactor.narrow.reencoded,
+        bytes: compactor.bytesReencoded,
+        hasSpace: compactor.hasSpace,
+      },
       reads: { bytes: segments.counts.bytesRead, degraded: segments.counts.degradedReads, checksumErrors: segments.counts.checksumErrors },
       sessions: this.clients,
       inodes: usage.inodes,
       shards: shards.list.length,
-      io: { kind: io.kind, description: io.description, silentMs: driveSet.silentMs },
+      io: { kind: io.kind, description: io.description, silentMs: upkeep.driveSet.silentMs },
       memory: { residentBytes: memory.rss, heapBytes: memory.heapUsed, poolBytes: io.pool.memory.byteLength },
     };
   }
@@ -182,25 +238,22 @@ export class NodeStatus {
     };
   }
 
-  async #measure(): Promise<void> {
-    const now = this.#parts.clock.monotonicMs();
-    if (now - this.#measuredMs < measureEveryMs) return;
-    this.#measuring ??= this.#measureNow().finally(() => {
-      this.#measuring = null;
-    });
-    await waitAtMost(this.#parts.clock, measureWaitMs, this.#measuring);
+  get #measured(): MeasuredSpace {
+    const { reports } = this.#parts;
+    const sum = (name: keyof MeasuredSpace): number => reports.nodes.reduce((bytes, node) => bytes + (reports.of(node)?.[name] ?? 0), 0);
+    return { journalBytes: sum("journalBytes"), stateBytes: sum("stateBytes") };
   }
 
-  async #measureNow(): Promise<void> {
-    let journalBytes = 0;
-    let stateBytes = 0;
-    const { open, engine } = this.#parts;
-    for (const { path, driveId } of [...open]) {
-      journalBytes += (await directoryBytes(`${path}/journal`)) - engine.log.spareBytes(driveId);
-      stateBytes += await directoryBytes(`${path}/state`);
-    }
-    await engine.capacity.refresh();
-    this.#measured = { journalBytes, stateBytes };
-    this.#measuredMs = this.#parts.clock.monotonicMs();
+  /** Asks the nodes for their drives. Every new mount waits for this, so it takes no census. */
+  askNodes(): Promise<void> {
+    const { reports, clock } = this.#parts;
+    return waitAtMost(clock, measureWaitMs, Promise.all(reports.nodes.map((node) => reports.ask(node))));
+  }
+
+  /** Asks for new figures, and waits a moment for them. */
+  async #refresh(): Promise<void> {
+    const { engine, reports, clock } = this.#parts;
+    const asked = reports.nodes.map((node) => reports.ask(node, true));
+    await waitAtMost(clock, measureWaitMs, Promise.allSettled([...asked, engine.capacity.refresh(), engine.healer.current()]));
   }
 }

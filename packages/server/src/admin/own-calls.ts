@@ -6,7 +6,7 @@ import type { OwnCalls } from "../cluster/serving-calls.ts";
 import type { Replicas } from "../engine/replicas.ts";
 
 export interface OwnCallsParts {
-  readonly replicas: Pick<Replicas, "driver" | "groups" | "leader" | "map">;
+  readonly replicas: Pick<Replicas, "driver" | "groups" | "leader" | "map" | "self">;
   readonly isUp: (node: number) => boolean;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -17,7 +17,7 @@ export interface OwnCallsParts {
 /** Time for the answer to reach its caller before the server goes. */
 const shutdownDelayMs = 50;
 
-function nodesOf({ replicas, isUp }: OwnCallsParts): Node[] {
+export function nodesOf({ replicas, isUp }: Pick<OwnCallsParts, "replicas" | "isUp">): Node[] {
   const { map, groups, leader, driver } = replicas;
   const configurations = groups.map((group) => driver.status(group).configuration);
   const [first] = configurations;
@@ -27,12 +27,14 @@ function nodesOf({ replicas, isUp }: OwnCallsParts): Node[] {
   };
   return (map?.nodes ?? [])
     .filter(({ state }) => state !== "removed")
-    .map(({ number, id, address, labels }) => ({
+    .map(({ number, id, address, labels, state: wanted }) => ({
       number,
       nodeId: id,
       address,
       labels,
       state: isUp(number) ? "NODE_UP" : "NODE_DOWN",
+      isDraining: wanted === "draining",
+      isSelf: number === replicas.self,
       role: roleOf(number),
       replicas: configurations.filter(({ voters, learners }) => voters.includes(number) || learners.includes(number)).length,
       shards: groups.length,

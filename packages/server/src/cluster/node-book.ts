@@ -5,7 +5,7 @@
  * (docs/internals/cluster.md).
  */
 import { CfsError, Serial } from "@cfs/core";
-import type { NodeRecord, Superblock } from "@cfs/namespace";
+import type { DriveRecord, NodeRecord, Superblock } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 
 /** What a node says about itself. */
@@ -52,16 +52,32 @@ export class NodeBook {
     });
   }
 
-  /** Its number and its drives are never used again. Resolves with the node as it was. */
-  remove(number: number): Promise<NodeRecord> {
+  /** NOT_FOUND when the cluster has no such node, or has removed it. */
+  node(number: number): NodeRecord {
+    const node = this.#map.nodes.find((one) => one.number === number && one.state !== "removed");
+    if (node === undefined) throw new CfsError("NOT_FOUND", `there is no server ${number} in this cluster; see: cfs admin node list`);
+    return node;
+  }
+
+  /** The number and the drives of a node that is removed are never used again. */
+  setNodeState(number: number, state: NodeRecord["state"]): Promise<void> {
     return this.#turns.run(async () => {
-      const { nodes, drives } = this.#map;
-      const node = nodes.find((one) => one.number === number && one.state !== "removed");
-      if (node === undefined) throw new CfsError("NOT_FOUND", `there is no server ${number} in this cluster; see: cfs admin node list`);
-      await this.#first.commit({ type: "setNode", node: { ...node, state: "removed" } }, `server ${number} could not be removed`);
-      for (const drive of drives.filter((one) => one.node === number && one.state !== "removed"))
-        await this.#first.commit({ type: "setDrive", drive: { ...drive, state: "removed" } }, `drive ${drive.id} could not be removed`);
-      return node;
+      await this.#first.commit({ type: "setNode", node: { ...this.node(number), state } }, `server ${number} could not become ${state}`);
+      if (state !== "removed") return;
+      for (const drive of this.#map.drives.filter(({ node }) => node === number)) await this.#setDrive({ ...drive, state });
+    });
+  }
+
+  enterDrive(id: string, node: number): Promise<DriveRecord> {
+    return this.#turns.run(() => this.#enterDrive(id, node));
+  }
+
+  /** A drive that was removed stays so. */
+  setDriveState(index: number, state: DriveRecord["state"]): Promise<DriveRecord> {
+    return this.#turns.run(async () => {
+      const drive = this.#map.drives[index];
+      if (drive === undefined) throw new CfsError("NOT_FOUND", `the table has no drive ${index}`);
+      return drive.state === "removed" ? drive : this.#setDrive({ ...drive, state });
     });
   }
 
@@ -78,12 +94,13 @@ export class NodeBook {
     return node;
   }
 
-  async #enterDrive(id: string, node: number): Promise<void> {
+  async #enterDrive(id: string, node: number): Promise<DriveRecord> {
     const { drives } = this.#map;
-    if (drives.some((drive) => drive.id === id)) return;
-    await this.#first.commit(
-      { type: "setDrive", drive: { index: drives.length, id, node, state: "ok" } },
-      `drive ${id} of node ${node} could not be entered`,
-    );
+    return drives.find((drive) => drive.id === id) ?? this.#setDrive({ index: drives.length, id, node, state: "ok" });
+  }
+
+  async #setDrive(drive: DriveRecord): Promise<DriveRecord> {
+    await this.#first.commit({ type: "setDrive", drive }, `drive ${drive.id} of node ${drive.node} could not become ${drive.state}`);
+    return drive;
   }
 }

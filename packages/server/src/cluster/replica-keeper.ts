@@ -71,6 +71,11 @@ export class ReplicaKeeper {
     return { votes, holdsPayloads: votes > 0 || wasHolder || this.#exposed.size > 0 };
   }
 
+  /** Some payloads may have too few copies on the present voters. */
+  get hasExposedPayloads(): boolean {
+    return this.#holders.size === 0 || this.#exposed.size > 0;
+  }
+
   async #look(): Promise<void> {
     const { replicas, isUp, isLost, logger } = this.#parts;
     const nodes = replicas.map?.nodes ?? [];

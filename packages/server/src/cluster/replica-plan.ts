@@ -9,6 +9,7 @@
  */
 import type { NodeRecord } from "@cfs/namespace";
 import type { Configuration, ConfigurationStep } from "@cfs/replication";
+import { failureDomains } from "../engine/failure-domains.ts";
 
 export interface ClusterView {
   readonly nodes: readonly NodeRecord[];
@@ -20,11 +21,6 @@ export interface ClusterView {
   readonly isLost: (node: number) => boolean;
 }
 
-/** A node without the label is a rack of its own. */
-function rackOf({ labels, number }: NodeRecord): string {
-  return labels.find((label) => label.startsWith("rack=")) ?? `node ${number}`;
-}
-
 /** Returns the nodes that should vote. A voter stays as long as no other node can replace it. */
 export function chooseVoters({ nodes, voters, leader, isUp, isLost }: ClusterView): readonly number[] {
   const isFit = ({ number, state }: NodeRecord): boolean => state === "ok" && !isLost(number);
@@ -32,12 +28,14 @@ export function chooseVoters({ nodes, voters, leader, isUp, isLost }: ClusterVie
   // Two voters are worse than one, because each needs the other.
   if (candidates.size < 3) return voters;
   const count = [...candidates].filter(({ state }) => state === "ok").length >= 5 ? 5 : 3;
+  const domains = failureDomains(nodes);
+  const domainOf = ({ number }: NodeRecord): string | number => domains.get(number) ?? number;
   const chosen: NodeRecord[] = [];
   // The first number that differs decides, and the lower one wins.
   const costsOf = (node: NodeRecord): readonly number[] => [
     Number(!isFit(node)),
     Number(count < voters.length && !isUp(node.number)),
-    chosen.filter((other) => rackOf(other) === rackOf(node)).length,
+    chosen.filter((other) => domainOf(other) === domainOf(node)).length,
     Number(node.number !== leader),
     Number(!voters.includes(node.number)),
     Number(!isUp(node.number)),

@@ -16,7 +16,8 @@ export type OwnCalls = Pick<Handlers<AdminService>, "nodeList" | "shutdown">;
 export type ServingCalls = Omit<Handlers<AdminService>, keyof OwnCalls>;
 
 export interface ServingCallsParts {
-  readonly replicas: Pick<Replicas, "leader" | "self" | "changed">;
+  readonly replicas: Pick<Replicas, "leader" | "self" | "changed" | "voters">;
+  readonly isUp: (node: number) => boolean;
   readonly clock: Clock;
   /** With which this node calls others; null without certificates. */
   readonly security: () => ClientSecurity | null;
@@ -43,12 +44,13 @@ type Target = { readonly own: ServingCalls } | { readonly client: UnaryClient };
  * Who took the last one for the node that serves looks again: it may be lost, and another one about
  * to serve.
  */
-async function targetOf({ replicas, clock, security, addressOf: find, serving }: ServingCallsParts, context: CallContext): Promise<Target> {
+async function targetOf(
+  { replicas, clock, security, addressOf: find, serving, isUp }: ServingCallsParts,
+  context: CallContext,
+): Promise<Target> {
   const { signal, isForwarded } = context;
   const untilMs = clock.monotonicMs() + patienceMs;
-  let failure = new CfsError("UNREACHABLE", "no node serves this file system at the moment", {
-    details: { next: "see: cfs admin node list" },
-  });
+  let failure: unknown = null;
   while (!signal.aborted && clock.monotonicMs() < untilMs) {
     const own = serving();
     if (own !== null) return { own };
@@ -61,11 +63,19 @@ async function targetOf({ replicas, clock, security, addressOf: find, serving }:
           client: await UnaryClient.open({ clock, security: security() }, addressOf(address), { timeoutMs: connectTimeoutMs, signal }),
         };
     } catch (reason) {
-      failure = CfsError.from(reason);
+      failure = reason;
     }
     await replicas.changed(lookMs);
   }
-  throw failure;
+  const down = replicas.voters.filter((node) => !isUp(node));
+  const hasMajority = down.length === 0 || 2 * down.length < replicas.voters.length;
+  const why = hasMajority
+    ? "one is about to take over"
+    : `it takes a majority of the servers ${replicas.voters.join(", ")}, and ${down.join(", ")} cannot be reached`;
+  throw new CfsError("UNREACHABLE", `no node serves this file system at the moment: ${why}`, {
+    cause: failure,
+    details: { next: `${hasMajority ? "try again" : "start them, or repair the network"}; see: cfs admin node list` },
+  });
 }
 
 async function* passOn<Request, Reply>(

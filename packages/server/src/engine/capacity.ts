@@ -11,7 +11,8 @@
  */
 import { Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { fragmentsPerNode, layoutOver } from "@cfs/storage";
+import { domainOf, isAsSafe, layoutOver, safety, safetyOf } from "@cfs/storage";
+import type { PlacedDrive } from "@cfs/storage";
 
 /** What statfs(2) says of the file system under a drive. */
 export interface DriveSpace {
@@ -27,6 +28,10 @@ export interface DriveSpace {
 export interface DriveRoom extends DriveSpace {
   /** Used on the file system, but ready for new data. */
   readonly preparedBytes: number;
+  /** The failure domain of its node. */
+  readonly domain?: string | undefined;
+  /** The drive takes no new data. */
+  readonly isLeaving?: boolean;
 }
 
 export interface CapacityReport {
@@ -111,23 +116,40 @@ export function computeCapacity(spaces: readonly DriveRoom[]): CapacityReport {
       reserveBytes: Math.floor(reserve),
     };
   });
+  const fitting = (bytesOf: (drive: CapacityReport["drives"][number]) => number): number => {
+    const free = drives.map((one, at) => ({ index: one.drive, node: one.node, domain: spaces[at]?.domain, bytes: bytesOf(one) }));
+    return bestUserBytes(free.filter((_, at) => spaces[at]?.isLeaving !== true));
+  };
   return {
     rawTotalBytes,
     rawFreeBytes,
     preparedBytes,
     reserveBytes: Math.floor(reserveBytes),
-    availableBytes: userBytes(
-      drives.map(({ freeBytes, reserveBytes: reserve, ...drive }) => ({ ...drive, bytes: Math.max(0, freeBytes - reserve) })),
-    ),
-    freeBytes: userBytes(drives.map(({ freeBytes, ...drive }) => ({ ...drive, bytes: freeBytes }))),
+    availableBytes: fitting((drive) => Math.max(0, drive.freeBytes - drive.reserveBytes)),
+    freeBytes: fitting((drive) => drive.freeBytes),
     drives,
   };
 }
 
-interface Free {
-  readonly drive: number;
-  readonly node: number;
+interface Free extends PlacedDrive {
   readonly bytes: number;
+}
+
+/** A layout has at most so many data fragments more than the narrowest one of equal safety. */
+const fullNodesMax = 2;
+
+/**
+ * A cluster goes on without its fullest nodes, in a narrower layout, as long as that is as safe.
+ */
+function bestUserBytes(all: readonly Free[]): number {
+  let best = userBytes(all, all.length);
+  let rest = all.filter(({ bytes }) => bytes > 0).toSorted((one, other) => one.bytes - other.bytes);
+  for (let without = 0; without <= fullNodesMax; without++) {
+    if (isAsSafe(rest, all, all.length)) best = Math.max(best, userBytes(rest, all.length));
+    const [fullest] = rest;
+    rest = rest.filter(({ node }) => node !== fullest?.node);
+  }
+  return best;
 }
 
 /**
@@ -138,13 +160,14 @@ interface Free {
  * drives do, but at most `most` * n. The largest n for which all nodes together take k+m times n is
  * found from above: where the sum is a + b * n, no n past a / (k+m-b) fits.
  */
-function userBytes(free: readonly Free[]): number {
-  const drives = free.map(({ drive: index, node }) => ({ index, node }));
-  const layout = layoutOver(drives);
+function userBytes(free: readonly Free[], memberCount: number): number {
+  const layout = layoutOver(free, memberCount);
   if (!layout) return 0;
   const width = layout.k + layout.m;
-  const most = fragmentsPerNode(drives, width);
-  const nodes = [...Map.groupBy(free, ({ node }) => node).values()];
+  const level = safetyOf(free, layout);
+  const most = level >= safety.node ? layout.m : width;
+  // A failure domain counts as one node.
+  const nodes = [...Map.groupBy(free, (drive) => (level === safety.domain ? domainOf(drive) : drive.node)).values()];
   for (let count = Number.POSITIVE_INFINITY; ;) {
     let [fixed, perSegment] = [0, 0];
     for (const node of nodes) {

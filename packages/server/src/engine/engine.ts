@@ -9,8 +9,8 @@
 import { CfsError, Serial } from "@cfs/core";
 import type { Clock, Logger, Random, SegmentId } from "@cfs/core";
 import { listLogRuns, listRegions, listSessions, regionBytes, shardOf } from "@cfs/namespace";
-import type { KvState, ListedRegion } from "@cfs/namespace";
-import type { Connection } from "@cfs/rpc";
+import type { FragmentPlace, KvState, ListedRegion, Segment } from "@cfs/namespace";
+import type { Connection, RebuildRequest } from "@cfs/rpc";
 import { SessionServer, Sharing } from "@cfs/session/server";
 import { NativePacker } from "@cfs/storage";
 import type { Ballast, DrivePresence, FileGroupLog, FragmentDrive, Io, SegmentStore } from "@cfs/storage";
@@ -19,7 +19,7 @@ import type { OwnDrives } from "../nodes/own-drives.ts";
 import { Capacity } from "./capacity.ts";
 import { Compactor } from "./reclaim/compactor.ts";
 import type { NodeLog } from "./node-log.ts";
-import { measureAll, openSegments } from "./open-segments.ts";
+import { DriveTable } from "./drive-table.ts";
 import type { OperationFigures } from "./operation-figures.ts";
 import { PackQueue } from "./pack/pack-queue.ts";
 import { payloadPool } from "./payload-pool.ts";
@@ -27,6 +27,8 @@ import { Packer } from "./pack/packer.ts";
 import { ReadPath } from "./read-path.ts";
 import { ReferenceWalk } from "./reclaim/reference-walk.ts";
 import { Reclaimer } from "./reclaim/reclaimer.ts";
+import { Healer } from "./repair/healer.ts";
+import { RateLimit } from "./repair/rate-limit.ts";
 import { Repairer } from "./repair/repairer.ts";
 import { SegmentProof } from "./reclaim/segment-proof.ts";
 import { SegmentWriter } from "./segment-writer.ts";
@@ -56,6 +58,8 @@ export interface EngineParts {
   readonly own: Pick<OwnDrives, "containers" | "space">;
   /** Opens a "Drives" stream to another node. */
   readonly connectDrives: (node: number, signal: AbortSignal) => Promise<Connection>;
+  /** Has a node rebuild a fragment on one of its own drives. */
+  readonly rebuildAt: (node: number, request: RebuildRequest) => Promise<FragmentPlace>;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -72,16 +76,20 @@ export interface EngineOptions {
    * After so long without an answer the data of another node is stored elsewhere. Default: 10
    * minutes.
    */
-  readonly nodeGraceMs?: number;
+  readonly nodeGraceMs?: number | undefined;
+  /** What a rebuild may write in a second, for each node that takes data. Default: 200 MiB. */
+  readonly rebuildBytesPerSecond?: number | undefined;
 }
 
 /** Segment numbers that a crash may have used without logging them. */
 const segmentGap = 4_096;
+const rebuildBytesPerSecondDefault = 200 << 20;
 
 export class Engine {
   readonly #parts: EngineParts;
   readonly log: FileGroupLog;
   readonly shards: Shards;
+  readonly table: DriveTable;
   readonly segments: SegmentStore;
   /** Their drives and logs. */
   readonly others: OtherNodes;
@@ -94,20 +102,25 @@ export class Engine {
   readonly compactor: Compactor;
   readonly reclaimer: Reclaimer;
   readonly repairer: Repairer;
+  readonly healer: Healer;
+  readonly #rate: RateLimit;
   readonly sessions: SessionServer;
   readonly sweeper: Sweeper;
   readonly #background: Serial = new Serial();
   #isClosed = false;
-  /** Hears of a drive that the log does not use any more. */
-  onDriveFailed: ((driveId: string, error: CfsError) => void) | null = null;
 
   private constructor(
     parts: EngineParts,
-    built: { shards: Shards; segments: SegmentStore; others: OtherNodes; capacity: Capacity; clusterId: string },
+    built: { shards: Shards; table: DriveTable; capacity: Capacity },
+    { clusterId, rebuildBytesPerSecond = rebuildBytesPerSecondDefault }: EngineOptions,
   ) {
     const { io, clock, logger } = parts;
     const { log, figures } = parts.log;
-    const { shards, segments, others, capacity, clusterId } = built;
+    const { shards, table, capacity } = built;
+    const { segments, others } = table;
+    const rate = new RateLimit(clock, () => rebuildBytesPerSecond * segments.nodeCount);
+    this.#rate = rate;
+    this.table = table;
     this.#parts = parts;
     this.log = log;
     this.shards = shards;
@@ -125,7 +138,7 @@ export class Engine {
     const logBytes = (): number => log.totalBytes;
     this.packer = new Packer({ shards, logBytes, queue: this.packQueue, writer: this.writer, availableBytes, clock, logger });
     const walk = new ReferenceWalk({ shards, availableBytes, clock, logger });
-    this.compactor = new Compactor({ shards, store, reads: this.reads, writer: this.writer, walk, availableBytes, clock, logger });
+    this.compactor = new Compactor({ shards, store, reads: this.reads, writer: this.writer, walk, rate, availableBytes, clock, logger });
     this.sweeper = new Sweeper({ shards, store, clock, logger });
     const sharing = new Sharing();
     this.reclaimer = new Reclaimer({
@@ -138,7 +151,8 @@ export class Engine {
       onDropped: (id) => this.sweeper.dropped(id),
       compact: (segments) => this.compactor.compact(segments),
     });
-    this.repairer = new Repairer({ shards, store, clock, logger });
+    this.repairer = new Repairer({ shards, store, rate, rebuild: (...what) => this.#rebuild(...what), clock, logger });
+    this.healer = new Healer({ shards, store, repairer: this.repairer, compactor: this.compactor, clock, logger });
     this.sessions = new SessionServer({
       random: parts.random,
       shards: shards.logs,
@@ -163,13 +177,13 @@ export class Engine {
     const { state } = shards.first;
     await formatOrCheck({ shards, drives, clock }, options);
     await Promise.all(shards.list.map((shard) => endTruncations({ shard, clock, logger })));
-    const { segments, others } = await openSegments(parts, { ...options, term: shards.leadership.term }, state);
+    const table = new DriveTable(parts, { ...options, term: shards.leadership.term }, state);
+    const { others } = table;
     stack.defer(() => others.close());
     for (const shard of shards.list) shard.fetchPayload = (index, term) => others.payloads.read(shard.id, index, term);
-    const measure = (): ReturnType<typeof measureAll> => measureAll({ segments, others, space: parts.own.space }, state, replicas.self);
     const reserved = new ReservedSpace(shards.list.map((shard) => shard.state));
-    const capacity = await Capacity.open({ measure, promisedBytes: () => reserved.bytes, clock, logger });
-    const engine = new Engine(parts, { shards, segments, others, capacity, clusterId: options.clusterId });
+    const capacity = await Capacity.open({ measure: () => table.measure(), promisedBytes: () => reserved.bytes, clock, logger });
+    const engine = new Engine(parts, { shards, table, capacity }, options);
     stack.move();
     try {
       await engine.#start();
@@ -183,21 +197,37 @@ export class Engine {
   async #start(): Promise<void> {
     await this.#expectClients();
     this.others.onPresence = (drive, before) => this.#drivePresence(drive, before);
+    this.table.onOwnDrive = (drive) => this.#drivePresence(drive, "lost");
     this.reclaimer.start();
     this.compactor.start();
     this.#inBackground(() => this.#requeue());
     this.sweeper.start();
-    this.#inBackground(async () => void (await this.repairer.addMissing()));
+    this.healer.start();
   }
 
-  /** A drive of another node is lost, or back. */
+  /**
+   * A drive is lost, or back. One that is back keeps all that was not stored elsewhere meanwhile.
+   */
   #drivePresence({ index, presence }: FragmentDrive, before: DrivePresence): void {
-    if (presence === "here") this.sweeper.start();
-    if (presence !== "lost" && before !== "lost") return;
+    this.table.plan();
+    if (presence !== "here") return;
+    this.sweeper.start();
     this.#inBackground(async () => {
-      await this.repairer.addMissing();
-      if (presence === "here") await this.repairer.addWrong(index);
+      await this.segments.freeOwed(index);
+      if (before === "lost") await this.repairer.addWrong(index);
     });
+  }
+
+  async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {
+    const { id, generation, k, fragmentBytes, places } = segment;
+    const { records } = this.table;
+    const { term } = this.shards.leadership;
+    const sources = places.filter(({ drive }) => drive !== to && this.segments.isHere(drive));
+    const drives = [to, ...sources.map(({ drive }) => drive)].flatMap((index) => records[index] ?? []);
+    const node = records[to]?.node;
+    if (node === undefined) return null;
+    this.segments.onSpent?.(to, fragmentBytes);
+    return this.#parts.rebuildAt(node, { term, segment: id, generation, k, fragmentBytes, places, fragment, to, drives });
   }
 
   /** The first shard says whose sessions go on. A crash can leave a part of others behind. */
@@ -208,17 +238,6 @@ export class Engine {
     this.sessions.expectReturn(known);
     const left = new Set(others.flat().filter((clientId) => !known.includes(clientId)));
     for (const clientId of left) await this.reclaimer.endSession(clientId);
-  }
-
-  /**
-   * Drives left the table while segments still have fragments there: these are made again on
-   * others.
-   */
-  rebuildMissing(): void {
-    this.#inBackground(async () => {
-      await this.capacity.refresh();
-      await this.repairer.addMissing();
-    });
   }
 
   /** One thing after the other, none of them unheard. */
@@ -254,12 +273,14 @@ export class Engine {
   async close(): Promise<void> {
     if (this.#isClosed) return;
     this.#isClosed = true;
+    this.#rate.close();
     // The repairer first: what runs in the background may wait for it.
     const { sessions, repairer, sweeper, reclaimer, compactor, packer, capacity, shards, others } = this;
     const parts = { reclaimer, compactor, packer, capacity, shards, others };
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
       ["sessions", () => sessions.close()],
       ["repairer", () => repairer.close()],
+      ["healer", () => this.healer.close()],
       ["sweeper", () => sweeper.close()],
       ["background work", () => this.#background.ended()],
       ...Object.entries(parts).map(([what, part]) => [what, () => part.close()] as const),

@@ -1,8 +1,10 @@
 /**
- * From pieces of files to a segment on the drives: pack (native), choose k+m, write, and describe it for the log.
+ * From pieces of files to a segment on the drives: pack (native), choose k+m, write, and describe
+ * it for the log.
  *
- * Used by the three that make segments: large writes, the packer, the compactor. What it returns is not yet known to anyone: the caller logs it.
- * If the caller does not (a crash), the fragments are unreferenced and the sweep at the next start gives their space back.
+ * Used by the three that make segments: large writes, the packer, the compactor. What it returns is
+ * not yet known to anyone: the caller logs it. If the caller does not (a crash), the fragments are
+ * unreferenced and the sweep at the next start gives their space back.
  */
 import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
@@ -52,21 +54,27 @@ export class SegmentWriter {
     this.#parts = parts;
   }
 
-  /** Raw bytes that fit one segment with the drives that are there now: its fragments are written from one buffer of the pool. */
+  /**
+   * Raw bytes that fit one segment with the drives that are there now: its fragments are written
+   * from one buffer of the pool.
+   */
   get rawBytesMax(): number {
     const { layout } = this.#parts.store;
     if (!layout) return segmentRawBytesMax;
     return Math.min(segmentRawBytesMax, Math.floor((outputRawBytesMax * layout.k) / (layout.k + layout.m)));
   }
 
-  /** Stores the pieces, of files of one shard; when drives fail meanwhile, once more with the layout that the rest allows. */
+  /**
+   * Stores the pieces, of files of one shard; when drives fail meanwhile, once more with the layout
+   * that the rest allows.
+   */
   async write(pieces: readonly Piece[]): Promise<StoredSegment> {
     for (let attempt = 1; ; attempt++) {
-      const drives = this.#parts.store.driveIndexes.length;
+      const { planner } = this.#parts.store;
       try {
         return await this.#write(pieces);
       } catch (reason) {
-        if (attempt >= attemptsMax || this.#parts.store.driveIndexes.length === drives) throw reason;
+        if (attempt >= attemptsMax || this.#parts.store.planner === planner) throw reason;
       }
     }
   }

@@ -25,7 +25,7 @@ async function bedWithFiles(driveCount = 6): Promise<{ readonly bed: EngineBed; 
 
 async function findingsOf(bed: EngineBed): Promise<string[]> {
   const found: string[] = [];
-  const parts = { engine: bed.engine, driveSet: { members: [] }, clock: systemClock(), logger: silentLogger };
+  const parts = { engine: bed.engine, drives: { members: [] }, clock: systemClock(), logger: silentLogger };
   for await (const { findings } of fsck(parts, { repair: true }, new AbortController().signal)) found.push(...findings);
   return found;
 }

@@ -1,8 +1,9 @@
 /**
- * Plain HTTP beside the rpc port: /metrics for Prometheus, /healthz for load balancers and supervisors.
+ * Plain HTTP beside the rpc port: /metrics for Prometheus, /healthz for load balancers and
+ * supervisors.
  *
- * /healthz answers 200 while the node serves (its body names the level and the warnings), 503 when it cannot go on. Reads only; nothing here
- * changes anything.
+ * /healthz answers 200 while the node serves (its body names the level and the warnings), 503 when
+ * it cannot go on. Reads only; nothing here changes anything.
  */
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
@@ -11,10 +12,10 @@ import { createServer } from "node:http";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Health } from "../admin/health.ts";
 import { addressError } from "./check-address.ts";
-import type { Metrics } from "./metrics.ts";
+import type { NodeMetrics } from "./node-metrics.ts";
 
 export interface HttpServerParts {
-  readonly metrics: Pick<Metrics, "text" | "contentType">;
+  readonly metrics: Pick<NodeMetrics, "text" | "contentType">;
   readonly health: () => Health & { readonly fatal: string | null };
   readonly logger: Logger;
 }

@@ -1,24 +1,21 @@
 /**
- * The metrics of a node for Prometheus. Everything is read from the parts when somebody scrapes;
- * nothing is kept twice.
+ * The metrics of the cluster, which the serving node has. Everything is read from the parts when
+ * somebody scrapes; nothing is kept twice.
  *
  * Invariant: names end in their unit, counters in `_total`; each is described in
  * docs/operating/metrics.md.
  */
-import { collectDefaultMetrics, Counter, Gauge, Registry } from "prom-client";
+import { Counter, Gauge, Registry } from "prom-client";
 import type { JournalStatistics } from "@cfs/storage";
 import type { NodeStatus } from "../admin/node-status.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { DriveSet } from "../maintenance/drive-set.ts";
+import type { ClusterDrives } from "../maintenance/cluster-drives.ts";
 import { registerLatency } from "./latency-metric.ts";
 
 export interface MetricsParts {
   readonly engine: Engine;
-  readonly driveSet: DriveSet;
+  readonly drives: ClusterDrives;
   readonly status: NodeStatus;
-  /** Null where the server belongs to no cluster. */
-  /** Connections and calls from other machines, by reason; empty without certificates. */
-  readonly rejections: () => Readonly<Record<string, number>>;
 }
 
 type Read = () => number;
@@ -29,18 +26,13 @@ export class Metrics {
 
   constructor(parts: MetricsParts) {
     this.#parts = parts;
-    collectDefaultMetrics({ register: this.#registry });
     this.#addTraffic();
     this.#addJournal();
     this.#addSegments();
     this.#addRepair();
     this.#addDrives();
     this.#addHealth();
-    this.#addTrust();
-  }
-
-  get contentType(): string {
-    return this.#registry.contentType;
+    this.#addCluster();
   }
 
   text(): Promise<string> {
@@ -142,31 +134,33 @@ export class Metrics {
   }
 
   #addRepair(): void {
-    const { repairer, segments } = this.#parts.engine;
+    const { repairer, segments, healer } = this.#parts.engine;
     this.#counter("cfs_repaired_fragments_total", "Fragments that were rebuilt or moved", () => repairer.repaired);
     this.#counter("cfs_repaired_bytes_total", "Bytes of fragments that were rebuilt or moved", () => repairer.repairedBytes);
     this.#gauge("cfs_repair_queue_fragments", "Fragments that wait for repair", () => repairer.progress.queued);
     this.#gauge("cfs_repair_problems_fragments", "Fragments that could not be repaired", () => repairer.progress.problems.length);
-    this.#gauge("cfs_unplaced_fragments", "Lost fragments that no drive has space for", () => repairer.progress.homeless);
+    this.#gauge("cfs_unplaced_fragments", "Lost fragments that no drive has space for", () => healer.census.unplacedFragments);
     this.#counter("cfs_degraded_reads_total", "Reads that had to rebuild data", () => segments.counts.degradedReads);
     this.#counter("cfs_checksum_errors_total", "Wrong checksums found by reads", () => segments.counts.checksumErrors);
   }
 
   #addDrives(): void {
-    const { driveSet } = this.#parts;
-    const labelled = (name: string, help: string, read: (drive: ReturnType<DriveSet["list"]>[number]) => number): void => {
+    const { drives } = this.#parts;
+    const labelled = (name: string, help: string, read: (drive: ClusterDrives["members"][number]) => number): void => {
       const gauge = new Gauge({
         name,
         help,
-        labelNames: ["drive", "path"],
+        labelNames: ["node", "drive", "path"],
         registers: [this.#registry],
         collect() {
           gauge.reset();
-          for (const drive of driveSet.list()) gauge.set({ drive: drive.driveId, path: drive.path }, read(drive));
+          for (const drive of drives.members) gauge.set({ node: drive.node, drive: drive.driveId, path: drive.path }, read(drive));
         },
       });
     };
-    labelled("cfs_drive_up", "1 if the drive is in service", ({ state }) => (state === "DRIVE_ONLINE" ? 1 : 0));
+    labelled("cfs_drive_up", "1 if the drive is in service", ({ state }) => Number(state === "DRIVE_ONLINE" || state === "DRIVE_SUSPECT"));
+    labelled("cfs_drive_suspect", "1 if the drive has many errors or is slow", ({ state }) => Number(state === "DRIVE_SUSPECT"));
+    labelled("cfs_drive_fragment_bytes", "Fragments on the drive", ({ fragmentBytes }) => fragmentBytes);
     labelled("cfs_drive_size_bytes", "The drive's part of its file system", ({ capacityBytes }) => capacityBytes);
     labelled("cfs_drive_used_bytes", "Used space in the drive's part of its file system", ({ usedBytes }) => usedBytes);
     labelled(
@@ -176,18 +170,24 @@ export class Metrics {
     );
   }
 
-  #addTrust(): void {
-    const { rejections: counts } = this.#parts;
-    const rejections = new Counter({
-      name: "cfs_rejections_total",
-      help: "Connections and calls from other machines that were rejected, by reason",
-      labelNames: ["reason"],
+  #addCluster(): void {
+    const { status, engine } = this.#parts;
+    const up = new Gauge({
+      name: "cfs_node_up",
+      help: "1 if the server answers",
+      labelNames: ["node", "address"],
       registers: [this.#registry],
       collect() {
-        rejections.reset();
-        for (const [reason, count] of Object.entries(counts())) rejections.inc({ reason }, count);
+        up.reset();
+        for (const { number, address, state } of status.nodes) up.set({ node: number, address }, Number(state === "NODE_UP"));
       },
     });
+    const { healer } = engine;
+    this.#gauge("cfs_spare_nodes_count", "Servers that can be lost now while everything goes on", () => status.protection.nodes);
+    this.#gauge("cfs_spare_drives_count", "Drives that can be lost now while all segments stay readable", () => status.protection.drives);
+    this.#gauge("cfs_degraded_bytes", "File data that lacks a fragment", () => healer.census.degradedBytes);
+    this.#gauge("cfs_unreadable_bytes", "File data with too few fragments", () => healer.census.unreadableBytes);
+    this.#gauge("cfs_rebuild_remaining_bytes", "Data that has to be rebuilt or moved", () => healer.progress?.remainingBytes ?? 0);
   }
 
   #addHealth(): void {

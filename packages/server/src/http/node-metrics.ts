@@ -1,18 +1,55 @@
-/** The metrics of a node that does not serve: those of its process. */
-import { collectDefaultMetrics, Registry } from "prom-client";
+/** The metrics that every node has, whether it serves or not. */
+import { collectDefaultMetrics, Counter, Gauge, Registry } from "prom-client";
+
+export interface NodeMetricsParts {
+  readonly isServing: () => boolean;
+  readonly rebuiltBytes: () => number;
+  /** Connections and calls from other machines, by reason; empty without certificates. */
+  readonly rejections: () => Readonly<Record<string, number>>;
+  /** The metrics of the cluster; empty while this node does not serve. */
+  readonly clusterText: () => Promise<string>;
+}
 
 export class NodeMetrics {
   readonly #registry: Registry = new Registry();
+  readonly #parts: NodeMetricsParts;
 
-  constructor() {
+  constructor(parts: NodeMetricsParts) {
+    const registers = [this.#registry];
+    this.#parts = parts;
     collectDefaultMetrics({ register: this.#registry });
+    const serving: Gauge = new Gauge({
+      name: "cfs_serving",
+      help: "1 if this server answers the mounts",
+      registers,
+      collect: () => serving.set(Number(parts.isServing())),
+    });
+    const rebuilt = new Counter({
+      name: "cfs_rebuilt_here_bytes_total",
+      help: "Bytes of fragments that this server has rebuilt or fetched for its own drives",
+      registers,
+      collect() {
+        rebuilt.reset();
+        rebuilt.inc(parts.rebuiltBytes());
+      },
+    });
+    const rejections = new Counter({
+      name: "cfs_rejections_total",
+      help: "Connections and calls from other machines that were rejected, by reason",
+      labelNames: ["reason"],
+      registers,
+      collect() {
+        rejections.reset();
+        for (const [reason, count] of Object.entries(parts.rejections())) rejections.inc({ reason }, count);
+      },
+    });
   }
 
   get contentType(): string {
     return this.#registry.contentType;
   }
 
-  text(): Promise<string> {
-    return this.#registry.metrics();
+  async text(): Promise<string> {
+    return `${await this.#registry.metrics()}${await this.#parts.clusterText()}`;
   }
 }

@@ -35,7 +35,7 @@ async function onlySegment(bed: EngineBed): Promise<Segment> {
 
 async function repair(bed: EngineBed): Promise<string[]> {
   const found: string[] = [];
-  const parts = { engine: bed.engine, driveSet: { members: [] }, clock: systemClock(), logger: silentLogger };
+  const parts = { engine: bed.engine, drives: { members: [] }, clock: systemClock(), logger: silentLogger };
   for await (const { findings } of fsck(parts, { repair: true }, never)) found.push(...findings);
   return found;
 }

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { type Member, memberNamed, missingMember } from "./drive-record.ts";
+import { blankDrive, type Member, memberNamed } from "./drive-record.ts";
 
 const ids = ["aaaa1111222233334444555566667777", "aaaa9999222233334444555566667777", "bbbb0000222233334444555566667777"];
-const members: Member[] = ids.map((id, index) => missingMember(index, id, `/d${index}`, ""));
+const members: Member[] = ids.map((id, index) => ({ ...blankDrive(id, 1), index, path: `/d${index}` }));
 
 test.each([
   ["/d1", 1],
@@ -23,6 +23,10 @@ test.each([
 });
 
 test("after a replacement in place the path means the drive that is gone", () => {
-  const replaced = { ...missingMember(3, "cccc0000222233334444555566667777", "/d0", ""), state: "ok" as const };
+  const replaced = { ...blankDrive("cccc0000", 1), index: 3, path: "/d0", state: "DRIVE_ONLINE" as const };
   expect(memberNamed([...members, replaced], "/d0").index).toBe(0);
+});
+
+test("a path that two servers have names no drive", () => {
+  expect(() => memberNamed([...members, { ...blankDrive("cccc0000", 2), index: 3, path: "/d0" }], "/d0")).toThrow("several servers");
 });

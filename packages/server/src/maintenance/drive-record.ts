@@ -1,64 +1,45 @@
-/**
- * One drive as the node knows it while it runs: its place in the table, its health, and what went
- * wrong with it.
- */
+/** A drive of the cluster as people see it, and the words by which they name it. */
 import { CfsError } from "@cfs/core";
-import type { DriveState as ShownState } from "@cfs/rpc";
-import type { Drive } from "@cfs/storage";
+import type { Drive } from "@cfs/rpc";
 
-export type MemberState = "ok" | "draining" | "failed" | "missing";
-
-export interface Member {
-  /** In the superblock's table. */
+export interface Member extends Drive {
+  /** In the table of drives. */
   readonly index: number;
-  readonly driveId: string;
-  /** Where it is or was last seen; empty when nobody knows. */
-  path: string;
-  state: MemberState;
-  /** Why it is in this state; empty when it is ok. */
-  reason: string;
-  /** Null when it is not in service. */
-  drive: Drive | null;
-  readErrors: number;
-  writeErrors: number;
-  checksumErrors: number;
 }
 
-export const shownState: Readonly<Record<MemberState, ShownState>> = {
-  ok: "DRIVE_ONLINE",
-  draining: "DRIVE_DRAINING",
-  failed: "DRIVE_FAILED",
-  missing: "DRIVE_MISSING",
-};
+export type NamedMember = Pick<Member, "index" | "node" | "driveId" | "path">;
 
-/** In service. `before`: what was known of it when it was there last; its errors count on. */
-export function newMember(index: number, drive: Drive, before?: Member): Member {
-  const { readErrors = 0, writeErrors = 0, checksumErrors = 0 } = before ?? {};
-  return { index, driveId: drive.driveId, path: drive.path, state: "ok", reason: "", drive, readErrors, writeErrors, checksumErrors };
+/** A drive of which nothing else is known. */
+export function blankDrive(driveId: string, node: number): Drive {
+  const sizes = { capacityBytes: 0, usedBytes: 0, reservedBytes: 0, fragmentBytes: 0 };
+  return { driveId, node, path: "", state: "DRIVE_UNKNOWN", reason: "", readErrors: 0, writeErrors: 0, checksumErrors: 0, ...sizes };
 }
 
-export function missingMember(index: number, driveId: string, path: string, reason: string): Member {
-  return { index, driveId, path, state: "missing", reason, drive: null, readErrors: 0, writeErrors: 0, checksumErrors: 0 };
+export function takesData({ state }: Pick<Drive, "state">): boolean {
+  return state === "DRIVE_ONLINE" || state === "DRIVE_SUSPECT";
 }
 
-/**
- * "drive 3f2a91bc (/srv/d3)": the words by which people know the drive with this number in the
- * table. `node`: where it is, as far as it is in use.
- */
-export function nameOfMember(members: readonly Pick<Member, "index" | "driveId" | "path">[], index: number, node?: number): string {
+/** "drive 3f2a91bc (/srv/d3)", with " of server 2" where several servers have drives. */
+export function driveName({ driveId, path, node }: Omit<NamedMember, "index">, all: readonly Pick<Drive, "node">[]): string {
+  const server = all.some((one) => one.node !== node) ? ` of server ${node}` : "";
+  return `drive ${driveId.slice(0, 8)}${path === "" ? "" : ` (${path})`}${server}`;
+}
+
+export function nameOfMember(members: readonly NamedMember[], index: number): string {
   const member = members.find((one) => one.index === index);
-  if (member === undefined) return node === undefined ? "a drive that was removed" : `drive ${index} of node ${node}`;
-  return `drive ${member.driveId.slice(0, 8)}${member.path === "" ? "" : ` (${member.path})`}`;
+  return member === undefined ? "a drive that was removed" : driveName(member, members);
 }
 
 const prefixDigitsMin = 4;
 
 /** The drive that a person means: an id, the first digits of one, or a directory. */
 export function memberNamed(members: readonly Member[], word: string): Member {
-  const byPath = members.filter(({ path }) => path === word);
+  const byPath = members.filter(({ path }) => path === word && path !== "");
+  if (new Set(byPath.map(({ node }) => node)).size > 1)
+    throw new CfsError("INVALID", `several servers have a drive at ${word}; name it by its id; see: cfs admin drive list`);
   // After a replacement in place, two drives were last seen at one path: the one that is gone is
   // meant.
-  const [only] = byPath.length > 1 ? byPath.filter(({ state }) => state !== "ok") : byPath;
+  const [only] = byPath.length > 1 ? byPath.filter((one) => !takesData(one)) : byPath;
   if (only !== undefined) return only;
   const isPrefix = /^[0-9a-f]+$/.test(word) && word.length >= prefixDigitsMin;
   const byId = isPrefix ? members.filter(({ driveId }) => driveId.startsWith(word)) : [];

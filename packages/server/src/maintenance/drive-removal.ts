@@ -1,28 +1,39 @@
 /**
- * Whether a drive may go: what it holds must have a place on the others, or be given up knowingly.
+ * Whether drives may go: the others must store all data as safely, or somebody accepts less. Pure.
  */
-import { CfsError } from "@cfs/core";
-import { layoutFor } from "@cfs/storage";
-import type { Member } from "./drive-record.ts";
+import { CfsError, formatBytes } from "@cfs/core";
+import { layoutOver, safety, safetyOf } from "@cfs/storage";
+import type { SegmentStore, TableDrive } from "@cfs/storage";
+import type { CapacityReport } from "../engine/capacity.ts";
+import type { Census } from "../engine/repair/census.ts";
 
-/**
- * Throws why it may not. `force`: it is forgotten at once, and what it held is rebuilt where there
- * is room.
- */
-export function checkRemoval(members: readonly Member[], member: Member, force: boolean): void {
-  const healthy = members.filter(({ state }) => state === "ok").length;
-  const left = healthy - (member.state === "ok" ? 1 : 0);
-  if (left === 0)
-    throw new CfsError("INVALID", `drive ${member.driveId} is the last healthy one; add another first: cfs admin drive add DIR`);
-  const layout = layoutFor(healthy, members.length);
-  if (layout === null) throw new CfsError("IO", "no drive is healthy");
-  const width = layout.k + layout.m;
-  if (force && layout.m === 0)
-    throw new CfsError("INVALID", `drive ${member.driveId} may hold the only copy of data; remove it without --force`);
-  if (!force && left < width) {
-    throw new CfsError(
-      "INVALID",
-      `data is stored ${layout.k}+${layout.m}, which needs ${width} drives, and only ${left} would remain; add a drive first (cfs admin drive add DIR), replace this one (cfs admin drive replace), or accept less redundancy with --force`,
-    );
-  }
+export interface RemovalFacts {
+  readonly table: SegmentStore["table"];
+  readonly census: Census;
+  readonly spaces: CapacityReport["drives"];
+}
+
+/** Why the drives that work cannot take the data of those that go; null when they can. */
+export function whyNeeded({ table, census, spaces }: RemovalFacts, goes: (drive: TableDrive) => boolean): string | null {
+  const now = table.filter(({ isLeaving }) => !isLeaving);
+  const left = census.planner.writable.filter((drive) => !goes(drive));
+  const [before, after] = [layoutOver(now), layoutOver(left)];
+  if (before === null || after === null) return "no other drive works";
+  if (after.m < before.m)
+    return `data is stored ${before.k}+${before.m}, which needs ${before.k + before.m} drives, and only ${left.length} would remain`;
+  const level = safetyOf(left, after);
+  if (level < safetyOf(now, before))
+    return `data would not survive the loss of ${level < safety.node ? "a server" : "a failure domain"} any more`;
+  const heldBytes = table.reduce((sum, drive) => sum + (goes(drive) || drive.isLeaving ? census.loadOf(drive.index).bytes : 0), 0);
+  const staying = spaces.filter(({ drive }) => left.some(({ index }) => index === drive));
+  const freeBytes = staying.reduce((sum, space) => sum + Math.max(0, space.freeBytes - space.reserveBytes), 0);
+  return heldBytes > freeBytes ? `${formatBytes(heldBytes)} have to move, and the other drives have ${formatBytes(freeBytes)} free` : null;
+}
+
+/** What was removed can never come back. So nothing lost is removed while data may depend on it. */
+export function mustBeReadable({ unreadableBytes }: Census, what: string, forced: string): void {
+  if (unreadableBytes === 0) return;
+  throw new CfsError("BUSY", `${formatBytes(unreadableBytes)} of file data cannot be read now, and ${what} may have the only copy`, {
+    details: { next: `bring back what is missing, or give that data up: ${forced}` },
+  });
 }

@@ -1,28 +1,22 @@
 /**
- * The drives of a node while it runs: which are in service, which failed, which leave; adding,
- * removing and replacing them.
+ * The drives of this node, whether it serves or not: which are in service, which have failed, and
+ * which leave.
  *
- * A drive serves three things: fragments, copies of the journal, and copies of the state. Whatever
- * happens to it is told to all three here.
- * Invariants: a drive takes data only after the log has it in the table; it leaves the table only
- * after nothing names it, unless it is lost. Changes are made one after the other. A drive that
- * failed comes back by itself when it is right again (drive-return.ts).
+ * A drive serves three things: fragments, copies of the journal, and copies of the state. All three
+ * are notified here of whatever happens to it. The serving node decides which drives leave
+ * (cluster-drives.ts). A drive that failed comes back by itself when it works again
+ * (drive-return.ts).
  */
-import { assert, CfsError, Serial } from "@cfs/core";
+import { CfsError, Serial } from "@cfs/core";
 import type { Clock, ClusterId, Logger, NodeId, Random, SteadyClock } from "@cfs/core";
-import type { DriveRecord } from "@cfs/namespace";
-import type { Drive as ShownDrive } from "@cfs/rpc";
-import { Drive, LocalDrive } from "@cfs/storage";
-import type { AbandonableIo, DriveOwner, DriveParts, MirroredKv, NodeContainers } from "@cfs/storage";
+import type { Drive as ShownDrive, ReportRequest } from "@cfs/rpc";
+import { Drive } from "@cfs/storage";
+import type { AbandonableIo, DriveOwner, DriveParts, FileGroupLog, MirroredKv, NodeContainers } from "@cfs/storage";
 import { resolve as resolvePath } from "node:path";
-import type { MoveDetails } from "../admin/details.ts";
-import type { Engine } from "../engine/engine.ts";
-import { checkRemoval } from "./drive-removal.ts";
+import { DriveHealth } from "./drive-health.ts";
+import { blankDrive } from "./drive-record.ts";
 import { readRegistry, writeRegistry } from "./drive-registry.ts";
 import type { RegisteredDrive, DriveRegistry } from "./drive-registry.ts";
-import { DriveMove } from "./drive-move.ts";
-import { memberNamed, missingMember, newMember, shownState } from "./drive-record.ts";
-import type { Member } from "./drive-record.ts";
 import { DriveReturn } from "./drive-return.ts";
 import type { LostDrive } from "./drive-return.ts";
 import { DriveWatch } from "./drive-watch.ts";
@@ -39,7 +33,9 @@ const closeWaitMs = 5_000;
 const takeTimeoutMs = 30_000;
 
 export interface DriveSetParts {
-  readonly engine: Pick<Engine, "shards" | "segments" | "log" | "repairer" | "capacity" | "onDriveFailed">;
+  readonly log: FileGroupLog;
+  /** Copies the secrets and the audit log of this node to drives that lack them. */
+  readonly spreadTrust: () => Promise<void>;
   readonly store: Pick<MirroredKv, "directories" | "resynced" | "addMember" | "dropMember" | "released" | "isWriting" | "batchNumber">;
   /** Drives that fail are given up there. */
   readonly io: AbandonableIo;
@@ -65,14 +61,32 @@ export interface DriveSetParts {
 export interface DrivePresence {
   /** In service. */
   readonly count: number;
-  /** Of this node and not there: where they were last seen, or their ids. */
+  /** Of this node and not there: where they were last seen. */
   readonly missing: readonly string[];
+}
+
+interface Member {
+  readonly driveId: string;
+  /** Where it is or was last seen. */
+  path: string;
+  /** Null when it is not in service. */
+  drive: Drive | null;
+  /** Why it is not in service. */
+  outage: Pick<ShownDrive, "state" | "reason">;
+  /** released: journal and state are on other drives now. */
+  exit: "stays" | "leaves" | "released";
+  health: DriveHealth;
+  readonly errors: { readErrors: number; writeErrors: number; checksumErrors: number };
+}
+
+function newMember(driveId: string, path: string, drive: Drive | null, reason = ""): Member {
+  const errors = { readErrors: 0, writeErrors: 0, checksumErrors: 0 };
+  return { driveId, path, drive, outage: { state: "DRIVE_MISSING", reason }, exit: "stays", health: new DriveHealth(), errors };
 }
 
 export class DriveSet {
   readonly #parts: DriveSetParts;
   readonly #members: Member[] = [];
-  readonly #moves: DriveMove[] = [];
   readonly #watch: DriveWatch;
   readonly #return: DriveReturn;
   readonly #stateCopies: StateCopies;
@@ -82,6 +96,8 @@ export class DriveSet {
   readonly #turns: Serial = new Serial();
   readonly #background: Set<Promise<void>> = new Set();
   #isClosed = false;
+  /** Is notified when a drive has come into service or has left it. */
+  onChange: (() => void) | null = null;
 
   private constructor(parts: DriveSetParts) {
     this.#parts = parts;
@@ -90,6 +106,7 @@ export class DriveSet {
       drives: () => [...parts.open],
       write: () => this.#pendingWrite(),
       onFailed: (drive, reason) => this.fail(drive.driveId, reason),
+      onProbed: ({ driveId }, tookMs) => this.#judge(driveId, ({ health }, nowMs) => health.noteProbe(nowMs, tookMs)),
     });
     this.#return = new DriveReturn({
       ...parts,
@@ -97,21 +114,20 @@ export class DriveSet {
       lost: () => this.#lost(),
       bringBack: (lost) => this.#inTurn(() => this.#bringBack(lost)),
     });
-    const isOk = (drive: Drive): boolean => this.#members.some(({ driveId, state }) => driveId === drive.driveId && state === "ok");
+    const isOk = (drive: Drive): boolean => this.#member(drive.driveId)?.exit === "stays";
     this.#stateCopies = new StateCopies({ store: parts.store, drives: () => parts.open.filter(isOk) });
   }
 
   /** What log and state wait for: another name as soon as they get on. */
   #pendingWrite(): string | null {
-    const { engine, store } = this.#parts;
-    const { pendingBytes, durableIndex } = engine.log.statistics.journal;
+    const { log, store } = this.#parts;
+    const { pendingBytes, durableIndex } = log.statistics.journal;
     return pendingBytes > 0 || store.isWriting ? `${durableIndex} ${store.batchNumber}` : null;
   }
 
   static async open(parts: DriveSetParts): Promise<DriveSet> {
     const set = new DriveSet(parts);
-    const registry = await set.#readTable();
-    set.#listen();
+    const registry = await set.#readRegistry();
     // Where it says the same as before, the start does not wait until every drive has it again.
     if (JSON.stringify(registry?.drives) === JSON.stringify(set.#registeredDrives())) {
       set.#inBackground("writing the drive registry", () => set.#writeRegistry());
@@ -121,66 +137,32 @@ export class DriveSet {
     return set;
   }
 
-  async #readTable(): Promise<DriveRegistry | null> {
-    const { engine, open, nodeId, unusable } = this.#parts;
+  async #readRegistry(): Promise<DriveRegistry | null> {
+    const { open, nodeId, unusable } = this.#parts;
     const registry = await readRegistry(
       open.map(({ path }) => path),
       nodeId,
     );
     this.#registrySequence = registry?.sequence ?? 0;
     this.#removed = (registry?.drives ?? []).filter(({ state }) => state === "removed");
-    for (const record of engine.shards.first.state.superblock()?.drives ?? []) {
-      if (record.state === "removed" || record.node !== this.#parts.nodeNumber) continue;
-      const drive = open.find(({ driveId }) => driveId === record.id);
-      if (drive === undefined) {
-        const path = registry?.drives.find(({ driveId }) => driveId === record.id)?.path ?? "";
-        const reason = unusable.find((one) => one.path === path)?.reason ?? "it was missing when the server started";
-        this.#members.push(missingMember(record.index, record.id, path, reason));
-        continue;
-      }
-      const member = newMember(record.index, drive);
-      this.#members.push(member);
-      if (record.state === "draining") this.#beginLeaving(member, "remove");
+    for (const { driveId, path, state } of registry?.drives ?? []) {
+      if (state === "removed") continue;
+      const drive = open.find((one) => one.driveId === driveId) ?? null;
+      const reason = unusable.find((one) => one.path === path)?.reason ?? "it was missing when the server started";
+      this.#members.push(newMember(driveId, drive?.path ?? path, drive, reason));
     }
+    for (const drive of open)
+      if (this.#member(drive.driveId) === undefined) this.#members.push(newMember(drive.driveId, drive.path, drive));
     return registry;
   }
 
-  #listen(): void {
-    const { engine } = this.#parts;
-    const { segments } = engine;
-    const before = segments.onDamage;
-    segments.onDamage = (damage) => {
-      const member = this.#members.find(({ index }) => index === damage.segment.places[damage.fragment]?.drive);
-      if (member !== undefined && damage.reason.code === "CORRUPT") member.checksumErrors++;
-      else if (member !== undefined && damage.reason.code !== "NO_DEVICE") member.readErrors++;
-      before?.(damage);
-    };
-    engine.onDriveFailed = (driveId, reason) => {
-      // A drive that leaves is told to the journal by this set itself.
-      if (this.#members.find((one) => one.driveId === driveId)?.state === "ok") this.fail(driveId, reason);
-    };
-    segments.onDriveFailed = (index, reason) => {
-      const member = this.#members.find((one) => one.index === index);
-      if (member === undefined) return;
-      member.writeErrors++;
-      // A full drive is passed over; what is on it is as good as before.
-      if (reason.code !== "NO_SPACE" && reason.code !== "QUOTA") this.fail(member.driveId, reason);
-    };
-  }
-
-  /** A fragment on the drive was found wrong by a scrub. */
-  noteWrongFragment(index: number): void {
-    const member = this.#members.find((one) => one.index === index);
-    if (member !== undefined) member.checksumErrors++;
-  }
-
-  get members(): readonly Member[] {
-    return this.#members;
+  #member(driveId: string): Member | undefined {
+    return this.#members.find((one) => one.driveId === driveId);
   }
 
   get presence(): DrivePresence {
-    const missing = this.#members.filter(({ state }) => state === "missing");
-    return { count: this.#members.length - missing.length, missing: missing.map(({ driveId, path }) => (path === "" ? driveId : path)) };
+    const missing = this.#members.filter(({ drive }) => drive === null);
+    return { count: this.#members.length - missing.length, missing: missing.map(({ path }) => path) };
   }
 
   /** For how long no drive has answered; null while one does. */
@@ -188,30 +170,68 @@ export class DriveSet {
     return this.#watch.silentMs;
   }
 
-  get moves(): readonly MoveDetails[] {
-    return this.#moves.map(({ details }) => details);
+  /** Leaving drives that this node does not need any more. */
+  get releasedIds(): readonly string[] {
+    return this.#members.filter(({ exit, drive }) => exit === "released" || drive === null).map(({ driveId }) => driveId);
   }
 
   list(): ShownDrive[] {
     return this.#members.map((member) => this.#shown(member));
   }
 
-  #shown(member: Member): ShownDrive {
-    const space = this.#parts.engine.capacity.report.drives.find(({ drive }) => drive === member.index);
-    const { driveId, path, reason, readErrors, writeErrors, checksumErrors } = member;
-    const capacityBytes = space?.totalBytes ?? 0;
-    return {
-      driveId,
-      path,
-      state: shownState[member.state],
-      capacityBytes,
-      usedBytes: space === undefined ? 0 : capacityBytes - space.freeBytes,
-      reservedBytes: space?.reserveBytes ?? 0,
-      readErrors,
-      writeErrors,
-      checksumErrors,
-      reason,
-    };
+  #shown({ driveId, path, drive, outage, health, errors }: Member): ShownDrive {
+    const { state, reason } = health.verdict(this.#parts.clock.monotonicMs());
+    const shown: Member["outage"] = drive === null ? outage : { state: state === "ok" ? "DRIVE_ONLINE" : "DRIVE_SUSPECT", reason };
+    return { ...blankDrive(driveId, this.#parts.nodeNumber), path, ...errors, ...shown };
+  }
+
+  /** Takes over what the serving node knows. Safe to repeat. */
+  async follow({ leavingIds, removedIds, errors }: ReportRequest): Promise<void> {
+    if (this.#isClosed) return;
+    for (const { driveId, readErrors, checksumErrors } of errors) {
+      this.#judge(driveId, (member, nowMs) => {
+        member.errors.readErrors += readErrors;
+        member.errors.checksumErrors += checksumErrors;
+        member.health.noteErrors(nowMs, readErrors, checksumErrors);
+      });
+    }
+    for (const member of this.#members) {
+      if (member.exit !== "stays" || !leavingIds.includes(member.driveId)) continue;
+      member.exit = "leaves";
+      this.#inBackground("moving journal and state off a drive", () => this.#inTurn(() => this.#release(member)));
+    }
+    const removed = this.#members.filter(({ driveId }) => removedIds.includes(driveId));
+    for (const member of removed) {
+      const { driveId, path } = member;
+      this.#members.splice(this.#members.indexOf(member), 1);
+      this.#removed.push({ driveId, path, state: "removed" });
+      this.#takeOut(member, new CfsError("NO_DEVICE", `drive ${driveId} was removed`));
+    }
+    if (removed.length > 0) await this.#writeRegistry();
+  }
+
+  /**
+   * A drive that answers fails only while another one is well: otherwise the machine is suspect.
+   */
+  #judge(driveId: string, note: (member: Member, nowMs: number) => void): void {
+    const member = this.#member(driveId);
+    if (member === undefined || member.drive === null) return;
+    const nowMs = this.#parts.clock.monotonicMs();
+    const wasOk = member.health.verdict(nowMs).state === "ok";
+    note(member, nowMs);
+    const { state, reason } = member.health.verdict(nowMs);
+    if (wasOk && state !== "ok") this.#parts.logger.warn("a drive is suspect", { drive: driveId, path: member.path, reason });
+    const isWell = (one: Member): boolean => one.exit === "stays" && this.#shown(one).state === "DRIVE_ONLINE";
+    if (state === "failed" && this.#members.some(isWell)) this.fail(driveId, new CfsError("IO", reason));
+  }
+
+  /** The journal or a fragment could not be written to the drive. */
+  writeFailed(driveId: string, reason: CfsError): void {
+    const member = this.#member(driveId);
+    // The journal also reports the drives that this set has taken from it.
+    if (member === undefined || member.drive === null || member.exit !== "stays") return;
+    member.errors.writeErrors++;
+    this.fail(driveId, reason);
   }
 
   /**
@@ -219,36 +239,36 @@ export class DriveSet {
    * not told twice.
    */
   fail(driveId: string, reason: CfsError): void {
-    const member = this.#members.find((one) => one.driveId === driveId);
+    const member = this.#member(driveId);
     if (member === undefined || member.drive === null || this.#isClosed) return;
     const message = reason.text;
     this.#parts.logger.error("a drive failed", { drive: driveId, path: member.path, reason: message });
-    member.state = "failed";
-    member.reason = message;
+    member.outage = { state: "DRIVE_FAILED", reason: message };
     this.#return.noteFailure(driveId);
     this.#takeOut(member, reason);
-    this.#inBackground("rebuilding the data of a failed drive", async () => {
-      await this.#stateCopies.refill();
-      await this.#parts.engine.log.protect();
-      await this.#parts.engine.repairer.addMissing();
-      await this.#writeRegistry();
-    });
+  }
+
+  /** Makes the copies of journal and state that are missing. */
+  async #protect(): Promise<void> {
+    await this.#stateCopies.refill();
+    await this.#parts.log.protect();
   }
 
   /** Out of service for fragments, journal and state at once. */
   #takeOut(member: Member, reason: CfsError): void {
-    const { engine, store, open, io, containers } = this.#parts;
+    const { log, store, open, io, containers } = this.#parts;
     const { drive } = member;
     if (drive === null) return;
     member.drive = null;
     const at = open.indexOf(drive);
     if (at >= 0) open.splice(at, 1);
-    engine.segments.removeDrive(member.index);
-    engine.log.dropDrive(member.driveId, reason);
+    log.dropDrive(member.driveId, reason);
     store.dropMember(drive.statePath, reason);
     io.abandon(drive.path, reason);
     this.#inBackground("closing a drive", () => containers.release(member.driveId));
     drive.close();
+    this.onChange?.();
+    this.#inBackground("copying journal and state to other drives", () => this.#protect());
   }
 
   /** A copy of the state could not go on: it is made anew. */
@@ -256,16 +276,8 @@ export class DriveSet {
     if (!this.#isClosed) this.#inBackground("replacing a copy of the state", () => this.#stateCopies.failed(directory));
   }
 
-  /** Drives that should be in service; one that is being emptied or replaced should not. */
   #lost(): LostDrive[] {
-    const table = this.#table();
-    return this.#members.filter(
-      ({ driveId, drive, path }) =>
-        drive === null &&
-        path !== "" &&
-        table.some(({ id, state }) => id === driveId && state === "ok") &&
-        !this.#moves.some((move) => move.driveId === driveId),
-    );
+    return this.#members.filter(({ drive }) => drive === null);
   }
 
   async #bringBack({ driveId, path }: LostDrive): Promise<void> {
@@ -288,7 +300,14 @@ export class DriveSet {
 
   async #add(path: string): Promise<Member> {
     if (this.#parts.open.some((drive) => drive.path === path)) throw new CfsError("EXISTS", `${path} is already a drive of this server`);
-    return this.#take(path, (parts, owner) => openOrFormat(parts, path, owner, this.#table()));
+    return this.#take(path, (parts, owner) =>
+      openOrFormat(
+        parts,
+        path,
+        owner,
+        this.#removed.map(({ driveId }) => driveId),
+      ),
+    );
   }
 
   /** Opens a drive and uses it; where one failed before, its directory works again. */
@@ -309,148 +328,56 @@ export class DriveSet {
 
   /** Uses the drive for everything, and brings it up to date in the background. */
   async #serve(drive: Drive): Promise<Member> {
-    const { open, engine, containers, logger, nodeNumber: node } = this.#parts;
+    const { open, log, containers, logger, spreadTrust } = this.#parts;
     const { driveId, path } = drive;
     try {
-      const index = await this.#enter(drive);
-      const local = await LocalDrive.open(await containers.open(driveId, path), { index, node, term: engine.shards.leadership.term });
-      await engine.log.addDrive({ driveId, path });
-      engine.segments.addDrive(local);
-      const known = this.#members.findIndex((one) => one.driveId === driveId);
-      const member = newMember(index, drive, this.#members[known]);
-      if (known >= 0) this.#members[known] = member;
-      else this.#members.push(member);
-      open.push(drive);
-      await engine.capacity.refresh();
-      await this.#writeRegistry();
-      logger.info(known >= 0 ? "a drive is back in service" : "a drive was added", { drive: driveId, path, index });
-      this.#inBackground("bringing a drive up to date", async () => {
-        await this.#stateCopies.welcome(drive.statePath);
-        await engine.log.protect();
-        await engine.repairer.addMissing();
-        if (known >= 0) await engine.repairer.addWrong(index);
-      });
-      return member;
+      await containers.open(driveId, path);
+      await log.addDrive({ driveId, path });
     } catch (reason) {
-      engine.log.dropDrive(driveId, CfsError.from(reason));
+      log.dropDrive(driveId, CfsError.from(reason));
       await containers.release(driveId);
       drive.close();
       throw reason;
     }
-  }
-
-  #table(): readonly DriveRecord[] {
-    return this.#parts.engine.shards.first.state.superblock()?.drives ?? [];
-  }
-
-  /** Its index in the table, where it is written down when it is new. */
-  async #enter(drive: Drive): Promise<number> {
-    const table = this.#table();
-    const record = table.find(({ id }) => id === drive.driveId);
-    const index = record?.index ?? table.length;
-    if (record?.state !== "ok") await this.#setDrive({ index, id: drive.driveId, state: "ok" });
-    return index;
-  }
-
-  async #setDrive(drive: Omit<DriveRecord, "node">): Promise<void> {
-    await this.#parts.engine.shards.first.commit(
-      { type: "setDrive", drive: { ...drive, node: this.#parts.nodeNumber } },
-      `the state of drive ${drive.id} could not become ${drive.state}`,
-    );
-  }
-
-  /**
-   * Empties the drive and forgets it; with `force`, or when it is lost already, forgets it and
-   * rebuilds what it held. Goes on in the background.
-   */
-  remove(word: string, force: boolean): Promise<ShownDrive> {
-    return this.#inTurn(async () => {
-      const member = memberNamed(this.#members, word);
-      checkRemoval(this.#members, member, force);
-      await this.#leave(member, "remove", force);
-      return this.#shown(member);
+    const known = this.#member(driveId);
+    const member = known ?? newMember(driveId, path, drive);
+    if (known === undefined) this.#members.push(member);
+    Object.assign(member, { path, drive, exit: "stays", health: new DriveHealth() } satisfies Partial<Member>);
+    open.push(drive);
+    this.onChange?.();
+    await this.#writeRegistry();
+    logger.info(known === undefined ? "a drive was added" : "a drive is back in service", { drive: driveId, path });
+    this.#inBackground("bringing a drive up to date", async () => {
+      await spreadTrust();
+      await this.#stateCopies.welcome(drive.statePath);
+      await log.protect();
     });
+    return member;
   }
 
-  /**
-   * Puts a new drive in the place of another, which is emptied, or rebuilt when it is lost. Goes on
-   * in the background. Where the directory holds the very drive that is to be replaced, that drive
-   * is back: nothing is lost, and nothing moves.
-   */
-  replace(word: string, newPath: string): Promise<ShownDrive> {
-    return this.#inTurn(async () => {
-      const member = memberNamed(this.#members, word);
-      const path = resolvePath(newPath);
-      if (member.drive !== null && member.path === path) {
-        throw new CfsError("INVALID", `${path} is already in use as drive ${member.driveId}; choose another directory`);
-      }
-      if (this.#moves.some(({ driveId }) => driveId === member.driveId))
-        throw new CfsError("BUSY", `drive ${member.driveId} is already being moved or rebuilt; see: cfs admin status`);
-      const added = await this.#add(path);
-      if (added.driveId !== member.driveId) await this.#leave(member, "replace", false);
-      return this.#shown(added);
-    });
-  }
-
-  async #leave(member: Member, kind: MoveDetails["kind"], force: boolean): Promise<void> {
-    if (this.#moves.some(({ driveId }) => driveId === member.driveId)) return;
-    if (member.drive !== null && !force) {
-      await this.#setDrive({ index: member.index, id: member.driveId, state: "draining" });
-      this.#beginLeaving(member, kind);
-      return;
+  /** The drive may have the only copies, so the other drives get theirs first. */
+  async #release(member: Member): Promise<void> {
+    const { log, store, spreadTrust } = this.#parts;
+    const { drive, driveId } = member;
+    if (drive === null) return;
+    try {
+      await spreadTrust();
+      await this.#protect();
+      const isOnlyCopy = log.files().some(({ driveIds }) => driveIds.length === 1 && driveIds[0] === driveId);
+      if (isOnlyCopy || store.directories.every((directory) => directory === drive.statePath)) return;
+      const reason = new CfsError("NO_DEVICE", `drive ${driveId} is being removed`);
+      log.dropDrive(driveId, reason);
+      store.dropMember(drive.statePath, reason);
+      await this.#protect();
+      member.exit = "released";
+    } finally {
+      // The next report tries again.
+      if (member.exit === "leaves") member.exit = "stays";
     }
-    const reason = new CfsError("NO_DEVICE", `drive ${member.driveId} was removed`);
-    await this.#setDrive({ index: member.index, id: member.driveId, state: "removed" });
-    this.#takeOut(member, reason);
-    this.#forget(member);
-    this.#startMove(member, kind, async () => undefined);
   }
 
-  /** Nothing new goes to the drive; when it is empty it goes. */
-  #beginLeaving(member: Member, kind: MoveDetails["kind"]): void {
-    const { engine, store } = this.#parts;
-    const { drive } = member;
-    assert(drive !== null, "a drive that is emptied is in service");
-    const reason = new CfsError("NO_DEVICE", `drive ${member.driveId} is being removed`);
-    member.state = "draining";
-    member.reason = "its data is moved to the other drives";
-    engine.segments.closeToWrites(member.index);
-    engine.log.dropDrive(member.driveId, reason);
-    store.dropMember(drive.statePath, reason);
-    this.#startMove(member, kind, async () => {
-      await this.#setDrive({ index: member.index, id: member.driveId, state: "removed" });
-      this.#takeOut(member, reason);
-      this.#forget(member);
-    });
-  }
-
-  #startMove(member: Member, kind: MoveDetails["kind"], finish: () => Promise<void>): void {
-    const { shards, repairer } = this.#parts.engine;
-    const move = new DriveMove({ shards, repairer, clock: this.#parts.clock }, member, kind);
-    this.#moves.push(move);
-    this.#inBackground("moving fragments off a drive", async () => {
-      await this.#stateCopies.refill();
-      try {
-        if (!(await move.done)) return;
-        await finish();
-        this.#parts.logger.info("a drive is empty and was removed", { drive: member.driveId, path: member.path });
-      } finally {
-        this.#moves.splice(this.#moves.indexOf(move), 1);
-      }
-      await this.#writeRegistry();
-      await this.#parts.engine.capacity.refresh();
-    });
-  }
-
-  #forget(member: Member): void {
-    const at = this.#members.indexOf(member);
-    if (at >= 0) this.#members.splice(at, 1);
-    this.#removed.push({ driveId: member.driveId, path: member.path, state: "removed" });
-  }
-
-  /** After every change of the members: for the next start, and for the layout of new data. */
+  /** After every change of the members, for the next start. */
   #writeRegistry(): Promise<void> {
-    this.#parts.engine.segments.memberCount = this.#table().filter(({ state }) => state !== "removed").length;
     // One after the other, or the older list could be the one that stays.
     return this.#registryWrites.run(() => this.#writeRegistryOnce());
   }
@@ -487,12 +414,11 @@ export class DriveSet {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#stateCopies.close();
-    const moves = this.#moves.map((move) => move.close());
     // What waits for a failed drive that hangs may never end.
     await waitAtMost(
       this.#parts.clock,
       closeWaitMs,
-      Promise.all([this.#watch.close(), this.#return.close(), this.#turns.ended(), ...moves, ...this.#background]),
+      Promise.all([this.#watch.close(), this.#return.close(), this.#turns.ended(), ...this.#background]),
     );
   }
 }

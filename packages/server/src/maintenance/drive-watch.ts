@@ -43,6 +43,8 @@ export interface DriveWatchParts extends Pick<DriveParts, "io" | "random"> {
   readonly write: () => string | null;
   /** Hears what is wrong with a drive; called once a look as long as it is in service. */
   readonly onFailed: (drive: Drive, reason: CfsError) => void;
+  /** Is notified of the time that a test block took. */
+  readonly onProbed?: (drive: Drive, tookMs: number) => void;
   readonly logger: Logger;
 }
 
@@ -126,7 +128,9 @@ export class DriveWatch {
     if (identity.driveId !== drive.driveId) {
       throw new CfsError("NO_DEVICE", `${drive.path} is now drive ${identity.driveId}, not ${drive.driveId}`);
     }
-    if (mustProbe) await probeDrive(this.#parts, drive.path);
+    if (!mustProbe) return;
+    const { writeMs, readMs } = await probeDrive(this.#parts, drive.path);
+    this.#parts.onProbed?.(drive, writeMs + readMs);
   }
 
   #failed(drive: Drive, error: CfsError): void {

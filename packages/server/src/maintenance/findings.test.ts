@@ -5,7 +5,6 @@
 import { silentLogger, systemClock } from "@cfs/core";
 import { expect, test } from "vitest";
 import { EngineBed } from "../engine/testing/engine-bed.ts";
-import { missingMember } from "./drive-record.ts";
 import { fsck } from "./fsck.ts";
 import { scrub } from "./scrub.ts";
 
@@ -26,12 +25,9 @@ test("a wrong header names segment and drive, a missing drive is one line with a
   await using bed = await EngineBed.start();
   const { engine } = bed;
   const { segments } = engine;
-  segments.memberCount = 6;
-  const members = Array.from({ length: 6 }, (_, index) =>
-    missingMember(index, `${index}abcdef0${"0".repeat(24)}`, `/srv/d${index + 1}`, ""),
-  );
-  const driveSet = { members, noteWrongFragment: () => undefined };
-  const parts = { engine, driveSet, clock, logger: silentLogger };
+  const members = Array.from({ length: 6 }, (_, index) => ({ index, node: 1, driveId: `${index}abcdef0`, path: `/srv/d${index + 1}` }));
+  const drives = { members, noteDamage: () => undefined };
+  const parts = { engine, drives, clock, logger: silentLogger };
   const ino = await bed.create();
   for (let index = 0; index < 5; index++) await bed.write({ ino, offsetBytes: index * 100_000, lengthBytes: 100_000 });
 
@@ -58,12 +54,12 @@ test("a wrong header names segment and drive, a missing drive is one line with a
 test("what cannot be repaired says what is missing for that", async () => {
   await using bed = await EngineBed.start();
   const { engine } = bed;
-  const driveSet = { members: [], noteWrongFragment: () => undefined };
+  const drives = { members: [], noteDamage: () => undefined };
   const ino = await bed.create();
   await bed.write({ ino, offsetBytes: 0, lengthBytes: 100_000 });
   const [segment] = await bed.segments();
   for (const place of segment?.places.slice(0, 3) ?? []) await bed.damage(place);
-  const parts = { engine, driveSet, clock, logger: silentLogger };
+  const parts = { engine, drives, clock, logger: silentLogger };
   const findings = await findingsOf(scrub(parts, { driveId: "", bytesPerSecondMax: 0 }, null, never));
   expect(findings).toHaveLength(3);
   for (const finding of findings)

@@ -17,14 +17,14 @@ import { AbsentDrives } from "./absent-drives.ts";
 import { nameOfMember } from "./drive-record.ts";
 import { closeAll } from "../engine/transaction-gate.ts";
 import { filesIn, heldFiles, pathsNow } from "./damaged-files.ts";
-import type { DriveSet } from "./drive-set.ts";
+import type { NamedMember } from "./drive-record.ts";
 import { mendProblems } from "./fsck-mend.ts";
 import { inodesMax } from "./paths.ts";
 import { reportWhile } from "./running-report.ts";
 
 export interface FsckParts {
   readonly engine: Pick<Engine, "shards" | "segments" | "repairer">;
-  readonly driveSet: Pick<DriveSet, "members">;
+  readonly drives: { readonly members: readonly NamedMember[] };
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -175,7 +175,7 @@ class FsckRun {
   }
 
   #nameOf(drive: number): string {
-    return nameOfMember(this.#parts.driveSet.members, drive, this.#parts.engine.segments.drive(drive)?.node);
+    return nameOfMember(this.#parts.drives.members, drive);
   }
 
   async #checkSegment(segment: Segment): Promise<void> {

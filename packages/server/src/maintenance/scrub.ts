@@ -11,16 +11,17 @@ import type { Clock, Logger, SegmentId } from "@cfs/core";
 import type { Segment } from "@cfs/namespace";
 import type { ScrubProgress, ScrubRequest } from "@cfs/rpc";
 import { fragmentBlockBytes } from "@cfs/storage";
+import type { Damage } from "@cfs/storage";
 import type { Engine } from "../engine/engine.ts";
 import { AbsentDrives } from "./absent-drives.ts";
 import { filesIn, heldFiles } from "./damaged-files.ts";
 import { nameOfMember } from "./drive-record.ts";
-import type { DriveSet } from "./drive-set.ts";
+import type { NamedMember } from "./drive-record.ts";
 import { reportWhile } from "./running-report.ts";
 
 export interface ScrubParts {
   readonly engine: Pick<Engine, "shards" | "segments" | "repairer">;
-  readonly driveSet: Pick<DriveSet, "members" | "noteWrongFragment">;
+  readonly drives: { readonly members: readonly NamedMember[]; noteDamage(damage: Damage): void };
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -137,13 +138,13 @@ class ScrubRun {
     const isAway = reason.code === "UNREACHABLE";
     if (!isAway) this.#parts.engine.repairer.add(segment.id, fragment);
     if (isAway || reason.code === "NO_DEVICE") return this.#absent.add({ segment: segment.id, fragment, drive, isAway });
-    this.#parts.driveSet.noteWrongFragment(drive);
+    this.#parts.drives.noteDamage({ segment, fragment, reason });
     if (this.#damaged.length >= damagedMax) return;
     this.#damaged.push({ segment: segment.id, fragment, where: this.#nameOf(drive), reason: reason.text });
   }
 
   #nameOf(drive: number): string {
-    return nameOfMember(this.#parts.driveSet.members, drive, this.#parts.engine.segments.drive(drive)?.node);
+    return nameOfMember(this.#parts.drives.members, drive);
   }
 
   /**

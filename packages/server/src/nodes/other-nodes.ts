@@ -16,7 +16,7 @@ import { RemotePayloads } from "./remote-payloads.ts";
 export interface OtherNodesParts extends Omit<NodeLinkParts, "connect"> {
   /** Opens a "Drives" stream to a node. */
   readonly connect: (node: number, signal: AbortSignal) => Promise<Connection>;
-  readonly segments: Pick<SegmentStore, "addDrive" | "removeDrive" | "closeToWrites">;
+  readonly segments: Pick<SegmentStore, "addDrive" | "removeDrive">;
 }
 
 export interface OtherNodesOptions extends Omit<NodeLinkOptions, "node"> {
@@ -65,9 +65,12 @@ export class OtherNodes {
       if (isNew) opening.push(node.open());
       const isKnown = node.drives.some(({ driveId }) => driveId === record.id);
       if (!isKnown) this.#parts.segments.addDrive(node.add(record, this.#isFollowing));
-      if (record.state === "draining") this.#parts.segments.closeToWrites(record.index);
     }
     this.#isFollowing = true;
+    for (const node of this.list.filter(({ drives }) => drives.length === 0)) {
+      this.#nodes.delete(node.node);
+      opening.push(node.close());
+    }
     await Promise.all(opening);
   }
 

@@ -2,8 +2,7 @@
  * The drives of this node as segments use them, whoever serves: their fragments, their space, and
  * the service by which another node uses both.
  */
-import { CfsError } from "@cfs/core";
-import type { Logger } from "@cfs/core";
+import type { CfsError, Logger } from "@cfs/core";
 import { crc32c } from "@cfs/native";
 import type { Connection } from "@cfs/rpc";
 import { NodeContainers } from "@cfs/storage";
@@ -29,14 +28,12 @@ export class OwnDrives {
   readonly containers: NodeContainers;
   readonly space: NodeSpace;
   readonly #service: DriveService;
-  readonly #logger: Logger;
 
   private constructor(
     { io, log, drives, measure, logger }: OwnDrivesParts,
     clusterId: string,
     onFailed: (id: string, reason: CfsError) => void,
   ) {
-    this.#logger = logger;
     this.containers = new NodeContainers(io);
     const { containers } = this;
     const prepared = new PreparedSpace({ containers, log: log.log, drives, logFileBytes: log.fileBytes, logger });
@@ -64,13 +61,6 @@ export class OwnDrives {
   /** Another node wants to use the drives. */
   accept(connection: Connection): void {
     this.#service.accept(connection);
-  }
-
-  /** The drive is not used any more, until it is opened again. */
-  fail(driveId: string): void {
-    this.containers.release(driveId).catch((reason: unknown) => {
-      this.#logger.warn("closing the fragments of a drive failed", { drive: driveId, reason: CfsError.from(reason).message });
-    });
   }
 
   async close(): Promise<void> {

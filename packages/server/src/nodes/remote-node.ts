@@ -42,6 +42,7 @@ export class RemoteNode {
   #isClosed = false;
   /** Null while it answers, and after that time. */
   #cancelGrace: (() => void) | null = null;
+  #graceEndsMs = 0;
   #spaces: readonly ReportedDrive[] = [];
 
   constructor(parts: NodeLinkParts, options: RemoteNodeOptions, onPresence: PresenceListener) {
@@ -59,9 +60,14 @@ export class RemoteNode {
     return this.#options.node;
   }
 
-  /** The node has not answered for the whole grace time. */
+  /** The node has been away for so long that its data is stored elsewhere. */
   get isGivenUp(): boolean {
     return this.#isGivenUp;
+  }
+
+  /** The time until the node is given up; null while it answers, and after that time. */
+  get graceLeftMs(): number | null {
+    return this.#cancelGrace === null ? null : Math.max(0, this.#graceEndsMs - this.#parts.clock.monotonicMs());
   }
 
   get drives(): readonly RemoteDrive[] {
@@ -109,8 +115,9 @@ export class RemoteNode {
   /** From when it was last heard, whatever attempts fail meanwhile. */
   #startGrace(): void {
     const { graceMs = graceDefaultMs, node } = this.#options;
-    if (this.#isGivenUp || this.#isClosed) return;
-    this.#cancelGrace ??= this.#parts.clock.after(graceMs, () => {
+    if (this.#isGivenUp || this.#isClosed || this.#cancelGrace !== null) return;
+    this.#graceEndsMs = this.#parts.clock.monotonicMs() + graceMs;
+    this.#cancelGrace = this.#parts.clock.after(graceMs, () => {
       this.#parts.logger.error("a node has not answered for long; its data is rebuilt on the others", { node, graceMs });
       this.#cancelGrace = null;
       this.#isGivenUp = true;

@@ -29,6 +29,8 @@ export class AuditLog {
   readonly #nodeId: string;
   readonly #turns: Serial = new Serial();
   #place: AuditPlace = auditStart;
+  /** The drives that have all lines so far. A line on any other drive would break its chain. */
+  #whole: ReadonlySet<string> = new Set();
   #minute = 0;
   #rejections = 0;
   #unlisted = 0;
@@ -38,9 +40,19 @@ export class AuditLog {
     this.#nodeId = nodeId;
   }
 
-  /** Goes on behind the longest copy. Drives that have another one get it. */
   static async open(parts: AuditLogParts, nodeId: string): Promise<AuditLog> {
     const log = new AuditLog(parts, nodeId);
+    await log.spread();
+    return log;
+  }
+
+  /** Goes on behind the longest copy. Drives that have a shorter one get it. */
+  spread(): Promise<void> {
+    return this.#turns.run(() => this.#spread());
+  }
+
+  async #spread(): Promise<void> {
+    const parts = this.#parts;
     const copies = await Promise.all(parts.paths().map(async (path) => ({ path, text: await textAt(path) })));
     let best = { text: "", place: auditStart };
     for (const { path, text } of copies) {
@@ -53,8 +65,8 @@ export class AuditLog {
     // What was changed stays as evidence on its own drive.
     const isReplaceable = (text: string): boolean => text !== best.text && best.text.startsWith(text.slice(0, text.lastIndexOf("\n") + 1));
     for (const { path, text } of copies) if (isReplaceable(text)) await writePrivate(`${path}/${auditName}`, best.text);
-    log.#place = best.place;
-    return log;
+    if (best.place.seq > this.#place.seq) this.#place = best.place;
+    this.#whole = new Set(copies.map(({ path }) => path));
   }
 
   write(fact: AuditFact): Promise<void> {
@@ -71,7 +83,8 @@ export class AuditLog {
       };
       if (unlisted > 0) add({ who: "others", did: "connect", object: "cluster", result: `${unlisted} more rejections` });
       add(fact);
-      const writes = paths().map((path) =>
+      this.#whole = new Set(paths().filter((path) => this.#whole.has(path)));
+      const writes = [...this.#whole].map((path) =>
         append(`${path}/${auditName}`, lines.join("")).catch((reason: unknown) =>
           logger.error("the audit log could not be written to a drive", { path, reason: CfsError.from(reason).message }),
         ),

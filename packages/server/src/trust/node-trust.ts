@@ -160,6 +160,12 @@ export class NodeTrust {
     return { clientToken: client.text, nodeToken: node.text };
   }
 
+  /** Gives the secrets and the audit log to a drive that has come into service. */
+  async spread(): Promise<void> {
+    await this.#files.write(this.cluster.secrets);
+    await this.audit.spread();
+  }
+
   /** With which this node speaks to others. */
   get security(): ClientSecurity {
     const { secrets } = this.cluster;

@@ -1,9 +1,11 @@
 /**
- * The set of files: the one being written, the one made ready behind it, and the older ones; their copies on the drives.
+ * The set of files: the one being written, the one made ready behind it, and the older ones; their
+ * copies on the drives.
  *
- * Invariants: a file id is used once; a file takes frames only when its header is durable on every copy it has then. A drive that failed holds no
- * copy that counts. While two drives are healthy, a file that is written has two copies: where a failure leaves fewer, a new copy
- * is made from the one that is left before anything more is acknowledged.
+ * Invariants: a file id is used once; a file takes frames only when its header is durable on every
+ * copy it has then. A drive that failed holds no copy that counts. While two drives are healthy, a
+ * file that is written has two copies: where a failure leaves fewer, a new copy is made from the
+ * one that is left before anything more is acknowledged.
  */
 import { assert, CfsError } from "@cfs/core";
 
@@ -14,7 +16,10 @@ import { LogFile, readFully, withPages } from "./journal-file.ts";
 import { blockBytes, encodeHeader, roundUp } from "./journal-format.ts";
 import type { JournalParts, JournalSettings } from "./journal-options.ts";
 
-/** The first file of a run where there are too few spares, and a file where drives are short of space, as a part of a full one. */
+/**
+ * The first file of a run where there are too few spares, and a file where drives are short of
+ * space, as a part of a full one.
+ */
 const hastyShare = 4;
 /** How long a drive without space is passed over, unless something is retired before. */
 const fullMs = 1000;
@@ -35,7 +40,10 @@ export class JournalFiles {
   readonly drives: JournalDrives;
   /** All files that hold records or may get some, by id, ascending. */
   readonly files: Map<number, LogFile> = new Map();
-  /** Copies found at the start that belong to no file that counts: to be let go when the new epoch is durable. */
+  /**
+   * Copies found at the start that belong to no file that counts: to be let go when the new epoch
+   * is durable.
+   */
   readonly strays: Set<FileCopy> = new Set();
   readonly #parts: JournalParts;
   readonly #settings: JournalSettings;
@@ -89,7 +97,10 @@ export class JournalFiles {
     return this.#nextId;
   }
 
-  /** Files made from now on belong to `epoch`, which voids everything above `baseIndex` in older ones. */
+  /**
+   * Files made from now on belong to `epoch`, which voids everything above `baseIndex` in older
+   * ones.
+   */
   beginEpoch(epoch: number, baseIndex: number, nextId: number): void {
     this.#epoch = epoch;
     this.#epochBaseIndex = baseIndex;
@@ -102,8 +113,9 @@ export class JournalFiles {
   }
 
   /**
-   * The first file of a run. A start waits for it, so it is made of spares; where there are too few, it is a small one that is not filled with zeros,
-   * and serves only until the next one is ready.
+   * The first file of a run. A start waits for it, so it is made of spares; where there are too
+   * few, it is a small one that is not filled with zeros, and serves only until the next one is
+   * ready.
    */
   rollInHaste(): LogFile {
     const haveSpare = this.drives.states.filter((state) => state.isHealthy && state.spares.length > 0).length;
@@ -116,7 +128,9 @@ export class JournalFiles {
     return Math.min(fileBytes, Math.max(roundUp(fileBytes / hastyShare, blockBytes), leastBytes));
   }
 
-  /** The file that follows, which may still be in the making; and begins to make the one after it. */
+  /**
+   * The file that follows, which may still be in the making; and begins to make the one after it.
+   */
   roll(): LogFile {
     return this.#roll(this.#next ?? this.#begin());
   }
@@ -129,7 +143,10 @@ export class JournalFiles {
     return file;
   }
 
-  /** One at a time: filling a file with zeros takes the drives' time from the one that is waited for. */
+  /**
+   * One at a time: filling a file with zeros takes the drives' time from the one that is waited
+   * for.
+   */
   #prepareNext(): void {
     if (this.#next === null && this.#current !== null && !this.#tasks.has(this.#current) && !this.#isClosing) this.#next = this.#begin();
   }
@@ -152,7 +169,10 @@ export class JournalFiles {
     return file;
   }
 
-  /** Gives the file as many copies as it should have; `onReady` follows. Asked for while that is under way, it is looked at once more. */
+  /**
+   * Gives the file as many copies as it should have; `onReady` follows. Asked for while that is
+   * under way, it is looked at once more.
+   */
   ensure(file: LogFile): void {
     if (this.#isClosing) return;
     if (this.#tasks.has(file)) {
@@ -168,6 +188,11 @@ export class JournalFiles {
       },
     );
     this.#tasks.set(file, task);
+  }
+
+  /** A drive has come. The file that is ready may need a copy there before it takes frames. */
+  ensureNext(): void {
+    if (this.#next !== null) this.ensure(this.#next);
   }
 
   #taskDone(file: LogFile): void {
@@ -209,7 +234,10 @@ export class JournalFiles {
     return true;
   }
 
-  /** Healthy drives with space for the copies that are missing; which ones goes round with the file id, so that all drives share the load. */
+  /**
+   * Healthy drives with space for the copies that are missing; which ones goes round with the file
+   * id, so that all drives share the load.
+   */
   #choose(file: LogFile): DriveState[] {
     const now = this.#parts.clock.monotonicMs();
     const states = this.drives.states.filter(
@@ -286,7 +314,10 @@ export class JournalFiles {
     }
   }
 
-  /** Closes a copy of a drive that failed when its last request ended, which on a drive that hangs may be never: nobody waits for it. */
+  /**
+   * Closes a copy of a drive that failed when its last request ended, which on a drive that hangs
+   * may be never: nobody waits for it.
+   */
   #abandon(copy: FileCopy): void {
     this.#parts.io.close(copy.file).then(
       () => undefined,
@@ -295,7 +326,10 @@ export class JournalFiles {
     );
   }
 
-  /** Copies every frame that was sent from the first copy that can be read. Records are verified when they are read. */
+  /**
+   * Copies every frame that was sent from the first copy that can be read. Records are verified
+   * when they are read.
+   */
   async #fillCopy(file: LogFile, target: FileCopy): Promise<void> {
     const { io } = this.#parts;
     await withPages(io, copyWindowBytes, async (pages) => {
@@ -307,7 +341,10 @@ export class JournalFiles {
     });
   }
 
-  /** Blocks that no copy can give become zeros: reads of the records there find them wrong, the others go on. */
+  /**
+   * Blocks that no copy can give become zeros: reads of the records there find them wrong, the
+   * others go on.
+   */
   async #readAny(file: LogFile, window: Uint8Array, offsetBytes: number): Promise<void> {
     const sources = [...file.copies];
     for (const copy of sources) if (await this.#tryRead(copy, window, offsetBytes)) return;
@@ -346,7 +383,10 @@ export class JournalFiles {
     });
   }
 
-  /** A drive whose files could not be listed or opened at the start: the log goes on without it, as if it had failed later. */
+  /**
+   * A drive whose files could not be listed or opened at the start: the log goes on without it, as
+   * if it had failed later.
+   */
   startFailed(drive: JournalDrive, reason: Error): void {
     for (const copy of [...this.strays]) {
       if (copy.state.drive !== drive) continue;
@@ -368,7 +408,7 @@ export class JournalFiles {
       if (copy !== null) this.#abandon(copy);
     }
     this.#listener.onDriveFailed(state.drive, reason, isAsked);
-    if (this.#next !== null) this.ensure(this.#next);
+    this.ensureNext();
     for (const file of this.#tasks.keys()) this.ensure(file);
     this.#wakeSpaceWaiters();
   }
@@ -389,7 +429,8 @@ export class JournalFiles {
   async #discardCopy(copy: FileCopy): Promise<void> {
     try {
       await this.#parts.io.close(copy.file);
-      // A lone copy has no other to tell a torn write from a damaged one: its file must be zeros before it is written.
+      // A lone copy has no other to tell a torn write from a damaged one: its file must be zeros
+      // before it is written.
       await this.drives.discard(copy.state, copy.path, copy.file.sizeBytes, this.wantedCopies > 1);
       copy.state.fullUntilMs = 0;
     } catch (reason) {

@@ -371,6 +371,7 @@ export class Journal {
   async addDrive(drive: JournalDrive): Promise<void> {
     const { files, drives } = this.#writer.files;
     const { state, fileIds } = await drives.add(drive);
+    this.#writer.files.ensureNext();
     for (const fileId of fileIds) {
       const file = files.get(fileId);
       if (file === undefined || file.copies.length > 0) continue;

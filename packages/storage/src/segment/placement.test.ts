@@ -85,7 +85,7 @@ test("while one of three nodes with two drives is away, the others can lose one 
 
 test("a spare drive is one of the node with the fewest fragments", () => {
   for (let segment = 1; segment < 100; segment++) {
-    expect(chooseSpare(nodes(2, 2, 2), [1, 1, 2, 3, 3], segment)?.node).toBe(2);
+    expect(chooseSpare(nodes(2, 2, 2), nodes(2, 1, 2), segment, 2)?.node).toBe(2);
   }
-  expect(chooseSpare([], [1], 1)).toBeNull();
+  expect(chooseSpare([], nodes(1), 1, 2)).toBeNull();
 });

@@ -1,13 +1,13 @@
 /**
  * Which drives store the fragments of a segment, and how many fragments there are.
  *
- * Drives of one node are lost together. So the fragments are spread over the nodes as evenly as the
- * drives allow, and of two layouts the one is taken that survives the loss of a node.
+ * Drives of one node are lost together, and so are the nodes of one failure domain, such as a rack.
+ * So the fragments are spread as evenly as the drives allow, and of two layouts the one is taken
+ * that survives such a loss.
  *
- * Rendezvous hashing (Thaler and Ravishankar 1998): each drive gets a score from its index and the
- * segment's number. Each node puts its best drive forward first, then all put their second one
- * forward, and so on; in each round the highest scores win. A drive that comes or goes moves only
- * what must move. The score is MurmurHash3's 32-bit finalizer of both.
+ * Each fragment goes to the drive with the lowest cost. Weighted rendezvous hashing (Thaler and
+ * Ravishankar 1998; Schindelhauer and Schomaker 2005) decides between drives of equal cost, so a
+ * drive that comes or goes moves only what must move. The hash is MurmurHash3's 32-bit finalizer.
  */
 export interface Layout {
   readonly k: number;
@@ -17,6 +17,12 @@ export interface Layout {
 export interface PlacedDrive {
   readonly index: number;
   readonly node: number;
+  /** Such as "rack=a". A node without one is a failure domain of its own. */
+  readonly domain?: string | undefined;
+  /** A drive of twice the weight is chosen twice as often. Default: 1. */
+  readonly weight?: number;
+  /** The drive is full or suspect. It gets a fragment only if safety needs that. */
+  readonly isAvoided?: boolean;
 }
 
 /**
@@ -42,60 +48,103 @@ const forFewNodes: readonly Layout[] = [
   { k: 1, m: 1 },
 ];
 
+/** What segments of a layout survive on some drives; more is safer. */
+export const safety = { tooFewDrives: 0, drives: 1, node: 2, domain: 3 } as const;
+
+export function domainOf({ node, domain }: PlacedDrive): string | number {
+  return domain ?? node;
+}
+
 /** k+m for these healthy drives of one or several nodes. */
 export function layoutOver(drives: readonly PlacedDrive[], memberCount: number = drives.length): Layout | null {
-  const usual = layoutFor(drives.length, memberCount);
+  // Six nodes that become five keep their two parity fragments.
+  const isFiveNodes = new Set(drives.map(({ node }) => node)).size === 5;
+  const usual = layoutFor(drives.length, isFiveNodes ? 6 : memberCount);
   if (usual === null) return null;
-  return [usual, ...forFewNodes].find((layout) => survivesNode(drives, layout)) ?? usual;
+  const layouts = [usual, ...forFewNodes];
+  const overNodes = layouts.find((layout) => survivesNode(drives, layout)) ?? usual;
+  // Labels never cost a parity fragment.
+  return layouts.find((layout) => layout.m >= overNodes.m && safetyOf(drives, layout) === safety.domain) ?? overNodes;
+}
+
+export function safetyOf(drives: readonly PlacedDrive[], { k, m }: Layout): number {
+  if (drives.length < k + m) return safety.tooFewDrives;
+  if (fragmentsPerNode(drives, k + m) > m) return safety.drives;
+  return fragmentsPer(domainOf, drives, k + m) > m ? safety.node : safety.domain;
+}
+
+/** Whether some drives of a cluster store new data as safely as all of them, in any layout. */
+export function isAsSafe(some: readonly PlacedDrive[], all: readonly PlacedDrive[], memberCount: number): boolean {
+  const [narrow, wide] = [layoutOver(some, memberCount), layoutOver(all, memberCount)];
+  if (narrow === null || wide === null || narrow.m < wide.m) return false;
+  return safetyOf(some, narrow) >= Math.max(safety.node, safetyOf(all, wide));
 }
 
 /** Whether segments of this layout can be read when any one node is lost. */
-export function survivesNode(drives: readonly PlacedDrive[], { k, m }: Layout): boolean {
-  return drives.length >= k + m && fragmentsPerNode(drives, k + m) <= m;
+export function survivesNode(drives: readonly PlacedDrive[], layout: Layout): boolean {
+  return safetyOf(drives, layout) >= safety.node;
 }
 
 /** The most fragments of a segment that a node must take, when they are spread evenly. */
 export function fragmentsPerNode(drives: readonly PlacedDrive[], width: number): number {
-  const counts = [...driveCounts(drives).values()];
+  return fragmentsPer(({ node }) => node, drives, width);
+}
+
+function fragmentsPer(unitOf: (drive: PlacedDrive) => unknown, drives: readonly PlacedDrive[], width: number): number {
+  const units = [...Map.groupBy(drives, unitOf).values()];
   for (let most = 1; most < width; most++) {
-    if (counts.reduce((sum, count) => sum + Math.min(count, most), 0) >= width) return most;
+    if (units.reduce((sum, { length }) => sum + Math.min(length, most), 0) >= width) return most;
   }
   return width;
 }
 
-function driveCounts(drives: readonly PlacedDrive[]): Map<number, number> {
-  const counts = new Map<number, number>();
-  for (const { node } of drives) counts.set(node, (counts.get(node) ?? 0) + 1);
-  return counts;
+/** More than the fragments of any segment. */
+const loadsMax = 16;
+const avoidedCost = loadsMax * loadsMax;
+const riskCost = 2 * avoidedCost;
+
+/**
+ * How bad a drive is for one more fragment of a segment that has fragments on `taken`. From the
+ * worst: the segment would not survive the loss of the node, or of the domain; the drive is
+ * avoided; the node has other fragments; the domain has other fragments.
+ */
+export function costOf(drive: PlacedDrive, taken: readonly PlacedDrive[], m: number): number {
+  let [onNode, inDomain] = [0, 0];
+  for (const other of taken) {
+    if (other.node === drive.node) onNode++;
+    if (domainOf(other) === domainOf(drive)) inDomain++;
+  }
+  const risk = Number(onNode >= m) + Number(inDomain >= m);
+  return risk * riskCost + (drive.isAvoided === true ? avoidedCost : 0) + onNode * loadsMax + inDomain;
 }
 
-/** `count` different drives for a segment, best first; null when there are not that many. */
-export function chooseDrives(drives: readonly PlacedDrive[], count: number, segment: number): number[] | null {
-  if (drives.length < count) return null;
-  const scored = drives
-    .map(({ index, node }) => ({ index, node, round: 0, score: mix(index, segment) }))
-    .sort((a, b) => b.score - a.score || a.index - b.index);
-  const rounds = new Map<number, number>();
-  for (const drive of scored) {
-    drive.round = rounds.get(drive.node) ?? 0;
-    rounds.set(drive.node, drive.round + 1);
-  }
-  return scored
-    .sort((a, b) => a.round - b.round || b.score - a.score || a.index - b.index)
-    .slice(0, count)
-    .map(({ index }) => index);
+/** The part of the cost that says which losses the segment would not survive. */
+export function riskOf(drive: PlacedDrive, taken: readonly PlacedDrive[], m: number): number {
+  return Math.floor(costOf(drive, taken, m) / riskCost);
 }
 
 /**
- * One drive more for a segment: of the nodes that have the fewest of its fragments, the best drive.
- * `taken`: the nodes of the other fragments, each once for each fragment.
+ * `count` different drives for a segment with `m` parity fragments; null when there are too few.
  */
-export function chooseSpare(drives: readonly PlacedDrive[], taken: readonly number[], segment: number): PlacedDrive | null {
-  const load = (node: number): number => taken.filter((one) => one === node).length;
+export function chooseDrives(drives: readonly PlacedDrive[], count: number, segment: number, m: number = count): number[] | null {
+  const chosen: PlacedDrive[] = [];
+  while (chosen.length < count) {
+    const next = chooseSpare(drives, chosen, segment, m);
+    if (next === null) return null;
+    chosen.push(next);
+  }
+  return chosen.map(({ index }) => index);
+}
+
+/** One more drive for a segment that has fragments on `taken`. */
+export function chooseSpare(drives: readonly PlacedDrive[], taken: readonly PlacedDrive[], segment: number, m: number): PlacedDrive | null {
   let best: PlacedDrive | null = null;
+  let [bestCost, bestScore] = [Number.POSITIVE_INFINITY, 0];
   for (const drive of drives) {
-    const order = best === null ? -1 : load(drive.node) - load(best.node) || mix(best.index, segment) - mix(drive.index, segment);
-    if (order < 0 || (order === 0 && best !== null && drive.index < best.index)) best = drive;
+    const cost = costOf(drive, taken, m);
+    if (cost > bestCost || taken.includes(drive)) continue;
+    const score = (drive.weight ?? 1) / -Math.log((mix(drive.index, segment) + 0.5) / 2 ** 32);
+    if (cost < bestCost || score > bestScore) [best, bestCost, bestScore] = [drive, cost, score];
   }
   return best;
 }

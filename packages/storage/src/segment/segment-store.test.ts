@@ -87,13 +87,13 @@ class Node {
       const containers = await Containers.open(node.io, `/d${index}`);
       node.store.addDrive(new FarDrive(await LocalDrive.open(containers, { index, node: nodeOf(index), term: 1 })));
     }
-    node.store.memberCount = driveCount;
+    node.store.setTable(node.store.planner.writable);
     return node;
   }
 
   /** All drives of a node. */
   set(number: number, presence: DrivePresence): void {
-    for (let index = 0; index < this.store.memberCount; index++) {
+    for (let index = 0; index < this.store.table.length; index++) {
       const drive = this.store.drive(index) as FarDrive | null;
       if (drive?.node === number) drive.presence = presence;
     }
@@ -304,10 +304,10 @@ describe("three nodes with two drives each", () => {
     const old = await node.put(7, bytes);
     expect(nodesOf(old)).toEqual([1, 1]);
     for (const number of [2, 3]) node.set(number, "here");
-    const target = node.store.repairTarget(old, 0) ?? expect.unreachable("two nodes are free");
+    const target = node.store.planner.target(old, 0) ?? expect.unreachable("two nodes are free");
     expect(nodeOf(target)).not.toBe(1);
     old.places[0] = (await node.store.repair(old, 0)) ?? expect.unreachable("a drive is free");
-    expect(node.store.repairTarget(old, 1)).toBe(old.places[1]?.drive);
+    expect(node.store.planner.target(old, 1)).toBe(old.places[1]?.drive);
     node.set(1, "away");
     expect((await node.get(old)).equals(bytes)).toBe(true);
   });

@@ -14,8 +14,7 @@ import type { BufferPool } from "../device/buffer-pool.ts";
 import type { FragmentDrive } from "./fragment-drive.ts";
 import { FragmentHeaders } from "./fragment-headers.ts";
 import type { FragmentCodec } from "./fragment-codec.ts";
-import { chooseDrives, chooseSpare, fragmentsPerNode, layoutOver } from "./placement.ts";
-import type { Layout } from "./placement.ts";
+import { StoreDrives } from "./store-drives.ts";
 
 export const blockBytes = 4096;
 
@@ -47,11 +46,8 @@ export interface SegmentStoreCounts {
   checksumErrors: number;
 }
 
-export class SegmentStore {
+export class SegmentStore extends StoreDrives {
   readonly #parts: SegmentStoreParts;
-  readonly #drives = new Map<number, FragmentDrive>();
-  /** Drives that are read and no longer written: they leave, or became read-only. */
-  readonly #closedToWrites = new Set<number>();
   readonly #headers: FragmentHeaders;
   readonly counts: SegmentStoreCounts = {
     fragmentsWritten: 0,
@@ -61,67 +57,14 @@ export class SegmentStore {
     fragmentsRepaired: 0,
     checksumErrors: 0,
   };
-  /** Drives that there should be, missing ones too. */
-  memberCount = 0;
   onDamage: ((damage: Damage) => void) | null = null;
   /** A write to the drive failed: it is not to be trusted with new data. */
   onDriveFailed: ((drive: number, reason: CfsError) => void) | null = null;
 
   constructor(parts: SegmentStoreParts) {
+    super();
     this.#parts = parts;
     this.#headers = new FragmentHeaders(parts.pool, parts.codec, parts.clusterId);
-  }
-
-  addDrive(drive: FragmentDrive): void {
-    this.#drives.set(drive.index, drive);
-    this.#closedToWrites.delete(drive.index);
-  }
-
-  /**
-   * Nothing new is written to the drive from now on; what lies there is read until `removeDrive`.
-   */
-  closeToWrites(index: number): void {
-    this.#closedToWrites.add(index);
-  }
-
-  /** The drive is gone for reads and writes. Returns it; null when it was not there. */
-  removeDrive(index: number): FragmentDrive | null {
-    const drive = this.#drives.get(index) ?? null;
-    this.#drives.delete(index);
-    this.#closedToWrites.delete(index);
-    return drive;
-  }
-
-  /** k+m of what is written now; null without a healthy drive. */
-  get layout(): Layout | null {
-    return layoutOver(this.#writable, this.memberCount);
-  }
-
-  /** The drives that take new data. */
-  get driveIndexes(): readonly number[] {
-    return this.#writable.map(({ index }) => index);
-  }
-
-  get #writable(): readonly FragmentDrive[] {
-    return [...this.#drives.values()].filter(({ index, presence }) => presence === "here" && !this.#closedToWrites.has(index));
-  }
-
-  isWritable(drive: number): boolean {
-    return this.isHere(drive) && !this.#closedToWrites.has(drive);
-  }
-
-  /** It can be read. */
-  isHere(drive: number): boolean {
-    return this.#drives.get(drive)?.presence === "here";
-  }
-
-  /** What lies there stays there, though nobody can read it at the moment. */
-  isAway(drive: number): boolean {
-    return this.#drives.get(drive)?.presence === "away";
-  }
-
-  drive(index: number): FragmentDrive | null {
-    return this.#drives.get(index) ?? null;
   }
 
   /**
@@ -134,11 +77,10 @@ export class SegmentStore {
   async write(id: number, k: number, m: number, fragmentBytes: number, fragments: Uint8Array): Promise<FragmentPlace[]> {
     const sizeBytes = fragmentBytes + blockBytes;
     assert(fragments.length >= (k + m) * sizeBytes, "all fragments are there");
-    const healthy = this.#writable;
-    const chosen = chooseDrives(healthy, k + m, id);
-    if (!chosen) throw new CfsError("IO", `${k}+${m} needs ${k + m} drives, ${healthy.length} are healthy`);
-    const spares = new Set(healthy.filter(({ index }) => !chosen.includes(index)));
-    const targets = chosen.map((drive) => this.#drives.get(drive) ?? null);
+    const chosen = this.planner.choose({ k, m }, id);
+    if (!chosen) throw new CfsError("IO", `${k}+${m} needs ${k + m} drives, ${this.driveIndexes.length} are healthy`);
+    const tried = new Set(chosen);
+    const targets = chosen.map((drive) => this.drive(drive));
     let missing = 0;
     let fullDrives = 0;
     const places = await Promise.all(
@@ -149,7 +91,7 @@ export class SegmentStore {
           if (written.place !== null) return written.place;
           if (written.isFull) fullDrives++;
           targets[index] = null;
-          targets[index] = this.#takeSpare(spares, targets, id);
+          targets[index] = this.takeSpare({ id, m }, targets, tried);
         }
         missing++;
         // Container 0 never exists: the place of a fragment that was never written.
@@ -165,19 +107,11 @@ export class SegmentStore {
     return places;
   }
 
-  /** On a node that has as few of the other fragments as possible. */
-  #takeSpare(spares: Set<FragmentDrive>, others: readonly (FragmentDrive | null)[], segment: number): FragmentDrive | null {
-    const nodes = others.flatMap((drive) => (drive === null ? [] : [drive.node]));
-    const here = [...spares].filter(({ presence }) => presence === "here");
-    const spare = this.#drives.get(chooseSpare(here, nodes, segment)?.index ?? -1) ?? null;
-    if (spare !== null) spares.delete(spare);
-    return spare;
-  }
-
   /** Where the bytes are on stable storage; null when they are not. */
   async #writeOne(target: FragmentDrive, bytes: Uint8Array): Promise<{ place: FragmentPlace | null; isFull: boolean }> {
     const drive = target.index;
-    if (this.#drives.get(drive) !== target) return { place: null, isFull: false };
+    if (this.drive(drive) !== target) return { place: null, isFull: false };
+    this.onSpent?.(drive, bytes.length);
     try {
       return { place: await target.store(bytes), isFull: false };
     } catch (reason) {
@@ -185,6 +119,7 @@ export class SegmentStore {
       // A full drive is not a failed one, nor is one whose node does not answer or works for
       // somebody else.
       const isFull = error.code === "NO_SPACE";
+      if (isFull) this.onSpent?.(drive, Number.POSITIVE_INFINITY);
       if (isFull) this.#parts.logger.warn("a drive is full", { drive, reason: error.message });
       else if (error.code === "UNREACHABLE" || error.code === "STALE_HANDLE")
         this.#parts.logger.warn("a node did not store a fragment", { node: target.node, drive, reason: error.message });
@@ -194,7 +129,7 @@ export class SegmentStore {
   }
 
   #driveFailed(drive: number, reason: CfsError): void {
-    if (!this.#drives.has(drive)) return;
+    if (this.drive(drive) === null) return;
     this.#parts.logger.error("writing to a drive failed", { drive, reason: reason.message });
     this.onDriveFailed?.(drive, reason);
   }
@@ -294,34 +229,14 @@ export class SegmentStore {
   }
 
   /**
-   * Where a fragment may be written again: its own drive when that is healthy, else one that holds
-   * no other fragment, on a node that has the fewest; null when there is none. It also leaves a
-   * healthy drive where the segment would otherwise not survive the loss of that node.
+   * Writes a whole fragment again, on the drive `to`: rebuilt from the others, or copied where only
+   * its place changes. Resolves with the new place once it is on stable storage; null when there is
+   * no such drive.
    */
-  repairTarget(segment: Segment, index: number): number | null {
-    const own = (segment.places[index] as FragmentPlace).drive;
-    const others = segment.places.filter((_, at) => at !== index).map(({ drive }) => drive);
-    const writable = this.#writable;
-    const free = writable.filter((drive) => !others.includes(drive.index));
-    const nodes = others.flatMap((drive) => this.#drives.get(drive)?.node ?? []);
-    const best = chooseSpare(free, nodes, segment.id);
-    const here = free.find((drive) => drive.index === own);
-    if (here === undefined || best === null) return best?.index ?? null;
-    const load = (node: number): number => nodes.filter((one) => one === node).length;
-    if (load(best.node) >= load(here.node) || load(here.node) < segment.m) return own;
-    const most = fragmentsPerNode(writable, segment.k + segment.m);
-    return most <= segment.m && load(here.node) >= most ? best.index : own;
-  }
-
-  /**
-   * Writes a whole fragment again, on the drive that `repairTarget` names: rebuilt from the others,
-   * or copied where only its place changes. Resolves with the new place once it is on stable
-   * storage; null when no drive is free for it.
-   */
-  async repair(segment: Segment, index: number): Promise<FragmentPlace | null> {
+  async repair(segment: Segment, index: number, to: number | null = this.planner.target(segment, index)): Promise<FragmentPlace | null> {
     const { drive: own, container } = segment.places[index] as FragmentPlace;
-    const target = this.#drives.get(this.repairTarget(segment, index) ?? -1);
-    if (target === undefined) return null;
+    const target = this.drive(to ?? -1);
+    if (target === null) return null;
     const blockCount = segment.fragmentBytes / blockBytes;
     const whole = await this.#parts.pool.takeOrWait(segment.fragmentBytes + blockBytes);
     try {
@@ -346,7 +261,7 @@ export class SegmentStore {
 
   /** Numbers of drives mean nothing to people: who reports the error says which drive it is. */
   #mustHave(index: number): FragmentDrive {
-    const drive = this.#drives.get(index);
+    const drive = this.drive(index);
     if (!drive || drive.presence === "lost")
       throw new CfsError("NO_DEVICE", "the drive of a fragment is missing", { details: { drive: index } });
     return drive;
@@ -374,7 +289,7 @@ export class SegmentStore {
   async tableBytes(segment: Segment): Promise<number> {
     let last: unknown = null;
     for (const [index, place] of segment.places.entries()) {
-      const drive = this.#drives.get(place.drive);
+      const drive = this.drive(place.drive);
       if (drive?.presence !== "here") continue;
       try {
         return (this.#headers.known(segment, index) ?? (await this.#headers.load(segment, index, drive))).tableBytes;
@@ -383,12 +298,6 @@ export class SegmentStore {
       }
     }
     throw new CfsError("IO", `segment ${segment.id}: no header can be read`, { cause: last });
-  }
-
-  /** Gives the space of one fragment back; a drive that is not there has nothing to give. */
-  async free(place: FragmentPlace, fragmentBytes: number): Promise<void> {
-    const drive = this.#drives.get(place.drive);
-    if (drive?.presence === "here" && place.container !== 0) await drive.free(place, fragmentBytes + blockBytes);
   }
 
   async freeAll(segment: Segment): Promise<void> {

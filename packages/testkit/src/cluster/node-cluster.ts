@@ -26,6 +26,8 @@ export interface NodeClusterOptions {
   readonly drives?: number;
   /** More flags for the first `cfs server start`. */
   readonly serverFlags?: readonly string[];
+  /** Runs before the first start of each node, and may set its flags or mount its drives. */
+  readonly prepare?: (node: TestNode) => void | Promise<void>;
 }
 
 const startTimeoutMs = 60_000;
@@ -36,12 +38,16 @@ const reportLines = 25;
 
 /** One server of the testbed. */
 export class TestNode {
+  readonly number: number;
   readonly address: string;
   readonly logPath: string;
   readonly data: readonly string[];
+  /** More flags for every start. */
+  flags: readonly string[] = [];
   #child: ChildProcess | null = null;
 
   constructor(base: string, number: number, port: number, drives: number) {
+    this.number = number;
     this.address = `127.0.0.1:${port}`;
     this.logPath = join(base, `node${number}.log`);
     this.data = Array.from({ length: drives }, (_, index) => join(base, `n${number}d${index + 1}`));
@@ -55,7 +61,11 @@ export class TestNode {
   async start(command: readonly string[], environment: NodeJS.ProcessEnv): Promise<void> {
     for (const path of this.data) await mkdir(path, { recursive: true });
     const data = this.data.flatMap((path) => ["--data", path]);
-    const child = startLogged(programArguments(["server", ...command, ...data, "--listen", this.address]), environment, this.logPath);
+    const child = startLogged(
+      programArguments(["server", ...command, ...this.flags, ...data, "--listen", this.address]),
+      environment,
+      this.logPath,
+    );
     this.#child = child;
     const { stdout } = child;
     if (stdout === null) throw new Error("a server has no standard output");
@@ -84,22 +94,25 @@ export class NodeCluster implements AsyncDisposable {
   readonly base: string;
   readonly nodes: TestNode[];
   readonly mounts: ClusterMount[] = [];
+  readonly #prepare: NodeClusterOptions["prepare"];
   readonly #janitor: Janitor;
   readonly #clock: SteadyClock = new SteadyClock(systemClock());
 
-  private constructor(base: string, nodes: TestNode[]) {
+  private constructor(base: string, nodes: TestNode[], prepare: NodeClusterOptions["prepare"]) {
+    this.#prepare = prepare;
     this.base = base;
     this.nodes = nodes;
     this.#janitor = new Janitor(base);
   }
 
   /** Resolves when all nodes have joined and, where there are three, any one of them can fail. */
-  static async start({ nodes = 3, drives = 2, serverFlags = [] }: NodeClusterOptions = {}): Promise<NodeCluster> {
+  static async start({ nodes = 3, drives = 2, serverFlags = [], prepare }: NodeClusterOptions = {}): Promise<NodeCluster> {
     const base = realpathSync(mkdtempSync(join(tmpdir(), "cfs-testbed-")));
     const list: TestNode[] = [];
     for (let number = 1; number <= nodes; number++) list.push(new TestNode(base, number, await freePort(), drives));
-    const cluster = new NodeCluster(base, list);
+    const cluster = new NodeCluster(base, list, prepare);
     try {
+      for (const node of list) await prepare?.(node);
       const [first, ...others] = list;
       await first?.start(["start", ...serverFlags], cluster.environment);
       for (const node of others) await node.start(["join", "--seed", first?.address ?? ""], cluster.environment);
@@ -158,6 +171,7 @@ export class NodeCluster implements AsyncDisposable {
   async join(by: TestNode): Promise<TestNode> {
     const node = new TestNode(this.base, this.nodes.length + 1, await freePort(), by.data.length);
     this.nodes.push(node);
+    await this.#prepare?.(node);
     await node.start(["join", "--seed", by.address], this.environment);
     return node;
   }
@@ -178,8 +192,12 @@ export class NodeCluster implements AsyncDisposable {
     return mount;
   }
 
+  cfs(args: readonly string[]): Promise<CommandResult> {
+    return run(process.execPath, programArguments(args), { env: this.environment, timeoutMs: commandTimeoutMs });
+  }
+
   async cfsMust(args: readonly string[]): Promise<CommandResult> {
-    const result = await run(process.execPath, programArguments(args), { env: this.environment, timeoutMs: commandTimeoutMs });
+    const result = await this.cfs(args);
     if (result.code !== 0) throw new Error(`cfs ${args.join(" ")} ended with ${result.code}: ${(result.stderr + result.stdout).trim()}`);
     return result;
   }

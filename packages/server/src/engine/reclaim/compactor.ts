@@ -18,6 +18,7 @@ import type { ExtentSource, KvState, Segment } from "@cfs/namespace";
 import { decodeOrigin, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore, SegmentTable } from "@cfs/storage";
 import { NarrowSegments } from "../repair/narrow-segments.ts";
+import type { RateLimit } from "../repair/rate-limit.ts";
 import { planPieces, swapsOf } from "./moves.ts";
 import type { MovedPiece, Reference } from "./moves.ts";
 import type { ReadPath } from "../read-path.ts";
@@ -28,10 +29,12 @@ import type { Shards } from "../shards.ts";
 
 /** Of one call: they bound how long the caller waits. */
 const segmentsMax = 8;
-/** Between two calls that re-encode: it is at most 32 MiB/s, because nothing waits for it. */
+/** Between two calls that re-encode: at most 32 MiB/s, unless the safety of data waits for it. */
 const reencodeMs = 500;
 /** New copies need space before the old ones go; so much stays free for others. */
 const freeBytesMin = 256 << 20;
+/** A segment whose copy has failed is tried again after this time. */
+const retryMs = 5_000;
 /** Of one new segment. */
 const piecesMax = 1024;
 const referencesMax = 4096;
@@ -44,6 +47,7 @@ export interface CompactorParts {
   readonly reads: ReadPath;
   readonly writer: SegmentWriter;
   readonly walk: ReferenceWalk;
+  readonly rate: Pick<RateLimit, "take" | "isClosed">;
   /** User data that still fits the drives. */
   readonly availableBytes: () => number;
   readonly clock: Clock;
@@ -84,14 +88,20 @@ export class Compactor {
     this.#reencoding.start();
   }
 
-  /** Stores a few segments again that have too few fragments. */
+  get hasSpace(): boolean {
+    return this.#parts.availableBytes() >= freeBytesMin;
+  }
+
+  /** Stores a few segments again in the present layout, and more while their safety needs it. */
   async reencode(): Promise<void> {
-    if (this.#parts.availableBytes() < freeBytesMin) return;
-    const segments = await this.narrow.take(segmentsMax);
-    try {
-      if (segments.length > 0) this.bytesReencoded += await this.compact(segments);
-    } finally {
-      this.narrow.putBack(segments);
+    const { store, rate } = this.#parts;
+    for (let isUrgent = true; isUrgent && this.hasSpace && !rate.isClosed;) {
+      const segments = this.narrow.take(segmentsMax);
+      if (segments.length === 0) return;
+      const bytes = await this.compact(segments).finally(() => this.narrow.putBack(segments));
+      this.bytesReencoded += bytes;
+      await rate.take(bytes);
+      isUrgent = bytes > 0 && segments.some((segment) => store.planner.isUnfit(segment));
     }
   }
 
@@ -101,10 +111,18 @@ export class Compactor {
    * one shard should stand together.
    */
   compact(segments: readonly Segment[]): Promise<number> {
-    return this.#runs.run(() => this.#compact(segments));
+    return this.#runs.run(async () => {
+      const begun: SegmentId[] = [];
+      try {
+        return await this.#compact(segments, begun);
+      } catch (reason) {
+        for (const id of begun) this.#resting.add(id, retryMs);
+        throw reason;
+      }
+    });
   }
 
-  async #compact(segments: readonly Segment[]): Promise<number> {
+  async #compact(segments: readonly Segment[], begun: SegmentId[]): Promise<number> {
     const movedBefore = this.bytesMoved;
     let load = emptyLoad();
     let count = 0;
@@ -115,6 +133,7 @@ export class Compactor {
       const references = await this.#references(segment);
       if (references === "later") continue;
       this.#resting.add(segment.id);
+      begun.push(segment.id);
       if (!this.#isTogether(load, segment.id)) {
         await this.#flush(load);
         load = emptyLoad();

@@ -23,8 +23,8 @@ export class RestingSegments {
     return false;
   }
 
-  add(id: SegmentId): void {
+  add(id: SegmentId, forMs: number = restMs): void {
     if (this.#untilMs.size >= restingMax) this.#untilMs.clear();
-    this.#untilMs.set(id, this.#clock.monotonicMs() + restMs);
+    this.#untilMs.set(id, this.#clock.monotonicMs() + forMs);
   }
 }

@@ -8,7 +8,6 @@ import { EngineBed } from "../testing/engine-bed.ts";
 test("two fragments of a segment never share a drive, and those without one are counted until a drive comes", async () => {
   await using bed = await EngineBed.start({ driveCount: 7 });
   const { segments, repairer } = bed.engine;
-  segments.memberCount = 7;
   const ino = await bed.create();
   const count = 24;
   for (let index = 0; index < count; index++) await bed.write({ ino, offsetBytes: index * 100_000, lengthBytes: 100_000 });
@@ -20,13 +19,15 @@ test("two fragments of a segment never share a drive, and those without one are 
   // Five drives are left for six fragments: each segment has one that no drive is free for.
   await repairer.addMissing();
   await repairer.drain();
-  expect(repairer.progress).toMatchObject({ queued: 0, homeless: count, repaired: lost - count, problems: [] });
+  expect(repairer.progress).toMatchObject({ queued: 0, repaired: lost - count, problems: [] });
+  expect((await bed.engine.healer.current()).unplacedFragments).toBe(count);
   for (const { places } of await bed.segments()) expect(new Set(places.map(({ drive }) => drive)).size).toBe(6);
 
   segments.addDrive(five);
   await repairer.addMissing();
   await repairer.drain();
-  expect(repairer.progress).toMatchObject({ queued: 0, homeless: 0, problems: [] });
+  expect(repairer.progress).toMatchObject({ queued: 0, problems: [] });
+  expect((await bed.engine.healer.current()).unplacedFragments).toBe(0);
   for (const { places } of await bed.segments()) expect(new Set(places.map(({ drive }) => drive))).toEqual(new Set([0, 1, 2, 3, 4, 5]));
   expect(await bed.check()).toEqual([]);
 });

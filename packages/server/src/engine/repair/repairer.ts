@@ -16,10 +16,15 @@ import type { Clock, Logger, SegmentId } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { SegmentStore } from "@cfs/storage";
 import type { Shards } from "../shards.ts";
+import type { RateLimit } from "./rate-limit.ts";
 
 const queueMax = 65_536;
 const attemptsMax = 3;
-const inParallel = 4;
+/** For each node that takes fragments, and for all of them. */
+const inParallelPerNode = 4;
+const inParallelMax = 64;
+/** Reads that are under way may use the old place of a fragment for so long. */
+const freeDelayMs = 3_000;
 
 export interface RepairProblem {
   readonly segment: SegmentId;
@@ -29,8 +34,6 @@ export interface RepairProblem {
 
 export interface RepairProgress {
   readonly queued: number;
-  /** Fragments that were found missing by the last walk and have no drive to go to. */
-  readonly homeless: number;
   readonly repaired: number;
   readonly repairedBytes: number;
   readonly problems: readonly RepairProblem[];
@@ -39,6 +42,9 @@ export interface RepairProgress {
 export interface RepairerParts {
   readonly shards: Pick<Shards, "ofSegment" | "segment" | "segments">;
   readonly store: SegmentStore;
+  /** Writes a fragment again on the drive `to`; null when that drive has gone. */
+  readonly rebuild: (segment: Segment, fragment: number, to: number) => Promise<FragmentPlace | null>;
+  readonly rate: Pick<RateLimit, "take">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -46,6 +52,8 @@ export interface RepairerParts {
 interface Task {
   readonly segment: SegmentId;
   readonly fragment: number;
+  /** Its bytes are wrong. Otherwise only its place is, and that can change while it waits. */
+  isDamaged: boolean;
   attempts: number;
 }
 
@@ -60,7 +68,10 @@ export class Repairer {
   #idle: (() => void)[] = [];
   #isClosed = false;
   #isRescanNeeded = false;
-  readonly #homeless = new Set<string>();
+  /** Cancels the timers that free old places. */
+  readonly #frees = new Set<() => void>();
+  /** Fragments also move to where a new segment would have them. */
+  isBalancing = false;
   repaired = 0;
   repairedBytes = 0;
 
@@ -75,25 +86,26 @@ export class Repairer {
   get progress(): RepairProgress {
     return {
       queued: this.#urgent.size + this.#queue.size + this.#underWay.size,
-      homeless: this.#homeless.size,
       repaired: this.repaired,
       repairedBytes: this.repairedBytes,
       problems: [...this.#problems.values()],
     };
   }
 
-  add(segment: SegmentId, fragment: number): void {
+  add(segment: SegmentId, fragment: number, isDamaged = true): void {
     const key = keyOf(segment, fragment);
-    if (this.#isClosed || this.#queue.has(key) || this.#urgent.has(key) || this.#problems.has(key)) return;
+    const known = this.#queue.get(key) ?? this.#urgent.get(key);
+    if (known !== undefined) known.isDamaged ||= isDamaged;
+    if (this.#isClosed || known !== undefined || this.#problems.has(key)) return;
     if (this.#underWay.get(segment) === fragment) return;
-    if (this.#queue.size >= queueMax) {
+    if (this.#queue.size + this.#urgent.size >= queueMax) {
       this.#isRescanNeeded = true;
       return;
     }
     const record = this.#parts.shards.segment(segment);
     if (!record) return;
     const missing = record.places.filter(({ drive }) => !this.#parts.store.isHere(drive)).length;
-    (missing > 1 ? this.#urgent : this.#queue).set(key, { segment, fragment, attempts: 0 });
+    (missing > 1 ? this.#urgent : this.#queue).set(key, { segment, fragment, isDamaged, attempts: 0 });
     this.#work();
   }
 
@@ -108,33 +120,23 @@ export class Repairer {
     let found = 0;
     do {
       this.#isRescanNeeded = false;
-      // Known ones stay in the figure until the walk has been everywhere.
-      const unseen = new Set(this.#homeless);
       for await (const segment of shards.segments()) {
         if (this.#isClosed) break;
-        found += this.#addMisplaced(segment, unseen);
-        if (this.#queue.size > queueMax / 2) await this.drain();
+        found += this.#addMisplaced(segment);
+        if (this.#queue.size + this.#urgent.size > queueMax / 2) await this.drain();
       }
-      for (const key of unseen) this.#homeless.delete(key);
     } while (this.#isRescanNeeded && !this.#isClosed);
     return found;
   }
 
-  /** Returns how many were queued; those that it meets leave `unseen`. */
-  #addMisplaced(segment: Segment, unseen: Set<string>): number {
-    let count = 0;
-    for (const fragment of this.#misplaced(segment)) {
-      const key = keyOf(segment.id, fragment);
-      unseen.delete(key);
-      if (this.#parts.store.repairTarget(segment, fragment) === null) {
-        this.#homeless.add(key);
-        continue;
-      }
-      this.#homeless.delete(key);
-      count++;
-      this.add(segment.id, fragment);
-    }
-    return count;
+  /** Returns how many were queued. The compactor takes the segments that no move can help. */
+  #addMisplaced(segment: Segment): number {
+    const { planner } = this.#parts.store;
+    if (segment.liveBytes === 0 || planner.isUnfit(segment)) return 0;
+    const moves = planner.moves(segment, this.isBalancing).filter(({ to }) => to !== null);
+    if (moves.length === 0 || planner.tolerance(segment).drives < 0) return 0;
+    for (const { fragment } of moves) this.add(segment.id, fragment, false);
+    return moves.length;
   }
 
   /**
@@ -162,22 +164,8 @@ export class Repairer {
     logger.info("the fragments of a drive that came back were looked at", { drive, looked, wrong });
   }
 
-  /**
-   * Fragments that are not where they should be: no drive there that takes writes, or one with an
-   * earlier fragment of the segment, or a node with too many of them.
-   */
-  *#misplaced(segment: Segment): Iterable<number> {
-    const { store } = this.#parts;
-    const drives = new Set<number>();
-    for (const [fragment, { drive, container }] of segment.places.entries()) {
-      const isThere = store.isWritable(drive);
-      if (container === 0 || drives.has(drive) || (!isThere && !store.isAway(drive))) yield fragment;
-      else if (isThere && store.repairTarget(segment, fragment) !== drive) yield fragment;
-      drives.add(drive);
-    }
-  }
-
   #work(): void {
+    const inParallel = Math.min(inParallelMax, inParallelPerNode * this.#parts.store.nodeCount);
     while (this.#underWay.size < inParallel && !this.#isClosed) {
       const next = this.#nextOf(this.#urgent) ?? this.#nextOf(this.#queue);
       if (!next) return;
@@ -191,7 +179,9 @@ export class Repairer {
     }
   }
 
-  /** The first task whose segment no worker has: at most `inParallel` segments are passed over. */
+  /**
+   * The first task whose segment no worker has: at most `inParallelMax` segments are passed over.
+   */
   #nextOf(tasks: ReadonlyMap<string, Task>): readonly [string, Task] | null {
     for (const entry of tasks) if (!this.#underWay.has(entry[1].segment)) return entry;
     return null;
@@ -225,27 +215,46 @@ export class Repairer {
     }
   }
 
-  async #repair({ segment: id, fragment }: Task): Promise<void> {
-    const { store, shards } = this.#parts;
+  /** The segment as it is now; null when the task is not needed any more. */
+  #due({ segment: id, fragment, isDamaged }: Task): Segment | null {
+    const segment = this.#parts.shards.segment(id);
+    if (this.#isClosed || segment === null || segment.liveBytes === 0) return null;
+    return isDamaged || !this.#parts.store.planner.stays(segment, fragment, this.isBalancing) ? segment : null;
+  }
+
+  async #repair(task: Task): Promise<void> {
+    const { store, shards, rate, rebuild } = this.#parts;
+    const { segment: id, fragment } = task;
     const shard = shards.ofSegment(id);
-    const segment = shard.state.segment(id);
-    if (!segment || segment.liveBytes === 0) return;
+    await rate.take(this.#due(task)?.fragmentBytes ?? 0);
+    const segment = this.#due(task);
+    if (segment === null) return;
     const from = segment.places[fragment] as FragmentPlace;
-    const to = await store.repair(segment, fragment);
-    if (!to) {
-      // Another fragment of the segment took the last free drive meanwhile.
-      this.#homeless.add(keyOf(id, fragment));
-      return;
-    }
+    const target = store.planner.target(segment, fragment, this.isBalancing);
+    const to = target === null ? null : await rebuild(segment, fragment, target);
+    // Another fragment of the segment took the last free drive meanwhile.
+    if (!to) return;
     const { errno } = await shard.run({ type: "relocate", segment: id, fragment, from, to });
     if (errno !== 0) {
       await store.free(to, segment.fragmentBytes);
       return;
     }
-    await store.free(from, segment.fragmentBytes).catch(() => undefined);
-    this.#homeless.delete(keyOf(id, fragment));
+    this.#freeLater(from, segment.fragmentBytes);
     this.repaired++;
     this.repairedBytes += segment.fragmentBytes;
+  }
+
+  /** The sweeper of the next term frees what is left when this one ends. */
+  #freeLater(place: FragmentPlace, fragmentBytes: number): void {
+    const { clock, store, logger } = this.#parts;
+    if (this.#isClosed) return;
+    const cancel = clock.after(freeDelayMs, () => {
+      this.#frees.delete(cancel);
+      store
+        .free(place, fragmentBytes)
+        .catch((reason: unknown) => logger.debug("an old fragment was not freed", { reason: String(reason) }));
+    });
+    this.#frees.add(cancel);
   }
 
   /** Resolves when nothing is queued or under way. */
@@ -259,6 +268,7 @@ export class Repairer {
 
   async close(): Promise<void> {
     this.#isClosed = true;
+    for (const cancel of this.#frees) cancel();
     this.#urgent.clear();
     this.#queue.clear();
     if (this.#underWay.size > 0) {

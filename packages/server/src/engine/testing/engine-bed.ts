@@ -12,6 +12,7 @@ import { SessionClient } from "@cfs/session/client";
 import { Ballast, MemoryIo, seededRandom } from "@cfs/storage";
 import { logFileBytes } from "../capacity.ts";
 import { OwnDrives } from "../../nodes/own-drives.ts";
+import { Rebuilder } from "../../nodes/rebuilder.ts";
 import { Engine } from "../engine.ts";
 import type { EngineParts } from "../engine.ts";
 import { openNodeLog, openReplicas } from "../node-log.ts";
@@ -41,6 +42,7 @@ export interface EngineBedOptions {
 interface BedNode {
   readonly log: NodeLog;
   readonly own: OwnDrives;
+  readonly rebuilder: Rebuilder;
   readonly replicas: Replicas;
 }
 
@@ -93,11 +95,14 @@ export class EngineBed implements AsyncDisposable {
       throw reason;
     });
     const own = await OwnDrives.open({ io, log, drives, measure, logger }, clusterId, () => undefined);
+    const { connectDrives = connectNowhere } = options;
+    const rebuilder = new Rebuilder({ io, own, connectDrives, clock, logger, clusterId, self: 1 });
+    const rebuildAt: EngineParts["rebuildAt"] = (_node, request) => rebuilder.rebuild(request);
     const engine = await Engine.open(
-      { io, log, replicas, drives, own, connectDrives: options.connectDrives ?? connectNowhere, clock, random, logger },
+      { io, log, replicas, drives, own, connectDrives, rebuildAt, clock, random, logger },
       { clusterId, rootUid: 0, rootGid: 0, isScattered: false, ...(options.graceMs === undefined ? {} : { nodeGraceMs: options.graceMs }) },
     );
-    const bed = new EngineBed(engine, io, { log, own, replicas });
+    const bed = new EngineBed(engine, io, { log, own, replicas, rebuilder });
     await bed.#transport.listen(address, (connection) => engine.sessions.accept(connection));
     for (const shard of engine.shards.list.keys()) await bed.#open(shard);
     return bed;
@@ -246,6 +251,7 @@ export class EngineBed implements AsyncDisposable {
   async [Symbol.asyncDispose](): Promise<void> {
     await Promise.all(this.#clients.map((client) => client.close()));
     await this.engine.close();
+    await this.#node.rebuilder.close();
     await this.#node.own.close();
     await this.#node.replicas.close();
     await this.#node.log.log.close();

@@ -1,0 +1,36 @@
+/** `cfs admin rebalance`: spreads the data over all drives, in proportion to their sizes. */
+import { formatBytes } from "@cfs/core";
+import type { Command } from "commander";
+import { type AdminClient, serverOption, type WaitFlags, withAdmin } from "../admin-client.ts";
+import { exitCodes } from "../exit.ts";
+import { followWork } from "../follow-work.ts";
+import type { Ui } from "../output.ts";
+import type { Ended } from "../program.ts";
+import { newCommand } from "./command.ts";
+
+/** False when some data could not be moved. */
+export async function runRebalance({ server, wait }: WaitFlags, ui: Ui): Promise<boolean> {
+  const bytes = await withAdmin(server, ui, (admin) => admin.rebalance());
+  // A server that has taken over meanwhile knows nothing of the request, so it is repeated.
+  const isEven = async ({ healing }: { readonly healing: unknown }, admin: AdminClient): Promise<boolean> =>
+    healing === null && (await admin.rebalance()) === 0;
+  const isDone = bytes === 0 || (wait && (await followWork(server, { label: "rebalancing", isDone: isEven }, ui)).isDone);
+  ui.result({ bytes, isDone }, () => {
+    if (isDone) ui.print(`the data is spread evenly; ${formatBytes(bytes)} had to move`);
+    else ui.print(`${wait ? "some data could not be moved" : `${formatBytes(bytes)} have to move`}; see: cfs admin status`);
+  });
+  return isDone || !wait;
+}
+
+export function adminRebalanceCommand(ui: Ui, ended: Ended): Command {
+  return newCommand({
+    name: "rebalance",
+    description: "spread the data over all drives, in proportion to their sizes",
+    examples: [["cfs admin rebalance", "after you have added drives or servers; shows the progress and waits"]],
+  })
+    .addOption(serverOption())
+    .option("--no-wait", "return at once; the server continues")
+    .action(async (flags: WaitFlags) => {
+      if (!(await runRebalance(flags, ui))) ended.exitCode = exitCodes.unhealthy;
+    });
+}

@@ -1,0 +1,78 @@
+/**
+ * The result of one walk over all segments: where the data lies, which losses it survives, and how
+ * much of it has to move. It counts the records, and trusts no counter of a worker. Pure.
+ */
+import type { Segment } from "@cfs/namespace";
+import type { Planner, Tolerance } from "@cfs/storage";
+
+export interface DriveLoad {
+  fragments: number;
+  bytes: number;
+}
+
+export class Census {
+  /** The drives as they were when the walk began. */
+  readonly planner: Planner;
+  readonly isBalancing: boolean;
+  readonly #loads = new Map<number, DriveLoad>();
+  /** Of the segment that survives least; null without data. */
+  tolerance: Tolerance | null = null;
+  /** File data with too few fragments on drives that answer. */
+  unreadableBytes = 0;
+  /** File data that can be read, and lacks a fragment. */
+  degradedBytes = 0;
+  /** File data that the loss of one node makes unreadable. */
+  nodeRiskBytes = 0;
+  /** File data that the loss of one failure domain makes unreadable. */
+  domainRiskBytes = 0;
+  /** Of fragments that are to be rebuilt or moved. */
+  moveBytes = 0;
+  /** File data that is to be stored in another layout. */
+  reencodeBytes = 0;
+  /** They have to move, and no drive can take them. */
+  unplacedFragments = 0;
+  /** A drive that goes has fragments of segments that are about to be deleted. */
+  isWaitingForDeletes = false;
+
+  constructor(planner: Planner, isBalancing: boolean) {
+    this.planner = planner;
+    this.isBalancing = isBalancing;
+  }
+
+  /** What lies on a drive, also of segments that wait for their deletion. */
+  loadOf(drive: number): Readonly<DriveLoad> {
+    return this.#loads.get(drive) ?? { fragments: 0, bytes: 0 };
+  }
+
+  /** Returns whether the segment is to be re-encoded. */
+  add(segment: Segment): boolean {
+    const { places, fragmentBytes, liveBytes } = segment;
+    for (const { drive } of places) {
+      const { fragments, bytes } = this.loadOf(drive);
+      this.#loads.set(drive, { fragments: fragments + 1, bytes: bytes + fragmentBytes });
+    }
+    this.isWaitingForDeletes ||= liveBytes === 0 && places.some(({ drive }) => this.planner.isGoing(drive));
+    if (liveBytes === 0 || !this.#addRisk(segment)) return false;
+    const { planner } = this;
+    for (const { to } of planner.isUnfit(segment) ? [] : planner.moves(segment, this.isBalancing)) {
+      if (to === null) this.unplacedFragments++;
+      else this.moveBytes += fragmentBytes;
+    }
+    if (!planner.mustReencode(segment)) return false;
+    this.reencodeBytes += liveBytes;
+    return true;
+  }
+
+  /** Returns whether the segment can be read. */
+  #addRisk(segment: Segment): boolean {
+    const { liveBytes } = segment;
+    const own = this.planner.tolerance(segment);
+    const { drives, nodes, domains } = this.tolerance ?? own;
+    this.tolerance = { drives: Math.min(drives, own.drives), nodes: Math.min(nodes, own.nodes), domains: Math.min(domains, own.domains) };
+    if (own.drives < 0) this.unreadableBytes += liveBytes;
+    else if (own.drives < segment.m) this.degradedBytes += liveBytes;
+    if (own.nodes === 0) this.nodeRiskBytes += liveBytes;
+    if (own.domains === 0) this.domainRiskBytes += liveBytes;
+    return own.drives >= 0;
+  }
+}

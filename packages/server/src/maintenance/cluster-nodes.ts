@@ -1,0 +1,145 @@
+/**
+ * The nodes of the cluster, for the node that serves: it drains and removes them, and knows how
+ * many of them the log can lose.
+ *
+ * A drain is only a state in the table of nodes, so it goes on after a fail-over.
+ * Invariant: a node is reported as safe to switch off only when it has no fragment and no vote, and
+ * all file data that was in the log while it voted is in segments.
+ */
+import { CfsError, Periodic } from "@cfs/core";
+import type { Clock, Logger, Serial } from "@cfs/core";
+import type { DrainDetails } from "../admin/details.ts";
+import type { NodeBook } from "../cluster/node-book.ts";
+import type { ReplicaKeeper } from "../cluster/replica-keeper.ts";
+import type { Engine } from "../engine/engine.ts";
+import { failureDomains } from "../engine/failure-domains.ts";
+import { firstGroup } from "../engine/replicas.ts";
+import type { Replicas } from "../engine/replicas.ts";
+import { mustBeReadable, whyNeeded } from "./drive-removal.ts";
+
+export interface ClusterNodesParts {
+  readonly engine: Pick<Engine, "table" | "segments" | "healer" | "capacity">;
+  readonly replicas: Pick<Replicas, "voters" | "driver" | "self">;
+  readonly keeper: Pick<ReplicaKeeper, "dutiesOf">;
+  readonly book: NodeBook;
+  readonly isUp: (node: number) => boolean;
+  /** The certificate of this node counts for nothing from now on. */
+  readonly revoke: (nodeId: string) => Promise<void>;
+  /** Drives and nodes leave one after the other, because each check counts on the rest. */
+  readonly turns: Serial;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The fewest voters that go on without one of them. */
+const votersMin = 3;
+/** A voter lags when it still lacks what was committed so long ago. */
+const lagMs = 5_000;
+
+export class ClusterNodes {
+  readonly #parts: ClusterNodesParts;
+  readonly #looks: Periodic;
+  /** The commit index of the first shard at the last look, and at the one before. */
+  #commits = { last: 0, due: 0 };
+
+  constructor(parts: ClusterNodesParts) {
+    this.#parts = parts;
+    this.#looks = new Periodic(parts, { intervalMs: lagMs, failure: "looking at the voters failed" }, async () => {
+      this.#commits = { last: parts.replicas.driver.status(firstGroup).commit, due: this.#commits.last };
+    });
+    this.#looks.start();
+  }
+
+  /** Voters that answer, but do not store what they get. Nothing can count on them. */
+  get lagging(): readonly number[] {
+    const { replicas, isUp } = this.#parts;
+    const behind = replicas.driver.status(firstGroup).progress.filter(({ match }) => match < this.#commits.due);
+    return behind.map(({ node }) => node).filter((node) => node !== replicas.self && replicas.voters.includes(node) && isUp(node));
+  }
+
+  /** How many more nodes and failure domains can be lost while every shard keeps its majority. */
+  get spareVoters(): { readonly nodes: number; readonly domains: number } {
+    const { isUp, engine, replicas } = this.#parts;
+    const domains = failureDomains(engine.table.nodes);
+    const { lagging } = this;
+    const by = (unitOf: (node: number) => unknown): number => {
+      const up = replicas.voters.filter((node) => isUp(node) && !lagging.includes(node));
+      const sizes = [...Map.groupBy(up, unitOf).values()].map(({ length }) => length).toSorted((one, other) => other - one);
+      let left = up.length;
+      return sizes.findIndex((size) => (left -= size) <= replicas.voters.length / 2);
+    };
+    return { nodes: by((node) => node), domains: by((node) => domains.get(node) ?? node) };
+  }
+
+  get drains(): readonly DrainDetails[] {
+    const { table, healer } = this.#parts.engine;
+    const draining = table.nodes.filter(({ state }) => state === "draining");
+    return draining.map(({ number: node }) => {
+      const drives = table.records.filter((record) => record.node === node).map(({ index }) => index);
+      const { votes, holdsPayloads } = this.#parts.keeper.dutiesOf(node);
+      const hasVotes = votes > 0;
+      const remainingBytes = drives.reduce((sum, drive) => sum + healer.census.loadOf(drive).bytes, 0);
+      return { node, remainingBytes, hasVotes, isSafe: !hasVotes && !holdsPayloads && drives.every((drive) => healer.isEmpty(drive)) };
+    });
+  }
+
+  /** Begins a drain, if the other nodes can keep the redundancy. */
+  drain(number: number): Promise<void> {
+    const { engine, book, turns } = this.#parts;
+    return turns.run(async () => {
+      if (book.node(number).state === "draining") return;
+      const facts = { census: await engine.healer.current(), table: engine.segments.table, spaces: engine.capacity.report.drives };
+      const why = this.#whyVoteNeeded(number) ?? whyNeeded(facts, ({ node }) => node === number);
+      if (why !== null) {
+        throw new CfsError("INVALID", `server ${number} cannot be drained: ${why}`, {
+          details: { next: "add a server first: cfs server join --help; a restart needs no drain" },
+        });
+      }
+      await book.setNodeState(number, "draining");
+      await engine.table.follow();
+    });
+  }
+
+  #whyVoteNeeded(number: number): string | null {
+    const { engine, isUp } = this.#parts;
+    const domains = failureDomains(engine.table.nodes);
+    const now = engine.table.nodes.filter(({ state }) => state === "ok").map((node) => node.number);
+    const left = now.filter((node) => node !== number && isUp(node));
+    const need = `would remain, and it takes ${votersMin} to survive the loss of one`;
+    if (left.length < votersMin) return `${left.length} working servers ${need}`;
+    const [before = 0, after = 0] = [now, left].map((nodes) => new Set(nodes.map((node) => domains.get(node) ?? node)).size);
+    return after < Math.min(before, votersMin) ? `${after} failure domains ${need}` : null;
+  }
+
+  undrain(number: number): Promise<void> {
+    const { engine, book, turns } = this.#parts;
+    return turns.run(async () => {
+      await book.setNodeState(number, "ok");
+      await engine.table.follow();
+    });
+  }
+
+  /** Forgets a node that is drained or lost. `force`: also when data may depend on a lost one. */
+  remove(number: number, force: boolean): Promise<void> {
+    const { engine, book, isUp, revoke, turns } = this.#parts;
+    return turns.run(async () => {
+      const { id } = book.node(number);
+      const census = await engine.healer.current();
+      if (!this.drains.some(({ node, isSafe }) => node === number && isSafe)) {
+        if (isUp(number))
+          throw new CfsError("BUSY", `server ${number} is up and still has data or votes`, {
+            details: { next: `drain it first: cfs admin node drain ${number}` },
+          });
+        if (!force) mustBeReadable(census, `server ${number}`, `cfs admin node remove --force ${number}`);
+      }
+      // First, because a command that is interrupted can be repeated only while the node is there.
+      await revoke(id);
+      await book.setNodeState(number, "removed");
+      await engine.table.follow();
+    });
+  }
+
+  close(): Promise<void> {
+    return this.#looks.close();
+  }
+}

@@ -1,0 +1,90 @@
+/**
+ * What each node reports about its drives, as the serving node has received it last.
+ *
+ * The serving node asks every second. With each question a node learns which of its drives leave,
+ * and which errors reads have found on them. So a node that was away misses nothing.
+ */
+import { CfsError, Periodic } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import { maintenanceService } from "@cfs/rpc";
+import type { DriveErrors, ReportReply, ReportRequest } from "@cfs/rpc";
+import type { DriveTable } from "../engine/drive-table.ts";
+import type { NodeCalls } from "../nodes/node-calls.ts";
+import type { OwnReport } from "./own-report.ts";
+
+export interface NodeReportsParts {
+  readonly table: Pick<DriveTable, "records" | "suspects" | "others">;
+  readonly self: number;
+  readonly ownReport: OwnReport;
+  readonly calls: NodeCalls;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const intervalMs = 1_000;
+const timeoutMs = 5_000;
+
+export class NodeReports {
+  readonly #parts: NodeReportsParts;
+  readonly #replies = new Map<number, ReportReply>();
+  /** By drive: errors that its node does not know yet. */
+  readonly #errors = new Map<string, DriveErrors>();
+  readonly #asking = new Map<number, Promise<void>>();
+  readonly #rounds: Periodic;
+
+  constructor(parts: NodeReportsParts) {
+    this.#parts = parts;
+    this.#rounds = new Periodic(parts, { intervalMs, failure: "asking the nodes for their drives failed" }, () => this.#round());
+    this.#rounds.start(0);
+  }
+
+  /** Null when the node has not answered since this one began to serve. */
+  of(node: number): ReportReply | null {
+    return node === this.#parts.self ? this.#parts.ownReport.now : (this.#replies.get(node) ?? null);
+  }
+
+  /** This node, and the others that answer. */
+  get nodes(): readonly number[] {
+    const { self, table } = this.#parts;
+    return [self, ...table.others.list.filter(({ link }) => link.isOpen).map(({ node }) => node)];
+  }
+
+  noteError(driveId: string, kind: "readErrors" | "checksumErrors"): void {
+    const before = this.#errors.get(driveId) ?? { driveId, readErrors: 0, checksumErrors: 0 };
+    this.#errors.set(driveId, { ...before, [kind]: before[kind] + 1 });
+  }
+
+  /** A node that hangs does not hold up the questions to the others. */
+  #round(): void {
+    for (const node of this.nodes) {
+      if (!this.#asking.has(node))
+        this.#asking.set(
+          node,
+          this.ask(node).finally(() => this.#asking.delete(node)),
+        );
+    }
+    const drives = this.nodes.flatMap((node) => this.of(node)?.drives ?? []);
+    this.#parts.table.suspects = new Set(drives.filter(({ state }) => state === "DRIVE_SUSPECT").map(({ driveId }) => driveId));
+  }
+
+  /** Never rejects: the last report stays. */
+  async ask(node: number, mustMeasure = false): Promise<void> {
+    const { table, self, ownReport, calls, logger } = this.#parts;
+    const records = table.records.filter((record) => record.node === node);
+    const idsOf = (state: string): string[] => records.filter((record) => record.state === state).map(({ id }) => id);
+    const errors = records.flatMap(({ id }) => this.#errors.get(id) ?? []);
+    for (const { driveId } of errors) this.#errors.delete(driveId);
+    const request: ReportRequest = { leavingIds: idsOf("draining"), removedIds: idsOf("removed"), errors, mustMeasure };
+    try {
+      if (node === self) await ownReport.answer(request);
+      else this.#replies.set(node, await calls.call(node, maintenanceService.report, request, timeoutMs));
+    } catch (reason) {
+      logger.debug("a node did not report its drives", { node, reason: CfsError.from(reason).message });
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#rounds.close();
+    await Promise.all(this.#asking.values());
+  }
+}

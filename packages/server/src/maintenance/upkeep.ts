@@ -1,0 +1,46 @@
+/**
+ * The work on drives that every node does, whether it serves or not, and the service "Maintenance"
+ * by which the serving node asks for it.
+ */
+import type { Handlers, MaintenanceService } from "@cfs/rpc";
+import type { FileGroupLog } from "@cfs/storage";
+import type { EngineParts } from "../engine/engine.ts";
+import type { NodeParts } from "../node.ts";
+import { Rebuilder } from "../nodes/rebuilder.ts";
+import { DriveSet } from "./drive-set.ts";
+import { OwnReport } from "./own-report.ts";
+
+export interface UpkeepParts extends NodeParts, Pick<EngineParts, "own" | "connectDrives"> {
+  readonly log: FileGroupLog;
+}
+
+export interface Upkeep {
+  readonly driveSet: DriveSet;
+  readonly ownReport: OwnReport;
+  readonly rebuilder: Rebuilder;
+  readonly handlers: Handlers<MaintenanceService>;
+  close(): Promise<void>;
+}
+
+export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
+  const { clusterId, nodeId, node, list: open, unusable } = parts.drives;
+  const { containers } = parts.own;
+  const spreadTrust = async (): Promise<void> => parts.trust()?.spread();
+  const driveSet = await DriveSet.open({ ...parts, containers, spreadTrust, open, clusterId, nodeId, nodeNumber: node, unusable });
+  const ownReport = new OwnReport({ ...parts, driveSet, open });
+  const rebuilder = new Rebuilder({ ...parts, clusterId, self: node });
+  return {
+    driveSet,
+    ownReport,
+    rebuilder,
+    handlers: {
+      report: (request) => ownReport.answer(request),
+      openDrive: async ({ path }) => ({ drive: await driveSet.add(path) }),
+      rebuild: (request, { signal }) => rebuilder.rebuild(request, signal),
+    },
+    async close() {
+      await rebuilder.close();
+      await driveSet.close();
+    },
+  };
+}

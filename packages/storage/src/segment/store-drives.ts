@@ -1,0 +1,134 @@
+/**
+ * The drives of a segment store: those that it can use, what the table of drives says about them,
+ * and the planner for both.
+ *
+ * Invariant: `planner` is the same object as long as nothing about the drives has changed.
+ */
+import type { FragmentPlace } from "@cfs/namespace";
+import type { DrivePresence, FragmentDrive } from "./fragment-drive.ts";
+import type { Layout } from "./placement.ts";
+import { Planner } from "./planner.ts";
+import type { PlannedDrive, PlannedSegment } from "./planner.ts";
+
+export type TableDrive = Omit<PlannedDrive, "presence">;
+
+const headerBytes = 4096;
+/** Of one drive. The sweeper of the next term frees the rest. */
+const owedMax = 100_000;
+
+export class StoreDrives {
+  readonly #drives = new Map<number, FragmentDrive>();
+  #table: readonly TableDrive[] = [];
+  #planned: { readonly planner: Planner; readonly seen: readonly (readonly [FragmentDrive, DrivePresence])[] } | null = null;
+  /** By drive: the places that became free while it did not answer. */
+  readonly #owed = new Map<number, { readonly place: FragmentPlace; readonly fragmentBytes: number }[]>();
+  /** How often a drive did not take a new fragment. The segment may need a repair then. */
+  detours = 0;
+  /**
+   * Is notified of the bytes that go to a drive; Infinity when the drive has turned out to be full.
+   */
+  onSpent: ((drive: number, bytes: number) => void) | null = null;
+
+  addDrive(drive: FragmentDrive): void {
+    this.#drives.set(drive.index, drive);
+    this.#planned = null;
+  }
+
+  /** The drive is gone for reads and writes. Returns it; null when it was not there. */
+  removeDrive(index: number): FragmentDrive | null {
+    const drive = this.drive(index);
+    if (this.#drives.delete(index)) this.#planned = null;
+    return drive;
+  }
+
+  /** The drives that there should be, missing ones too. */
+  get table(): readonly TableDrive[] {
+    return this.#table;
+  }
+
+  setTable(table: readonly TableDrive[]): void {
+    if (JSON.stringify(table) === JSON.stringify(this.#table)) return;
+    this.#table = table;
+    this.#planned = null;
+    for (const drive of this.#owed.keys()) if (!table.some(({ index }) => index === drive)) this.#owed.delete(drive);
+  }
+
+  get planner(): Planner {
+    if (this.#planned?.seen.every(([drive, presence]) => drive.presence === presence) === true) return this.#planned.planner;
+    const present = [...this.#drives.values()];
+    const byIndex = new Map<number, TableDrive>(
+      present.map(({ index, node }) => [index, { index, node, isLeaving: false, isExpected: true }]),
+    );
+    for (const drive of this.#table) byIndex.set(drive.index, drive);
+    const drives = [...byIndex.values()].map((drive) => ({ ...drive, presence: this.drive(drive.index)?.presence ?? "lost" }));
+    this.#planned = { planner: new Planner(drives, drives.length), seen: present.map((drive) => [drive, drive.presence]) };
+    return this.#planned.planner;
+  }
+
+  /** k+m of what is written now; null without a healthy drive. */
+  get layout(): Layout | null {
+    return this.planner.layout;
+  }
+
+  /** The drives that take new data. */
+  get driveIndexes(): readonly number[] {
+    return this.planner.writable.map(({ index }) => index);
+  }
+
+  /** The nodes that take new data; at least one. */
+  get nodeCount(): number {
+    return Math.max(1, new Set(this.planner.writable.map(({ node }) => node)).size);
+  }
+
+  isWritable(drive: number): boolean {
+    return this.planner.writable.some(({ index }) => index === drive);
+  }
+
+  /** It can be read. */
+  isHere(drive: number): boolean {
+    return this.#drives.get(drive)?.presence === "here";
+  }
+
+  /** What lies there stays there, though nobody can read it at the moment. */
+  isAway(drive: number): boolean {
+    return this.#drives.get(drive)?.presence === "away";
+  }
+
+  drive(index: number): FragmentDrive | null {
+    return this.#drives.get(index) ?? null;
+  }
+
+  /** Another drive for a fragment of a new segment. It is added to `tried`. */
+  takeSpare(
+    segment: Pick<PlannedSegment, "id" | "m">,
+    others: readonly (FragmentDrive | null)[],
+    tried: Set<number>,
+  ): FragmentDrive | null {
+    this.detours++;
+    const taken = others.flatMap((drive) => drive?.index ?? []);
+    const spare = this.drive(this.planner.spare(segment, taken, tried) ?? -1);
+    if (spare !== null) tried.add(spare.index);
+    return spare;
+  }
+
+  /** Gives the space of one fragment back. A drive that does not answer does so at `freeOwed`. */
+  async free(place: FragmentPlace, fragmentBytes: number): Promise<void> {
+    if (place.container === 0) return;
+    const drive = this.drive(place.drive);
+    if (drive?.presence === "here") return drive.free(place, fragmentBytes + headerBytes);
+    if (!this.#table.some(({ index }) => index === place.drive)) return;
+    const owed = this.#owed.get(place.drive) ?? [];
+    this.#owed.set(place.drive, owed);
+    if (owed.length < owedMax) owed.push({ place, fragmentBytes });
+  }
+
+  /** A drive is back: it frees the fragments that were deleted or stored elsewhere meanwhile. */
+  async freeOwed(drive: number): Promise<void> {
+    const owed = this.#owed.get(drive) ?? [];
+    while (this.isHere(drive)) {
+      const next = owed.pop();
+      if (next === undefined) return;
+      await this.free(next.place, next.fragmentBytes);
+    }
+  }
+}

@@ -1,0 +1,61 @@
+/**
+ * The drives of servers that do not serve: damage, failure, replacement. Needs root and /dev/fuse.
+ */
+import { mkdir, open, rename, rm } from "node:fs/promises";
+import { join } from "node:path";
+import { seededRandom } from "@cfs/storage";
+import { expect, test } from "vitest";
+import { flipDrive } from "../drives/bit-flips.ts";
+import { whySkipped } from "../settings.ts";
+import { Operator } from "./operator.ts";
+
+const reason = whySkipped("the drives of a cluster");
+
+async function flipBit(drive: string, offsetBytes: number): Promise<void> {
+  await using file = await open(join(drive, "segments", "c00000001.cfs"), "r+");
+  const { buffer } = await file.read(Buffer.alloc(1), 0, 1, offsetBytes);
+  await file.write(Buffer.of(buffer.readUInt8(0) ^ 1), 0, 1, offsetBytes);
+  await file.sync();
+}
+
+test.skipIf(reason !== null)("any server checks, replaces, adds and removes the drives of any other", async () => {
+  await Operator.with({}, async (operator) => {
+    const { cluster } = operator;
+    const [, , two = "", twoMore = "", three = "", threeMore = ""] = cluster.nodes.flatMap(({ data }) => data);
+    const [fresh = "", added = ""] = ["fresh", "added"].map((name) => join(cluster.base, name));
+    await Promise.all([mkdir(fresh), mkdir(added)]);
+    await operator.settled(({ layout }) => layout?.k === 4);
+    await operator.write("docs", 48);
+    await operator.settled();
+    expect(await operator.must("admin drive list")).toMatch(/^ +1 .* ok .*n1d1$[^]*^ +3 .* ok .*n3d2$/m);
+    expect(await operator.metrics(await cluster.serving())).toMatch(/^cfs_drive_up\{node="3",.*n3d2"\} 1$/m);
+
+    await flipBit(two, 10);
+    await flipBit(three, 20_000);
+    expect((await operator.cfs("fsck")).stdout).toMatch(/n2d1\) of server 2: .*holds parts of \/docs\/large/);
+    const found = await operator.must("admin scrub");
+    expect(found).toMatch(/n3d1\) of server 3: .*; repaired; holds parts of \/docs\/large/);
+    expect(found).toContain("2 wrong or missing, 2 repaired");
+    const scrubbed = await operator.settled();
+    expect([scrubbed.repair.repaired, ...scrubbed.drives.map(({ checksumErrors }) => checksumErrors)]).toEqual([2, 0, 0, 1, 0, 1, 0]);
+
+    await flipDrive(twoMore, (name) => name.endsWith(".cfs") && name.startsWith("segments"), 200, seededRandom(1));
+    await operator.must("admin scrub");
+    await operator.until(/n2d2\) of server 2 is suspect: 16 or more of its fragments were damaged/);
+    await rename(twoMore, `${twoMore}.gone`);
+    await operator.until(/n2d2\) of server 2 is failed/);
+    expect(await operator.must(`admin drive replace ${twoMore} ${fresh}`)).toContain("all data is redundant again");
+
+    expect((await operator.cfs(`admin drive remove ${threeMore}`)).stderr).toContain("only 5 would remain");
+    expect((await operator.cfs(`admin drive add ${added}`)).stderr).toContain("--node NUMBER");
+    await operator.must(`admin drive add --node 3 ${added}`, operator.node(2));
+    expect(await operator.must(`admin drive remove ${threeMore}`, operator.node(2))).toContain("is empty now");
+    await operator.node(3).end("SIGKILL");
+    await rm(threeMore, { recursive: true });
+    await cluster.restart(operator.node(3));
+    expect((await operator.settled()).drives.slice(2).map(({ path }) => path)).toEqual([two, fresh, three, added]);
+    await operator.node(1).end("SIGKILL");
+    await operator.until(/server 1 .* is down/);
+    await operator.compare();
+  });
+});
