@@ -131,6 +131,9 @@ importers:
       '@cfs/session':
         specifier: workspace:*
         version: link:../session
+      '@cfs/storage':
+        specifier: workspace:*
+        version: link:../storage
       '@cfs/trust':
         specifier: workspace:*
         version: link:../trust

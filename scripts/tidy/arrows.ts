@@ -21,7 +21,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   session: ["core", "namespace", "rpc", "vfs"],
   gateways: ["core", "vfs", "native"],
   server: ["core", "namespace", "replication", "membership", "session", "storage", "rpc", "native", "trust"],
-  client: ["core", "namespace", "session", "rpc", "vfs", "gateways", "native", "trust"],
+  client: ["core", "namespace", "session", "storage", "rpc", "vfs", "gateways", "native", "trust"],
   cli: ["core", "client", "server", "rpc", "trust"],
   testkit: [
     "core",

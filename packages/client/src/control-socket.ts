@@ -29,6 +29,8 @@ export interface MountStatus {
   /** Commands given to the server that are not yet durable there. */
   readonly undurableCommands: number;
   readonly undurableBytes: number;
+  /** File data that the mount has read from the nodes that store it. */
+  readonly directReadBytes: number;
   readonly cacheMode: string;
   readonly readOnly: boolean;
   /** Flags of mount(8) that the mount began with. */
@@ -97,6 +99,7 @@ export function startingStatus(mount: Pick<MountStatus, "mountpoint" | "server" 
     waitingSeconds: 0,
     undurableCommands: 0,
     undurableBytes: 0,
+    directReadBytes: 0,
     cacheMode,
     readOnly,
     flags,

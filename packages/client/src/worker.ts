@@ -10,14 +10,15 @@ import type { ClientId, Clock, ErrorCode, LogLevel } from "@cfs/core";
 import { FuseSession, setReadAhead } from "@cfs/gateways/fuse";
 import type { SessionOptions } from "@cfs/gateways/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
-import { NetworkTransport, serverText } from "@cfs/rpc";
-import type { ServerAddress } from "@cfs/rpc";
+import { addressOf, NetworkTransport, serverText } from "@cfs/rpc";
+import type { Connection, ServerAddress } from "@cfs/rpc";
 import { ServerAddresses, SessionClient } from "@cfs/session/client";
 import type { SessionClientOptions, SessionClientParts } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
 import type { CachedVfsSettings } from "@cfs/vfs";
 import { serveControl, startingStatus } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
+import { DirectReads } from "./direct/direct-reads.ts";
 import type { CacheMode } from "./mount.ts";
 import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
 import type { MountFlag } from "./mount-flags.ts";
@@ -103,7 +104,8 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     },
   );
   const payloadMemory = (lengthBytes: number): Uint8Array | null => keeping?.kept.allocate(lengthBytes) ?? null;
-  const vfs = new CachedVfs({ remote, clock, logger, payloadMemory }, vfsSettings(config));
+  const reader = new DirectReads({ remote, memory, clock, logger, connect: blocksBy(transport) });
+  const vfs = new CachedVfs({ remote, reader, clock, logger, payloadMemory }, vfsSettings(config));
   const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
   const session = new FuseSession(
     { vfs, device, clock, logger },
@@ -117,11 +119,11 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   session.start();
   await session.ready;
   await setReadAhead(config.mountpoint, readAheadBytes, logger);
-  status = () => mountStatus(config, { remote, vfs, clock, isShutDown: session.isShutDown });
+  status = () => mountStatus(config, { remote, reader, vfs, clock, isShutDown: session.isShutDown });
   logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
   const ended = session.ended.then(async () => {
     logger.info("unmounted", { mountpoint: config.mountpoint });
-    for (const part of [vfs, remote, certificate]) await part?.close();
+    for (const part of [vfs, remote, reader, certificate]) await part?.close();
     keeping?.end();
     for (const part of [device, control, clock]) part.close();
   });
@@ -137,6 +139,10 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     },
     close: () => session.close(),
   };
+}
+
+function blocksBy(transport: NetworkTransport): (address: string, signal: AbortSignal) => Promise<Connection> {
+  return async (address, signal) => transport.connect(addressOf(address), { timeoutMs: connectTimeoutMs, signal, service: "Blocks" });
 }
 
 function vfsSettings({ flags, readOnly, cacheMode }: WorkerConfig): CachedVfsSettings {
@@ -188,7 +194,13 @@ const shutDownReason = "a program has shut it down (FS_IOC_SHUTDOWN): every call
 
 function mountStatus(
   config: WorkerConfig,
-  { remote, vfs, clock, isShutDown }: { remote: SessionClient; vfs: CachedVfs; clock: Clock; isShutDown: boolean },
+  {
+    remote,
+    reader,
+    vfs,
+    clock,
+    isShutDown,
+  }: { remote: SessionClient; reader: DirectReads; vfs: CachedVfs; clock: Clock; isShutDown: boolean },
 ): MountStatus {
   const { state } = remote;
   const waitingSeconds = state.kind === "connecting" ? (clock.monotonicMs() - state.sinceMs) / 1000 : 0;
@@ -199,6 +211,7 @@ function mountStatus(
     waitingSeconds,
     undurableCommands: remote.undurableCount,
     undurableBytes: vfs.holdings.undurableBytes,
+    directReadBytes: reader.readBytes,
     clientId: remote.clientId,
   };
 }

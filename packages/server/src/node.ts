@@ -31,6 +31,8 @@ import type { DrivePresence } from "./maintenance/drive-set.ts";
 import { openUpkeep } from "./maintenance/upkeep.ts";
 import type { Upkeep } from "./maintenance/upkeep.ts";
 import { measureDrives } from "./measure-drives.ts";
+import { BlockService } from "./nodes/block-service.ts";
+import { Tickets } from "./nodes/tickets.ts";
 import { OwnDrives } from "./nodes/own-drives.ts";
 import { openService } from "./service.ts";
 import type { Service, ServiceOptions } from "./service.ts";
@@ -81,6 +83,8 @@ export class Node {
   readonly #options: NodeOptions;
   readonly #log: NodeLog;
   readonly #own: OwnDrives;
+  readonly #tickets: Tickets;
+  readonly #blocks: BlockService;
   readonly #transport: Transport;
   readonly #links: PeerLinks;
   readonly #replicas: Replicas;
@@ -112,6 +116,8 @@ export class Node {
       rejections: () => parts.trust()?.check.rejections ?? {},
       clusterText: async () => this.#serving.current?.metrics.text() ?? "",
     });
+    this.#tickets = new Tickets({ clock, secret: () => parts.trust()?.gossipKey ?? null });
+    this.#blocks = new BlockService({ containers: own.containers, tickets: this.#tickets, pool: parts.io.pool, logger });
     this.#transport = transport;
     this.#links = links;
     this.#replicas = replicas;
@@ -190,6 +196,7 @@ export class Node {
       own: this.#own,
       upkeep: this.#upkeep,
       addressOf: (node: number) => this.#addressOf(node),
+      directReads: { tickets: this.#tickets, addressOf: (node: number) => this.#addressOf(node) },
       replicas: this.#replicas,
       connectDrives,
       isUp: (node: number) => this.#neighbours.isUp(node),
@@ -266,6 +273,7 @@ export class Node {
   /** A connection was opened to this node. */
   accept(connection: Connection, service: StreamService): void {
     if (service === "Session") return this.#serving.accept(connection);
+    if (service === "Blocks") return this.#blocks.accept(connection);
     // A node that is alone has nobody who could come.
     const hasOthers = this.#replicas.self !== 1 || (this.#replicas.map?.nodes.length ?? 0) > 1;
     if (hasOthers) return service === "Raft" ? this.#links.accept(connection) : this.#own.accept(connection);

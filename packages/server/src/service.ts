@@ -35,6 +35,7 @@ export interface ServiceParts {
   readonly log: NodeLog;
   readonly replicas: Replicas;
   readonly own: OwnDrives;
+  readonly directReads: EngineParts["directReads"];
   readonly connectDrives: EngineParts["connectDrives"];
   readonly addressOf: NodeCallsParts["addressOf"];
   readonly clock: Clock;

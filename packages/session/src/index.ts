@@ -8,3 +8,12 @@ export {
 } from "./format/session-format.ts";
 export type { ClientMessage, Request } from "./format/session-format.ts";
 export type { LockRequest } from "./locks/lock-table.ts";
+export {
+  blockRequestsMax,
+  decodeBlocksReply,
+  decodeBlocksRequest,
+  encodeBlocksReply,
+  encodeBlocksRequest,
+} from "./format/blocks-format.ts";
+export type { BlocksRequest } from "./format/blocks-format.ts";
+export type { PackedPiece, PlannedPlace, PlannedSegment, PlanPiece, StoredPiece } from "./format/plan-format.ts";

@@ -30,7 +30,7 @@ import { PartialState } from "./partial-state.ts";
 import { WriteMemory } from "./write-memory.ts";
 import { DirectoryPrefetch } from "./prefetch.ts";
 import { References } from "./references.ts";
-import type { Rejection, Remote, RemoteListener } from "./remote.ts";
+import type { DataReader, Rejection, Remote, RemoteListener } from "./remote.ts";
 import { Seals } from "./seals.ts";
 import { forgetSlot } from "./slot-forgetting.ts";
 import type { SlotForgettingParts } from "./slot-forgetting.ts";
@@ -57,6 +57,8 @@ import type {
 
 export interface CachedVfsParts {
   readonly remote: Remote;
+  /** Reads the data of files. Default: the remote. */
+  readonly reader?: DataReader;
   readonly clock: Clock;
   readonly logger: Logger;
   /**
@@ -122,7 +124,8 @@ export class CachedVfs implements Vfs {
     const pool = new WriteMemory({ bytesMax: options.poolBytesMax, allocate: parts.payloadMemory });
     const space = new SpaceGate({ remote, durability });
     const seals = new Seals(entries);
-    const content = new FileContent({ remote, state, commands, attempts, pool, space, leases, seals, lazyAtimes }, options);
+    const reader: DataReader = parts.reader ?? { read: ({ ino }, ...range) => remote.read(ino, ...range) };
+    const content = new FileContent({ reader, state, commands, attempts, pool, space, leases, seals, lazyAtimes }, options);
     const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals });
     references.onClosed = (ino) => remote.closed(ino);
     this.#leases = leases;

@@ -26,14 +26,14 @@ import type { WriteMemory } from "./write-memory.ts";
 import { pieceBytesMax } from "./write-memory.ts";
 import { quickError } from "./quick-error.ts";
 import { cutResult, emptyResult, memoryResult } from "./read-results.ts";
-import type { Remote } from "./remote.ts";
+import type { DataReader, FileVersion } from "./remote.ts";
 import type { Seals } from "./seals.ts";
 import { newQuestion } from "./space-gate.ts";
 import type { SpaceGate, SpaceQuestion } from "./space-gate.ts";
 import type { Awaitable, Caller, ReadResult, VfsWait, WriteOptions } from "./vfs.ts";
 
 export interface FileContentParts {
-  readonly remote: Remote;
+  readonly reader: DataReader;
   readonly state: PartialState;
   readonly commands: CommandRunner;
   readonly attempts: Attempts;
@@ -55,7 +55,7 @@ export interface FileContentOptions {
 const superuser: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
 
 export class FileContent {
-  readonly #remote: Remote;
+  readonly #reader: DataReader;
   readonly #state: PartialState;
   readonly #commands: CommandRunner;
   readonly #attempts: Attempts;
@@ -73,7 +73,7 @@ export class FileContent {
   readonly #readsUnderWay: Map<InodeNumber, Promise<unknown>> = new Map();
 
   constructor(parts: FileContentParts, options: FileContentOptions) {
-    this.#remote = parts.remote;
+    this.#reader = parts.reader;
     this.#state = parts.state;
     this.#commands = parts.commands;
     this.#attempts = parts.attempts;
@@ -274,7 +274,7 @@ export class FileContent {
   async #readRemote(file: FileHandle, inode: Inode, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
     // The kernel keeps the bytes: they must be its own before another mount may change them.
     const end = this.#leases.hold(inode.ino % shardKeyCount);
-    const reading = this.#remote.read(inode.ino, offsetBytes, lengthBytes, wait).finally(end);
+    const reading = this.#reader.read(this.#state.peekInode(inode.ino) as FileVersion, offsetBytes, lengthBytes, wait).finally(end);
     if (this.#leases.wasGivenBack(shardKeyOf(inode.ino))) this.#noteRead(inode.ino, reading);
     this.#touch(file, inode);
     const result = await reading;

@@ -21,3 +21,4 @@ export type {
   VfsWait,
   WriteOptions,
 } from "./vfs.ts";
+export type { DataReader, FileVersion } from "./remote.ts";

@@ -101,3 +101,17 @@ export interface Remote {
   promisedBytes(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<number>;
   statistics(): Promise<FileSystemStatistics>;
 }
+
+/**
+ * A file as the vfs knows it. Its content is the same as long as this is the same object and has
+ * the same `seq`.
+ */
+export interface FileVersion {
+  readonly ino: InodeNumber;
+  readonly seq: number;
+}
+
+/** Gives what `Remote.read` gives, and may remember where the data of a version is stored. */
+export interface DataReader {
+  read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult>;
+}

@@ -47,7 +47,7 @@ export class DriveTable {
     this.#parts = parts;
     this.#term = term;
     this.#state = state;
-    this.segments = new SegmentStore({ pool: io.pool, codec: nativeCodec, logger, clusterId });
+    this.segments = new SegmentStore({ pool: io.pool, codec: nativeCodec, clock: parts.clock, logger, clusterId });
     this.segments.onSpent = (drive, bytes) => this.#spend(drive, bytes);
     const { release } = payloadPool(io.pool);
     this.others = new OtherNodes(
@@ -137,6 +137,7 @@ export class DriveTable {
 
   /** Space on the drives of all nodes. The tables may have changed since the last time. */
   async measure(): Promise<readonly DriveRoom[]> {
+    this.segments.probeSlow();
     await this.follow();
     const [own, remote] = await Promise.all([this.#parts.own.space.measure(), this.others.measure()]);
     const { self: node } = this.#parts.replicas;

@@ -25,6 +25,8 @@ import { PackQueue } from "./pack/pack-queue.ts";
 import { payloadPool } from "./payload-pool.ts";
 import { Packer } from "./pack/packer.ts";
 import { ReadPath } from "./read-path.ts";
+import { ReadPlanner } from "./read-planner.ts";
+import type { ReadPlannerParts } from "./read-planner.ts";
 import { ReferenceWalk } from "./reclaim/reference-walk.ts";
 import { Reclaimer } from "./reclaim/reclaimer.ts";
 import { Healer } from "./repair/healer.ts";
@@ -56,6 +58,8 @@ export interface EngineParts {
   readonly drives: readonly EngineDrive[];
   /** What is on the drives, and their space. */
   readonly own: Pick<OwnDrives, "containers" | "space">;
+  /** How mounts get to the fragments of all nodes. */
+  readonly directReads: Pick<ReadPlannerParts, "tickets" | "addressOf">;
   /** Opens a "Drives" stream to another node. */
   readonly connectDrives: (node: number, signal: AbortSignal) => Promise<Connection>;
   /** Has a node rebuild a fragment on one of its own drives. */
@@ -158,6 +162,7 @@ export class Engine {
       shards: shards.logs,
       sharing,
       reader: this.reads,
+      planner: new ReadPlanner({ shards, store, ...parts.directReads }),
       writer: this.writer,
       space: capacity,
       pool: payloadPool(pool),

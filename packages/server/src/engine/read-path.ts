@@ -9,6 +9,7 @@ import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { locate } from "@cfs/namespace";
 import type { ChunkRecord, ExtentSource, Segment } from "@cfs/namespace";
+import { cutViews } from "@cfs/storage";
 import type { BufferPool, SegmentPacker, SegmentStore } from "@cfs/storage";
 import type { Shards } from "./shards.ts";
 
@@ -159,7 +160,7 @@ export class ReadPath {
     const whole = end - range.beginBytes === lengthBytes;
     const parts = whole
       ? stored.parts
-      : range.views.flatMap((view) => cut(stored.parts, view.beginBytes - range.beginBytes, view.lengthBytes));
+      : range.views.flatMap((view) => cutViews(stored.parts, view.beginBytes - range.beginBytes, view.lengthBytes));
     return { lengthBytes, parts, release: () => stored.release() };
   }
 
@@ -210,17 +211,4 @@ function zeroParts(lengthBytes: number): Uint8Array[] {
 function lastEnd(views: readonly { beginBytes: number; lengthBytes: number }[]): number {
   const last = views.at(-1);
   return last ? last.beginBytes + last.lengthBytes : 0;
-}
-
-/** The part [begin, begin+length) of a list of views. */
-function cut(parts: readonly Uint8Array[], beginBytes: number, lengthBytes: number): Uint8Array[] {
-  const views: Uint8Array[] = [];
-  let at = 0;
-  for (const part of parts) {
-    const begin = Math.max(beginBytes - at, 0);
-    const end = Math.min(beginBytes + lengthBytes - at, part.length);
-    if (begin < end) views.push(part.subarray(begin, end));
-    at += part.length;
-  }
-  return views;
 }

@@ -17,7 +17,9 @@ export const segmentRawBytesMax: number = 2 << 20;
 /** What fits a pool buffer of 4 MiB with its parity, leaving room for gaps, table and headers. */
 const outputRawBytesMax = 3.4 * (1 << 20);
 /** Each failing drive costs an attempt. */
-const attemptsMax = 6;
+const attemptsMax = 8;
+/** Later attempts wait for slow drives, so that slowness alone never fails a write. */
+const impatientAttemptsMax = 2;
 
 export interface Piece {
   /** The bytes in order; borrowed until the segment is stored. */
@@ -72,14 +74,14 @@ export class SegmentWriter {
     for (let attempt = 1; ; attempt++) {
       const { planner } = this.#parts.store;
       try {
-        return await this.#write(pieces);
+        return await this.#write(pieces, attempt <= impatientAttemptsMax);
       } catch (reason) {
         if (attempt >= attemptsMax || this.#parts.store.planner === planner) throw reason;
       }
     }
   }
 
-  async #write(pieces: readonly Piece[]): Promise<StoredSegment> {
+  async #write(pieces: readonly Piece[], mayGiveUp: boolean): Promise<StoredSegment> {
     const { packer, store, pool, nextSegment } = this.#parts;
     const { layout } = store;
     if (!layout) throw new CfsError("IO", "no drive is healthy");
@@ -88,7 +90,7 @@ export class SegmentWriter {
     const id = nextSegment(first.ino as InodeNumber);
     const packed = await packer.pack(pieces, { id, generation: 1, ...layout });
     try {
-      const places = await store.write(id, layout.k, layout.m, packed.fragmentBytes, packed.fragments);
+      const places = await store.write(id, layout.k, layout.m, packed.fragmentBytes, packed.fragments, mayGiveUp);
       const chunks = packed.chunks.map(({ storedOffsetBytes, storedBytes, rawBytes, codec }) => ({
         storedOffsetBytes,
         storedBytes,

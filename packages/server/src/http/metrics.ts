@@ -140,6 +140,7 @@ export class Metrics {
     this.#gauge("cfs_repair_queue_fragments", "Fragments that wait for repair", () => repairer.progress.queued);
     this.#gauge("cfs_repair_problems_fragments", "Fragments that could not be repaired", () => repairer.progress.problems.length);
     this.#gauge("cfs_unplaced_fragments", "Lost fragments that no drive has space for", () => healer.census.unplacedFragments);
+    this.#counter("cfs_hedged_reads_total", "Reads that went around a slow drive", () => segments.hedgedReads);
     this.#counter("cfs_degraded_reads_total", "Reads that had to rebuild data", () => segments.counts.degradedReads);
     this.#counter("cfs_checksum_errors_total", "Wrong checksums found by reads", () => segments.counts.checksumErrors);
   }

@@ -77,6 +77,7 @@ test("any of three nodes can be lost, and what is written meanwhile is safe as w
   const { bed, others } = cluster;
   await cluster.write(4);
   expect(await cluster.nodes()).toEqual(Array.from({ length: 4 }, () => "112233"));
+  const before = (await bed.segments()).map(({ places }) => structuredClone(places));
   for (const other of others) {
     const transport = other.transport as MemoryTransport;
     transport.cut(other.address);
@@ -85,7 +86,9 @@ test("any of three nodes can be lost, and what is written meanwhile is safe as w
     transport.heal(other.address);
     await vi.waitFor(() => expect(bed.engine.segments.driveIndexes).toHaveLength(6), soon);
   }
-  expect(bed.engine.repairer.progress).toMatchObject({ repaired: 0, problems: [] });
+  // What was written meanwhile may spread to a node that is back. Nothing else moves.
+  expect((await bed.segments()).slice(0, 4).map(({ places }) => places)).toEqual(before);
+  expect(bed.engine.repairer.progress.problems).toEqual([]);
   expect(await bed.check()).toEqual([]);
 }, 60_000);
 

@@ -64,6 +64,8 @@ interface Pending {
 }
 
 const bytesUnderWayMax = 16 << 20;
+/** Payloads that the connection holds cannot be withdrawn, so it gets few at a time. */
+const queuedBytesMax = 1 << 20;
 /** The node is asked for its drives every so many ticks. */
 const pingTicks = 2;
 
@@ -191,11 +193,24 @@ export class NodeLink {
 
   #send(): void {
     for (let next = this.#unsent.first; next !== undefined; next = this.#unsent.first) {
-      if (this.#pending.has(next.id)) {
-        if (this.#bytesUnderWay > 0 && this.#bytesUnderWay + next.costBytes > bytesUnderWayMax) return;
-        this.#transmit(next);
-      }
+      const isWanted = this.#pending.has(next.id);
+      if (isWanted && !this.#hasRoomFor(next)) return;
       this.#unsent.shift();
+      if (isWanted) this.#transmit(next);
+    }
+  }
+
+  #hasRoomFor({ payload, costBytes }: Pending): boolean {
+    if (payload !== null && (this.#connection?.queuedBytes ?? 0) >= queuedBytesMax) return false;
+    return this.#bytesUnderWay === 0 || this.#bytesUnderWay + costBytes <= bytesUnderWayMax;
+  }
+
+  /** Ends the borrowing of a payload. A request that was sent still gets its answer. */
+  withdraw(payload: Uint8Array): void {
+    for (const pending of this.#pending.values()) {
+      if (pending.payload !== payload) continue;
+      if (pending.isSent) this.#pin(pending);
+      else this.#giveUp(pending, this.#unreachable("is slow"));
     }
   }
 
@@ -209,6 +224,7 @@ export class NodeLink {
       pending.isGoingOut = false;
       if (pending.isPinned && payload !== null) this.#parts.pool.unpin(payload);
       pending.isPinned = false;
+      if (payload !== null) this.#send();
     };
     try {
       if (this.#connection === null) throw this.#unreachable("is not connected");
@@ -251,12 +267,15 @@ export class NodeLink {
   #giveUp(pending: Pending, error: CfsError): void {
     if (!this.#pending.has(pending.id)) return;
     this.#end(pending);
-    const { payload, isGoingOut } = pending;
-    if (isGoingOut && payload !== null && payload.buffer === this.#parts.pool.memory) {
-      this.#parts.pool.pin(payload);
-      pending.isPinned = true;
-    }
+    this.#pin(pending);
     pending.reject(error);
+  }
+
+  #pin(pending: Pending): void {
+    const { payload, isGoingOut, isPinned } = pending;
+    if (!isGoingOut || isPinned || payload?.buffer !== this.#parts.pool.memory) return;
+    this.#parts.pool.pin(payload);
+    pending.isPinned = true;
   }
 
   /** Everything that is under way fails at once: the other nodes have what is needed. */

@@ -6,7 +6,7 @@ import type { Checksum, DriveReply } from "./drives-format.ts";
 import type { NodeAnswer, NodeLink } from "./node-link.ts";
 
 export interface RemoteDriveParts {
-  readonly link: Pick<NodeLink, "request">;
+  readonly link: Pick<NodeLink, "request" | "withdraw">;
   readonly crc32c: Checksum;
 }
 
@@ -48,6 +48,10 @@ export class RemoteDrive implements FragmentDrive {
     const reply = await link.request({ kind: "store", driveId, crc: crc32c(fragment) }, fragment, fragment.length, replyOf("stored"));
     this.unusedBytes = reply.unusedBytes;
     return { drive, container: reply.container, offsetBytes: reply.offsetBytes };
+  }
+
+  withdraw(fragment: Uint8Array): void {
+    this.#parts.link.withdraw(fragment);
   }
 
   read({ container, offsetBytes: at }: FragmentPlace, offsetBytes: number, target: Uint8Array): Promise<void> {

@@ -80,7 +80,7 @@ export class SessionClient extends SessionQueries implements Remote {
   #leasedUntilMs = 0;
   #isExpired = false;
   /** Other servers can take over. */
-  #hasOthers = false;
+  hasOthers = false;
   /**
    * Claims that the server has not answered. It takes back all leases that a claim does not name,
    * also those that were on their way here: until the answer what replies bring is void.
@@ -213,7 +213,7 @@ export class SessionClient extends SessionQueries implements Remote {
         return this.#leave();
       case "servers":
         if (!this.#isWelcome) this.#refused = servedElsewhere(message.serving);
-        this.#hasOthers = message.all.length > 1;
+        this.hasOthers = message.all.length > 1;
         return this.#parts.onServers?.(message.serving, message.all);
       case "pong":
         return this.#alive(message.sentMs);
@@ -267,7 +267,7 @@ export class SessionClient extends SessionQueries implements Remote {
     if (this.#isExpired || !this.#isReturning || this.#parts.machineClock.monotonicMs() <= this.#leasedUntilMs) return;
     this.#isExpired = true;
     this.listener?.onLeasesExpired();
-    if (this.#hasOthers) this.#leaveSilent();
+    if (this.hasOthers) this.#leaveSilent();
     else this.#askForLife();
   }
 

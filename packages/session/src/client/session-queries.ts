@@ -1,6 +1,8 @@
 /** What a mount asks of its server, and how the answers are read. Each can be asked again. */
 import type { FileLock, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLease, SlotLease } from "@cfs/core";
 import type { Inode, NamedDirent } from "@cfs/namespace";
+import { decodePlan } from "../format/plan-format.ts";
+import type { PlanPiece } from "../format/plan-format.ts";
 import {
   decodeDirectoryReply,
   decodeDirentReply,
@@ -90,6 +92,10 @@ export abstract class SessionQueries {
     const { payload } = await this.ask({ kind: "read", ino, offsetBytes, lengthBytes }, wait);
     if (payload.length === 0) return { lengthBytes: 0, parts: [], release: () => undefined };
     return { lengthBytes: payload.length, parts: [payload], release: () => this.give(payload) };
+  }
+
+  async fetchPlan(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<readonly PlanPiece[]> {
+    return decodePlan((await this.ask({ kind: "plan", ino, offsetBytes, lengthBytes })).body);
   }
 
   async seek(ino: InodeNumber, offsetBytes: number, whence: number): Promise<number> {

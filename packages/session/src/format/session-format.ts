@@ -16,7 +16,7 @@ import type { Command, Placement } from "@cfs/namespace";
 import { readInodes, readLease, readLeases, readLock, writeInodes, writeLease, writeLeases, writeLock } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
 
-export const sessionVersion = 7;
+export const sessionVersion = 8;
 
 /** The most entries that one directory page may ask for. */
 export const pageEntriesMax = 4096;
@@ -41,6 +41,14 @@ export type Request =
   | { readonly kind: "names"; readonly parent: InodeNumber; readonly since: NamesMark }
   | { readonly kind: "xattr"; readonly ino: InodeNumber; readonly name: string }
   | { readonly kind: "read"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
+  /** Where a range is stored (plan-format.ts). The server sets `isRestricted` itself. */
+  | {
+      readonly kind: "plan";
+      readonly ino: InodeNumber;
+      readonly offsetBytes: number;
+      readonly lengthBytes: number;
+      readonly isRestricted?: boolean;
+    }
   | { readonly kind: "seek"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly whence: number }
   | { readonly kind: "statistics" }
   /** Inode counts for new files of a shard. */
@@ -146,6 +154,7 @@ const requestKinds = [
   "lease",
   "lock",
   "names",
+  "plan",
 ] as const;
 
 export function encodeClientMessage(message: ClientMessage): Uint8Array {
@@ -230,6 +239,7 @@ function encodeRequest(writer: ByteWriter, request: Request): void {
       writer.varint(request.parent).varint(request.since.watch).varint(request.since.position);
       break;
     case "read":
+    case "plan":
     case "promised":
       writer.varint(request.ino).varint(request.offsetBytes).varint(request.lengthBytes);
       break;
@@ -341,6 +351,7 @@ function decodeRequest(reader: ByteReader): Request {
     case "names":
       return { kind, parent: reader.varint() as InodeNumber, since: { watch: reader.varint(), position: reader.varint() } };
     case "read":
+    case "plan":
     case "promised":
       return { kind, ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), lengthBytes: reader.varint() };
     case "seek":

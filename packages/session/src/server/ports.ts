@@ -4,6 +4,7 @@
  */
 import type { ClientId, InodeNumber } from "@cfs/core";
 import type { ClientCommand, Command, ExtentSource, KvState, NewSegment, Outcome, Placement } from "@cfs/namespace";
+import type { PlanPiece } from "../format/plan-format.ts";
 
 /** One command for the log. */
 export interface Proposal {
@@ -92,6 +93,19 @@ export interface FileRange {
 export interface FileReader {
   /** Bytes [offset, offset+length) of the file, cut at its size. */
   read(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<FileRange>;
+}
+
+export interface PlanRequest {
+  readonly ino: InodeNumber;
+  readonly offsetBytes: number;
+  readonly lengthBytes: number;
+  /** The mount may read this file, but not every other one. */
+  readonly isRestricted?: boolean;
+}
+
+export interface FilePlanner {
+  /** Where the range is stored. The plan may end before the range does. */
+  plan(request: PlanRequest): readonly PlanPiece[];
 }
 
 interface Durations {

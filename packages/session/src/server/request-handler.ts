@@ -5,6 +5,7 @@
 import { assert, CfsError, shardKeyOf, unreachable } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
 import { listDirectory, nameCookie, promisedBytes, seek } from "@cfs/namespace";
+import { encodePlan } from "../format/plan-format.ts";
 import {
   encodeDirectoryReply,
   encodeDirentReply,
@@ -19,7 +20,7 @@ import type { Request } from "../format/session-format.ts";
 import type { LockMessage } from "../format/lease-format.ts";
 import type { LockRequest } from "../locks/lock-table.ts";
 import { NewNames } from "./new-names.ts";
-import type { FileReader, SessionFigures, ShardLog, ShardLogs, Space } from "./ports.ts";
+import type { FilePlanner, FileReader, SessionFigures, ShardLog, ShardLogs, Space } from "./ports.ts";
 import { logOf } from "./shard-logs.ts";
 import { requestOf } from "./sharing.ts";
 import type { Sharing } from "./sharing.ts";
@@ -45,6 +46,8 @@ export interface RequestHandlerParts {
   readonly shards: ShardLogs<RequestLog>;
   readonly sharing: Sharing;
   readonly reader: FileReader;
+  /** Without it plans are empty, and mounts send all reads here. */
+  readonly planner?: FilePlanner;
   readonly space: Space;
   readonly clock: Clock;
   readonly random: Random;
@@ -114,6 +117,9 @@ export class RequestHandler {
         break;
       case "read":
         this.#read(request, send);
+        break;
+      case "plan":
+        send({ errno: 0, body: encodePlan(this.#parts.planner?.plan(request) ?? []) }, [], null);
         break;
       case "seek":
         sendNumbers(send, [this.#seek(request)]);

@@ -38,6 +38,9 @@ test("content that only root may read is not sent, neither alone nor with an ino
   const inode = (ino: InodeNumber, withInline: boolean): Request => ({ kind: "inode", ino, withInline, lease: "read" });
   for (const request of [read(secret), inode(secret, true)]) expect(() => squash.allowed(request)).toThrow(/^ACCESS_DENIED/);
   for (const request of [read(open), inode(open, true), inode(secret, false)]) expect(squash.allowed(request)).toBe(request);
+  const plan = (ino: InodeNumber): Request => ({ kind: "plan", ino, offsetBytes: 0, lengthBytes: 1 });
+  expect(() => squash.allowed(plan(secret))).toThrow(/^ACCESS_DENIED/);
+  expect(squash.allowed(plan(open))).toMatchObject({ isRestricted: true });
   const listing: Request = { kind: "directory", parent: rootInode, cookie: 0, limit: 10, withInline: true };
   expect(squash.allowed(listing)).toMatchObject({ withInline: false });
 });

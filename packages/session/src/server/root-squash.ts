@@ -41,6 +41,9 @@ export class RootSquash {
       case "read":
         this.#mustBeOpen(request.ino, mayRead, mayExecute);
         return request;
+      case "plan":
+        this.#mustBeOpen(request.ino, mayRead, mayExecute);
+        return { ...request, isRestricted: true };
       case "directory":
         this.#mustBeOpen(request.parent, mayRead);
         return { ...request, withInline: false };

@@ -11,7 +11,7 @@ import type { ClientId, Random } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
 import { sessionVersion } from "../format/session-format.ts";
 import type { ClientMessage, ServerMessage } from "../format/session-format.ts";
-import type { FileReader, ShardLog } from "./ports.ts";
+import type { FilePlanner, FileReader, ShardLog } from "./ports.ts";
 import { RequestHandler } from "./request-handler.ts";
 import { SessionLink } from "./session-link.ts";
 import type { Admission, SessionLinkParts } from "./session-link.ts";
@@ -37,6 +37,8 @@ const sessionsMax = 1_024;
 export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "unlinked"> {
   readonly random: Random;
   readonly reader: FileReader;
+  /** Without it plans are empty, and mounts send all reads here. */
+  readonly planner?: FilePlanner;
   /** Reaps what a session left behind, and then ends it in the log. */
   readonly endSession: (clientId: ClientId) => Promise<void>;
 }

@@ -26,6 +26,11 @@ export interface FragmentDrive {
   /** Borrows the bytes until it settles. Their length is a multiple of 4096. */
   store(fragment: Uint8Array): Promise<FragmentPlace>;
   /**
+   * Ends the borrowing of a fragment whose `store` has not settled. It may still be stored. A drive
+   * without this method needs the bytes to the end.
+   */
+  withdraw?(fragment: Uint8Array): void;
+  /**
    * Fills `target` from this offset inside the fragment; CORRUPT where the container ends early.
    */
   read(place: FragmentPlace, offsetBytes: number, target: Uint8Array): Promise<void>;

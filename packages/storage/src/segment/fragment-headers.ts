@@ -5,25 +5,25 @@
  * layout) when it was read.
  */
 import { CfsError } from "@cfs/core";
-import type { FragmentPlace, Segment } from "@cfs/namespace";
-import type { BufferPool } from "../device/buffer-pool.ts";
 import type { FragmentCodec, FragmentHeader } from "./fragment-codec.ts";
-import type { FragmentDrive } from "./fragment-drive.ts";
+import { blockBytes } from "./fragment-source.ts";
+import type { FragmentSource, ReadSegment } from "./fragment-source.ts";
 
-const pageBytes = 4096;
 /** 16,384 headers of 4+2 are about 10 MiB and cover 8 GiB of data. */
 const headersMax = 16_384;
 /** Fragments of a segment have at most this many indexes, so that one number is the key. */
 const fragmentsMax = 16;
 
-export class FragmentHeaders {
-  readonly #pool: BufferPool;
+export class FragmentHeaders<Segment extends ReadSegment> {
+  readonly #source: FragmentSource<Segment>;
   readonly #codec: FragmentCodec;
   readonly #clusterId: string;
   readonly #known = new Map<number, FragmentHeader>();
+  /** By place. */
+  readonly #loading = new Map<unknown, Promise<FragmentHeader>>();
 
-  constructor(pool: BufferPool, codec: FragmentCodec, clusterId: string) {
-    this.#pool = pool;
+  constructor(source: FragmentSource<Segment>, codec: FragmentCodec, clusterId: string) {
+    this.#source = source;
     this.#codec = codec;
     this.#clusterId = clusterId;
   }
@@ -42,14 +42,25 @@ export class FragmentHeaders {
     throw new CfsError("AGAIN", `no header of segment ${segment.id} is in memory`);
   }
 
-  async load(segment: Segment, index: number, drive: Pick<FragmentDrive, "read">): Promise<FragmentHeader> {
-    const page = await this.#pool.takeOrWait(pageBytes);
+  /** Reads the header from its drive. Concurrent callers share the read, and may ignore it. */
+  load(segment: Segment, index: number): Promise<FragmentHeader> {
+    const place = segment.places[index];
+    let loading = this.#loading.get(place);
+    if (loading === undefined) {
+      const ended = (): boolean => this.#loading.delete(place);
+      this.#loading.set(place, (loading = this.#load(segment, index)));
+      loading.then(ended, ended);
+    }
+    return loading;
+  }
+
+  async #load(segment: Segment, index: number): Promise<FragmentHeader> {
+    const page = await this.#source.fetch(segment, index, 0, blockBytes);
     let header: FragmentHeader;
     try {
-      await drive.read(segment.places[index] as FragmentPlace, 0, page);
       header = this.#codec.decodeHeader(page);
     } finally {
-      this.#pool.give(page);
+      this.#source.give(page);
     }
     this.#check(header, segment, index);
     if (this.#known.size >= headersMax) this.#known.delete(this.#known.keys().next().value as number);

@@ -3,9 +3,10 @@
  *
  * A piece's origin, kept beside the data for salvage and for the compactor: | inode number u64 | offset in the file u64 |, little-endian.
  */
-import { ByteReader, ByteWriter } from "@cfs/core";
+import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { ClusterId, SegmentId } from "@cfs/core";
 import { decompressChunk, packedChunkAt, packedChunkCount, packOutputBytes, packSegment } from "@cfs/native";
+import { bufferBytesMax } from "../device/buffer-pool.ts";
 import type { BufferPool } from "../device/buffer-pool.ts";
 import type { PackedChunk, PackedSegment, PackPiece, PackTarget, SegmentPacker } from "./segment-packer.ts";
 
@@ -39,7 +40,10 @@ export class NativePacker implements SegmentPacker {
       phase: offsetBytes % pageBytes,
       origin: encodeOrigin(ino, offsetBytes),
     }));
-    const out = await this.#pool.takeOrWait(packOutputBytes(native, target.k, target.m));
+    const outBytes = packOutputBytes(native, target.k, target.m);
+    // The layout can have become narrower since the caller collected the pieces.
+    if (outBytes > bufferBytesMax) throw new CfsError("IO", `the data does not fit one segment of ${target.k}+${target.m}`);
+    const out = await this.#pool.takeOrWait(outBytes);
     try {
       const packed = await packSegment(native, {
         dataCount: target.k,

@@ -1,8 +1,8 @@
 import { randomFillSync } from "node:crypto";
-import { CfsError, silentLogger } from "@cfs/core";
+import { CfsError, silentLogger, systemClock } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import type { Segment } from "@cfs/namespace";
-import { beforeEach, describe, expect, test } from "vitest";
+import { beforeEach, describe, expect, test, vi } from "vitest";
 import { MemoryIo } from "../device/memory-io.ts";
 import { seededRandom } from "../device/seeded-random.ts";
 import { readSegmentTable } from "./chunk-table.ts";
@@ -12,7 +12,8 @@ import type { DrivePresence, FragmentDrive } from "./fragment-drive.ts";
 import { LocalDrive } from "./local-drive.ts";
 import { decodeOrigin, NativePacker } from "./native-packer.ts";
 import { SegmentStore } from "./segment-store.ts";
-import type { Damage, StoredRange } from "./segment-store.ts";
+import type { Damage } from "./segment-store.ts";
+import type { StoredRange } from "./stored-range.ts";
 
 const clusterId = "00112233445566778899aabbccddeeff";
 
@@ -22,6 +23,9 @@ class FarDrive implements FragmentDrive {
   presence: DrivePresence = "here";
   /** The node goes away as soon as something is stored. */
   isLeaving = false;
+  /** Reads and writes wait for it. */
+  thawed: Promise<void> | null = null;
+  storedCount = 0;
 
   constructor(drive: LocalDrive) {
     this.#drive = drive;
@@ -46,14 +50,18 @@ class FarDrive implements FragmentDrive {
   }
 
   async store(fragment: Uint8Array): ReturnType<FragmentDrive["store"]> {
+    await this.thawed;
+    this.storedCount++;
     return this.#mustAnswer().store(fragment);
   }
 
   async read(...wanted: Parameters<FragmentDrive["read"]>): Promise<void> {
+    await this.thawed;
     return this.#mustAnswer().read(...wanted);
   }
 
   async free(...given: Parameters<FragmentDrive["free"]>): Promise<void> {
+    this.storedCount--;
     return this.#mustAnswer().free(...given);
   }
 
@@ -74,7 +82,7 @@ class Node {
 
   constructor(io: MemoryIo) {
     this.io = io;
-    this.store = new SegmentStore({ pool: io.pool, codec: nativeCodec, logger: silentLogger, clusterId });
+    this.store = new SegmentStore({ pool: io.pool, codec: nativeCodec, logger: silentLogger, clock: systemClock(), clusterId });
     this.packer = new NativePacker(io.pool, clusterId);
     this.store.onDamage = (damage) => this.damages.push(damage);
   }
@@ -99,15 +107,23 @@ class Node {
     }
   }
 
-  async put(id: number, bytes: Uint8Array): Promise<Segment> {
+  /** Returns how to thaw the drives. */
+  freeze(...drives: number[]): () => void {
+    const { promise, resolve } = Promise.withResolvers<void>();
+    for (const index of drives) (this.store.drive(index) as FarDrive).thawed = promise;
+    return resolve;
+  }
+
+  async put(id: number, bytes: Uint8Array, mayGiveUp = false): Promise<Segment> {
     const layout = this.store.layout as { k: number; m: number };
     const packed = await this.packer.pack([{ views: [bytes], lengthBytes: bytes.length, ino: 65_537, offsetBytes: 8192 }], {
       id,
       generation: 1,
       ...layout,
     });
-    const places = await this.store.write(id, layout.k, layout.m, packed.fragmentBytes, packed.fragments);
-    this.io.pool.give(packed.fragments);
+    const places = await this.store
+      .write(id, layout.k, layout.m, packed.fragmentBytes, packed.fragments, mayGiveUp)
+      .finally(() => this.io.pool.give(packed.fragments));
     const chunks = packed.chunks.map(({ storedOffsetBytes, storedBytes, rawBytes, codec }) => ({
       storedOffsetBytes,
       storedBytes,
@@ -295,8 +311,7 @@ describe("three nodes with two drives each", () => {
     await expect(node.put(7, bytes)).rejects.toMatchObject({ code: "IO" });
     expect(nodesOf(await node.put(8, bytes))).toEqual([1, 1, 3, 3]);
     expect(failed).toEqual([]);
-    // The buffer of the failed write is the caller's.
-    expect(node.io.pool.statistics.takenCount).toBe(1);
+    expect(node.io.pool.statistics.takenCount).toBe(0);
   });
 
   test("fragments that lie on too few nodes are moved, and those of a node that is away stay", async () => {
@@ -324,4 +339,50 @@ test("when a drive fails in the middle of a write, another one of its node takes
     drive.isLeaving = false;
     drive.presence = "here";
   }
+});
+
+describe("frozen nodes", () => {
+  const soon = { timeout: 20_000, interval: 10 };
+  const bytes = randomFillSync(Buffer.alloc(1_000_000));
+
+  test("do not hold up reads, and are not reported as damage", async () => {
+    const six = await Node.start(6, (drive) => drive);
+    const segment = await six.put(1, bytes);
+    const thaw = six.freeze(...segment.places.slice(0, 2).map(({ drive }) => drive));
+    expect((await six.get(segment)).equals(bytes)).toBe(true);
+    // Only the first read of each drive was sent there: its header, and its blocks.
+    expect(six.io.pool.statistics.takenCount).toBeLessThanOrEqual(4);
+    thaw();
+    await vi.waitFor(() => six.io.pool.assertNoLeak(), soon);
+    expect(six.damages).toEqual([]);
+  });
+
+  test("get no new segments until they are fast again, and nothing stays of the first attempt", async () => {
+    const six = await Node.start(6, (drive) => drive);
+    const thaw = six.freeze(2);
+    await expect(six.put(1, bytes, true)).rejects.toThrow(/^AGAIN/);
+    expect(six.io.pool.statistics.takenCount, "the frozen drive still has its bytes").toBe(1);
+    expect(await six.put(2, bytes, true)).toMatchObject({ k: 3, m: 2 });
+    thaw();
+    await vi.waitFor(() => {
+      six.store.probeSlow();
+      expect(six.store.layout).toEqual({ k: 4, m: 2 });
+    }, soon);
+    expect(six.store.driveIndexes.map((index) => (six.store.drive(index) as FarDrive).storedCount)).toEqual([1, 1, 0, 1, 1, 1]);
+    six.io.pool.assertNoLeak();
+  });
+
+  test("are not avoided when the others cannot store the data as safely", async () => {
+    const { store } = await Node.start(6, (drive) => drive);
+    expect([0, 1, 2].map((drive) => store.trySetSlow([drive]))).toEqual([true, true, false]);
+    expect(store.layout).toEqual({ k: 2, m: 2 });
+  });
+
+  test("many rebuilds at once do not use up the pool", async () => {
+    const six = await Node.start(6, (drive) => drive);
+    const segment = await six.put(1, bytes);
+    six.store.removeDrive(segment.places[0]?.drive ?? -1);
+    await Promise.all(Array.from({ length: 300 }, async () => (await six.store.read(segment, 0, 200_000)).release()));
+    expect(six.damages).toHaveLength(300);
+  });
 });

@@ -8,20 +8,19 @@
  * not be read is reported once through `onDamage`, so that it is repaired in the background.
  */
 import { CfsError, assert } from "@cfs/core";
-import type { Logger } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { BufferPool } from "../device/buffer-pool.ts";
 import type { FragmentDrive } from "./fragment-drive.ts";
-import { FragmentHeaders } from "./fragment-headers.ts";
 import type { FragmentCodec } from "./fragment-codec.ts";
+import { FragmentReader } from "./fragment-reader.ts";
+import { blockBytes } from "./fragment-source.ts";
+import type { FragmentSource } from "./fragment-source.ts";
+import { ReadPace } from "./read-pace.ts";
+import { SlowWrites } from "./slow-writes.ts";
+import type { FragmentWrite } from "./slow-writes.ts";
 import { StoreDrives } from "./store-drives.ts";
-
-export const blockBytes = 4096;
-
-export interface StoredRange {
-  readonly parts: readonly Uint8Array[];
-  release(): void;
-}
+import type { StoredRange } from "./stored-range.ts";
 
 export interface Damage {
   readonly segment: Segment;
@@ -34,6 +33,8 @@ export interface SegmentStoreParts {
   readonly codec: FragmentCodec;
   readonly logger: Logger;
   readonly clusterId: string;
+  /** With a clock, reads and writes go around slow drives when there are several nodes. */
+  readonly clock?: Pick<Clock, "after" | "monotonicMs">;
 }
 
 /** Counters for status and metrics; only ever grow. */
@@ -48,7 +49,8 @@ export interface SegmentStoreCounts {
 
 export class SegmentStore extends StoreDrives {
   readonly #parts: SegmentStoreParts;
-  readonly #headers: FragmentHeaders;
+  readonly #reader: FragmentReader<Segment>;
+  readonly #slowWrites: SlowWrites | null;
   readonly counts: SegmentStoreCounts = {
     fragmentsWritten: 0,
     bytesWritten: 0,
@@ -64,7 +66,35 @@ export class SegmentStore extends StoreDrives {
   constructor(parts: SegmentStoreParts) {
     super();
     this.#parts = parts;
-    this.#headers = new FragmentHeaders(parts.pool, parts.codec, parts.clusterId);
+    const { pool, clock } = parts;
+    const pace = clock === undefined ? null : new ReadPace(clock);
+    const source: FragmentSource<Segment> = {
+      isHere: ({ places }, index) => this.isHere((places[index] as FragmentPlace).drive),
+      fetch: ({ places }, index, offsetBytes, lengthBytes) => this.#fetch(places[index] as FragmentPlace, offsetBytes, lengthBytes),
+      take: (lengthBytes) => pool.takeOrWait(lengthBytes),
+      give: (buffer) => pool.give(buffer),
+    };
+    this.#reader = new FragmentReader({
+      ...parts,
+      source,
+      pace: () => (this.hasSeveralNodes ? pace : null),
+      onUnreadable: (segment, fragment, reason) => {
+        this.counts.degradedReads++;
+        if (reason.code === "CORRUPT") this.counts.checksumErrors++;
+        this.onDamage?.({ segment, fragment, reason });
+      },
+    });
+    this.#slowWrites = clock === undefined ? null : new SlowWrites({ ...parts, clock, drives: this });
+  }
+
+  /** Reads that were rebuilt because their drive was slow. */
+  get hedgedReads(): number {
+    return this.#reader.hedgedCount;
+  }
+
+  /** Tests whether slow drives are fast again. To be called about every second. */
+  probeSlow(): void {
+    this.#slowWrites?.probe();
   }
 
   /**
@@ -73,31 +103,36 @@ export class SegmentStore extends StoreDrives {
    * drive fails meanwhile, another takes its place; when none is left, the segment is stored as
    * long as at least one fragment more than k is on stable storage (k+m when m is 0), else the
    * write fails: NO_SPACE when full drives are among them, otherwise IO.
+   * With `mayGiveUp` it fails with AGAIN when drives are slow, and the next write avoids them.
    */
-  async write(id: number, k: number, m: number, fragmentBytes: number, fragments: Uint8Array): Promise<FragmentPlace[]> {
+  async write(id: number, k: number, m: number, fragmentBytes: number, fragments: Uint8Array, mayGiveUp = false): Promise<FragmentPlace[]> {
     const sizeBytes = fragmentBytes + blockBytes;
     assert(fragments.length >= (k + m) * sizeBytes, "all fragments are there");
     const chosen = this.planner.choose({ k, m }, id);
     if (!chosen) throw new CfsError("IO", `${k}+${m} needs ${k + m} drives, ${this.driveIndexes.length} are healthy`);
     const tried = new Set(chosen);
-    const targets = chosen.map((drive) => this.drive(drive));
+    const writes = chosen.map((drive, index): FragmentWrite => ({
+      bytes: fragments.subarray(index * sizeBytes, (index + 1) * sizeBytes),
+      target: this.drive(drive),
+      isGivenUp: false,
+    }));
     let missing = 0;
     let fullDrives = 0;
-    const places = await Promise.all(
-      chosen.map(async (drive, index): Promise<FragmentPlace> => {
-        const bytes = fragments.subarray(index * sizeBytes, (index + 1) * sizeBytes);
-        for (let target = targets[index] ?? null; target !== null; target = targets[index] ?? null) {
-          const written = await this.#writeOne(target, bytes);
-          if (written.place !== null) return written.place;
-          if (written.isFull) fullDrives++;
-          targets[index] = null;
-          targets[index] = this.takeSpare({ id, m }, targets, tried);
-        }
-        missing++;
-        // Container 0 never exists: the place of a fragment that was never written.
-        return { drive, container: 0, offsetBytes: 0 };
-      }),
-    );
+    const placing = writes.map(async (write, index): Promise<FragmentPlace> => {
+      while (write.target !== null) {
+        const written = await this.#writeOne(write.target, write.bytes);
+        if (written.place !== null) return written.place;
+        if (written.isFull) fullDrives++;
+        write.target = null;
+        const targets = writes.map(({ target }) => target);
+        if (!write.isGivenUp) write.target = this.takeSpare({ id, m }, targets, tried);
+      }
+      missing++;
+      // Container 0 never exists: the place of a fragment that was never written.
+      return { drive: chosen[index] as number, container: 0, offsetBytes: 0 };
+    });
+    const slowWrites = mayGiveUp && this.hasSeveralNodes ? this.#slowWrites : null;
+    const places = await (slowWrites?.watch(writes, placing) ?? Promise.all(placing));
     if (missing > Math.max(0, m - 1) && missing > 0) {
       const why = fullDrives > 0 ? `; ${fullDrives} drives are full` : "";
       throw new CfsError(fullDrives > 0 ? "NO_SPACE" : "IO", `segment ${id}: ${missing} of ${k + m} fragments could not be written${why}`);
@@ -135,96 +170,20 @@ export class SegmentStore extends StoreDrives {
   }
 
   /** Reads [offset, offset+length) of the segment's payload. */
-  async read(segment: Segment, offsetBytes: number, lengthBytes: number): Promise<StoredRange> {
-    assert(lengthBytes > 0 && offsetBytes + lengthBytes <= segment.k * segment.fragmentBytes, "the range is inside the segment");
-    const first = Math.floor(offsetBytes / segment.fragmentBytes);
-    const last = Math.floor((offsetBytes + lengthBytes - 1) / segment.fragmentBytes);
-    if (first === last) return this.#readPart(segment, first, offsetBytes - first * segment.fragmentBytes, lengthBytes);
-    const pending: Promise<StoredRange>[] = [];
-    for (let index = first; index <= last; index++) {
-      const begin = Math.max(offsetBytes - index * segment.fragmentBytes, 0);
-      const end = Math.min(offsetBytes + lengthBytes - index * segment.fragmentBytes, segment.fragmentBytes);
-      pending.push(this.#readPart(segment, index, begin, end - begin));
-    }
-    return joinRanges(await Promise.allSettled(pending));
-  }
-
-  async #readPart(segment: Segment, index: number, beginBytes: number, lengthBytes: number): Promise<StoredRange> {
-    const firstBlock = Math.floor(beginBytes / blockBytes);
-    const blockCount = Math.ceil((beginBytes + lengthBytes) / blockBytes) - firstBlock;
-    const buffer = await this.readBlocks(segment, index, firstBlock, blockCount);
+  read(segment: Segment, offsetBytes: number, lengthBytes: number): Promise<StoredRange> {
     this.counts.bytesRead += lengthBytes;
-    const begin = beginBytes - firstBlock * blockBytes;
-    return { parts: [buffer.subarray(begin, begin + lengthBytes)], release: () => this.#parts.pool.give(buffer) };
+    return this.#reader.read(segment, offsetBytes, lengthBytes);
   }
 
-  /**
-   * Verified blocks of one fragment in a pool buffer that the caller gives back; rebuilt from the
-   * others where it must be.
-   */
-  async readBlocks(segment: Segment, index: number, firstBlock: number, blockCount: number): Promise<Uint8Array> {
-    try {
-      return await this.readOwnBlocks(segment, index, firstBlock, blockCount);
-    } catch (reason) {
-      const error = CfsError.from(reason);
-      if (error.code === "NO_MEMORY") throw error;
-      this.counts.degradedReads++;
-      if (error.code === "CORRUPT") this.counts.checksumErrors++;
-      this.onDamage?.({ segment, fragment: index, reason: error });
-      return this.#rebuildBlocks(segment, index, firstBlock, blockCount, error);
-    }
-  }
-
-  /** Verified blocks of one fragment from its own drive only. */
-  async readOwnBlocks(segment: Segment, index: number, firstBlock: number, blockCount: number): Promise<Uint8Array> {
-    const place = segment.places[index] as FragmentPlace;
+  async #fetch(place: FragmentPlace, offsetBytes: number, lengthBytes: number): Promise<Uint8Array> {
     const drive = this.#mustHave(place.drive);
-    const buffer = await this.#parts.pool.takeOrWait(blockCount * blockBytes);
+    const buffer = await this.#parts.pool.takeOrWait(lengthBytes);
     try {
-      const reading = drive.read(place, blockBytes * (firstBlock + 1), buffer);
-      const knowing = this.#headers.known(segment, index) ?? this.#headers.load(segment, index, drive);
-      // Both have ended before the buffer may be given back, also when one fails.
-      const [read, known] = await Promise.allSettled([reading, knowing]);
-      if (read.status === "rejected") throw read.reason;
-      if (known.status === "rejected") throw known.reason;
-      if (!this.#parts.codec.verifyBlocks(buffer, known.value.checksums, firstBlock, blockCount)) {
-        const last = firstBlock + blockCount - 1;
-        const where = firstBlock === last ? `block ${last}` : `blocks ${firstBlock} to ${last}`;
-        throw new CfsError("CORRUPT", `wrong checksum in ${where} of a fragment`, { details: { segment: segment.id, fragment: index } });
-      }
+      await drive.read(place, offsetBytes, buffer);
       return buffer;
     } catch (reason) {
       this.#parts.pool.give(buffer);
       throw reason;
-    }
-  }
-
-  /** The same blocks of k other fragments give the wanted ones back. */
-  async #rebuildBlocks(segment: Segment, index: number, firstBlock: number, blockCount: number, cause: CfsError): Promise<Uint8Array> {
-    const { k, m } = segment;
-    const present: (Uint8Array | null)[] = Array.from({ length: k + m }, () => null);
-    const others = Array.from({ length: k + m }, (_, at) => at).filter((at) => at !== index);
-    const isHere = (at: number): boolean => this.isHere((segment.places[at] as FragmentPlace).drive);
-    const candidates = [...others.filter(isHere), ...others.filter((at) => !isHere(at))];
-    try {
-      let have = 0;
-      while (have < k) {
-        const batch = candidates.splice(0, k - have);
-        if (batch.length === 0) {
-          throw new CfsError("IO", `segment ${segment.id}: only ${have} of the ${k} fragments that are needed can be read`, { cause });
-        }
-        const read = await Promise.allSettled(batch.map((at) => this.readOwnBlocks(segment, at, firstBlock, blockCount)));
-        read.forEach((result, position) => {
-          if (result.status === "rejected") return;
-          present[batch[position] as number] = result.value;
-          have++;
-        });
-      }
-      const target = await this.#parts.pool.takeOrWait(blockCount * blockBytes);
-      this.#parts.codec.rebuild(k, m, present, index, target);
-      return target;
-    } finally {
-      for (const buffer of present) if (buffer) this.#parts.pool.give(buffer);
     }
   }
 
@@ -237,21 +196,19 @@ export class SegmentStore extends StoreDrives {
     const { drive: own, container } = segment.places[index] as FragmentPlace;
     const target = this.drive(to ?? -1);
     if (target === null) return null;
-    const blockCount = segment.fragmentBytes / blockBytes;
+    const blocks = { segment, index, firstBlock: 0, blockCount: segment.fragmentBytes / blockBytes };
     const whole = await this.#parts.pool.takeOrWait(segment.fragmentBytes + blockBytes);
     try {
       const isMoving = target.index !== own && container !== 0 && this.isHere(own);
-      const rebuilt = isMoving
-        ? await this.readBlocks(segment, index, 0, blockCount)
-        : await this.#rebuildBlocks(segment, index, 0, blockCount, new CfsError("IO", "repair was asked for"));
+      const rebuilt = await (isMoving ? this.#reader.readBlocks(blocks) : this.#reader.rebuild(blocks));
       try {
         whole.set(rebuilt, blockBytes);
       } finally {
         this.#parts.pool.give(rebuilt);
       }
-      this.#parts.codec.sealFragment(whole, this.#headers.any(segment), index);
+      this.#parts.codec.sealFragment(whole, this.#reader.headers.any(segment), index);
       const place = await target.store(whole);
-      this.#headers.forget(segment, index);
+      this.#reader.headers.forget(segment, index);
       this.counts.fragmentsRepaired++;
       return place;
     } finally {
@@ -272,8 +229,7 @@ export class SegmentStore extends StoreDrives {
    * is wrong.
    */
   async checkHeader(segment: Segment, index: number): Promise<void> {
-    const place = segment.places[index] as FragmentPlace;
-    await this.#headers.load(segment, index, this.#mustHave(place.drive));
+    await this.#reader.headers.load(segment, index);
   }
 
   /**
@@ -282,7 +238,7 @@ export class SegmentStore extends StoreDrives {
    */
   async checkFragment(segment: Segment, index: number): Promise<void> {
     await this.checkHeader(segment, index);
-    this.#parts.pool.give(await this.readOwnBlocks(segment, index, 0, segment.fragmentBytes / blockBytes));
+    this.#parts.pool.give(await this.#reader.readOwn({ segment, index, firstBlock: 0, blockCount: segment.fragmentBytes / blockBytes }));
   }
 
   /** Bytes of the segment's chunk table: any of its headers says so. */
@@ -292,7 +248,7 @@ export class SegmentStore extends StoreDrives {
       const drive = this.drive(place.drive);
       if (drive?.presence !== "here") continue;
       try {
-        return (this.#headers.known(segment, index) ?? (await this.#headers.load(segment, index, drive))).tableBytes;
+        return (this.#reader.headers.known(segment, index) ?? (await this.#reader.headers.load(segment, index))).tableBytes;
       } catch (reason) {
         last = reason;
       }
@@ -301,24 +257,7 @@ export class SegmentStore extends StoreDrives {
   }
 
   async freeAll(segment: Segment): Promise<void> {
-    this.#headers.forgetAll(segment);
+    this.#reader.headers.forgetAll(segment);
     await Promise.all(segment.places.map((place) => this.free(place, segment.fragmentBytes)));
   }
-}
-
-function joinRanges(results: readonly PromiseSettledResult<StoredRange>[]): StoredRange {
-  const ranges: StoredRange[] = [];
-  let failed: PromiseRejectedResult | null = null;
-  for (const result of results) {
-    if (result.status === "fulfilled") ranges.push(result.value);
-    else failed ??= result;
-  }
-  const release = (): void => {
-    for (const range of ranges) range.release();
-  };
-  if (failed) {
-    release();
-    throw CfsError.from(failed.reason);
-  }
-  return { parts: ranges.flatMap((range) => range.parts), release };
 }

@@ -22,8 +22,10 @@ export class StoreDrives {
   #planned: { readonly planner: Planner; readonly seen: readonly (readonly [FragmentDrive, DrivePresence])[] } | null = null;
   /** By drive: the places that became free while it did not answer. */
   readonly #owed = new Map<number, { readonly place: FragmentPlace; readonly fragmentBytes: number }[]>();
+  #slow: ReadonlySet<number> = new Set();
   /** How often a drive did not take a new fragment. The segment may need a repair then. */
   detours = 0;
+  protected hasSeveralNodes = false;
   /**
    * Is notified of the bytes that go to a drive; Infinity when the drive has turned out to be full.
    */
@@ -31,6 +33,7 @@ export class StoreDrives {
 
   addDrive(drive: FragmentDrive): void {
     this.#drives.set(drive.index, drive);
+    this.hasSeveralNodes = [...this.#drives.values()].some(({ node }) => node !== drive.node);
     this.#planned = null;
   }
 
@@ -55,14 +58,40 @@ export class StoreDrives {
 
   get planner(): Planner {
     if (this.#planned?.seen.every(([drive, presence]) => drive.presence === presence) === true) return this.#planned.planner;
+    this.#planned = { planner: this.#plan(this.#slow), seen: [...this.#drives.values()].map((drive) => [drive, drive.presence]) };
+    return this.#planned.planner;
+  }
+
+  #plan(slow: ReadonlySet<number>): Planner {
     const present = [...this.#drives.values()];
     const byIndex = new Map<number, TableDrive>(
       present.map(({ index, node }) => [index, { index, node, isLeaving: false, isExpected: true }]),
     );
     for (const drive of this.#table) byIndex.set(drive.index, drive);
     const drives = [...byIndex.values()].map((drive) => ({ ...drive, presence: this.drive(drive.index)?.presence ?? "lost" }));
-    this.#planned = { planner: new Planner(drives, drives.length), seen: present.map((drive) => [drive, drive.presence]) };
-    return this.#planned.planner;
+    return new Planner(
+      drives.map((drive) => (slow.has(drive.index) ? { ...drive, isAvoided: true } : drive)),
+      drives.length,
+    );
+  }
+
+  /** Drives that new segments avoid, because they have held up writes. */
+  get slow(): ReadonlySet<number> {
+    return this.#slow;
+  }
+
+  /** Returns false and changes nothing if the safety of new segments needs one of the drives. */
+  trySetSlow(drives: readonly number[]): boolean {
+    const slow = new Set([...this.#slow, ...drives]);
+    if (this.#plan(slow).preferred.some(({ index }) => drives.includes(index))) return false;
+    this.#slow = slow;
+    this.#planned = null;
+    return true;
+  }
+
+  setFast(drive: number): void {
+    this.#slow = new Set([...this.#slow].filter((one) => one !== drive));
+    this.#planned = null;
   }
 
   /** k+m of what is written now; null without a healthy drive. */

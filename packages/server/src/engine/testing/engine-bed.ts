@@ -11,6 +11,7 @@ import { MemoryTransport } from "@cfs/rpc";
 import { SessionClient } from "@cfs/session/client";
 import { Ballast, MemoryIo, seededRandom } from "@cfs/storage";
 import { logFileBytes } from "../capacity.ts";
+import { Tickets } from "../../nodes/tickets.ts";
 import { OwnDrives } from "../../nodes/own-drives.ts";
 import { Rebuilder } from "../../nodes/rebuilder.ts";
 import { Engine } from "../engine.ts";
@@ -95,11 +96,12 @@ export class EngineBed implements AsyncDisposable {
       throw reason;
     });
     const own = await OwnDrives.open({ io, log, drives, measure, logger }, clusterId, () => undefined);
+    const directReads = { tickets: new Tickets({ clock, secret: () => null }), addressOf: (node: number) => `node:${node}` };
     const { connectDrives = connectNowhere } = options;
     const rebuilder = new Rebuilder({ io, own, connectDrives, clock, logger, clusterId, self: 1 });
     const rebuildAt: EngineParts["rebuildAt"] = (_node, request) => rebuilder.rebuild(request);
     const engine = await Engine.open(
-      { io, log, replicas, drives, own, connectDrives, rebuildAt, clock, random, logger },
+      { io, log, replicas, drives, own, directReads, connectDrives, rebuildAt, clock, random, logger },
       { clusterId, rootUid: 0, rootGid: 0, isScattered: false, ...(options.graceMs === undefined ? {} : { nodeGraceMs: options.graceMs }) },
     );
     const bed = new EngineBed(engine, io, { log, own, replicas, rebuilder });

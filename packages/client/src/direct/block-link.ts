@@ -1,0 +1,127 @@
+/**
+ * The "Blocks" stream of a mount to one node. It opens with the first read, and closes when idle.
+ *
+ * Invariant: a read ends within seconds, with bytes or with an error. After a failure reads fail at
+ * once, until a connection has succeeded again in the background.
+ */
+import { CfsError } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import type { Connection, ReceivedFrame } from "@cfs/rpc";
+import { blockRequestsMax, decodeBlocksReply, encodeBlocksRequest } from "@cfs/session";
+
+export interface BlockLinkParts {
+  /** Ends within seconds. */
+  readonly connect: (address: string, signal: AbortSignal) => Promise<Connection>;
+  /** Takes back the memory of a received payload. */
+  readonly give: (payload: Uint8Array) => void;
+  readonly logger: Logger;
+}
+
+interface Pending {
+  readonly head: Uint8Array;
+  readonly lengthBytes: number;
+  readonly tick: number;
+  resolve(payload: Uint8Array): void;
+  reject(reason: CfsError): void;
+}
+
+export const linkTickMs = 1_000;
+const requestTicks = 3;
+const idleTicks = 60;
+
+export class BlockLink {
+  readonly #parts: BlockLinkParts;
+  readonly #address: string;
+  readonly #stop = new AbortController();
+  /** The oldest comes first. */
+  readonly #pending = new Map<number, Pending>();
+  #connection: Connection | null = null;
+  /** Settles when the connection has ended or the attempt has failed; null after that. */
+  #running: Promise<void> | null;
+  #failure: CfsError | null = null;
+  #nextId = 1;
+  #tick = 0;
+  #usedTick = 0;
+
+  constructor(parts: BlockLinkParts, address: string) {
+    this.#parts = parts;
+    this.#address = address;
+    this.#running = this.#run();
+  }
+
+  get isHere(): boolean {
+    return this.#failure === null;
+  }
+
+  get isIdle(): boolean {
+    return this.#tick - this.#usedTick > idleTicks;
+  }
+
+  /** The caller gives the result back. */
+  read(ticket: Uint8Array, offsetBytes: number, lengthBytes: number): Promise<Uint8Array> {
+    this.#usedTick = this.#tick;
+    if (this.#failure !== null) return Promise.reject(this.#failure);
+    if (this.#pending.size >= blockRequestsMax) return Promise.reject(new CfsError("AGAIN", `too many reads wait for ${this.#address}`));
+    return new Promise((resolve, reject) => {
+      const id = this.#nextId++;
+      const head = encodeBlocksRequest({ id, ticket, offsetBytes, lengthBytes });
+      this.#connection?.send({ head, payload: [] });
+      this.#pending.set(id, { head, lengthBytes, tick: this.#tick, resolve, reject });
+    });
+  }
+
+  tick(): void {
+    this.#tick++;
+    const [oldest] = this.#pending.values();
+    if (oldest !== undefined && this.#tick - oldest.tick >= requestTicks) this.#fail("it did not answer in time");
+    this.#running ??= this.#run();
+  }
+
+  async #run(): Promise<void> {
+    try {
+      const connection = await this.#parts.connect(this.#address, this.#stop.signal);
+      this.#connection = connection;
+      this.#stop.signal.throwIfAborted();
+      this.#failure = null;
+      connection.onFrames = (frames) => frames.forEach((frame) => this.#receive(frame));
+      for (const { head } of this.#pending.values()) connection.send({ head, payload: [] });
+      const reason = await new Promise<CfsError | null>((resolve) => (connection.onClosed = resolve));
+      this.#fail(reason?.text ?? "it closed the connection");
+    } catch (reason) {
+      this.#fail(CfsError.from(reason).text);
+    } finally {
+      this.#running = null;
+    }
+  }
+
+  #receive({ head, payload }: ReceivedFrame): void {
+    try {
+      const { id, errno, text } = decodeBlocksReply(head);
+      const pending = this.#pending.get(id);
+      this.#pending.delete(id);
+      if (errno === 0 && payload.length === pending?.lengthBytes) return pending.resolve(payload);
+      pending?.reject(
+        errno === 0 ? new CfsError("CORRUPT", `${this.#address} sent a wrong number of bytes`) : CfsError.fromErrno(errno, text),
+      );
+    } catch (reason) {
+      this.#fail(CfsError.from(reason).text);
+    }
+    if (payload.length > 0) this.#parts.give(payload);
+  }
+
+  #fail(reason: string): void {
+    const { logger } = this.#parts;
+    if (this.#failure === null && !this.#stop.signal.aborted) logger.warn("reads go around a node", { address: this.#address, reason });
+    this.#failure = new CfsError("UNREACHABLE", `cannot read from ${this.#address}: ${reason}`);
+    for (const pending of this.#pending.values()) pending.reject(this.#failure);
+    this.#pending.clear();
+    this.#connection?.close().catch((failure: unknown) => logger.warn("closing a connection failed", { reason: String(failure) }));
+    this.#connection = null;
+  }
+
+  async close(): Promise<void> {
+    this.#stop.abort(new CfsError("UNREACHABLE", "the stream is closed"));
+    this.#fail("the stream is closed");
+    await this.#running;
+  }
+}

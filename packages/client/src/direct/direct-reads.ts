@@ -1,0 +1,88 @@
+/**
+ * Reads file data from the nodes that store it, so that it does not pass the serving node
+ * (docs/internals/direct-reads.md).
+ *
+ * Invariant: this is only a shortcut. Whatever fails here is read from the serving node, which also
+ * finds and repairs damage. Segments never change, and every block is verified. So an old location
+ * gives the right bytes or an error.
+ */
+import { CfsError } from "@cfs/core";
+import type { PlannedSegment, PlanPiece } from "@cfs/session";
+import type { SessionClient } from "@cfs/session/client";
+import { FragmentReader, nativeCodec, ReadPace } from "@cfs/storage/reading";
+import type { DataReader, FileVersion, ReadResult, VfsWait } from "@cfs/vfs";
+import { NodeFragments } from "./node-fragments.ts";
+import type { NodeFragmentsParts } from "./node-fragments.ts";
+import { PlanCache } from "./plan-cache.ts";
+import type { PlanWindow } from "./plan-cache.ts";
+import { readRuns, runsOf } from "./planned-read.ts";
+import type { PlannedReadParts } from "./planned-read.ts";
+
+export interface DirectReadsParts extends NodeFragmentsParts {
+  readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers">;
+}
+
+export class DirectReads implements DataReader {
+  readonly #parts: DirectReadsParts;
+  readonly #source: NodeFragments;
+  readonly #plans: PlanCache;
+  readonly #reading: PlannedReadParts;
+  /** Since the start of the mount. */
+  readBytes = 0;
+
+  constructor(parts: DirectReadsParts) {
+    const { remote, clock, memory } = parts;
+    const pace = new ReadPace(clock);
+    this.#parts = parts;
+    this.#source = new NodeFragments(parts);
+    this.#plans = new PlanCache({ clock, fetchPlan: (...range) => remote.fetchPlan(...range) });
+    const reader = new FragmentReader<PlannedSegment>({
+      source: this.#source,
+      codec: nativeCodec,
+      clusterId: remote.clusterId,
+      pace: () => pace,
+      onUnreadable(_segment, _index, reason) {
+        // The plan is old or the fragment is damaged. The serving node must see both.
+        if (reason.code !== "UNREACHABLE") throw reason;
+      },
+    });
+    this.#reading = { reader, memory };
+  }
+
+  read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
+    const { remote } = this.#parts;
+    if (!remote.hasOthers) return remote.read(version.ino, offsetBytes, lengthBytes, wait);
+    return this.#readIn(this.#plans.use(version, offsetBytes, lengthBytes), offsetBytes, lengthBytes, wait);
+  }
+
+  async #readIn(window: PlanWindow, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
+    const { remote, logger } = this.#parts;
+    const { ino } = window.version;
+    const plan = window.plan instanceof Promise ? await untilInterrupted(window.plan, wait) : window.plan;
+    const runs = plan === null ? null : runsOf(plan, offsetBytes - window.beginBytes, lengthBytes);
+    if (runs === null) return remote.read(ino, offsetBytes, lengthBytes, wait);
+    try {
+      const range = await readRuns(this.#reading, runs);
+      this.readBytes += lengthBytes;
+      return { lengthBytes, parts: range.parts, release: () => range.release() };
+    } catch (reason) {
+      logger.debug("a direct read failed; the mount asks the serving node", { ino, offsetBytes, reason: CfsError.from(reason).message });
+      this.#plans.discard(window);
+      return remote.read(ino, offsetBytes, lengthBytes, wait);
+    }
+  }
+
+  close(): Promise<void> {
+    return this.#source.close();
+  }
+}
+
+/** A plan does not come while no node serves. A process that waits for it can still be killed. */
+function untilInterrupted(plan: Promise<readonly PlanPiece[]>, wait?: VfsWait): Promise<readonly PlanPiece[]> {
+  if (wait === undefined) return plan;
+  return new Promise((resolve, reject) => {
+    wait.onInterrupt = () => reject(new CfsError("INTERRUPTED", "the operation was interrupted"));
+    if (wait.isInterrupted) wait.onInterrupt();
+    plan.then(resolve, reject);
+  });
+}

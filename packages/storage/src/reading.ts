@@ -1,0 +1,7 @@
+/** What a mount needs to read segments itself. It loads no code for drives, logs or the state. */
+export { FragmentReader } from "./segment/fragment-reader.ts";
+export { cutViews, joinRanges } from "./segment/stored-range.ts";
+export type { StoredRange } from "./segment/stored-range.ts";
+export type { FragmentSource } from "./segment/fragment-source.ts";
+export { nativeCodec } from "./segment/native-codec.ts";
+export { ReadPace } from "./segment/read-pace.ts";

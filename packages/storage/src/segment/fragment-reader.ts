@@ -1,0 +1,225 @@
+/**
+ * Reads ranges of segments, for servers and for mounts. It verifies every block, and rebuilds from
+ * k other fragments what is wrong, missing or late.
+ *
+ * A read that takes too long is hedged: the rebuild begins beside it, and the first result counts.
+ * Invariants: the reader returns only blocks with the right checksum, or blocks that it has rebuilt
+ * from such. Every buffer goes back to the source, also that of a read which ends after its hedge.
+ */
+import { assert, CfsError } from "@cfs/core";
+import { ByteBudget } from "./byte-budget.ts";
+import type { FragmentCodec } from "./fragment-codec.ts";
+import { FragmentHeaders } from "./fragment-headers.ts";
+import { blockBytes } from "./fragment-source.ts";
+import type { FragmentSource, ReadSegment } from "./fragment-source.ts";
+import type { ReadPace } from "./read-pace.ts";
+import { joinRanges } from "./stored-range.ts";
+import type { StoredRange } from "./stored-range.ts";
+
+/** Whole blocks of the payload of one fragment. */
+export interface Blocks<Segment> {
+  readonly segment: Segment;
+  readonly index: number;
+  readonly firstBlock: number;
+  readonly blockCount: number;
+}
+
+export interface FragmentReaderParts<Segment> {
+  readonly source: FragmentSource<Segment>;
+  readonly codec: FragmentCodec;
+  readonly clusterId: string;
+  /** Null: reads are not hedged at the moment. */
+  readonly pace: () => ReadPace | null;
+  /** Hears of a fragment that could not be read. If it throws, the reader does not rebuild it. */
+  readonly onUnreadable: (segment: Segment, index: number, reason: CfsError) => void;
+}
+
+/** A rebuild holds buffers while it waits for more. Too many at once would block the pool. */
+const rebuildBytesMax = 12 << 20;
+
+export class FragmentReader<Segment extends ReadSegment> {
+  readonly #parts: FragmentReaderParts<Segment>;
+  readonly #rebuilds = new ByteBudget(rebuildBytesMax);
+  readonly headers: FragmentHeaders<Segment>;
+  /** Reads that were rebuilt because their drive was slow. */
+  hedgedCount = 0;
+
+  constructor(parts: FragmentReaderParts<Segment>) {
+    this.#parts = parts;
+    this.headers = new FragmentHeaders(parts.source, parts.codec, parts.clusterId);
+  }
+
+  /** Reads [offset, offset+length) of the segment's payload. */
+  read(segment: Segment, offsetBytes: number, lengthBytes: number): Promise<StoredRange> {
+    const { k, fragmentBytes } = segment;
+    const endBytes = offsetBytes + lengthBytes;
+    assert(lengthBytes > 0 && endBytes <= k * fragmentBytes, "the range is inside the segment");
+    const pending: Promise<StoredRange>[] = [];
+    for (let index = Math.floor(offsetBytes / fragmentBytes); index * fragmentBytes < endBytes; index++) {
+      const at = index * fragmentBytes;
+      pending.push(this.#readPart(segment, index, Math.max(offsetBytes - at, 0), Math.min(endBytes - at, fragmentBytes)));
+    }
+    return joinRanges(pending);
+  }
+
+  async #readPart(segment: Segment, index: number, beginBytes: number, endBytes: number): Promise<StoredRange> {
+    const firstBlock = Math.floor(beginBytes / blockBytes);
+    const buffer = await this.readBlocks({ segment, index, firstBlock, blockCount: Math.ceil(endBytes / blockBytes) - firstBlock });
+    const at = firstBlock * blockBytes;
+    return { parts: [buffer.subarray(beginBytes - at, endBytes - at)], release: () => this.#parts.source.give(buffer) };
+  }
+
+  /** Gives a buffer of the source. The blocks are rebuilt where that is needed or faster. */
+  readBlocks(blocks: Blocks<Segment>): Promise<Uint8Array> {
+    const pace = this.#parts.pace();
+    if (pace === null) return this.#readOrRebuild(blocks);
+    if (!pace.isSlow(driveOf(blocks)) || !this.#canHedge(blocks)) return this.#readHedged(blocks, pace);
+    this.hedgedCount++;
+    return this.rebuild(blocks).catch(() => this.#readOrRebuild(blocks));
+  }
+
+  #readOrRebuild(blocks: Blocks<Segment>): Promise<Uint8Array> {
+    return this.readOwn(blocks).catch((reason: unknown) => this.rebuild(blocks, this.#report(blocks, reason)));
+  }
+
+  #report({ segment, index }: Blocks<Segment>, reason: unknown): CfsError {
+    const error = CfsError.from(reason);
+    if (error.code === "NO_MEMORY") throw error;
+    this.#parts.onUnreadable(segment, index, error);
+    return error;
+  }
+
+  #readHedged(blocks: Blocks<Segment>, pace: ReadPace): Promise<Uint8Array> {
+    const { promise, resolve, reject } = Promise.withResolvers<Uint8Array>();
+    const beganMs = pace.clock.monotonicMs();
+    const own = this.readOwn(blocks);
+    let isSettled = false;
+    const offer = (buffer: Uint8Array): void => {
+      if (isSettled) this.#parts.source.give(buffer);
+      else resolve(buffer);
+      isSettled = true;
+    };
+    const cancel = pace.clock.after(pace.patienceMs, () => {
+      if (!this.#canHedge(blocks)) return;
+      this.hedgedCount++;
+      const hedged = (buffer: Uint8Array): void => {
+        if (!isSettled) pace.overtaken(driveOf(blocks), own);
+        offer(buffer);
+      };
+      // After a failed hedge the first read decides.
+      this.rebuild(blocks).then(hedged, () => undefined);
+    });
+    const came = (buffer: Uint8Array): void => {
+      cancel();
+      if (!isSettled) pace.observe(pace.clock.monotonicMs() - beganMs);
+      offer(buffer);
+    };
+    const failed = async (reason: unknown): Promise<void> => {
+      cancel();
+      const cause = this.#report(blocks, reason);
+      if (!isSettled) offer(await this.rebuild(blocks, cause));
+    };
+    own.then(came, failed).catch((reason: unknown) => {
+      isSettled = true;
+      reject(reason);
+    });
+    return promise;
+  }
+
+  #canHedge(blocks: Blocks<Segment>): boolean {
+    return this.#others(blocks).filter(({ rank }) => rank === 0).length >= blocks.segment.k;
+  }
+
+  /** The same blocks of the other fragments: on fast drives (rank 0), slow ones, absent ones. */
+  #others(blocks: Blocks<Segment>): (Blocks<Segment> & { readonly rank: number })[] {
+    const { source, pace } = this.#parts;
+    return blocks.segment.places
+      .map(({ drive }, index) => ({
+        ...blocks,
+        index,
+        rank: source.isHere(blocks.segment, index) ? Number(pace()?.isSlow(drive) === true) : 2,
+      }))
+      .filter(({ index }) => index !== blocks.index)
+      .sort((one, other) => one.rank - other.rank);
+  }
+
+  /** Verified blocks from the drive of their fragment only. */
+  async readOwn({ segment, index, firstBlock, blockCount }: Blocks<Segment>): Promise<Uint8Array> {
+    const { source, codec } = this.#parts;
+    const knowing = this.headers.known(segment, index) ?? this.headers.load(segment, index);
+    const buffer = await source.fetch(segment, index, blockBytes * (firstBlock + 1), blockCount * blockBytes);
+    try {
+      const { checksums } = knowing instanceof Promise ? await knowing : knowing;
+      if (codec.verifyBlocks(buffer, checksums, firstBlock, blockCount)) return buffer;
+      const where = blockCount === 1 ? `block ${firstBlock}` : `blocks ${firstBlock} to ${firstBlock + blockCount - 1}`;
+      throw new CfsError("CORRUPT", `wrong checksum in ${where} of a fragment`, { details: { segment: segment.id, fragment: index } });
+    } catch (reason) {
+      source.give(buffer);
+      throw reason;
+    }
+  }
+
+  /** Computes the blocks from k other fragments. `cause` says why their own fragment failed. */
+  rebuild(blocks: Blocks<Segment>, cause?: CfsError): Promise<Uint8Array> {
+    const { source, codec } = this.#parts;
+    const { id, k, m } = blocks.segment;
+    const lengthBytes = blocks.blockCount * blockBytes;
+    return this.#rebuilds.run((k + 1) * lengthBytes, async () => {
+      const present = await this.#gather(blocks);
+      const buffers = present.filter((buffer) => buffer !== null);
+      try {
+        if (buffers.length < k)
+          throw new CfsError("IO", `segment ${id}: only ${buffers.length} of the ${k} fragments that are needed can be read`, { cause });
+        const target = await source.take(lengthBytes);
+        codec.rebuild(k, m, present, blocks.index, target);
+        return target;
+      } finally {
+        for (const buffer of buffers) source.give(buffer);
+      }
+    });
+  }
+
+  /** The first k other fragments that answer, by index; fewer if no more can be read. */
+  #gather(blocks: Blocks<Segment>): Promise<(Uint8Array | null)[]> {
+    const { k, places } = blocks.segment;
+    const pace = this.#parts.pace();
+    const { promise, resolve } = Promise.withResolvers<(Uint8Array | null)[]>();
+    const present = places.map((): Uint8Array | null => null);
+    const candidates = this.#others(blocks);
+    const open = new Map<Blocks<Segment>, Promise<unknown>>();
+    let late: readonly Blocks<Segment>[] = [];
+    let missing = k;
+    const begin = (count: number): void => {
+      for (const one of candidates.splice(0, count)) {
+        open.set(
+          one,
+          this.readOwn(one).then(
+            (buffer) => ended(one, buffer),
+            () => ended(one, null),
+          ),
+        );
+      }
+      if (missing > 0 && open.size > 0) return;
+      cancel?.();
+      for (const [one, reading] of open) if (late.includes(one)) pace?.overtaken(driveOf(one), reading);
+      resolve(present);
+    };
+    const ended = (one: Blocks<Segment>, buffer: Uint8Array | null): void => {
+      open.delete(one);
+      if (missing === 0) return buffer === null ? undefined : this.#parts.source.give(buffer);
+      present[one.index] = buffer;
+      if (buffer !== null) missing--;
+      begin(buffer === null ? 1 : 0);
+    };
+    const cancel = pace?.clock.after(pace.patienceMs, () => {
+      late = [...open.keys()];
+      begin(candidates.length);
+    });
+    begin(k);
+    return promise;
+  }
+}
+
+function driveOf({ segment, index }: Blocks<ReadSegment>): number {
+  return segment.places[index]?.drive ?? -1;
+}

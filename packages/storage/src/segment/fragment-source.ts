@@ -1,0 +1,26 @@
+/**
+ * The port through which a FragmentReader gets the bytes of fragments. A server reads them from the
+ * drives of its segment store, and a mount from the nodes that have them.
+ */
+export const blockBytes = 4096;
+
+/** What a reader must know of a segment. */
+export interface ReadSegment {
+  readonly id: number;
+  readonly generation: number;
+  readonly k: number;
+  readonly m: number;
+  readonly fragmentBytes: number;
+  readonly places: readonly { readonly drive: number }[];
+}
+
+export interface FragmentSource<Segment> {
+  /** The drive of the fragment is expected to answer. */
+  isHere(segment: Segment, index: number): boolean;
+  /** Gives a buffer with unverified bytes of the fragment. Its header page is at offset 0. */
+  fetch(segment: Segment, index: number, offsetBytes: number, lengthBytes: number): Promise<Uint8Array>;
+  /** Gives a buffer with any content. */
+  take(lengthBytes: number): Promise<Uint8Array>;
+  /** Takes back a buffer of `fetch` or `take`. */
+  give(buffer: Uint8Array): void;
+}

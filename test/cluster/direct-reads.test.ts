@@ -1,0 +1,91 @@
+/**
+ * A mount reads from the nodes that store the data. It gets the right bytes after changes, from
+ * damaged places, and while a node is frozen. Needs root and /dev/fuse.
+ */
+import { randomBytes, randomInt } from "node:crypto";
+import { constants, open, readdir, stat, writeFile } from "node:fs/promises";
+import type { FileHandle } from "node:fs/promises";
+import { join } from "node:path";
+import { queryMount } from "@cfs/client";
+import { withNodes } from "@cfs/testkit";
+import type { TestNode } from "@cfs/testkit";
+import { describe, expect, test } from "vitest";
+import { whySkipped } from "../settings.ts";
+
+const reason = whySkipped("direct reads from several servers");
+const mebi = 1 << 20;
+
+/** Random bytes, with stretches that compress. */
+function content(lengthBytes: number): Buffer {
+  const bytes = randomBytes(lengthBytes);
+  for (let at = 300_000; at + 400_000 < lengthBytes; at += 1_500_000) bytes.fill(randomBytes(999), at, at + 400_000);
+  return bytes;
+}
+
+/** Reads everything and some odd ranges. Returns the offsets of those that differ. */
+async function differences(file: FileHandle, expected: Buffer): Promise<number[]> {
+  const whole = Array.from({ length: Math.ceil(expected.length / mebi) }, (_, at) => [at * mebi, mebi] as const);
+  const odd = Array.from({ length: 40 }, (_, at) => [randomInt(expected.length), 1 + randomInt(2 << (at % 20))] as const);
+  const wrong: number[] = [];
+  for (const [offset, length] of [...whole, ...odd]) {
+    const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, offset);
+    if (!buffer.subarray(0, bytesRead).equals(expected.subarray(offset, offset + length))) wrong.push(offset);
+  }
+  return wrong;
+}
+
+async function directBytes(mountpoint: string): Promise<number> {
+  const answer = await queryMount({ mountpoint, options: "user_id=0" });
+  return "status" in answer ? answer.status.directReadBytes : 0;
+}
+
+/** Its places read as zeros afterwards, as those of fragments that have moved do. */
+async function emptyContainers(node: TestNode): Promise<void> {
+  for (const directory of node.data.map((drive) => join(drive, "segments"))) {
+    for (const name of (await readdir(directory)).filter((one) => /^c\d+\.cfs$/.test(one))) {
+      const path = join(directory, name);
+      await writeFile(path, Buffer.alloc(Math.min((await stat(path)).size, 16 * mebi)), { flag: "r+", flush: true });
+    }
+  }
+}
+
+describe.skipIf(reason !== null)("direct reads from three servers", () => {
+  test("give the latest bytes, whatever happens to the file and its places", { timeout: 170_000 }, async () => {
+    await withNodes({ serverFlags: ["--shards", "4"] }, async (cluster) => {
+      const [here, there] = [await cluster.mount("here"), await cluster.mount("there")];
+      const expected = content(19 * mebi + 123);
+      await writeFile(join(here.path, "file"), expected, { flush: true });
+      await using file = await open(join(here.path, "file"), constants.O_RDWR | constants.O_DIRECT);
+      await using other = await open(join(there.path, "file"), "r+");
+      const change = async (by: FileHandle, offset: number, length: number): Promise<void> => {
+        content(length).copy(expected, offset);
+        await by.write(expected, offset, length, offset);
+      };
+      expect(await differences(file, expected)).toEqual([]);
+      expect(await directBytes(here.path)).toBeGreaterThan(expected.length / 2);
+
+      for (const [round, by] of [file, file, other, other].entries()) {
+        await change(by, (1 + 3 * round) * mebi + 17, round % 2 === 0 ? 2 * mebi : 100);
+        expect(await differences(file, expected), `after change ${round}`).toEqual([]);
+      }
+
+      const serving = await cluster.serving();
+      const node = cluster.nodes.find((one) => one !== serving) ?? expect.unreachable("there are three nodes");
+      node.signal("SIGSTOP");
+      const beganMs = performance.now();
+      expect(await differences(file, expected)).toEqual([]);
+      const readMs = performance.now();
+      await change(file, 0, 8 * mebi);
+      await file.sync();
+      console.log(
+        `with a frozen node: read in ${Math.round(readMs - beganMs)} ms, written in ${Math.round(performance.now() - readMs)} ms`,
+      );
+      node.signal("SIGCONT");
+      expect(await differences(file, expected)).toEqual([]);
+
+      await emptyContainers(node);
+      await using fresh = await open(join(there.path, "file"), constants.O_RDONLY | constants.O_DIRECT);
+      for (const by of [file, fresh]) expect(await differences(by, expected)).toEqual([]);
+    });
+  });
+});
