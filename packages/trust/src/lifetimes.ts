@@ -18,5 +18,5 @@ export const lifetimes = {
   /** Ten years. */
   authority: 315_360_000,
   /** Clocks of two machines differ by less than this. */
-  clockSkew: 300,
+  clockSkew: 3_600,
 } as const;
