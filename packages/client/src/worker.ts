@@ -82,7 +82,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   const control = await serveControl(config.mountpoint, "serving", () => status());
   const certificate = await OwnCertificate.keep({ clock, logger }, config.home, config.server, { timeoutMs: connectTimeoutMs });
   const transport = new NetworkTransport({ clock, pool: memory, security: () => certificate?.security ?? null });
-  const servers = new ServerAddresses([config.server, ...(config.server.others ?? [])]);
+  const servers = new ServerAddresses([config.server, ...(config.server.others ?? [])], clock);
   const keeping = config.readOnly ? null : keepChanges(logger);
   const remote = await openSession(
     {

@@ -19,7 +19,7 @@ import { mend } from "./mend.ts";
 import { handOver, reap } from "./remove-node.ts";
 import { rename } from "./rename.ts";
 import type { ApplyContext, Outcome, State } from "./state.ts";
-import { closeSession, format, grantInodes, openSession, setDrive, setNode } from "./system.ts";
+import { closeSession, format, grantInodes, openSession, raiseRules, setDrive, setNode } from "./system.ts";
 import { decide, finish, forget, prepare } from "./transaction/apply-transaction.ts";
 import { intendTruncate } from "./truncate.ts";
 import { changeTrust } from "./trust/apply-trust.ts";
@@ -71,6 +71,8 @@ export function applyCommand(state: State, command: Command, context: ApplyConte
       return intendTruncate(state, command);
     case "setDrive":
       return setDrive(state, command);
+    case "raiseRules":
+      return raiseRules(state, command);
     case "setNode":
       return setNode(state, command);
     case "changeTrust":

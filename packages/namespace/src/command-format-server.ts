@@ -53,6 +53,7 @@ const typeNumbers = {
   setDrive: 52,
   format: 53,
   changeTrust: 60,
+  raiseRules: 61,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
 const setDriveOfOneNode = 40;
@@ -173,6 +174,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return undefined;
     case "setDrive":
       return writeDrive(writer, command.drive);
+    case "raiseRules":
+      return void writer.varint(command.version);
     case "setNode":
       return writeNode(writer, command.node);
     case "changeTrust":
@@ -228,6 +231,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return { type: "setDrive", drive: readDrive(reader) };
     case setDriveOfOneNode:
       return { type: "setDrive", drive: readLoneDrive(reader) };
+    case typeNumbers.raiseRules:
+      return { type: "raiseRules", version: reader.varint() };
     case typeNumbers.setNode:
       return { type: "setNode", node: readNode(reader) };
     case typeNumbers.changeTrust:

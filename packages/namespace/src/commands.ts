@@ -249,6 +249,12 @@ export interface SetDrive {
   readonly drive: DriveRecord;
 }
 
+/** The shard applies later entries by newer rules. */
+export interface RaiseRules {
+  readonly type: "raiseRules";
+  readonly version: number;
+}
+
 /** A node joins, or what is known of it changes. */
 export interface SetNode {
   readonly type: "setNode";
@@ -315,6 +321,7 @@ export type Command =
   | IntendTruncate
   | SetDrive
   | SetNode
+  | RaiseRules
   | ChangeTrust
   | Format
   | Mend

@@ -13,6 +13,7 @@ export type * from "./commands.ts";
 export { readList, readSource, writeSource } from "./content-format.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";
 export { firstNameCookie, hashAfterCookie, nameCookie, nameHash, nameHashMax } from "./cookie.ts";
+export { mustKnowRules, rulesVersionMax } from "./rules-version.ts";
 export { appliedKey } from "./keys.ts";
 export { isAppendOnly, isImmutable, isSealed } from "./inode-flags.ts";
 export { Generations } from "./generations.ts";

@@ -56,6 +56,7 @@ test("no two shards give out the same count, and counts grow as slowly as files 
       clusterId: "",
       nextSegment: 1,
       mapEpoch: 1,
+      rulesVersion: 1,
       nodes: [],
       drives: [],
       nextInodeCount: firstCount(shard),

@@ -186,6 +186,8 @@ export interface NodeRecord {
 
 export interface Superblock {
   readonly formatVersion: number;
+  /** The rules by which this shard applies commands (rules-version.ts). */
+  rulesVersion: number;
   readonly clusterId: string;
   /** Which shard of the file system this is, 0 to shardCount-1. */
   readonly shard: number;

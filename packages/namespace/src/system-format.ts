@@ -1,13 +1,13 @@
 /**
  * Binary form of sessions, superblock and usage sums: the values of keys C, B and U.
  *
- * Every record begins with its version: 1 for usage, 2 for sessions, 3 for the superblock. Before
+ * Every record begins with its version: 1 for usage, 2 for sessions, 4 for the superblock. Before
  * version 2 the superblock has no shards, and the session no failures. Before version 3 there is
- * one node, which is not in the table. v = varint.
+ * one node, which is not in the table. Before version 4 the rules version is 1. v = varint.
  *
  *     session     | clientId | seq v | count v | begin v, end v | … | count v | seq v, errno v | …
  *     superblock  | formatVersion v | clusterId | shard v | shardCount v | nextInodeCount v | nextSegment v | mapEpoch v |
- *                 | node count v | nodes | drive count v | drives |
+ *                 | node count v | nodes | drive count v | drives | rulesVersion v |
  *     node        | number v | id | address | state 1 | label count v | labels |
  *     drive       | index v | id | state 1 | node v |
  *     usage       | inodes | allocatedBytes | segmentLiveBytes | segmentStoredBytes | fragmentBytes | segments | journalLiveBytes | reservedBytes |   all v
@@ -20,6 +20,7 @@ import type { DriveRecord, DriveState, NodeRecord, NodeState, Session, Superbloc
 const version = 1;
 const versionWithMore = 2;
 const versionWithNodes = 3;
+const versionWithRules = 4;
 const shared = new ByteWriter(1024);
 /** The numbers are on disk: never changed. */
 const driveStates: readonly DriveState[] = ["ok", "failed", "draining", "removed"];
@@ -86,7 +87,7 @@ export function readNode(reader: ByteReader): NodeRecord {
 
 export function encodeSuperblock(superblock: Superblock): Uint8Array {
   shared
-    .u8(versionWithNodes)
+    .u8(versionWithRules)
     .varint(superblock.formatVersion)
     .utf8(superblock.clusterId)
     .varint(superblock.shard)
@@ -98,11 +99,11 @@ export function encodeSuperblock(superblock: Superblock): Uint8Array {
   for (const node of superblock.nodes) writeNode(shared, node);
   shared.varint(superblock.drives.length);
   for (const drive of superblock.drives) writeDrive(shared, drive);
-  return shared.take();
+  return shared.varint(superblock.rulesVersion).take();
 }
 
 export function decodeSuperblock(bytes: Uint8Array): Superblock {
-  const { reader, found } = begin(bytes, "the superblock", versionWithNodes);
+  const { reader, found } = begin(bytes, "the superblock", versionWithRules);
   const hasShards = found >= versionWithMore;
   const hasNodes = found >= versionWithNodes;
   const formatVersion = reader.varint();
@@ -115,8 +116,9 @@ export function decodeSuperblock(bytes: Uint8Array): Superblock {
   const mapEpoch = hasNodes ? reader.varint() : 1;
   const nodes = hasNodes ? readList(reader, reader.varint(), readNode) : [];
   const drives = readList(reader, reader.varint(), hasNodes ? readDrive : readLoneDrive);
+  const rulesVersion = found >= versionWithRules ? reader.varint() : 1;
   reader.end();
-  return { formatVersion, clusterId, shard, shardCount, nextInodeCount, nextSegment, mapEpoch, nodes, drives };
+  return { formatVersion, rulesVersion, clusterId, shard, shardCount, nextInodeCount, nextSegment, mapEpoch, nodes, drives };
 }
 
 export function encodeUsage(usage: Usage): Uint8Array {

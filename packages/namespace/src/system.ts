@@ -6,7 +6,8 @@
 import { rootInode } from "@cfs/core";
 import { firstSegmentOf, shardCountMax, shardOf } from "./placement.ts";
 import type { ClientId } from "@cfs/core";
-import type { Format, GrantInodes, SetDrive, SetNode } from "./commands.ts";
+import type { Format, GrantInodes, RaiseRules, SetDrive, SetNode } from "./commands.ts";
+import { mustKnowRules } from "./rules-version.ts";
 import { firstCount, grantAfter } from "./number-ranges.ts";
 import { addInode } from "./make-node.ts";
 import { done, fail } from "./outcome.ts";
@@ -32,6 +33,7 @@ export function format(state: State, command: Format): Outcome {
   const drives = command.drives.map((drive) => ({ ...drive }));
   content.setSuperblock({
     formatVersion,
+    rulesVersion: 1,
     clusterId: command.clusterId,
     shard,
     shardCount,
@@ -110,5 +112,15 @@ export function setNode(state: State, command: SetNode): Outcome {
   state.content.setSuperblock(superblock);
   nodes[node.number - 1] = { ...node };
   superblock.mapEpoch++;
+  return done;
+}
+
+/** The version never falls. */
+export function raiseRules(state: State, { version }: RaiseRules): Outcome {
+  const superblock = state.content?.superblock() ?? null;
+  if (state.content === null || superblock === null || version < superblock.rulesVersion) return fail("INVALID");
+  mustKnowRules(version);
+  state.content.setSuperblock(superblock);
+  superblock.rulesVersion = version;
   return done;
 }

@@ -107,6 +107,10 @@ export class MultiRaft<Result> {
     return this.#awake.size;
   }
 
+  get awakeGroups(): readonly GroupId[] {
+    return [...this.#awake].map(({ group }) => group);
+  }
+
   /** Why nothing goes on, or null. */
   get broken(): CfsError | null {
     return this.#broken;
@@ -282,7 +286,7 @@ export class MultiRaft<Result> {
       if (replica === undefined) this.#listener.onUnknownGroup?.(item.group, from);
       else this.#takeOrDrop(replica, from, item);
     }
-    // What waited for this (appends whose payloads two nodes have now) need not wait for a slow drive here.
+    // What waited for this (appends whose payloads enough nodes have now) need not wait for a slow drive here.
     this.#outbox.flush();
   }
 

@@ -9,7 +9,7 @@
 import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { KeySpace, KvSnapshot, KvStateOptions, Outcome, SnapshotKv } from "@cfs/namespace";
-import { appliedKey, applyEntry, KvState, runOf } from "@cfs/namespace";
+import { appliedKey, applyEntry, KvState, mustKnowRules, runOf } from "@cfs/namespace";
 import { decodeEntry } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
 import { PayloadTerms } from "./payload-terms.ts";
@@ -81,6 +81,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   #openState(): KvState {
     const state = new KvState(this.#space, this.#parts.caches);
     state.onDamage = (what) => this.#parts.logger.error("the state contradicts itself", { shard: this.#group, what });
+    mustKnowRules(state.superblock()?.rulesVersion ?? 1);
     return state;
   }
 

@@ -15,7 +15,7 @@ export type PeerItem =
       readonly type: "raft";
       readonly group: GroupId;
       readonly message: Message;
-      /** Of appends: entries up to here need no payload of the receiver, for two nodes have it. */
+      /** Of appends: entries up to here need no payload of the receiver, for enough nodes have it. */
       readonly gate: number;
       /** Of accepted append replies: the sender has the payload of every entry up to here that is not known to be committed. */
       readonly held: number;

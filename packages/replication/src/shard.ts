@@ -34,6 +34,11 @@ export interface ShardParts {
   readonly driver: MultiRaft<Outcome>;
   readonly machine: NamespaceMachine;
   readonly clock: Clock;
+  /**
+   * The shard takes no proposal when this is over, even if the node leads again. Another leader may
+   * have freed the fragments that a late proposal names.
+   */
+  readonly leadership?: { readonly isOver: boolean; readonly over: Promise<void> };
 }
 
 export interface ShardOptions {
@@ -71,6 +76,8 @@ export class Shard {
     this.id = id;
     this.#parts = parts;
     this.#options = options;
+    const wake = (): void => parts.machine.wake();
+    parts.leadership?.over.then(wake, wake);
   }
 
   get state(): KvState {
@@ -106,8 +113,14 @@ export class Shard {
     return isLocked(this.state.transactions(), ino) ? this.#parts.machine.whenReleased() : null;
   }
 
+  /** Throws AGAIN when the leadership is over, which ends all loops that would try again. */
+  mustLead(): void {
+    if (this.#parts.leadership?.isOver === true) throw new CfsError("AGAIN", `this node has lost the leadership of shard ${this.id}`);
+  }
+
   /** For who was postponed: resolves when a transaction has ended, at once when there is none. */
   async whenReleased(): Promise<void> {
+    this.mustLead();
     if (this.state.transactions().prepared.length > 0) await this.#parts.machine.whenReleased();
   }
 
@@ -116,6 +129,7 @@ export class Shard {
    */
   async propose({ payload, ...entry }: Proposal): Promise<Committed> {
     if (this.#isClosed) throw new CfsError("IO", "the server is closing");
+    this.mustLead();
     this.#pending++;
     this.#scheduleCheckpoint();
     try {

@@ -313,6 +313,7 @@ export class Transactions implements ShardAccess {
 
   #mustBeOpen(): void {
     if (this.#isClosed) throw new CfsError("IO", "the server is closing");
+    this.#shard.mustLead();
   }
 
   /** Before the shards: what is under way ends, and is settled after the next start. */

@@ -6,7 +6,7 @@ import { CfsError } from "@cfs/core";
 import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
 import { addressOf, adminService, maintenanceService, NetworkTransport, serveUnary } from "@cfs/rpc";
 import type { Address, AdminService, Client, Connection, Handlers, Route, StreamService, Transport } from "@cfs/rpc";
-import { encodeCommand } from "@cfs/namespace";
+import { encodeCommand, rulesVersionMax } from "@cfs/namespace";
 import type { AbandonableIo, MirroredKv } from "@cfs/storage";
 import { driveWarnings } from "./admin/health.ts";
 import type { Health } from "./admin/health.ts";
@@ -169,7 +169,12 @@ export class Node {
       { clock, pool, security: () => parts.trust()?.security ?? null },
       { closeTimeoutMs: linkCloseTimeoutMs },
     );
-    const links = new PeerLinks({ transport, pool, clock, logger }, () => ({ clusterId, number: self, address: ownAddress() }));
+    const links = new PeerLinks({ transport, pool, clock, logger }, () => ({
+      clusterId,
+      number: self,
+      address: ownAddress(),
+      rulesVersion: rulesVersionMax,
+    }));
     const replicas = await openReplicas(
       { log, store, machineClock, random, logger, peers: links },
       { self, shardCount: options.shardCount },
@@ -200,6 +205,7 @@ export class Node {
       replicas: this.#replicas,
       connectDrives,
       isUp: (node: number) => this.#neighbours.isUp(node),
+      rulesVersionOf: (node: number) => this.#links.rulesVersionOf(node),
       fatal: () => this.fatal,
     };
     return openService(parts, this.#options);

@@ -11,6 +11,9 @@ import { NodeStatus } from "./admin/node-status.ts";
 import { ownVersion } from "./admin/version.ts";
 import { NodeBook } from "./cluster/node-book.ts";
 import { ReplicaKeeper } from "./cluster/replica-keeper.ts";
+import { keepRules } from "./cluster/rules-keeper.ts";
+import type { RulesKeeperParts } from "./cluster/rules-keeper.ts";
+import { SlowLeaderWatch } from "./cluster/slow-leader.ts";
 import type { ServingCalls } from "./cluster/serving-calls.ts";
 import type { OpenDrives } from "./drives.ts";
 import { Engine } from "./engine/engine.ts";
@@ -43,6 +46,7 @@ export interface ServiceParts {
   readonly logger: Logger;
   /** Whether another node answers. */
   readonly isUp: (node: number) => boolean;
+  readonly rulesVersionOf: RulesKeeperParts["rulesVersionOf"];
   /** Null without certificates. */
   readonly trust: () => NodeTrust | null;
   /** Why the node cannot go on; null while it can. */
@@ -85,6 +89,11 @@ export async function openService(parts: ServiceParts, { startedMs, ...options }
   const keeper = new ReplicaKeeper({ ...parts, isLost, packNow: () => engine.packer.hurry() });
   keeper.start();
   atStop("changes of replicas", () => keeper.close());
+  const rules = keepRules({ ...parts, shards: engine.shards });
+  atStop("the change of the rules", () => rules.close());
+  const pace = new SlowLeaderWatch(parts);
+  pace.start();
+  atStop("the watch over the log", () => pace.close());
   const reports = new NodeReports({ table: engine.table, self, ownReport: upkeep.ownReport, calls: nodeCalls, clock, logger });
   atStop("reports of nodes", () => reports.close());
   const turns = new Serial();

@@ -179,6 +179,7 @@ export const superblocks: Arbitrary<Superblock> = fc.record({
   nextInodeCount: safe,
   nextSegment: safe,
   mapEpoch: safe,
+  rulesVersion: safe,
   nodes: fc.array(nodes),
   drives: fc.array(drives),
 });
@@ -348,6 +349,7 @@ export const commands: Arbitrary<Command> = fc.oneof(
     sizeBytes: fc.option(fc.nat(Number.MAX_SAFE_INTEGER - 1), { nil: null }),
   }),
   fc.record({ type: fc.constant("setDrive" as const), drive: drives }),
+  fc.record({ type: fc.constant("raiseRules" as const), version: fc.nat(1) }),
   fc.record({ type: fc.constant("setNode" as const), node: nodes }),
   fc.record({ type: fc.constant("changeTrust" as const), nowSec: safe, change: trustChanges }),
   fc.record({

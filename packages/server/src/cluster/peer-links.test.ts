@@ -24,6 +24,7 @@ async function node(transport: MemoryTransport, number: number, cluster = cluste
   const address = { host: `n${number}`, port: 1 };
   const links = new PeerLinks({ transport, pool, clock: systemClock(), logger: silentLogger }, () => ({
     clusterId: cluster,
+    rulesVersion: 1,
     number,
     address: `n${number}:1`,
   }));

@@ -39,7 +39,8 @@ export class PeerLinks implements Peers {
   readonly #parts: PeerLinksParts;
   readonly #self: () => PeerHello;
   readonly #links: Map<PeerId, PeerLink> = new Map();
-  readonly #incoming: Set<Connection> = new Set();
+  /** The hello of each stream is null until it has come. */
+  readonly #incoming: Map<Connection, PeerHello | null> = new Map();
   events: PeerEvents = { onBatch: () => undefined, onLink: () => undefined };
 
   /** `self`: what this node says about itself. */
@@ -77,6 +78,11 @@ export class PeerLinks implements Peers {
     return this.#links.get(peer)?.address ?? null;
   }
 
+  /** Returns the newest rules that a node knows, or 0 while the node is not connected. */
+  rulesVersionOf(peer: PeerId): number {
+    return [...this.#incoming.values(), this.#self()].findLast((hello) => hello?.number === peer)?.rulesVersion ?? 0;
+  }
+
   send(to: PeerId, batch: readonly PeerItem[]): void {
     this.#links.get(to)?.send(batch);
   }
@@ -84,13 +90,13 @@ export class PeerLinks implements Peers {
   /** A stream from another node. */
   accept(connection: Connection): void {
     let from: PeerId | null = null;
-    this.#incoming.add(connection);
+    this.#incoming.set(connection, null);
     connection.onClosed = () => this.#incoming.delete(connection);
     connection.onFrames = (frames) => {
       try {
         for (const frame of frames) {
           const bytes = this.#take(frame);
-          if (from === null) from = this.#greeted(decodePeerHello(bytes));
+          if (from === null) from = this.#greeted(connection, decodePeerHello(bytes));
           else this.events.onBatch(from, decodePeerBatch(bytes));
         }
       } catch (reason) {
@@ -110,11 +116,14 @@ export class PeerLinks implements Peers {
     return bytes;
   }
 
-  #greeted({ clusterId, number, address }: PeerHello): PeerId {
+  #greeted(connection: Connection, hello: PeerHello): PeerId {
+    const { clusterId, number, address } = hello;
     const { clusterId: own } = this.#self();
     if (clusterId !== own)
       throw new CfsError("INVALID", `node ${number} at ${address} belongs to cluster ${clusterId}, and this node to ${own}`);
+    this.#incoming.set(connection, hello);
     this.connect(number, address);
+    this.#links.get(number)?.retryNow();
     return number;
   }
 
@@ -126,7 +135,7 @@ export class PeerLinks implements Peers {
 
   async close(): Promise<void> {
     await Promise.all([...this.#links.values()].map((link) => link.close()));
-    await Promise.all([...this.#incoming].map((connection) => connection.close()));
+    await Promise.all([...this.#incoming.keys()].map((connection) => connection.close()));
   }
 }
 
@@ -162,6 +171,11 @@ class PeerLink {
       if (!(reason instanceof CfsError)) throw reason;
       this.#connection = null;
     }
+  }
+
+  /** The node has just connected to this one, so it runs again. */
+  retryNow(): void {
+    this.#endPause();
   }
 
   async #run(): Promise<void> {

@@ -36,6 +36,8 @@ export interface ServingParts<Service extends Served> {
 }
 
 const lookAgainMs = 1_000;
+/** A proposal fails with these when its shard gets another leader. */
+const leadershipCodes: readonly string[] = ["AGAIN", "TIMED_OUT"];
 
 export class Serving<Service extends Served> {
   readonly #parts: ServingParts<Service>;
@@ -95,7 +97,7 @@ export class Serving<Service extends Served> {
     } catch (reason) {
       if (this.#isClosed) return false;
       // Another node leads by now. Else nobody but this node can say what is wrong.
-      if (replicas.leader === replicas.self && CfsError.from(reason).code !== "AGAIN") throw reason;
+      if (replicas.leader === replicas.self && !leadershipCodes.includes(CfsError.from(reason).code)) throw reason;
       logger.info("this node does not serve yet", { reason: CfsError.from(reason).message });
       return false;
     }

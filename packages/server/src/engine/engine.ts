@@ -24,6 +24,7 @@ import type { OperationFigures } from "./operation-figures.ts";
 import { PackQueue } from "./pack/pack-queue.ts";
 import { payloadPool } from "./payload-pool.ts";
 import { Packer } from "./pack/packer.ts";
+import { PatientReader } from "./patient-reader.ts";
 import { ReadPath } from "./read-path.ts";
 import { ReadPlanner } from "./read-planner.ts";
 import type { ReadPlannerParts } from "./read-planner.ts";
@@ -137,7 +138,8 @@ export class Engine {
     const packerOfBytes = new NativePacker(pool, clusterId);
     this.packQueue = new PackQueue(shards.list.length);
     this.reads = new ReadPath({ shards, store, packer: packerOfBytes, pool });
-    this.writer = new SegmentWriter({ packer: packerOfBytes, store, pool, nextSegment: segmentNumbers(shards) });
+    const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
+    this.writer = new SegmentWriter({ packer: packerOfBytes, store, pool, nextSegment: segmentNumbers(shards), isNodeAway });
     const availableBytes = (): number => capacity.availableBytes;
     const logBytes = (): number => log.totalBytes;
     this.packer = new Packer({ shards, logBytes, queue: this.packQueue, writer: this.writer, availableBytes, clock, logger });
@@ -161,8 +163,8 @@ export class Engine {
       random: parts.random,
       shards: shards.logs,
       sharing,
-      reader: this.reads,
       planner: new ReadPlanner({ shards, store, ...parts.directReads }),
+      reader: new PatientReader({ reader: this.reads, isNodeAway: () => !this.#isClosed && others.isAnyAway, clock }),
       writer: this.writer,
       space: capacity,
       pool: payloadPool(pool),

@@ -9,6 +9,7 @@ import type { PeerItem } from "@cfs/replication";
 import { FileGroupLog, MemoryIo, seededRandom } from "@cfs/storage";
 import { afterEach, expect, test, vi } from "vitest";
 import { firstGroup, Replicas } from "./replicas.ts";
+import { Shards } from "./shards.ts";
 
 const shardCount = 3;
 const patience = { timeout: 20_000, interval: 20 };
@@ -103,4 +104,38 @@ test("a node that is about to stop hands over at once", async () => {
   await first.handOver([1, 2, 3]);
   expect(first.driver.status(firstGroup).role).toBe("follower");
   await Promise.any([second, third].map((node) => vi.waitFor(() => node.lead(), patience)));
+}, 60_000);
+
+const openShards = (replicas: Replicas): Promise<Shards> =>
+  Shards.open({ replicas, clock: systemClock(), random: seededRandom(1), logger: silentLogger });
+const command = { type: "refuse", errno: 5 } as const;
+
+test("work of an earlier leadership proposes nothing when the node leads again", async () => {
+  const [first] = await threeNodes();
+  const shards = await openShards(first);
+  first.driver.transferLeadership(3, 2);
+  await shards.leadership.over;
+  await first.lead();
+  await expect(shards.first.run(command)).rejects.toThrow("has lost the leadership");
+  await shards.close();
+}, 60_000);
+
+test("a new leader gets a shard in which it is behind, and only the payload that was committed", async () => {
+  const [first, second, third] = await threeNodes();
+  const before = await openShards(first);
+  net.cut.add(3);
+  const proposal = { clientId: null, seq: 0, seqCount: 0, command, payload: Buffer.from("bytes") };
+  const { index } = (await before.list[1]?.propose(proposal)) ?? expect.unreachable("there are three shards");
+  const { term } = first.driver.status(2);
+  net.cut.add(1).delete(3);
+  await vi.waitFor(() => {
+    if (third.leader !== 3) third.driver.steer(firstGroup, (raft) => raft.nominate(3));
+    expect(third.leader).toBe(3);
+  }, patience);
+  const after = await openShards(third);
+  const shard = after.list[1] ?? expect.unreachable("there are three shards");
+  shard.fetchPayload = (wanted, wantedTerm) => second.driver.readPayload(2, wanted, wantedTerm);
+  expect(Buffer.from(await shard.readPayload(index)).toString()).toBe("bytes");
+  expect(shard.machine.payloadTerm(index)).toBe(term);
+  await Promise.all([before.close(), after.close()]);
 }, 60_000);

@@ -47,6 +47,8 @@ export interface SegmentWriterParts {
   readonly pool: BufferPool;
   /** Allots a segment number that was never used, of the shard that has the inode. */
   readonly nextSegment: (ino: InodeNumber) => SegmentId;
+  /** A node does not answer, in a cluster that promises to survive the loss of a node. */
+  readonly isNodeAway: () => boolean;
 }
 
 export class SegmentWriter {
@@ -67,16 +69,22 @@ export class SegmentWriter {
   }
 
   /**
-   * Stores the pieces, of files of one shard; when drives fail meanwhile, once more with the layout
-   * that the rest allows.
+   * Stores pieces of files of one shard. When drives fail meanwhile, it tries again with the layout
+   * that the others allow. Fails with UNREACHABLE when too few nodes answer for a safe segment.
    */
   async write(pieces: readonly Piece[]): Promise<StoredSegment> {
+    const { store, isNodeAway } = this.#parts;
     for (let attempt = 1; ; attempt++) {
-      const { planner } = this.#parts.store;
+      const [planner, wasAway] = [store.planner, isNodeAway()];
       try {
-        return await this.#write(pieces, attempt <= impatientAttemptsMax);
+        if (wasAway && new Set(planner.writable.map(({ node }) => node)).size < 2) throw tooFewNodes();
+        const stored = await this.#write(pieces, attempt <= impatientAttemptsMax);
+        if ((wasAway || isNodeAway()) && store.planner.tolerance(stored.segment).nodes < 1) throw tooFewNodes();
+        return stored;
       } catch (reason) {
-        if (attempt >= attemptsMax || this.#parts.store.planner === planner) throw reason;
+        if (attempt < attemptsMax && store.planner !== planner) continue;
+        const { code, text } = CfsError.from(reason);
+        throw code !== "NO_SPACE" && (wasAway || isNodeAway()) ? new CfsError("UNREACHABLE", text, { cause: reason }) : reason;
       }
     }
   }
@@ -112,4 +120,8 @@ export class SegmentWriter {
       pool.give(packed.fragments);
     }
   }
+}
+
+function tooFewNodes(): CfsError {
+  return new CfsError("UNREACHABLE", "too few nodes answer for a segment that survives the loss of one of them");
 }

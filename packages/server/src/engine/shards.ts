@@ -61,7 +61,7 @@ export class Shards {
     const { replicas, clock } = parts;
     const leadership = await replicas.lead();
     const { driver } = replicas;
-    const list = replicas.groups.map((id) => new Shard(id, { driver, clock, machine: replicas.machine(id) }));
+    const list = replicas.groups.map((id) => new Shard(id, { driver, clock, leadership, machine: replicas.machine(id) }));
     const shards = new Shards(leadership, list, parts, options);
     try {
       await Promise.all(shards.transactions.map((transactions) => transactions.settle()));

@@ -72,6 +72,22 @@ async function isFreed({ engine, io }: EngineBed, place: FragmentPlace): Promise
   }
 }
 
+test("a node that reaches no other stores no segment, and its reads wait", async () => {
+  await using cluster = await Cluster.start(3, 600_000);
+  const { bed, others } = cluster;
+  vi.spyOn(bed.replicas, "voters", "get").mockReturnValue([1, 2, 3]);
+  await cluster.write(1);
+  const [ino, bytes] = [...bed.files][0] ?? expect.unreachable("there is a file");
+  const client = await bed.connect();
+  for (const { transport, address } of others) (transport as MemoryTransport).cut(address);
+  await expect(cluster.write(1)).rejects.toMatchObject({ code: "UNREACHABLE" });
+  const attempts = vi.spyOn(bed.engine.reads, "read");
+  const reading = client.read(ino, 0, bytes.length);
+  await Promise.race([reading, vi.waitFor(() => expect(attempts.mock.calls.length).toBeGreaterThan(1), soon)]);
+  for (const { transport, address } of others) (transport as MemoryTransport).heal(address);
+  expect(Buffer.concat((await reading).parts).equals(bytes)).toBe(true);
+}, 60_000);
+
 test("any of three nodes can be lost, and what is written meanwhile is safe as well", async () => {
   await using cluster = await Cluster.start(3, 600_000);
   const { bed, others } = cluster;

@@ -8,6 +8,7 @@ import type { DriveRecord } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
 import type { DrivePresence, SegmentStore } from "@cfs/storage";
 import type { DriveRoom } from "../engine/capacity.ts";
+import { waitAtMost } from "../wait-at-most.ts";
 import type { NodeLinkOptions, NodeLinkParts } from "./node-link.ts";
 import type { RemoteDrive } from "./remote-drive.ts";
 import { RemoteNode } from "./remote-node.ts";
@@ -28,6 +29,8 @@ export interface OtherNodesOptions extends Omit<NodeLinkOptions, "node"> {
   readonly graceMs?: number;
 }
 
+const stragglerMs = 250;
+
 export class OtherNodes {
   readonly #parts: OtherNodesParts;
   readonly #options: OtherNodesOptions;
@@ -43,6 +46,13 @@ export class OtherNodes {
     this.#options = options;
     const links = (): readonly RemoteNode["link"][] => [...this.#nodes.values()].map(({ link }) => link);
     this.payloads = new RemotePayloads({ links, crc32c: parts.crc32c });
+  }
+
+  /** A node does not answer, and its grace time is not over. */
+  get isAnyAway(): boolean {
+    for (const { link, drives } of this.#nodes.values())
+      if (!link.isOpen && drives.some(({ presence }) => presence === "away")) return true;
+    return false;
   }
 
   get list(): readonly RemoteNode[] {
@@ -66,12 +76,24 @@ export class OtherNodes {
       const isKnown = node.drives.some(({ driveId }) => driveId === record.id);
       if (!isKnown) this.#parts.segments.addDrive(node.add(record, this.#isFollowing));
     }
+    const isStart = !this.#isFollowing;
     this.#isFollowing = true;
     for (const node of this.list.filter(({ drives }) => drives.length === 0)) {
       this.#nodes.delete(node.node);
       opening.push(node.close());
     }
-    await Promise.all(opening);
+    await (isStart ? this.#waitForMost(opening) : Promise.all(opening));
+  }
+
+  /** A fail-over does not wait for the node that has caused it. */
+  async #waitForMost(opening: readonly Promise<void>[]): Promise<void> {
+    const most = Promise.withResolvers<void>();
+    const count = (): void => {
+      if (2 * this.list.filter(({ link }) => link.isOpen).length >= opening.length) most.resolve();
+    };
+    const all = Promise.all(opening.map((one) => one.then(count)));
+    await Promise.race([all, most.promise]);
+    await waitAtMost(this.#parts.clock, stragglerMs, all);
   }
 
   #remove({ node, id, index }: DriveRecord): void {

@@ -1,5 +1,6 @@
 /** Which server a mount tries, while servers come and go. */
 import { CfsError } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
 import { addressText } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
 import { expect, test } from "vitest";
@@ -23,7 +24,7 @@ async function tried(servers: ServerAddresses, ...up: readonly number[]): Promis
 }
 
 test("a mount goes where it is sent, and past servers that are away", async () => {
-  const servers = new ServerAddresses([at(1), at(2)]);
+  const servers = new ServerAddresses([at(1), at(2)], new ManualClock());
   expect(await tried(servers, 2)).toBe("1 2");
   servers.learn("n:3", ["n:1", "n:2", "n:3"]);
   expect(await tried(servers, 3)).toBe("3");
@@ -35,7 +36,18 @@ test("a mount goes where it is sent, and past servers that are away", async () =
 });
 
 test("what the mount was told stays, also when nobody names it any more", async () => {
-  const servers = new ServerAddresses([at(1)]);
+  const servers = new ServerAddresses([at(1)], new ManualClock());
   servers.learn("n:2", ["n:2"]);
   expect(await tried(servers, 1)).toBe("2 1");
+});
+
+test("a silent server does not hold up the next one, and its late connection is closed", async () => {
+  const clock = new ManualClock();
+  const [late, closed] = [Promise.withResolvers<Connection>(), Promise.withResolvers<void>()];
+  const second = {} as Connection;
+  const connecting = new ServerAddresses([at(1), at(2)], clock).connect(async ({ port }) => (port === 1 ? late.promise : second));
+  clock.advance(250);
+  expect(await connecting).toBe(second);
+  late.resolve({ close: async () => closed.resolve() } as Connection);
+  await closed.promise;
 });

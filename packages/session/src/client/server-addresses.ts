@@ -3,6 +3,7 @@
  * others when that is lost.
  */
 import { CfsError } from "@cfs/core";
+import type { Clock } from "@cfs/core";
 import { addressOf, addressText } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
 
@@ -15,15 +16,22 @@ export function servedElsewhere(serving: string): CfsError {
   return new CfsError("AGAIN", where);
 }
 
+/** A server that has not answered for so long does not hold up the attempt at the next one. */
+const headStartMs = 250;
+
 export class ServerAddresses {
   /** As the mount was told, and what servers have said since. */
   readonly #told: readonly Address[];
+  readonly #clock: Pick<Clock, "after">;
   #all: readonly Address[];
   /** The one to try first. */
   #next: string;
+  /** Each redirect in a row extends the head start, or a distant server could never be reached. */
+  #redirectCount = 0;
 
   /** At least one. */
-  constructor(told: readonly Address[]) {
+  constructor(told: readonly Address[], clock: Pick<Clock, "after">) {
+    this.#clock = clock;
     this.#told = told;
     this.#all = told;
     this.#next = told.map(addressText)[0] ?? "";
@@ -34,6 +42,7 @@ export class ServerAddresses {
     const known = new Map([...all.map(addressOf), ...this.#told].map((address) => [addressText(address), address]));
     if (serving !== "") known.set(serving, addressOf(serving));
     this.#all = [...known.values()];
+    this.#redirectCount = serving === "" ? 0 : this.#redirectCount + 1;
     this.#next = serving === "" ? this.#after(this.#next) : serving;
   }
 
@@ -48,17 +57,39 @@ export class ServerAddresses {
     const begin = this.#next;
     const first = this.#all.findIndex((address) => addressText(address) === begin);
     const order = [...this.#all.slice(Math.max(0, first)), ...this.#all.slice(0, Math.max(0, first))];
-    let failure: unknown = null;
+    const attempts: Promise<Connection>[] = [];
+    let isOver = false;
+    const attempt = async (address: Address): Promise<Connection> => {
+      const connection = await connectTo(address);
+      if (isOver) return closeSurplus(connection);
+      isOver = true;
+      this.#next = addressText(address);
+      return connection;
+    };
+    let goOn = (): void => undefined;
     for (const address of order) {
-      try {
-        const connection = await connectTo(address);
-        this.#next = addressText(address);
-        return connection;
-      } catch (reason) {
-        failure ??= reason;
-        if (CfsError.from(reason).code === "INTERRUPTED") break;
-      }
+      if (isOver) break;
+      const turn = Promise.withResolvers<void>();
+      goOn = turn.resolve;
+      const cancel = this.#clock.after(headStartMs * (1 + this.#redirectCount), turn.resolve);
+      const connecting = attempt(address);
+      attempts.push(connecting);
+      connecting.then(
+        () => goOn(),
+        () => turn.resolve(),
+      );
+      await turn.promise;
+      cancel();
     }
-    throw failure;
+    return Promise.any(attempts).catch((reason: unknown) => {
+      throw CfsError.from((reason as AggregateError).errors[0]);
+    });
   }
+}
+
+async function closeSurplus(connection: Connection): Promise<never> {
+  connection.onFrames = () => undefined;
+  connection.onClosed = () => undefined;
+  await connection.close();
+  throw new CfsError("INTERRUPTED", "another server has answered first");
 }

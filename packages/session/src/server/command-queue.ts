@@ -9,7 +9,7 @@
  * Invariants: the sequence numbers that reach the logs have no gap, so a command that is rejected
  * here leaves an entry that says so; payload memory is given back exactly once.
  */
-import { CfsError, Fifo } from "@cfs/core";
+import { CfsError, errnoByCode, Fifo } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { homeShardOf, isDivisible, mayNeedOthers } from "@cfs/namespace";
 import type { ClientCommand, Command, Write } from "@cfs/namespace";
@@ -111,8 +111,9 @@ export class CommandQueue {
     this.#work();
   }
 
-  /** Runs `answer` when everything that came before has been applied. */
-  request(answer: () => void): void {
+  /** Runs `work` when everything that came before has been applied, and never if some is lost. */
+  request(work: () => void): void {
+    const answer = (): void => (this.#isAnyLost ? undefined : work());
     if (this.#items.length === 0 && !this.#working) return this.#whenApplied(answer);
     this.#sealLast();
     this.#items.push({ kind: "request", answer });
@@ -269,17 +270,21 @@ export class CommandQueue {
     const sent: Sent = { seq, state: "sent" };
     this.#sent.push(sent);
     const seqCount = this.#countFor(log, seq);
+    const lost = (reason: unknown): void => {
+      if (payload) this.#giveBack(payload);
+      this.#settled(sent, "lost");
+      if (!this.#isClosed) this.#events.onFailed(CfsError.from(reason));
+    };
     const settled = ({ index, outcome }: Committed): void => {
+      // A command that has not used its number is not rejected: the client has to send it again.
+      if (outcome.errno === errnoByCode.AGAIN && (log.state.session(this.#clientId)?.seq ?? 0) < seq)
+        return lost(new CfsError("AGAIN", `the log did not take command ${seq}`));
       if (payload) this.#giveBack(payload);
       if (outcome.errno !== 0) onErrno(outcome.errno);
       else onDone?.(index);
       this.#settled(sent, "applied");
     };
-    log.propose({ seq, seqCount, command, clientId: this.#clientId, payload }).then(settled, (reason: unknown) => {
-      if (payload) this.#giveBack(payload);
-      this.#settled(sent, "lost");
-      if (!this.#isClosed) this.#events.onFailed(CfsError.from(reason));
-    });
+    log.propose({ seq, seqCount, command, clientId: this.#clientId, payload }).then(settled, lost);
   }
 
   /**

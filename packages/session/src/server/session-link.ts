@@ -77,6 +77,8 @@ export class SessionLink {
   readonly #settled: PromiseWithResolvers<void> = Promise.withResolvers<void>();
   #isPaused = false;
   isEnded = false;
+  /** All commands up to this one are applied. */
+  durableSeq = 0;
   /** When the client said something last, on the monotonic clock. */
   heardMs: number;
   #ending: Promise<void> = Promise.resolve();
@@ -284,6 +286,7 @@ export class SessionLink {
   }
 
   #durable(seq: number): void {
+    this.durableSeq = seq;
     const { figures, clock, space } = this.#parts;
     if (this.#timedSeq !== 0 && seq >= this.#timedSeq) {
       figures.commit.observeMs(clock.monotonicMs() - this.#timedMs);

@@ -66,6 +66,8 @@ interface ActiveSession {
   /** Sent to the client, which has not yet said that it got them: sent again when it comes back. */
   rejections: Rejected[];
   link: SessionLink | null;
+  /** All commands up to this one were applied when its last connection ended. */
+  durableSeq: number;
   /** When it lost its connection; 0 while it has one. */
   awaySinceMs: number;
 }
@@ -179,9 +181,10 @@ export class SessionServer {
     this.#reported.clear();
     const rejections = (before?.rejections ?? []).filter(({ seq }) => seq > hello.durableSeq);
     const sinceMs = before?.sinceMs ?? clock.monotonicMs();
-    this.#active.set(clientId, { clientId, hello, sinceMs, rejections, link, awaySinceMs: 0 });
+    const seq = this.#lastSeq(hello, before?.durableSeq ?? 0);
+    this.#active.set(clientId, { clientId, hello, sinceMs, rejections, link, durableSeq: seq, awaySinceMs: 0 });
     this.#watches.start();
-    return { seq: this.#lastSeq(hello, before !== undefined), rejections, servers: this.#servers };
+    return { seq, rejections, servers: this.#servers };
   }
 
   /** The first shard gets the session last, and loses it first: then the others have it too. */
@@ -201,14 +204,13 @@ export class SessionServer {
   }
 
   /**
-   * The last command of the client that counts, with all before it. `isHere`: everything that came
-   * from it has been applied. After a crash shards can have lost different ones, so the client
-   * sends all again that it has not seen acknowledged, and each shard skips what it has.
+   * Returns the last command of the client that is applied together with all before it. One shard
+   * can lack a command while another has a later one, so the highest number of the shards proves
+   * nothing. The client sends the rest again, and each shard skips what it has.
    */
-  #lastSeq({ clientId, durableSeq }: Hello, isHere: boolean): number {
+  #lastSeq({ clientId, durableSeq }: Hello, appliedSeq: number): number {
     const { list } = this.#parts.shards;
-    if (list.length > 1 && !isHere) return durableSeq;
-    return Math.max(...list.map(({ state }) => state.session(clientId)?.seq ?? 0));
+    return list.length > 1 ? Math.max(durableSeq, appliedSeq) : (list[0]?.state.session(clientId)?.seq ?? 0);
   }
 
   /**
@@ -237,6 +239,7 @@ export class SessionServer {
     const active = this.#activeOf(link);
     if (active === null) return;
     active.link = null;
+    active.durableSeq = Math.max(active.durableSeq, link.durableSeq);
     if (isGoodbye) this.#expire(active);
     else active.awaySinceMs = this.#parts.clock.monotonicMs();
   }

@@ -116,6 +116,10 @@ export class WriteGroups {
   }
 }
 
-function orError(stored: Promise<StoredSegment>): Promise<StoredSegment | CfsError> {
-  return stored.catch((reason: unknown) => CfsError.from(reason));
+/** Writes go through the log while too few nodes answer: the log waits until it has its copies. */
+function orError(stored: Promise<StoredSegment>): Promise<PlacedWrites["stored"]> {
+  return stored.catch((reason: unknown) => {
+    const error = CfsError.from(reason);
+    return error.code === "UNREACHABLE" ? null : error;
+  });
 }

@@ -38,6 +38,7 @@ export interface PackerParts {
 
 /** Wait before a failed attempt is made again, milliseconds. */
 const retryMs = 2_000;
+const retryStepMs = 100;
 
 type LogSource = ExtentSource & { readonly kind: "log" };
 
@@ -149,9 +150,9 @@ export class Packer {
       }
     } catch (reason) {
       queue.putBack(items);
-      await new Promise<void>((resolve) => {
-        this.#parts.clock.after(retryMs, resolve);
-      });
+      // A close does not wait for the whole pause: this node may have to serve again.
+      for (let waitedMs = 0; waitedMs < retryMs && !this.#isClosed; waitedMs += retryStepMs)
+        await new Promise<void>((resolve) => void this.#parts.clock.after(retryStepMs, resolve));
       throw reason;
     }
   }

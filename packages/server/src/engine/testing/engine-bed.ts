@@ -151,6 +151,10 @@ export class EngineBed implements AsyncDisposable {
     return client;
   }
 
+  get replicas(): Replicas {
+    return this.#node.replicas;
+  }
+
   /** All connections break, and there are no new ones until `heal`. */
   cut(): void {
     this.#transport.cut(address);

@@ -1,0 +1,20 @@
+/**
+ * The version of the rules by which commands change the state.
+ *
+ * Nodes of different releases apply the same log, and must get the same state. So a release that
+ * changes the effect of a command, or adds one, raises `rulesVersionMax`. It keeps the old
+ * behaviour while `rulesVersion` in the superblock is lower. The command `raiseRules` switches all
+ * replicas of a shard at the same entry.
+ */
+import { CfsError } from "@cfs/core";
+
+/** This release knows all rules from version 1 up to this one. */
+export const rulesVersionMax: number = 1;
+
+/** A node must stop rather than apply a log by other rules than its peers. */
+export function mustKnowRules(version: number): void {
+  if (version <= rulesVersionMax) return;
+  throw new CfsError("NOT_SUPPORTED", `the file system uses rules version ${version}, and this release knows only ${rulesVersionMax}`, {
+    details: { next: "install the release of cfs that the other servers run" },
+  });
+}
