@@ -48,6 +48,9 @@ const needs = [
   { apt: "rsync", for: "test", found: () => onPath("rsync") },
   { apt: "sqlite3", for: "test", found: () => onPath("sqlite3") },
   { apt: "fio", for: "test", found: () => onPath("fio") },
+  { apt: "iproute2", for: "test", found: () => onPath("ip") },
+  { apt: "nftables", for: "test", found: () => onPath("nft") },
+  { apt: "libfaketime", for: "test", found: () => hasLibrary("faketime/libfaketimeMT.so.1") },
   { apt: "strace", for: "test", found: () => onPath("strace") },
 ];
 

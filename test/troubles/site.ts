@@ -1,0 +1,177 @@
+/**
+ * A cluster as an operator installs it: each server and each mount has a host and a certificate of
+ * its own, and all connections use TLS.
+ *
+ * The site reads from the logs who serves and who votes. That works in every partition, and it
+ * starts no process while a test measures.
+ */
+import { spawnSync } from "node:child_process";
+import { chmodSync, cpSync, mkdirSync, mkdtempSync, readdirSync, realpathSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import { Janitor, programArguments, run, tail, testbedVariable, TestDrive } from "@cfs/testkit";
+import type { CommandResult, DriveKind } from "@cfs/testkit";
+import { isLong, whySkipped } from "../settings.ts";
+import { Network } from "./network.ts";
+import type { Host } from "./network.ts";
+import { Server } from "./server.ts";
+
+export const testTimeoutMs: number = isLong ? 3_600_000 : 600_000;
+/** A test fails when the cluster needs longer for one step. It is generous for loaded machines. */
+const patienceMs = 90_000;
+const driveBytes = 8 * 2 ** 30;
+
+export function isSkipped(): boolean {
+  const { status } = spawnSync("unshare", ["--net", "nft", "add table ip faults"]);
+  if (status !== 0) console.warn("a cluster in trouble is not tested: that needs root, network namespaces and nft");
+  return status !== 0 || whySkipped("a cluster in trouble") !== null;
+}
+
+export interface Mount {
+  readonly host: Host;
+  readonly path: string;
+  /** Mounts again, so that nothing is cached. */
+  remount(): Promise<void>;
+}
+
+export class Site {
+  readonly base: string;
+  readonly network: Network;
+  readonly servers: Server[] = [];
+  driveKind: DriveKind = "directory";
+  /** New servers get these flags. */
+  flags: readonly string[] = [];
+
+  constructor(base: string, network: Network) {
+    this.base = base;
+    this.network = network;
+  }
+
+  #environmentOf({ address }: Host): NodeJS.ProcessEnv {
+    const home = join(this.base, `home-${address}`);
+    mkdirSync(home);
+    return { ...environmentOf(this.base), HOME: home };
+  }
+
+  async #newServer(): Promise<Server> {
+    const host = await this.network.addHost();
+    return new Server(
+      host,
+      await TestDrive.make(this.base, `server-${host.address}`, this.driveKind, driveBytes),
+      this.#environmentOf(host),
+    );
+  }
+
+  /** Runs a command on the first host, where `cfs server init` has left the admin's certificate. */
+  admin<Result>(...args: string[]): Promise<Result> {
+    return (this.servers[0] as Server).cfs(...args);
+  }
+
+  async #token(...flags: string[]): Promise<string> {
+    return (await this.admin<{ token: string }>("admin", "token", "create", ...flags)).token;
+  }
+
+  /** Adds servers until there are so many. They join at the same time. */
+  async growTo(count: number): Promise<void> {
+    if (this.servers.length === 0) {
+      const first = await this.#newServer();
+      await first.start(["init", ...this.flags]);
+      this.servers.push(first);
+    }
+    const add = async (): Promise<void> => {
+      const server = await this.#newServer();
+      await server.start(["join", ...this.flags, "--seed", this.serving.address, "--token", await this.#token("--node")]);
+      this.servers.push(server);
+    };
+    await Promise.all(Array.from({ length: count - this.servers.length }, add));
+    if (count > 1) await this.settled();
+  }
+
+  async mount(): Promise<Mount> {
+    const host = await this.network.addHost();
+    const environment = this.#environmentOf(host);
+    const path = join(this.base, `mount-${host.address}`);
+    const cfs = (...args: string[]): Promise<string> => host.must([process.execPath, ...programArguments([...args, path])], environment);
+    mkdirSync(path);
+    await cfs("mount", "--log", `${path}.log`, "--token", await this.#token("--client", "--grant", "root"));
+    const remount = async (): Promise<void> => {
+      await cfs("umount");
+      await cfs("mount", "--log", `${path}.log`, "--server", this.servers.map(({ address }) => address).join());
+    };
+    return { host, path, remount };
+  }
+
+  /** The server that began to serve last. */
+  get serving(): Server {
+    const termOf = (server: Server): number => Number(server.logged("this node serves").at(-1)?.["term"] ?? 0);
+    return this.servers.reduce((one, other) => (termOf(other) > termOf(one) ? other : one));
+  }
+
+  #reported(field: "voters" | "up"): readonly Server[] {
+    const numbers = String(this.serving.logged("all shards have their replicas").at(-1)?.[field]).split(",");
+    return this.servers.filter(({ number }) => numbers.includes(String(number)));
+  }
+
+  /** The voters that do not serve. */
+  get followers(): readonly Server[] {
+    const { serving } = this;
+    return this.#reported("voters").filter((server) => server !== serving);
+  }
+
+  /** Waits until the node that serves reaches all servers that run, and no replica has to move. */
+  settled(): Promise<void> {
+    return this.until("all shards have their replicas", () => {
+      const up = this.#reported("up");
+      return this.servers.every((server) => server.isRunning === up.includes(server));
+    });
+  }
+
+  async until(what: string, isSo: () => boolean | Promise<boolean>): Promise<void> {
+    for (const untilMs = performance.now() + patienceMs; !(await isSo()); await setTimeout(100)) {
+      this.checkServers();
+      if (performance.now() > untilMs) throw new Error(`this did not happen within ${patienceMs / 1000} s: ${what}`);
+    }
+  }
+
+  checkServers(): void {
+    for (const { hasCrashed, address } of this.servers) if (hasCrashed) throw new Error(`${address} has ended by itself`);
+  }
+
+  run(file: string, args: readonly string[]): Promise<CommandResult> {
+    return run(file, args, { env: environmentOf(this.base), cwd: this.base, timeoutMs: testTimeoutMs });
+  }
+
+  async must(file: string, ...args: string[]): Promise<string> {
+    const { code, stdout, stderr } = await this.run(file, args);
+    if (code !== 0) throw new Error(`${file} ${args.join(" ")} ended with ${code}: ${stderr}`);
+    return stdout;
+  }
+}
+
+function environmentOf(base: string): NodeJS.ProcessEnv {
+  return { ...process.env, [testbedVariable]: base };
+}
+
+/**
+ * Gives an empty site to `body`, and removes it afterwards. A failure shows the ends of the logs.
+ */
+export async function withSite(body: (site: Site) => Promise<void>): Promise<void> {
+  const base = realpathSync(mkdtempSync(join(tmpdir(), "cfs-troubles-")));
+  // Some programs act as other users.
+  chmodSync(base, 0o755);
+  const janitor = new Janitor(base);
+  const logs = (): string[] => readdirSync(base).filter((name) => name.endsWith(".log"));
+  try {
+    const site = new Site(base, await Network.start(environmentOf(base)));
+    await body(site);
+    site.checkServers();
+  } catch (reason) {
+    const ends = logs().map((name) => `--- ${name}\n${tail(join(base, name), 15)}`);
+    throw new Error([String(reason), ...ends].join("\n"), { cause: reason });
+  } finally {
+    const kept = process.env["CFS_KEEP_LOGS"];
+    if (kept !== undefined) for (const name of logs()) cpSync(join(base, name), join(kept, name));
+    await janitor.clean();
+  }
+}
