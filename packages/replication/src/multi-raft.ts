@@ -11,6 +11,7 @@
 import { assert, CfsError, SteadyClock } from "@cfs/core";
 import { defaultOptions, isSound, Raft } from "raft-ts";
 import type { Configuration, ConfigurationChange, HeartbeatMessage, Message, ProposeResult } from "raft-ts";
+import { AppendUrgency } from "./append-urgency.ts";
 import { encodeEnvelope } from "./envelope-format.ts";
 import { compactLongest } from "./compact-longest.ts";
 import { standardRules } from "./driver-rules.ts";
@@ -34,6 +35,7 @@ export class MultiRaft<Result> {
   readonly #listener: MultiRaftListener;
   readonly #replicaParts: ReplicaParts<Result>;
   readonly #outbox: Outbox;
+  readonly #urgency: AppendUrgency = new AppendUrgency();
   readonly #turns: Turns<Result>;
   readonly #groups: Map<GroupId, GroupReplica<Result>> = new Map();
   /** Asked for and not open yet. */
@@ -53,7 +55,7 @@ export class MultiRaft<Result> {
     this.#parts = parts;
     this.#options = options;
     this.#listener = listener;
-    this.#outbox = new Outbox(parts.peers);
+    this.#outbox = new Outbox(parts, options.appendWaitMs);
     this.#turns = new Turns({
       log: parts.log,
       clock: parts.clock,
@@ -348,8 +350,8 @@ export class MultiRaft<Result> {
 
   #send(group: GroupId, replica: number, item: PeerItem): void {
     const peer = this.#parts.placement.peerOf(group, replica);
-    if (peer === null) return;
-    this.#outbox.put(peer, item);
+    const facts = { voters: this.#groups.get(group)?.desk.voters ?? [], isWakeful: group === this.#options.wakefulGroup };
+    if (peer !== null) this.#outbox.put(peer, item, this.#urgency.mayWait(item, facts));
   }
 
   #group(group: GroupId): GroupReplica<Result> {
@@ -479,6 +481,7 @@ export class MultiRaft<Result> {
     this.#cancelTick?.();
     this.#cancelTick = null;
     await this.#turns.close();
+    this.#outbox.endWait();
     await this.#reclaim;
     const problems: unknown[] = [];
     const attempt = async (work: () => Promise<void>): Promise<void> => {

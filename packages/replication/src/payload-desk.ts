@@ -108,6 +108,10 @@ export class PayloadDesk {
     return this.#mates;
   }
 
+  get voters(): readonly number[] {
+    return this.#voters;
+  }
+
   get nearBytes(): number {
     return this.#nearBytes;
   }

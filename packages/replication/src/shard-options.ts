@@ -28,6 +28,8 @@ export interface MultiRaftParts<Result> {
 export interface MultiRaftOptions {
   /** A tick of Raft, milliseconds. Default 100. */
   readonly tickMs: number;
+  /** An append that no commit needs waits so long for the next message to its node. Default 0. */
+  readonly appendWaitMs: number;
   /** For every group; `id`, `applied` and `commitGate` are the driver's. */
   readonly raft: Partial<Omit<RaftOptions, "id" | "applied" | "commitGate">>;
   /** A leader with nothing to do for so many ticks sends its group to sleep; 0: never. Default 20. */
@@ -60,6 +62,7 @@ export interface MultiRaftOptions {
 
 export const multiRaftDefaults: MultiRaftOptions = {
   tickMs: 100,
+  appendWaitMs: 0,
   raft: {},
   quiesceTicks: 20,
   wakefulGroup: null,

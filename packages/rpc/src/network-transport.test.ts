@@ -7,6 +7,7 @@ import { connect as connectHttp2, createServer as createHttp2Server, performServ
 import type { ServerHttp2Session, ServerHttp2Stream } from "node:http2";
 import { connect as connectSocket, createServer } from "node:net";
 import type { AddressInfo, Server, Socket } from "node:net";
+import fc from "fast-check";
 import { afterEach, describe, expect, test } from "vitest";
 import { NetworkTransport } from "./network-transport.ts";
 import { limits } from "./limits.ts";
@@ -259,6 +260,31 @@ describe("a peer that sends nonsense", () => {
     const next = await transport.connect(listener.address, { timeoutMs: 5000 });
     await next.close();
     expect(socket.destroyed).toBe(true);
+  });
+
+  test("random frames into an open stream: the server goes on", async () => {
+    const { listener } = await serve();
+    const frame = (type: number, flags: number, id: number, body: Uint8Array): Buffer =>
+      Buffer.from([0, 0, body.length, type, flags, 0, 0, 0, id, ...body]);
+    const fields = [":method POST", ":scheme http", ":authority a", ":path /cfs.v1.Session/Stream", "content-type application/grpc"];
+    const request = Buffer.from(fields.flatMap((field) => [0, ...field.split(" ").flatMap((text) => [text.length, ...Buffer.from(text)])]));
+    const opening = [Buffer.from("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"), frame(4, 0, 0, Buffer.alloc(0)), frame(1, 4, 1, request)];
+    // It announces a payload of 8 KiB, which native code then waits to fill.
+    const payloadHead = Buffer.from([0, 0, 0, 0x20, 11, 0x0a, 0x88, 0x40, 0, 0, 0, 0, 0, 0x20, 0, 0]);
+    const id = fc.constantFrom(0, 1, 1, 1, 2, 3, 5);
+    const anyFrame = fc.oneof(
+      fc.tuple(fc.constant(0), fc.nat(1), fc.constant(1), fc.constant(payloadHead)),
+      fc.tuple(fc.constant(1), fc.constantFrom(0, 4, 5), id, fc.constantFrom(request, Buffer.alloc(0))),
+      fc.tuple(fc.constantFrom(3, 8), fc.constant(0), id, fc.uint8Array({ minLength: 4, maxLength: 4 })),
+      fc.tuple(fc.nat(10), fc.nat(255), id, fc.uint8Array({ maxLength: 12 })),
+    );
+    const survives = fc.asyncProperty(fc.array(anyFrame), async (frames) => {
+      const socket = connectSocket(listener.address).on("error", () => {});
+      socket.resume().end(Buffer.concat([...opening, ...frames.map(([type, flags, stream, body]) => frame(type, flags, stream, body))]));
+      await new Promise((resolve) => socket.once("close", resolve));
+    });
+    await fc.assert(survives, { numRuns: 500 });
+    await expect(transport.connect(listener.address, { timeoutMs: 5000 }).then((next) => next.close())).resolves.toBeUndefined();
   });
 
   test("an unknown method and a browser are refused", async () => {

@@ -286,6 +286,7 @@ function openDriver(
     },
     {
       compactBytes,
+      appendWaitMs: 20,
       nodeCompactBytes: compactBytes,
       compactEntries,
       payloadBytesMax,

@@ -45,6 +45,7 @@ export function drawShardPlan(random: SimRandom): ShardPlan {
       raft,
       quiesceTicks: own.pick([0, 10, 20]),
       compactEntries: own.pick([5, 30, 10_000]),
+      appendWaitMs: base.tickMs / 5,
       mateTicks: own.pick([3, 5]),
       snapshotBytesPerSecond: own.pick([2_000, 64 << 20]),
     },

@@ -1,0 +1,58 @@
+/** Which appends wait, and that they arrive in their order. */
+import { entryKinds } from "raft-ts";
+import { expect, test } from "vitest";
+import { AppendUrgency } from "./append-urgency.ts";
+import { encodeEnvelope } from "./envelope-format.ts";
+import { Outbox } from "./peers.ts";
+import type { PeerItem } from "./peers.ts";
+
+/** Its entry has the index 5. */
+function append(content: "empty" | "command" | "payload", gate = 5, commit = 4): PeerItem {
+  const data = encodeEnvelope({ command: Uint8Array.of(1), payload: content === "payload" ? { sizeBytes: 1, crc: 0 } : null });
+  const entries = content === "empty" ? [] : [{ index: 5, term: 1, kind: entryKinds.command, data }];
+  return {
+    type: "raft",
+    group: 1,
+    gate,
+    held: 0,
+    message: { type: "append", from: 1, to: 2, term: 1, prevIndex: 4, prevTerm: 1, commit, entries },
+  };
+}
+
+test("what a commit needs never waits", () => {
+  const waiting = (gate: number, isForVoter: boolean): string[] =>
+    (["empty", "command", "payload"] as const).filter((one) =>
+      new AppendUrgency().mayWait(append(one, gate), { voters: isForVoter ? [1, 2] : [1], isWakeful: false }),
+    );
+  expect(waiting(4, true)).toEqual(["empty"]);
+  expect(waiting(5, true)).toEqual(["empty", "payload"]);
+  expect(waiting(4, false)).toEqual(["empty", "command", "payload"]);
+});
+
+test("a change of the cluster's tables and its commit reach every node at once", () => {
+  const urgency = new AppendUrgency();
+  const messages = [append("command"), append("empty"), append("empty", 5, 5), append("empty", 6, 6)];
+  expect(messages.map((one) => urgency.mayWait(one, { voters: [1], isWakeful: true }))).toEqual([false, false, false, true]);
+});
+
+test("an item that waits leaves with the next one for its peer, or when its time is over", () => {
+  const sent: string[] = [];
+  const timers: (() => void)[] = [];
+  const after = (_delayMs: number, call: () => void): (() => void) => {
+    timers.push(call);
+    return () => undefined;
+  };
+  const outbox = new Outbox(
+    { peers: { send: (to, batch) => void sent.push(`${to}: ${batch.map(({ group }) => group).join()}`) }, clock: { after } },
+    20,
+  );
+  const item = (group: number): PeerItem => ({ type: "want", group, entries: [] });
+  outbox.put(2, item(1), true);
+  outbox.put(3, item(2), true);
+  outbox.flush();
+  outbox.put(2, item(3));
+  outbox.flush();
+  expect(sent).toEqual(["2: 1,3"]);
+  for (const call of timers) call();
+  expect(sent).toEqual(["2: 1,3", "3: 2"]);
+});

@@ -1,0 +1,33 @@
+/**
+ * Decides which appends may wait for the next message to their node.
+ *
+ * Each message wakes a process, and that costs more than its content. No commit waits for an append
+ * without entries, one for a learner, or one whose payloads a majority has already. Raft takes an
+ * append that waits for a delayed one, so this cannot affect safety.
+ *
+ * Followers use the state of the wakeful group: it has the tables of the cluster. So in that group
+ * nothing waits until they know that every entry without a payload is committed.
+ */
+import { hasPayload } from "./envelope-format.ts";
+import type { PeerItem } from "./peers.ts";
+
+export interface AppendFacts {
+  readonly voters: readonly number[];
+  readonly isWakeful: boolean;
+}
+
+export class AppendUrgency {
+  /** By replica of the wakeful group: the commit index that it must learn without delay. */
+  readonly #awaited: Map<number, number> = new Map();
+
+  /** To be called for every item, in their order. */
+  mayWait(item: PeerItem, { voters, isWakeful }: AppendFacts): boolean {
+    if (item.type !== "raft" || item.message.type !== "append") return false;
+    const { to, entries, commit } = item.message;
+    const awaited = isWakeful ? (entries.findLast((entry) => !hasPayload(entry))?.index ?? this.#awaited.get(to)) : undefined;
+    if (awaited === undefined) return !voters.includes(to) || entries.every((entry) => entry.index <= item.gate && hasPayload(entry));
+    if (commit < awaited) this.#awaited.set(to, awaited);
+    else this.#awaited.delete(to);
+    return false;
+  }
+}
