@@ -123,13 +123,14 @@ impl Poll {
             return first;
         }
         let mut patience = self.patience.borrow_mut();
-        let Some(until) = patience.look_until() else { return nothing };
+        let Some(until) = patience.look_until(Instant::now()) else { return nothing };
         loop {
             std::thread::yield_now();
             let batch = device.read_batch();
             let found = batch.count != 0 || batch.errno != 0;
-            if found || Instant::now() > until {
-                patience.looked(found);
+            let now = Instant::now();
+            if found || now > until {
+                patience.looked(found, until, now);
                 return batch;
             }
         }
