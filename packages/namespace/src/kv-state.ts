@@ -55,6 +55,8 @@ export const kvStateDefaults: KvStateOptions = {
   others: 16_384,
 };
 
+type KindScanParts = ScanParts & Pick<RecordCache<unknown, unknown>, "scanFromStart">;
+
 /** Damage that is remembered, one by one. */
 const damageMax = 100;
 
@@ -172,7 +174,7 @@ export class KvState implements State, ContentState {
   }
 
   /** What a scan of one kind of record needs (kv-scan.ts, state-scans.ts). */
-  scanParts(kind: "orphans" | "zombies" | "truncations" | "regions" | "segments" | "candidates" | "logRuns" | "sessions"): ScanParts {
+  scanParts(kind: "orphans" | "zombies" | "truncations" | "regions" | "segments" | "candidates" | "logRuns" | "sessions"): KindScanParts {
     const caches = {
       orphans: this.#orphans,
       zombies: this.#zombies,
@@ -183,8 +185,13 @@ export class KvState implements State, ContentState {
       logRuns: this.#logRuns,
       sessions: this.#sessions,
     };
-    const cache: { dirtyBetween(begin: KvKey, end: KvKey): KvWrite[] } = caches[kind];
-    return { kv: this.#kv, windows: this.windows, dirtyBetween: (begin, end) => cache.dirtyBetween(begin, end) };
+    const cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween" | "scanFromStart"> = caches[kind];
+    return {
+      kv: this.#kv,
+      windows: this.windows,
+      dirtyBetween: (begin, end) => cache.dirtyBetween(begin, end),
+      scanFromStart: (scan) => cache.scanFromStart(scan),
+    };
   }
 
   direntScanParts(parent: InodeNumber): ScanParts {

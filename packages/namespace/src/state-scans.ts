@@ -49,7 +49,9 @@ type ScannedKind = Parameters<KvState["scanParts"]>[0];
 async function scanKind(state: KvState, kind: ScannedKind, letter: string, after: KvKey | null, limit: number): Promise<KvEntry[]> {
   assert(limit >= 1 && limit <= listLimitMax, "a scan asks for 1 to 10,000 records");
   const { begin, end } = keys.kindRange(letter);
-  return scanMerged(state.scanParts(kind), after === null ? begin : keys.keyAfter(after), end, limit);
+  const parts = state.scanParts(kind);
+  if (after !== null) return scanMerged(parts, keys.keyAfter(after), end, limit);
+  return parts.scanFromStart(() => scanMerged(parts, begin, end, limit));
 }
 
 export async function listOrphans(
