@@ -7,6 +7,7 @@
 import { assert } from "./assert.ts";
 import { CfsError } from "./errors.ts";
 
+const loopBytesMax = 96;
 const safeMax = Number.MAX_SAFE_INTEGER;
 
 /** Grows as it is written; `take()` gives the bytes and starts anew. One writer may be reused for many records. */
@@ -107,7 +108,9 @@ export class ByteWriter {
    */
   take(): Uint8Array {
     const copy = Buffer.allocUnsafe(this.#length);
-    this.#bytes.copy(copy, 0, 0, this.#length);
+    // Most records are so short that a loop is faster than a call into the runtime.
+    if (this.#length > loopBytesMax) this.#bytes.copy(copy, 0, 0, this.#length);
+    else for (let at = 0; at < this.#length; at++) copy[at] = this.#bytes[at] as number;
     this.#length = 0;
     return copy;
   }
@@ -127,7 +130,7 @@ export class ByteReader {
   #at = 0;
 
   constructor(bytes: Uint8Array, what: string) {
-    this.#bytes = Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
+    this.#bytes = Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
     this.#what = what;
   }
 

@@ -6,7 +6,7 @@
  */
 import type { ErrorCode } from "@cfs/core";
 import { accessAclName, aclAfterChmod } from "./acl.ts";
-import type { SetAttributes } from "./commands.ts";
+import type { Command, SetAttributes } from "./commands.ts";
 import { sizeError, truncate, truncateReads } from "./truncate.ts";
 import { done, fail } from "./outcome.ts";
 import {
@@ -94,4 +94,10 @@ export function setAttributes(state: State, command: SetAttributes): Outcome {
   if (command.sizeBytes !== null) truncate(state, inode, command.sizeBytes, kept);
   setTimes(inode, command);
   return done;
+}
+
+/** Whether the command only notes a read: it sets the access time, and names the ctime to keep. */
+export function isAtimeUpdate(command: Command): boolean {
+  if (command.type !== "setAttributes" || command.atime === null || command.ctime === null || command.killSetId) return false;
+  return command.mtime === null && command.mode === null && command.uid === null && command.gid === null && command.sizeBytes === null;
 }

@@ -62,3 +62,4 @@ export { complete, homeShardOf, settle, transact } from "./transaction/transact.
 export type { Answer, Ask, Course, Fate, Transacted, TransactParts, TransactRequest } from "./transaction/transact.ts";
 export { isLocked, isSameTransaction, transactionText } from "./transaction/transactions.ts";
 export type { Crossing, Decision, Lock, Prepared, TransactionBook, TransactionId } from "./transaction/transactions.ts";
+export { isAtimeUpdate } from "./attributes.ts";

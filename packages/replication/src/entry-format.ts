@@ -12,10 +12,25 @@ const entryVersion = 2;
 /** One for the process: encoding is synchronous. */
 const shared = new ByteWriter(1024);
 
+/** Entries of one client come in long runs, so the last conversion of its id is kept. */
+let last = { id: "0".repeat(32) as ClientId, bytes: Buffer.alloc(16) };
+
+function bytesOf(id: ClientId): Uint8Array {
+  if (id !== last.id) last = { id, bytes: Buffer.from(id, "hex") };
+  return last.bytes;
+}
+
+function clientIdOf(bytes: Uint8Array): ClientId {
+  if (last.bytes.equals(bytes)) return last.id;
+  const own = Buffer.from(bytes);
+  last = { id: own.toString("hex") as ClientId, bytes: own };
+  return last.id;
+}
+
 export function encodeEntry(entry: Entry): Uint8Array {
   const command = encodeCommand(entry.command);
   const writer = shared.begin().u8(entryVersion).varint(entry.seqCount);
-  if (entry.clientId !== null) writer.raw(Buffer.from(entry.clientId, "hex")).varint(entry.seq);
+  if (entry.clientId !== null) writer.raw(bytesOf(entry.clientId)).varint(entry.seq);
   return writer.raw(command).take();
 }
 
@@ -25,7 +40,7 @@ export function decodeEntry(bytes: Uint8Array): Entry {
   if (version !== entryVersion)
     throw new CfsError("CORRUPT", `log entry of version ${version}; this program knows version ${entryVersion}`);
   const seqCount = reader.varint();
-  const clientId = seqCount > 0 ? (Buffer.from(reader.raw(16)).toString("hex") as ClientId) : null;
+  const clientId = seqCount > 0 ? clientIdOf(reader.raw(16)) : null;
   const seq = seqCount > 0 ? reader.varint() : 0;
   if (seqCount > seq) throw new CfsError("CORRUPT", `log entry ${seq} of a session stands for ${seqCount} commands`);
   return { clientId, seq, seqCount, command: decodeCommand(reader.raw(reader.remaining)) };

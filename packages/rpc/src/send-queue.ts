@@ -28,7 +28,7 @@ interface Packing {
   copiedBytes: number;
 }
 
-const scratchBytes = 256 * 1024;
+const scratchBytes = 1280 * 1024;
 
 export class SendQueue {
   #sealed: Packing[] = [];

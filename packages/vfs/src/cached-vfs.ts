@@ -347,6 +347,14 @@ export class CachedVfs implements Vfs {
     return this.#open.sync(this.#open.directories.get(handle));
   }
 
+  lacksName(parent: InodeNumber, name: Name, caller: Caller): boolean {
+    return this.#tree.lacksName(parent, name, caller);
+  }
+
+  lacksXattr(ino: InodeNumber, name: string): boolean {
+    return this.#tree.lacksXattr(ino, name);
+  }
+
   getXattr(ino: InodeNumber, name: string): Awaitable<Uint8Array> {
     return this.#tree.getXattr(ino, name);
   }

@@ -5,7 +5,7 @@
  * submission is the order of application. The one exception is a reap of an inode that is no longer cached.
  */
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
-import { applyCommand, NotCached } from "@cfs/namespace";
+import { applyCommand, isAtimeUpdate, NotCached } from "@cfs/namespace";
 import type { ApplyContext, ClientCommand, Moment } from "@cfs/namespace";
 import { NotLeased } from "./leases.ts";
 import type { Attempts } from "./attempts.ts";
@@ -125,7 +125,7 @@ export class CommandRunner {
   }
 
   #submit(command: ClientCommand, payload: PooledPayload | null, spaceBytes: number): void {
-    const seq = this.#durability.submit(payload?.memoryBytes ?? ownBytesOf(command), spaceBytes);
+    const seq = this.#durability.submit(payload?.memoryBytes ?? ownBytesOf(command), spaceBytes, isAtimeUpdate(command));
     this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null);
   }
 

@@ -28,6 +28,7 @@ export class Durability {
   readonly #memoryBytesMax: number;
   #epoch = 0;
   #lastSeq = 0;
+  #changeSeq = 0;
   #durableSeq = 0;
   #memoryBytes = 0;
   #spaceBytes = 0;
@@ -44,6 +45,11 @@ export class Durability {
 
   get lastSeq(): number {
     return this.#lastSeq;
+  }
+
+  /** The commands behind this one are new access times that are not durable yet. */
+  get seqBeforeAtimes(): number {
+    return Math.max(this.#changeSeq, this.#durableSeq);
   }
 
   /** Counts lost sessions. */
@@ -74,8 +80,9 @@ export class Durability {
   }
 
   /** Takes the next sequence number. `spaceBytes`: what the command adds to the content. */
-  submit(memoryBytes: number, spaceBytes: number): number {
+  submit(memoryBytes: number, spaceBytes: number, isAtime = false): number {
     const seq = ++this.#lastSeq;
+    if (!isAtime) this.#changeSeq = seq;
     const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes };
     this.#memoryBytes += item.memoryBytes;
     this.#spaceBytes += spaceBytes;
@@ -128,6 +135,7 @@ export class Durability {
     this.#roomWaiters = [];
     this.#epoch++;
     this.#lastSeq = 0;
+    this.#changeSeq = 0;
     this.#durableSeq = 0;
     this.#memoryBytes = 0;
     this.#spaceBytes = 0;

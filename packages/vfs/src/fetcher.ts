@@ -82,9 +82,11 @@ export class Fetcher {
     return this.#inFlight.get(key) ?? (forChange ? null : this.#prefetched(missing)) ?? this.#start(key, missing, forChange);
   }
 
-  /** One page of a listing; not taken into the state. */
+  /** One page of a listing; not taken into the state. It may lack the newest access times. */
   async page(parent: InodeNumber, cookie: number, limit: number, withInline: boolean): Promise<FetchedPage> {
-    const question = this.ask();
+    const durability = this.#durability;
+    if (!durability.isAllDurable && !this.#state.accepts(durability.seqBeforeAtimes)) await durability.whenDurable();
+    const question = { ...this.ask(), seq: durability.seqBeforeAtimes };
     const { entries, isEnd } = await this.#remote.fetchDirectory(parent, cookie, limit, withInline);
     return { question, entries, isEnd };
   }

@@ -153,6 +153,11 @@ export class PartialState implements State {
     return this.#inodes.changedAfter(seq);
   }
 
+  /** As `inode`, but null where that would throw. */
+  leasedInode(ino: InodeNumber): Inode | null {
+    return this.#leases.allows(ino % shardKeyCount, false) ? (this.#inodes.peek(ino)?.inode ?? null) : null;
+  }
+
   peekInode(ino: InodeNumber): CachedInode | undefined {
     return this.#inodes.peek(ino);
   }

@@ -6,7 +6,18 @@
  * references that entries carry.
  */
 import type { InodeNumber, Name } from "@cfs/core";
-import { capabilityName, hasXattrNamespace, isImmutable, mayAccess, mayExecute, mayWrite, nameBytesMax, NotCached } from "@cfs/namespace";
+import {
+  accessAclName,
+  defaultAclName,
+  capabilityName,
+  hasXattrNamespace,
+  isImmutable,
+  mayAccess,
+  mayExecute,
+  mayWrite,
+  nameBytesMax,
+  NotCached,
+} from "@cfs/namespace";
 import type { Inode, MakeNode } from "@cfs/namespace";
 import type { Attempts } from "./attempts.ts";
 import { setAttributesOf, withSetIdJudged } from "./attributes.ts";
@@ -76,6 +87,20 @@ export class Tree {
 
   lookup(parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
     return this.#attempts.run(() => this.#counted(this.find(parent, name, caller), parent));
+  }
+
+  lacksName(parent: InodeNumber, name: Name, caller: Caller): boolean {
+    const isOrdinary = caller.groups === null && name.length <= nameBytesMax && name !== "." && name !== "..";
+    if (!isOrdinary || this.#state.leasedInode(parent)?.kind !== "directory") return false;
+    const names = this.#state.directory(parent);
+    const known = names?.get(name);
+    return known === undefined ? names?.excludes(name) === true : known.ino === 0;
+  }
+
+  lacksXattr(ino: InodeNumber, name: string): boolean {
+    if (name !== capabilityName && name !== accessAclName && name !== defaultAclName) return false;
+    const inode = this.#state.leasedInode(ino);
+    return inode !== null && !isImmutable(inode) && !inode.xattrNames.includes(name);
   }
 
   /** The inode behind a name, inside a step. */

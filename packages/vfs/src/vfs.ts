@@ -229,6 +229,14 @@ export interface Vfs {
   releaseDirectory(handle: number): void;
   syncDirectory(handle: number): Awaitable<void>;
 
+  /**
+   * True when `lookup` is known to fail with NOT_FOUND; false says nothing. Each new file is looked up
+   * first, and an exception would cost more than the rest of that request.
+   */
+  lacksName(parent: InodeNumber, name: Name, caller: Caller): boolean;
+  /** The same for `getXattr` and `capabilityBytes`, and NO_DATA. */
+  lacksXattr(ino: InodeNumber, name: string): boolean;
+
   getXattr(ino: InodeNumber, name: string): Awaitable<Uint8Array>;
   /**
    * The length of security.capability, which a kernel asks for before a write(2) to take it away. An immutable file always has some: to take it

@@ -86,8 +86,8 @@ function wishedFlags(wish: InitWish): InitFlagName[] {
     "atomicTruncate",
     "exportSupport",
     "bigWrites",
+    // Without READDIRPLUS_AUTO: the mount has the attributes anyway, and each LOOKUP costs a request.
     "doReaddirplus",
-    "readdirplusAuto",
     "asyncDirectIo",
     "parallelDirops",
     "abortError",

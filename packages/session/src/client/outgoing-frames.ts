@@ -10,8 +10,8 @@ import type { Connection, Frame } from "@cfs/rpc";
 
 /** How long a frame waits for company, milliseconds; and how much company is enough. */
 const lazyMs = 3;
-const lazyBytesMax = 256 << 10;
-const lazyFramesMax = 128;
+const lazyBytesMax = 1 << 20;
+const lazyFramesMax = 256;
 /** How long after somebody waited for durability writes go out at once, milliseconds. */
 const hurryMs = 5;
 /** More than this is not given to the connection at once. */

@@ -11,7 +11,7 @@
  */
 import { CfsError, errnoByCode, Fifo } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import { homeShardOf, isDivisible, mayNeedOthers } from "@cfs/namespace";
+import { homeShardOf, isAtimeUpdate, isDivisible, mayNeedOthers } from "@cfs/namespace";
 import type { ClientCommand, Command, Write } from "@cfs/namespace";
 import type { PayloadPool } from "@cfs/rpc";
 import type { Committed, OnApplied, SegmentWriter, ShardLog, ShardLogs, Space, StoredSegment } from "./ports.ts";
@@ -19,6 +19,7 @@ import { runSteps } from "./stepped-command.ts";
 import type { UnlinkedFiles } from "./unlinked-files.ts";
 import { groupWriteBytesMin, WriteGroups } from "./write-groups.ts";
 import type { PayloadWrite, PlacedWrites, WriteGroup } from "./write-groups.ts";
+import { WriteRuns } from "./write-runs.ts";
 import { fullError, WriteSpace } from "./write-space.ts";
 
 type Item =
@@ -31,15 +32,15 @@ type Item =
       readonly payload: Uint8Array | null;
       readonly why: CfsError;
     }
-  | { readonly kind: "request"; readonly answer: () => void };
+  | { readonly kind: "request"; readonly passesAtimes: boolean; readonly answer: () => void };
 
 export interface CommandQueueParts {
   readonly shards: ShardLogs;
   readonly unlinked: UnlinkedFiles;
   readonly writer: SegmentWriter;
   readonly space: Space;
-  /** Takes back the memory of received payloads. */
-  readonly pool: Pick<PayloadPool, "release">;
+  /** The memory of received payloads. */
+  readonly pool: PayloadPool;
   readonly onApplied: OnApplied;
 }
 
@@ -69,6 +70,7 @@ export class CommandQueue {
   readonly #events: CommandQueueEvents;
   readonly #space: WriteSpace;
   readonly #groups: WriteGroups;
+  readonly #runs: WriteRuns;
   readonly #items: Item[] = [];
   readonly #barriers: Barrier[] = [];
   /** In their order; those of different shards are applied in any. */
@@ -76,6 +78,8 @@ export class CommandQueue {
   /** The last number that went to each shard. */
   readonly #lastSeqs: Map<ShardLog, number> = new Map();
   #proposedCount = 0;
+  /** Proposals up to the last one that changes more than an access time. */
+  #changeCount = 0;
   /** Without one before them that is not applied. */
   #appliedCount = 0;
   /** Applied, and not reported yet. */
@@ -95,34 +99,50 @@ export class CommandQueue {
     this.#events = events;
     this.#space = new WriteSpace(parts);
     this.#groups = new WriteGroups({ writer: parts.writer, space: this.#space });
+    this.#runs = new WriteRuns(parts.pool, (write) => this.#addWrite(write));
   }
 
   /** Takes over `payload`. `refusal`: why the command only uses its number. */
   command(seq: number, command: ClientCommand, payload: Uint8Array | null, refusal: CfsError | null = null): void {
     if (payload) this.queuedBytes += payload.length;
-    if (refusal !== null) {
-      this.#sealLast();
-      this.#items.push({ kind: "refused", seq, command, payload, why: refusal });
-    } else if (payload && command.type === "write" && payload.length >= groupWriteBytesMin) this.#gather({ seq, command, payload });
+    if (refusal !== null) this.#add({ kind: "refused", seq, command, payload, why: refusal });
+    else if (payload === null || command.type !== "write") this.#add({ kind: "command", seq, command, payload });
+    else if (payload.length < groupWriteBytesMin && !this.#space.isShort) this.#runs.add({ seq, command, payload });
     else {
-      this.#sealLast();
-      this.#items.push({ kind: "command", seq, command, payload });
+      this.#runs.end();
+      this.#addWrite({ seq, command, payload });
     }
     this.#work();
   }
 
-  /** Runs `work` when everything that came before has been applied, and never if some is lost. */
-  request(work: () => void): void {
-    const answer = (): void => (this.#isAnyLost ? undefined : work());
-    if (this.#items.length === 0 && !this.#working) return this.#whenApplied(answer);
+  #add(item: Item): void {
+    this.#runs.end();
     this.#sealLast();
-    this.#items.push({ kind: "request", answer });
+    this.#items.push(item);
+  }
+
+  #addWrite(write: PayloadWrite): void {
+    if (write.payload.length >= groupWriteBytesMin) return this.#gather(write);
+    this.#sealLast();
+    this.#items.push({ kind: "command", seq: write.seq, command: write.command, payload: write.payload });
+  }
+
+  /**
+   * Runs `work` when everything that came before has been applied, and never if some is lost. With
+   * `passesAtimes` it does not wait for new access times: otherwise a walk over a tree would wait
+   * for the log at every step.
+   */
+  request(work: () => void, passesAtimes = false): void {
+    const answer = (): void => (this.#isAnyLost ? undefined : work());
+    if (this.#items.length === 0 && !this.#working) return this.#whenApplied(answer, passesAtimes);
+    this.#add({ kind: "request", answer, passesAtimes });
     this.#work();
   }
 
-  #whenApplied(answer: () => void): void {
-    if (this.#appliedCount === this.#proposedCount) answer();
-    else this.#barriers.push({ count: this.#proposedCount, answer });
+  #whenApplied(answer: () => void, passesAtimes = false): void {
+    const count = passesAtimes && this.#barriers.length === 0 ? this.#changeCount : this.#proposedCount;
+    if (this.#appliedCount >= count) answer();
+    else this.#barriers.push({ count, answer });
   }
 
   #gather(write: PayloadWrite): void {
@@ -153,14 +173,20 @@ export class CommandQueue {
       .catch((reason: unknown) => this.#events.onFailed(CfsError.from(reason)))
       .finally(() => {
         this.#working = null;
-        if (this.#items.length > 0) this.#work();
+        if (this.#next() !== undefined) this.#work();
       });
+  }
+
+  /** A run of writes grows until its turn has come. */
+  #next(): Item | undefined {
+    if (this.#items.length === 0) this.#runs.end();
+    return this.#items[0];
   }
 
   async #run(): Promise<void> {
     // One turn of the loop first, so that what came together is gathered before it is worked on.
     await Promise.resolve();
-    for (let item = this.#items[0]; item && !this.#isClosed; item = this.#items[0]) {
+    for (let item = this.#next(); item && !this.#isClosed; item = this.#next()) {
       const room =
         item.kind === "command"
           ? this.#homeOf(item.command).whenRoom(item.payload?.length ?? 0)
@@ -189,7 +215,7 @@ export class CommandQueue {
         await this.#allApplied();
       } else {
         this.#items.shift();
-        if (item.kind === "request") this.#whenApplied(item.answer);
+        if (item.kind === "request") this.#whenApplied(item.answer, item.passesAtimes);
         else if (item.kind === "refused") this.#reject(item.seq, item.command, item.payload, item.why);
         else this.#propose(item.seq, item.command, item.payload);
       }
@@ -267,6 +293,7 @@ export class CommandQueue {
     onDone?: (entryIndex: number) => void,
   ): void {
     this.#proposedCount++;
+    if (!isAtimeUpdate(command)) this.#changeCount = this.#proposedCount;
     const sent: Sent = { seq, state: "sent" };
     this.#sent.push(sent);
     const seqCount = this.#countFor(log, seq);
@@ -337,6 +364,7 @@ export class CommandQueue {
   async close(): Promise<void> {
     this.#isClosed = true;
     await this.#working;
+    this.#runs.end();
     for (const item of this.#items.splice(0)) {
       if (item.kind === "group") {
         await item.group.stored?.catch(() => undefined);

@@ -35,6 +35,9 @@ const clientCommands: ReadonlySet<string> = new Set([
   "reap",
 ]);
 
+/** The answers to these requests need not show the newest access times (vfs: fetcher.ts). */
+const passAtimes: ReadonlySet<Request["kind"]> = new Set(["directory", "read", "plan"]);
+
 export interface SessionLinkParts extends CommandQueueParts {
   readonly sharing: Sharing;
   readonly handler: RequestHandler;
@@ -146,7 +149,7 @@ export class SessionLink {
     switch (message.type) {
       case "request":
         if (this.#isHeld(message.request, clientId)) return this.#answer(message, clientId);
-        return queue.request(() => this.#answer(message, clientId));
+        return queue.request(() => this.#answer(message, clientId), passAtimes.has(message.request.kind));
       case "claim":
         return queue.request(() => this.#claim(message, clientId));
       case "release":

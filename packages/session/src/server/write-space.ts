@@ -10,11 +10,18 @@ export interface WriteSpaceParts {
   readonly space: Space;
 }
 
+const shortBytes = 64 << 20;
+
 export class WriteSpace {
   readonly #parts: WriteSpaceParts;
 
   constructor(parts: WriteSpaceParts) {
     this.#parts = parts;
+  }
+
+  /** Writes may soon be rejected. Each one needs its own answer then: space may be reserved for it. */
+  get isShort(): boolean {
+    return this.#parts.space.availableBytes < shortBytes;
   }
 
   /**

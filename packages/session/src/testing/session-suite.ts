@@ -63,6 +63,29 @@ const commands: Readonly<Record<string, Case>> = {
     expect((await one.read(ino, 0, 5)).toString()).toBe("bytes");
   },
 
+  "small writes take effect in their order, whether they continue each other or not": async (mount) => {
+    const one = await mount();
+    const files = [await one.make("a"), await one.make("b")].map((ino) => ({ ino, bytes: Buffer.alloc(1 << 20) }));
+    for (let call = 0, offsetBytes = 0; call < 300; call++, offsetBytes += 3_000) {
+      const { ino, bytes } = files[call === 7 || call === 299 ? 1 : 0] as (typeof files)[number];
+      if (call === 20 || call === 30) offsetBytes += (call - 25) * 100;
+      one.write(ino, offsetBytes, Buffer.alloc(3_000, call));
+      bytes.fill(call % 256, offsetBytes, offsetBytes + 3_000);
+    }
+    for (const { ino, bytes } of files) expect((await one.read(ino, 0, 897_000)).equals(bytes.subarray(0, 897_000))).toBe(true);
+    await one.durable();
+    expect(one.rejections).toEqual([]);
+  },
+
+  "a listing sees the commands before a new access time": async (mount) => {
+    const one = await mount();
+    const ino = await one.make("file");
+    const kept = { mode: null, uid: null, gid: null, sizeBytes: null, mtime: null, isTouch: true, killSetId: false };
+    one.submit({ type: "setAttributes", ino, atime: { sec: 9, nsec: 0 }, ctime: change.time, ...kept, ...change });
+    expect(await one.names(10)).toEqual(["file"]);
+    expect((await one.remote.fetchInode(ino, false))?.atimeSec).toBe(9);
+  },
+
   "each command takes effect once, however often connections break": async (mount, sessions) => {
     const one = await mount();
     const names = Array.from({ length: 30 }, (_, index) => `file ${index}`);

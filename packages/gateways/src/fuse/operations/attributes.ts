@@ -1,5 +1,5 @@
 /** Operations on an inode's attributes, symlink target, extended attributes, and on the file system as a whole. */
-import { CfsError } from "@cfs/core";
+import { CfsError, errnoByCode } from "@cfs/core";
 import type { AttributeChange, Caller, Entry, FileSystemStatistics, Time } from "@cfs/vfs";
 import { idsOf, unnamedId } from "../callers.ts";
 import { undoNothing, type Context, type Operation, type ReplyWith } from "../context.ts";
@@ -84,11 +84,13 @@ function replySized(sizeBytes: number): ReplyWith<Uint8Array> {
 
 /** fuse_getxattr_in: | size 4 | padding 4 |, name. Attribute names travel as byte strings, like file names. */
 function getXattr(context: Context, request: Request): void {
-  if (request.u32(0) === 0 && request.text(8) === capabilityName) {
+  const name = request.text(8);
+  if (context.vfs.lacksXattr(request.ino, name)) return context.replies.error(request.uniqueLow, request.uniqueHigh, errnoByCode.NO_DATA);
+  if (request.u32(0) === 0 && name === capabilityName) {
     context.answer(request, context.vfs.capabilityBytes(request.ino), replyCount, undoNothing);
     return;
   }
-  context.answer(request, context.vfs.getXattr(request.ino, request.text(8)), replySized(request.u32(0)), undoNothing);
+  context.answer(request, context.vfs.getXattr(request.ino, name), replySized(request.u32(0)), undoNothing);
 }
 
 /** Few files have names that only root may see: only for those it matters who asks. */

@@ -1,5 +1,5 @@
 /** Operations on names: lookup, make, link, remove, rename. */
-import { CfsError } from "@cfs/core";
+import { CfsError, errnoByCode } from "@cfs/core";
 import type { Entry, FileKind, NewNode } from "@cfs/vfs";
 import type { Context, Operation, ReplyWith, Undo } from "../context.ts";
 import { opcode, typeBitsByKind } from "../protocol.ts";
@@ -25,8 +25,10 @@ export function newNode(kind: FileKind, mode: number, umask: number, rdev = 0, t
 
 /** Names "." and ".." come only from an NFS export and mean the inode itself and its parent. */
 function lookup(context: Context, request: Request): void {
-  const entry = context.vfs.lookup(request.ino, request.name(0), context.caller(request));
-  context.answer(request, entry, replyEntry, forgetEntry);
+  const name = request.name(0);
+  const caller = context.caller(request);
+  if (context.vfs.lacksName(request.ino, name, caller)) context.replies.error(request.uniqueLow, request.uniqueHigh, errnoByCode.NOT_FOUND);
+  else context.answer(request, context.vfs.lookup(request.ino, name, caller), replyEntry, forgetEntry);
 }
 
 function forget(context: Context, request: Request): void {

@@ -390,6 +390,14 @@ export class TreeVfs implements Vfs {
     return [...this.nodes.keys()];
   }
 
+  lacksName(): boolean {
+    return false;
+  }
+
+  lacksXattr(): boolean {
+    return false;
+  }
+
   capabilityBytes(ino: InodeNumber): Awaitable<number> {
     return this.#later(() => this.#xattr(ino, "security.capability").length);
   }
