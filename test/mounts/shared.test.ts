@@ -11,7 +11,7 @@ import { Cluster } from "@cfs/testkit";
 import type { ClusterMount } from "@cfs/testkit";
 import { buildC, missingPrograms, openReferenceDirectory } from "@cfs/testkit/posix";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
-import { isLong, whySkipped } from "../settings.ts";
+import { whySkipped } from "../settings.ts";
 import { runHistory } from "./history-run.ts";
 import { judge } from "./history.ts";
 
@@ -64,6 +64,13 @@ describe.skipIf(reason !== null)("several mounts", () => {
     expect(await said("python3", [python("append.py"), "300", ...paths("lines")])).toContain("all lines are there");
   });
 
+  test("lose and tear no line when they are ten", async () => {
+    const more = await Promise.all(Array.from({ length: 10 - mountCount }, (_, index) => cluster.mount({ name: `more${index}` })));
+    const all = [...mounts, ...more].map(({ path }) => join(path, "lines of ten"));
+    expect(await said("python3", [python("append.py"), "40", ...all])).toContain("all lines are there");
+    await Promise.all(more.map((mount) => mount.umount()));
+  });
+
   test("go on where they were when the server was killed", async () => {
     const [path = ""] = paths("survivors");
     let isWriting = true;
@@ -94,9 +101,7 @@ describe.skipIf(reason !== null)("several mounts", () => {
     expect(await said("python3", [python("maildir.py"), "25", one, other, other, one, reader])).toContain("all messages are there");
   });
 
-  // Not for every change: now and then two renames of one name both succeed, which no order
-  // explains (docs/operating/limits.md).
-  test.runIf(isLong)("do everything in one order, also when one of them and the server are killed", async () => {
+  test("do everything in one order, also when one of them and the server are killed", async () => {
     const lives = await runHistory(cluster, mounts);
     const keep = process.env["CFS_KEEP_LOGS"];
     if (keep !== undefined) await said("bash", ["-c", 'cp "$1"/history-*.json "$1"/*.log "$2"', "keep", cluster.base, keep]);

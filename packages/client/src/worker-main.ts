@@ -7,9 +7,13 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { flushCompileCache } from "node:module";
 import { writeToStderr } from "@cfs/core";
+import { notifyThreadsMax } from "@cfs/gateways/fuse";
 import { fuseUnmount } from "@cfs/native";
 import { failureMessage, startWorker } from "./worker.ts";
 import type { Worker, WorkerConfig } from "./worker.ts";
+
+// Before the first use of the pool: invalidations that wait in the kernel must not take all of it.
+process.env["UV_THREADPOOL_SIZE"] = String(notifyThreadsMax + 4);
 
 let mountpoint: string | null = null;
 let worker: Worker | null = null;

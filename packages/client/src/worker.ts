@@ -7,7 +7,7 @@ import { randomBytes } from "node:crypto";
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError, jsonLogger, SteadyClock, systemClock } from "@cfs/core";
 import type { ClientId, Clock, ErrorCode, LogLevel } from "@cfs/core";
-import { FuseSession, setReadAhead } from "@cfs/gateways/fuse";
+import { FuseSession, setReadAhead, minorThatForgetsNames } from "@cfs/gateways/fuse";
 import type { SessionOptions } from "@cfs/gateways/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
 import { addressOf, NetworkTransport, serverText } from "@cfs/rpc";
@@ -105,7 +105,8 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   );
   const payloadMemory = (lengthBytes: number): Uint8Array | null => keeping?.kept.allocate(lengthBytes) ?? null;
   const reader = new DirectReads({ remote, memory, clock, logger, connect: blocksBy(transport) });
-  const vfs = new CachedVfs({ remote, reader, clock, logger, payloadMemory }, vfsSettings(config));
+  const mayCacheNames = (): boolean => config.cacheMode === "writeback" || (session.negotiated?.minor ?? 0) >= minorThatForgetsNames;
+  const vfs = new CachedVfs({ remote, reader, clock, logger, payloadMemory }, { ...vfsSettings(config), mayCacheNames });
   const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
   const session = new FuseSession(
     { vfs, device, clock, logger },

@@ -23,6 +23,7 @@ import type { Awaitable, Entry } from "./vfs.ts";
 export interface EntriesOptions {
   /** A kernel's write-back cache may hold what was not written yet. */
   readonly kernelOwnsTimes: boolean;
+  readonly mayCacheNames: () => boolean;
 }
 
 /** A file that somebody has open for writing. */
@@ -41,17 +42,19 @@ export class Entries {
   readonly #leases: Pick<Leases, "validityOf">;
   readonly #lazyAtimes: LazyAtimes;
   readonly #kernelOwnsTimes: boolean;
+  readonly #mayCacheNames: () => boolean;
   readonly #written: Map<InodeNumber, Written> = new Map();
   /** The kernel must ask for these attributes again; `done` when it has forgotten them. */
   onStaleAttributes: (ino: InodeNumber, done?: () => void) => void = (_ino, done) => done?.();
 
   constructor(
     parts: { readonly leases: Pick<Leases, "validityOf">; readonly lazyAtimes: LazyAtimes },
-    { kernelOwnsTimes }: EntriesOptions,
+    { kernelOwnsTimes, mayCacheNames }: EntriesOptions,
   ) {
     this.#leases = parts.leases;
     this.#lazyAtimes = parts.lazyAtimes;
     this.#kernelOwnsTimes = kernelOwnsTimes;
+    this.#mayCacheNames = mayCacheNames;
   }
 
   /**
@@ -67,7 +70,10 @@ export class Entries {
     const attributes = attributesOf(this.#lazyAtimes.shown(inode));
     return {
       attributes: written === undefined ? attributes : { ...attributes, allocatedBytes: Math.max(blockBytes, attributes.allocatedBytes) },
-      validity: { attributesMs: inode.isAllocatedStale || hasPrivileges(inode) ? 0 : attributesMs, entryMs: Math.min(entryMs, names) },
+      validity: {
+        attributesMs: inode.isAllocatedStale || hasPrivileges(inode) ? 0 : attributesMs,
+        entryMs: this.#mayCacheNames() ? Math.min(entryMs, names) : 0,
+      },
     };
   }
 

@@ -106,3 +106,15 @@ test("a slot is not kept back for pages of a request that waits for a better lea
   await written;
   expect(leases.isBlocked(4)).toBe(false);
 });
+
+test.each(["none", "read"] as const)("a slow reply does not bring back a lease that was given back but for %s", async (mode) => {
+  const { leases, clock } = opened();
+  const lease = { slot: 4, mode: "write", number: 5 } as const;
+  leases.granted([lease]);
+  leases.recall({ ...lease, mode });
+  await clock.run(100);
+  leases.granted([lease]);
+  expect([leases.allows(4, true), leases.allows(4, false)]).toEqual([false, mode === "read"]);
+  leases.granted([{ ...lease, number: 6 }]);
+  expect(leases.allows(4, true)).toBe(true);
+});

@@ -104,6 +104,8 @@ export class Leases {
   readonly #parts: LeasesParts;
   readonly #held: Uint8Array = new Uint8Array(shardKeyCount);
   readonly #numbers: Map<number, number> = new Map();
+  /** The last release of each slot: a slow reply may still carry the lease that it gave back. */
+  readonly #released: Map<number, GrantedLease> = new Map();
   readonly #pins: Map<number, number> = new Map();
   readonly #recalls: Map<number, Recall> = new Map();
   /** Recalls of leases whose grant is still on its way. */
@@ -344,6 +346,8 @@ export class Leases {
       // Replies may come in another order than their leases were granted: the newest one says what
       // is so.
       if (number < (this.#numbers.get(slot) ?? 0)) continue;
+      const released = this.#released.get(slot);
+      if (released !== undefined && number <= released.number && strength[mode] > strength[released.mode]) continue;
       if (this.#held[slot] === strength.none && this.#releasedAt.has(slot)) this.#beginTurn(slot);
       this.#held[slot] = strength[mode];
       this.#numbers.set(slot, number);
@@ -427,7 +431,9 @@ export class Leases {
       this.#numbers.delete(slot);
       this.#releasedAt.set(slot, ++this.releaseCount);
     }
-    this.#parts.release({ slot, mode: lease.mode, number });
+    const released = { slot, mode: lease.mode, number };
+    if (number > 0) this.#released.set(slot, released);
+    this.#parts.release(released);
     this.#recalls.delete(slot);
     gate?.resolve();
     given.resolve();
@@ -444,6 +450,7 @@ export class Leases {
    */
   claim(): SlotLease[] {
     const leases: SlotLease[] = [];
+    this.#released.clear();
     for (const slot of this.#numbers.keys()) {
       this.#numbers.set(slot, 0);
       const mode = modes[this.#held[slot] as number] ?? "none";
@@ -460,6 +467,7 @@ export class Leases {
     this.#held.fill(0);
     this.#turns.clear();
     this.#numbers.clear();
+    this.#released.clear();
     this.#early.clear();
     for (const { given, gate } of this.#recalls.values()) {
       gate?.resolve();

@@ -24,6 +24,11 @@ export interface CachedVfsOptions {
   readonly kernelOwnsTimes: boolean;
   /** Reads and writes of files pass by the page cache of the front end's kernel; maps still use it. Default false. */
   readonly bypassPageCache: boolean;
+  /**
+   * False when the front end's kernel cannot invalidate all names, and other mounts may change them:
+   * then it must ask for every name each time. Default: true.
+   */
+  readonly mayCacheNames: () => boolean;
 }
 
 export const cachedVfsDefaults: CachedVfsOptions = {
@@ -36,6 +41,7 @@ export const cachedVfsDefaults: CachedVfsOptions = {
   isReadOnly: false,
   kernelOwnsTimes: false,
   bypassPageCache: false,
+  mayCacheNames: () => true,
 };
 
 export type CachedVfsSettings = Partial<Omit<CachedVfsOptions, "cache">> & { readonly cache?: Partial<CacheBudgets> };

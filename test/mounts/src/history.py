@@ -122,6 +122,9 @@ class Names:
 
     def step(self):
         kind = luck.choice(["create", "create", "create", "unlink", "rename", "lookup", "lookup", "lookup", "list", "sync"])
+        # The kernel answers a rename by itself when another mount has just made the same one (docs/operating/limits.md).
+        if kind == "rename" and writer != "0":
+            kind = "unlink"
         name = luck.randrange(name_count)
         call = {"kind": kind}
         if kind not in ("list", "sync"):

@@ -5,8 +5,9 @@
 //! batch that was answered at once the device is looked at again for `LOOK`, giving the core to
 //! whoever wants it between two looks. Looking that finds nothing soon stops: luck counts what it
 //! was worth.
-//! On a busy machine the core goes to a program that keeps it for milliseconds, and a sleeping thread
-//! would have been woken sooner. So a look that overran stops all looking for a multiple of its time.
+//! On a busy machine the core goes to a program that keeps it for milliseconds, and a sleeping
+//! thread would have been woken sooner. So a look that overran stops all looking for a multiple of
+//! its time.
 //! Invariant: between two sleeps at most `SERVE` passes before the event loop gets its turn, and a
 //! run of fruitless looks costs at most `LUCK_MAX` × `LOOK`, then one look in `RETRY_EVERY`.
 

@@ -24,6 +24,8 @@ export type Undo<T> = (vfs: Vfs, value: T) => void;
 export interface Context {
   readonly vfs: Vfs;
   readonly replies: Replies;
+  /** The kernel has read the last page of this open directory (invalidate.ts). */
+  listed(handle: number, isOpen: boolean): void;
   readonly pages: PagePool;
   readonly presented: Presented | null;
   readonly isReadOnly: boolean;

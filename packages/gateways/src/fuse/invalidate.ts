@@ -9,6 +9,7 @@
  * thread, one batch at a time, and no request may wait for an invalidation but those that docs/internals/fuse.md names. What is asked for twice
  * while waiting is sent once.
  */
+import { Fifo, shardKeyOf } from "@cfs/core";
 import type { Invalidation } from "@cfs/vfs";
 import type { Device } from "./device.ts";
 import { nodeOf } from "./encode.ts";
@@ -68,38 +69,87 @@ function keyOf(what: Invalidation): string {
   }
 }
 
+/** Writes that may wait in the kernel at once. Each needs a descriptor and a thread of libuv's pool. */
+export const notifyThreadsMax = 32;
+
 /**
- * Names and inodes have a queue each. INVAL_ENTRY waits for the lock of a directory, whose holder may wait for the lock of a file (unlink), whose holder may wait for an answer
- * that waits for pages of that file. INVAL_INODE takes no such lock.
+ * What can wait for different locks of the kernel has different queues:
+ * - INVAL_ENTRY waits for the lock of a directory, whose holder may wait for pages of a file.
+ * - Pages stay locked while their request waits for the lease on their slot. Another mount may keep
+ *   that slot until this one has given back a second slot. So each slot has its own queue.
+ * - Attributes and the epoch of names wait for nothing.
  */
 export class Invalidator {
-  readonly #names: Queue;
-  readonly #inodes: Queue;
+  readonly #device: Pick<Device, "notify">;
+  readonly #entries: Queue;
+  readonly #unlocked: Queue;
+  /** By slot, while they have work. */
+  readonly #pages: Map<number, Queue> = new Map();
+  readonly #waitingForThread: Fifo<() => void> = new Fifo();
+  #threadCount = 0;
+  /** Open directories whose last page the kernel may still be reading. True: names expired since. */
+  readonly #listings: Map<number, boolean> = new Map();
+  #isClosed = false;
 
   constructor(device: Pick<Device, "notify">) {
-    this.#names = new Queue(device);
-    this.#inodes = new Queue(device);
+    this.#device = device;
+    this.#entries = new Queue(device);
+    this.#unlocked = new Queue(device);
   }
 
   /** Resolves when the kernel has forgotten; never rejects: what the kernel does not know, it need not forget. */
   invalidate(what: Invalidation): Promise<void> {
-    return (what.kind === "entry" ? this.#names : this.#inodes).add(what);
+    if (this.#isClosed) return Promise.resolve();
+    if (what.kind === "entry") return this.#entries.add(what);
+    if (what.kind === "inode" || what.kind === "pages") return this.#dropPages(shardKeyOf(what.ino), what);
+    if (what.kind === "names") for (const handle of this.#listings.keys()) this.#listings.set(handle, true);
+    return this.#unlocked.add(what);
+  }
+
+  /**
+   * The kernel asks for the next page of a directory, or closes it. It stamps the names of a page with
+   * the epoch at which it reads the reply, and that may be after they were invalidated
+   * (fuse_direntplus_link in fs/fuse/readdir.c). Such names are invalidated again here.
+   */
+  listed(handle: number, isOpen: boolean): void {
+    if (this.#listings.get(handle) === true) this.#unlocked.add({ kind: "names" }).catch(() => undefined); // It never rejects.
+    if (isOpen) this.#listings.set(handle, false);
+    else this.#listings.delete(handle);
+  }
+
+  #dropPages(slot: number, what: Invalidation): Promise<void> {
+    const queue = this.#pages.get(slot) ?? new Queue({ notify: (messages) => this.#notify(messages) }, () => this.#pages.delete(slot));
+    this.#pages.set(slot, queue);
+    return queue.add(what);
+  }
+
+  async #notify(messages: Uint8Array): ReturnType<Device["notify"]> {
+    while (this.#threadCount === notifyThreadsMax) await new Promise<void>((resolve) => this.#waitingForThread.push(resolve));
+    this.#threadCount++;
+    try {
+      return await this.#device.notify(messages);
+    } finally {
+      this.#threadCount--;
+      this.#waitingForThread.shift()?.();
+    }
   }
 
   close(): void {
-    this.#names.close();
-    this.#inodes.close();
+    this.#isClosed = true;
+    for (const queue of [this.#entries, this.#unlocked, ...this.#pages.values()]) queue.close();
   }
 }
 
 class Queue {
   readonly #device: Pick<Device, "notify">;
+  readonly #onIdle: (() => void) | null;
   readonly #waiting = new Map<string, Invalidation>();
   #running: Promise<void> | null = null;
   #next: Promise<void> | null = null;
   #isClosed = false;
 
-  constructor(device: Pick<Device, "notify">) {
+  constructor(device: Pick<Device, "notify">, onIdle: (() => void) | null = null) {
+    this.#onIdle = onIdle;
     this.#device = device;
   }
 
@@ -129,7 +179,9 @@ class Queue {
     for (let from = 0; from < messages.length && !this.#isClosed; from += batchMax) {
       await this.#device.notify(Buffer.concat(messages.slice(from, from + batchMax)));
     }
-    if (this.#next === null) this.#running = null;
+    if (this.#next !== null) return;
+    this.#running = null;
+    this.#onIdle?.();
   }
 
   close(): void {

@@ -155,6 +155,8 @@ export const fsyncDataOnly = 0x1;
 export const setxattrKillSetGid = 0x1;
 
 export const notifyCode = { invalidateInode: 2, invalidateEntry: 3, resend: 7, increaseEpoch: 8 } as const;
+/** FUSE_NOTIFY_INC_EPOCH came with protocol 7.44, in Linux 6.16. */
+export const minorThatForgetsNames = 44;
 
 /** open(2) flags of Linux on x86-64 and arm64 that matter here. */
 export const openFlag = {

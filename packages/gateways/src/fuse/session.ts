@@ -169,6 +169,7 @@ export class FuseSession {
       invalidateAll: async () => {
         await Promise.all(this.#vfs.knownToKernel().map((ino) => this.#invalidator.invalidate({ kind: "inode", ino })));
       },
+      listed: (handle, isOpen) => this.#invalidator.listed(handle, isOpen),
       shutDown: () => this.#shutDown(),
       directWrites: this.#directWrites,
       caller: (request) => this.#callerOf(request),

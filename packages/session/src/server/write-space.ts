@@ -19,7 +19,9 @@ export class WriteSpace {
     this.#parts = parts;
   }
 
-  /** Writes may soon be rejected. Each one needs its own answer then: space may be reserved for it. */
+  /**
+   * Writes may soon be rejected. Each one needs its own answer then: space may be reserved for it.
+   */
   get isShort(): boolean {
     return this.#parts.space.availableBytes < shortBytes;
   }

@@ -27,6 +27,7 @@ function list(context: Context, request: Request, withAttributes: boolean): void
   const limitBytes = Math.min(request.u32(16), pageBytesMax);
   const cookie = request.u64(8);
   const handle = request.u64(0);
+  context.listed(handle, true);
   const page = new DirectoryPage(context.pages, limitBytes, withAttributes, context.presented);
   const giveUp = (): void => {
     giveBack(context.vfs, { kind: "entries", inodes: page.inodes });
@@ -53,6 +54,7 @@ function rethrowAfter(action: () => void, reason: unknown): never {
 }
 
 function release(context: Context, request: Request): void {
+  context.listed(request.u64(0), false);
   context.vfs.releaseDirectory(request.u64(0));
   context.replies.empty(request.uniqueLow, request.uniqueHigh);
 }
