@@ -55,7 +55,7 @@ export const kvStateDefaults: KvStateOptions = {
   others: 16_384,
 };
 
-type KindScanParts = ScanParts & Pick<RecordCache<unknown, unknown>, "scanFromStart">;
+type KindScanParts = ScanParts & Pick<RecordCache<unknown, unknown>, "emptiness">;
 
 /** Damage that is remembered, one by one. */
 const damageMax = 100;
@@ -185,12 +185,12 @@ export class KvState implements State, ContentState {
       logRuns: this.#logRuns,
       sessions: this.#sessions,
     };
-    const cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween" | "scanFromStart"> = caches[kind];
+    const cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween" | "emptiness"> = caches[kind];
     return {
       kv: this.#kv,
       windows: this.windows,
       dirtyBetween: (begin, end) => cache.dirtyBetween(begin, end),
-      scanFromStart: (scan) => cache.scanFromStart(scan),
+      emptiness: cache.emptiness,
     };
   }
 

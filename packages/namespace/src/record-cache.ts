@@ -13,6 +13,14 @@ export interface RecordKind<K, V> {
   readonly decode: (bytes: Uint8Array) => V;
 }
 
+/** There is no record of a kind while both numbers are equal. */
+export interface Emptiness {
+  /** How often a record was set. */
+  setCount: number;
+  /** The `setCount` at the start of the last scan that found no record. */
+  emptyAt: number;
+}
+
 export class RecordCache<K, V> implements GenerationMember {
   readonly #kv: Pick<OrderedKv, "get">;
   readonly #kind: RecordKind<K, V>;
@@ -20,9 +28,7 @@ export class RecordCache<K, V> implements GenerationMember {
   #dirty = new Map<K, V | null>();
   #young = new Map<K, V | null>();
   #old = new Map<K, V | null>();
-  #setCount = 0;
-  /** The value of `#setCount` at which a scan found no record at all. */
-  #emptyAt = -1;
+  readonly emptiness: Emptiness = { setCount: 0, emptyAt: -1 };
 
   constructor(kv: Pick<OrderedKv, "get">, kind: RecordKind<K, V>, capacity: CacheCapacity) {
     this.#kv = kv;
@@ -67,19 +73,7 @@ export class RecordCache<K, V> implements GenerationMember {
   /** From now until the next drain the value is dirty; null deletes. */
   set(key: K, value: V | null): void {
     this.#dirty.set(key, value);
-    this.#setCount++;
-  }
-
-  /**
-   * Runs a scan that begins at the first record of this kind, unless an earlier one found none and
-   * nothing was set since. Most lists of most shards are empty, and a scan of the store is expensive.
-   */
-  async scanFromStart<T>(scan: () => Promise<T[]>): Promise<T[]> {
-    const setCount = this.#setCount;
-    if (this.#emptyAt === setCount) return [];
-    const found = await scan();
-    if (found.length === 0) this.#emptyAt = setCount;
-    return found;
+    this.emptiness.setCount++;
   }
 
   /** Appends all dirty records to `batch`; they are clean afterwards, so the batch must be written before the next read. */

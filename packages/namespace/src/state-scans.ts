@@ -51,7 +51,12 @@ async function scanKind(state: KvState, kind: ScannedKind, letter: string, after
   const { begin, end } = keys.kindRange(letter);
   const parts = state.scanParts(kind);
   if (after !== null) return scanMerged(parts, keys.keyAfter(after), end, limit);
-  return parts.scanFromStart(() => scanMerged(parts, begin, end, limit));
+  // Most lists of most shards are empty, and a scan of the store is expensive.
+  const { setCount, emptyAt } = parts.emptiness;
+  if (emptyAt === setCount) return [];
+  const found = await scanMerged(parts, begin, end, limit);
+  if (found.length === 0) parts.emptiness.emptyAt = setCount;
+  return found;
 }
 
 export async function listOrphans(
