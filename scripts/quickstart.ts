@@ -12,6 +12,7 @@ import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { runDemo } from "./quickstart/demo.ts";
 import { type Order, parseOrder, usage } from "./quickstart/arguments.ts";
+import { isComplete, untilStatus } from "./quickstart/health.ts";
 import { mountAt, mountHealth } from "./quickstart/mounts.ts";
 import { Problem } from "./quickstart/problem.ts";
 import { listenerName } from "./quickstart/processes.ts";
@@ -159,6 +160,10 @@ async function start(order: Start): Promise<State> {
   const address = `127.0.0.1:${state.port}`;
   try {
     stateFile.write(state);
+    if (state.servers.length > 1) {
+      console.log("waiting until the servers have their copies");
+      await untilStatus(root, state, interrupted.signal, isComplete);
+    }
     if (!isMounted(order.mountPoint) && (await runCfs(root, ["mount", "--server", address, order.mountPoint])) !== 0) {
       throw new Problem(
         `mounting at ${order.mountPoint} failed; the message above says why`,
@@ -224,7 +229,11 @@ async function main(): Promise<number> {
       await show(order, await start(order));
       return 0;
     case "demo":
-      return runDemo({ root, folder: stateFile.folder, mountPoint: order.mountPoint }, await start({ ...order, nodes: order.nodes ?? 3 }));
+      await runDemo(
+        { root, folder: stateFile.folder, mountPoint: order.mountPoint, signal: interrupted.signal },
+        await start({ ...order, nodes: order.nodes ?? 6 }),
+      );
+      return 0;
     case "stop":
       await stop();
       return 0;
@@ -239,7 +248,10 @@ try {
   process.exitCode = await main();
 } catch (reason) {
   if (interrupted.signal.aborted) {
-    console.error("\nquickstart: interrupted; everything that this run had started is stopped");
+    const rest = stateFile.read().servers.some(isRunning)
+      ? "to stop the servers: npm run quickstart -- stop"
+      : "everything that this run had started is stopped";
+    console.error(`\nquickstart: interrupted; ${rest}`);
     process.exitCode = 130;
   } else if (reason instanceof Problem) {
     console.error(`\nquickstart: ${reason.message}\n  ${reason.cure}`);

@@ -13,7 +13,7 @@ export const usage: string = `Use: npm run quickstart                     start 
      npm run quickstart -- MOUNTPOINT       mount it there instead
      npm run quickstart -- --port N …       listen on 127.0.0.1:N (default ${defaultPort})
      npm run quickstart -- --nodes N …      start N servers, up to 6, as one file system
-     npm run quickstart -- demo             start 3 servers, and kill one while a program writes
+     npm run quickstart -- demo             start 6 servers, kill one while a program writes, and watch the rebuild
      npm run quickstart -- stop             unmount and stop; the data stays
      npm run quickstart -- destroy          stop and delete the data`;
 

@@ -5,7 +5,6 @@ import { closeSync, existsSync, mkdirSync, openSync, readdirSync, readFileSync, 
 import { createConnection } from "node:net";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
-import { promisify } from "node:util";
 import { Problem } from "./problem.ts";
 import { isRunning, processStart, type ServerProcess } from "./state.ts";
 
@@ -13,6 +12,8 @@ import { isRunning, processStart, type ServerProcess } from "./state.ts";
 const driveCount = 6;
 /** A start replays its journal; two seconds are usual, a minute is far more than it may take. */
 const readyTimeoutMs = 60_000;
+/** Short, so that people can watch a rebuild. */
+export const rebuildAfterSeconds = 20;
 const stopTimeoutMs = 30_000;
 const logBytesMax = 16 * 1024 * 1024;
 
@@ -75,6 +76,7 @@ export function spawnServer(parts: ServerParts): ServerProcess {
   const log = openSync(logPath, "a");
   try {
     const args = [...orderOf(parts, drives), ...drives.flatMap((drive) => ["--data", drive]), "--listen", `127.0.0.1:${port}`];
+    args.push("--rebuild-after", `${rebuildAfterSeconds}s`);
     const child = spawn(join(root, "cfs"), args, { cwd: folder, detached: true, stdio: ["ignore", log, log] });
     const startTicks = child.pid === undefined ? null : processStart(child.pid);
     if (child.pid === undefined || startTicks === null) throw new Problem("the server process could not be started", `See ${logPath}`);
@@ -123,8 +125,11 @@ export async function runCfs(root: string, args: readonly string[]): Promise<num
   return code ?? 130;
 }
 
-/** What `./cfs ARGS --json` prints. */
-export async function askCfs<T>(root: string, args: readonly string[]): Promise<T> {
-  const { stdout } = await promisify(execFile)(join(root, "cfs"), [...args, "--json"]);
-  return JSON.parse(stdout) as T;
+/** What `./cfs ARGS --json` prints; null when it fails. The exit code 3 comes with an answer. */
+export function askCfs<T>(root: string, args: readonly string[]): Promise<T | null> {
+  return new Promise((resolve) => {
+    execFile(join(root, "cfs"), [...args, "--json"], (error, stdout) =>
+      resolve(error === null || error.code === 3 ? (JSON.parse(stdout) as T) : null),
+    );
+  });
 }

@@ -6,6 +6,7 @@
  * as well. What is missing is installed by apt-get when this runs as root; otherwise the exact
  * command is printed and the set-up stops.
  */
+import { spawnSync } from "node:child_process";
 import { accessSync, constants, existsSync, readFileSync, readdirSync } from "node:fs";
 import { delimiter, join } from "node:path";
 import { SetupProblem, pinnedEnvironment, probe, root, run, say } from "./step.mjs";
@@ -74,21 +75,38 @@ function checkPlatform() {
   }
 }
 
-function checkRust() {
-  const version = probe("rustc", ["--version"])?.match(/^rustc (\d+)\.(\d+)/);
-  const wanted = readFileSync(join(root, "native", "Cargo.toml"), "utf8").match(/rust-version = "(\d+)\.(\d+)"/);
-  if (!version || !probe("cargo", ["--version"])) {
-    throw new SetupProblem(
-      "there is no Rust toolchain (rustc and cargo)",
-      "Install it as https://rustup.rs says, then run the same command again.",
-    );
+/** The Rust of Debian and Ubuntu. Stable releases of Debian have a newer one under the second name. */
+const rustPackages = [
+  { run: ["rustc", "cargo"], test: ["rustfmt", "rust-clippy"] },
+  { run: ["rustc-web", "cargo-web"], test: ["rustfmt-web", "rust-web-clippy"] },
+];
+
+/** The version that apt would install; undefined when it has none. */
+function aptVersion(name) {
+  const { stdout } = spawnSync("apt-cache", ["policy", name], { encoding: "utf8", env: { ...process.env, LC_ALL: "C" } });
+  return stdout?.match(/Candidate: (\d+\.\d+)/)?.[1];
+}
+
+/** Installs Rust from the distribution where there is none. A toolchain that is there never changes. */
+async function ensureRust(level) {
+  const [, wanted] = readFileSync(join(root, "native", "Cargo.toml"), "utf8").match(/rust-version = "(\d+\.\d+)"/);
+  const isEnough = (version) => version !== undefined && version.localeCompare(wanted, "en", { numeric: true }) >= 0;
+  const found = probe("rustc", ["--version"])?.match(/^rustc (\d+\.\d+)/)?.[1];
+  if (isEnough(found) && probe("cargo", ["--version"])) return;
+  const problem = `cfs needs rustc and cargo ${wanted} or later, and found ${found === undefined ? "none" : `only rustc ${found}`}`;
+  if (onPath("rustup")) throw new SetupProblem(problem, "Run: rustup update stable && rustup default stable");
+  const mayInstall = found === undefined && process.getuid() === 0 && onPath("apt-get");
+  const offered = () => rustPackages.find((names) => isEnough(aptVersion(names.run[0])));
+  // A new machine has no package lists.
+  if (mayInstall && offered() === undefined) probe("apt-get", ["update"]);
+  const offer = offered();
+  if (offer === undefined) {
+    const other = onPath("dnf") ? " (or: sudo dnf install cargo clippy rustfmt)" : "";
+    throw new SetupProblem(problem, `Install it as https://rustup.rs says${other}, then run the same command again.`);
   }
-  const enough = Number(version[1]) > Number(wanted[1]) || (version[1] === wanted[1] && Number(version[2]) >= Number(wanted[2]));
-  if (!enough)
-    throw new SetupProblem(
-      `Rust ${wanted[1]}.${wanted[2]} or later is needed, found ${version[1]}.${version[2]}`,
-      "Run: rustup update stable",
-    );
+  const packages = [...offer.run, ...(level === "test" ? offer.test : [])];
+  if (!mayInstall) throw new SetupProblem(problem, `Run: sudo apt-get install --no-install-recommends ${packages.join(" ")}`);
+  await install(packages);
 }
 
 async function install(packages) {
@@ -127,5 +145,5 @@ export async function checkSystem(level) {
     }
     await install(missing);
   }
-  checkRust();
+  await ensureRust(level);
 }
