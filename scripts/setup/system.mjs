@@ -75,7 +75,9 @@ function checkPlatform() {
   }
 }
 
-/** The Rust of Debian and Ubuntu. Stable releases of Debian have a newer one under the second name. */
+/**
+ * The Rust of Debian and Ubuntu. Stable releases of Debian have a newer one under the second name.
+ */
 const rustPackages = [
   { run: ["rustc", "cargo"], test: ["rustfmt", "rust-clippy"] },
   { run: ["rustc-web", "cargo-web"], test: ["rustfmt-web", "rust-web-clippy"] },
@@ -87,7 +89,9 @@ function aptVersion(name) {
   return stdout?.match(/Candidate: (\d+\.\d+)/)?.[1];
 }
 
-/** Installs Rust from the distribution where there is none. A toolchain that is there never changes. */
+/**
+ * Installs Rust from the distribution where there is none. A toolchain that is there never changes.
+ */
 async function ensureRust(level) {
   const [, wanted] = readFileSync(join(root, "native", "Cargo.toml"), "utf8").match(/rust-version = "(\d+\.\d+)"/);
   const isEnough = (version) => version !== undefined && version.localeCompare(wanted, "en", { numeric: true }) >= 0;

@@ -6,8 +6,8 @@
  */
 import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { clusterSecurity, datesOf, renew } from "@cfs/rpc";
-import type { Address, ClientSecurity, EnrolOptions } from "@cfs/rpc";
+import { addressOf, addressText, clusterSecurity, datesOf, renew } from "@cfs/rpc";
+import type { ClientSecurity, EnrolOptions, ServerAddress } from "@cfs/rpc";
 import { CredentialStore, isGrant } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 
@@ -22,12 +22,12 @@ const renewTimeoutMs = 10_000;
 export class OwnCertificate {
   readonly #parts: OwnCertificateParts;
   readonly #store: CredentialStore;
-  readonly #server: Address;
+  readonly #server: ServerAddress;
   readonly #renewals: Periodic;
   #credentials: ClientCredentials;
   #security: ClientSecurity;
 
-  private constructor(parts: OwnCertificateParts, store: CredentialStore, server: Address, credentials: ClientCredentials) {
+  private constructor(parts: OwnCertificateParts, store: CredentialStore, server: ServerAddress, credentials: ClientCredentials) {
     this.#parts = parts;
     this.#store = store;
     this.#server = server;
@@ -41,7 +41,12 @@ export class OwnCertificate {
    * Valid, so renewed first where it is due. Null for a server of this machine that needs none.
    * `home`: of the user.
    */
-  static async open(parts: OwnCertificateParts, home: string, server: Address, options: EnrolOptions): Promise<OwnCertificate | null> {
+  static async open(
+    parts: OwnCertificateParts,
+    home: string,
+    server: ServerAddress,
+    options: EnrolOptions,
+  ): Promise<OwnCertificate | null> {
     const store = new CredentialStore(home);
     const credentials = store.find(server);
     if (credentials === null) return null;
@@ -86,7 +91,9 @@ export class OwnCertificate {
     const saved = this.#store.load(this.#credentials.clusterId);
     if (saved !== null && saved.id === this.#credentials.id) this.#use(saved);
     if (!this.#isDue()) return;
-    const { key, certificate, authorities, grants, addresses } = await renew(this.#parts, this.#server, this.#security, options);
+    const named = [this.#server, ...(this.#server.others ?? [])].map(addressText);
+    const servers = [...new Set([...named, ...this.#credentials.addresses])].map(addressOf);
+    const { key, certificate, authorities, grants, addresses } = await renew(this.#parts, servers, this.#security, options);
     const all = [...new Set([...this.#credentials.addresses, ...addresses])];
     this.#use({ ...this.#credentials, key, certificate, authorities, grants: grants.filter(isGrant), addresses: all });
     this.#store.save(this.#credentials);

@@ -85,16 +85,28 @@ export async function enrol(
   return { ...reply, key };
 }
 
-/** `security`: with the last certificate, whose time may be over. */
+/**
+ * Asks one server after the other, because some are gone or cannot issue certificates. `security`:
+ * with the last certificate, whose time may be over.
+ */
 export async function renew(
   { clock }: EnrolParts,
-  address: Address,
+  addresses: readonly Address[],
   security: ClientSecurity,
   options: EnrolOptions,
 ): Promise<NewCertificate> {
   const { key, request } = await createRequest();
-  const reply = await callUnary({ clock, security }, address, trustService.renew, { certificateRequest: request }, options);
-  return { ...reply, key };
+  let failure: CfsError | null = null;
+  for (const address of addresses) {
+    try {
+      return { ...(await callUnary({ clock, security }, address, trustService.renew, { certificateRequest: request }, options)), key };
+    } catch (reason) {
+      options.signal?.throwIfAborted();
+      // The answer of a server says more than the silence of another.
+      if (failure === null || failure.code === "UNREACHABLE") failure = CfsError.from(reason);
+    }
+  }
+  throw failure ?? new CfsError("UNREACHABLE", "no server is known that could renew the certificate");
 }
 
 /** When it should be renewed, and when it ends. Seconds since 1970. */

@@ -1,9 +1,9 @@
 import { execFileSync } from "node:child_process";
-import { mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { mustBeFit, mustBeOutsideCfs } from "./new-drives.ts";
+import { mustBeFit, mustBeOutsideCfs, mustBePrivate } from "./new-drives.ts";
 
 let base: string;
 beforeEach(() => {
@@ -42,4 +42,11 @@ test.skipIf(process.getuid?.() !== 0)("a small and a read-only file system are r
   } finally {
     execFileSync("umount", ["-l", small]);
   }
+});
+
+test("a drive below a directory that every user may change is refused in a cluster", async () => {
+  const paths = [join(base, "missing"), join(base, "a")];
+  await mustBePrivate(paths);
+  chmodSync(base, 0o777);
+  await expect(mustBePrivate(paths)).rejects.toThrow(`every user may change ${base},`);
 });

@@ -4,8 +4,9 @@
  *
  * Invariant: what is refused here is as it was before.
  */
-import { access, constants, stat, statfs } from "node:fs/promises";
-import { CfsError, placeOf } from "@cfs/core";
+import { access, constants, realpath, stat, statfs } from "node:fs/promises";
+import { dirname } from "node:path";
+import { CfsError, placeOf, shellWord } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
 import { checkNew, Drive, readIdentity } from "@cfs/storage";
 import type { DriveOwner, DriveParts } from "@cfs/storage";
@@ -41,6 +42,24 @@ export async function mustBeFit(paths: readonly string[]): Promise<void> {
     if (bsize * blocks >= driveBytesMin) continue;
     const [has, needs] = [bsize * blocks, driveBytesMin].map((bytes) => Math.floor(bytes / (1 << 20)));
     throw new CfsError("NO_SPACE", `${path} is on a file system of ${has} MiB; a drive needs at least ${needs} MiB`);
+  }
+}
+
+const stickyBit = 0o1000;
+
+/**
+ * In a cluster no other user may be able to replace a drive or its files. A missing drive is no
+ * risk.
+ */
+export async function mustBePrivate(paths: readonly string[]): Promise<void> {
+  for (const path of paths) {
+    for (let at = await realpath(path).catch(() => "/"); at !== "/"; at = dirname(at)) {
+      const { mode } = await stat(at).catch(() => ({ mode: 0 }));
+      if ((mode & (constants.S_IWOTH | stickyBit)) !== constants.S_IWOTH) continue;
+      throw new CfsError("NOT_PERMITTED", `every user may change ${at}, and so the drive ${path}`, {
+        details: { next: `run: chmod o-w ${shellWord(at)}` },
+      });
+    }
   }
 }
 

@@ -36,6 +36,7 @@ import { Tickets } from "./nodes/tickets.ts";
 import { OwnDrives } from "./nodes/own-drives.ts";
 import { openService } from "./service.ts";
 import type { Service, ServiceOptions } from "./service.ts";
+import { auditedCalls } from "./trust/audited-calls.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import { stopStep } from "./wait-at-most.ts";
@@ -250,8 +251,9 @@ export class Node {
 
   /** The services Admin and Maintenance. `onShutdown`: somebody asks the node to stop. */
   routes(onShutdown: () => void): readonly Route[] {
+    const [calls, trust] = [this.#calls(onShutdown), this.#parts.trust()];
     return [
-      ...serveUnary(this.#parts, adminService, this.#calls(onShutdown)),
+      ...serveUnary(this.#parts, adminService, trust === null ? calls : auditedCalls(calls, trust.audit)),
       ...serveUnary(this.#parts, maintenanceService, this.#upkeep.handlers),
     ];
   }
@@ -263,6 +265,11 @@ export class Node {
     return {
       get book() {
         return replicas.machine(firstGroup).state.trust();
+      },
+      get others() {
+        return (replicas.map?.nodes ?? []).flatMap(({ number, state, address }) =>
+          number === replicas.self || state === "removed" ? [] : [address],
+        );
       },
       run: (command) => {
         const context = { signal: AbortSignal.timeout(trustTimeoutMs), peer: "this node", isForwarded: false, identity: null };

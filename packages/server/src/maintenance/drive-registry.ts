@@ -1,15 +1,19 @@
 /**
- * What each drive remembers of all drives of its node: DRIVE/drives.json, the same on every drive that is in service.
+ * What each drive remembers of all drives of its node: DRIVE/drives.json, the same on every drive
+ * that is in service.
  *
- *   { "format": 1, "sequence": 7, "nodeId": 32 hex, "drives": [{ "driveId": 32 hex, "path": "/srv/d1", "state": "member" | "removed" }] }
+ *   { "format": 1, "sequence": 7, "nodeId": 32 hex, "drives": [{ "driveId": 32 hex, "path":
+ *   "/srv/d1", "state": "member" | "removed" }] }
  *
- * Why: drives come and go while the server runs, and the command line of the next start knows nothing of it. The table in the state says what
- * counts; the registry says where a drive was last seen, before the state can be opened. It is a hint: every drive still proves its identity.
- * The registry with the highest sequence wins; one that cannot be read counts as none.
+ * Why: drives come and go while the server runs, and the command line of the next start knows
+ * nothing of it. The table in the state says what counts; the registry says where a drive was last
+ * seen, before the state can be opened. It is a hint: every drive still proves its identity. The
+ * registry with the highest sequence wins; one that cannot be read counts as none.
  */
-import { open, readFile, rename } from "node:fs/promises";
+import { readFile } from "node:fs/promises";
 import type { Logger } from "@cfs/core";
 import { CfsError } from "@cfs/core";
+import { writePrivate } from "../trust/secrets-files.ts";
 
 export const registryName = "drives.json";
 const registryFormat = 1;
@@ -57,26 +61,17 @@ export async function readRegistry(paths: readonly string[], nodeId: string): Pr
   return newest;
 }
 
-/** Writes the registry to every directory, each atomically. A drive that cannot take it is told and left: its own failure is noticed elsewhere. */
+/**
+ * Writes the registry to every directory, each atomically. A drive that cannot take it is told and
+ * left: its own failure is noticed elsewhere.
+ */
 export async function writeRegistry(paths: readonly string[], registry: DriveRegistry, logger: Logger): Promise<void> {
   const text = `${JSON.stringify({ format: registryFormat, ...registry }, null, 2)}\n`;
   await Promise.all(
     paths.map((path) =>
-      writeOne(path, text).catch((reason: unknown) => {
+      writePrivate(`${path}/${registryName}`, text).catch((reason: unknown) => {
         logger.warn("the drive registry could not be written to a drive", { path, reason: CfsError.from(reason).message });
       }),
     ),
   );
-}
-
-async function writeOne(path: string, text: string): Promise<void> {
-  const temporary = `${path}/${registryName}.tmp`;
-  const file = await open(temporary, "w", 0o600);
-  try {
-    await file.writeFile(text);
-    await file.datasync();
-  } finally {
-    await file.close();
-  }
-  await rename(temporary, `${path}/${registryName}`);
 }

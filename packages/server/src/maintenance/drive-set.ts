@@ -21,7 +21,7 @@ import { DriveReturn } from "./drive-return.ts";
 import type { LostDrive } from "./drive-return.ts";
 import { DriveWatch } from "./drive-watch.ts";
 import { StateCopies } from "./state-copies.ts";
-import { openOrFormat } from "../new-drives.ts";
+import { mustBePrivate, openOrFormat } from "../new-drives.ts";
 import { waitAtMost } from "../wait-at-most.ts";
 
 /** The list of drives is a hint: nobody waits longer for a drive that hangs. */
@@ -36,6 +36,7 @@ export interface DriveSetParts {
   readonly log: FileGroupLog;
   /** Copies the secrets and the audit log of this node to drives that lack them. */
   readonly spreadTrust: () => Promise<void>;
+  readonly hasSecrets: () => boolean;
   readonly store: Pick<MirroredKv, "directories" | "resynced" | "addMember" | "dropMember" | "released" | "isWriting" | "batchNumber">;
   /** Drives that fail are given up there. */
   readonly io: AbandonableIo;
@@ -300,6 +301,7 @@ export class DriveSet {
 
   async #add(path: string): Promise<Member> {
     if (this.#parts.open.some((drive) => drive.path === path)) throw new CfsError("EXISTS", `${path} is already a drive of this server`);
+    if (this.#parts.hasSecrets()) await mustBePrivate([path]);
     return this.#take(path, (parts, owner) =>
       openOrFormat(
         parts,

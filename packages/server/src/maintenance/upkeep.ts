@@ -26,7 +26,18 @@ export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
   const { clusterId, nodeId, node, list: open, unusable } = parts.drives;
   const { containers } = parts.own;
   const spreadTrust = async (): Promise<void> => parts.trust()?.spread();
-  const driveSet = await DriveSet.open({ ...parts, containers, spreadTrust, open, clusterId, nodeId, nodeNumber: node, unusable });
+  const hasSecrets = (): boolean => parts.trust() !== null;
+  const driveSet = await DriveSet.open({
+    ...parts,
+    containers,
+    spreadTrust,
+    hasSecrets,
+    open,
+    clusterId,
+    nodeId,
+    nodeNumber: node,
+    unusable,
+  });
   const ownReport = new OwnReport({ ...parts, driveSet, open });
   const rebuilder = new Rebuilder({ ...parts, clusterId, self: node });
   return {

@@ -6,7 +6,7 @@
  * others.
  * Invariant: lines are written in order, and `write` resolves when its line is on the drives.
  */
-import { open, readFile } from "node:fs/promises";
+import { constants, open, readFile } from "node:fs/promises";
 import { CfsError, Serial } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { auditLine, auditStart, verifyAudit } from "@cfs/trust";
@@ -130,7 +130,8 @@ async function textAt(directory: string): Promise<string> {
 }
 
 async function append(path: string, text: string): Promise<void> {
-  const file = await open(path, "a", 0o600);
+  const { O_APPEND, O_CREAT, O_NOFOLLOW, O_WRONLY } = constants;
+  const file = await open(path, O_WRONLY | O_APPEND | O_CREAT | O_NOFOLLOW, 0o600);
   try {
     await file.writeFile(text);
     await file.datasync();

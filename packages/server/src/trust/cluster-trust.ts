@@ -14,6 +14,8 @@ import type { Grant, NodeSecrets, PeerIdentity, Role } from "@cfs/trust";
 /** The first shard, as this node reaches it. */
 export interface TrustLog {
   readonly book: TrustBook;
+  /** HOST:PORT of the other nodes. Default: there are none. */
+  readonly others?: readonly string[];
   run(command: ChangeTrust): Promise<Pick<Outcome, "errno">>;
 }
 
@@ -64,8 +66,9 @@ export class ClusterTrust {
     return this.#authorityKey !== null;
   }
 
+  /** Of all nodes, this one first: a machine renews its certificate at any of them. */
   get addresses(): readonly string[] {
-    return this.#parts.addresses();
+    return [...this.#parts.addresses(), ...(this.#parts.log.others ?? [])];
   }
 
   get #nowSec(): number {
@@ -99,7 +102,7 @@ export class ClusterTrust {
     const refusal = await this.#change({ kind: "addToken", token });
     if (refusal !== null) throw new CfsError(refusal, "the cluster has too many tokens; revoke some: cfs admin token list");
     const authority = fingerprintOf(this.secrets.authorities[0] as string);
-    return { text: formatToken({ role, secret, authority, addresses: this.addresses }), token };
+    return { text: formatToken({ role, secret, authority, addresses: this.#parts.addresses() }), token };
   }
 
   async dropToken(id: string): Promise<TokenRecord> {

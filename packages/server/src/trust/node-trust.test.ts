@@ -1,5 +1,5 @@
 /** A node of a cluster from its first start: files, restarts, and a second node that enrols. */
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLogger, systemClock, systemRandom } from "@cfs/core";
@@ -127,4 +127,49 @@ test("a second node gets what it needs for a token, over the network", async () 
   const log = readFileSync(join(drives[1] as string, "audit.log"), "utf8");
   expect(verifyAudit(log).brokenLine).toBeNull();
   expect(log).toContain("used already");
+});
+
+test("a node without the secret of the authority renews its certificate at another one", async () => {
+  const first = (await open({ isInit: true })) as NodeTrust;
+  const { rpc, nodeToken = "" } = await serve(first);
+  const second = "02".repeat(16);
+  const { secrets } = await enrolNode(
+    parts,
+    rpc.address,
+    { token: parseToken(nodeToken), nodeId: second, name: "second" },
+    { timeoutMs: 10_000 },
+  );
+  writeFileSync(join(home, "secrets.json"), encodeNodeSecrets(secrets));
+  const log = { ...parts.log, others: ["127.0.0.1:1", `127.0.0.1:${rpc.address.port}`] };
+  const versions: unknown[] = [];
+  for (const days of [19, 21]) {
+    const clock = { ...systemClock(), wallTime: () => ({ sec: systemClock().wallTime().sec + days * 86_400, nsec: 0 }) };
+    const trust = await NodeTrust.open(
+      { ...parts, log, clock, paths: () => [home] },
+      { ...options, nodeId: second, home: join(home, "other") },
+    );
+    versions.push([trust?.cluster.isUnlocked, trust?.cluster.secrets.version]);
+    await trust?.close();
+  }
+  expect(versions).toEqual([
+    [false, 1],
+    [false, 2],
+  ]);
+});
+
+test("a drive that comes later gets the whole audit log, and no link on a drive is followed", async () => {
+  const later = drives.pop() as string;
+  const trust = (await open({ isInit: true })) as NodeTrust;
+  const fact = { who: "test", did: "something", object: "", result: "ok" };
+  drives.push(later);
+  await trust.audit.write(fact);
+  await trust.spread();
+  expect(verifyAudit(readFileSync(join(later, "audit.log"), "utf8"))).toMatchObject({ brokenLine: null, place: { seq: 2 } });
+  const victim = join(home, "victim");
+  writeFileSync(victim, "");
+  rmSync(join(later, "audit.log"));
+  for (const name of ["audit.log", "secrets.json.tmp"]) symlinkSync(victim, join(later, name));
+  await trust.audit.write(fact);
+  await trust.spread();
+  expect(readFileSync(victim, "utf8")).toBe("");
 });

@@ -10,7 +10,7 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
-import { clusterSecurity, datesOf } from "@cfs/rpc";
+import { addressOf, clusterSecurity, datesOf, renew } from "@cfs/rpc";
 import type { Address, ClientSecurity, RpcServer } from "@cfs/rpc";
 import { createAuthority, createRequest, CredentialStore, lifetimes, openKey, sealKey } from "@cfs/trust";
 import type { NodeSecrets, PeerIdentity } from "@cfs/trust";
@@ -52,6 +52,7 @@ const keyPurpose = "cfs authority";
 /** Connections of who was revoked end within this, on every node. */
 const recheckMs = 2_000;
 const renewEveryMs = 3_600_000;
+const renewTimeoutMs = 5_000;
 const admitEveryMs = 5_000;
 
 export class NodeTrust {
@@ -182,11 +183,29 @@ export class NodeTrust {
     this.#rpc?.recheck();
   };
 
+  /**
+   * Other nodes issue it if this one lacks the key of the authority. They also do after a long time
+   * without power: an expired certificate is good for a renewal, but not for a change of the log.
+   */
+  async #nextCertificate(): Promise<{ readonly key: string; readonly certificate: string }> {
+    const { clock, log } = this.#parts;
+    const { secrets, isUnlocked } = this.cluster;
+    const others = (log.others ?? []).map(addressOf);
+    try {
+      if (isUnlocked || others.length === 0) {
+        const { key, request } = await createRequest();
+        return { ...(await this.cluster.renew({ role: "node", id: secrets.nodeId, grants: [] }, request)), key };
+      }
+    } catch (reason) {
+      if (others.length === 0) throw reason;
+    }
+    return renew({ clock }, others, this.security, { timeoutMs: renewTimeoutMs });
+  }
+
   async #renew(): Promise<void> {
     const { secrets } = this.cluster;
-    if (this.#parts.clock.wallTime().sec < datesOf(secrets.certificate).renewSec || !this.cluster.isUnlocked) return;
-    const { key, request } = await createRequest();
-    const { certificate } = await this.cluster.renew({ role: "node", id: secrets.nodeId, grants: [] }, request);
+    if (this.#parts.clock.wallTime().sec < datesOf(secrets.certificate).renewSec) return;
+    const { key, certificate } = await this.#nextCertificate();
     this.cluster.secrets = { ...secrets, version: secrets.version + 1, key, certificate };
     await this.#files.write(this.cluster.secrets);
     this.#parts.logger.info("renewed the certificate of this node");
@@ -248,6 +267,6 @@ async function unlock(
   if (authorityKey === null) return null;
   const secret = await readAuthoritySecret({ ...options, file: options.authoritySecret });
   if (secret !== null) return openKey(authorityKey, secret, keyPurpose);
-  logger.warn("the key of the authority is locked: this node serves, but issues and renews no certificates");
+  logger.warn("the key of the authority is locked: this node serves, but issues no certificates");
   return null;
 }

@@ -1,6 +1,7 @@
 /**
- * Names, directories and descriptors by node:fs, for Io implementations on a real file system. Rare operations: a promise
- * of libuv's pool (26 to 43 µs) is good enough. Every failure is a CfsError that names the path.
+ * Names, directories and descriptors by node:fs, for Io implementations on a real file system. Rare
+ * operations: a promise of libuv's pool (26 to 43 µs) is good enough. Every failure is a CfsError
+ * that names the path.
  */
 import { close, constants, fstat, ftruncate, open } from "node:fs";
 import { mkdir, open as openHandle, readdir, rename, statfs, unlink } from "node:fs/promises";
@@ -27,7 +28,8 @@ async function named<T>(what: string, work: () => Promise<T>): Promise<T> {
 }
 
 function flagsOf(options: OpenOptions): number {
-  let flags = options.readOnly ? constants.O_RDONLY : constants.O_RDWR;
+  // cfs makes no links on its drives, so one that is there leads to a file of somebody else.
+  let flags = constants.O_NOFOLLOW | (options.readOnly ? constants.O_RDONLY : constants.O_RDWR);
   if (options.direct) flags |= constants.O_DIRECT;
   if (options.dataSync) flags |= constants.O_DSYNC;
   if (options.create) flags |= constants.O_CREAT;

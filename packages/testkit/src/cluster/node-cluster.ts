@@ -53,6 +53,10 @@ export class TestNode {
     this.data = Array.from({ length: drives }, (_, index) => join(base, `n${number}d${index + 1}`));
   }
 
+  get pid(): number | undefined {
+    return this.#child?.pid;
+  }
+
   get isRunning(): boolean {
     return this.#child !== null && this.#child.exitCode === null && this.#child.signalCode === null;
   }

@@ -1,0 +1,48 @@
+import { mkdtempSync, rmSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { silentLogger, systemClock, systemRandom } from "@cfs/core";
+import { addressText, datesOf, RpcServer, serveUnary, trustService } from "@cfs/rpc";
+import { CredentialStore, issueCertificate, lifetimes } from "@cfs/trust";
+import { TestAuthority } from "@cfs/trust/testing";
+import { expect, onTestFinished, test } from "vitest";
+import { OwnCertificate } from "./own-certificate.ts";
+
+const [clusterId, id] = ["0a".repeat(16), "1b".repeat(16)];
+
+test.each([
+  [15, false],
+  [17, true],
+])("after %i of 24 hours, another server renews the certificate of a mount whose server is gone: %s", async (hours, isRenewed) => {
+  const [clock, random] = [systemClock(), systemRandom()];
+  const home = mkdtempSync(join(tmpdir(), "cfs-own-certificate-"));
+  onTestFinished(() => rmSync(home, { recursive: true }));
+  const nowSec = clock.wallTime().sec;
+  const authority = await TestAuthority.create(random, clusterId, nowSec - hours * 3_600);
+  const known = { clusterId, id, grants: [], authorities: [authority.own.certificate] };
+  const routes = serveUnary(
+    { clock },
+    { renew: trustService.renew },
+    {
+      async renew({ certificateRequest }) {
+        const validity = { fromSec: nowSec, untilSec: nowSec + lifetimes.client };
+        const certificate = await issueCertificate(
+          { authority: authority.own, random },
+          { ...known, role: "client" },
+          certificateRequest,
+          validity,
+        );
+        return { ...known, certificate, addresses: [], gossipKey: new Uint8Array(0), authorityKey: "" };
+      },
+    },
+  );
+  const credentials = { ...known, ...(await authority.issue("node", id)) };
+  const security = { credentials, meet: () => ({ identity: null, refusal: () => null, farewell: () => null }), failed: () => undefined };
+  const rpc = await RpcServer.listen({ clock, security }, { host: "127.0.0.1", port: 0 }, { onConnection: () => undefined, routes });
+  onTestFinished(() => rpc.close());
+  const gone = { host: "127.0.0.1", port: 1 };
+  const store = new CredentialStore(home);
+  store.save({ ...known, ...(await authority.issue("client", id)), addresses: [gone, rpc.address].map(addressText) });
+  await OwnCertificate.open({ clock, logger: silentLogger }, home, gone, { timeoutMs: 10_000 });
+  expect(datesOf(store.load(clusterId)?.certificate ?? "").untilSec === nowSec + 86_400).toBe(isRenewed);
+});

@@ -1,0 +1,58 @@
+/**
+ * Writes each admin call that changes the cluster to the audit log: once before it begins, and once
+ * with its result. So a call that ends the server has a line too.
+ *
+ * The node that was asked names the administrator. The node that serves names that node.
+ */
+import { CfsError } from "@cfs/core";
+import type { AdminService, CallContext, Handlers } from "@cfs/rpc";
+import type { AuditLog } from "./audit-log.ts";
+import { peerName } from "./cluster-trust.ts";
+
+const objectCharsMax = 500;
+
+export function auditedCalls(calls: Handlers<AdminService>, audit: Pick<AuditLog, "write">): Handlers<AdminService> {
+  const writerOf = (did: string, request: unknown, { identity, peer }: CallContext) => {
+    const who = identity === null ? peer : `${peerName(identity)} at ${peer}`;
+    return (result: string) => audit.write({ who, did, object: JSON.stringify(request).slice(0, objectCharsMax), result });
+  };
+  const unary = <Request, Reply>(did: string, call: (request: Request, context: CallContext) => Promise<Reply>) =>
+    async function (request: Request, context: CallContext): Promise<Reply> {
+      const write = writerOf(did, request, context);
+      await write("begun");
+      try {
+        const reply = await call(request, context);
+        await write("ok");
+        return reply;
+      } catch (reason) {
+        await write(CfsError.from(reason).message);
+        throw reason;
+      }
+    };
+  const stream = <Request, Reply>(did: string, call: (request: Request, context: CallContext) => AsyncIterable<Reply>) =>
+    async function* (request: Request, context: CallContext): AsyncGenerator<Reply, void, void> {
+      const write = writerOf(did, request, context);
+      let result = "stopped";
+      await write("begun");
+      try {
+        yield* call(request, context);
+        result = "ok";
+      } finally {
+        await write(result);
+      }
+    };
+  return {
+    ...calls,
+    driveAdd: unary("add drive", calls.driveAdd),
+    driveRemove: unary("remove drive", calls.driveRemove),
+    driveReplace: unary("replace drive", calls.driveReplace),
+    clientEvict: unary("evict client", calls.clientEvict),
+    nodeDrain: unary("drain node", calls.nodeDrain),
+    nodeRemove: unary("remove node", calls.nodeRemove),
+    rebalance: unary("rebalance", calls.rebalance),
+    // The server stops a moment after this call, so nothing may delay its answer.
+    shutdown: (request, context) => writerOf("shut down", request, context)("begun").then(() => calls.shutdown(request, context)),
+    scrub: stream("scrub", calls.scrub),
+    fsck: stream("fsck", calls.fsck),
+  };
+}

@@ -1,0 +1,35 @@
+/**
+ * Every method against every role. A new method that more than nodes may call has to be named here.
+ */
+import { expect, test } from "vitest";
+import { accessByMethod, mayCall } from "./access.ts";
+import type { PeerIdentity } from "./identity.ts";
+
+const methods = [...Object.keys(accessByMethod), "/cfs.v1.Admin/Unknown", "constructor"];
+const id = "1b".repeat(16);
+
+function openTo(identity: PeerIdentity | null): string[] {
+  return methods.filter((path) => mayCall(identity, path)).map((path) => path.replace("/cfs.v1.", ""));
+}
+
+const ofClients = ["Session/Stream", "Trust/Enrol", "Trust/Renew", "Admin/Status", "Admin/DriveList", "Admin/NodeList"];
+const ofAdministrators = [
+  ..."TokenCreate TokenList TokenRevoke EnrolmentList EnrolmentRevoke Audit".split(" ").map((name) => `Trust/${name}`),
+  ..."DriveAdd DriveRemove DriveReplace Scrub Fsck ClientList ClientEvict NodeDrain Rebalance NodeRemove Shutdown"
+    .split(" ")
+    .map((name) => `Admin/${name}`),
+];
+
+test.each<[string, PeerIdentity | null, string[]]>([
+  ["a machine without a certificate", null, ["Trust/Enrol"]],
+  ["a client", { role: "client", id, grants: [] }, ofClients],
+  ["a client with root", { role: "client", id, grants: ["root"] }, ofClients],
+  ["an administrator", { role: "client", id, grants: ["admin"] }, [...ofClients, ...ofAdministrators]],
+])("%s may call these methods only", (_who, identity, expected) => {
+  expect(openTo(identity).toSorted()).toEqual(expected.toSorted());
+});
+
+test("a node may not mount, and unknown methods are closed to it", () => {
+  const closed = methods.filter((path) => !mayCall({ role: "node", id, grants: [] }, path));
+  expect(closed).toEqual(expect.arrayContaining(["/cfs.v1.Session/Stream", "/cfs.v1.Admin/Unknown", "constructor"]));
+});
