@@ -130,7 +130,7 @@ export async function runDemo(parts: DemoParts, state: State): Promise<void> {
   const rebuilt = await demo.until(({ details }) => details.protection.degradedBytes === 0);
   console.log(`   All data has its fragments again. Of the ${count - 1} that are left, ${mayFail(rebuilt)} may fail.`);
 
-  console.log(`\n5. Server ${serving.number} starts again.`);
+  console.log(`\n5. Server ${serving.number} starts again and is used as before.`);
   const server = spawnServer(partsOf(root, folder, state.port, index, count));
   new StateFile(root).write({ ...state, servers: state.servers.with(index, server) });
   await demo.until((status) => isSafe(status) && !status.warnings.some((warning) => warning.includes(" is down")));

@@ -49,6 +49,7 @@ test.skipIf(reason !== null)("a drain of the serving server keeps the redundancy
   };
   await Operator.with({ nodes: 4, drives: 1, prepare }, async (operator) => {
     const first = operator.node(1);
+    await operator.settled(({ drives }) => drives.length === 4 && drives.every(({ capacityBytes }) => capacityBytes > 0));
     await operator.write("before", 32);
     const before = await operator.settled();
     // Each rack has one fragment of each segment.

@@ -21,6 +21,7 @@ test.skipIf(reason !== null)("all survivors rebuild its data, and it frees its o
   };
   await Operator.with({ nodes: 4, drives: 1, prepare }, async (operator) => {
     const lost = operator.node(4);
+    await operator.settled(({ drives }) => drives.length === 4 && drives.every(({ capacityBytes }) => capacityBytes > 0));
     await operator.write("before", 48);
     const heldBytes = bytesOn(await operator.settled(), 4);
     await lost.end("SIGKILL");

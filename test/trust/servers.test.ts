@@ -42,8 +42,9 @@ test("no port speaks plain text, admin commands are audited, and no secret is sh
     cluster.nodes.push(first, second);
     await first.start(["init", "--shards", "1", "--log", "debug", "--http", http], env);
     const { token } = JSON.parse(await admin("token create --node --json")) as { token: string };
-    await second.start(["join", "--token", token, "--log", "debug"], env);
+    await second.start(["join", "--token", token, "--log", "debug"], { ...env, HOME: join(base, "other") });
     await expect.poll(() => admin("drive list"), { timeout: timeoutMs }).toContain("n2d1");
+    expect(await admin("node drain 1")).toContain("no other one can issue certificates");
 
     const sockets = (await run("ss", ["-Hltunp"], { timeoutMs })).stdout.split("\n").filter((line) => line.includes(`pid=${first.pid},`));
     const ports = sockets.map((line) => line.split(/\s+/)).map((words) => `${words[0]} ${words[4]}`);

@@ -26,6 +26,7 @@ export interface ReportReply {
   readonly silentMs: number;
   readonly journalBytes: number;
   readonly stateBytes: number;
+  readonly isAuthorityLocked: boolean;
 }
 
 interface Place {

@@ -101,7 +101,7 @@ export async function openService(parts: ServiceParts, { startedMs, ...options }
   atStop("work on drives", () => drives.close());
   // They end first, because the other parts wait for them.
   atStop("calls to other nodes", () => nodeCalls.close());
-  const nodes = new ClusterNodes({ ...parts, engine, keeper, book, turns, revoke: (id) => revoke(parts.trust(), id) });
+  const nodes = new ClusterNodes({ ...parts, engine, keeper, reports, book, turns, revoke: (id) => revoke(parts.trust(), id) });
   atStop("work on nodes", () => nodes.close());
   const status = new NodeStatus(
     { ...parts, engine, drives, nodes, reports, keeper, open },

@@ -20,6 +20,8 @@ export interface ClusterFacts extends Pick<NodeDetails, "protection" | "healing"
   /** All of the cluster. */
   readonly servers: readonly ServerFacts[];
   readonly voters: readonly number[];
+  /** Servers that answer and can issue certificates; all of them where none are needed. */
+  readonly issuerCount: number;
   /** Voters that answer, but are behind with the log. */
   readonly lagging: readonly number[];
   /** How many more servers and failure domains can be lost while the voters keep a majority. */
@@ -62,6 +64,8 @@ export function clusterWarnings(facts: ClusterFacts): string[] {
   found.push(...facts.lagging.map((node) => `server ${node} is behind with the journal and cannot take over; if this lasts, see its log`));
   if (protection.degradedBytes > 0)
     found.push(`${formatBytes(protection.degradedBytes)} of file data lack fragments; reads rebuild them from parity`);
+  if (facts.issuerCount === 0)
+    found.push("no server can issue certificates, so mounts lose their access within a day; start one that has authority.secret");
   if (servers.length < 2) return found;
   if (!protection.isCurrent) found.push("the drives have changed, and the server has not checked yet which losses the data survives");
   return [...found, ...lossWarnings(facts)];

@@ -135,6 +135,7 @@ export class NodeStatus {
         return { number, address, isUp: isUp(number) && graceLeftMs === null && !isGivenUp, graceLeftMs, isGivenUp };
       }),
       voters: replicas.voters,
+      issuerCount: this.#parts.reports.issuers.length,
       lagging: nodes.lagging,
       spareVoters: nodes.spareVoters,
       protection: this.protection,

@@ -25,6 +25,11 @@ export function nodesOf({ replicas, isUp }: Pick<OwnCallsParts, "replicas" | "is
     if (node === leader && isUp(node)) return "ROLE_SERVES";
     return first?.voters.includes(node) === true ? "ROLE_VOTES" : "ROLE_LEARNS";
   };
+  const replicasOf = (node: number): number => {
+    // A node without a vote follows only the first shard. A voter of that one votes in all.
+    if (first?.voters.includes(replicas.self) !== true) return first?.voters.includes(node) === true ? groups.length : 1;
+    return configurations.filter(({ voters, learners }) => voters.includes(node) || learners.includes(node)).length;
+  };
   return (map?.nodes ?? [])
     .filter(({ state }) => state !== "removed")
     .map(({ number, id, address, labels, state: wanted }) => ({
@@ -36,7 +41,7 @@ export function nodesOf({ replicas, isUp }: Pick<OwnCallsParts, "replicas" | "is
       isDraining: wanted === "draining",
       isSelf: number === replicas.self,
       role: roleOf(number),
-      replicas: configurations.filter(({ voters, learners }) => voters.includes(number) || learners.includes(number)).length,
+      replicas: replicasOf(number),
       shards: groups.length,
       drives: (map?.drives ?? []).filter(({ node, state }) => node === number && state !== "removed").length,
     }));

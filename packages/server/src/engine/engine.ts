@@ -234,7 +234,13 @@ export class Engine {
     const node = records[to]?.node;
     if (node === undefined) return null;
     this.segments.onSpent?.(to, fragmentBytes);
-    return this.#parts.rebuildAt(node, { term, segment: id, generation, k, fragmentBytes, places, fragment, to, drives });
+    try {
+      return await this.#parts.rebuildAt(node, { term, segment: id, generation, k, fragmentBytes, places, fragment, to, drives });
+    } catch (reason) {
+      // This node may reach sources that the other one does not reach.
+      if (CfsError.from(reason).code !== "IO" || this.#isClosed) throw reason;
+      return this.segments.repair(segment, fragment, to);
+    }
   }
 
   /** The first shard says whose sessions go on. A crash can leave a part of others behind. */

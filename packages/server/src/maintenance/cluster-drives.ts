@@ -198,8 +198,9 @@ export class ClusterDrives {
       const added = await this.#add(member.node, path);
       if (added.driveId === member.driveId) return added;
       const { unreadableBytes } = await engine.healer.current();
+      const isLost = ["DRIVE_FAILED", "DRIVE_MISSING"].includes(member.state) && !engine.segments.isHere(member.index);
       // A lost drive that data may depend on stays in the table, so that it can come back.
-      await this.#leave(member, "replace", !engine.segments.isHere(member.index) && unreadableBytes === 0);
+      await this.#leave(member, "replace", isLost && unreadableBytes === 0);
       return added;
     });
   }

@@ -16,11 +16,13 @@ import { failureDomains } from "../engine/failure-domains.ts";
 import { firstGroup } from "../engine/replicas.ts";
 import type { Replicas } from "../engine/replicas.ts";
 import { mustBeReadable, whyNeeded } from "./drive-removal.ts";
+import type { NodeReports } from "./node-reports.ts";
 
 export interface ClusterNodesParts {
   readonly engine: Pick<Engine, "table" | "segments" | "healer" | "capacity">;
   readonly replicas: Pick<Replicas, "voters" | "driver" | "self">;
   readonly keeper: Pick<ReplicaKeeper, "dutiesOf">;
+  readonly reports: Pick<NodeReports, "issuers" | "nodes">;
   readonly book: NodeBook;
   readonly isUp: (node: number) => boolean;
   /** The certificate of this node counts for nothing from now on. */
@@ -88,6 +90,12 @@ export class ClusterNodes {
     const { engine, book, turns } = this.#parts;
     return turns.run(async () => {
       if (book.node(number).state === "draining") return;
+      const issuers = this.#parts.reports.issuers.filter((node) => engine.table.nodes[node - 1]?.state === "ok");
+      if (issuers.length === 1 && issuers[0] === number && this.#parts.reports.nodes.length > 1) {
+        throw new CfsError("INVALID", `server ${number} cannot be drained: no other one can issue certificates`, {
+          details: { next: "copy ~/.cfs/CLUSTER/authority.secret to another server, and restart that one" },
+        });
+      }
       const facts = { census: await engine.healer.current(), table: engine.segments.table, spaces: engine.capacity.report.drives };
       const why = this.#whyVoteNeeded(number) ?? whyNeeded(facts, ({ node }) => node === number);
       if (why !== null) {

@@ -49,6 +49,11 @@ export class NodeReports {
     return [self, ...table.others.list.filter(({ link }) => link.isOpen).map(({ node }) => node)];
   }
 
+  /** The nodes that answer and can issue certificates, as far as that is known. */
+  get issuers(): readonly number[] {
+    return this.nodes.filter((node) => this.of(node)?.isAuthorityLocked !== true);
+  }
+
   noteError(driveId: string, kind: "readErrors" | "checksumErrors"): void {
     const before = this.#errors.get(driveId) ?? { driveId, readErrors: 0, checksumErrors: 0 };
     this.#errors.set(driveId, { ...before, [kind]: before[kind] + 1 });

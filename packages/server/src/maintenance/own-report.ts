@@ -19,6 +19,7 @@ export interface OwnReportParts {
   readonly open: readonly Drive[];
   readonly log: Pick<FileGroupLog, "spareBytes">;
   readonly store: Pick<MirroredKv, "directories">;
+  readonly isAuthorityLocked: () => boolean;
   readonly clock: Clock;
 }
 
@@ -44,6 +45,7 @@ export class OwnReport {
       stateCopies: store.directories.length,
       stateCopiesWanted: Math.min(stateCopies, drives.filter(takesData).length),
       silentMs: Math.round(driveSet.silentMs ?? 0),
+      isAuthorityLocked: this.#parts.isAuthorityLocked(),
       ...this.#measured,
     };
   }

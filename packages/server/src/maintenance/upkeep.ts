@@ -38,7 +38,7 @@ export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
     nodeNumber: node,
     unusable,
   });
-  const ownReport = new OwnReport({ ...parts, driveSet, open });
+  const ownReport = new OwnReport({ ...parts, driveSet, open, isAuthorityLocked: () => parts.trust()?.cluster.isUnlocked === false });
   const rebuilder = new Rebuilder({ ...parts, clusterId, self: node });
   return {
     driveSet,

@@ -33,6 +33,10 @@ const segmentsMax = 8;
 const reencodeMs = 500;
 /** New copies need space before the old ones go; so much stays free for others. */
 const freeBytesMin = 256 << 20;
+/**
+ * A layout with more parity takes no more space once less than this share of the data would fit.
+ */
+const freeShareMin = 0.1;
 /** A segment whose copy has failed is tried again after this time. */
 const retryMs = 5_000;
 /** Of one new segment. */
@@ -42,7 +46,7 @@ const referencesMax = 4096;
 const pieceOverheadBytes = 512;
 
 export interface CompactorParts {
-  readonly shards: Pick<Shards, "ofSegment" | "segments">;
+  readonly shards: Pick<Shards, "ofSegment" | "usage">;
   readonly store: SegmentStore;
   readonly reads: ReadPath;
   readonly writer: SegmentWriter;
@@ -88,8 +92,12 @@ export class Compactor {
     this.#reencoding.start();
   }
 
+  /** Whether the next segment may be re-encoded. The loss of a node must not fill the others. */
   get hasSpace(): boolean {
-    return this.#parts.availableBytes() >= freeBytesMin;
+    const { shards, store, availableBytes } = this.#parts;
+    const [[next], { layout }] = [this.narrow.take(1), store];
+    const isGrowing = next !== undefined && layout !== null && layout.m / layout.k > next.m / next.k;
+    return availableBytes() >= Math.max(freeBytesMin, isGrowing ? shards.usage().segmentLiveBytes * freeShareMin : 0);
   }
 
   /** Stores a few segments again in the present layout, and more while their safety needs it. */
@@ -99,7 +107,6 @@ export class Compactor {
       const segments = this.narrow.take(segmentsMax);
       if (segments.length === 0) return;
       const bytes = await this.compact(segments).finally(() => this.narrow.putBack(segments));
-      this.bytesReencoded += bytes;
       await rate.take(bytes);
       isUrgent = bytes > 0 && segments.some((segment) => store.planner.isUnfit(segment));
     }
@@ -247,7 +254,10 @@ export class Compactor {
     );
     const swaps = pieces.flatMap(({ piece }, index) => swapsOf(piece, stored.extents[index] ?? []));
     await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
-    for (const { piece } of pieces) this.bytesMoved += piece.lengthBytes;
+    for (const { piece } of pieces) {
+      this.bytesMoved += piece.lengthBytes;
+      if (this.narrow.has(piece.segment)) this.bytesReencoded += piece.lengthBytes;
+    }
   }
 
   async close(): Promise<void> {

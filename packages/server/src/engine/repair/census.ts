@@ -15,6 +15,7 @@ export class Census {
   readonly planner: Planner;
   readonly isBalancing: boolean;
   readonly #loads = new Map<number, DriveLoad>();
+  segmentCount = 0;
   /** Of the segment that survives least; null without data. */
   tolerance: Tolerance | null = null;
   /** File data with too few fragments on drives that answer. */
@@ -47,6 +48,7 @@ export class Census {
   /** Returns whether the segment is to be re-encoded. */
   add(segment: Segment): boolean {
     const { places, fragmentBytes, liveBytes } = segment;
+    this.segmentCount++;
     for (const { drive } of places) {
       const { fragments, bytes } = this.loadOf(drive);
       this.#loads.set(drive, { fragments: fragments + 1, bytes: bytes + fragmentBytes });

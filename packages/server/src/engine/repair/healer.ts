@@ -35,8 +35,10 @@ const tickMs = 250;
 const settleMs = 2_000;
 /** The pause after a census: at least `ms`, and `walks` times what the census took. */
 const pauses = { changed: { ms: 0, walks: 1 }, busy: { ms: 500, walks: 10 }, idle: { ms: 60_000, walks: 500 } } as const;
-/** A census that takes less is taken again for everybody who asks. */
-const cheapMs = 250;
+/** A census of fewer segments is taken again for everybody who asks. */
+const cheapSegments = 5_000;
+/** A census that took longer for each segment has waited for something, which needs no pause. */
+const segmentMsMax = 0.5;
 /** Fragments that could not be moved are tried again after this time. */
 const retryMs = 10_000;
 
@@ -87,7 +89,7 @@ export class Healer {
 
   /** Resolves with a census that knows the drives as they were at the call, or later. */
   async current(): Promise<Census> {
-    if (this.isCurrent && this.#taken.tookMs > cheapMs) return this.#census;
+    if (this.isCurrent && this.#census.segmentCount > cheapSegments) return this.#census;
     await this.#taking;
     await this.#take();
     return this.#census;
@@ -150,7 +152,12 @@ export class Healer {
     }
     const endedMs = clock.monotonicMs();
     this.#census = census;
-    this.#taken = { beganMs, endedMs, tookMs: endedMs - beganMs, movedBytes: this.#movedBytes };
+    this.#taken = {
+      beganMs,
+      endedMs,
+      tookMs: Math.min(endedMs - beganMs, census.segmentCount * segmentMsMax),
+      movedBytes: this.#movedBytes,
+    };
     this.#act(census, endedMs);
   }
 

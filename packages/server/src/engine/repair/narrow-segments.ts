@@ -32,6 +32,10 @@ export class NarrowSegments {
     return this.#waiting.size;
   }
 
+  has(id: SegmentId): boolean {
+    return this.#waiting.has(id);
+  }
+
   add(id: SegmentId): void {
     if (this.#waiting.size < waitingMax) this.#waiting.add(id);
   }
