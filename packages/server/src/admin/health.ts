@@ -13,7 +13,10 @@ import type { ClusterFacts } from "./cluster-health.ts";
 
 export interface HealthFacts extends ClusterFacts {
   /** Drives of the cluster's table that hold data or should. */
-  readonly drives: readonly (Pick<Drive, "driveId" | "node" | "path" | "state" | "reason"> & { readonly isFull?: boolean })[];
+  readonly drives: readonly (Pick<Drive, "driveId" | "node" | "path" | "state" | "reason"> & {
+    readonly isFull?: boolean;
+    readonly isSlow?: boolean;
+  })[];
   /** What the other servers that answer report about themselves. */
   readonly reports: readonly {
     readonly node: number;
@@ -156,6 +159,8 @@ function notesOf(facts: HealthFacts): string[] {
     );
   }
   for (const drive of facts.drives) {
+    if (drive.isSlow === true && drive.state === "DRIVE_ONLINE")
+      found.push(`${driveName(drive, facts.drives)} has held up writes, so new data avoids it for now`);
     if (drive.state !== "DRIVE_DRAINING" || facts.drains.some(({ node }) => node === drive.node)) continue;
     found.push(`${driveName(drive, facts.drives)} gives its data to the others`);
   }

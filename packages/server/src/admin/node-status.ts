@@ -95,7 +95,11 @@ export class NodeStatus {
     const withBallast = new Set(report.drives.filter((room) => (driveOf(room.drive)?.ballast.bytes ?? 0) > 0).map(({ device }) => device));
     return judgeHealth({
       ...this.#clusterFacts(),
-      drives: drives.members.map((drive) => ({ ...drive, isFull: engine.table.isFull(drive.index) })),
+      drives: drives.members.map((drive) => ({
+        ...drive,
+        isFull: engine.table.isFull(drive.index),
+        isSlow: engine.segments.slow.has(drive.index),
+      })),
       reports: reports.nodes.flatMap((node) => {
         const reply = node === replicas.self ? null : reports.of(node);
         return reply === null ? [] : [{ ...reply, node }];

@@ -42,6 +42,7 @@ import { ReservedSpace } from "./reserved-space.ts";
 import { Shards } from "./shards.ts";
 import { Sweeper } from "./reclaim/sweeper.ts";
 import { endTruncations } from "./reclaim/truncations.ts";
+import { UnnamedSegments } from "./unnamed-segments.ts";
 import { stopStep } from "../wait-at-most.ts";
 
 /** A drive that is open: its identity was checked and it is locked by this process. */
@@ -139,7 +140,8 @@ export class Engine {
     this.packQueue = new PackQueue(shards.list.length);
     this.reads = new ReadPath({ shards, store, packer: packerOfBytes, pool });
     const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
-    this.writer = new SegmentWriter({ packer: packerOfBytes, store, pool, nextSegment: segmentNumbers(shards), isNodeAway });
+    const unnamed = new UnnamedSegments(shards, clock);
+    this.writer = new SegmentWriter({ packer: packerOfBytes, store, pool, unnamed, nextSegment: segmentNumbers(shards), isNodeAway });
     const availableBytes = (): number => capacity.availableBytes;
     const logBytes = (): number => log.totalBytes;
     this.packer = new Packer({ shards, logBytes, queue: this.packQueue, writer: this.writer, availableBytes, clock, logger });
@@ -158,7 +160,7 @@ export class Engine {
       compact: (segments) => this.compactor.compact(segments),
     });
     this.repairer = new Repairer({ shards, store, rate, rebuild: (...what) => this.#rebuild(...what), clock, logger });
-    this.healer = new Healer({ shards, store, repairer: this.repairer, compactor: this.compactor, clock, logger });
+    this.healer = new Healer({ shards, store, unnamed, repairer: this.repairer, compactor: this.compactor, clock, logger });
     this.sessions = new SessionServer({
       random: parts.random,
       shards: shards.logs,

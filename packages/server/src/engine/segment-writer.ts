@@ -10,6 +10,7 @@ import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import type { ExtentSource, NewSegment } from "@cfs/namespace";
 import type { BufferPool, SegmentPacker, SegmentStore } from "@cfs/storage";
+import type { UnnamedSegments } from "./unnamed-segments.ts";
 
 /** Raw bytes that go into one segment at most; its chunk table comes on top. */
 export const segmentRawBytesMax: number = 2 << 20;
@@ -45,6 +46,7 @@ export interface SegmentWriterParts {
   readonly packer: SegmentPacker;
   readonly store: SegmentStore;
   readonly pool: BufferPool;
+  readonly unnamed: Pick<UnnamedSegments, "add" | "delete">;
   /** Allots a segment number that was never used, of the shard that has the inode. */
   readonly nextSegment: (ino: InodeNumber) => SegmentId;
   /** A node does not answer, in a cluster that promises to survive the loss of a node. */
@@ -97,6 +99,7 @@ export class SegmentWriter {
     assert(first !== undefined, "a segment has a piece");
     const id = nextSegment(first.ino as InodeNumber);
     const packed = await packer.pack(pieces, { id, generation: 1, ...layout });
+    this.#parts.unnamed.add(id);
     try {
       const places = await store.write(id, layout.k, layout.m, packed.fragmentBytes, packed.fragments, mayGiveUp);
       const chunks = packed.chunks.map(({ storedOffsetBytes, storedBytes, rawBytes, codec }) => ({
@@ -116,6 +119,9 @@ export class SegmentWriter {
         segment: { id, ...layout, fragmentBytes: packed.fragmentBytes, segmentBytes: packed.segmentBytes, places, chunks },
         extents,
       };
+    } catch (reason) {
+      this.#parts.unnamed.delete(id);
+      throw reason;
     } finally {
       pool.give(packed.fragments);
     }

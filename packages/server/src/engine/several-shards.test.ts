@@ -58,7 +58,7 @@ test("what a lost drive held is rebuilt in all shards", async () => {
 }, 60_000);
 
 test("a check repairs each shard, and gives a lost directory a name in another one", async () => {
-  const { bed } = await bedWithFiles();
+  const { bed, files } = await bedWithFiles();
   await using _ = bed;
   const { shards } = bed.engine;
   const state = shards.list[2]?.state ?? expect.unreachable("there are three shards");
@@ -68,6 +68,8 @@ test("a check repairs each shard, and gives a lost directory a name in another o
   const top = shards.first.state;
   const lost = top.dirent(rootInode, "d1" as Name)?.ino ?? expect.unreachable("the bed made it");
   top.setDirent(rootInode, "d1" as Name, null);
+  // A state that was stored a moment ago is stored again only after a command.
+  for (const ino of files) await bed.punch(ino, 0, 4096);
   const findings = (await findingsOf(bed)).join("\n");
   expect(findings).toContain("usage inodes: the sum is 7, but a recount gives 2");
   expect(top.dirent(rootInode, nameOfLost(lost))).toEqual({ ino: lost, kind: "directory" });

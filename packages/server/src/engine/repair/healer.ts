@@ -10,12 +10,14 @@ import type { Clock, Logger } from "@cfs/core";
 import type { Planner, SegmentStore } from "@cfs/storage";
 import type { Compactor } from "../reclaim/compactor.ts";
 import type { Shards } from "../shards.ts";
+import type { UnnamedSegments } from "../unnamed-segments.ts";
 import { Census } from "./census.ts";
 import type { Repairer } from "./repairer.ts";
 
 export interface HealerParts {
   readonly shards: Pick<Shards, "segments">;
   readonly store: Pick<SegmentStore, "planner" | "detours" | "nodeCount">;
+  readonly unnamed: UnnamedSegments;
   readonly repairer: Repairer;
   readonly compactor: Pick<Compactor, "narrow" | "bytesReencoded">;
   readonly clock: Clock;
@@ -31,8 +33,6 @@ export interface HealingProgress {
 }
 
 const tickMs = 250;
-/** A write that began before a change of the drives has its record after this time. */
-const settleMs = 2_000;
 /** The pause after a census: at least `ms`, and `walks` times what the census took. */
 const pauses = { changed: { ms: 0, walks: 1 }, busy: { ms: 500, walks: 10 }, idle: { ms: 60_000, walks: 500 } } as const;
 /** A census of fewer segments is taken again for everybody who asks. */
@@ -47,8 +47,8 @@ export class Healer {
   readonly #ticks: Periodic;
   readonly #queueing: Periodic;
   #census: Census;
-  /** When the last census began and ended, and how many bytes had moved by then. */
-  #taken = { beganMs: Number.NEGATIVE_INFINITY, endedMs: 0, tookMs: 0, movedBytes: 0 };
+  /** Of the last census. It has seen every write and every repair that began before `coversMs`. */
+  #taken = { coversMs: Number.NEGATIVE_INFINITY, endedMs: 0, tookMs: 0, movedBytes: 0 };
   #taking: Promise<void> | null = null;
   #seen: { readonly planner: Planner; readonly detours: number; readonly atMs: number };
   /** By drive: when it stopped taking new fragments. */
@@ -63,7 +63,7 @@ export class Healer {
     this.#parts = parts;
     this.#census = new Census(planner, false);
     // Nothing was written before the start.
-    this.#seen = { planner, detours, atMs: parts.clock.monotonicMs() - settleMs };
+    this.#seen = { planner, detours, atMs: Number.NEGATIVE_INFINITY };
     this.#ticks = new Periodic(parts, { intervalMs: tickMs, failure: "looking where the data lies failed" }, () => this.#tick());
     this.#queueing = new Periodic(parts, { intervalMs: retryMs, failure: "looking for fragments to rebuild failed" }, async () => {
       await parts.repairer.addMissing();
@@ -84,7 +84,7 @@ export class Healer {
   get isCurrent(): boolean {
     const { store, repairer } = this.#parts;
     const { planner, isBalancing } = this.#census;
-    return Number.isFinite(this.#taken.beganMs) && planner === store.planner && (isBalancing || !repairer.isBalancing);
+    return Number.isFinite(this.#taken.coversMs) && planner === store.planner && (isBalancing || !repairer.isBalancing);
   }
 
   /** Resolves with a census that knows the drives as they were at the call, or later. */
@@ -95,12 +95,12 @@ export class Healer {
     return this.#census;
   }
 
-  /** Whether a complete census found nothing on a drive, long enough after the last write to it. */
+  /** Whether a complete census found nothing on a drive, after the last write to it had ended. */
   isEmpty(drive: number): boolean {
     this.#noteChanges();
     if (this.#seen.planner.writable.some(({ index }) => index === drive)) return false;
     const sinceMs = this.#closedMs.get(drive) ?? Number.NEGATIVE_INFINITY;
-    return this.#taken.beganMs > sinceMs + settleMs && this.#census.loadOf(drive).fragments === 0;
+    return this.#taken.coversMs > sinceMs && this.#census.loadOf(drive).fragments === 0;
   }
 
   get #movedBytes(): number {
@@ -128,8 +128,9 @@ export class Healer {
 
   async #tick(): Promise<void> {
     this.#noteChanges();
-    const { beganMs, endedMs, tookMs } = this.#taken;
-    const isBusy = this.#work !== null || beganMs <= this.#seen.atMs + settleMs || this.#census.isWaitingForDeletes;
+    this.#parts.unnamed.prune();
+    const { coversMs, endedMs, tookMs } = this.#taken;
+    const isBusy = this.#work !== null || coversMs <= this.#seen.atMs || this.#census.isWaitingForDeletes;
     const { ms, walks } = pauses[this.isCurrent ? (isBusy ? "busy" : "idle") : "changed"];
     if (this.#parts.clock.monotonicMs() >= endedMs + Math.max(ms, walks * tookMs)) await this.#take();
   }
@@ -145,6 +146,7 @@ export class Healer {
     const { shards, store, repairer, compactor, clock } = this.#parts;
     this.#noteChanges();
     const beganMs = clock.monotonicMs();
+    const coversMs = Math.min(this.#parts.unnamed.prune(), repairer.oldestMs);
     const census = new Census(store.planner, repairer.isBalancing);
     for await (const segment of shards.segments()) {
       if (this.#isClosed) return;
@@ -153,7 +155,7 @@ export class Healer {
     const endedMs = clock.monotonicMs();
     this.#census = census;
     this.#taken = {
-      beganMs,
+      coversMs,
       endedMs,
       tookMs: Math.min(endedMs - beganMs, census.segmentCount * segmentMsMax),
       movedBytes: this.#movedBytes,

@@ -64,7 +64,7 @@ export class Repairer {
   readonly #queue = new Map<string, Task>();
   readonly #problems = new Map<string, RepairProblem>();
   /** The fragment of each segment that a worker has. */
-  readonly #underWay = new Map<SegmentId, number>();
+  readonly #underWay = new Map<SegmentId, { readonly fragment: number; readonly beganMs: number }>();
   #idle: (() => void)[] = [];
   #isClosed = false;
   #isRescanNeeded = false;
@@ -92,12 +92,17 @@ export class Repairer {
     };
   }
 
+  /** When the oldest repair began that is under way. */
+  get oldestMs(): number {
+    return this.#underWay.values().next().value?.beganMs ?? Number.POSITIVE_INFINITY;
+  }
+
   add(segment: SegmentId, fragment: number, isDamaged = true): void {
     const key = keyOf(segment, fragment);
     const known = this.#queue.get(key) ?? this.#urgent.get(key);
     if (known !== undefined) known.isDamaged ||= isDamaged;
     if (this.#isClosed || known !== undefined || this.#problems.has(key)) return;
-    if (this.#underWay.get(segment) === fragment) return;
+    if (this.#underWay.get(segment)?.fragment === fragment) return;
     if (this.#queue.size + this.#urgent.size >= queueMax) {
       this.#isRescanNeeded = true;
       return;
@@ -172,7 +177,7 @@ export class Repairer {
       const [key, task] = next;
       this.#urgent.delete(key);
       this.#queue.delete(key);
-      this.#underWay.set(task.segment, task.fragment);
+      this.#underWay.set(task.segment, { fragment: task.fragment, beganMs: this.#parts.clock.monotonicMs() });
       this.#run(key, task)
         .finally(() => this.#ended(task))
         .catch((reason: unknown) => this.#parts.logger.error("repairing failed", { reason: String(reason) }));

@@ -178,6 +178,7 @@ export class ServerNode {
       packer,
       store,
       pool,
+      unnamed: new Set(),
       isNodeAway: () => false,
       nextSegment: () => {
         throw new CfsError("NOT_SUPPORTED", "simulated writes are too small for segments");

@@ -1,0 +1,17 @@
+import { expect, test, vi } from "vitest";
+import { EngineBed } from "../testing/engine-bed.ts";
+
+test("a drive is not empty while a segment on it waits for its record", async () => {
+  await using bed = await EngineBed.start({ driveCount: 2 });
+  const { writer, healer, table } = bed.engine;
+  const ino = await bed.create();
+  const { segment } = await writer.write([{ ino, offsetBytes: 0, lengthBytes: 5_000, views: [Buffer.alloc(5_000, 1)] }]);
+  await bed.run({ type: "setDrive", drive: { index: 1, id: "1".repeat(32), node: 1, state: "draining" } });
+  await table.follow();
+  for (let look = 0; look < 2; look++) expect((await healer.current()).loadOf(1).fragments).toBe(0);
+  expect(healer.isEmpty(1)).toBe(false);
+
+  await bed.run({ type: "publish", segment, swaps: [] });
+  expect((await healer.current()).loadOf(1).fragments).toBe(1);
+  await vi.waitFor(() => expect(healer.isEmpty(1)).toBe(true), { timeout: 25_000, interval: 50 });
+});
