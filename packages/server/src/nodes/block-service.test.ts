@@ -39,7 +39,7 @@ test("a ticket opens its own fragment, and nothing else does", async () => {
       connection.send({ head: encodeBlocksRequest({ id: 1, ticket, offsetBytes, lengthBytes }), payload: [] });
     });
 
-  const good = ticketsAt(10_000 - 600).issue(place);
+  const good = ticketsAt(10_000 - 3600).issue(place);
   expect(await read(good)).toBe("4096 times 1");
   for (const [offset, length] of [
     [4096, 8192],

@@ -77,6 +77,22 @@ test("a silent node fails its requests within seconds", async () => {
   expect(failed).toMatchObject(unreachable);
 });
 
+test("of fragments that are withdrawn, only those that the connection has keep their memory", async () => {
+  await using bed = await NodeBed.start();
+  const drive = firstDrive(await bed.serve({ tickMs: 60_000 }));
+  const { pool } = bed.io;
+  const fragments = Array.from({ length: 8 }, () => pool.take(512 << 10));
+  const stores = Promise.allSettled(fragments.map((fragment) => drive.store(fragment)));
+  for (const fragment of fragments) {
+    drive.withdraw?.(fragment);
+    pool.give(fragment);
+  }
+  expect(pool.statistics.takenCount).toBe(2);
+  // Their places are still reported, so that the caller can free them.
+  expect((await stores).filter(({ status }) => status === "fulfilled")).toHaveLength(2);
+  pool.assertNoLeak();
+});
+
 test("a drive that hangs fails its request, and its node stays in use", async () => {
   await using bed = await NodeBed.start();
   const clock = new ManualClock();

@@ -29,8 +29,8 @@ export interface TicketsParts {
 
 const version = 1;
 const codeBytes = 16;
-/** A mount uses a ticket for a minute. The rest allows for clocks that differ. */
-const lifeSec = 30 * 60;
+/** A mount uses a ticket for a minute. The rest allows for clocks that differ by an hour. */
+const lifeSec = 2 * 60 * 60;
 const keyWithoutSecret = new Uint8Array(32);
 
 export class Tickets {
