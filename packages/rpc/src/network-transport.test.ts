@@ -183,6 +183,25 @@ describe("a peer that dies", () => {
     expect((await clientClosed)?.message).toMatch(/^TIMED_OUT: .* announced its end, but did not close within 200 ms/);
   });
 
+  test("a frame for a peer that has just ended is dropped, because the sender cannot know yet", async () => {
+    const { listener, accepted, closed } = await serve();
+    const session = connectHttp2(`http://127.0.0.1:${listener.address.port}`).on("error", () => {});
+    const stream = session.request({ ":method": "POST", ":path": "/cfs.v1.Session/Stream", "content-type": "application/grpc" });
+    stream.on("error", () => {});
+    const server = await accepted;
+    // The peer does not read this, so the connection cannot end until it is cut.
+    server.send({ head: Buffer.from("x"), payload: [Buffer.alloc(4_000_000)] });
+    stream.end();
+    let openCount = 0;
+    const sent = (): number => openCount--;
+    while ((await Promise.race([closed, new Promise((resolve) => setTimeout(resolve, 1, "open"))])) === "open") {
+      openCount++;
+      server.send({ head: Buffer.from("y"), payload: [] }, sent);
+    }
+    session.destroy();
+    expect(openCount).toBe(0);
+  });
+
   test("close ends within its timeout although the peer is silent", async () => {
     const { listener } = await serve();
     const between = await relay(listener.address);

@@ -106,6 +106,9 @@ export class StreamConnection implements Connection {
     this.#flush();
   };
   #state: "open" | "closing" | "closed" = "open";
+  #isClosedByOwner = false;
+  /** Frames that came after the end began, and before the owner has heard of it. */
+  readonly #dropped: SendQueue = new SendQueue();
   #isFinished = false;
   #isReading = false;
   #failure: CfsError | null = null;
@@ -159,7 +162,8 @@ export class StreamConnection implements Connection {
   }
 
   send(frame: Frame, onSent?: () => void): void {
-    if (this.#state !== "open") throw new CfsError("UNREACHABLE", `the connection to ${this.peer} is closed`);
+    if (this.#state === "closed" || this.#isClosedByOwner) throw new CfsError("UNREACHABLE", `the connection to ${this.peer} is closed`);
+    if (this.#state === "closing") return this.#dropped.push(frame, onSent);
     if (this.#queue.queuedBytes > limits.queuedBytesMax) {
       throw new CfsError("AGAIN", `${this.#queue.queuedBytes} bytes wait to be sent to ${this.peer}; wait for drained()`);
     }
@@ -189,6 +193,7 @@ export class StreamConnection implements Connection {
   }
 
   close(): Promise<void> {
+    this.#isClosedByOwner = true;
     if (this.#state !== "open") return this.#closed.promise;
     this.#state = "closing";
     this.#cancelCut = this.#after(this.#closeTimeoutMs, () => this.#cut());
@@ -307,6 +312,7 @@ export class StreamConnection implements Connection {
     for (const message of this.#inFlight) message.done();
     this.#inFlight.clear();
     this.#queue.clear();
+    this.#dropped.clear();
     this.#wakeDrained();
     this.#end.released();
     this.#onClosed?.(this.#closeReason);

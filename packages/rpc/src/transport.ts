@@ -76,7 +76,7 @@ export interface Connection {
   /**
    * Queues a frame; frames of one turn of the event loop share messages. `onSent` is called exactly
    * once, when head and payload may be used again, also when the connection closes first. Throws
-   * UNREACHABLE when closed and AGAIN past `limits.queuedBytesMax`.
+   * UNREACHABLE after `close` or `onClosed`, and AGAIN past `limits.queuedBytesMax`.
    */
   send(frame: Frame, onSent?: () => void): void;
   /**
