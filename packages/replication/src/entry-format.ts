@@ -6,7 +6,7 @@
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import type { Entry } from "@cfs/namespace";
-import { decodeCommand, encodeCommand } from "@cfs/namespace";
+import { decodeCommand, writeCommand } from "@cfs/namespace";
 
 const entryVersion = 2;
 /** One for the process: encoding is synchronous. */
@@ -27,11 +27,12 @@ function clientIdOf(bytes: Uint8Array): ClientId {
   return last.id;
 }
 
+/** The bytes are borrowed until the next call. */
 export function encodeEntry(entry: Entry): Uint8Array {
-  const command = encodeCommand(entry.command);
   const writer = shared.begin().u8(entryVersion).varint(entry.seqCount);
   if (entry.clientId !== null) writer.raw(bytesOf(entry.clientId)).varint(entry.seq);
-  return writer.raw(command).take();
+  writeCommand(writer, entry.command);
+  return writer.lend();
 }
 
 export function decodeEntry(bytes: Uint8Array): Entry {

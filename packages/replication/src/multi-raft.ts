@@ -161,7 +161,7 @@ export class MultiRaft<Result> {
 
   /**
    * Resolves with the state machine's result when the command is applied here. AGAIN: not taken, or not committed; `details.leader` names the
-   * leader where it is known. TIMED_OUT: leadership was lost, and the command may still take effect. Command and payload are given.
+   * leader where it is known. TIMED_OUT: leadership was lost, and the command may still take effect. It copies the command and keeps the payload.
    */
   propose(group: GroupId, command: Uint8Array, payload: Uint8Array | null = null, options: CallOptions = {}): Promise<Applied<Result>> {
     return interruptible(options, () => {

@@ -30,7 +30,7 @@ export interface NamespaceMachineParts {
  * What changed goes to the store this often, milliseconds, or when so many records have changed.
  */
 const storeIntervalMs = 1_000;
-const storeRecordsMax = 8_192;
+const storeRecordsMax = 1_024;
 
 export class NamespaceMachine implements StateMachine<Outcome> {
   readonly #parts: NamespaceMachineParts;
@@ -113,6 +113,13 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.#scheduleStore();
     if (isReleased) this.wake();
     return outcomes;
+  }
+
+  /**
+   * Null when the store keeps up. Otherwise new commands wait, so that its memory stays bounded.
+   */
+  whenRoom(): Promise<void> | null {
+    return this.#parts.kv.whenRoom?.() ?? null;
   }
 
   /** Resolves when a transaction has ended here, or nothing more will: then look again. */

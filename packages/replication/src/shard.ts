@@ -200,6 +200,8 @@ export class Shard {
 
   /** Null when the shard takes a proposal with so much payload, else a promise to wait for. */
   whenRoom(payloadBytes: number): Promise<void> | null {
+    const stored = this.#parts.machine.whenRoom();
+    if (stored !== null) return stored.then(() => this.#waitForRoom(payloadBytes));
     return this.#parts.driver.hasRoom(this.id, payloadBytes) ? null : this.#waitForRoom(payloadBytes);
   }
 

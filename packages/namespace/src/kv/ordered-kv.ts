@@ -53,4 +53,6 @@ export interface OrderedKv extends KvReader {
 export interface SnapshotKv extends OrderedKv {
   /** Everything that was written before the call, and nothing that is written after it resolved. To be closed before the store. */
   snapshot(): Promise<KvSnapshot>;
+  /** Of a store that buffers writes: null when writers may go on, else a promise to wait for. */
+  whenRoom?(): Promise<void> | null;
 }

@@ -143,3 +143,16 @@ test("a directory of another shard is there after a restart, and what a crash le
   expect(await problemsOf(second.shards)).toEqual([]);
   await second.close();
 });
+
+test("commands wait while the store of the state is behind", async () => {
+  const node = new Node();
+  const { shards, close } = await node.open();
+  expect(shards.first.whenRoom(0)).toBeNull();
+  const caughtUp = Promise.withResolvers<void>();
+  Object.assign(node.kv, { whenRoom: () => caughtUp.promise });
+  const waiting = shards.first.whenRoom(0);
+  expect(waiting).not.toBeNull();
+  caughtUp.resolve();
+  await waiting;
+  await close();
+});

@@ -14,6 +14,10 @@ const lazyBytesMax = 1 << 20;
 const lazyFramesMax = 256;
 /** How long after somebody waited for durability writes go out at once, milliseconds. */
 const hurryMs = 5;
+/**
+ * So many requests leave before the turn ends: the server works on them while the mount goes on.
+ */
+const framesPerMessage = 4;
 /** More than this is not given to the connection at once. */
 const connectionBytesMax = 8 << 20;
 
@@ -28,6 +32,7 @@ export class OutgoingFrames {
   #frames: Frame[] = [];
   #isDraining = false;
   #lazyBytes = 0;
+  #sentCount = 0;
   #cancelLazy: (() => void) | null = null;
   #hurriedUntilMs = 0;
 
@@ -53,12 +58,12 @@ export class OutgoingFrames {
     this.#frames = [];
   }
 
-  /** Sends a frame, and everything before it, now. */
+  /** Sends a frame, and everything before it, in this turn of the event loop. */
   send(frame: Frame): void {
     if (this.#connection === null) return;
     this.#frames.push(frame);
     this.#pump();
-    this.#connection.flush();
+    if (++this.#sentCount % framesPerMessage === 0) this.#connection.flush();
   }
 
   sendLazily(frame: Frame, payloadBytes: number): void {

@@ -11,7 +11,7 @@
  */
 import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, Name, NamesMark, RecordLease, SlotLease } from "@cfs/core";
-import { decodeCommand, encodeCommand, readList } from "@cfs/namespace";
+import { decodeCommand, writeCommand, readList } from "@cfs/namespace";
 import type { Command, Placement } from "@cfs/namespace";
 import { readInodes, readLease, readLeases, readLock, writeInodes, writeLease, writeLeases, writeLock } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
@@ -172,7 +172,8 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
         .u8(message.isAlone ? 1 : 0)
         .take();
     case "command":
-      return writer.u8(2).varint(message.seq).raw(encodeCommand(message.command)).take();
+      writeCommand(writer.u8(2).varint(message.seq), message.command);
+      return writer.take();
     case "request":
       encodeRequest(writer.u8(3).varint(message.id), message.request);
       return writer.take();

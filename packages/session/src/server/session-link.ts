@@ -20,6 +20,8 @@ import type { Sharing } from "./sharing.ts";
 
 /** The connection is paused while more payload than this waits. */
 const queuedBytesMax = 24 << 20;
+/** So many replies leave before the turn ends: the mount works on them while the server goes on. */
+const repliesPerMessage = 4;
 /** What a client may send: everything else is the server's own. */
 const clientCommands: ReadonlySet<string> = new Set([
   "makeNode",
@@ -77,6 +79,7 @@ export class SessionLink {
   #clientId: ClientId | null = null;
   #queue: CommandQueue | null = null;
   #lastSeq = 0;
+  #replyCount = 0;
   readonly #settled: PromiseWithResolvers<void> = Promise.withResolvers<void>();
   #isPaused = false;
   isEnded = false;
@@ -313,7 +316,7 @@ export class SessionLink {
       return;
     }
     this.#transmit(encodeServerMessage({ type: "reply", id, errno, leases, body }), parts, release);
-    this.#connection.flush();
+    if (++this.#replyCount % repliesPerMessage === 0) this.#connection.flush();
   }
 
   #send(message: ServerMessage): void {
