@@ -79,9 +79,9 @@ export class Operator {
 
   /** Nothing is wrong, nothing moves, and all file data is in segments. */
   settled(isIt: (status: Status) => boolean = () => true): Promise<Status> {
-    return this.until(
-      (status) => status.health.level === "ok" && status.healing === null && status.space.journalLiveBytes === 0 && isIt(status),
-    );
+    // A loaded machine can make a drive slow for a moment, and then data gets another layout.
+    const isCalm = ({ health, healing, text }: Status): boolean => health.level === "ok" && healing === null && !text.includes("held up");
+    return this.until((status) => isCalm(status) && status.space.journalLiveBytes === 0 && isIt(status));
   }
 
   async metrics({ flags }: TestNode): Promise<string> {

@@ -23,7 +23,7 @@ test.skipIf(reason !== null)("all survivors rebuild its data, and it frees its o
     const lost = operator.node(4);
     await operator.settled(({ drives }) => drives.length === 4 && drives.every(({ capacityBytes }) => capacityBytes > 0));
     await operator.write("before", 48);
-    const heldBytes = bytesOn(await operator.settled(), 4);
+    const heldBytes = bytesOn(await operator.settled(({ space }) => space.deadBytes === 0), 4);
     await lost.end("SIGKILL");
     const { text, healing } = await operator.until(/data is being rebuilt on other drives: .* of .* at .*\/s, about .* left/);
     expect(text).toMatch(/server 4 .* is down for so long that the others take over its data/);

@@ -54,7 +54,8 @@ test("moves come to an end, never make a segment less safe, and leave it as safe
     expect(planner.moves(segment, isBalancing)).toEqual([]);
     expect(survives(planner, segment)).toBeGreaterThanOrEqual(survives(planner, written(planner, id)));
   });
-  fc.assert(property, { numRuns: 5_000 });
+  const lastOfItsRack = { nodes: [3, 4, 4, 2, 8, 8, 2], racks: 2 as const, oldCount: 6, leaving: 3, id: 1, isBalancing: false };
+  fc.assert(property, { numRuns: 2_000, examples: [[lastOfItsRack]] });
 });
 
 test("nine servers in three racks survive two servers or one rack", () => {

@@ -96,7 +96,10 @@ export class Planner {
     if (own?.presence !== "here" || others.includes(own.index) || places[fragment]?.container === 0) return best.index;
     if (own.isLeaving) {
       const before = others.flatMap((index) => this.#byIndex.get(index) ?? []);
-      return riskOf(best, staying, m) <= riskOf(own, before, m) ? best.index : null;
+      // The segment may already depend on one domain or node. The move then adds no such risk.
+      const all = [own, ...before];
+      const risks = all.map((one, at) => riskOf(one, all.toSpliced(at, 1), m));
+      return riskOf(best, staying, m) <= Math.max(...risks) ? best.index : null;
     }
     // While a node is away, or before a re-encoding, a fragment moves only for its safety.
     if ((this.#isAnyAway || this.mustReencode(segment)) && riskOf(best, staying, m) >= riskOf(own, staying, m)) return own.index;
