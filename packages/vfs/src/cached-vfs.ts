@@ -125,11 +125,11 @@ export class CachedVfs implements Vfs {
     const space = new SpaceGate({ remote, durability });
     const seals = new Seals(entries);
     const reader: DataReader = parts.reader ?? { read: ({ ino }, ...range) => remote.read(ino, ...range) };
-    const content = new FileContent({ reader, state, commands, attempts, pool, space, leases, seals, lazyAtimes }, options);
+    const locks = new FileLocks(remote);
+    const content = new FileContent({ reader, state, commands, attempts, pool, space, leases, locks, seals, lazyAtimes }, options);
     const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals });
     references.onClosed = (ino) => remote.closed(ino);
     this.#leases = leases;
-    const locks = new FileLocks(remote);
     this.#locks = locks;
     this.#forgetting = {
       state,
@@ -442,6 +442,7 @@ export class CachedVfs implements Vfs {
       for (const ino of this.#state.changedAfter(this.#durability.durableSeq)) this.#open.errors.latch(ino, error);
       this.#open.errors.latchAnywhere(error);
     }
+    this.#locks.loseAll();
     this.#durability.reset(error);
     this.#numbers.reset();
     this.#state.orphans.clear();

@@ -17,6 +17,7 @@ import type { Attempts } from "./attempts.ts";
 import { atimeUpdateOf, isAtimeDue, readTimeOf } from "./attributes.ts";
 import type { AtimeMode } from "./attributes.ts";
 import type { CommandRunner } from "./command-runner.ts";
+import type { FileLocks } from "./file-locks.ts";
 import { canWrite, openAppend, openNoAtime } from "./handles.ts";
 import type { FileHandle } from "./handles.ts";
 import type { LazyAtimes } from "./lazy-atimes.ts";
@@ -40,6 +41,7 @@ export interface FileContentParts {
   readonly pool: WriteMemory;
   readonly space: SpaceGate;
   readonly leases: Leases;
+  readonly locks: FileLocks;
   readonly seals: Seals;
   readonly lazyAtimes: LazyAtimes;
 }
@@ -62,6 +64,7 @@ export class FileContent {
   readonly #pool: WriteMemory;
   readonly #space: SpaceGate;
   readonly #leases: Leases;
+  readonly #locks: FileLocks;
   readonly #seals: Seals;
   readonly #lazyAtimes: LazyAtimes;
   readonly #options: FileContentOptions;
@@ -80,6 +83,7 @@ export class FileContent {
     this.#pool = parts.pool;
     this.#space = parts.space;
     this.#leases = parts.leases;
+    this.#locks = parts.locks;
     this.#seals = parts.seals;
     this.#lazyAtimes = parts.lazyAtimes;
     this.#options = options;
@@ -155,6 +159,7 @@ export class FileContent {
     const pages = { kind: "pages", ino: file.ino, offsetBytes, lengthBytes: data.length } as const;
     const written = this.#commands.change(() =>
       this.#leases.runForPages(pages, () => {
+        this.#locks.refuseIfLost(file);
         const count = this.#writeAt(file, this.#offsetOf(file, offsetBytes, options), bytes, options, space);
         isWritten = true;
         return count;

@@ -6,7 +6,7 @@
  * was set through an open file, flock(2) and F_OFD_SETLK, ends with its last descriptor
  * (`release`). So it is remembered which owners set locks through which handle.
  */
-import { lockEndMax } from "@cfs/core";
+import { CfsError, lockEndMax } from "@cfs/core";
 import type { FileLock, InodeNumber } from "@cfs/core";
 import type { FileHandle } from "./handles.ts";
 import type { Remote } from "./remote.ts";
@@ -14,27 +14,60 @@ import type { Awaitable, LockRange, VfsWait } from "./vfs.ts";
 
 type LockOwner = Pick<FileLock, "kind" | "ino" | "owner">;
 
+interface Holder {
+  readonly owner: LockOwner;
+  readonly handles: Set<number>;
+  state: "asked" | "granted" | "lost";
+}
+
 export class FileLocks {
   readonly #remote: Remote;
   /** Owners by inode; each with the handles that it set locks through. */
-  readonly #owners: Map<InodeNumber, { readonly owner: LockOwner; readonly handles: Set<number> }[]> = new Map();
+  readonly #owners: Map<InodeNumber, Holder[]> = new Map();
 
   constructor(remote: Remote) {
     this.#remote = remote;
   }
 
-  /**
-   * Whoever asks for a lock is noted before it is there: a file that is closed meanwhile must end
-   * it.
-   */
-  set({ ino, handle }: FileHandle, range: LockRange, waits: boolean, wait?: VfsWait): Promise<void> {
+  async set({ ino, handle }: FileHandle, range: LockRange, waits: boolean, wait?: VfsWait): Promise<void> {
     const lock = { ...range, ino };
-    const owners = this.#owners.get(ino) ?? [];
-    this.#owners.set(ino, owners);
-    const known = owners.find(({ owner }) => isSame(owner, lock));
-    if (known === undefined) owners.push({ owner: lock, handles: new Set([handle]) });
-    else known.handles.add(handle);
-    return this.#remote.lock(lock, waits, wait);
+    // The owner is noted before it has the lock, because a close in between must end the lock.
+    const converts = this.#note(lock, handle).state === "granted" && lock.kind === "whole";
+    await (converts && waits ? this.#convert(lock, wait) : this.#remote.lock(lock, waits, wait));
+    // Another thread may have closed a descriptor or unlocked meanwhile, which drops the note.
+    const holder = this.#note(lock, handle);
+    if (holder.state === "asked") holder.state = "granted";
+  }
+
+  /** flock(2) gives up the old lock before it waits. Else two readers would wait for each other. */
+  async #convert(lock: FileLock, wait?: VfsWait): Promise<void> {
+    try {
+      await this.#remote.lock(lock, false, wait);
+    } catch (reason) {
+      if (!(reason instanceof CfsError) || reason.code !== "AGAIN") throw reason;
+      await this.#remote.unlock(lock);
+      await this.#remote.lock(lock, true, wait);
+    }
+  }
+
+  #note(lock: LockOwner, handle: number): Holder {
+    const owners = this.#owners.get(lock.ino) ?? [];
+    this.#owners.set(lock.ino, owners);
+    let holder = owners.find(({ owner }) => isSame(owner, lock));
+    if (holder === undefined) owners.push((holder = { owner: lock, handles: new Set(), state: "asked" }));
+    holder.handles.add(handle);
+    return holder;
+  }
+
+  /** The session has ended, and the server has freed its locks. */
+  loseAll(): void {
+    for (const holder of [...this.#owners.values()].flat()) if (holder.state === "granted") holder.state = "lost";
+  }
+
+  /** A program that trusts a lost lock must not overwrite what the next holder wrote. */
+  refuseIfLost({ ino, handle }: FileHandle): void {
+    if (this.#owners.get(ino)?.some(({ state, handles }) => state === "lost" && handles.has(handle)))
+      throw new CfsError("IO", `the lock on inode ${ino} ended with the session; close the file and open it again`);
   }
 
   /** Whether a program of this mount has a lock on the file. */
@@ -62,7 +95,7 @@ export class FileLocks {
     return this.#end(ino, ({ handles }) => handles.has(handle));
   }
 
-  #end(ino: InodeNumber, isOver: (one: { readonly owner: LockOwner; readonly handles: ReadonlySet<number> }) => boolean): Awaitable<void> {
+  #end(ino: InodeNumber, isOver: (one: Holder) => boolean): Awaitable<void> {
     const owners = this.#owners.get(ino);
     const over = owners?.filter(isOver) ?? [];
     if (owners === undefined || over.length === 0) return undefined;

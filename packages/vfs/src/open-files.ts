@@ -9,7 +9,7 @@
  */
 import { CfsError, shardKeyOf } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { isAppendOnly, mayRead, mayWrite } from "@cfs/namespace";
+import { accessAclName, isAppendOnly, mayRead, mayWrite } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { Attempts } from "./attempts.ts";
 import { setAttributesOf } from "./attributes.ts";
@@ -107,7 +107,12 @@ export class OpenFiles {
       } catch (reason) {
         // Somebody else was first: without O_EXCL that is an open.
         if (!(reason instanceof CfsError) || reason.code !== "EXISTS" || (flags & openExclusive) !== 0) throw reason;
-        const file = this.#openInode(this.#tree.find(parent, name, caller), flags, caller);
+        const found = this.#tree.find(parent, name, caller);
+        // The kernel has checked only the directory. After ESTALE it looks the name up again, and
+        // checks the file itself.
+        if (caller.groups === null && !needsNoCheck(found, flags, caller))
+          throw quickError("STALE_HANDLE", `another mount has just created inode ${found.ino} under this name`);
+        const file = this.#openInode(found, flags, caller);
         return this.#created(this.#tree.find(parent, name, caller), parent, file);
       }
       return this.#created(inode, parent, this.#handleOf(inode, flags & ~openTruncate, caller));
@@ -181,11 +186,9 @@ export class OpenFiles {
   }
 
   #openInode(inode: Inode, flags: number, caller: Caller): OpenFile {
-    const access = flags & openAccessMask;
     if (inode.kind === "directory") throw quickError("IS_DIRECTORY", `inode ${inode.ino} is a directory`);
     if (inode.kind === "symlink") throw quickError("SYMLINK_LOOP", `inode ${inode.ino} is a symlink`);
-    const mask = (access === openWriteOnly ? 0 : mayRead) | (isWriting(flags) ? mayWrite : 0);
-    this.#tree.mustHaveAccess(inode, caller, mask);
+    this.#tree.mustHaveAccess(inode, caller, accessOf(flags));
     this.#seals.judgeOpen(inode, flags);
     if ((flags & openTruncate) !== 0 && inode.kind === "file") this.#truncate(inode, caller);
     const file = this.#handleOf(inode, flags, caller);
@@ -240,6 +243,19 @@ export class OpenFiles {
     this.#references.addLookup(inode.ino);
     return { entry: this.#entries.of(inode, parent), file };
   }
+}
+
+function accessOf(flags: number): number {
+  return ((flags & openAccessMask) === openWriteOnly ? 0 : mayRead) | (isWriting(flags) ? mayWrite : 0);
+}
+
+/** Whether the result of an open is certain without the kernel, which alone knows the groups. */
+function needsNoCheck(inode: Inode, flags: number, caller: Caller): boolean {
+  if (inode.kind !== "file") return inode.kind === "directory";
+  if (caller.uid === 0) return true;
+  const allows = (shift: number): boolean => (accessOf(flags) & ~(inode.mode >> shift)) === 0;
+  if (caller.uid === inode.uid) return allows(6);
+  return !inode.xattrNames.includes(accessAclName) && allows(3) && (caller.gid === inode.gid || allows(0));
 }
 
 function isWriting(flags: number): boolean {

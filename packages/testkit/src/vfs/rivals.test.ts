@@ -1,0 +1,62 @@
+/** Programs that compete for one lock or one name. */
+import { lockEndMax, rootInode } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import type { LockRange } from "@cfs/vfs";
+import { expect, test } from "vitest";
+import { ada, Mounted, newFile, turn } from "./fixture.ts";
+
+function lockOf(owner: string, kind: LockRange["kind"], type: LockRange["type"] = "write"): LockRange {
+  return { owner: owner.repeat(16), kind, type, begin: 0, end: lockEndMax, pid: 1 };
+}
+
+async function openTwice(): Promise<{ at: Mounted; one: number; other: number }> {
+  const at = new Mounted();
+  const ino = await at.make("file");
+  return { at, one: await at.open(ino), other: await at.open(ino) };
+}
+
+test("two holders of a shared flock both get the exclusive one, in turn", async () => {
+  const { at, one, other } = await openTwice();
+  await at.vfs.lock(one, lockOf("a", "whole", "read"), true);
+  await at.vfs.lock(other, lockOf("b", "whole", "read"), true);
+  const upgrade = async (handle: number, owner: string): Promise<void> => {
+    await at.vfs.lock(handle, lockOf(owner, "whole"), true);
+    await at.vfs.unlock(handle, lockOf(owner, "whole"));
+  };
+  await Promise.all([upgrade(one, "a"), upgrade(other, "b")]);
+  expect(await at.vfs.testLock(one, lockOf("c", "whole"))).toBeNull();
+});
+
+test("a lock ends although its process closed another descriptor while it waited", async () => {
+  const { at, one, other } = await openTwice();
+  await at.vfs.lock(one, lockOf("a", "range"), true);
+  const waiting = at.vfs.lock(other, lockOf("b", "range"), true);
+  await turn();
+  await at.vfs.flush(other, lockOf("b", "range").owner);
+  await at.vfs.unlock(one, lockOf("a", "range"));
+  await waiting;
+  await at.vfs.release(other);
+  expect(await at.vfs.testLock(one, lockOf("c", "range"))).toBeNull();
+});
+
+test("a program that lost its lock with the session cannot write until it unlocks", async () => {
+  const { at, one, other } = await openTwice();
+  await at.vfs.sync(one, false);
+  await at.vfs.lock(one, lockOf("a", "whole"), true);
+  await expect(at.vfs.lock(other, lockOf("b", "whole"), false)).rejects.toMatchObject({ code: "AGAIN" });
+  await at.server.loseSession(at.remote, "evicted");
+  await expect(at.write(one, 0, "x")).rejects.toMatchObject({ code: "IO" });
+  expect(await at.write(other, 0, "x")).toBe(1);
+  await at.vfs.unlock(one, lockOf("a", "whole"));
+  expect(await at.write(one, 0, "x")).toBe(1);
+});
+
+test("a create that comes second does not open a file that the kernel has not checked", async () => {
+  const at = new Mounted();
+  const create = async (mode: number): Promise<unknown> => {
+    await at.make(`${mode}`, { ...newFile, mode });
+    return at.vfs.create(rootInode, `${mode}` as Name, newFile, 2, { ...ada, groups: null });
+  };
+  for (const mode of [0o600, 0o644, 0o660, 0o606]) await expect(create(mode)).rejects.toMatchObject({ code: "STALE_HANDLE" });
+  await expect(create(0o666)).resolves.toHaveProperty("file");
+});
