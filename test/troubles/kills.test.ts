@@ -9,7 +9,7 @@ import type { Server } from "./server.ts";
 import { isSkipped, testTimeoutMs, withSite } from "./site.ts";
 import type { Mount, Site } from "./site.ts";
 
-const rounds = Number(process.env["CFS_CRASH_ROUNDS"] ?? (isLong ? 100 : 2));
+const rounds = isLong ? Number(process.env["CFS_CRASH_ROUNDS"] ?? 100) : 2;
 /** After so many rounds the test verifies and deletes the files. */
 const roundsPerLoad = 10;
 
@@ -41,7 +41,7 @@ async function killOne(site: Site, mount: Mount): Promise<void> {
 async function killTwo(site: Site, mount: Mount): Promise<void> {
   const pairs = site.servers.flatMap((one, index) => site.servers.slice(index + 1).map((other) => [one, other]));
   const stallsMs: number[] = [];
-  for (const pair of isLong ? pairs : [[site.serving, ...site.followers.slice(0, 1)]]) {
+  for (const pair of isLong ? pairs.slice(0, Math.ceil(rounds / 5)) : [[site.serving, ...site.followers.slice(0, 1)]]) {
     const load = new Load(site, mount);
     await load.goesOn();
     stallsMs.push(await load.stallMs(() => kill(pair)));
@@ -55,7 +55,7 @@ async function killAll(site: Site, mount: Mount): Promise<void> {
   const load = new Load(site, mount, ["small", "large"]);
   await load.goesOn();
   const stallsMs: number[] = [];
-  for (let round = 0; round < (isLong ? 5 : 1); round++)
+  for (let round = 0; round < rounds / 20; round++)
     stallsMs.push(await load.stallMs(() => kill(site.servers).then(() => restart(site))));
   // Three voters can serve, but they cannot read segments of six nodes. Reads must wait.
   const early = site.followers.slice(0, 3);
@@ -83,5 +83,7 @@ test.skipIf(isSkipped())("six nodes lose one, two and all of them under load", {
     await killTwo(site, mount);
     await killAll(site, mount);
     await site.admin("fsck");
+    const suspicions = site.servers.flatMap((server) => server.logged("a drive is suspect"));
+    expect(JSON.stringify(suspicions)).not.toContain("damaged");
   });
 });

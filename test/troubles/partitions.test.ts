@@ -22,6 +22,7 @@ interface Scene {
   readonly load: Load;
 }
 
+const rounds = isLong ? Number(process.env["CFS_CRASH_ROUNDS"] ?? 3) : 1;
 const random = seededRandom(seed);
 const now = (): number => Number(process.hrtime.bigint());
 const hostsOf = (servers: readonly Server[]): Host[] => servers.map(({ host }) => host);
@@ -99,7 +100,7 @@ test.skipIf(isSkipped())(`partitions leave linearizable histories (seed ${seed})
     await site.growTo(isLong ? 6 : 4);
     const [near, far] = await Promise.all([site.mount(), site.mount()]);
     const scene = { site, near, far, load: new Load(site, near, ["small", "bulk"]) };
-    for (let round = 0; round < (isLong ? 3 : 1); round++) {
+    for (let round = 0; round < rounds; round++) {
       const majority = site.followers.slice(0, site.servers.length / 2);
       await split(
         scene,

@@ -86,7 +86,7 @@ export class SnapshotStream implements SnapshotSource {
       },
       (reason: unknown) => {
         this.#isFetching = false;
-        this.#onFailed(CfsError.from(reason));
+        if (!this.#isReleased) this.#onFailed(CfsError.from(reason));
       },
     );
   }

@@ -56,7 +56,8 @@ export class ClusterDrives {
     this.#parts = parts;
     const repair = segments.onDamage;
     segments.onDamage = (damage) => {
-      this.noteDamage(damage);
+      // The reclaimer may have freed a part of an unused segment before a node failed.
+      if (damage.segment.liveBytes > 0) this.noteDamage(damage);
       repair?.(damage);
     };
     // Other nodes see for themselves that a write fails.
