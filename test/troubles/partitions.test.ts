@@ -61,7 +61,7 @@ async function split(scene: Scene, name: string, minority: readonly Server[]): P
   const read = site.run("cat", [join(far.path, "news")]);
   const written = site.run("sh", ["-c", writeSynced, join(far.path, "lonely"), name]);
   // The files of the history may have too many fragments on the other side.
-  const progress = minority.length < 3 ? histories.goOn(near) : load.goesOn(100);
+  const progress = minority.length < 2 ? histories.goOn(near) : load.goesOn(100);
   expect(await Promise.race([read, written, progress]), "an answer in the minority").toBeUndefined();
   histories.stop();
   const endAt = now();
