@@ -55,8 +55,7 @@ async function killAll(site: Site, mount: Mount): Promise<void> {
   const load = new Load(site, mount, ["small", "large"]);
   await load.goesOn();
   const stallsMs: number[] = [];
-  for (let round = 0; round < rounds / 20; round++)
-    stallsMs.push(await load.stallMs(() => kill(site.servers).then(() => restart(site))));
+  for (let round = 0; round < rounds / 20; round++) stallsMs.push(await load.stallMs(() => kill(site.servers).then(() => restart(site))));
   // Three voters can serve, but they cannot read segments of six nodes. Reads must wait.
   const early = site.followers.slice(0, 3);
   await kill(site.servers);
