@@ -172,7 +172,7 @@ export class SessionLink {
 
   /** No command that came before has changed what is asked for: the answer waits for none. */
   #isHeld(request: Request, clientId: ClientId): boolean {
-    if (request.kind === "names") return true;
+    if (request.kind === "names" || request.kind === "grant") return true;
     if (request.kind === "inode") return request.lease === "held" && this.#parts.sharing.mayRead(clientId, request.ino);
     return request.kind === "dirent" && request.lease === "held" && this.#parts.sharing.mayRead(clientId, request.parent);
   }
