@@ -51,6 +51,16 @@ const jobs: readonly (readonly [name: string, firstPauseMs: number, flags: reado
 ];
 
 describe.skipIf(reason !== null)("a pause and a restart", () => {
+  test("a mkdir that waits for the server can be killed, and then never happens", async () => {
+    await withCluster({}, async (cluster) => {
+      const { path } = await cluster.mount();
+      // A new mount has no inode numbers yet, so its first mkdir needs the server.
+      const script = `ls "$1"; kill -STOP $2; timeout 1 mkdir "$1/killed"; echo $?; kill -CONT $2; mkdir "$1/made"; ls "$1"`;
+      const { stdout } = await cluster.run("bash", ["-c", script, "mkdir", path, String(cluster.serverPid)], 30_000);
+      expect(stdout).toBe("124\nmade\n");
+    });
+  });
+
   test.each(jobs)("under fio %s", { timeout: fioTimeoutMs + 120_000 }, async (_name, firstPauseMs, flags) => {
     await withCluster({ replay: replayCommand("test/crash/pause.test.ts") }, async (cluster) => {
       const mount = await cluster.mount();

@@ -347,6 +347,10 @@ export class CachedVfs implements Vfs {
     return this.#open.sync(this.#open.directories.get(handle));
   }
 
+  withdraw(change: Promise<unknown>): void {
+    this.#tree.withdraw(change);
+  }
+
   lacksName(parent: InodeNumber, name: Name, caller: Caller): boolean {
     return this.#tree.lacksName(parent, name, caller);
   }

@@ -39,6 +39,7 @@ export class CommandRunner {
   readonly #numbers: InodeNumbers;
   readonly #attempts: Attempts;
   readonly #isReadOnly: boolean;
+  readonly #withdrawals: WeakMap<Promise<unknown>, () => void> = new WeakMap();
   /** Called after every change with the inodes that lost their last name. */
   onOrphans: (orphans: readonly InodeNumber[]) => void = () => {};
 
@@ -68,7 +69,28 @@ export class CommandRunner {
   /** Runs a step that applies commands; its result waits while too much is on its way. */
   change<T>(step: () => T): Awaitable<T> {
     if (this.#isReadOnly) throw quickError("READ_ONLY", "this mount is read-only");
-    return this.#held(this.#attempts.run(() => this.#finish(step()), true));
+    let state: "waiting" | "made" | "withdrawn" = "waiting";
+    const attempt = (): T => {
+      if (state === "withdrawn") throw withdrawn();
+      const value = step();
+      state = "made";
+      return this.#finish(value);
+    };
+    const result = this.#held(this.#attempts.run(attempt, true));
+    if (!(result instanceof Promise)) return result;
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    result.then(resolve, reject);
+    this.#withdrawals.set(promise, () => {
+      if (state === "made") return;
+      state = "withdrawn";
+      reject(withdrawn());
+    });
+    return promise;
+  }
+
+  /** See `Vfs.withdraw`. */
+  withdraw(change: Promise<unknown>): void {
+    this.#withdrawals.get(change)?.();
   }
 
   /** Back-pressure: holds a result back while the memory of what is on its way is over its budget. */
@@ -140,6 +162,10 @@ export class CommandRunner {
     while (!this.#durability.hasRoom) await this.#durability.whenRoom();
     return value;
   }
+}
+
+function withdrawn(): Error {
+  return quickError("INTERRUPTED", "the caller has withdrawn the change");
 }
 
 /** Bytes that a command carries itself. */

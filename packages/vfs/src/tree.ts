@@ -89,6 +89,10 @@ export class Tree {
     return this.#attempts.run(() => this.#counted(this.find(parent, name, caller), parent));
   }
 
+  withdraw(change: Promise<unknown>): void {
+    this.#commands.withdraw(change);
+  }
+
   lacksName(parent: InodeNumber, name: Name, caller: Caller): boolean {
     const isOrdinary = caller.groups === null && name.length <= nameBytesMax && name !== "." && name !== "..";
     if (!isOrdinary || this.#state.leasedInode(parent)?.kind !== "directory") return false;

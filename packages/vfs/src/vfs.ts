@@ -230,6 +230,12 @@ export interface Vfs {
   syncDirectory(handle: number): Awaitable<void>;
 
   /**
+   * Takes the promise of a call that changes names. If the change still waits for the server, it never
+   * happens, and the promise rejects with INTERRUPTED. A change that was made stays.
+   */
+  withdraw(change: Promise<unknown>): void;
+
+  /**
    * True when `lookup` is known to fail with NOT_FOUND; false says nothing. Each new file is looked up
    * first, and an exception would cost more than the rest of that request.
    */

@@ -3,9 +3,10 @@
  * sync, and open(2) with O_SYNC.
  *
  * A caller that dies meanwhile is answered at once, and not with EINTR: the change is made, the
- * kernel has to know of it, and nobody hears the promise.
+ * kernel has to know of it, and nobody hears the promise. A change of names that still waits for
+ * the server is withdrawn instead, in every kind of mount.
  */
-import type { Awaitable } from "@cfs/vfs";
+import type { Awaitable, Vfs } from "@cfs/vfs";
 import { Wait } from "./context.ts";
 import { opcode } from "./protocol.ts";
 
@@ -38,8 +39,18 @@ const all: ReadonlySet<number> = new Set([
   opcode.copyFileRange64,
 ]);
 
-export function isAwaited(code: number, awaited: Awaited): boolean {
+function isAwaited(code: number, awaited: Awaited): boolean {
   return awaited !== "none" && (awaited === "all" ? all : names).has(code);
+}
+
+/** How the answer to a change waits; null when it only waits for its result, whatever happens. */
+export function waitOfChange<T>(vfs: Vfs, code: number, awaited: Awaited, result: Awaitable<T>): AwaitedChange<T> | null {
+  const mustBeDurable = isAwaited(code, awaited);
+  const mayBeWithdrawn = result instanceof Promise && names.has(code);
+  if (!mustBeDurable && !mayBeWithdrawn) return null;
+  const change = new AwaitedChange(result, () => (mustBeDurable ? vfs.whenDurable() : undefined));
+  if (mayBeWithdrawn) change.onInterrupt = () => vfs.withdraw(result);
+  return change;
 }
 
 export class AwaitedChange<T> extends Wait {

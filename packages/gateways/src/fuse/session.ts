@@ -11,7 +11,7 @@
  */
 import { CfsError, type Clock, type InodeNumber, type Logger } from "@cfs/core";
 import type { Awaitable, Caller, Invalidation, Vfs } from "@cfs/vfs";
-import { AwaitedChange, isAwaited } from "./awaited-change.ts";
+import { waitOfChange } from "./awaited-change.ts";
 import { idsOf, unnamedId } from "./callers.ts";
 import type { Context, Operation, ReplyWith, Undo, Wait } from "./context.ts";
 import type { Device } from "./device.ts";
@@ -177,8 +177,8 @@ export class FuseSession {
       storedUid: (uid) => presented?.uid ?? uid,
       storedGid: (gid) => presented?.gid ?? gid,
       answer: (request, result, reply, undo, wait) => {
-        if (undo !== null || !isAwaited(request.opcode, this.#options.awaited)) this.#answer(request, result, reply, undo, wait ?? null);
-        else this.#answerDurable(request, result, reply);
+        const change = undo === null ? waitOfChange(this.#vfs, request.opcode, this.#options.awaited, result) : null;
+        this.#answer(request, change?.result ?? result, reply, undo, change ?? wait ?? null);
       },
     };
   }
@@ -383,11 +383,6 @@ export class FuseSession {
     if (request.uid !== unnamedId || !this.#vfs.mayHaveSetId(ino)) return caller;
     const ids = idsOf(request.pid);
     return ids === null ? caller : { ...caller, uid: this.#context.storedUid(ids.uid), gid: this.#context.storedGid(ids.gid) };
-  }
-
-  #answerDurable<T>(request: Request, result: Awaitable<T>, reply: ReplyWith<T>): void {
-    const change = new AwaitedChange(result, () => this.#vfs.whenDurable());
-    this.#answer(request, change.result, reply, null, change);
   }
 
   #answer<T>(request: Request, result: Awaitable<T>, reply: ReplyWith<T>, undo: Undo<T> | null, wait: Wait | null): void {

@@ -390,6 +390,10 @@ export class TreeVfs implements Vfs {
     return [...this.nodes.keys()];
   }
 
+  withdraw(): void {
+    // Every change is made at once.
+  }
+
   lacksName(): boolean {
     return false;
   }
