@@ -1,6 +1,6 @@
 /**
  * Test projects: `unit` runs beside the sources and needs nothing; `system` mounts real file
- * systems. Two files run at a time, the long ones of `system` first: a system test waits for
+ * systems. Three files run at a time, the long ones of `system` first: a system test waits for
  * processes, leases and drives most of its time.
  */
 import { fileURLToPath } from "node:url";
@@ -22,7 +22,7 @@ class SystemFirst extends BaseSequencer {
 
 export default defineConfig({
   test: {
-    maxWorkers: 2,
+    maxWorkers: 3,
     sequence: { sequencer: SystemFirst },
     projects: [
       {
@@ -32,6 +32,8 @@ export default defineConfig({
           name: "unit",
           include: ["{packages,native,scripts}/**/*.test.ts"],
           exclude: ["**/node_modules/**", "**/dist/**"],
+          // Loading the modules again for each file would take minutes.
+          isolate: false,
           testTimeout: 30_000,
           hookTimeout: 30_000,
         },
