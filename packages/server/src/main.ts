@@ -19,7 +19,7 @@ import { HttpServer } from "./http/http-server.ts";
 import { LoopWatch } from "./loop-watch.ts";
 import { MemoryTrim } from "./memory-trim.ts";
 import type { DrivePresence } from "./maintenance/drive-set.ts";
-import { mustBePrivate } from "./new-drives.ts";
+import { mustBeOutsideCfs, mustBePrivate } from "./new-drives.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions, NodeParts } from "./node.ts";
 import { openOrJoin } from "./open-or-join.ts";
@@ -192,6 +192,7 @@ function serveFigures(node: Node, logger: Logger, address: Address): Promise<Htt
 
 /** Before any drive is touched. Returns how many connections the server may take. */
 async function checkMachine({ data, listen, http, shardCount, isInit, join }: ServerOptions): Promise<number> {
+  mustBeOutsideCfs(data);
   if (isInit || (join?.token ?? null) !== null || belongToCluster(data)) await mustBePrivate(data);
   else if (!isLoopback(listen.host)) {
     throw new CfsError("INVALID", `only a cluster is reached from other machines, and --listen is ${listen.host}`, {

@@ -160,7 +160,7 @@ function notesOf(facts: HealthFacts): string[] {
   }
   for (const drive of facts.drives) {
     if (drive.isSlow === true && drive.state === "DRIVE_ONLINE")
-      found.push(`${driveName(drive, facts.drives)} has held up writes, so new data avoids it for now`);
+      found.push(`${driveName(drive, facts.drives)} has held up writes, so new data avoids it`);
     if (drive.state !== "DRIVE_DRAINING" || facts.drains.some(({ node }) => node === drive.node)) continue;
     found.push(`${driveName(drive, facts.drives)} gives its data to the others`);
   }
