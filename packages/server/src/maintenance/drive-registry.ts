@@ -62,7 +62,7 @@ export async function readRegistry(paths: readonly string[], nodeId: string): Pr
 }
 
 /**
- * Writes the registry to every directory, each atomically. A drive that cannot take it is told and
+ * Writes the registry to every directory, each atomically. A drive that rejects it is logged and
  * left: its own failure is noticed elsewhere.
  */
 export async function writeRegistry(paths: readonly string[], registry: DriveRegistry, logger: Logger): Promise<void> {
