@@ -15,6 +15,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   replication: ["core", "raft-ts", "namespace"],
   membership: ["core"],
   trust: ["core"],
+  "object-store": ["core"],
   rpc: ["core", "native", "trust"],
   storage: ["core", "namespace", "replication", "native"],
   vfs: ["core", "namespace"],

@@ -1,0 +1,109 @@
+/**
+ * An object store under one prefix of an S3 bucket.
+ *
+ * Every upload carries Content-MD5, so the store rejects bytes that changed on their way. All S3
+ * servers know this header, but many do not know the newer checksums of the SDK. The SDK is large,
+ * so `open` loads it.
+ */
+import { hash } from "node:crypto";
+import type * as Sdk from "@aws-sdk/client-s3";
+import { CfsError } from "@cfs/core";
+import { checkKey } from "./object-store.ts";
+import type { ByteRange, ListedObject, ObjectStore } from "./object-store.ts";
+import { fromS3Error, statusOf } from "./s3-error.ts";
+
+export interface S3StoreOptions {
+  /** s3://BUCKET or s3://BUCKET/PREFIX */
+  readonly url: string;
+  /** Another server than AWS. Requests to it name the bucket in the path. */
+  readonly endpoint?: string | undefined;
+  /** Default: the environment, the files in ~/.aws, or the role of the machine. */
+  readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string };
+  /** For one call, with its three attempts and its body. Default: 60,000. */
+  readonly timeoutMs?: number;
+}
+
+export class S3Store implements ObjectStore {
+  readonly location: string;
+  readonly #client: Sdk.S3;
+  readonly #bucket: string;
+  readonly #prefix: string;
+  readonly #timeoutMs: number;
+
+  private constructor(client: Sdk.S3, bucket: string, prefix: string, { endpoint, timeoutMs = 60_000 }: S3StoreOptions) {
+    this.location = `s3://${bucket}/${prefix}${endpoint === undefined ? "" : ` at ${new URL(endpoint).origin}`}`;
+    this.#client = client;
+    this.#bucket = bucket;
+    this.#prefix = prefix;
+    this.#timeoutMs = timeoutMs;
+  }
+
+  /** Sends no request. */
+  static async open(options: S3StoreOptions): Promise<S3Store> {
+    const { url, endpoint, credentials } = options;
+    const [, bucket, prefix = ""] = /^s3:\/\/([\w.-]+)(?:\/(.*?))?\/*$/.exec(url) ?? [];
+    if (bucket === undefined) throw new CfsError("INVALID", `"${url}" names no bucket; expected s3://BUCKET/PREFIX`);
+    if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
+      throw new CfsError("INVALID", `"${endpoint}" is not an endpoint; expected http://HOST:PORT or https://HOST`);
+    const { S3 } = await import("@aws-sdk/client-s3");
+    const client = new S3({
+      // The SDK fails where nothing names a region, but most stores need none.
+      region: await new S3().config.region().catch(() => "us-east-1"),
+      followRegionRedirects: true,
+      requestChecksumCalculation: "WHEN_REQUIRED",
+      responseChecksumValidation: "WHEN_REQUIRED",
+      ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
+      ...(credentials === undefined ? {} : { credentials: { ...credentials } }),
+    });
+    return new S3Store(client, bucket, prefix === "" ? "" : `${checkKey(prefix)}/`, options);
+  }
+
+  async get(key: string, range?: ByteRange): Promise<Uint8Array | null> {
+    const request = { ...this.#place(key), Range: range && `bytes=${range.offsetBytes}-${range.offsetBytes + range.lengthBytes - 1}` };
+    try {
+      const { Body, ContentLength, ContentRange } = await this.#client.getObject(request, this.#limit());
+      const bytes = (await Body?.transformToByteArray()) ?? new Uint8Array(0);
+      if (bytes.length !== (ContentLength ?? bytes.length)) throw new Error(`it sent ${bytes.length} of ${ContentLength} bytes`);
+      // HTTP allows a server to ignore the range.
+      return range && ContentRange === undefined ? bytes.slice(range.offsetBytes, range.offsetBytes + range.lengthBytes) : bytes;
+    } catch (reason) {
+      if ((reason as Error).name === "NoSuchKey") return null;
+      return statusOf(reason) === 416 ? new Uint8Array(0) : this.#fail(reason);
+    }
+  }
+
+  async put(key: string, bytes: Uint8Array): Promise<void> {
+    const request = { ...this.#place(key), Body: bytes, ContentMD5: hash("md5", bytes, "base64") };
+    await this.#client.putObject(request, this.#limit()).catch(this.#fail);
+  }
+
+  async delete(key: string): Promise<void> {
+    await this.#client.deleteObject(this.#place(key), this.#limit()).catch(this.#fail);
+  }
+
+  async *list(prefix: string): AsyncIterable<ListedObject> {
+    let token: string | undefined;
+    do {
+      const request = { Bucket: this.#bucket, Prefix: this.#prefix + prefix, ContinuationToken: token };
+      const page = await this.#client.listObjectsV2(request, this.#limit()).catch(this.#fail);
+      for (const { Key = "", Size = 0 } of page.Contents ?? []) yield { key: Key.slice(this.#prefix.length), sizeBytes: Size };
+      token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
+    } while (token !== undefined);
+  }
+
+  close(): void {
+    this.#client.destroy();
+  }
+
+  #place(key: string): { Bucket: string; Key: string } {
+    return { Bucket: this.#bucket, Key: this.#prefix + checkKey(key) };
+  }
+
+  #limit(): { abortSignal: AbortSignal } {
+    return { abortSignal: AbortSignal.timeout(this.#timeoutMs) };
+  }
+
+  readonly #fail = (reason: unknown): never => {
+    throw fromS3Error(reason, this.location);
+  };
+}
