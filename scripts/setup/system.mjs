@@ -53,6 +53,8 @@ const needs = [
   { apt: "nftables", for: "test", found: () => onPath("nft") },
   { apt: "libfaketime", for: "test", found: () => hasLibrary("faketime/libfaketimeMT.so.1") },
   { apt: "strace", for: "test", found: () => onPath("strace") },
+  { apt: "user-mode-linux", for: "test", found: () => process.arch !== "x64" || onPath("linux.uml") },
+  { apt: "kmod", for: "test", found: () => onPath("modprobe") },
 ];
 
 function checkPlatform() {

@@ -10,6 +10,7 @@ import { Command, type CommanderError } from "commander";
 import { adminCommand } from "./commands/admin.ts";
 import { benchCommand } from "./commands/bench.ts";
 import { fsckCommand } from "./commands/fsck.ts";
+import { gatewayCommand } from "./commands/gateway.ts";
 import { mountHelperCommand } from "./commands/mount-helper.ts";
 import { mountCommand } from "./commands/mount.ts";
 import { serverCommand } from "./commands/server.ts";
@@ -32,6 +33,7 @@ const commands: readonly CommandFactory[] = [
   serverCommand,
   mountCommand,
   umountCommand,
+  gatewayCommand,
   statusCommand,
   adminCommand,
   fsckCommand,

@@ -2,29 +2,22 @@
  * The worker of a mount: session with the server, vfs, FUSE session. Reads like a parts list, in
  * start order; stop is the reverse.
  */
-import { hostname } from "node:os";
-import { randomBytes } from "node:crypto";
-import { setTimeout as delay } from "node:timers/promises";
 import { CfsError, jsonLogger, SteadyClock, systemClock } from "@cfs/core";
-import type { ClientId, Clock, ErrorCode, LogLevel } from "@cfs/core";
+import type { Clock, ErrorCode, LogLevel } from "@cfs/core";
 import { FuseSession, setReadAhead, minorThatForgetsNames } from "@cfs/gateways/fuse";
 import type { SessionOptions } from "@cfs/gateways/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
-import { addressOf, NetworkTransport, serverText } from "@cfs/rpc";
-import type { Connection, ServerAddress } from "@cfs/rpc";
-import { ServerAddresses, SessionClient } from "@cfs/session/client";
-import type { SessionClientOptions, SessionClientParts } from "@cfs/session/client";
-import { CachedVfs } from "@cfs/vfs";
-import type { CachedVfsSettings } from "@cfs/vfs";
+import { serverText } from "@cfs/rpc";
+import type { ServerAddress } from "@cfs/rpc";
+import type { SessionClient } from "@cfs/session/client";
+import type { CachedVfs, CachedVfsSettings } from "@cfs/vfs";
+import { connectVfs } from "./connected-vfs.ts";
 import { serveControl, startingStatus } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
-import { DirectReads } from "./direct/direct-reads.ts";
+import type { DirectReads } from "./direct/direct-reads.ts";
 import type { CacheMode } from "./mount.ts";
 import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
 import type { MountFlag } from "./mount-flags.ts";
-import { OwnCertificate } from "./own-certificate.ts";
-import { PayloadMemory } from "./payload-memory.ts";
-import { keepChanges, replayLeft } from "./kept-files.ts";
 
 /** What the mounting process tells its worker. */
 export interface WorkerConfig {
@@ -45,15 +38,7 @@ export interface WorkerConfig {
 /** What the worker answers, once. */
 export type WorkerMessage = { readonly type: "ready" } | { readonly type: "failed"; readonly code: ErrorCode; readonly message: string };
 
-const connectTimeoutMs = 5_000;
-const retryMs = 200;
 const readAheadBytes = 8 << 20;
-/**
- * Longer than any lease (server: leaseMs), and shorter than the patience of the mounting process.
- */
-const leaseWaitMs = 12_000;
-/** The server was there a moment ago: another one of its cluster may take over. */
-const failOverMs = 5_000;
 /**
  * Once the server has been away for so long, callers that may have been killed do not wait for it
  * any more (gateways, interrupts.ts).
@@ -75,44 +60,22 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   const logger = jsonLogger(writeLog, config.logLevel);
   const machineClock = systemClock(fileTime);
   const clock = new SteadyClock(machineClock);
-  const memory = new PayloadMemory();
   // First of all, so that a mount which waits for its session is not taken for a dead one.
   const starting = { ...config, server: serverText(config.server) };
   let status = (): MountStatus => startingStatus(starting);
   const control = await serveControl(config.mountpoint, "serving", () => status());
-  const certificate = await OwnCertificate.keep({ clock, logger }, config.home, config.server, { timeoutMs: connectTimeoutMs });
-  const transport = new NetworkTransport({ clock, pool: memory, security: () => certificate?.security ?? null });
-  const servers = new ServerAddresses([config.server, ...(config.server.others ?? [])], clock);
-  const keeping = config.readOnly ? null : keepChanges(logger);
-  const remote = await openSession(
-    {
-      connect: (signal) => servers.connect((address) => transport.connect(address, { timeoutMs: connectTimeoutMs, signal })),
-      onServers: (serving, all) => servers.learn(serving, all),
-      clock,
-      machineClock,
-      logger,
-      give: (buffer) => memory.release(buffer),
-      newClientId: () => randomBytes(16).toString("hex") as ClientId,
-      kept: keeping?.kept ?? null,
-    },
-    {
-      server: serverText(config.server),
-      host: hostname(),
-      mountpoint: config.mountpoint,
-      retryMs,
-      isAlone: config.cacheMode === "writeback",
-    },
-  );
-  const payloadMemory = (lengthBytes: number): Uint8Array | null => keeping?.kept.allocate(lengthBytes) ?? null;
-  const reader = new DirectReads({ remote, memory, clock, logger, connect: blocksBy(transport) });
   const mayCacheNames = (): boolean => config.cacheMode === "writeback" || (session.negotiated?.minor ?? 0) >= minorThatForgetsNames;
-  const vfs = new CachedVfs({ remote, reader, clock, logger, payloadMemory }, { ...vfsSettings(config), mayCacheNames });
+  const connected = await connectVfs(
+    { clock, machineClock, logger },
+    { ...config, name: config.mountpoint, isAlone: config.cacheMode === "writeback", settings: { ...vfsSettings(config), mayCacheNames } },
+  );
+  const { vfs, remote, reader } = connected;
   const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
   const session = new FuseSession(
     { vfs, device, clock, logger },
     {
       ...fuseOptions(config),
-      squashesRoot: certificate?.mayBeRoot === false,
+      squashesRoot: !connected.mayBeRoot,
       isOutOfReach: () => isOutOfReach(remote, clock),
       beforeRequests: () => remote.checkLeases(),
     },
@@ -124,8 +87,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
   const ended = session.ended.then(async () => {
     logger.info("unmounted", { mountpoint: config.mountpoint });
-    for (const part of [vfs, remote, reader, certificate]) await part?.close();
-    keeping?.end();
+    await connected.close();
     for (const part of [device, control, clock]) part.close();
   });
   const writeBack = async (): Promise<void> => {
@@ -136,14 +98,10 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     ended,
     writeBack,
     get isLeftToNext() {
-      return remote.state.kind === "connecting" && (remote.undurableCount === 0 || keeping?.kept.isComplete === true);
+      return connected.isLeftToNext;
     },
     close: () => session.close(),
   };
-}
-
-function blocksBy(transport: NetworkTransport): (address: string, signal: AbortSignal) => Promise<Connection> {
-  return async (address, signal) => transport.connect(addressOf(address), { timeoutMs: connectTimeoutMs, signal, service: "Blocks" });
 }
 
 function vfsSettings({ flags, readOnly, cacheMode }: WorkerConfig): CachedVfsSettings {
@@ -165,26 +123,6 @@ function fuseOptions(config: WorkerConfig): SessionOptions {
     awaited: awaitedChanges(config.flags),
     presented: config.uid === null && config.gid === null ? null : { uid: config.uid, gid: config.gid },
   };
-}
-
-/**
- * What a mount left that was killed here comes first. A client that died elsewhere keeps its
- * session for its lease: the next one waits for the end of it.
- */
-async function openSession(parts: SessionClientParts, options: SessionClientOptions): Promise<SessionClient> {
-  const startMs = parts.clock.monotonicMs();
-  for (;;) {
-    try {
-      await replayLeft(parts, options);
-      return await SessionClient.open(parts, options);
-    } catch (reason) {
-      const { code, message } = CfsError.from(reason);
-      const waitMs = code === "AGAIN" ? leaseWaitMs : code === "UNREACHABLE" ? failOverMs : 0;
-      if (parts.clock.monotonicMs() >= startMs + waitMs) throw reason;
-      parts.logger.info("waiting for a server that takes this mount", { reason: message });
-      await delay(retryMs);
-    }
-  }
 }
 
 function isOutOfReach({ state }: SessionClient, clock: Clock): boolean {

@@ -6,6 +6,8 @@ export { Cluster, ClusterMount, startCluster, whyNoMounts, withCluster } from ".
 export type { ClusterMountOptions, ClusterOptions } from "./cluster/cluster.ts";
 export { NodeCluster, TestNode, withNodes } from "./cluster/node-cluster.ts";
 export type { NodeClusterOptions } from "./cluster/node-cluster.ts";
+export { Guest, whyNoGuests } from "./cluster/guest.ts";
+export type { GuestOptions } from "./cluster/guest.ts";
 export { Janitor, testbedVariable } from "./cluster/janitor.ts";
 export { driveKinds, TestDrive, whyNoDrives } from "./cluster/drive-bed.ts";
 export type { DriveKind } from "./cluster/drive-bed.ts";

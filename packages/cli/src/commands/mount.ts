@@ -1,16 +1,15 @@
 /** `cfs mount`: makes the file system of a server appear at a directory. Returns when the first stat works; `--foreground` stays. */
 import { listCfsMounts, logLevels, type LogLevel, shownText } from "@cfs/core";
-import { type CacheMode, cacheModes, enrolMachine, mountCfs, type Mounted, type MountFlag, type MountOptions } from "@cfs/client";
+import { type CacheMode, cacheModes, mountCfs, type Mounted, type MountFlag, type MountOptions } from "@cfs/client";
 import { serverText } from "@cfs/rpc";
-import { parseToken } from "@cfs/trust";
-import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin-client.ts";
+import { chosenServer, tokenOption } from "../chosen-server.ts";
 import type { Ui } from "../output.ts";
-import { countBetween, flag, formatAddress, parseAddress, parsePath, type ServerAddress } from "../parse.ts";
+import { countBetween, flag, parsePath, type ServerAddress } from "../parse.ts";
 import { parseFlagList } from "../mount-flag-words.ts";
 import { newCommand } from "./command.ts";
 import { parseLogLevel } from "./server.ts";
@@ -89,16 +88,6 @@ export async function runMount(options: MountOptions, isForeground: boolean, ui:
   return isForeground ? untilUnmounted(mounted, ui.signal) : 0;
 }
 
-/** The token names the servers, unless one was named beside it. */
-async function enrolled(text: string, named: ServerAddress | null, ui: Ui): Promise<ServerAddress> {
-  // From stdin it is in no list of processes.
-  const token = parseToken(text === "-" ? readFileSync(0, "utf8") : text);
-  const servers = named === null ? token.addresses.map(parseAddress) : [named, ...(named.others ?? [])];
-  const server = await enrolMachine({ token, servers, home: homedir(), signal: ui.signal });
-  ui.note(`this machine has a certificate of the cluster now; next time: cfs mount --server ${formatAddress(server)} DIR`);
-  return { ...server, others: servers.filter((other) => other !== server) };
-}
-
 /** The flags that `cfs mount` and the mount helper share in meaning. */
 export function mountCommand(ui: Ui, ended: Ended): Command {
   const isRoot = process.getuid?.() === 0;
@@ -116,7 +105,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
   return command
     .argument("<mountpoint>", "an existing directory", flag(parsePath))
     .addOption(serverOption())
-    .option("--token <token>", "get a certificate for this machine first; - reads the token from stdin")
+    .addOption(tokenOption())
     .option("--ro", "read only")
     .option("--allow-other", "let other users in, as owners, modes and ACLs allow (default for root)")
     .option("--no-allow-other", "let only the user in who mounts (default for others)")
@@ -136,9 +125,8 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .option("--log <file>", "the log file (default: none, or this terminal with --foreground)", flag(parsePath))
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info")
     .option("--foreground", "stay in the foreground; Ctrl-C unmounts")
-    .action(async (mountpoint: string, { token, ...flags }: MountFlags) => {
-      const named = command.getOptionValueSource("server") === "default" ? null : flags.server;
-      const server = token === undefined ? flags.server : await enrolled(token, named, ui);
+    .action(async (mountpoint: string, flags: MountFlags) => {
+      const server = await chosenServer(command, ui);
       const options = mountOptions(mountpoint, { ...flags, server, dev: flags.dev && isRoot, suid: flags.suid && isRoot });
       const code = await runMount(options, flags.foreground ?? false, ui);
       if (code !== 0) ended.exitCode = exitCodes.failed;

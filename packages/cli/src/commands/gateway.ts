@@ -1,0 +1,15 @@
+/**
+ * `cfs gateway`: servers of other protocols. Each one imports its modules inside its action, so
+ * that other commands do not load them.
+ */
+import { Command } from "commander";
+import type { Ui } from "../output.ts";
+import type { CommandFactory, Ended } from "../program.ts";
+
+const gateways: readonly CommandFactory[] = [];
+
+export function gatewayCommand(ui: Ui, ended: Ended): Command {
+  const command = new Command("gateway").description("serve machines that do not have cfs").helpOption("-h, --help", "show this help");
+  for (const make of gateways) command.addCommand(make(ui, ended));
+  return command;
+}

@@ -1,0 +1,140 @@
+/** A `Vfs` with its session to a server: what a mount and every gateway are built on. */
+import { randomBytes } from "node:crypto";
+import { hostname } from "node:os";
+import { setTimeout as delay } from "node:timers/promises";
+import { CfsError, SteadyClock, systemClock } from "@cfs/core";
+import type { ClientId, Clock, Logger } from "@cfs/core";
+import { addressOf, NetworkTransport, serverText } from "@cfs/rpc";
+import type { Connection, ServerAddress } from "@cfs/rpc";
+import { ServerAddresses, SessionClient } from "@cfs/session/client";
+import type { SessionClientOptions, SessionClientParts } from "@cfs/session/client";
+import { CachedVfs } from "@cfs/vfs";
+import type { CachedVfsSettings } from "@cfs/vfs";
+import { DirectReads } from "./direct/direct-reads.ts";
+import { keepChanges, replayLeft } from "./kept-files.ts";
+import { OwnCertificate } from "./own-certificate.ts";
+import { PayloadMemory } from "./payload-memory.ts";
+
+export interface ConnectOptions {
+  readonly server: ServerAddress;
+  /** The directory that has the certificates of this machine. */
+  readonly home: string;
+  /** What `cfs admin client list` shows as the mount point. */
+  readonly name: string;
+  /** No other client may use the file system meanwhile. Default false. */
+  readonly isAlone?: boolean;
+  readonly settings?: CachedVfsSettings;
+}
+
+export interface ConnectedVfs {
+  readonly vfs: CachedVfs;
+  /**
+   * Call `remote.checkLeases()` before each batch of requests, because the process may have been
+   * paused.
+   */
+  readonly remote: SessionClient;
+  readonly reader: DirectReads;
+  /** False when the certificate of this machine does not allow it to act as root. */
+  readonly mayBeRoot: boolean;
+  /** The server is away, and the next client on this machine will send what it lacks. */
+  readonly isLeftToNext: boolean;
+  /** Waits until everything is durable, and ends the session. */
+  close(): Promise<void>;
+}
+
+const connectTimeoutMs = 5_000;
+const retryMs = 200;
+/**
+ * Longer than any lease (server: leaseMs), and shorter than the patience of the mounting process.
+ */
+const leaseWaitMs = 12_000;
+/** The server was there a moment ago: another one of its cluster may take over. */
+const failOverMs = 5_000;
+
+/** Connects with clocks of its own. */
+export async function connectGateway(logger: Logger, options: ConnectOptions): Promise<ConnectedVfs> {
+  const machineClock = systemClock();
+  const clock = new SteadyClock(machineClock);
+  try {
+    const connected = await connectVfs({ clock, machineClock, logger }, options);
+    const { close } = connected;
+    return Object.assign(connected, { close: () => close().finally(() => clock.close()) });
+  } catch (reason) {
+    clock.close();
+    throw reason;
+  }
+}
+
+export async function connectVfs(
+  { clock, machineClock, logger }: { readonly clock: Clock; readonly machineClock: Clock; readonly logger: Logger },
+  options: ConnectOptions,
+): Promise<ConnectedVfs> {
+  const memory = new PayloadMemory();
+  const certificate = await OwnCertificate.keep({ clock, logger }, options.home, options.server, { timeoutMs: connectTimeoutMs });
+  const transport = new NetworkTransport({ clock, pool: memory, security: () => certificate?.security ?? null });
+  const servers = new ServerAddresses([options.server, ...(options.server.others ?? [])], clock);
+  const keeping = options.settings?.isReadOnly === true ? null : keepChanges(logger);
+  const remote = await openSession(
+    {
+      connect: (signal) => servers.connect((address) => transport.connect(address, { timeoutMs: connectTimeoutMs, signal })),
+      onServers: (serving, all) => servers.learn(serving, all),
+      clock,
+      machineClock,
+      logger,
+      give: (buffer) => memory.release(buffer),
+      newClientId: () => randomBytes(16).toString("hex") as ClientId,
+      kept: keeping?.kept ?? null,
+    },
+    {
+      server: serverText(options.server),
+      host: hostname(),
+      mountpoint: options.name,
+      retryMs,
+      isAlone: options.isAlone ?? false,
+    },
+  ).catch(async (reason: unknown) => {
+    keeping?.end();
+    await certificate?.close();
+    throw reason;
+  });
+  const payloadMemory = (lengthBytes: number): Uint8Array | null => keeping?.kept.allocate(lengthBytes) ?? null;
+  const reader = new DirectReads({ remote, memory, clock, logger, connect: blocksBy(transport) });
+  const vfs = new CachedVfs({ remote, reader, clock, logger, payloadMemory }, options.settings);
+  return {
+    vfs,
+    remote,
+    reader,
+    mayBeRoot: certificate?.mayBeRoot !== false,
+    get isLeftToNext() {
+      return remote.state.kind === "connecting" && (remote.undurableCount === 0 || keeping?.kept.isComplete === true);
+    },
+    async close() {
+      for (const part of [vfs, remote, reader, certificate]) await part?.close();
+      keeping?.end();
+    },
+  };
+}
+
+function blocksBy(transport: NetworkTransport): (address: string, signal: AbortSignal) => Promise<Connection> {
+  return async (address, signal) => transport.connect(addressOf(address), { timeoutMs: connectTimeoutMs, signal, service: "Blocks" });
+}
+
+/**
+ * What a mount left that was killed here comes first. A client that died elsewhere keeps its
+ * session for its lease: the next one waits for the end of it.
+ */
+async function openSession(parts: SessionClientParts, options: SessionClientOptions): Promise<SessionClient> {
+  const startMs = parts.clock.monotonicMs();
+  for (;;) {
+    try {
+      await replayLeft(parts, options);
+      return await SessionClient.open(parts, options);
+    } catch (reason) {
+      const { code, message } = CfsError.from(reason);
+      const waitMs = code === "AGAIN" ? leaseWaitMs : code === "UNREACHABLE" ? failOverMs : 0;
+      if (parts.clock.monotonicMs() >= startMs + waitMs) throw reason;
+      parts.logger.info("waiting for a server that takes this mount", { reason: message });
+      await delay(retryMs);
+    }
+  }
+}
