@@ -128,6 +128,9 @@ importers:
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
+      '@cfs/object-store':
+        specifier: workspace:*
+        version: link:../object-store
       '@cfs/rpc':
         specifier: workspace:*
         version: link:../rpc
@@ -143,6 +146,9 @@ importers:
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs
+      '@cfs/volumes':
+        specifier: workspace:*
+        version: link:../volumes
 
   packages/core: {}
 
@@ -157,6 +163,12 @@ importers:
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs
+      '@cfs/volumes':
+        specifier: workspace:*
+        version: link:../volumes
+      '@nats-io/transport-node':
+        specifier: 3.5.0
+        version: 3.5.0
 
   packages/membership:
     dependencies:
@@ -306,6 +318,9 @@ importers:
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
+      '@cfs/object-store':
+        specifier: workspace:*
+        version: link:../object-store
       '@cfs/replication':
         specifier: workspace:*
         version: link:../replication
@@ -324,6 +339,9 @@ importers:
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs
+      '@cfs/volumes':
+        specifier: workspace:*
+        version: link:../volumes
       raft-ts:
         specifier: workspace:*
         version: link:../raft-ts
@@ -348,6 +366,24 @@ importers:
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
+
+  packages/volumes:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/namespace':
+        specifier: workspace:*
+        version: link:../namespace
+      '@cfs/object-store':
+        specifier: workspace:*
+        version: link:../object-store
+      '@cfs/storage':
+        specifier: workspace:*
+        version: link:../storage
+      '@cfs/vfs':
+        specifier: workspace:*
+        version: link:../vfs
 
 packages:
 
@@ -496,6 +532,22 @@ packages:
     peerDependencies:
       '@emnapi/core': ^1.7.1 || 2.0.0-beta.2
       '@emnapi/runtime': ^1.7.1 || 2.0.0-beta.2
+
+  '@nats-io/nats-core@3.5.0':
+    resolution: {integrity: sha512-iHsKhlzINdpL27pxvbHhBLRs4mnAKDfYrXMReBDNqvhKb/yVxz+Vz2rXujBAUiMsfOXFzixUK4Uu/qNnDRjZvA==}
+    engines: {node: '>= 22'}
+
+  '@nats-io/nkeys@2.1.0':
+    resolution: {integrity: sha512-vLMgwfPouG2Utp3hHUfdmMVEGEQ202tLES/pOAOfTJR5hwWGymm2mKuo3UMYv9kNw7awpcTBfEAljFqZcFm1lA==}
+    engines: {node: '>=18.0.0'}
+
+  '@nats-io/nuid@3.1.0':
+    resolution: {integrity: sha512-NC+JksVZl0zwpwsO6aIvsivqcqzgI2db0gCris/bSdZx56CdyniphijTfcjieUpR4HwZEiiid67NEviQ16sveA==}
+    engines: {node: '>= 20'}
+
+  '@nats-io/transport-node@3.5.0':
+    resolution: {integrity: sha512-5Ebt62tnQsrrb3p+aHJt0+zRHAkxbUhhD+8HnHNBTYRgXJ2X2LgvOD19EiiAISdW7yR4IQSmsdvpfX+I5oG5ew==}
+    engines: {node: '>= 22'}
 
   '@opentelemetry/api@1.10.0':
     resolution: {integrity: sha512-lMkyes8iHrG+mk6WH7X70MdCLI2RS0FwNBY1PyQ8UemaijE2m5mv5A0Niy3HtbYTFrgkUEQjFMXmSAk2hQDuPQ==}
@@ -1932,6 +1984,9 @@ packages:
     resolution: {integrity: sha512-axr3IdNuVIxnaK5XGEUFTu3YmAQ6lllgrvqfEoR16g/HGnYY/6We4oWENtAnzK6/LpJ2ur9PAb80RBt7/U4ugw==}
     engines: {node: '>= 6.0.0'}
 
+  tweetnacl@1.0.3:
+    resolution: {integrity: sha512-6rt+RN7aOi1nGMyC4Xa5DdYiukl2UWCbcJft7YhxReBGQD7OAM8Pbxw6YMo4r2diNEA8FEmu32YOn9rhaiE5yw==}
+
   type-is@1.6.18:
     resolution: {integrity: sha512-TkRKr9sUTxEH8MdfuCSP7VizJyzRNMjj2J2do2Jr3Kym598JVdEksuzPQCnlFPW4ky9Q+iA+ma9BGm06XQBy8g==}
     engines: {node: '>= 0.6'}
@@ -2325,6 +2380,23 @@ snapshots:
       '@emnapi/runtime': 2.0.0-beta.2
       '@tybys/wasm-util': 0.10.5
     optional: true
+
+  '@nats-io/nats-core@3.5.0':
+    dependencies:
+      '@nats-io/nkeys': 2.1.0
+      '@nats-io/nuid': 3.1.0
+
+  '@nats-io/nkeys@2.1.0':
+    dependencies:
+      tweetnacl: 1.0.3
+
+  '@nats-io/nuid@3.1.0': {}
+
+  '@nats-io/transport-node@3.5.0':
+    dependencies:
+      '@nats-io/nats-core': 3.5.0
+      '@nats-io/nkeys': 2.1.0
+      '@nats-io/nuid': 3.1.0
 
   '@opentelemetry/api@1.10.0': {}
 
@@ -3500,6 +3572,8 @@ snapshots:
   tsyringe@4.10.0:
     dependencies:
       tslib: 1.14.1
+
+  tweetnacl@1.0.3: {}
 
   type-is@1.6.18:
     dependencies:

@@ -17,6 +17,7 @@ import { serverCommand } from "./commands/server.ts";
 import { statusCommand } from "./commands/status.ts";
 import { umountCommand } from "./commands/umount.ts";
 import { ownVersion, versionCommand } from "./commands/version.ts";
+import { volumeCommand } from "./commands/volume.ts";
 import { describeFailure, exitCodes, type ExitCode, type Failure } from "./exit.ts";
 import { Ui, type UiParts } from "./output.ts";
 import { UsageError } from "./parse.ts";
@@ -36,6 +37,7 @@ const commands: readonly CommandFactory[] = [
   gatewayCommand,
   statusCommand,
   adminCommand,
+  volumeCommand,
   fsckCommand,
   benchCommand,
   versionCommand,

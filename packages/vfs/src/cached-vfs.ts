@@ -42,15 +42,16 @@ import type {
   AttributeChange,
   Awaitable,
   Caller,
+  ChangeGuard,
   DirectoryEntry,
   Entry,
   FileSystemStatistics,
+  GuardedVfs,
   Invalidation,
   LockRange,
   NewNode,
   OpenFile,
   ReadResult,
-  Vfs,
   VfsWait,
   WriteOptions,
 } from "./vfs.ts";
@@ -80,7 +81,7 @@ export interface CachedVfsHoldings {
   readonly poolBytes: number;
 }
 
-export class CachedVfs implements Vfs {
+export class CachedVfs implements GuardedVfs {
   onInvalidate: ((what: Invalidation, done?: () => void) => void) | null = null;
   readonly #remote: Remote;
   readonly #logger: Logger;
@@ -261,6 +262,10 @@ export class CachedVfs implements Vfs {
 
   write(handle: number, offsetBytes: number, data: Uint8Array, options: WriteOptions): Awaitable<number> {
     return this.#content.write(this.#open.files.get(handle), offsetBytes, data, options);
+  }
+
+  guardChanges(handle: number, guard: ChangeGuard): void {
+    this.#open.files.get(handle).guard = guard;
   }
 
   flush(handle: number, lockOwner: string): Awaitable<void> {

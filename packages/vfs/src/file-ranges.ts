@@ -69,6 +69,7 @@ export class FileRanges {
     const space = newQuestion();
     return this.#commands.change(() => {
       const inode = this.#content.inodeOf(file.ino);
+      file.guard?.(inode.xattrNames, offsetBytes);
       this.#seals.judgeAllocate(inode, action);
       if (offsetBytes + lengthBytes > fileSizeMax)
         throw quickError("FILE_TOO_LARGE", `fallocate of ${lengthBytes} bytes at ${offsetBytes}`);

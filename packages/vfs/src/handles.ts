@@ -5,7 +5,7 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import { quickError } from "./quick-error.ts";
-import type { Caller } from "./vfs.ts";
+import type { Caller, ChangeGuard } from "./vfs.ts";
 
 export const openWriteOnly = 0o1;
 export const openReadWrite = 0o2;
@@ -27,6 +27,7 @@ export interface FileHandle {
   readonly mustSeeWrites: boolean;
   /** Errors of the inode up to here are not this handle's to report (latched-errors.ts). */
   errorsSeen: number;
+  guard?: ChangeGuard;
 }
 
 export function canWrite(file: FileHandle): boolean {

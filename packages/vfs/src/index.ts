@@ -11,6 +11,7 @@ export type {
   Entry,
   FileKind,
   FileSystemStatistics,
+  GuardedVfs,
   Invalidation,
   LockRange,
   NewNode,

@@ -267,3 +267,14 @@ export interface Vfs {
   /** The front end that wants to hear what its kernel must forget, and calls `done` when it has. One listener; free when nobody listens. */
   onInvalidate: ((what: Invalidation, done?: () => void) => void) | null;
 }
+
+/** Throws to refuse a change that begins at the offset. */
+export type ChangeGuard = (xattrNames: readonly string[], offsetBytes: number) => void;
+
+export interface GuardedVfs extends Vfs {
+  /**
+   * Calls `guard` with each `write` and `allocate` of the handle, in the same step. No other client
+   * can change the file between the two. Block volumes fence their writers with this.
+   */
+  guardChanges(handle: number, guard: ChangeGuard): void;
+}

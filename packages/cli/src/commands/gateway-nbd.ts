@@ -1,0 +1,94 @@
+/** `cfs gateway nbd`: serves volumes to kernels and virtual machines, until it is stopped. */
+import { once } from "node:events";
+import type { Endpoint } from "@cfs/client/volumes";
+import { jsonLogger, type LogLevel, logLevels } from "@cfs/core";
+import { isLoopback } from "@cfs/trust";
+import { type Command, Option } from "commander";
+import type { ServerFlags } from "../admin-client.ts";
+import type { Ui } from "../output.ts";
+import { flag, parsePath, parseSize, repeatedFlag, UsageError } from "../parse.ts";
+import { apiPort, chosenStore, endpointParser, nbdPort, storeFlags, withStack, withStoreOptions } from "../volume-store.ts";
+import { newCommand } from "./command.ts";
+
+interface NbdFlags extends ServerFlags {
+  readonly listen?: readonly Endpoint[];
+  readonly memory?: number;
+  readonly tlsNode?: string;
+  readonly tlsDir?: string;
+  readonly insecure?: true;
+  readonly api?: Endpoint;
+  readonly nats?: string;
+  readonly logLevel: LogLevel;
+}
+
+function isPublic(endpoint: Endpoint): boolean {
+  return "host" in endpoint && !isLoopback(endpoint.host);
+}
+
+async function runNbdGateway(command: Command, ui: Ui): Promise<void> {
+  const flags = command.opts<NbdFlags>();
+  const { listen: endpoints = [{ host: "127.0.0.1", port: nbdPort }], memory, tlsNode, tlsDir } = flags;
+  const api = flags.api ?? (memory === undefined ? null : { host: "127.0.0.1", port: apiPort });
+  if (endpoints.some(isPublic) && (tlsNode ?? tlsDir ?? flags.insecure) === undefined)
+    throw new UsageError(
+      "without TLS, everybody who reaches this address can read and change all volumes",
+      "add --tls-node, --tls-dir or --insecure",
+    );
+  if (api !== null && isPublic(api))
+    throw new UsageError(
+      "the API has no passwords, so it listens only on this machine",
+      "use 127.0.0.1 or a Unix socket; other machines can use --nats",
+    );
+  const { clusterTls, directoryTls, startNbdGateway } = await import("@cfs/client/volumes");
+  const logger = jsonLogger((line) => ui.stderr.write(line), flags.logLevel);
+  const { signal } = ui;
+  await withStack(async (stack) => {
+    const store = memory === undefined ? await chosenStore(command, ui, true) : { memoryBytes: memory };
+    const { server } = "server" in store ? store : flags;
+    const security = tlsNode !== undefined ? await clusterTls(tlsNode, server) : tlsDir !== undefined ? await directoryTls(tlsDir) : null;
+    const running = await startNbdGateway(stack, logger, { store, endpoints, security, api, natsUrl: flags.nats ?? null, signal });
+    ui.result(running, () => {
+      ui.print(`serving the volumes in ${running.location} at ${running.uris.join(" and ")}`);
+      if (running.api !== null) ui.print(`the API is at ${running.api}; try: cfs volume list --api ${running.api}`);
+    });
+    if (!signal.aborted) await once(signal, "abort");
+    logger.info("the gateway stores all changes and stops; a second signal ends it at once");
+  });
+}
+
+export function nbdGatewayCommand(ui: Ui): Command {
+  const command = newCommand({
+    name: "nbd",
+    description: "serve volumes as disks, until Ctrl-C",
+    examples: [
+      ["cfs gateway nbd", "the volumes of the cluster, at nbd://127.0.0.1/VOLUME"],
+      ["cfs gateway nbd --listen /run/cfs-nbd.sock", "on a Unix socket"],
+      ["cfs gateway nbd --listen 0.0.0.0 --tls-node /srv/d1", "for other machines of the cluster"],
+      ["cfs gateway nbd --dir /srv/volumes", "without a cluster"],
+      ["cfs gateway nbd --dir /srv/log --s3 s3://bucket/disks", "in S3"],
+      ["cfs gateway nbd --memory 4G", "in memory"],
+    ],
+  });
+  return withStoreOptions(command)
+    .addOption(
+      new Option("--memory <size>", "keep the volumes in so much memory; they end with the gateway")
+        .argParser(flag(parseSize))
+        .conflicts([...storeFlags]),
+    )
+    .option(
+      "--listen <address>",
+      `HOST:PORT or the path of a socket; can be repeated (default: 127.0.0.1:${nbdPort})`,
+      repeatedFlag(endpointParser(nbdPort)),
+    )
+    .addOption(
+      new Option("--tls-node <drive>", "require TLS, with the certificate of the node that has this drive")
+        .argParser(flag(parsePath))
+        .conflicts("tlsDir"),
+    )
+    .option("--tls-dir <directory>", "require TLS, with ca-cert.pem, server-cert.pem and server-key.pem", flag(parsePath))
+    .option("--insecure", "serve other machines without TLS")
+    .option("--api <address>", `serve the HTTP API there (default with --memory: 127.0.0.1:${apiPort})`, flag(endpointParser(apiPort)))
+    .addOption(new Option("--nats <url>", "serve the subjects ebs.* of this NATS server").env("CFS_NATS"))
+    .addOption(new Option("--log-level <level>", "what to log on stderr").choices(logLevels).default("info"))
+    .action(async () => runNbdGateway(command, ui));
+}

@@ -1,0 +1,73 @@
+/** Opens the volumes of a cluster, of a directory, of a bucket or in memory. */
+import { CfsError, systemClock, systemRandom } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import { S3Store } from "@cfs/object-store";
+import { serverText } from "@cfs/rpc";
+import type { ServerAddress } from "@cfs/rpc";
+import { lockDrive, RingIo } from "@cfs/storage/device";
+import { ClusterBackend, FileChunks, LocalBackend, MemoryChunks, S3Chunks, Volumes } from "@cfs/volumes";
+import type { Backend } from "@cfs/volumes";
+import { connectGateway } from "../connected-vfs.ts";
+import { prepareDirectory, readSettings, writeSettings } from "./volume-directory.ts";
+import type { DirectoryChoice } from "./volume-directory.ts";
+
+export interface ClusterChoice {
+  readonly server: ServerAddress;
+  readonly home: string;
+  /** What `cfs admin client list` shows. */
+  readonly name: string;
+}
+
+export type StoreChoice = ClusterChoice | DirectoryChoice | { readonly memoryBytes: number };
+
+async function openCluster(stack: AsyncDisposableStack, logger: Logger, choice: ClusterChoice): Promise<Backend> {
+  const connected = await connectGateway(logger, { ...choice, settings: { atime: "noatime" } });
+  stack.defer(() => connected.close());
+  if (!connected.mayBeRoot) {
+    throw new CfsError("ACCESS_DENIED", "the certificate of this machine lacks the grant root, which volumes need", {
+      details: { next: "pass a new token with --token; make it with: cfs admin token create --client --grant root" },
+    });
+  }
+  const { vfs, remote } = connected;
+  const parts = { vfs, placement: remote.placement, checkLeases: () => remote.checkLeases(), random: systemRandom() };
+  return ClusterBackend.open(parts, `the cluster at ${serverText(choice.server)}`);
+}
+
+async function openDirectory(stack: AsyncDisposableStack, logger: Logger, choice: DirectoryChoice): Promise<Backend> {
+  const { directory, mayTakeOver } = choice;
+  prepareDirectory(choice);
+  stack.adopt(lockDirectory(directory), (lock) => lock.release());
+  const io = stack.adopt(await RingIo.open({ poolBytes: 4 << 20, waitingMax: 1 << 20 }), (ring) => ring.shutDown());
+  const parts = { io, logger, clock: systemClock(), random: systemRandom() };
+  const known = readSettings(choice);
+  const { bucket } = known ?? choice;
+  const store = bucket === null ? null : stack.adopt(await S3Store.open(bucket), (opened) => opened.close());
+  // A new directory must not remember a bucket that was misspelled.
+  if (known === null) await store?.get("probe");
+  const { owner } = known ?? (await writeSettings(io, choice));
+  if (store === null) return new LocalBackend(await FileChunks.open(parts, directory), parts.random);
+  return new LocalBackend(await S3Chunks.open({ ...parts, store }, { directory, owner, mayTakeOver }), parts.random);
+}
+
+/** AGAIN: another process has the directory. */
+function lockDirectory(directory: string): { release(): void } {
+  try {
+    return lockDrive(directory);
+  } catch (reason) {
+    if (CfsError.from(reason).code !== "BUSY") throw reason;
+    throw new CfsError("AGAIN", `another cfs process uses ${directory}`, { details: { next: `find it: fuser -v ${directory}/lock` } });
+  }
+}
+
+/** `stack` closes all that this opens. */
+export async function openVolumes(stack: AsyncDisposableStack, logger: Logger, choice: StoreChoice): Promise<Volumes> {
+  const random = systemRandom();
+  // The timers of a Clock do not keep the process alive.
+  stack.use(setInterval(() => undefined, 3_600_000));
+  const backend =
+    "memoryBytes" in choice
+      ? new LocalBackend(new MemoryChunks(choice.memoryBytes), random)
+      : await ("server" in choice ? openCluster(stack, logger, choice) : openDirectory(stack, logger, choice));
+  stack.defer(() => backend.close());
+  return new Volumes({ backend, logger, random, clock: systemClock() });
+}

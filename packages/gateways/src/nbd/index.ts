@@ -1,0 +1,3 @@
+/** The Network Block Device protocol, on volumes. */
+export type { NbdSecurity } from "./connection.ts";
+export { NbdServer } from "./nbd-server.ts";

@@ -1,0 +1,151 @@
+/**
+ * One connection after its negotiation. Requests run at the same time, and their replies leave in
+ * batches.
+ *
+ * A write begins only when all its data has arrived, so a broken connection tears nothing. A
+ * request counts against the limits until its reply was sent. At a limit the connection reads no
+ * more.
+ */
+import { CfsError } from "@cfs/core";
+import type { Extent } from "@cfs/volumes";
+import type { Buffers, DataBuffer } from "./buffers.ts";
+import { runCommand } from "./commands.ts";
+import type { Agreement } from "./negotiation.ts";
+import { command, payloadBytesMax, requestBytes } from "./protocol.ts";
+import { dataReply, decodeRequest, errorReply, simpleReply, statusReply } from "./replies.ts";
+import type { Request } from "./replies.ts";
+
+export interface TransmissionParts {
+  readonly buffers: Buffers;
+  readonly onError: (reason: CfsError) => void;
+}
+
+const openCountMax = 256;
+const openBytesMax = 16 << 20;
+
+export class Transmission {
+  readonly #parts: TransmissionParts;
+  readonly #agreement: Agreement;
+  readonly #ended = Promise.withResolvers<void>();
+  /** A header that has arrived in parts. */
+  readonly #header = Buffer.alloc(requestBytes);
+  /** A write whose data is arriving. */
+  #write: Request | null = null;
+  /** Of the header or of the write. */
+  #arrivedBytes = 0;
+  #openCount = 0;
+  #openBytes = 0;
+  readonly #answered: Request[] = [];
+  readonly #replies: Buffer[] = [];
+  #isStopped = false;
+
+  constructor(parts: TransmissionParts, agreement: Agreement) {
+    this.#parts = parts;
+    this.#agreement = agreement;
+  }
+
+  /** Resolves when the connection has stopped and no request is under way. */
+  run(): Promise<void> {
+    const { socket } = this.#agreement;
+    socket.on("data", this.#receive).on("end", this.stop).on("close", this.stop).resume();
+    if (!socket.readable) this.stop();
+    return this.#ended.promise;
+  }
+
+  /** Takes no more requests. */
+  readonly stop = (): void => {
+    this.#isStopped = true;
+    if (this.#openCount === 0) this.#ended.resolve();
+  };
+
+  get #isFull(): boolean {
+    return this.#openCount >= openCountMax || this.#openBytes >= openBytesMax;
+  }
+
+  readonly #receive = (bytes: Buffer): void => {
+    for (let at = 0; at < bytes.length && !this.#isStopped;) {
+      const write = this.#write;
+      if (write === null && this.#isFull) return this.#agreement.socket.pause().unshift(bytes.subarray(at));
+      if (write === null && this.#arrivedBytes === 0 && at + requestBytes <= bytes.length) {
+        this.#accept(decodeRequest(bytes, at));
+        at += requestBytes;
+        continue;
+      }
+      const target = write === null ? this.#header : (write.buffer as DataBuffer).data;
+      const count = bytes.copy(target, this.#arrivedBytes, at);
+      at += count;
+      this.#arrivedBytes += count;
+      if (this.#arrivedBytes < target.length) return;
+      this.#arrivedBytes = 0;
+      this.#write = null;
+      if (write === null) this.#accept(decodeRequest(target, 0));
+      else this.#start(write);
+    }
+  };
+
+  #accept(request: Request | null): void {
+    if (request === null || (request.type === command.write && request.lengthBytes > payloadBytesMax)) {
+      this.#parts.onError(new CfsError("INVALID", "the client has sent a malformed request"));
+      return this.stop();
+    }
+    const { type, lengthBytes } = request;
+    if (type === command.disconnect) return this.stop();
+    const hasData = (type === command.read || type === command.write) && lengthBytes > 0 && lengthBytes <= payloadBytesMax;
+    if (hasData) request.buffer = this.#parts.buffers.take(lengthBytes);
+    if (hasData && type === command.write) this.#write = request;
+    else this.#start(request);
+  }
+
+  #start(request: Request): void {
+    this.#openCount++;
+    this.#openBytes += request.buffer?.data.length ?? 0;
+    try {
+      const result = runCommand(this.#agreement, request);
+      if (!(result instanceof Promise)) return this.#succeed(request, result);
+      result.then(
+        (value) => this.#succeed(request, value),
+        (reason: unknown) => this.#fail(request, reason),
+      );
+    } catch (reason) {
+      this.#fail(request, reason);
+    }
+  }
+
+  #succeed(request: Request, extents: Extent[] | void): void {
+    if (request.type === command.read) this.#reply(request, dataReply(request, this.#agreement.isStructured));
+    else this.#reply(request, request.type === command.blockStatus ? statusReply(request, extents as Extent[]) : simpleReply(request, 0));
+  }
+
+  #fail(request: Request, reason: unknown): void {
+    const error = CfsError.from(reason);
+    this.#reply(request, errorReply(request, error, this.#agreement.isStructured));
+    if (error.code === "STALE_HANDLE") this.#agreement.opened.abandon(error);
+    else this.#parts.onError(error);
+  }
+
+  #reply(request: Request, reply: Buffer): void {
+    this.#replies.push(reply);
+    if (this.#answered.push(request) === 1) process.nextTick(this.#send);
+  }
+
+  readonly #send = (): void => {
+    const { socket } = this.#agreement;
+    const answered = this.#answered.splice(0);
+    const last = this.#replies.pop() as Buffer;
+    if (answered.length > 1) socket.cork();
+    for (const reply of this.#replies.splice(0)) socket.write(reply);
+    socket.write(last, (error) => this.#finish(answered, !error));
+    socket.uncork();
+  };
+
+  #finish(requests: readonly Request[], isSent: boolean): void {
+    const { socket } = this.#agreement;
+    for (const { buffer } of requests) {
+      this.#openCount--;
+      this.#openBytes -= buffer?.data.length ?? 0;
+      if (buffer !== null && isSent) this.#parts.buffers.give(buffer);
+    }
+    if (this.#isStopped || !isSent) this.stop();
+    else if (socket.isPaused() && !this.#isFull) socket.resume();
+  }
+}

@@ -1,0 +1,3 @@
+/** Access to a local directory, for programs that need no journal and no state store. */
+export { lockDrive } from "./drive-lock.ts";
+export { RingIo } from "./ring-io.ts";

@@ -1,0 +1,75 @@
+import { expect, test } from "vitest";
+import { MemoryServer } from "../memory-server.ts";
+import { turn } from "../vfs/fixture.ts";
+import { clusterBed, MiB, readBytes } from "./bed.ts";
+
+async function two(): Promise<[MemoryServer, Awaited<ReturnType<typeof clusterBed>>, Awaited<ReturnType<typeof clusterBed>>]> {
+  const server = new MemoryServer();
+  return [server, await clusterBed(server), await clusterBed(server)];
+}
+
+test("a snapshot by another process shows one moment, while the writer goes on", async () => {
+  const [server, gateway, admin] = await two();
+  const inodeCount = server.inodeCount;
+  const places = Array.from({ length: 12 }, (_, index) => index * 300 * MiB);
+  const writer = await gateway.newDisk("db", 4096 * MiB);
+  let count = 0;
+  const snapshots = ["a", "b", "c", "d"];
+  const taken: number[] = [];
+  const write = async (): Promise<void> => {
+    for (; taken.length < snapshots.length; await turn(), count++)
+      await writer.disk.write(places[count % places.length] as number, Buffer.from(String(count).padEnd(4096)));
+  };
+  const writing = write();
+  await expect.poll(() => count, { timeout: 20_000 }).toBeGreaterThan(places.length);
+  for (const name of snapshots) await admin.volumes.snapshot("db", name).then(() => taken.push(count));
+  await writing;
+  for (const name of snapshots) {
+    const opened = await admin.open(`db@${name}`);
+    const counts = await Promise.all(places.map(async (at) => Number(String(await readBytes(opened.disk, at, 4096)))));
+    expect(Math.max(...counts) - Math.min(...counts), counts.join()).toBe(places.length - 1);
+    await opened.close();
+  }
+  await writer.close();
+  await admin.volumes.delete("db", true);
+  await expect.poll(() => server.inodeCount, { timeout: 20_000 }).toBe(inodeCount);
+  expect(server.divergences).toEqual([]);
+});
+
+test("a write that waits for the server while its writer is detached never happens", async () => {
+  const [server, gateway, admin] = await two();
+  const { disk } = await gateway.newDisk("db", 8192);
+  await server.loseSession(gateway.remote, "cut off");
+  gateway.remote.pause();
+  const late = Promise.resolve(disk.write(0, Buffer.alloc(8192, 1))).catch(String);
+  await admin.volumes.detach("db", null, true);
+  gateway.remote.resume();
+  expect(await late).toMatch("detached");
+  expect(await admin.content("db")).toEqual(Buffer.alloc(8192));
+});
+
+test("a lost session ends a disk only if it has lost writes, and then no flush succeeds", async () => {
+  const [server, gateway] = await two();
+  const { disk } = await gateway.newDisk("db", 8192);
+  await server.loseSession(gateway.remote, "cut off");
+  await disk.write(0, Buffer.alloc(8192, 1));
+  await disk.flush();
+  gateway.remote.pause();
+  await disk.write(0, Buffer.alloc(8192, 2));
+  await server.loseSession(gateway.remote, "cut off");
+  gateway.remote.resume();
+  for (const call of [() => disk.flush(), () => disk.flush(), () => readBytes(disk, 0, 1)])
+    await expect(call()).rejects.toThrow("are lost");
+});
+
+test("two processes agree on one writer, and it uses one gateway", async () => {
+  const [, one, other] = await two();
+  await one.volumes.create("db", 4096);
+  const old = await one.volumes.catalog.get("db");
+  const results = await Promise.allSettled([one, other, one, other].map(({ volumes }, index) => volumes.attach("db", `vm${index}`)));
+  const names = results.flatMap((result) => (result.status === "fulfilled" ? result.value.exportName : []));
+  expect(names).toHaveLength(1);
+  await one.open(names.join());
+  await expect(other.open(names.join())).rejects.toThrow("open on another gateway");
+  await expect(other.volumes.catalog.save(old, {})).rejects.toThrow("another command has changed");
+});

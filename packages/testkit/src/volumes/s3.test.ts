@@ -1,0 +1,89 @@
+import { randomBytes } from "node:crypto";
+import { CfsError } from "@cfs/core";
+import { MemoryStore } from "@cfs/object-store";
+import type { ByteRange } from "@cfs/object-store";
+import { expect, test } from "vitest";
+import { MiB, newDrive, readBytes, s3Bed } from "./bed.ts";
+
+class WeakStore extends MemoryStore {
+  isAway = false;
+
+  override async get(key: string, range?: ByteRange): Promise<Uint8Array | null> {
+    if (this.isAway) throw new CfsError("UNREACHABLE", "the store does not answer");
+    return super.get(key, range);
+  }
+
+  async keys(prefix: string): Promise<string[]> {
+    const keys: string[] = [];
+    for await (const { key } of this.list(prefix)) keys.push(key);
+    return keys;
+  }
+}
+
+const data = randomBytes(8 * MiB);
+
+async function uploaded() {
+  const [io, store] = [await newDrive(), new WeakStore()];
+  const bed = await s3Bed(io, store);
+  const opened = await bed.newDisk("db", data.length);
+  await opened.disk.write(0, data);
+  await bed.chunks.upload();
+  return { io, store, bed, opened, disk: opened.disk };
+}
+
+test("clones share objects, and the last delete frees them", async () => {
+  const { store, bed, opened } = await uploaded();
+  const count = async (): Promise<number> => bed.chunks.upload().then(async () => (await store.keys("volume-chunks/")).length);
+  await bed.volumes.clone("db", "copy");
+  expect(await count()).toBe(2);
+  await opened.disk.write(0, Buffer.alloc(1));
+  expect(await count()).toBe(3);
+  await opened.close();
+  await bed.volumes.delete("db");
+  expect([await count(), data.equals(await bed.content("copy"))]).toEqual([2, true]);
+  await bed.volumes.delete("copy");
+  expect(await count()).toBe(0);
+});
+
+test("without the store, writes go on until the log is full, and all works again with it", async () => {
+  const { store, bed, disk } = await uploaded();
+  store.isAway = true;
+  await disk.write(0, data.subarray(0, 4 * MiB));
+  await disk.flush();
+  await expect(disk.write(0, data)).rejects.toThrow("NO_SPACE: the log in /v is full: the store does not answer");
+  await expect(readBytes(disk, 4 * MiB, 4096)).rejects.toThrow("UNREACHABLE");
+  const waiting = bed.content("db");
+  store.isAway = false;
+  expect(data.equals(await waiting)).toBe(true);
+  await disk.write(0, data);
+});
+
+test("a wrong or missing object is an error, and never zeros", async () => {
+  const { io, store, disk } = await uploaded();
+  const [first = "", second = ""] = (await store.keys("volume-chunks/")).sort();
+  await store.put(first, (await store.get(second)) as Uint8Array);
+  await store.delete(second);
+  const errors = await Promise.all([0, 4 * MiB].map((at) => readBytes(disk, at, 4096).then(() => "read", String)));
+  expect(errors.sort().join()).toMatch(/is damaged.*is missing/);
+  await expect(s3Bed(io, new MemoryStore())).rejects.toThrow("has lost the object volume-owner");
+  for (const key of await store.keys("volume-manifests/")) await store.delete(key);
+  await expect(s3Bed(await newDrive(), store)).rejects.toThrow("has lost the manifest");
+});
+
+test("the bucket alone has the volumes, and the old directory changes nothing after a take-over", async () => {
+  const { io, store, bed, disk } = await uploaded();
+  await expect(s3Bed(await newDrive(), store, { owner: "second" })).rejects.toThrow("belong to first");
+  await disk.write(0, Buffer.alloc(4 * MiB));
+  // The take-over happens in the middle of an upload.
+  const drive = await newDrive();
+  const put = store.put.bind(store);
+  store.put = async (key, bytes) => {
+    store.put = put;
+    await s3Bed(drive, store, { owner: "second", mayTakeOver: true });
+    await put(key, bytes);
+  };
+  await expect(bed.chunks.upload()).rejects.toThrow("second has taken over");
+  await expect(disk.flush()).rejects.toThrow("STALE_HANDLE");
+  await expect(s3Bed(io, store, { mayTakeOver: true })).rejects.toThrow("STALE_HANDLE");
+  expect(data.equals(await (await s3Bed(drive, store, { owner: "second" })).content("db"))).toBe(true);
+});

@@ -1,0 +1,138 @@
+/**
+ * The files below /.volumes of a cluster, by paths of the form DIRECTORY/FILE. Only root can use
+ * them.
+ */
+import { constants } from "node:fs";
+import { CfsError, rootInode } from "@cfs/core";
+import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
+import { seekData, seekHole } from "@cfs/namespace";
+import type { Awaitable, Caller, GuardedVfs } from "@cfs/vfs";
+
+export const root: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
+export const plainWrite = { killSetId: false, fromPageCache: false } as const;
+/** FALLOC_FL_PUNCH_HOLE with FALLOC_FL_KEEP_SIZE. */
+export const punchHole = 3;
+const topName = ".volumes";
+
+export interface VolumeFile extends AsyncDisposable {
+  readonly ino: InodeNumber;
+  readonly handle: number;
+}
+
+/** Null if `work` fails with one of the codes. */
+export async function unless<T>(codes: readonly ErrorCode[], work: () => Awaitable<T>): Promise<T | null> {
+  try {
+    return await work();
+  } catch (reason) {
+    if (reason instanceof CfsError && codes.includes(reason.code)) return null;
+    throw reason;
+  }
+}
+
+/** The codes for something that another process has removed. */
+export const gone: readonly ErrorCode[] = ["NOT_FOUND", "STALE_HANDLE", "NO_DATA"];
+
+async function lookup(vfs: GuardedVfs, parent: InodeNumber, name: string): Promise<InodeNumber> {
+  const { ino } = (await vfs.lookup(parent, name as Name, root)).attributes;
+  vfs.forget(ino, 1);
+  return ino;
+}
+
+async function ensure(vfs: GuardedVfs, parent: InodeNumber, name: string, kind: "file" | "directory"): Promise<InodeNumber> {
+  const found = await unless(["NOT_FOUND"], () => lookup(vfs, parent, name));
+  if (found !== null) return found;
+  const node = { kind, mode: kind === "file" ? 0o600 : 0o700, umask: 0, rdev: 0, target: null };
+  const made = await unless(["EXISTS"], () => vfs.makeNode(parent, name as Name, node, root));
+  if (made !== null) vfs.forget(made.attributes.ino, 1);
+  await vfs.whenDurable();
+  return lookup(vfs, parent, name);
+}
+
+export function directoryOf(path: string): string {
+  return path.slice(0, path.indexOf("/"));
+}
+
+export function nameOf(path: string): string {
+  return path.slice(path.indexOf("/") + 1);
+}
+
+export class VolumeFiles {
+  readonly vfs: GuardedVfs;
+  readonly top: InodeNumber;
+
+  private constructor(vfs: GuardedVfs, top: InodeNumber) {
+    this.vfs = vfs;
+    this.top = top;
+  }
+
+  static async open(vfs: GuardedVfs): Promise<VolumeFiles> {
+    const top = await ensure(vfs, rootInode, topName, "directory");
+    const { kind, uid } = (await vfs.getAttributes(top)).attributes;
+    if (kind === "directory" && uid === 0) return new VolumeFiles(vfs, top);
+    throw new CfsError("EXISTS", `/${topName} in the file system is not a directory of root`, {
+      details: { next: "rename it in a mount" },
+    });
+  }
+
+  directory(name: string): Promise<InodeNumber> {
+    return lookup(this.vfs, this.top, name);
+  }
+
+  makeDirectory(name: string): Promise<InodeNumber> {
+    return ensure(this.vfs, this.top, name, "directory");
+  }
+
+  async removeIfEmpty(name: string): Promise<void> {
+    await unless(["NOT_EMPTY", ...gone], () => this.vfs.removeDirectory(this.top, name as Name, root));
+  }
+
+  async list(directory: string): Promise<string[]> {
+    const { handle } = await this.vfs.openDirectory(await this.directory(directory), constants.O_NOATIME, root);
+    const entries: { name: string; cookie: number }[] = [];
+    try {
+      for (let count = -1; count < entries.length;) {
+        count = entries.length;
+        await this.vfs.readDirectory(handle, entries.at(-1)?.cookie ?? 0, false, (entry) => entries.push(entry) > 0);
+      }
+    } finally {
+      this.vfs.releaseDirectory(handle);
+    }
+    return entries.map(({ name }) => name).filter((name) => !name.startsWith("."));
+  }
+
+  async find(path: string): Promise<InodeNumber> {
+    return lookup(this.vfs, await this.directory(directoryOf(path)), nameOf(path));
+  }
+
+  async open(path: string, mode: "read" | "write" | "create"): Promise<VolumeFile> {
+    const { vfs } = this;
+    const ino =
+      mode === "create" ? await ensure(vfs, await this.directory(directoryOf(path)), nameOf(path), "file") : await this.find(path);
+    const { handle } = await vfs.open(ino, constants.O_NOATIME | (mode === "read" ? constants.O_RDONLY : constants.O_RDWR), root);
+    return { ino, handle, [Symbol.asyncDispose]: async () => vfs.release(handle) };
+  }
+
+  async remove(paths: readonly string[]): Promise<void> {
+    for (const path of paths)
+      await unless(gone, async () => this.vfs.unlink(await this.directory(directoryOf(path)), nameOf(path) as Name, root));
+    await this.vfs.whenDurable();
+  }
+
+  /** A mark is an extended attribute without a value. */
+  async mark(ino: InodeNumber, name: string): Promise<void> {
+    await this.vfs.setXattr(ino, name, new Uint8Array(0), 0, false, root);
+  }
+
+  async xattrNames(ino: InodeNumber, prefix: string): Promise<string[]> {
+    return (await this.vfs.listXattr(ino, root)).filter((name) => name.startsWith(prefix));
+  }
+
+  async removeXattrs(ino: InodeNumber, names: readonly string[]): Promise<void> {
+    for (const name of names) await unless(["NO_DATA"], () => this.vfs.removeXattr(ino, name, root));
+  }
+
+  /** Infinity if there is none. */
+  async next(what: "data" | "hole", { handle }: VolumeFile, offsetBytes: number): Promise<number> {
+    return (await unless(["NO_DEVICE"], () => this.vfs.seek(handle, offsetBytes, what === "data" ? seekData : seekHole))) ?? Infinity;
+  }
+}

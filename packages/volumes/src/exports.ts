@@ -1,0 +1,232 @@
+/**
+ * Opens volumes for the clients of one gateway, by their export names:
+ *
+ *     db              attaches the volume to one connection, until that closes
+ *     db/3-5d01c2aa   the writer of epoch 3, with any number of connections to one gateway
+ *     db/ro           read-only
+ *     db@monday       a snapshot, read-only
+ *
+ * NBD does not say which connections belong to one client. Only the second form does, so only it
+ * allows several connections that write.
+ */
+import { CfsError, Periodic } from "@cfs/core";
+import { fenced } from "./backend.ts";
+import type { Backend, Claim, Disk } from "./backend.ts";
+import { inUse } from "./catalog.ts";
+import type { Catalog } from "./catalog.ts";
+import { contentOf, hasWriter, mustBeReady, splitName, writerClaim } from "./volume-record.ts";
+import type { VolumeRecord } from "./volume-record.ts";
+import { readOnlyKey } from "./volumes.ts";
+import type { Volumes } from "./volumes.ts";
+
+export interface ExportInfo {
+  readonly sizeBytes: number;
+  readonly isReadOnly: boolean;
+  readonly allowsManyConnections: boolean;
+}
+
+/** What one connection has. Its size follows the volume. */
+export interface OpenExport extends ExportInfo {
+  readonly disk: Disk;
+  resize(sizeBytes: number): Promise<void>;
+  /** Ends all connections that share the disk, because it is useless. */
+  abandon(reason: CfsError): void;
+  /** Call this once, when no request is under way. */
+  close(): Promise<void>;
+}
+
+export interface ExportClient {
+  readonly name: string;
+  /** The connection must close. */
+  end(reason: CfsError): void;
+}
+
+interface Wanted {
+  readonly name: string;
+  readonly snapshot: string | null;
+  readonly key: string | null;
+}
+
+interface SharedDisk {
+  readonly wanted: Wanted;
+  readonly claimKey: string;
+  readonly image: string;
+  /** Null for readers. */
+  readonly epoch: number | null;
+  readonly disk: Disk;
+  readonly claim: Claim;
+  readonly clients: Set<ExportClient>;
+  sizeBytes: number;
+}
+
+function parse(exportName: string): Wanted {
+  if (exportName === "")
+    throw new CfsError("NOT_FOUND", "the client names no volume", { details: { next: "add its name: nbd://HOST/VOLUME" } });
+  const at = exportName.indexOf("/");
+  return at === -1 ? { ...splitName(exportName), key: null } : { ...splitName(exportName.slice(0, at)), key: exportName.slice(at + 1) };
+}
+
+function infoOf(record: VolumeRecord, { name, snapshot, key }: Wanted): ExportInfo {
+  const { sizeBytes } = contentOf(record, snapshot);
+  if (key === null || key === readOnlyKey) mustBeReady(record);
+  else if (record.attachments[0]?.key !== key) {
+    throw new CfsError("STALE_HANDLE", `volume ${name} was detached from this export name, or never had it`, {
+      details: { next: `see its attachments: cfs volume describe ${name}` },
+    });
+  }
+  const isReadOnly = snapshot !== null || key === readOnlyKey || record.attachments[0]?.isReadOnly === true;
+  return { sizeBytes, isReadOnly, allowsManyConnections: isReadOnly || key !== null };
+}
+
+export class Exports {
+  readonly #volumes: Volumes;
+  readonly #catalog: Catalog;
+  readonly #backend: Backend;
+  /** The disks that new connections can join, by the keys of their claims. */
+  readonly #disks = new Map<string, SharedDisk>();
+  readonly #watch: Periodic;
+
+  constructor(volumes: Volumes) {
+    this.#volumes = volumes;
+    this.#catalog = volumes.catalog;
+    this.#backend = volumes.catalog.parts.backend;
+    this.#catalog.listeners.add((name, record) => {
+      for (const shared of this.#disks.values()) if (shared.wanted.name === name) this.#follow(shared, record);
+    });
+    this.#watch = new Periodic(this.#catalog.parts, { intervalMs: 1_000, failure: "the open volumes were not checked" }, async () => {
+      for (const shared of [...this.#disks.values()]) {
+        this.#follow(shared, await this.#catalog.find(shared.wanted.name));
+        await shared.claim.renew();
+      }
+    });
+    this.#watch.start();
+  }
+
+  async names(): Promise<string[]> {
+    const ready = (await this.#catalog.all()).filter(({ phase }) => phase === "ready");
+    return ready.flatMap(({ name, snapshots }) => [name, ...snapshots.map((snapshot) => `${name}@${snapshot.name}`)]);
+  }
+
+  async info(exportName: string): Promise<ExportInfo> {
+    const wanted = parse(exportName);
+    return infoOf(await this.#catalog.get(wanted.name), wanted);
+  }
+
+  async open(exportName: string, client: ExportClient): Promise<OpenExport> {
+    const wanted = parse(exportName);
+    return this.#catalog.change(wanted.name, async (record) => {
+      const info = infoOf(record, wanted);
+      const claimKey = info.isReadOnly ? contentOf(record, wanted.snapshot).image : writerClaim(record);
+      const shared =
+        (info.allowsManyConnections ? this.#disks.get(claimKey) : undefined) ??
+        (info.isReadOnly ? await this.#openDisk(record, wanted, null) : await this.#openWriter(record, wanted, client));
+      this.#disks.set(shared.claimKey, shared);
+      shared.clients.add(client);
+      shared.sizeBytes = info.sizeBytes;
+      return {
+        ...info,
+        disk: shared.disk,
+        get sizeBytes() {
+          return shared.sizeBytes;
+        },
+        resize: async (sizeBytes) => void (await this.#volumes.resize(wanted.name, sizeBytes, shared.epoch ?? -1)),
+        abandon: (reason) => this.#abandon(shared, reason),
+        close: () => this.#leave(shared, client),
+      };
+    });
+  }
+
+  close(): Promise<void> {
+    return this.#watch.close();
+  }
+
+  async #openWriter(record: VolumeRecord, wanted: Wanted, client: ExportClient): Promise<SharedDisk> {
+    await this.#mustBeFree(record, wanted);
+    const epoch = record.epoch + (wanted.key === null ? 1 : 0);
+    const shared = await this.#openDisk(record, wanted, epoch);
+    try {
+      // Saving fails if a detach has overtaken this process while it was paused.
+      const attachments = [{ client: client.name, isReadOnly: false, key: null }];
+      if (wanted.key === null) await this.#catalog.save(record, { epoch, attachments }, "attached", client.name);
+      else await this.#catalog.save(record, {});
+      return shared;
+    } catch (reason) {
+      await release(shared);
+      throw reason;
+    }
+  }
+
+  async #mustBeFree(record: VolumeRecord, { name, key }: Wanted): Promise<void> {
+    if (key !== null) {
+      if (!(await this.#catalog.staysClaimed(writerClaim(record)))) return;
+      throw new CfsError("BUSY", `volume ${name} is open on another gateway`, { details: { next: "disconnect from that gateway first" } });
+    }
+    if ((await this.#catalog.lastingAttachments(record)).length > 0)
+      throw inUse(record, `read it as ${name}/${readOnlyKey}; to write, use the export name from: cfs volume attach ${name}`);
+    if (record.isPlainNameClosed) {
+      throw new CfsError("STALE_HANDLE", `a client that used the name ${name} was detached by force, so this name stays closed`, {
+        details: { next: `get a new export name: cfs volume attach ${name}` },
+      });
+    }
+  }
+
+  async #openDisk(record: VolumeRecord, wanted: Wanted, epoch: number | null): Promise<SharedDisk> {
+    const { image, sizeBytes } = contentOf(record, wanted.snapshot);
+    const claimKey = epoch === null ? image : writerClaim({ ...record, epoch });
+    const claim = await this.#backend.claim(claimKey);
+    try {
+      return {
+        wanted,
+        claimKey,
+        image,
+        epoch,
+        claim,
+        sizeBytes,
+        clients: new Set(),
+        disk: await this.#backend.open(image, epoch !== null),
+      };
+    } catch (reason) {
+      await claim.release();
+      throw reason;
+    }
+  }
+
+  /** The back end fences a writer at once. This only closes its connections. */
+  #follow(shared: SharedDisk, record: VolumeRecord | null): void {
+    const content = record === null ? undefined : [record, ...record.snapshots].find(({ image }) => image === shared.image);
+    if (record === null || content === undefined || (shared.epoch !== null && !hasWriter(record, shared.epoch)))
+      this.#abandon(shared, fenced());
+    else shared.sizeBytes = Math.max(shared.sizeBytes, content.sizeBytes);
+  }
+
+  #abandon(shared: SharedDisk, reason: CfsError): void {
+    this.#forget(shared);
+    for (const client of shared.clients) client.end(reason);
+  }
+
+  #forget(shared: SharedDisk): void {
+    if (this.#disks.get(shared.claimKey) === shared) this.#disks.delete(shared.claimKey);
+  }
+
+  async #leave(shared: SharedDisk, client: ExportClient): Promise<void> {
+    shared.clients.delete(client);
+    if (shared.clients.size > 0) return;
+    this.#forget(shared);
+    await release(shared);
+    const { wanted, epoch, image } = shared;
+    if (epoch === null || wanted.key !== null) return;
+    await this.#backend.exclusive([wanted.name], async () => {
+      const record = await this.#catalog.find(wanted.name);
+      if (record?.image === image && hasWriter(record, epoch))
+        await this.#catalog.save(record, { attachments: [] }, "detached", client.name);
+    });
+  }
+}
+
+async function release({ claim, disk }: SharedDisk): Promise<void> {
+  try {
+    await claim.release();
+  } finally {
+    await disk.close();
+  }
+}

@@ -1,0 +1,269 @@
+/**
+ * Chunks of 1 MiB in one sparse file, `data`. The log `map` says which image has which place.
+ *
+ * A write goes to its place at once. A flush syncs the data first, and then logs the changes of the
+ * map. So the map on the disk never names a block that is not there. An image counts as a user of a
+ * chunk until the disk knows that it has left. So nobody overwrites what a crash would bring back.
+ */
+import { CfsError, Periodic, Serial } from "@cfs/core";
+import type { Clock, Logger, Random } from "@cfs/core";
+import type { Io, IoFile } from "@cfs/storage";
+import { blockBytes } from "../backend.ts";
+import { BlockSet } from "./block-set.ts";
+import { ImageTable } from "./chunk-store.ts";
+import type { Chunk, ChunkStore, Image, TableChange } from "./chunk-store.ts";
+import { FreeSpace } from "./free-space.ts";
+import { openExisting, WriteAheadLog } from "./write-ahead-log.ts";
+
+export interface DirectoryParts {
+  readonly io: Io;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export interface FileChunk extends Chunk {
+  /** Its offset in `data`, in chunks. */
+  readonly place: number;
+}
+
+/** An image has a chunk at an index, or none. */
+type Placed = [image: string, index: number, place?: number, blocks?: string];
+type MapChange = TableChange | Placed;
+
+const chunkBytes = 1 << 20;
+const changesPerEntry = 10_000;
+
+export class FileChunks implements ChunkStore<FileChunk> {
+  readonly location: string;
+  readonly blocksPerChunk: number = chunkBytes / blockBytes;
+  readonly table: ImageTable<FileChunk> = new ImageTable((chunk) => void this.#left.push(chunk));
+  readonly #parts: DirectoryParts;
+  readonly #data: IoFile;
+  readonly #space: FreeSpace;
+  readonly #slackChanges: number;
+  readonly #commits = new Serial();
+  readonly #background: Periodic;
+  readonly #freePlaces: number[] = [];
+  /** What has happened since the last commit. */
+  readonly #changes: MapChange[] = [];
+  readonly #left: FileChunk[] = [];
+  #isDirty = false;
+  #map!: WriteAheadLog<MapChange[]>;
+  #loggedCount = 0;
+  #placeCount = 0;
+  #nextCommit: Promise<void> | null = null;
+  #failure: CfsError | null = null;
+
+  private constructor(parts: DirectoryParts, directory: string, data: IoFile, slackChanges: number) {
+    this.location = directory;
+    this.#parts = parts;
+    this.#data = data;
+    this.#space = new FreeSpace(parts.io, directory);
+    this.#slackChanges = slackChanges;
+    this.#background = new Periodic(parts, { intervalMs: 5_000, failure: "the volumes were not flushed" }, async () => {
+      if (this.#changes.length > 0) await this.flush();
+    });
+  }
+
+  /** The log is rewritten when it has twice as many changes as needed, and `slackChanges` more. */
+  static async open(parts: DirectoryParts, directory: string, slackChanges = 100_000): Promise<FileChunks> {
+    const { io } = parts;
+    const hasMap = (await io.list(directory)).includes("map");
+    const data = await io.open(`${directory}/data`, { ...openExisting, create: !hasMap });
+    const store = new FileChunks(parts, directory, data, slackChanges);
+    try {
+      if (!hasMap && data.sizeBytes > 0) throw new CfsError("CORRUPT", `${directory}/map is missing`, { details: { next: "restore it" } });
+      await io.syncDirectory(directory);
+      if (hasMap) await store.#recover();
+      else store.#map = await WriteAheadLog.create(parts, `${directory}/map`, []);
+    } catch (reason) {
+      await io.close(data);
+      throw reason;
+    }
+    store.#background.start();
+    return store;
+  }
+
+  async read({ place }: FileChunk, block: number, target: Uint8Array): Promise<void> {
+    const count = await this.#parts.io.read(this.#data, target, place * chunkBytes + block * blockBytes);
+    if (count < target.length) throw new CfsError("CORRUPT", `${this.#data.path} is shorter than its map says`);
+  }
+
+  async write(image: Image<FileChunk>, index: number, begin: number, data: Uint8Array): Promise<void> {
+    const end = begin + data.length / blockBytes;
+    const old = image.chunks.get(index);
+    if (old !== undefined && old.userCount > 1) return this.#unshare(image, index, begin, end, data);
+    const chunk = old ?? this.#newChunk();
+    this.table.put(image, index, chunk);
+    if (await this.#store(chunk, begin, data)) this.#place(image, index, chunk);
+  }
+
+  async zero(image: Image<FileChunk>, index: number, begin: number, end: number): Promise<void> {
+    const chunk = image.chunks.get(index) as FileChunk;
+    const blocks = chunk.blocks.copy();
+    if (!blocks.set(begin, end, false)) return;
+    if (blocks.count === 0) return this.#place(image, index, null);
+    if (chunk.userCount > 1) return this.#unshare(image, index, begin, end, null);
+    chunk.blocks = blocks;
+    this.#place(image, index, chunk);
+    await this.#punch(chunk.place * chunkBytes + begin * blockBytes, (end - begin) * blockBytes);
+  }
+
+  change(change: TableChange): void {
+    this.table.apply(change);
+    this.#changes.push(change);
+  }
+
+  /** All calls that arrive during one commit share the next one. */
+  flush(): Promise<void> {
+    this.#nextCommit ??= this.#commits.run(() => {
+      this.#nextCommit = null;
+      return this.#commit();
+    });
+    return this.#nextCommit;
+  }
+
+  async close(): Promise<void> {
+    await this.#background.close();
+    try {
+      await this.flush();
+    } finally {
+      await this.#map.close();
+      await this.#parts.io.close(this.#data);
+    }
+  }
+
+  #newChunk(): FileChunk {
+    return { userCount: 0, blocks: new BlockSet(this.blocksPerChunk), place: this.#freePlaces.pop() ?? this.#placeCount++ };
+  }
+
+  #place(image: Image<FileChunk>, index: number, chunk: FileChunk | null): void {
+    this.table.put(image, index, chunk);
+    this.#changes.push(chunk === null ? [image.id, index] : [image.id, index, chunk.place, chunk.blocks.text]);
+  }
+
+  /** Returns whether the chunk has new blocks. */
+  async #store({ place, blocks }: FileChunk, begin: number, data: Uint8Array): Promise<boolean> {
+    if (this.#failure !== null) throw this.#failure;
+    const end = begin + data.length / blockBytes;
+    const write = (): Promise<void> => this.#parts.io.write(this.#data, [data], place * chunkBytes + begin * blockBytes);
+    await (blocks.has(begin) && blocks.runEnd(begin, end) === end ? write() : this.#space.use(data.length, write));
+    this.#isDirty = true;
+    return blocks.set(begin, end, true);
+  }
+
+  /** Gives the image a chunk of its own, which has `data` or a hole from `begin` to `end`. */
+  async #unshare(image: Image<FileChunk>, index: number, begin: number, end: number, data: Uint8Array | null): Promise<void> {
+    const old = image.chunks.get(index) as FileChunk;
+    const kept = old.blocks.copy();
+    kept.set(begin, end, false);
+    const chunk = this.#newChunk();
+    try {
+      for (const [from, to] of kept.runs()) {
+        const bytes = Buffer.allocUnsafe((to - from) * blockBytes);
+        await this.read(old, from, bytes);
+        await this.#store(chunk, from, bytes);
+      }
+      if (data !== null) await this.#store(chunk, begin, data);
+    } catch (reason) {
+      await this.#free([chunk.place]);
+      throw reason;
+    }
+    this.#place(image, index, chunk);
+  }
+
+  async #commit(): Promise<void> {
+    if (this.#failure !== null) throw this.#failure;
+    const changes = this.#changes.slice();
+    const leftCount = this.#left.length;
+    const wholeMap = changes.length > 0 && this.#isLogLong() ? this.#wholeMap() : null;
+    if (this.#isDirty) {
+      this.#isDirty = false;
+      await this.#parts.io.syncData(this.#data).catch(this.#fail);
+    }
+    if (changes.length === 0) return;
+    if (wholeMap === null || !(await this.#rewrite(wholeMap))) {
+      await this.#map.append(changes);
+      await this.#map.sync();
+      this.#loggedCount += changes.length;
+    }
+    this.#changes.splice(0, changes.length);
+    await this.#free(this.#left.splice(0, leftCount).flatMap((chunk) => (--chunk.userCount === 0 ? chunk.place : [])));
+  }
+
+  #isLogLong(): boolean {
+    let neededCount = this.table.records.size;
+    for (const { chunks } of this.table.images.values()) neededCount += 1 + chunks.size;
+    return this.#loggedCount > 2 * neededCount + this.#slackChanges || this.#map.sizeBytes > 1_000 * (neededCount + this.#slackChanges);
+  }
+
+  #wholeMap(): MapChange[] {
+    const changes: MapChange[] = [...this.table.outline()];
+    for (const { id, chunks } of this.table.images.values()) {
+      for (const [index, { place, blocks }] of chunks) changes.push([id, index, place, blocks.text]);
+    }
+    return changes;
+  }
+
+  /** False if the disk has no space for a second log. */
+  async #rewrite(changes: MapChange[]): Promise<boolean> {
+    const old = this.#map;
+    if ((await this.#parts.io.freeBytes(this.location)) < old.sizeBytes) return false;
+    const entries: MapChange[][] = [];
+    for (let at = 0; at < changes.length; at += changesPerEntry) entries.push(changes.slice(at, at + changesPerEntry));
+    this.#map = await WriteAheadLog.create(this.#parts, old.path, entries).catch(this.#fail);
+    this.#loggedCount = changes.length;
+    await old.close().catch(this.#fail);
+    return true;
+  }
+
+  /** Nobody knows what the disk has now. Only a new start finds out. */
+  readonly #fail = (cause: unknown): never => {
+    this.#failure = new CfsError("IO", `the disk of ${this.location} has failed: ${CfsError.from(cause).text}`, {
+      details: { next: "check the disk, then start the gateway again" },
+    });
+    throw this.#failure;
+  };
+
+  async #free(places: number[]): Promise<void> {
+    places.sort((one, other) => other - one);
+    let count = 0;
+    for (const [at, place] of places.entries()) {
+      count++;
+      if (places[at + 1] === place - 1) continue;
+      await this.#punch(place * chunkBytes, count * chunkBytes);
+      count = 0;
+    }
+    for (const place of places) this.#freePlaces.push(place);
+  }
+
+  /** The map decides what a hole is. So a failure costs only space. */
+  async #punch(offsetBytes: number, lengthBytes: number): Promise<void> {
+    const { io, logger } = this.#parts;
+    await io.punch(this.#data, offsetBytes, lengthBytes).catch((reason: unknown) => {
+      logger.warn("unused space was not given back", { reason: CfsError.from(reason).message });
+    });
+  }
+
+  async #recover(): Promise<void> {
+    const byPlace: (FileChunk | undefined)[] = [];
+    const put = ([id, index, place, text = ""]: Placed): void => {
+      const blocks = BlockSet.parse(text, this.blocksPerChunk);
+      const chunk = place === undefined ? null : Object.assign((byPlace[place] ??= { userCount: 0, place, blocks }), { blocks });
+      this.table.put(this.table.image(id), index, chunk);
+    };
+    this.#map = await WriteAheadLog.open<MapChange[]>(this.#parts.io, `${this.location}/map`, (changes) => {
+      for (const change of changes) {
+        if (Array.isArray(change)) put(change);
+        else this.table.apply(change);
+      }
+      for (const chunk of this.#left.splice(0)) chunk.userCount--;
+      this.#loggedCount += changes.length;
+    });
+    // A killed gateway leaves writes in the page cache, which the next flush must cover.
+    this.#isDirty = true;
+    this.#placeCount = Math.max(byPlace.length, Math.ceil(this.#data.sizeBytes / chunkBytes));
+    await this.#free([...new Array(this.#placeCount).keys()].filter((place) => (byPlace[place]?.userCount ?? 0) === 0));
+  }
+}

@@ -1,0 +1,129 @@
+/**
+ * The objects that describe the volumes under one prefix.
+ *
+ *     volume-owner                    which directory has the log
+ *     volume-manifests/GENERATION     all records and maps after the log of that generation; JSON, gzip
+ *     volume-chunks/GENERATION-NUMBER data (chunk-objects.ts)
+ *
+ * A new owner writes its name first and reads the manifest then. An old owner writes its manifest
+ * first and checks the name before it deletes. So it never deletes what the new owner needs.
+ */
+import { promisify } from "node:util";
+import { gunzip, gzip } from "node:zlib";
+import { CfsError } from "@cfs/core";
+import type { ObjectStore } from "@cfs/object-store";
+import type { TableChange } from "../local/chunk-store.ts";
+
+export interface Manifest {
+  readonly format: number;
+  readonly generation: number;
+  readonly outline: readonly TableChange[];
+  readonly objects: readonly (readonly [key: string, blocks: string])[];
+  /** `object` is a position in `objects`. */
+  readonly maps: Readonly<Record<string, readonly (readonly [index: number, object: number])[]>>;
+}
+
+export const manifestFormat = 1;
+const ownerKey = "volume-owner";
+const manifestPrefix = "volume-manifests/";
+const chunkPrefix = "volume-chunks/";
+/** A new owner skips so many generations. So a late manifest of the old owner is not the newest. */
+const takeOverGap = 1_000;
+
+export function chunkKey(generation: number, number: number): string {
+  return `${chunkPrefix}${generation}-${number}`;
+}
+
+export class Bucket {
+  readonly #store: ObjectStore;
+  readonly #owner: string;
+  /** The manifests and chunks that may exist. Null until the bucket was listed. */
+  #known: Set<string> | null = null;
+
+  constructor(store: ObjectStore, owner: string) {
+    this.#store = store;
+    this.#owner = owner;
+  }
+
+  /** For a directory that has no log yet. */
+  async acquire(mayTakeOver: boolean): Promise<Manifest> {
+    const owner = await this.#readOwner();
+    if (owner !== null && owner !== this.#owner && !mayTakeOver) {
+      throw new CfsError("BUSY", `the volumes in ${this.#store.location} belong to ${owner}`, {
+        details: { next: "use that directory; if it is lost or its gateway has stopped for good, add --take-over" },
+      });
+    }
+    await this.#store.put(ownerKey, Buffer.from(this.#owner));
+    const old = await this.#newest();
+    if (old === null && (await this.#keys(chunkPrefix)).length > 0) throw this.lost("manifest");
+    const generation = old === null ? 0 : old.generation + takeOverGap;
+    const manifest = { format: manifestFormat, outline: [], objects: [], maps: {}, ...old, generation };
+    await this.publish(manifest);
+    return manifest;
+  }
+
+  async resume(): Promise<Manifest> {
+    await this.checkOwner();
+    const manifest = await this.#newest();
+    if (manifest === null) throw this.lost("manifest");
+    return manifest;
+  }
+
+  async checkOwner(): Promise<void> {
+    const owner = await this.#readOwner();
+    if (owner === null) throw this.lost(`object ${ownerKey}`);
+    if (owner === this.#owner) return;
+    throw new CfsError("STALE_HANDLE", `${owner} has taken over the volumes in ${this.#store.location}`, {
+      details: { next: "use the gateway there; this directory is out of date" },
+    });
+  }
+
+  async publish(manifest: Manifest): Promise<void> {
+    await this.#store.put(manifestPrefix + manifest.generation, await promisify(gzip)(JSON.stringify(manifest)));
+    await this.checkOwner();
+  }
+
+  /** Deletes the older manifests, and then the chunks that this published one does not need. */
+  async sweep({ generation, objects }: Manifest): Promise<void> {
+    const known = this.#known ?? [...(await this.#keys(manifestPrefix)), ...(await this.#keys(chunkPrefix))];
+    const needed = new Set([manifestPrefix + generation, ...objects.map(([key]) => key)]);
+    this.#known = null;
+    for (const key of known) if (!needed.has(key) && generationOf(key) <= generation) await this.#store.delete(key);
+    this.#known = needed;
+  }
+
+  lost(what: string): CfsError {
+    return new CfsError("CORRUPT", `${this.#store.location} has lost the ${what} of these volumes`, {
+      details: { next: "check that this is the right store, and restore its objects" },
+    });
+  }
+
+  async #readOwner(): Promise<string | null> {
+    const bytes = await this.#store.get(ownerKey);
+    return bytes === null ? null : Buffer.from(bytes).toString();
+  }
+
+  async #keys(prefix: string): Promise<string[]> {
+    const keys: string[] = [];
+    for await (const { key } of this.#store.list(prefix)) keys.push(key);
+    return keys;
+  }
+
+  /**
+   * Some stores keep a part of an upload that broke off. The manifest before it is complete then.
+   */
+  async #newest(): Promise<Manifest | null> {
+    for (const key of (await this.#keys(manifestPrefix)).sort((one, other) => generationOf(other) - generationOf(one))) {
+      const text = await promisify(gunzip)((await this.#store.get(key)) ?? "").then(String, () => "");
+      if (text === "") continue;
+      const manifest = JSON.parse(text) as Manifest;
+      if (manifest.format === manifestFormat) return manifest;
+      throw new CfsError("NOT_SUPPORTED", `${this.#store.location} has format ${manifest.format}`, { details: { next: "upgrade cfs" } });
+    }
+    return null;
+  }
+}
+
+function generationOf(key: string): number {
+  return Number.parseInt(key.slice(key.indexOf("/") + 1), 10);
+}

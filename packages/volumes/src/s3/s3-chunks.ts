@@ -1,0 +1,242 @@
+/**
+ * Chunks of 4 MiB in an object store, behind a write-ahead log in a local directory.
+ *
+ * Every change goes to the log, and a flush syncs the log. A checkpoint begins a new log, uploads
+ * the changed chunks as new objects, and then a manifest. Only then it deletes the old log and the
+ * old objects. So the bucket alone always has all volumes as they were at one moment.
+ */
+import { CfsError, formatBytes, Periodic, Serial } from "@cfs/core";
+import type { ObjectStore } from "@cfs/object-store";
+import { blockBytes } from "../backend.ts";
+import type { ChunkStore, Image, TableChange } from "../local/chunk-store.ts";
+import type { DirectoryParts } from "../local/file-chunks.ts";
+import { FreeSpace } from "../local/free-space.ts";
+import { allEnded } from "../local/gate.ts";
+import { blocksOf } from "../local/local-disk.ts";
+import { WriteAheadLog } from "../local/write-ahead-log.ts";
+import { Bucket } from "./bucket.ts";
+import type { Manifest } from "./bucket.ts";
+import { ChunkObjects } from "./chunk-objects.ts";
+import type { ChunkObject } from "./chunk-objects.ts";
+import { blocksPerObject, S3Table } from "./s3-table.ts";
+import type { Checkpoint, Log, LogEntry, S3Chunk } from "./s3-table.ts";
+
+export interface S3Parts extends DirectoryParts {
+  readonly store: ObjectStore;
+}
+
+export interface S3Options {
+  readonly directory: string;
+  /** Names this directory, and no other. */
+  readonly owner: string;
+  /** An empty directory may take the volumes from another one. Default false. */
+  readonly mayTakeOver?: boolean;
+  /** Writes wait for a checkpoint when the current log has this size. Default 256 MiB. */
+  readonly logBytesMax?: number;
+  /** A read waits so long for a store that does not answer. Default 20,000. */
+  readonly patienceMs?: number;
+}
+
+const checkpointMs = 5_000;
+const retryMs = 500;
+const uploadsAtOnce = 8;
+
+export class S3Chunks implements ChunkStore<S3Chunk> {
+  readonly location: string;
+  readonly blocksPerChunk: number = blocksPerObject;
+  readonly table: S3Table;
+  readonly #parts: S3Parts;
+  readonly #options: Required<S3Options>;
+  readonly #bucket: Bucket;
+  readonly #objects: ChunkObjects;
+  readonly #space: FreeSpace;
+  readonly #background: Periodic;
+  /** Orders appends, syncs and the change to a new log. */
+  readonly #logging = new Serial();
+  /** The last one is the current one. It has `#generation`. */
+  readonly #logs: Log[] = [];
+  readonly #reads = new Set<Promise<void>>();
+  #generation: number;
+  #checkpoint: Checkpoint | null = null;
+  #uploading: Promise<void> | null = null;
+  #takenOver: CfsError | null = null;
+
+  private constructor(parts: S3Parts, options: S3Options, bucket: Bucket, manifest: Manifest) {
+    this.location = parts.store.location;
+    this.table = new S3Table(manifest);
+    this.#parts = parts;
+    this.#options = { mayTakeOver: false, logBytesMax: 256 << 20, patienceMs: 20_000, ...options };
+    this.#bucket = bucket;
+    this.#objects = new ChunkObjects(parts.store);
+    this.#space = new FreeSpace(parts.io, options.directory);
+    this.#generation = manifest.generation;
+    const failure = "the upload to S3 failed; the changes stay in the local log";
+    this.#background = new Periodic(parts, { intervalMs: checkpointMs, failure }, () => this.upload());
+  }
+
+  static async open(parts: S3Parts, options: S3Options): Promise<S3Chunks> {
+    const { io } = parts;
+    const generations = (await io.list(options.directory)).flatMap((name) => /^log-(\d+)$/.exec(name)?.[1] ?? []).map(Number);
+    const bucket = new Bucket(parts.store, options.owner);
+    const manifest = await (generations.length === 0 ? bucket.acquire(options.mayTakeOver === true) : bucket.resume());
+    const chunks = new S3Chunks(parts, options, bucket, manifest);
+    for (const generation of generations.sort((one, other) => one - other)) {
+      const path = chunks.#pathOf(generation);
+      if (generation <= manifest.generation) await io.unlink(path);
+      else if (generation !== ++chunks.#generation) throw bucket.lost("newest manifest");
+      else chunks.#logs.push(await WriteAheadLog.open<LogEntry>(io, path, (...entry) => chunks.table.applyLogged(...entry)));
+    }
+    if (chunks.#logs.length === 0) await chunks.#beginLog();
+    chunks.#background.start();
+    return chunks;
+  }
+
+  async read(chunk: S3Chunk, block: number, target: Uint8Array): Promise<void> {
+    const { clock } = this.#parts;
+    const endMs = clock.monotonicMs() + this.#options.patienceMs;
+    for (;;) {
+      if (this.#takenOver !== null) throw this.#takenOver;
+      const reading = this.#readOnce(chunk, block, target);
+      this.#reads.add(reading);
+      try {
+        return await reading;
+      } catch (reason) {
+        if (CfsError.from(reason).code !== "UNREACHABLE" || clock.monotonicMs() >= endMs) throw reason;
+      } finally {
+        this.#reads.delete(reading);
+      }
+      await new Promise<void>((resolve) => void clock.after(retryMs, resolve));
+    }
+  }
+
+  async write({ id }: Image<S3Chunk>, index: number, begin: number, data: Uint8Array): Promise<void> {
+    const entry = { type: "write", id, index, begin, end: begin + data.length / blockBytes } as const;
+    for (;;) {
+      try {
+        if (this.#log.sizeBytes < this.#options.logBytesMax) return await this.#space.use(data.length, () => this.#append(entry, data));
+      } catch (reason) {
+        if (CfsError.from(reason).code !== "NO_SPACE" || this.#isUploaded) throw reason;
+      }
+      await this.upload().catch((cause: unknown) => {
+        throw this.#takenOver ?? new CfsError("NO_SPACE", `the log in ${this.#options.directory} is full: ${CfsError.from(cause).text}`);
+      });
+    }
+  }
+
+  zero({ id }: Image<S3Chunk>, index: number, begin: number, end: number): Promise<void> {
+    return this.#append({ type: "zero", id, index, begin, end });
+  }
+
+  change(change: TableChange): Promise<void> {
+    return this.#append(change);
+  }
+
+  async flush(): Promise<void> {
+    await this.#logging.run(() => this.#log.sync());
+    if (this.#takenOver !== null) throw this.#takenOver;
+  }
+
+  /** Makes a checkpoint, or waits for the one that is under way. */
+  upload(): Promise<void> {
+    this.#uploading ??= this.#upload()
+      .catch((reason: unknown) => {
+        const error = CfsError.from(reason);
+        if (error.code === "STALE_HANDLE") this.#takenOver = error;
+        throw reason;
+      })
+      .finally(() => (this.#uploading = null));
+    return this.#uploading;
+  }
+
+  async close(): Promise<void> {
+    await this.#background.close();
+    try {
+      await this.flush();
+      while (!this.#isUploaded) await this.upload();
+    } catch (reason) {
+      const { code, text } = CfsError.from(reason);
+      const size = formatBytes(this.#logs.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0));
+      const next = `keep ${this.#options.directory}, which has them; the next start uploads them`;
+      throw this.#takenOver ?? new CfsError(code, `${size} of changes are not in S3 yet: ${text}`, { details: { next } });
+    } finally {
+      for (const log of this.#logs) await log.close();
+    }
+  }
+
+  get #log(): Log {
+    return this.#logs.at(-1) as Log;
+  }
+
+  get #isUploaded(): boolean {
+    return this.#logs.length === 1 && this.#log.isEmpty;
+  }
+
+  #pathOf(generation: number): string {
+    return `${this.#options.directory}/log-${generation}`;
+  }
+
+  async #beginLog(): Promise<void> {
+    this.#logs.push(await WriteAheadLog.create(this.#parts, this.#pathOf(this.#generation + 1), []));
+    this.#generation++;
+  }
+
+  #append(entry: LogEntry, data?: Uint8Array): Promise<void> {
+    return this.#logging.run(async () => {
+      if (this.#takenOver !== null) throw this.#takenOver;
+      this.table.applyLogged(entry, this.#log, await this.#log.append(entry, data));
+    });
+  }
+
+  #readOnce({ object, logged }: S3Chunk, first: number, target: Uint8Array): Promise<void> {
+    const total = target.length / blockBytes;
+    const work: Promise<void>[] = [];
+    for (let done = 0, count = 1; done < total; done += count) {
+      const place = logged.get(first + done);
+      for (count = 1; done + count < total; count++) {
+        const next = logged.get(first + done + count);
+        if (next?.log !== place?.log || (place !== undefined && next?.position !== place.position + count * blockBytes)) break;
+      }
+      const part = blocksOf(target, done, count);
+      work.push(place === undefined ? this.#objects.read(object as ChunkObject, first + done, part) : place.log.read(place.position, part));
+    }
+    return allEnded(work);
+  }
+
+  async #upload(): Promise<void> {
+    await this.#bucket.checkOwner();
+    if (this.#isUploaded) return;
+    this.#checkpoint ??= await this.#logging.run(async () => {
+      await this.#log.sync();
+      await this.#beginLog();
+      return this.table.beginCheckpoint(this.#generation - 1);
+    });
+    const { manifest, uploads } = this.#checkpoint;
+    const queue = uploads.entries();
+    const work = async (): Promise<void> => {
+      for (const [key, chunk] of queue) {
+        await this.#uploadChunk(key, chunk);
+        uploads.delete(key);
+      }
+    };
+    await allEnded(Array.from({ length: uploadsAtOnce }, work));
+    await this.#bucket.publish(manifest);
+    this.table.endCheckpoint(this.#log);
+    this.#checkpoint = null;
+    await Promise.allSettled(this.#reads);
+    for (const log of this.#logs.splice(0, this.#logs.length - 1)) {
+      await log.close();
+      await this.#parts.io.unlink(log.path);
+    }
+    await this.#bucket.sweep(manifest);
+  }
+
+  async #uploadChunk(key: string, chunk: S3Chunk): Promise<void> {
+    const data = Buffer.allocUnsafe(chunk.blocks.count * blockBytes);
+    let done = 0;
+    for (const [begin, end] of chunk.blocks.runs()) {
+      await this.#readOnce(chunk, begin, blocksOf(data, done, end - begin));
+      done += end - begin;
+    }
+    await this.#objects.write(key, data);
+  }
+}

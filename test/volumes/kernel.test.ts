@@ -1,0 +1,108 @@
+/**
+ * The kernel's nbd in User-Mode Linux, with ext4 and XFS, under kill -9. Needs root.
+ * CFS_LONG=1 runs 50 rounds for each back end, and for the nodes of a cluster.
+ */
+import { randomInt } from "node:crypto";
+import { copyFileSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { Guest, whyNoGuests } from "@cfs/testkit";
+import type { CommandResult, TestNode } from "@cfs/testkit";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { isLong } from "../settings.ts";
+import { MiB, Site } from "./site.ts";
+
+const reason = whyNoGuests();
+if (reason !== null) console.warn(`the kernel's nbd is not tested: ${reason}`);
+const rounds = isLong ? 50 : 1;
+let guest: Guest;
+
+const connect = (site: Site, name: string): string => `nbd-client $HOST ${site.port} /dev/nbd0 -N ${name} -C ${name.includes("/") ? 2 : 1}`;
+const disconnect = "nbd-client -d /dev/nbd0; while [ -e /sys/block/nbd0/pid ]; do sleep 0.05; done";
+const files = (mode: string): string => `python3 -IS $SHARED/files.py ${mode} /mnt $SHARED/acks`;
+const check = `mount /dev/nbd0 /mnt; ${files("check")}; umount /mnt; e2fsck -fn /dev/nbd0`;
+
+function startWriter(): Promise<CommandResult> {
+  return guest.run(`rm -f /tmp/stop; mount -o discard /dev/nbd0 /mnt; ${files("write")}`, 600_000);
+}
+
+async function untilMoreFiles(writer: Promise<CommandResult>): Promise<void> {
+  const count = (): number => statSync(join(guest.directory, "acks")).size;
+  const goal = count() + randomInt(3, 25);
+  const progress = vi.waitUntil(() => count() > goal, { timeout: 120_000, interval: 7 });
+  expect(await Promise.race([progress.then(() => null), writer])).toBeNull();
+}
+
+async function killGateway(site: Site, name: string, round: number): Promise<void> {
+  const writer = startWriter();
+  await untilMoreFiles(writer);
+  if (round % 3 === 0) await site.api("snapshot", { name: "db", snapshot: `s${round}` }).then(() => untilMoreFiles(writer));
+  // Some rounds last until an upload to S3 has begun.
+  if (site.s3 !== null && round % 3 === 1) {
+    const newestLog = (): Promise<string> => site.must("sh", "-c", "ls -v volumes/log-* | tail -1");
+    const before = await newestLog();
+    await expect.poll(newestLog, { timeout: 120_000, interval: randomInt(50, 1_000) }).not.toBe(before);
+  }
+  await site.stop("SIGKILL");
+  if (round % 2 === 1) await site.loseKeptChanges();
+  expect((await writer).stderr).toMatch(/Errno (5|30)/);
+  await Promise.all([guest.must(`umount /mnt; ${disconnect}`), site.start()]);
+  await guest.must(`${connect(site, name)}; ${check}`);
+}
+
+/** The file system must see no error at all. */
+async function killNode(site: Site, node: TestNode): Promise<void> {
+  const writer = startWriter();
+  await untilMoreFiles(writer);
+  await node.end("SIGKILL");
+  await untilMoreFiles(writer);
+  await guest.must("touch /tmp/stop");
+  expect(await writer).toMatchObject({ code: 0 });
+  await guest.must(`umount /mnt; ${check}`);
+  if (!isLong) return;
+  await site.cluster?.restart(node);
+  await site.cluster?.until((all) => all.length > 0 && all.every(({ state }) => state === "NODE_UP"));
+}
+
+describe.skipIf(reason !== null)("the kernel", { timeout: 300_000 * rounds }, () => {
+  beforeAll(async () => {
+    guest = await Guest.boot({ modules: ["nbd"] });
+    copyFileSync(join(import.meta.dirname, "src/files.py"), join(guest.directory, "files.py"));
+  });
+  afterAll(() => guest.close());
+
+  test("XFS is cloned while it is mounted, grows, and frees space with fstrim", async () => {
+    await using site = await Site.open("memory");
+    await site.start();
+    const name = await site.attached("db", 512 * MiB);
+    await guest.must(`${connect(site, name)}; mkfs.xfs -q /dev/nbd0; mount /dev/nbd0 /mnt; cp /usr/bin/bash /mnt; sync /mnt/bash /mnt`);
+    await site.api("clone", { source: "db", name: "copy" });
+    await site.api("resize", { name: "copy", sizeBytes: 1024 * MiB });
+    await guest.must(
+      `rm /mnt/bash; umount /mnt; ${disconnect}; ${connect(site, "copy")}; mount /dev/nbd0 /mnt; cmp /usr/bin/bash /mnt/bash`,
+    );
+    expect(await guest.must("xfs_growfs /mnt; rm /mnt/bash; umount /mnt; mount /dev/nbd0 /mnt")).toContain("to 262144");
+    const allocated = async (): Promise<number> => Number((await site.api("describe", { name: "copy" }))["allocatedBytes"]);
+    const before = await allocated();
+    await guest.must(`fstrim /mnt; umount /mnt; xfs_repair -n /dev/nbd0; ${disconnect}`);
+    expect(await allocated()).toBeLessThan(before);
+  });
+
+  test.each(["file", "s3", "cluster"] as const)("ext4 keeps all that was synced after kill -9: %s", async (kind) => {
+    await using site = await Site.open(kind, 3);
+    await site.start();
+    const name = await site.attached("db", 128 * MiB);
+    writeFileSync(join(guest.directory, "acks"), "");
+    await guest.must(`: >$SHARED/acks; ${connect(site, name)}; mkfs.ext4 -q -b 4096 /dev/nbd0`);
+    for (let round = 0; round < rounds; round++) {
+      await killGateway(site, name, round);
+      const { cluster } = site;
+      if (cluster !== null) await killNode(site, round % 2 === 0 ? await cluster.serving() : (cluster.nodes[round % 3] as TestNode));
+      if (isLong) console.log(`${kind}: round ${round + 1} of ${rounds}`);
+    }
+    await site.api("clone", { source: "db@s0", name: "copy" });
+    const fsck = await guest.must(
+      `${disconnect}; ${connect(site, "copy")}; mount /dev/nbd0 /mnt; umount /mnt; e2fsck -fn /dev/nbd0; ${disconnect}`,
+    );
+    expect(fsck).not.toContain("Fix?");
+  });
+});

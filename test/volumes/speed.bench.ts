@@ -1,0 +1,30 @@
+/**
+ * Measures NBD servers with fio, one after the other for each step. It overwrites their first GiB.
+ *
+ *     node test/volumes/speed.bench.ts URI [URI…]
+ */
+import { execFileSync } from "node:child_process";
+
+const timed = "--time_based --runtime=2";
+const steps = [
+  ["write 1 MiB, depth 8, then flush (MB/s)", "--rw=write --bs=1M --iodepth=8 --end_fsync=1 --refill_buffers"],
+  ["read 1 MiB, depth 8 (MB/s)", "--rw=read --bs=1M --iodepth=8"],
+  ["read 4 KiB at random, depth 1 (per s)", `--rw=randread --bs=4k --iodepth=1 ${timed}`],
+  ["read 4 KiB at random, depth 32 (per s)", `--rw=randread --bs=4k --iodepth=32 ${timed}`],
+  ["write 4 KiB + flush, depth 1 (per s)", `--rw=randwrite --bs=4k --iodepth=1 --fsync=1 ${timed}`],
+] as const;
+
+interface Report {
+  readonly jobs: readonly [Record<"read" | "write", { readonly total_ios: number }> & { readonly job_runtime: number }];
+}
+
+for (const [title, flags] of steps) {
+  const figures = process.argv.slice(2).map((uri) => {
+    const text = String(
+      execFileSync("fio", ["--name=step", "--ioengine=nbd", `--uri=${uri}`, "--size=1G", "--output-format=json", ...flags.split(" ")]),
+    );
+    const [{ read, write, job_runtime: runtimeMs }] = (JSON.parse(text.slice(text.indexOf("{"))) as Report).jobs;
+    return Math.round(((read.total_ios + write.total_ios) / runtimeMs) * (title.endsWith("(MB/s)") ? 2 ** 20 / 1000 : 1000));
+  });
+  console.log(`| ${[title, ...figures].join(" | ")} |`);
+}
