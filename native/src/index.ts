@@ -14,6 +14,8 @@ export { exitAfter } from "./exit.ts";
 export { trimMemory } from "./memory.ts";
 export { SharedMemory } from "./shared-memory.ts";
 export { fileTime } from "./clock.ts";
+export { descriptorCalls } from "./descriptor.ts";
+export type { DescriptorCalls } from "./descriptor.ts";
 // FUSE
 export { FuseDevice, fuseMount, fuseMountFlags, fuseUnmount } from "./fuse.ts";
 export type {

@@ -107,9 +107,9 @@ export class LocalStream {
   readonly scratch: Buffer;
   readonly #binding: StreamBinding;
 
-  /** Takes the descriptor. */
-  constructor(fd: number, scratchBytes: number, handlers: LocalStreamHandlers) {
-    this.scratch = Buffer.allocUnsafeSlow(scratchBytes);
+  /** Takes the descriptor. `scratch` is a size, or memory that several streams share. */
+  constructor(fd: number, scratch: number | Buffer, handlers: LocalStreamHandlers) {
+    this.scratch = typeof scratch === "number" ? Buffer.allocUnsafeSlow(scratch) : scratch;
     this.#binding = new (addon().LocalStreamBinding)(fd, this.scratch, (kind, a, b) => {
       if (kind === came) handlers.onRead(a, b);
       else if (kind === room) handlers.onRoom();

@@ -60,6 +60,8 @@ const needs = [
   { apt: "libfaketime", for: "test", found: () => hasLibrary("faketime/libfaketimeMT.so.1") },
   { apt: "strace", for: "test", found: () => onPath("strace") },
   { apt: "user-mode-linux", for: "test", found: () => process.arch !== "x64" || onPath("linux.uml") },
+  { apt: "nfs-common", for: "test", found: () => onPath("mount.nfs") },
+  { apt: "libnfs-dev", for: "test", found: () => hasLibrary("libnfs.so") },
   { apt: "kmod", for: "test", found: () => onPath("modprobe") },
 ];
 

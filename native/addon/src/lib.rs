@@ -4,6 +4,7 @@
 // unused.
 #[cfg(not(test))]
 mod clock;
+mod descriptor;
 #[cfg(not(test))]
 mod exit;
 mod fuse;

@@ -2,6 +2,8 @@
 export { assert, AssertionError, invariants, unreachable } from "./assert.ts";
 export { inodeNumber, rootInode, shardKeyCount, shardKeyOf, shownInode } from "./brand.ts";
 export type { Brand, ClientId, ClusterId, DriveId, InodeNumber, Name, NodeId, SegmentId } from "./brand.ts";
+export { overlaps, withRange } from "./byte-ranges.ts";
+export type { LockedRange, LockType } from "./byte-ranges.ts";
 export { ByteReader, ByteWriter } from "./codec.ts";
 export { CfsError, errnoByCode } from "./errors.ts";
 export type { ErrorCode, ErrorDetails } from "./errors.ts";

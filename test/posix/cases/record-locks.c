@@ -208,6 +208,7 @@ CASE("fcntl/kept-over-exec") {
     OK(execl("/bin/cat", "cat", NULL));
   }
   OK(close(ends[0]));
+  while (ask(fd, F_GETLK, F_WRLCK, 0, 10).l_type == F_UNLCK) sleep_ms(10);
   sleep_ms(100);
   struct flock found = ask(fd, F_GETLK, F_WRLCK, 0, 10);
   EQ(found.l_type, F_WRLCK);

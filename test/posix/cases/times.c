@@ -409,7 +409,7 @@ static void set_table_scene(void) {
   make_text("d/second", "ijkl");
   OK(link("d/target", "target2"));
   OK(link("d/second", "d/file2"));
-  OK(setxattr("d/file", "user.a", "v", 1, 0));
+  if (setxattr("d/file", "user.a", "v", 1, 0) != 0) EQ(errno, EOPNOTSUPP);
 }
 
 static void check_move(const char *what, const char *path, const char *rule, struct stat before) {

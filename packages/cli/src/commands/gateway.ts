@@ -6,8 +6,9 @@ import { Command } from "commander";
 import type { Ui } from "../output.ts";
 import type { CommandFactory, Ended } from "../program.ts";
 import { nbdGatewayCommand } from "./gateway-nbd.ts";
+import { nfsCommand } from "./gateway-nfs.ts";
 
-const gateways: readonly CommandFactory[] = [nbdGatewayCommand];
+const gateways: readonly CommandFactory[] = [nfsCommand, nbdGatewayCommand];
 
 export function gatewayCommand(ui: Ui, ended: Ended): Command {
   const command = new Command("gateway").description("serve machines that do not have cfs").helpOption("-h, --help", "show this help");

@@ -7,10 +7,8 @@
  * F_OFD_SETLK. Who has to wait is served in the order of the requests, and is refused with DEADLOCK
  * when its wait would close a circle of owners that wait for each other.
  */
-import { CfsError } from "@cfs/core";
-import type { ClientId, InodeNumber } from "@cfs/core";
-import { overlaps, withRange } from "./byte-ranges.ts";
-import type { LockedRange, LockType } from "./byte-ranges.ts";
+import { CfsError, overlaps, withRange } from "@cfs/core";
+import type { ClientId, InodeNumber, LockedRange, LockType } from "@cfs/core";
 
 export type LockKind = "range" | "whole";
 

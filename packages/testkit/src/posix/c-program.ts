@@ -16,6 +16,8 @@ export interface CProgram {
   readonly name: string;
   /** Absolute; headers are named too, so that a change in one builds anew. */
   readonly sources: readonly string[];
+  /** Such as "-lnfs". */
+  readonly libraries?: readonly string[];
 }
 
 function hashOf({ sources }: CProgram): string {
@@ -34,7 +36,9 @@ export function buildC(program: CProgram): string {
   try {
     const output = join(workshop, program.name);
     const sources = program.sources.filter((source) => source.endsWith(".c"));
-    const done = spawnSync(process.env["CC"] ?? "cc", [...flags, "-o", output, ...sources], { encoding: "utf8" });
+    const done = spawnSync(process.env["CC"] ?? "cc", [...flags, "-o", output, ...sources, ...(program.libraries ?? [])], {
+      encoding: "utf8",
+    });
     if (done.error !== undefined) throw new Error(`no C compiler (apt-get install gcc libc6-dev): ${done.error.message}`);
     if (done.status !== 0) throw new Error(`${program.name} does not compile:\n${done.stderr}`);
     renameSync(output, path);

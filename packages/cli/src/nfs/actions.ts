@@ -1,0 +1,151 @@
+/** What the commands of `cfs gateway nfs` do. Only they load this file. */
+import { once } from "node:events";
+import { readFileSync } from "node:fs";
+import { homedir } from "node:os";
+import { resolve } from "node:path";
+import { askGateway, checkPlaces, startNfsGateway } from "@cfs/client/nfs";
+import type { GatewayConfig, GatewayReport, ShareConfig } from "@cfs/client/nfs";
+import { CfsError, formatBytes, formatCount, jsonLogger, shownText } from "@cfs/core";
+import type { LogLevel } from "@cfs/core";
+import { fromNodeError } from "../node-error.ts";
+import type { Ui } from "../output.ts";
+import { formatServers, UsageError } from "../parse.ts";
+import type { ServerAddress } from "../parse.ts";
+import { jsonSchema } from "./config-schema.ts";
+import { greeting, sourceText } from "./greeting.ts";
+import { configOf, configOfText } from "./read-config.ts";
+import type { Overrides } from "./read-config.ts";
+import { defaultStateDirectory, nfsPort, ownMachine } from "./values.ts";
+
+export interface NfsFlags extends Overrides {
+  readonly config?: string;
+  readonly name?: string;
+  readonly path?: string;
+  readonly ro?: true;
+  readonly allow?: readonly string[];
+  readonly squash?: ShareConfig["squash"];
+  readonly durability?: ShareConfig["durability"];
+  readonly logLevel: LogLevel;
+}
+
+const stopMs = 30_000;
+
+function named(reason: unknown): never {
+  throw fromNodeError(reason, (reason as NodeJS.ErrnoException).path ?? "the gateway cannot start");
+}
+
+export function configOfFile(file: string, flags: Overrides): GatewayConfig {
+  try {
+    return configOfText(readFileSync(file, "utf8"), file, flags);
+  } catch (reason) {
+    throw fromNodeError(reason, `the configuration file ${file}`);
+  }
+}
+
+export function configOfFlags(source: string | ServerAddress, flags: NfsFlags): GatewayConfig {
+  const { name, path, squash, durability, allow = [] } = flags;
+  const rules = { squash, durability, "read-only": flags.ro, allow: [...new Set([...allow, ...ownMachine])] };
+  const file =
+    typeof source === "string"
+      ? { shares: [{ ...rules, name: name ?? resolve(source), directory: source }] }
+      : {
+          stores: { cluster: { type: "cluster", server: formatServers(source) } },
+          shares: [{ ...rules, name: name ?? path ?? "/", metadata: "cluster", path }],
+        };
+  return configOf(file, ".", flags, (keys, message) => {
+    throw new UsageError(`--${String(keys.at(-1))}: ${message}`);
+  });
+}
+
+export async function serve(config: GatewayConfig, flags: NfsFlags, ui: Ui): Promise<void> {
+  const logger = jsonLogger((line) => ui.stderr.write(line), flags.logLevel);
+  // The timers of the gateway do not keep the process alive while it waits for a server.
+  using _alive = setInterval(() => undefined, stopMs);
+  const gateway = await startNfsGateway(config, logger, homedir()).catch(named);
+  const { shares, unannounced, graceSeconds } = gateway;
+  ui.result({ pid: process.pid, host: config.host, port: config.port, shares, unannounced, graceSeconds }, () => {
+    for (const line of greeting(config, gateway, flags.config !== undefined)) ui.print(line);
+  });
+  // An orderly stop would wait for ever for such a store. Clients keep what they have not
+  // committed.
+  const abandon = (message: string, reason: unknown): never => {
+    logger.error(message, { reason: CfsError.from(reason).text });
+    process.exit(1);
+  };
+  const failed = gateway.failed.then((reason) => abandon("a store has failed; repair it and start the gateway again", reason));
+  if (!ui.signal.aborted) await Promise.race([once(ui.signal, "abort"), failed]);
+  logger.info("stopping");
+  using _limit = setTimeout(
+    abandon,
+    stopMs,
+    "stopping without a store; committed data is safe",
+    `it did not answer for ${stopMs / 1000} s`,
+  );
+  await gateway[Symbol.asyncDispose]();
+}
+
+export function check(file: string, ui: Ui): void {
+  const config = configOfFile(file, {});
+  try {
+    checkPlaces(config);
+  } catch (reason) {
+    named(reason);
+  }
+  ui.result({ ...config, stores: Object.fromEntries(config.stores) }, () => {
+    ui.table(
+      ["share", "access", "squash", "durability", "clients", "shows"].map((title) => ({ title })),
+      config.shares.map((share) => [
+        shownText(share.name),
+        share.isReadOnly ? "read" : "write",
+        share.squash,
+        share.durability,
+        share.allow.join(" "),
+        sourceText(share, config),
+      ]),
+    );
+    ui.print(`${shownText(file)} is valid. The check has not connected to any server.`);
+  });
+}
+
+export function printSchema(ui: Ui): void {
+  ui.result(jsonSchema(), () => ui.print(JSON.stringify(jsonSchema(), null, 2)));
+}
+
+async function ask(flags: NfsFlags, disconnected?: string): Promise<GatewayReport> {
+  const place =
+    flags.config === undefined
+      ? { stateDirectory: flags.state ?? defaultStateDirectory(), port: flags.listen?.port ?? nfsPort }
+      : configOfFile(flags.config, flags);
+  const report = await askGateway(place, disconnected);
+  if (report !== null) return report;
+  const next = "run this command as the user of the gateway, with the same --config, --listen and --state";
+  throw new CfsError("UNREACHABLE", `no gateway with its state in ${place.stateDirectory} runs on port ${place.port}`, {
+    details: { next },
+  });
+}
+
+export async function listClients(flags: NfsFlags, ui: Ui): Promise<void> {
+  const { clients } = await ask(flags);
+  ui.result({ clients }, () => {
+    if (clients.length === 0) return ui.print("no client is connected");
+    const counts = ["connections", "calls", "locks", "received", "sent"].map((title) => ({ title, align: "right" as const }));
+    ui.table(
+      [{ title: "client" }, ...counts, { title: "mounts" }],
+      clients.map(({ address, connections, calls, locks, receivedBytes, sentBytes, sessions, mounts }) => [
+        address,
+        ...[connections, calls, locks].map((count) => formatCount(count)),
+        ...[receivedBytes, sentBytes].map((bytes) => formatBytes(bytes)),
+        shownText([...mounts, ...(sessions > 0 ? ["(NFS 4.1)"] : [])].join(" ")),
+      ]),
+    );
+  });
+}
+
+export async function disconnect(address: string, flags: NfsFlags, ui: Ui): Promise<void> {
+  const client = (await ask(flags, address)).clients.find((one) => one.address === address);
+  if (client === undefined)
+    throw new CfsError("NOT_FOUND", `${address} has no connection and no lock`, { details: { next: "see: cfs gateway nfs clients" } });
+  ui.result(client, () =>
+    ui.print(`${address} is disconnected (connections: ${client.connections}, locks: ${client.locks}); it may connect again`),
+  );
+}

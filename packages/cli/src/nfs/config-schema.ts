@@ -1,0 +1,117 @@
+/** The keys of the configuration file. The checks and the JSON schema both come from here. */
+import { z } from "zod";
+import { parseDuration, parsePath, parseServers, parseSize, UsageError } from "../parse.ts";
+import type { ServerAddress } from "../parse.ts";
+import { durabilityLevels, parseListen, parseMetrics, parseNetwork, parseSharePath, squashModes } from "./values.ts";
+import type { Listen } from "./values.ts";
+
+export type StoreEntry =
+  | { readonly type: "memory"; readonly size: number }
+  | { readonly type: "disk"; readonly path: string }
+  | { readonly type: "s3"; readonly url: string; readonly endpoint?: string | undefined }
+  | { readonly type: "cluster"; readonly server: ServerAddress };
+
+export interface ShareEntry {
+  readonly name: string;
+  readonly directory?: string | undefined;
+  readonly metadata?: string | undefined;
+  readonly content?: string | undefined;
+  readonly path?: string | undefined;
+  readonly "read-only": boolean;
+  readonly squash: (typeof squashModes)[number];
+  readonly "anonymous-uid"?: number | undefined;
+  readonly "anonymous-gid"?: number | undefined;
+  readonly allow?: string[] | undefined;
+  readonly "privileged-ports": boolean;
+  readonly durability?: (typeof durabilityLevels)[number] | undefined;
+}
+
+export interface ConfigFile {
+  readonly listen?: Listen | undefined;
+  readonly portmapper?: boolean | undefined;
+  readonly metrics?: ReturnType<typeof parseMetrics> | undefined;
+  readonly state?: string | undefined;
+  readonly "max-connections": number;
+  readonly lease: number;
+  readonly stores: Readonly<Record<string, StoreEntry>>;
+  readonly shares: readonly ShareEntry[];
+}
+
+function parsed<T>(parse: (text: string) => T): z.ZodType<T, string | number> {
+  return z.union([z.string(), z.number()], "expected one value").transform((value, context) => {
+    try {
+      return parse(String(value));
+    } catch (reason) {
+      if (!(reason instanceof UsageError)) throw reason;
+      context.addIssue(reason.message);
+      return z.NEVER;
+    }
+  });
+}
+
+function keys<Shape extends z.ZodRawShape>(shape: Shape): z.ZodObject<Shape, z.core.$strict> {
+  const known = Object.keys(shape).join(", ");
+  return z.strictObject(shape, {
+    error: (issue) => (issue.code === "unrecognized_keys" ? `unknown key; known are ${known}` : `expected the keys ${known}`),
+  });
+}
+
+const id = z.int().min(0).max(4_294_967_294).optional();
+
+const store = z.discriminatedUnion(
+  "type",
+  [
+    keys({ type: z.literal("memory"), size: parsed(parseSize).prefault("1G").describe("The limit for all shares of this store.") }),
+    keys({ type: z.literal("disk"), path: parsed(parsePath).describe("An empty directory, for data in the format of cfs.") }),
+    keys({
+      type: z.literal("s3"),
+      url: z.string().regex(/^s3:\/\/[\w.-]+(\/.*)?$/, "expected s3://BUCKET/PREFIX"),
+      endpoint: z
+        .url({ protocol: /^https?$/ })
+        .optional()
+        .describe("Another server than AWS."),
+    }),
+    keys({
+      type: z.literal("cluster"),
+      server: parsed(parseServers).prefault("127.0.0.1:9400").describe("HOST:PORT, or several with commas."),
+    }),
+  ],
+  "expected a store with the type memory, disk, s3 or cluster",
+);
+
+const share = keys({
+  name: parsed(parseSharePath).describe("The path that clients mount."),
+  directory: parsed(parsePath).optional().describe("An ordinary directory, with the files that are in it."),
+  metadata: z.string().optional().describe("The store for names and attributes."),
+  content: z.string().optional().describe("The store for file data. Default: the same store."),
+  path: parsed(parseSharePath).optional().describe("A directory of a cluster (default /), or a tree of another store (default: the name)."),
+  "read-only": z.boolean().default(false),
+  squash: z.enum(squashModes).default("root").describe("Which users of clients act as the anonymous user."),
+  "anonymous-uid": id.describe("Default: the owner of the top directory, or 65534 if that is root."),
+  "anonymous-gid": id.describe("Default: the group of the top directory, or 65534 if it belongs to root."),
+  allow: z
+    .array(parsed(parseNetwork), "expected a list such as [192.168.1.0/24]")
+    .min(1)
+    .optional()
+    .describe("Addresses, networks or '*'. Default: this machine."),
+  "privileged-ports": z.boolean().default(false).describe("Accept only calls from ports below 1024."),
+  durability: z.enum(durabilityLevels).optional().describe("Default: the best level that the stores have."),
+});
+
+export const configSchema: z.ZodType<ConfigFile> = keys({
+  listen: parsed(parseListen).optional().describe("HOST:PORT or PORT. Default: 2049."),
+  portmapper: z.boolean().optional().describe("Announce the port on port 111. Default: only for port 2049."),
+  metrics: parsed(parseMetrics).optional().describe("HOST:PORT for Prometheus."),
+  state: parsed(parsePath).optional().describe("What the gateway keeps over a restart. Default: ~/.local/state/cfs/nfs."),
+  "max-connections": z.int().min(2).default(16_384),
+  lease: parsed(parseDuration)
+    .refine((ms) => ms >= 5000 && ms <= 3_600_000, "expected 5s to 1h")
+    .prefault("60s")
+    .describe("The lease of NFSv4, and the longest grace period."),
+  stores: z.record(z.string(), store, "expected stores by their names").default({}),
+  shares: z.array(share, "expected a list of shares").min(1, "expected at least one share"),
+});
+
+export function jsonSchema(): unknown {
+  return z.toJSONSchema(configSchema, { io: "input" });
+}

@@ -1,0 +1,70 @@
+/** What a gateway prints at its start: what it serves, who may do what, and how to mount it. */
+import { BlockList, isIPv4 } from "node:net";
+import { hostname, networkInterfaces } from "node:os";
+import type { GatewayConfig, NfsGateway, ServedShare, ShareConfig } from "@cfs/client/nfs";
+import { shellWord, shownText } from "@cfs/core";
+import { formatAddress } from "../parse.ts";
+import { nfsPort, ownMachine } from "./values.ts";
+
+export function sourceText({ source }: ShareConfig, { stores }: GatewayConfig): string {
+  if ("directory" in source) return `the files in ${shownText(source.directory)}`;
+  const store = stores.get(source.metadata);
+  if (store?.type === "cluster") return `the directory ${source.path} of the cfs server ${formatAddress(store.server)}`;
+  return `metadata in "${source.metadata}", content in "${source.content}"${store?.type === "memory" ? "; LOST when the gateway stops" : ""}`;
+}
+
+export function greeting(config: GatewayConfig, gateway: NfsGateway, hasFile: boolean): string[] {
+  const { port } = config;
+  const setting = (key: string, value: string): string =>
+    hasFile ? `"${key}: ${key === "allow" ? `[${value}]` : value}"` : `--${key} ${value}`;
+  const lines = [`NFS 4.1 and 3 on port ${port} of ${config.host ?? "all addresses"}. Ctrl-C stops the gateway.`];
+  config.shares.forEach((share, index) => {
+    const isLocal = config.host === "127.0.0.1" || share.allow.every((network) => ownMachine.includes(network));
+    const remedy = share.allow.every((network) => ownMachine.includes(network))
+      ? setting("allow", "NETWORK")
+      : setting("listen", String(port));
+    const host =
+      config.host === null || ["0.0.0.0", "::"].includes(config.host) ? (isLocal ? "127.0.0.1" : addressFor(share)) : config.host;
+    lines.push(
+      "",
+      `${shownText(share.name)}${share.isReadOnly ? " (read-only)" : ""}`,
+      `  shows    ${sourceText(share, config)}`,
+      `  clients  ${isLocal ? `only this machine; for others use ${remedy}` : share.allow.join(", ")}`,
+      `  users    ${usersText(share, gateway.shares[index] as ServedShare, setting("squash", "none"))}`,
+      `  mount    sudo mount -t nfs ${port === nfsPort ? "" : `-o port=${port} `}${shellWord(`${host.includes(":") ? `[${host}]` : host}:${share.name}`)} /mnt`,
+    );
+  });
+  const lacks = (program: string): boolean => gateway.unannounced?.includes(program) ?? true;
+  const options = [...(lacks("nfs3") || lacks("mount") ? [`port=${port}`, `mountport=${port}`] : []), ...(lacks("nlm") ? ["nolock"] : [])];
+  if (options.length > 0)
+    lines.push("", `Port 111 does not list all services of this gateway. NFS 3 needs: -o vers=3,tcp,${options.join(",")}`);
+  else if (lacks("nsm"))
+    lines.push("", "rpc.statd runs here. Locks of an NFS 3 client that crashes stay until: cfs gateway nfs disconnect");
+  if (gateway.graceSeconds > 0)
+    lines.push("", `New locks wait up to ${gateway.graceSeconds} s, until clients have taken their earlier locks again.`);
+  return lines;
+}
+
+function usersText(share: ShareConfig, { squash, anonymousUid, rootMay }: ServedShare, remedy: string): string {
+  if (squash === "none") return "all users keep their ids, also root";
+  const who = squash === "all" ? `all users act as user ${anonymousUid}` : `root of a client acts as user ${anonymousUid}`;
+  const limit = rootMay === "nothing" ? ", who CANNOT READ here" : rootMay === "read" && !share.isReadOnly ? ", who CANNOT WRITE here" : "";
+  if (squash !== share.squash) return `${who}${limit}, because the gateway does not run as root`;
+  return limit === "" ? who : `${who}${limit}; to change that use ${remedy}`;
+}
+
+/** An address of this machine that the clients of the share probably reach. */
+function addressFor({ allow }: ShareConfig): string {
+  const own = Object.values(networkInterfaces())
+    .flatMap((list) => list ?? [])
+    .filter(({ family, internal }) => family === "IPv4" && !internal);
+  const near = own.find(({ address, cidr }) =>
+    allow.some((network) => {
+      const [base = "", bits = "32"] = network.split("/");
+      const subnet = new BlockList();
+      subnet.addSubnet(address, Math.min(Number(bits), Number(cidr?.split("/")[1] ?? 32)));
+      return isIPv4(base) && subnet.check(base);
+    }),
+  );
+  return (near ?? own[0])?.address ?? hostname();
+}

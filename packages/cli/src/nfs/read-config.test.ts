@@ -1,0 +1,40 @@
+import { readFileSync } from "node:fs";
+import { expect, test } from "vitest";
+import { jsonSchema } from "./config-schema.ts";
+import { configOfText } from "./read-config.ts";
+
+test("the example of the documentation is valid", () => {
+  const page = readFileSync(new URL("../../../../docs/operating/nfs.md", import.meta.url), "utf8");
+  const { shares, host } = configOfText(/```yaml(.*?)```/s.exec(page)?.[1] ?? "", "nfs.yaml", {});
+  expect([host, ...shares.map(({ durability }) => durability)]).toEqual([null, "local", "memory", "local", "replicated"]);
+});
+
+test("by default only this machine gets in, and not as root", () => {
+  expect(configOfText("shares: [{name: a, directory: b}]", "/etc/nfs.yaml", {})).toMatchObject({
+    host: "127.0.0.1",
+    shares: [{ name: "/a", source: { directory: "/etc/b" }, squash: "root", allow: ["127.0.0.1", "::1"] }],
+  });
+});
+
+test.each([
+  ["name: b, metadata: ram, readonly: true", '"readonly": unknown key; known are name'],
+  ["name: b", '"name": this share needs'],
+  ["name: /a/, metadata: ram", '"name": two shares'],
+  ["name: a/b, metadata: ram", '"name": one of /a and /a/b'],
+  ["name: b, metadata: constructor", '"metadata": there is no store'],
+  ["name: b, metadata: ssd, content: ram", '"content": after a restart'],
+  ["name: b, metadata: ram, content: ssd, path: a", '"content": /a shows the same tree'],
+  ["name: b, metadata: ram, durability: local", '"durability": this share can have only memory'],
+  ["name: b, metadata: ram, allow: [10.0.0.0/33]", '"allow": "10.0.0.0/33" is not a network'],
+])("the share {%s} is an error with its line", (share, message) => {
+  const text = `stores: {ram: {type: memory}, ssd: {type: disk, path: x}}\nshares:\n- {name: a, metadata: ram}\n- {${share}}`;
+  expect(() => configOfText(text, "nfs.yaml", {})).toThrow(`nfs.yaml:4: ${message}`);
+});
+
+test("the JSON schema rejects unknown keys too", () => {
+  expect(jsonSchema()).toMatchObject({
+    additionalProperties: false,
+    required: ["shares"],
+    properties: { shares: { items: { additionalProperties: false } } },
+  });
+});

@@ -1,0 +1,130 @@
+/**
+ * Turns the file or the flags into a configuration. An error names the file, the line and the key.
+ */
+import { resolve } from "node:path";
+import type { GatewayConfig, ShareConfig, StoreConfig } from "@cfs/client/nfs";
+import { isNode, LineCounter, parseDocument } from "yaml";
+import { UsageError } from "../parse.ts";
+import { configSchema } from "./config-schema.ts";
+import type { ConfigFile, ShareEntry, StoreEntry } from "./config-schema.ts";
+import { defaultStateDirectory, nfsPort, ownMachine } from "./values.ts";
+
+/** Flags that go before the file. */
+export type Overrides = Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state">;
+type Complain = (path: readonly PropertyKey[], message: string) => never;
+
+/** Relative paths begin at the directory of the file. */
+export function configOfText(text: string, file: string, overrides: Overrides): GatewayConfig {
+  const lines = new LineCounter();
+  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, merge: true });
+  const errorAt = (offset: number, message: string): UsageError =>
+    new UsageError(`${file}:${Math.max(1, lines.linePos(offset).line)}: ${message}`, "see the example in: cfs gateway nfs check --help");
+  const [problem] = document.errors;
+  if (problem !== undefined) throw errorAt(problem.pos[0], problem.message);
+  let value: unknown;
+  try {
+    value = document.toJS();
+  } catch (reason) {
+    throw errorAt(0, (reason as Error).message);
+  }
+  return configOf(value, resolve(file, ".."), overrides, (path, message) => {
+    const node = path.map((_, index) => document.getIn(path.slice(0, index + 1), true)).findLast(isNode);
+    const key = path.findLast((part) => typeof part === "string");
+    throw errorAt(node?.range?.[0] ?? 0, key === undefined ? message : `"${key}": ${message}`);
+  });
+}
+
+export function configOf(value: unknown, base: string, overrides: Overrides, complain: Complain): GatewayConfig {
+  const { data: file, error } = configSchema.safeParse(value);
+  if (file === undefined) {
+    // A misspelt key is also a missing one.
+    const unknown = error.issues.find((issue) => issue.code === "unrecognized_keys");
+    const { path = [], message = "" } = unknown ?? error.issues[0] ?? {};
+    complain([...path, ...(unknown?.keys.slice(0, 1) ?? [])], message);
+  }
+  const stores = new Map(Object.entries(file.stores).map(([name, store]) => [name, storeOf(store, base)]));
+  for (const name of stores.keys())
+    if (!/^[\w.-]+$/.test(name)) complain(["stores", name], "expected a name of letters, digits, dots and dashes");
+  const shares: ShareConfig[] = [];
+  for (const [index, entry] of file.shares.entries()) {
+    const wrong = (key: keyof ShareEntry, message: string): never => complain(["shares", index, key], message);
+    const share = shareOf(entry, stores, base, wrong);
+    for (const other of shares) checkPair(share, other, wrong);
+    shares.push(share);
+  }
+  const { host = null, port = nfsPort } = overrides.listen ?? file.listen ?? {};
+  const isLocal = shares.every(({ allow }) => allow.every((network) => ownMachine.includes(network)));
+  return {
+    host: host ?? (isLocal ? "127.0.0.1" : null),
+    port,
+    usesPortmapper: overrides.portmapper ?? file.portmapper ?? port === nfsPort,
+    metrics: overrides.metrics ?? file.metrics ?? null,
+    stateDirectory: overrides.state === undefined ? resolve(base, file.state ?? defaultStateDirectory()) : resolve(overrides.state),
+    connectionsMax: file["max-connections"],
+    leaseSeconds: Math.ceil(file.lease / 1000),
+    stores,
+    shares,
+  };
+}
+
+function storeOf(store: StoreEntry, base: string): StoreConfig {
+  if (store.type === "memory") return { type: "memory", sizeBytes: store.size };
+  return store.type === "disk" ? { type: "disk", path: resolve(base, store.path) } : store;
+}
+
+type Wrong = (key: keyof ShareEntry, message: string) => never;
+
+function shareOf(entry: ShareEntry, stores: GatewayConfig["stores"], base: string, wrong: Wrong): ShareConfig {
+  const { source, level } = sourceOf(entry, stores, base, wrong);
+  const { name, squash, durability = level, allow = ownMachine } = entry;
+  if (durability !== level && durability !== "memory")
+    wrong("durability", `this share can have ${level === "memory" ? "only memory" : `${level} or memory`}`);
+  return {
+    name,
+    source,
+    squash,
+    durability,
+    allow,
+    isReadOnly: entry["read-only"],
+    anonymousUid: entry["anonymous-uid"] ?? null,
+    anonymousGid: entry["anonymous-gid"] ?? null,
+    needsPrivilegedPort: entry["privileged-ports"],
+  };
+}
+
+function sourceOf(
+  entry: ShareEntry,
+  stores: GatewayConfig["stores"],
+  base: string,
+  wrong: Wrong,
+): { readonly source: ShareConfig["source"]; readonly level: ShareConfig["durability"] } {
+  if (entry.directory !== undefined) {
+    for (const key of ["metadata", "content", "path"] as const)
+      if (entry[key] !== undefined) wrong(key, "a share of a directory uses no store");
+    return { source: { directory: resolve(base, entry.directory) }, level: "local" };
+  }
+  const { metadata = wrong("name", 'this share needs "directory: PATH" or "metadata: STORE"'), content = metadata } = entry;
+  const typeOf = (key: "metadata" | "content", name: string): StoreConfig["type"] =>
+    stores.get(name)?.type ?? wrong(key, `there is no store "${name}"; known are ${[...stores.keys()].join(", ") || "none"}`);
+  const [metadataType, contentType] = [typeOf("metadata", metadata), typeOf("content", content)];
+  if (metadataType === "s3") wrong("metadata", "S3 can store only content; name a store of the type disk here");
+  if ((metadataType === "cluster" || contentType === "cluster") && metadata !== content)
+    wrong("content", "a cluster stores both metadata and content, so that its mounts see whole files");
+  if (metadataType === "disk" && contentType === "memory")
+    wrong("content", "after a restart the files would exist without their data; name a store of the type disk or s3");
+  const path = entry.path ?? (metadataType === "cluster" ? "/" : entry.name);
+  return {
+    source: { metadata, content, path },
+    level: ({ memory: "memory", disk: "local", cluster: "replicated" } as const)[metadataType],
+  };
+}
+
+function checkPair(share: ShareConfig, other: ShareConfig, wrong: Wrong): void {
+  const contains = (outer: string, inner: string): boolean => outer === "/" || inner.startsWith(`${outer}/`);
+  if (share.name === other.name) wrong("name", `two shares have the name ${share.name}`);
+  if (contains(share.name, other.name) || contains(other.name, share.name))
+    wrong("name", `one of ${other.name} and ${share.name} would hide a part of the other`);
+  const [one, two] = [share.source, other.source];
+  if ("path" in one && "path" in two && one.metadata === two.metadata && one.path === two.path && one.content !== two.content)
+    wrong("content", `${other.name} shows the same tree, and has its content in "${two.content}"`);
+}

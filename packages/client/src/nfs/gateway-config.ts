@@ -1,0 +1,46 @@
+/**
+ * What an NFS gateway serves, after the command line or the file was checked. Paths are absolute.
+ */
+import type { ServerAddress } from "@cfs/rpc";
+
+export type StoreConfig =
+  | { readonly type: "memory"; readonly sizeBytes: number }
+  | { readonly type: "disk"; readonly path: string }
+  | { readonly type: "s3"; readonly url: string; readonly endpoint?: string | undefined }
+  | { readonly type: "cluster"; readonly server: ServerAddress };
+
+export interface ShareConfig {
+  /** The path that clients mount. */
+  readonly name: string;
+  readonly source: { readonly directory: string } | StoredSource;
+  readonly isReadOnly: boolean;
+  readonly squash: "none" | "root" | "all";
+  /** Null means the owner of the share's top directory, or nobody if that is root. */
+  readonly anonymousUid: number | null;
+  readonly anonymousGid: number | null;
+  readonly allow: readonly string[];
+  readonly needsPrivilegedPort: boolean;
+  /** Every level but "memory" is what the stores give anyway. */
+  readonly durability: "memory" | "local" | "replicated";
+}
+
+export interface StoredSource {
+  /** Names of stores. */
+  readonly metadata: string;
+  readonly content: string;
+  /** In a cluster this is a directory. In other stores it names one of their separate trees. */
+  readonly path: string;
+}
+
+export interface GatewayConfig {
+  /** Null means all addresses. */
+  readonly host: string | null;
+  readonly port: number;
+  readonly usesPortmapper: boolean;
+  readonly metrics: { readonly host: string; readonly port: number } | null;
+  readonly stateDirectory: string;
+  readonly connectionsMax: number;
+  readonly leaseSeconds: number;
+  readonly stores: ReadonlyMap<string, StoreConfig>;
+  readonly shares: readonly ShareConfig[];
+}

@@ -1,0 +1,176 @@
+/**
+ * Opens each named store once, and gives every share its tree.
+ *
+ * The key that signs the handles of a tree is an extended attribute of its root. So all gateways of
+ * a cluster have the same key, and the handles of a tree in memory end with it.
+ */
+import { randomBytes } from "node:crypto";
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { CfsError, rootInode } from "@cfs/core";
+import type { Clock, Logger, Name } from "@cfs/core";
+import { DirectoryTree, superuser, VfsTree } from "@cfs/gateways/nfs";
+import type { BufferPool, FileId, FileTree } from "@cfs/gateways/nfs";
+import type { ServerAddress } from "@cfs/rpc";
+import { CachedVfs } from "@cfs/vfs";
+import type { Remote, RemoteListener, Vfs } from "@cfs/vfs";
+import { connectVfs } from "../connected-vfs.ts";
+import type { GatewayConfig, ShareConfig, StoreConfig, StoredSource } from "./gateway-config.ts";
+import { keyAt, keyBytes } from "./gateway-state.ts";
+import { LocalStore } from "./store/local-store.ts";
+import { StoreRemote } from "./store/store-remote.ts";
+import { StoredNamespace } from "./store/stored-namespace.ts";
+
+export interface RegistryParts {
+  readonly clock: Clock;
+  readonly machineClock: Clock;
+  readonly logger: Logger;
+  readonly pool: BufferPool;
+  /** Has the certificates of this machine. */
+  readonly home: string;
+  /** Closes all that the registry opens. */
+  readonly owner: AsyncDisposableStack;
+  readonly onFailure: (reason: unknown) => void;
+}
+
+export interface OpenedTree {
+  readonly tree: FileTree;
+  readonly root: FileId;
+  readonly handleKey: Uint8Array;
+  /** False if a cluster does not let this machine act as root. */
+  readonly mayBeRoot: boolean;
+}
+
+const keyName = "trusted.cfs.nfs-key";
+const onlyCreate = 1;
+
+export class StoreRegistry {
+  readonly #parts: RegistryParts;
+  readonly #config: GatewayConfig;
+  readonly #stores = new Map<string, LocalStore>();
+  readonly #trees = new Map<string, OpenedTree>();
+  readonly #vfsList: CachedVfs[] = [];
+
+  constructor(parts: RegistryParts, config: GatewayConfig) {
+    this.#parts = parts;
+    this.#config = config;
+  }
+
+  /** What clients have written to stores, and is not durable yet. */
+  get undurableBytes(): number {
+    return this.#vfsList.reduce((sum, vfs) => sum + vfs.holdings.undurableBytes, 0);
+  }
+
+  async open({ source }: ShareConfig): Promise<OpenedTree> {
+    if ("directory" in source) return once(this.#trees, source.directory, () => this.#openDirectory(source.directory));
+    const store = this.#config.stores.get(source.metadata);
+    if (store?.type !== "cluster") return once(this.#trees, source.metadata + source.path, () => this.#openStored(source));
+    const opened = await once(this.#trees, source.metadata, () => this.#openCluster(store.server));
+    return { ...opened, root: await directoryAt(opened.tree, source.path) };
+  }
+
+  async #openDirectory(path: string): Promise<OpenedTree> {
+    const tree = this.#parts.owner.adopt(new DirectoryTree(this.#parts, path), (opened) => opened.close());
+    return { tree, root: tree.root, handleKey: await keyAt(join(this.#config.stateDirectory, "key")), mayBeRoot: true };
+  }
+
+  #local(name: string): Promise<LocalStore> {
+    const config = this.#config.stores.get(name) as Exclude<StoreConfig, { type: "cluster" }>;
+    return once(this.#stores, name, async () => this.#parts.owner.use(await LocalStore.open(this.#parts, config)));
+  }
+
+  async #openStored(source: StoredSource): Promise<OpenedTree> {
+    const { clock, logger, owner, onFailure } = this.#parts;
+    const [metadata, content] = [await this.#local(source.metadata), await this.#local(source.content)];
+    const kv = await metadata.metadataOf(source.path);
+    const namespace = await StoredNamespace.open({ kv, objects: content.objects, clock, isTemporary: metadata.isTemporary });
+    metadata.users.push(() => metadataBytesOf(namespace));
+    content.users.push(() => namespace.state.usage().journalLiveBytes);
+    const freeBytes = (): number => (metadata.freeBytes() > 0 ? content.freeBytes() : 0);
+    const remote = owner.adopt(new StoreRemote({ namespace, clock, logger, freeBytes, onFailure }), (opened) => opened.close());
+    const vfs = owner.use(new CachedVfs({ remote, clock, logger }));
+    remote.listener?.onProgress({ durableSeq: 0, availableBytes: freeBytes() });
+    const tree = this.#treeOf(vfs, remote, { isFull: () => metadata.freeBytes() === 0 });
+    const key = await storedKey(vfs);
+    if (key === null) {
+      if (!metadata.isTemporary)
+        logger.info("the store has no tree with this path yet, and begins an empty one", { store: source.metadata, path: source.path });
+      // As in /tmp, everybody may begin to write.
+      await vfs.setAttributes(rootInode, { mode: 0o1777 }, superuser);
+    }
+    return { tree, root: tree.root, handleKey: key ?? (await newKey(vfs)), mayBeRoot: true };
+  }
+
+  async #openCluster(server: ServerAddress): Promise<OpenedTree> {
+    const { home, owner, logger } = this.#parts;
+    const name = `nfs gateway on port ${this.#config.port} (${this.#config.stateDirectory})`;
+    const { vfs, remote, mayBeRoot } = owner.adopt(await connectVfs(this.#parts, { server, home, name }), (opened) => opened.close());
+    const tree = this.#treeOf(vfs, remote, { beforeUse: () => remote.checkLeases() });
+    const ownKey = join(this.#config.stateDirectory, `key-${remote.clusterId}`);
+    let handleKey = existsSync(ownKey) ? null : ((await storedKey(vfs)) ?? (mayBeRoot ? await newKey(vfs) : null));
+    if (handleKey === null) {
+      const next = `start one gateway on a machine with the grant root, delete ${ownKey}, and mount again`;
+      logger.warn("the file handles of this gateway do not work on other gateways of the cluster", { next });
+      handleKey = await keyAt(ownKey);
+    }
+    return { tree, root: tree.root, handleKey, mayBeRoot };
+  }
+
+  /** The tree hears of every loss before the vfs fails the calls that wait. */
+  #treeOf(vfs: CachedVfs, remote: Remote, hooks: ConstructorParameters<typeof VfsTree>[1]): VfsTree {
+    const tree = new VfsTree(vfs, hooks);
+    const listener = remote.listener as RemoteListener;
+    this.#vfsList.push(vfs);
+    remote.listener = {
+      ...listener,
+      onRejected(rejection) {
+        tree.onRejected(rejection);
+        listener.onRejected(rejection);
+      },
+      onSessionLost(message) {
+        tree.onSessionLost();
+        listener.onSessionLost(message);
+      },
+    };
+    return tree;
+  }
+}
+
+async function once<T>(known: Map<string, T>, key: string, open: () => Promise<T>): Promise<T> {
+  const value = known.get(key) ?? (await open());
+  known.set(key, value);
+  return value;
+}
+
+/** An estimate for the records, and the data of small files. */
+function metadataBytesOf({ state }: StoredNamespace): number {
+  const { inodes, allocatedBytes, journalLiveBytes } = state.usage();
+  return 1024 * inodes + Math.max(0, allocatedBytes - journalLiveBytes);
+}
+
+async function storedKey(vfs: Vfs): Promise<Uint8Array | null> {
+  return (await vfs.listXattr(rootInode, superuser)).includes(keyName) ? vfs.getXattr(rootInode, keyName) : null;
+}
+
+async function newKey(vfs: Vfs): Promise<Uint8Array> {
+  try {
+    await vfs.setXattr(rootInode, keyName, randomBytes(keyBytes), onlyCreate, false, superuser);
+  } catch (reason) {
+    // Another gateway was first.
+    if (CfsError.from(reason).code !== "EXISTS") throw reason;
+  }
+  await vfs.syncAll();
+  return vfs.getXattr(rootInode, keyName);
+}
+
+async function directoryAt(tree: FileTree, path: string): Promise<FileId> {
+  let id = tree.root;
+  try {
+    for (const name of Buffer.from(path).toString("latin1").split("/").filter(Boolean))
+      ({ id } = await tree.lookup(id, name as Name, superuser));
+    if ((await tree.status(id)).kind === "directory") return id;
+  } catch (reason) {
+    if (CfsError.from(reason).code !== "NOT_FOUND") throw reason;
+  }
+  throw new CfsError("NOT_FOUND", `the cluster has no directory ${path}`, { details: { next: "make it in a mount of the cluster first" } });
+}

@@ -1,0 +1,91 @@
+/**
+ * A named store that needs no cluster: memory, a directory in the format of cfs, or S3.
+ *
+ * On a disk, "cfs-metadata" is one LevelDB for all trees, and "cfs-content" has their packs.
+ */
+import { existsSync, readdirSync, statfsSync } from "node:fs";
+import { join } from "node:path";
+import { CfsError } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import { KeySpace, MemoryKv } from "@cfs/namespace";
+import type { OrderedKv, SnapshotKv } from "@cfs/namespace";
+import { crc32c } from "@cfs/native";
+import { DirectoryStore, MemoryStore, S3Store } from "@cfs/object-store";
+import type { ObjectStore } from "@cfs/object-store";
+import type { StoreConfig } from "../gateway-config.ts";
+import { makePrivateDirectory } from "../gateway-state.ts";
+
+type LocalConfig = Exclude<StoreConfig, { type: "cluster" }>;
+
+interface LocalStoreParts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const contentName = "cfs-content";
+const metadataName = "cfs-metadata";
+/** Deleting needs space too, for the metadata and for packs that shrink. */
+const reserveBytes = 64 << 20;
+
+/** Whoever names a directory with files expects to see them. A store would not show them. */
+export function checkStoreDirectory(path: string): void {
+  const names = existsSync(path) ? readdirSync(path).filter((name) => name !== "lost+found") : [];
+  if (names.length === 0 || names.includes(contentName) || names.includes(metadataName)) return;
+  throw new CfsError("NOT_EMPTY", `${path} contains other files, and a store would not show them to clients`, {
+    details: { next: `to share these files, give the share the key "directory: ${path}"; for a store, name an empty directory` },
+  });
+}
+
+export class LocalStore {
+  readonly objects: ObjectStore;
+  /** Each one returns how many bytes a tree uses here. */
+  readonly users: (() => number)[] = [];
+  readonly #parts: LocalStoreParts;
+  readonly #config: LocalConfig;
+  #kv: SnapshotKv | null = null;
+
+  private constructor(parts: LocalStoreParts, config: LocalConfig, objects: ObjectStore) {
+    this.#parts = parts;
+    this.#config = config;
+    this.objects = objects;
+  }
+
+  static async open(parts: LocalStoreParts, config: LocalConfig): Promise<LocalStore> {
+    if (config.type !== "disk") return new LocalStore(parts, config, config.type === "s3" ? await S3Store.open(config) : new MemoryStore());
+    await makePrivateDirectory(join(config.path, contentName));
+    return new LocalStore(parts, config, new DirectoryStore(join(config.path, contentName)));
+  }
+
+  get isTemporary(): boolean {
+    return this.#config.type === "memory";
+  }
+
+  async metadataOf(tree: string): Promise<OrderedKv> {
+    if (this.#config.type !== "disk") return new MemoryKv();
+    const { clock, logger } = this.#parts;
+    const directory = join(this.#config.path, metadataName);
+    await makePrivateDirectory(directory);
+    const { MirroredKv } = await import("@cfs/storage");
+    // With one directory, the call that meets a failure reports it.
+    const listener = { onMemberFailed: () => undefined, onResync: () => undefined };
+    this.#kv ??= await MirroredKv.open({ crc32c, clock, log: logger }, [directory], listener, { storeId: "nfs" });
+    return new KeySpace(this.#kv, `${Buffer.from(tree).toString("latin1")}\0`);
+  }
+
+  freeBytes(): number {
+    const config = this.#config;
+    if (config.type === "s3") return 2 ** 50;
+    if (config.type === "memory")
+      return Math.max(
+        0,
+        this.users.reduce((left, usedBytes) => left - usedBytes(), config.sizeBytes),
+      );
+    const { bavail, bsize } = statfsSync(config.path);
+    return Math.max(0, bavail * bsize - reserveBytes);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#kv?.close();
+    this.objects.close();
+  }
+}

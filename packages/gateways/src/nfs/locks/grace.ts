@@ -1,0 +1,67 @@
+/**
+ * Which clients may take their locks again after a restart.
+ *
+ * Invariant: a client is on stable storage before it gets its first lock. The grace period blocks
+ * only new locks. It does not happen if nobody had a lock, and ends when all clients are back.
+ */
+import { Serial } from "@cfs/core";
+
+export interface LockRecords {
+  /** How often this gateway has started. */
+  readonly startCount: number;
+  /** The clients that had locks when it stopped. */
+  readonly clients: readonly string[];
+  save(clients: readonly string[]): Promise<void>;
+}
+
+export class Grace {
+  readonly awaited: Set<string>;
+  readonly #records: LockRecords;
+  readonly #current = new Map<string, Promise<void>>();
+  readonly #saves = new Serial();
+  #secondsLeft: number;
+
+  constructor(records: LockRecords, seconds: number) {
+    this.#records = records;
+    this.awaited = new Set(records.clients);
+    this.#secondsLeft = seconds;
+  }
+
+  get secondsLeft(): number {
+    return this.awaited.size === 0 ? 0 : Math.max(1, this.#secondsLeft);
+  }
+
+  /** Resolves when the client is recorded, and every removal before it. */
+  async remember(client: string): Promise<void> {
+    if (!this.#current.has(client)) this.#current.set(client, this.#save());
+    try {
+      await this.#current.get(client);
+      await this.#saves.ended();
+    } catch (reason) {
+      this.#current.delete(client);
+      throw reason;
+    }
+  }
+
+  /** Removes the record of every client that has no locks. */
+  async keepOnly(hasLocks: (client: string) => boolean): Promise<void> {
+    const idle = [...this.#current.keys()].filter((client) => !hasLocks(client));
+    for (const client of idle) this.#current.delete(client);
+    if (idle.length > 0) await this.#save();
+  }
+
+  /** The client will reclaim nothing more. */
+  async complete(client: string): Promise<void> {
+    if (this.awaited.delete(client)) await this.#save();
+  }
+
+  async tick(): Promise<void> {
+    if (this.awaited.size === 0 || --this.#secondsLeft > 0) return;
+    this.awaited.clear();
+    await this.#save();
+  }
+
+  #save(): Promise<void> {
+    return this.#saves.run(() => this.#records.save([...new Set([...this.awaited, ...this.#current.keys()])]));
+  }
+}

@@ -1,0 +1,176 @@
+/**
+ * The locks of all NFS clients. The tree of a share decides conflicts. The registry knows who has
+ * what, so that it can release the locks of a client, or take them again after a lost session.
+ */
+import { lockEndMax, overlaps, Serial, withRange } from "@cfs/core";
+import type { LockedRange, Logger } from "@cfs/core";
+import type { ByteLock, OwnerLocks } from "../shares/file-tree.ts";
+import type { Share } from "../shares/share.ts";
+import type { Located } from "../shares/share-table.ts";
+import { refusal } from "../status.ts";
+import type { Grace } from "./grace.ts";
+
+export interface LockOwner extends Located {
+  readonly client: string;
+  /** A process of the client. */
+  readonly name: string;
+}
+
+interface Holder {
+  readonly owner: LockOwner;
+  locks: OwnerLocks;
+  lossCount: number;
+  ranges: LockedRange[];
+}
+
+export const wholeFile: ByteLock = { type: "read", begin: 0, end: lockEndMax };
+const rangesMax = 4096;
+
+/** A length of 0 reaches to the end. Locks beyond the largest file share its last byte. */
+export function lockOf(isWrite: boolean, offset: number, length: number): ByteLock {
+  const end = length === 0 ? lockEndMax : Math.min(offset + (length - 1), lockEndMax);
+  return { type: isWrite ? "write" : "read", begin: Math.min(offset, lockEndMax), end };
+}
+
+export function keyOf({ share, id, client, name }: LockOwner): string {
+  return JSON.stringify([share.tag, id, client, name]);
+}
+
+export class LockRegistry {
+  readonly grace: Grace;
+  onReleased: (file: Located) => void = () => undefined;
+  /** Somebody else has got a lock that this client had. */
+  onLost: (client: string) => Promise<unknown> = () => Promise.resolve();
+  readonly #logger: Logger;
+  readonly #holdersMax: number;
+  readonly #holders = new Map<string, Holder>();
+  readonly #queues = new Map<Share, Serial>();
+
+  constructor(grace: Grace, logger: Logger, holdersMax: number) {
+    this.grace = grace;
+    this.#logger = logger;
+    this.#holdersMax = holdersMax;
+  }
+
+  /** How many ranges each client has locked. */
+  counts(): Map<string, number> {
+    const counts = new Map<string, number>();
+    for (const { owner, ranges } of this.#holders.values()) counts.set(owner.client, (counts.get(owner.client) ?? 0) + ranges.length);
+    return counts;
+  }
+
+  rangesOf(owner: LockOwner): readonly LockedRange[] {
+    return this.#holders.get(keyOf(owner))?.ranges ?? [];
+  }
+
+  /** Returns the lock that is in the way, or null if the owner has got its lock. */
+  async lock(owner: LockOwner, lock: ByteLock, isReclaim: boolean, pid = 0): Promise<LockedRange | null> {
+    if (isReclaim && !this.grace.awaited.has(owner.client)) throw refusal("NO_GRACE");
+    if (!isReclaim && this.grace.secondsLeft > 0) throw refusal("GRACE");
+    return this.#with(owner, async (holder) => {
+      if (holder.ranges.length >= rangesMax) throw refusal("NOSPC");
+      await this.grace.remember(owner.client);
+      if (!(await holder.locks.set(lock))) return (await this.#conflict(holder, lock)) ?? { ...lock, pid: 0 };
+      holder.ranges = withRange(holder.ranges, lock, { ...lock, pid });
+      return null;
+    });
+  }
+
+  async test(owner: LockOwner, lock: ByteLock): Promise<LockedRange | null> {
+    if (this.grace.secondsLeft > 0) throw refusal("GRACE");
+    return this.#with(owner, (holder) => this.#conflict(holder, lock));
+  }
+
+  async #conflict(holder: Holder, lock: ByteLock): Promise<LockedRange | null> {
+    const found = await holder.locks.conflict(lock);
+    if (found === null) return null;
+    const others = [...this.#holders.values()].filter((other) => other !== holder && other.owner.id === holder.owner.id);
+    return { ...found, pid: others.flatMap(({ ranges }) => ranges).find((range) => overlaps(range, found))?.pid ?? 0 };
+  }
+
+  unlock(owner: LockOwner, lock: ByteLock): Promise<void> {
+    return this.#queueOf(owner).run(async () => {
+      const holder = this.#holders.get(keyOf(owner));
+      if (holder === undefined) return;
+      const ranges = withRange(holder.ranges, lock, null);
+      if (ranges.length > 2 * rangesMax) throw refusal("NOSPC");
+      if (ranges.length > 0) await holder.locks.clear(lock);
+      holder.ranges = ranges;
+      await this.#closeIfEmpty(holder);
+      this.onReleased(owner);
+    });
+  }
+
+  /** Releases all locks of the client. It cannot reclaim them after a restart. */
+  async drop(client: string): Promise<void> {
+    const owners = [...this.#holders.values()].map(({ owner }) => owner).filter((owner) => owner.client === client);
+    await Promise.all([this.grace.keepOnly((other) => other !== client), ...owners.map((owner) => this.unlock(owner, wholeFile))]);
+  }
+
+  forgetIdleClients(): Promise<void> {
+    const counts = this.counts();
+    return this.grace.keepOnly((client) => counts.has(client));
+  }
+
+  /** Takes the locks again that ended with a session, as a client does after a restart. */
+  async restore(): Promise<void> {
+    const isLost = ({ owner, lossCount, ranges }: Holder): boolean => ranges.length > 0 && lossCount !== owner.share.tree.lockLossCount;
+    const lost = [...this.#holders.values()].filter(isLost);
+    await Promise.all(
+      lost.map(async (holder) => {
+        const isHeld = await this.#queueOf(holder.owner).run(() => !isLost(holder) || this.#restore(holder));
+        if (!isHeld) await this.onLost(holder.owner.client);
+      }),
+    );
+  }
+
+  async #restore(holder: Holder): Promise<boolean> {
+    const { share, id, client } = holder.owner;
+    holder.lossCount = share.tree.lockLossCount;
+    try {
+      await holder.locks.close();
+      holder.locks = await share.tree.openLocks(id);
+      for (const range of holder.ranges) if (!(await holder.locks.set(range))) throw refusal("DENIED");
+      return true;
+    } catch (reason) {
+      this.#logger.error("a client has lost a lock while the gateway had no session", { client, reason: String(reason) });
+      holder.ranges = [];
+      await this.#closeIfEmpty(holder);
+      return false;
+    }
+  }
+
+  #queueOf({ share }: LockOwner): Serial {
+    if (!this.#queues.has(share)) this.#queues.set(share, new Serial());
+    return this.#queues.get(share) as Serial;
+  }
+
+  #with<T>(owner: LockOwner, work: (holder: Holder) => Promise<T>): Promise<T> {
+    return this.#queueOf(owner).run(async () => {
+      let holder = this.#holders.get(keyOf(owner));
+      if (holder === undefined) {
+        if (this.#holders.size >= this.#holdersMax) throw refusal("NOSPC");
+        const { tree } = owner.share;
+        holder = { owner, locks: await tree.openLocks(owner.id), lossCount: tree.lockLossCount, ranges: [] };
+        this.#holders.set(keyOf(owner), holder);
+      }
+      try {
+        return await work(holder);
+      } finally {
+        await this.#closeIfEmpty(holder);
+      }
+    });
+  }
+
+  async #closeIfEmpty(holder: Holder): Promise<void> {
+    if (holder.ranges.length === 0 && this.#holders.delete(keyOf(holder.owner))) await holder.locks.close();
+  }
+
+  /** The records of clients with locks stay, so that they can reclaim them. */
+  async close(): Promise<void> {
+    await this.forgetIdleClients();
+    const holders = [...this.#holders.values()];
+    this.#holders.clear();
+    await Promise.all(holders.map(async ({ locks }) => locks.close()));
+  }
+}

@@ -1,0 +1,125 @@
+/** NLM version 4, the locks of NFSv3 (RFC 1813, appendix II). */
+import { lockEndMax } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import type { Call, Procedure, Program } from "../rpc/dispatcher.ts";
+import { programs } from "../rpc/message-format.ts";
+import { RpcClient } from "../rpc/rpc-client.ts";
+import { XdrWriter } from "../rpc/xdr-format.ts";
+import { mayRead, mayWrite } from "../shares/file-tree.ts";
+import type { ShareTable } from "../shares/share-table.ts";
+import { statusOf } from "../status.ts";
+import type { Status } from "../status.ts";
+import { lockOf } from "./lock-registry.ts";
+import type { LockRegistry } from "./lock-registry.ts";
+import type { LockWaiters, NlmRequest } from "./lock-waiters.ts";
+import { hostBytesMax, nlmClientKey } from "./status-monitor.ts";
+import type { StatusMonitor } from "./status-monitor.ts";
+
+export interface NlmParts {
+  readonly shares: ShareTable;
+  readonly locks: LockRegistry;
+  readonly waiters: LockWaiters;
+  readonly monitor: StatusMonitor;
+  readonly logger: Logger;
+}
+
+const nlmStatuses = ["GRANTED", "DENIED", "NOLOCKS", "BLOCKED", "GRACE", "DEADLOCK", "ROFS", "STALE", "FBIG", "FAILED"] as const;
+type NlmStatus = (typeof nlmStatuses)[number];
+type Handler = (parts: NlmParts, call: Call) => Promise<NlmStatus>;
+
+const byStatus: Partial<Record<Status, NlmStatus>> = {
+  GRACE: "GRACE",
+  DELAY: "GRACE",
+  NO_GRACE: "DENIED",
+  NOSPC: "NOLOCKS",
+  ROFS: "ROFS",
+  STALE: "STALE",
+  BADHANDLE: "STALE",
+};
+const objectBytesMax = 1024;
+
+export function nlmProgram(parts: NlmParts): Program {
+  const procedures: Record<number, Procedure> = {
+    22: { name: "NM_LOCK", run: (call) => answer(parts, call, lock) },
+    23: { name: "FREE_ALL", run: (call) => parts.monitor.restarted(call) },
+  };
+  Object.entries({ TEST: test, LOCK: lock, CANCEL: cancel, UNLOCK: unlock }).forEach(([name, handler], index) => {
+    procedures[1 + index] = { name, run: (call) => answer(parts, call, handler) };
+    procedures[6 + index] = { name: `${name}_MSG`, run: (call) => answerByCall(parts, call, handler, 11 + index) };
+  });
+  return { name: "nlm", number: programs.nlm, version: 4, allowsUdp: true, procedures };
+}
+
+async function answer(parts: NlmParts, call: Call, handler: Handler): Promise<NlmStatus> {
+  const { mark } = call.reply.string(call.args.string(objectBytesMax));
+  call.reply.u32(0);
+  const status = await handler(parts, call).catch((reason: unknown) => byStatus[statusOf(reason, parts.logger)] ?? "FAILED");
+  call.reply.patch(mark, nlmStatuses.indexOf(status));
+  return status;
+}
+
+/** The BSD family wants the result as a call to its own lock service. */
+async function answerByCall(parts: NlmParts, call: Call, handler: Handler, procedure: number): Promise<NlmStatus> {
+  const { address, localAddress } = call.peer;
+  if (!parts.shares.list.some((share) => share.allows(call.peer))) return "FAILED";
+  const reply = new XdrWriter();
+  const status = await answer(parts, { ...call, reply }, handler);
+  try {
+    using client = await RpcClient.connectTo(address, localAddress, programs.nlm, 4);
+    await client.call(programs.nlm, 4, procedure, reply);
+  } catch (reason) {
+    parts.logger.debug("a client did not confirm the result of its lock request", { client: address, reason: String(reason) });
+  }
+  return status;
+}
+
+function readRequest({ shares }: NlmParts, call: Call, isWrite: boolean): NlmRequest & { readonly handle: string } {
+  const { args, peer } = call;
+  const { rest } = args;
+  const [host, handle, , pid] = [args.string(hostBytesMax), args.string(objectBytesMax), args.string(objectBytesMax), args.u32()];
+  const range = lockOf(isWrite, args.u64(), args.u64());
+  const owner = { ...shares.locate(handle, call), client: nlmClientKey(peer, host), name: String(pid) };
+  return { peer, handle, owner, lock: range, pid, encoded: rest.toString("latin1", 0, rest.length - args.rest.length) };
+}
+
+async function test(parts: NlmParts, call: Call): Promise<NlmStatus> {
+  const request = readRequest(parts, call, call.args.bool());
+  (await parts.shares.open(request.handle, call)).mustBeFile();
+  const held = await parts.locks.test(request.owner, request.lock);
+  if (held === null) return "GRANTED";
+  call.reply
+    .bool(held.type === "write")
+    .u32(held.pid)
+    .string("");
+  call.reply.u64(held.begin).u64(held.end === lockEndMax ? 0 : held.end - held.begin + 1);
+  return "DENIED";
+}
+
+async function lock(parts: NlmParts, call: Call): Promise<NlmStatus> {
+  const { args } = call;
+  const [waits, request, isReclaim, state] = [args.bool(), readRequest(parts, call, args.bool()), args.bool(), args.u32()];
+  const file = await parts.shares.open(request.handle, call);
+  // Linux reclaims as root, who may be squashed. The registry checks the client instead.
+  if (isReclaim) file.mustBeFile();
+  else await file.mustAllowData(request.lock.type === "write" ? mayWrite : mayRead);
+  parts.monitor.states.set(request.owner.client, state);
+  await parts.waiters.cancel(request);
+  if ((await parts.locks.lock(request.owner, request.lock, isReclaim, request.pid)) === null) return "GRANTED";
+  if (isReclaim) parts.logger.error("a client has lost a lock while the gateway was away", { client: call.peer.address });
+  if (!waits || isReclaim) return "DENIED";
+  if (parts.waiters.wouldDeadlock(request)) return "DEADLOCK";
+  parts.waiters.add(request);
+  return "BLOCKED";
+}
+
+async function cancel(parts: NlmParts, call: Call): Promise<NlmStatus> {
+  call.args.bool();
+  await parts.waiters.cancel(readRequest(parts, call, call.args.bool()));
+  return "GRANTED";
+}
+
+async function unlock(parts: NlmParts, call: Call): Promise<NlmStatus> {
+  const request = readRequest(parts, call, false);
+  await parts.locks.unlock(request.owner, request.lock);
+  return "GRANTED";
+}

@@ -1,0 +1,110 @@
+/**
+ * Turns a call into its reply: finds the procedure, runs it and counts it.
+ *
+ * A client sends a call again when it has lost its connection. A second REMOVE would fail, so the
+ * dispatcher keeps the recent replies of such procedures, and repeats them.
+ */
+import { crc32 } from "node:zlib";
+import type { Clock, Logger } from "@cfs/core";
+import type { CallCounts } from "../call-counts.ts";
+import { RecentMap } from "../recent-map.ts";
+import { acceptStatus, beginReply, readCall } from "./message-format.ts";
+import type { CallHeader, Credentials } from "./message-format.ts";
+import { XdrError, XdrReader, XdrWriter } from "./xdr-format.ts";
+
+export interface Peer {
+  readonly address: string;
+  readonly port: number;
+  /** The address that the peer has connected to; null for UDP. */
+  readonly localAddress: string | null;
+}
+
+export interface Call {
+  readonly peer: Peer;
+  readonly credentials: Credentials | null;
+  /** Its memory is borrowed until the procedure has ended. */
+  readonly args: XdrReader;
+  readonly reply: XdrWriter;
+}
+
+export interface Procedure {
+  readonly name: string;
+  readonly mustRunOnce?: boolean;
+  /** Writes the results, and returns the name of their status. */
+  run(call: Call): string | Promise<string>;
+}
+
+export interface Program {
+  readonly name: string;
+  readonly number: number;
+  readonly version: number;
+  readonly allowsUdp: boolean;
+  readonly procedures: Readonly<Record<number, Procedure>>;
+}
+
+export interface DispatcherParts {
+  readonly programs: readonly Program[];
+  readonly counts: CallCounts;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const nullProcedure: Procedure = { name: "NULL", run: () => "OK" };
+const keptRepliesMax = 16_384;
+const keptReplyMs = 300_000;
+
+export class Dispatcher {
+  readonly #parts: DispatcherParts;
+  readonly #replies = new RecentMap<string, { readonly atMs: number; readonly text: Promise<string> }>(keptRepliesMax);
+
+  constructor(parts: DispatcherParts) {
+    this.#parts = parts;
+  }
+
+  /** Throws XdrError at once if the message is no call. */
+  answer(message: Buffer, peer: Peer): Promise<XdrWriter> {
+    const args = new XdrReader(message);
+    const header = readCall(args);
+    if (header instanceof XdrWriter) return Promise.resolve(header);
+    const { xid, credentials } = header;
+    const program = this.#parts.programs.find(({ number, version }) => number === header.program && version === header.version);
+    if (program === undefined) return Promise.resolve(this.#unknown(header));
+    if (peer.localAddress === null && !program.allowsUdp) return Promise.resolve(beginReply(xid, acceptStatus.noProgram));
+    const procedure = header.procedure === 0 ? nullProcedure : program.procedures[header.procedure];
+    if (procedure === undefined) return Promise.resolve(beginReply(xid, acceptStatus.noProcedure));
+    const call = { peer, credentials, args, reply: beginReply(xid, acceptStatus.success) };
+    if (procedure.mustRunOnce !== true) return this.#run(program, procedure, call);
+    const key = `${peer.address} ${peer.port} ${xid} ${header.procedure} ${credentials?.uid} ${crc32(args.rest)}`;
+    const atMs = this.#parts.clock.monotonicMs();
+    const kept = this.#replies.get(key);
+    if (kept !== undefined && atMs - kept.atMs < keptReplyMs) return kept.text.then((text) => new XdrWriter().fixed(text));
+    const running = this.#run(program, procedure, call);
+    this.#replies.set(key, { atMs, text: running.then((reply) => reply.text()) });
+    return running;
+  }
+
+  #unknown({ xid, program }: CallHeader): XdrWriter {
+    const versions = this.#parts.programs.filter(({ number }) => number === program).map(({ version }) => version);
+    if (versions.length === 0) return beginReply(xid, acceptStatus.noProgram);
+    return beginReply(xid, acceptStatus.wrongVersion)
+      .u32(Math.min(...versions))
+      .u32(Math.max(...versions));
+  }
+
+  async #run(program: Program, procedure: Procedure, call: Call): Promise<XdrWriter> {
+    const { clock, counts, logger } = this.#parts;
+    const statusMark = call.reply.mark - 4;
+    const beganMs = clock.monotonicMs();
+    let status: string;
+    try {
+      status = await procedure.run(call);
+    } catch (reason) {
+      const isGarbage = reason instanceof XdrError;
+      if (!isGarbage) logger.error("a procedure failed", { procedure: procedure.name, reason: (reason as Error).stack ?? String(reason) });
+      call.reply.rewind(statusMark).u32(isGarbage ? acceptStatus.garbage : acceptStatus.systemError);
+      status = isGarbage ? "GARBAGE_ARGS" : "SYSTEM_ERR";
+    }
+    counts.add(program.name, procedure.name, status, clock.monotonicMs() - beganMs);
+    return call.reply;
+  }
+}

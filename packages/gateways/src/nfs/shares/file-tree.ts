@@ -1,0 +1,86 @@
+/**
+ * The port through which the protocols reach the files of a share. Unlike a `Vfs` it has no open
+ * files and no references, because an NFS client can name any file at any time.
+ *
+ * Callers have checked all names. They call `status` for an id before they use it otherwise.
+ */
+import type { Name } from "@cfs/core";
+import type { AttributeChange, Attributes, Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult } from "@cfs/vfs";
+
+/**
+ * Names one file for ever, in 8 to 48 bytes. The first 8 are the inode number that clients see.
+ */
+export type FileId = string;
+
+export type FileStatus = Omit<Attributes, "ino" | "generation" | "flags" | "birth">;
+export type StatusChange = { -readonly [Key in "mode" | "uid" | "gid" | "sizeBytes" | "atime" | "mtime"]?: AttributeChange[Key] };
+
+export interface Found {
+  readonly id: FileId;
+  readonly status: FileStatus;
+}
+
+export interface Listed {
+  readonly name: Name;
+  /** Begins as the id of the file does. */
+  readonly number: string;
+  readonly cookie: bigint;
+  /** Null if the caller did not ask for it, or if it needs a lookup. */
+  readonly found: Found | null;
+}
+
+/** Both ends count. `lockEndMax` is the end of any file. */
+export interface ByteLock {
+  readonly type: "read" | "write";
+  readonly begin: number;
+  readonly end: number;
+}
+
+/** The locks of one owner on one file. They also exclude programs that do not use NFS. */
+export interface OwnerLocks {
+  /** False if another lock is in the way. */
+  set(lock: ByteLock): Awaitable<boolean>;
+  clear(lock: ByteLock): Awaitable<void>;
+  conflict(lock: ByteLock): Awaitable<ByteLock | null>;
+  close(): Awaitable<void>;
+}
+
+export const mayRead = 4;
+export const mayWrite = 2;
+export const mayExecute = 1;
+export const superuser: Caller = { uid: 0, gid: 0, pid: 0, groups: [] };
+
+export interface FileTree {
+  readonly root: FileId;
+  /** Rises whenever changes that were not synced may have been lost. */
+  readonly lossCount: number;
+  /** Rises whenever all locks were lost. */
+  readonly lockLossCount: number;
+  /** `allocatedBytes` may be an estimate unless `isExact`. */
+  status(id: FileId, isExact?: boolean): Awaitable<FileStatus>;
+  allows(id: FileId, mask: number, caller: Caller): Awaitable<boolean>;
+  lookup(directory: FileId, name: Name, caller: Caller): Awaitable<Found>;
+  /** The right to change the size is not checked here. */
+  change(id: FileId, change: StatusChange, caller: Caller): Awaitable<unknown>;
+  readLink(id: FileId): Awaitable<Uint8Array>;
+  make(directory: FileId, name: Name, node: NewNode, caller: Caller): Awaitable<Found>;
+  link(id: FileId, directory: FileId, name: Name, caller: Caller): Awaitable<unknown>;
+  remove(directory: FileId, name: Name, isDirectory: boolean, caller: Caller): Awaitable<void>;
+  rename(directory: FileId, name: Name, newDirectory: FileId, newName: Name, caller: Caller): Awaitable<void>;
+
+  // These check no permissions.
+  read(id: FileId, offsetBytes: number, lengthBytes: number): Awaitable<ReadResult>;
+  /** `data` is borrowed until the write has ended. */
+  write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Awaitable<number>;
+  /** Offers the entries after the cookie, with "." and "..", until `take` returns false. */
+  list(directory: FileId, cookie: bigint, withStatus: boolean, take: (entry: Listed) => boolean): Awaitable<void>;
+  /** Afterwards all earlier changes of the file are durable, or `lossCount` has risen. */
+  sync(id: FileId): Awaitable<void>;
+  statistics(id: FileId): Awaitable<FileSystemStatistics>;
+  openLocks(id: FileId): Awaitable<OwnerLocks>;
+}
+
+/** Goes on at once if the value is there. */
+export function andThen<T, U>(value: Awaitable<T>, use: (value: T) => Awaitable<U>): Awaitable<U> {
+  return value instanceof Promise ? value.then(use) : use(value);
+}

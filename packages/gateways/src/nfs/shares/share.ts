@@ -1,0 +1,127 @@
+/**
+ * One share: who may use it, as which user, and its file handles.
+ *
+ * Handle: | tag of the share 8 | signature 8 | id of the file 8 to 48 |
+ * The signature is an HMAC of tag, root and id. So a client cannot name a file that it never looked
+ * up, and a handle is stale when its share shows another directory.
+ */
+import { createHmac, createSecretKey, hash, timingSafeEqual } from "node:crypto";
+import type { KeyObject } from "node:crypto";
+import { BlockList, isIP } from "node:net";
+import type { Random } from "@cfs/core";
+import type { Caller } from "@cfs/vfs";
+import { RecentMap } from "../recent-map.ts";
+import type { Peer } from "../rpc/dispatcher.ts";
+import type { Credentials } from "../rpc/message-format.ts";
+import type { FileId, FileTree } from "./file-tree.ts";
+
+export interface ShareOptions {
+  /** The path that clients mount, such as "/photos". */
+  readonly name: string;
+  readonly isReadOnly: boolean;
+  /** Which users of clients act as the anonymous user. */
+  readonly squash: "none" | "root" | "all";
+  readonly anonymousUid: number;
+  readonly anonymousGid: number;
+  /** Addresses, networks such as "10.0.0.0/8", or "*". */
+  readonly allow: readonly string[];
+  /** Calls must come from a port below 1024, which only root of the client can use. */
+  readonly needsPrivilegedPort: boolean;
+  /** Changes of names and attributes are durable before their reply. */
+  readonly syncsChanges: boolean;
+}
+
+export interface ShareParts {
+  readonly tree: FileTree;
+  /** The directory of the tree that the share shows. */
+  readonly root: FileId;
+  readonly handleKey: Uint8Array;
+  readonly random: Random;
+}
+
+export const tagBytes = 8;
+const headBytes = 16;
+/** To the kernel, this id means "no change". */
+export const noId = 0xffff_ffff;
+
+export function tagOf(path: string): string {
+  return hash("sha256", path, "buffer").toString("latin1", 0, tagBytes);
+}
+
+export class Share {
+  readonly options: ShareOptions;
+  readonly tree: FileTree;
+  readonly root: FileId;
+  /** The name as bytes. */
+  readonly path: string;
+  readonly tag: string;
+  readonly #key: KeyObject;
+  readonly #random: Random;
+  readonly #networks = new BlockList();
+  readonly #allowed = new RecentMap<string, boolean>(4096);
+  #verifier = { lossCount: -1, text: "" };
+
+  constructor({ tree, root, handleKey, random }: ShareParts, options: ShareOptions) {
+    this.options = options;
+    this.tree = tree;
+    this.root = root;
+    this.path = Buffer.from(options.name).toString("latin1");
+    this.tag = tagOf(this.path);
+    this.#key = createSecretKey(
+      createHmac("sha256", handleKey)
+        .update(this.tag + root, "latin1")
+        .digest(),
+    );
+    this.#random = random;
+    for (const network of options.allow.flatMap((one) => (one === "*" ? ["0.0.0.0/0", "::/0"] : [one]))) {
+      const [address = "", bits] = network.split("/");
+      if (bits === undefined) this.#networks.addAddress(address, familyOf(address));
+      else this.#networks.addSubnet(address, Number(bits), familyOf(address));
+    }
+  }
+
+  /** A client sends its uncommitted writes again when these 8 bytes change. */
+  get writeVerifier(): string {
+    const { lossCount } = this.tree;
+    if (lossCount !== this.#verifier.lossCount)
+      this.#verifier = { lossCount, text: String.fromCharCode(...this.#random.bytes(new Uint8Array(8))) };
+    return this.#verifier.text;
+  }
+
+  allowsAddress(address: string): boolean {
+    return this.#allowed.get(address) ?? this.#allowed.set(address, this.#networks.check(address, familyOf(address)));
+  }
+
+  allows({ address, port }: Peer): boolean {
+    return this.allowsAddress(address) && (port < 1024 || !this.options.needsPrivilegedPort);
+  }
+
+  callerOf(credentials: Credentials | null): Caller {
+    const { squash, anonymousUid, anonymousGid } = this.options;
+    if (credentials === null || squash === "all") return { uid: anonymousUid, gid: anonymousGid, pid: 0, groups: [] };
+    const mapped = (id: number, anonymous: number): number => (id === noId || (id === 0 && squash === "root") ? anonymous : id);
+    const groups = credentials.groups.map((gid) => mapped(gid, anonymousGid));
+    return { uid: mapped(credentials.uid, anonymousUid), gid: mapped(credentials.gid, anonymousGid), pid: 0, groups };
+  }
+
+  handleOf(id: FileId): string {
+    return (
+      this.tag +
+      createHmac("sha256", this.#key)
+        .update(id, "latin1")
+        .digest("binary")
+        .slice(0, headBytes - tagBytes) +
+      id
+    );
+  }
+
+  /** Null if this share did not make the handle. */
+  idOf(handle: string): FileId | null {
+    const id = handle.slice(headBytes);
+    return id !== "" && timingSafeEqual(Buffer.from(this.handleOf(id), "latin1"), Buffer.from(handle, "latin1")) ? id : null;
+  }
+}
+
+function familyOf(address: string): "ipv4" | "ipv6" {
+  return isIP(address) === 6 ? "ipv6" : "ipv4";
+}

@@ -1,0 +1,213 @@
+/**
+ * The files of a `Vfs` as a `FileTree`. Every call gives back the references that it took.
+ *
+ * Id: | inode count 8 | shard key 4 | generation 4 |
+ */
+import { CfsError, inodeNumber, rootInode, shardKeyOf, shownInode } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import type { Awaitable, Caller, Entry, FileSystemStatistics, LockRange, NewNode, ReadResult, Rejection, Vfs } from "@cfs/vfs";
+import { RecentMap } from "../recent-map.ts";
+import { XdrWriter } from "../rpc/xdr-format.ts";
+import { refusal, statusOf } from "../status.ts";
+import { andThen, superuser } from "./file-tree.ts";
+import type { ByteLock, FileId, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange } from "./file-tree.ts";
+
+export interface VfsTreeHooks {
+  /** Runs before the caches of the vfs answer a call. */
+  readonly beforeUse?: () => void;
+  /** Whether no new file fits. The vfs checks only the space for data. */
+  readonly isFull?: () => boolean;
+}
+
+const readOnly = 0;
+const writeOnly = 1;
+const listingsMax = 64;
+
+export class VfsTree implements FileTree {
+  readonly root: FileId = idOf(rootInode, 1);
+  lossCount = 0;
+  lockLossCount = 0;
+  readonly #vfs: Vfs;
+  readonly #hooks: VfsTreeHooks;
+  /** Open directories by the place where their listing stopped. They hold the next page. */
+  readonly #listings = new Map<string, number>();
+  readonly #rejections = new RecentMap<number, CfsError>(4096);
+  #ownerCount = 0;
+
+  constructor(vfs: Vfs, hooks: VfsTreeHooks = {}) {
+    this.#vfs = vfs;
+    this.#hooks = hooks;
+  }
+
+  /** The server has rejected a change. The next sync of the file reports it. */
+  onRejected({ ino, errno, message }: Rejection): void {
+    this.lossCount++;
+    this.#rejections.set(ino, CfsError.fromErrno(errno, message));
+  }
+
+  onSessionLost(): void {
+    this.lossCount++;
+    this.lockLossCount++;
+  }
+
+  status(id: FileId, isExact = false): Awaitable<FileStatus> {
+    this.#hooks.beforeUse?.();
+    const ino = inoOf(id);
+    return andThen(isExact ? this.#vfs.getAttributes(ino) : this.#vfs.lookup(ino, "." as Name, superuser), ({ attributes }) => {
+      if (!isExact) this.#vfs.forget(ino, 1);
+      if (attributes.generation !== wordOf(id, 12) || attributes.nlink === 0) throw refusal("STALE");
+      return attributes;
+    });
+  }
+
+  async allows(id: FileId, mask: number, caller: Caller): Promise<boolean> {
+    try {
+      await this.#vfs.access(inoOf(id), mask, caller);
+      return true;
+    } catch (reason) {
+      if (statusOf(reason) === "ACCES") return false;
+      throw reason;
+    }
+  }
+
+  readonly #found = (entry: Entry): Found => {
+    this.#vfs.forget(entry.attributes.ino, 1);
+    return foundOf(entry);
+  };
+
+  lookup(directory: FileId, name: Name, caller: Caller): Awaitable<Found> {
+    return andThen(this.#vfs.lookup(inoOf(directory), name, caller), this.#found);
+  }
+
+  change(id: FileId, { sizeBytes, ...rest }: StatusChange, caller: Caller): Awaitable<unknown> {
+    const others = (): Awaitable<unknown> => Object.keys(rest).length > 0 && this.#vfs.setAttributes(inoOf(id), rest, caller);
+    if (sizeBytes === undefined) return others();
+    return andThen(this.#vfs.setAttributes(inoOf(id), { sizeBytes, killSetId: caller.uid !== 0 }, { ...caller, groups: null }), others);
+  }
+
+  readLink(id: FileId): Awaitable<Uint8Array> {
+    return this.#vfs.readSymlink(inoOf(id));
+  }
+
+  make(directory: FileId, name: Name, node: NewNode, caller: Caller): Awaitable<Found> {
+    if (this.#hooks.isFull?.()) throw refusal("NOSPC");
+    return andThen(this.#vfs.makeNode(inoOf(directory), name, node, caller), this.#found);
+  }
+
+  link(id: FileId, directory: FileId, name: Name, caller: Caller): Awaitable<unknown> {
+    return andThen(this.#vfs.link(inoOf(id), inoOf(directory), name, caller), this.#found);
+  }
+
+  remove(directory: FileId, name: Name, isDirectory: boolean, caller: Caller): Awaitable<void> {
+    return isDirectory ? this.#vfs.removeDirectory(inoOf(directory), name, caller) : this.#vfs.unlink(inoOf(directory), name, caller);
+  }
+
+  rename(directory: FileId, name: Name, newDirectory: FileId, newName: Name, caller: Caller): Awaitable<void> {
+    return this.#vfs.rename(inoOf(directory), name, inoOf(newDirectory), newName, 0, caller);
+  }
+
+  read(id: FileId, offsetBytes: number, lengthBytes: number): Awaitable<ReadResult> {
+    return this.#whileOpen(id, readOnly, (handle) => this.#vfs.read(handle, offsetBytes, lengthBytes));
+  }
+
+  write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Awaitable<number> {
+    const options = { killSetId: caller.uid !== 0, fromPageCache: false, caller };
+    return this.#whileOpen(id, writeOnly, (handle) => this.#vfs.write(handle, offsetBytes, data, options));
+  }
+
+  #whileOpen<T>(id: FileId, flags: number, use: (handle: number) => Awaitable<T>): Awaitable<T> {
+    return andThen(this.#vfs.open(inoOf(id), flags, superuser), ({ handle }) => {
+      const end = (result: T): Awaitable<T> => andThen(this.#vfs.release(handle), () => result);
+      const fail = (reason: unknown): Awaitable<T> => andThen(this.#vfs.release(handle), () => Promise.reject(reason));
+      try {
+        const result = use(handle);
+        return result instanceof Promise ? result.then(end, fail) : end(result);
+      } catch (reason) {
+        return fail(reason);
+      }
+    });
+  }
+
+  async list(directory: FileId, cookie: bigint, withStatus: boolean, take: (entry: Listed) => boolean): Promise<void> {
+    let place = Number(cookie);
+    if (place >= 2 ** 52 + 2 ** 31) throw refusal("BAD_COOKIE");
+    const { ctime } = await this.status(directory);
+    const key = (): string => `${directory} ${ctime.sec} ${ctime.nsec} ${place}`;
+    const kept = this.#listings.get(key());
+    this.#listings.delete(key());
+    const handle = kept ?? (await this.#vfs.openDirectory(inoOf(directory), 0, superuser)).handle;
+    const counted: InodeNumber[] = [];
+    let hasMore = false;
+    try {
+      await this.#vfs.readDirectory(handle, place, withStatus, ({ name, ino, cookie: next, entry }) => {
+        const found = entry === null ? null : foundOf(entry);
+        hasMore = !take({ name, number: found?.id ?? idOf(ino, 0), cookie: BigInt(next), found });
+        if (hasMore) return false;
+        place = next;
+        if (entry !== null) counted.push(ino);
+        return true;
+      });
+    } finally {
+      for (const ino of counted) this.#vfs.forget(ino, 1);
+      if (hasMore && !this.#listings.has(key())) this.#keepListing(key(), handle);
+      else this.#vfs.releaseDirectory(handle);
+    }
+  }
+
+  #keepListing(key: string, handle: number): void {
+    for (const [oldKey, oldHandle] of this.#listings.set(key, handle)) {
+      if (this.#listings.size <= listingsMax) break;
+      this.#listings.delete(oldKey);
+      this.#vfs.releaseDirectory(oldHandle);
+    }
+  }
+
+  async sync(id: FileId): Promise<void> {
+    await this.#vfs.whenDurable();
+    const rejection = this.#rejections.get(inoOf(id));
+    if (rejection === undefined) return;
+    this.#rejections.delete(inoOf(id));
+    throw rejection;
+  }
+
+  statistics(): Awaitable<FileSystemStatistics> {
+    return this.#vfs.statistics();
+  }
+
+  async openLocks(id: FileId): Promise<OwnerLocks> {
+    const vfs = this.#vfs;
+    const { handle } = await vfs.open(inoOf(id), readOnly, superuser);
+    const owner = (++this.#ownerCount).toString(16).padStart(16, "0");
+    const rangeOf = ({ type, begin, end }: ByteLock): LockRange => ({ kind: "range", type, begin, end, owner, pid: 0 });
+    return {
+      async set(lock) {
+        try {
+          await vfs.lock(handle, rangeOf(lock), false);
+          return true;
+        } catch (reason) {
+          if (CfsError.from(reason).code === "AGAIN") return false;
+          throw reason;
+        }
+      },
+      clear: (lock) => vfs.unlock(handle, rangeOf(lock)),
+      conflict: (lock) => vfs.testLock(handle, rangeOf(lock)),
+      close: () => vfs.release(handle),
+    };
+  }
+}
+
+function foundOf({ attributes }: Entry): Found {
+  return { id: idOf(attributes.ino, attributes.generation), status: attributes };
+}
+
+function idOf(ino: InodeNumber, generation: number): FileId {
+  return new XdrWriter().u64(shownInode(ino)).u32(shardKeyOf(ino)).u32(generation).text();
+}
+
+function inoOf(id: FileId): InodeNumber {
+  return inodeNumber(wordOf(id, 0) * 2 ** 32 + wordOf(id, 4), wordOf(id, 8));
+}
+
+function wordOf(id: FileId, at: number): number {
+  return ((id.charCodeAt(at) << 24) | (id.charCodeAt(at + 1) << 16) | (id.charCodeAt(at + 2) << 8) | id.charCodeAt(at + 3)) >>> 0;
+}

@@ -1,0 +1,97 @@
+/**
+ * MOUNT version 3 (RFC 1813, appendix I). A client sees only the shares that allow it, and only its
+ * own mounts. The gateway's own machine sees everything.
+ */
+import type { Logger } from "@cfs/core";
+import type { Call, Program } from "../rpc/dispatcher.ts";
+import { authSys, programs } from "../rpc/message-format.ts";
+import type { ShareTable } from "../shares/share-table.ts";
+import { refusal, statusNumbers, statusOf } from "../status.ts";
+import type { Status } from "../status.ts";
+
+const pathBytesMax = 1024;
+const mountsMax = 1024;
+const mountStatuses: readonly Status[] = ["PERM", "NOENT", "ACCES", "NOTDIR", "INVAL", "NAMETOOLONG"];
+
+export class MountProgram implements Program {
+  readonly name: string = "mount";
+  readonly number: number = programs.mount;
+  readonly version: number = 3;
+  readonly allowsUdp: boolean = true;
+  readonly procedures: Program["procedures"] = {
+    1: { name: "MNT", run: (call) => this.#mount(call) },
+    2: { name: "DUMP", run: (call) => this.#dump(call) },
+    3: { name: "UMNT", run: ({ peer, args }) => this.#forget(peer.address, args.string(pathBytesMax)) },
+    4: { name: "UMNTALL", run: ({ peer }) => this.#forget(peer.address, null) },
+    5: { name: "EXPORT", run: (call) => this.#export(call) },
+  };
+  /** What clients have reported since the start. No right depends on it. */
+  mounts: { readonly address: string; readonly path: string }[] = [];
+  readonly #shares: ShareTable;
+  readonly #logger: Logger;
+
+  constructor(shares: ShareTable, logger: Logger) {
+    this.#shares = shares;
+    this.#logger = logger;
+  }
+
+  async #mount(call: Call): Promise<Status> {
+    const { address } = call.peer;
+    const path = call.args.string(pathBytesMax);
+    try {
+      const handle = await this.#handleOf(path, call);
+      call.reply.u32(statusNumbers.OK).string(handle).words([authSys]);
+      this.#forget(address, path);
+      if (this.mounts.push({ address, path }) > mountsMax) this.mounts.shift();
+      return "OK";
+    } catch (reason) {
+      const status = statusOf(reason, this.#logger);
+      call.reply.u32(statusNumbers[mountStatuses.includes(status) ? status : "IO"]);
+      return status;
+    }
+  }
+
+  async #handleOf(path: string, call: Call): Promise<string> {
+    const names = namesOf(path);
+    const share = this.#shares.list.find((one) => namesOf(one.path).every((name, index) => name === names[index]));
+    if (share === undefined) {
+      const shares = this.#shares.list.map(({ options }) => options.name).join(" ");
+      this.#logger.warn("a client asked for a share that does not exist", { client: call.peer.address, path, shares });
+      throw refusal("NOENT");
+    }
+    let file = await this.#shares.openRoot(share, call);
+    for (const name of names.slice(namesOf(share.path).length)) file = await file.lookup(name);
+    if (file.status.kind !== "directory") throw refusal("NOTDIR");
+    return file.handle;
+  }
+
+  #forget(address: string, path: string | null): Status {
+    this.mounts = this.mounts.filter((mount) => mount.address !== address || (path !== null && mount.path !== path));
+    return "OK";
+  }
+
+  #dump({ peer, reply }: Call): Status {
+    for (const { address, path } of this.mounts)
+      if (address === peer.address || isOwn(peer.address)) reply.bool(true).string(address).string(path);
+    reply.bool(false);
+    return "OK";
+  }
+
+  #export({ peer, reply }: Call): Status {
+    for (const share of this.#shares.list.filter((one) => one.allowsAddress(peer.address) || isOwn(peer.address))) {
+      reply.bool(true).string(share.path);
+      for (const network of share.options.allow) reply.bool(true).string(network);
+      reply.bool(false);
+    }
+    reply.bool(false);
+    return "OK";
+  }
+}
+
+function namesOf(path: string): string[] {
+  return path.split("/").filter((name) => name !== "");
+}
+
+function isOwn(address: string): boolean {
+  return address === "127.0.0.1" || address === "::1";
+}

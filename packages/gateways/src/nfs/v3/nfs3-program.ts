@@ -1,0 +1,67 @@
+/** The table of NFSv3 procedures, and what each one returns with an error. */
+import type { Awaitable } from "@cfs/vfs";
+import type { Call, Procedure, Program } from "../rpc/dispatcher.ts";
+import { programs } from "../rpc/message-format.ts";
+import type { ShareTable } from "../shares/share-table.ts";
+import type { SharedFile } from "../shares/shared-file.ts";
+import { statusNumbers } from "../status.ts";
+import { writeAfter, writeChange } from "./attributes.ts";
+import * as v3 from "./procedures.ts";
+
+type Handler = (file: SharedFile, call: Call, shares: ShareTable) => Awaitable<void>;
+
+/** By number, from 1. The writers describe the first file and the second one after a failure. */
+const table: readonly (readonly [name: string, handler: Handler, ...failure: (typeof writeAfter)[]])[] = [
+  ["GETATTR", v3.getattr],
+  ["SETATTR", v3.setattr, writeChange],
+  ["LOOKUP", v3.lookup, writeAfter],
+  ["ACCESS", v3.access, writeAfter],
+  ["READLINK", v3.readlink, writeAfter],
+  ["READ", v3.read, writeAfter],
+  ["WRITE", v3.write, writeChange],
+  ["CREATE", v3.create, writeChange],
+  ["MKDIR", v3.mkdir, writeChange],
+  ["SYMLINK", v3.symlink, writeChange],
+  ["MKNOD", v3.mknod, writeChange],
+  ["REMOVE", v3.remove, writeChange],
+  ["RMDIR", v3.rmdir, writeChange],
+  ["RENAME", v3.rename, writeChange, writeChange],
+  ["LINK", v3.link, writeAfter, writeChange],
+  ["READDIR", v3.readdir, writeAfter],
+  ["READDIRPLUS", v3.readdirplus, writeAfter],
+  ["FSSTAT", v3.fsstat, writeAfter],
+  ["FSINFO", v3.fsinfo, writeAfter],
+  ["PATHCONF", v3.pathconf, writeAfter],
+  ["COMMIT", v3.commit, writeChange],
+];
+
+export function nfs3Program(shares: ShareTable): Program {
+  const procedures = table.map(([name, handler, ...failure]): Procedure => ({
+    name,
+    mustRunOnce: failure.includes(writeChange) && name !== "WRITE" && name !== "COMMIT",
+    async run(call) {
+      const { reply } = call;
+      const { mark } = reply;
+      const { epoch } = shares;
+      let file: SharedFile | undefined;
+      try {
+        file = await shares.open(call.args.string(v3.handleBytesMax), call);
+        reply.u32(statusNumbers.OK);
+        await handler(file, call, shares);
+        return "OK";
+      } catch (reason) {
+        const status = shares.statusOf(reason, epoch);
+        reply.rewind(mark).u32(statusNumbers[status]);
+        failure.forEach((describe, index) => describe(reply, index === 0 ? file : undefined));
+        return status;
+      }
+    },
+  }));
+  return {
+    name: "nfs3",
+    number: programs.nfs,
+    version: 3,
+    allowsUdp: false,
+    procedures: Object.fromEntries(procedures.map((one, index) => [index + 1, one])),
+  };
+}

@@ -1,0 +1,163 @@
+/**
+ * What the gateway knows of NFSv4 clients: sessions, open files and owners of locks. All of it is
+ * in memory. Ids are random, so those from before a restart are unknown, and the client recovers.
+ */
+import type { Logger, Random } from "@cfs/core";
+import { wholeFile } from "../locks/lock-registry.ts";
+import type { LockOwner, LockRegistry } from "../locks/lock-registry.ts";
+import type { Located } from "../shares/share-table.ts";
+import { refusal } from "../status.ts";
+
+export interface Client {
+  readonly id: string;
+  /** The name that the client keeps over restarts. The lock registry uses it too. */
+  readonly key: string;
+  /** Changes when the client restarts. */
+  readonly verifier: string;
+  readonly sessions: Set<Session>;
+  readonly states: Map<string, State>;
+  address: string;
+  /** The last CREATE_SESSION. It has no reply while the client is not confirmed. */
+  readonly creation: Slot;
+  hasReclaimed: boolean;
+  silentSeconds: number;
+}
+
+export interface Slot {
+  sequence: number;
+  isBusy: boolean;
+  reply: string | null;
+}
+
+export interface Session {
+  readonly id: string;
+  readonly client: Client;
+  readonly slots: readonly Slot[];
+  readonly operationsMax: number;
+  readonly replyBytesMax: number;
+}
+
+export interface StateId {
+  sequence: number;
+  readonly other: string;
+}
+
+export interface OpenState extends StateId {
+  readonly kind: "open";
+  readonly owner: LockOwner;
+  readonly locks: Set<LockState>;
+  /** Bit 1 is reading, bit 2 is writing. */
+  access: number;
+  deny: number;
+}
+
+export interface LockState extends StateId {
+  readonly kind: "lock";
+  readonly owner: LockOwner;
+  readonly open: OpenState;
+}
+
+export type State = OpenState | LockState;
+
+const clientsMax = 4096;
+const statesMax = 1 << 20;
+const statesPerClient = 1 << 17;
+
+export class ClientTable {
+  readonly clients: Map<string, Client> = new Map();
+  readonly sessions: Map<string, Session> = new Map();
+  readonly leaseSeconds: number;
+  readonly #parts: { readonly locks: LockRegistry; readonly random: Random; readonly logger: Logger };
+  readonly #opensByFile = new Map<string, readonly OpenState[]>();
+  #stateCount = 0;
+
+  constructor(parts: { readonly locks: LockRegistry; readonly random: Random; readonly logger: Logger }, leaseSeconds: number) {
+    this.#parts = parts;
+    this.leaseSeconds = leaseSeconds;
+  }
+
+  newId(lengthBytes: number): string {
+    return String.fromCharCode(...this.#parts.random.bytes(new Uint8Array(lengthBytes)));
+  }
+
+  withKey(key: string): Client[] {
+    return [...this.clients.values()].filter((client) => client.key === key);
+  }
+
+  add(key: string, verifier: string, address: string): Client {
+    for (const other of this.clients.values()) {
+      if (other.creation.reply === null && (other.key === key || this.clients.size >= clientsMax)) this.clients.delete(other.id);
+    }
+    if (this.clients.size >= clientsMax) throw refusal("DELAY");
+    const client: Client = {
+      id: this.newId(8),
+      key,
+      verifier,
+      address,
+      sessions: new Set(),
+      states: new Map(),
+      creation: newSlot(),
+      hasReclaimed: false,
+      silentSeconds: 0,
+    };
+    this.clients.set(client.id, client);
+    return client;
+  }
+
+  async remove(client: Client): Promise<void> {
+    if (!this.clients.delete(client.id) || client.creation.reply === null) return;
+    for (const session of client.sessions) this.removeSession(session);
+    for (const state of client.states.values()) this.forget(client, state);
+    await this.#parts.locks.drop(client.key);
+  }
+
+  removeSession(session: Session): void {
+    this.sessions.delete(session.id);
+    session.client.sessions.delete(session);
+  }
+
+  opensOf({ share, id }: Located): readonly OpenState[] {
+    return this.#opensByFile.get(share.tag + id) ?? [];
+  }
+
+  addState<Added extends State>(client: Client, state: Added): Added {
+    if (!this.clients.has(client.id)) throw refusal("BADSESSION");
+    if (this.#stateCount >= statesMax || client.states.size >= statesPerClient) throw refusal("NOSPC");
+    this.#stateCount++;
+    client.states.set(state.other, state);
+    if (state.kind === "lock") state.open.locks.add(state);
+    else this.#opensByFile.set(state.owner.share.tag + state.owner.id, [...this.opensOf(state.owner), state]);
+    return state;
+  }
+
+  forget(client: Client, state: State): void {
+    if (!client.states.delete(state.other)) return;
+    this.#stateCount--;
+    if (state.kind === "lock") return void state.open.locks.delete(state);
+    const others = this.opensOf(state.owner).filter((open) => open !== state);
+    const key = state.owner.share.tag + state.owner.id;
+    if (others.length === 0) this.#opensByFile.delete(key);
+    else this.#opensByFile.set(key, others);
+  }
+
+  async close(client: Client, open: OpenState): Promise<void> {
+    const locks = [...open.locks];
+    for (const state of [...locks, open]) this.forget(client, state);
+    for (const { owner } of locks) await this.#parts.locks.unlock(owner, wholeFile);
+  }
+
+  /** Called once a second. A client that waits for a reply is not silent. */
+  async tick(): Promise<void> {
+    const expired: Client[] = [];
+    for (const client of this.clients.values()) {
+      if (++client.silentSeconds <= 1.5 * this.leaseSeconds) continue;
+      if (![...client.sessions.values()].some(({ slots }) => slots.some(({ isBusy }) => isBusy))) expired.push(client);
+    }
+    for (const { address } of expired) this.#parts.logger.info("the lease of a client has ended", { client: address });
+    await Promise.all(expired.map((client) => this.remove(client)));
+  }
+}
+
+export function newSlot(): Slot {
+  return { sequence: 0, isBusy: false, reply: null };
+}

@@ -1,0 +1,257 @@
+/**
+ * The operations of NFSv4.1 on open files, their data and their locks (RFC 8881, sections 9 and
+ * 18). OPEN checks the permissions, and its state id stands for them afterwards.
+ */
+import { lockEndMax } from "@cfs/core";
+import type { Awaitable } from "@cfs/vfs";
+import { lockOf } from "../locks/lock-registry.ts";
+import type { LockOwner } from "../locks/lock-registry.ts";
+import type { XdrReader, XdrWriter } from "../rpc/xdr-format.ts";
+import { createFile, readVerifier } from "../shares/create-file.ts";
+import type { Creation } from "../shares/create-file.ts";
+import { mayRead, mayWrite } from "../shares/file-tree.ts";
+import type { ByteLock } from "../shares/file-tree.ts";
+import { refusal, statusNumbers, statusOf } from "../status.ts";
+import type { Status } from "../status.ts";
+import { attribute, bitmapOf, readChange, writeChangeInfo } from "./attributes.ts";
+import type { LockState, OpenState, State } from "./client-table.ts";
+import { zeros } from "./compound.ts";
+import type { Compound } from "./compound.ts";
+import { lookup } from "./name-operations.ts";
+import { ownerBytesMax } from "./session-operations.ts";
+
+const reading = 1;
+const writing = 2;
+const claims = { name: 0, previous: 1, handle: 4 };
+const hasPosixLocks = 4;
+const toTheEnd = 0xffff_ffff_ffff_ffffn;
+
+function readOwnerName(args: XdrReader): string {
+  args.skip(8);
+  return args.string(ownerBytesMax);
+}
+
+function ownerOf(compound: Compound, name: string): LockOwner {
+  const { share, id } = compound.regularFile();
+  return { share, id, client: compound.client.key, name };
+}
+
+function readCreation(args: XdrReader): Creation & { readonly numbers: number[] } {
+  const how = (["unchecked", "guarded", "exclusive", "exclusive with attributes"] as const)[args.upTo(3)];
+  const verifier = how === "unchecked" || how === "guarded" ? null : readVerifier(args);
+  const { change, numbers } = how === "exclusive" ? { change: {}, numbers: [] } : readChange(args);
+  // The client sets the attributes again that have stored the verifier.
+  return {
+    isGuarded: how === "guarded",
+    verifier,
+    change,
+    numbers: verifier === null ? numbers : [...numbers, attribute.atime, attribute.mtime],
+  };
+}
+
+export async function open(compound: Compound): Promise<void> {
+  const { args, reply } = compound;
+  const [, access, deny, ownerName] = [args.u32(), args.u32() & 0xff, args.u32(), readOwnerName(args)];
+  const creation = args.bool() ? readCreation(args) : null;
+  const claim = args.u32();
+  if (access < 1 || access > 3 || deny > 3 || (creation !== null && claim !== claims.name)) throw refusal("INVAL");
+  const start = compound.current;
+  let isNew = false;
+  if (creation !== null) {
+    const created = await createFile(compound.shared(), compound.readName(), creation);
+    compound.moveTo(created.file);
+    isNew = created.isNew;
+  } else if (claim === claims.name) await lookup(compound);
+  else if (claim === claims.previous) args.u32();
+  else if (claim !== claims.handle) throw refusal("NOTSUPP");
+  // After this error, Linux looks a special file up and opens it by itself.
+  if (!["file", "directory"].includes(compound.node().status.kind)) throw refusal("SYMLINK");
+  const file = compound.regularFile();
+  const truncates = !isNew && creation?.change.sizeBytes === 0;
+  if (!isNew && (access & reading) !== 0) await file.mustAllowData(mayRead, claim === claims.previous);
+  if (!isNew && ((access & writing) !== 0 || truncates)) await file.mustAllowData(mayWrite, claim === claims.previous);
+  const owner = ownerOf(compound, ownerName);
+  if (truncates) {
+    ownOpen(compound, owner, access | writing, deny);
+    await file.change({ sizeBytes: 0 }, true);
+  }
+  const { clients } = compound.parts;
+  const state =
+    ownOpen(compound, owner, access, deny) ??
+    clients.addState<OpenState>(compound.client, {
+      kind: "open",
+      sequence: 0,
+      other: clients.newId(12),
+      owner,
+      locks: new Set(),
+      access,
+      deny,
+    });
+  state.access |= access;
+  state.deny |= deny;
+  compound.writeChanged(state);
+  const directory = compound.shared(start);
+  // Linux takes equal values as the sign that the file existed, and then checks its mode.
+  if (isNew && directory.before === null) reply.bool(false).u64(0).u32(directory.status.ctime.sec).u32(directory.status.ctime.nsec);
+  else writeChangeInfo(reply, directory);
+  reply.u32(hasPosixLocks).words(bitmapOf(isNew ? (creation?.numbers ?? []) : truncates ? [attribute.size] : []));
+  // There is no delegation.
+  reply.u32(0);
+}
+
+/** The state that the owner has already. Throws if that of another owner is in the way. */
+function ownOpen({ parts }: Compound, owner: LockOwner, access: number, deny: number): OpenState | undefined {
+  const opens = parts.clients.opensOf(owner);
+  const own = opens.find((other) => other.owner.client === owner.client && other.owner.name === owner.name);
+  if (opens.some((other) => other !== own && ((other.deny & access) | (other.access & deny)) !== 0)) throw refusal("SHARE_DENIED");
+  return own;
+}
+
+function readOpenState(compound: Compound): OpenState {
+  const state = compound.readState();
+  if (state?.kind !== "open") throw refusal("BAD_STATEID");
+  return state;
+}
+
+function readLockState(compound: Compound): LockState {
+  const state = compound.readState();
+  if (state?.kind !== "lock") throw refusal("BAD_STATEID");
+  return state;
+}
+
+export function downgrade(compound: Compound): void {
+  const { args } = compound;
+  const [state, , access, deny] = [readOpenState(compound), args.u32(), args.u32() & 0xff, args.u32()];
+  if (access === 0 || ((access & ~state.access) | (deny & ~state.deny)) !== 0) throw refusal("INVAL");
+  compound.writeChanged(Object.assign(state, { access, deny }));
+}
+
+export async function close(compound: Compound): Promise<void> {
+  compound.args.u32();
+  await compound.parts.clients.close(compound.client, readOpenState(compound));
+  compound.reply.u32(0xffff_ffff).fixed(zeros);
+}
+
+function mustAllow(compound: Compound, state: State | null, access: number, trustsOwner = true): Awaitable<void> {
+  const file = compound.regularFile();
+  const opened = state?.kind === "lock" ? state.open : state;
+  if (opened !== null && (opened.access & access) !== 0) return undefined;
+  // A client reads a page before it writes a part of it, also if it has opened only for writing.
+  if (opened !== null && access === writing) throw refusal("OPENMODE");
+  if (compound.parts.clients.opensOf(file).some((other) => other !== opened && (other.deny & access) !== 0)) throw refusal("LOCKED");
+  return file.mustAllowData(access === writing ? mayWrite : mayRead, trustsOwner);
+}
+
+export async function read(compound: Compound): Promise<void> {
+  const { args, reply } = compound;
+  await mustAllow(compound, compound.readState(), reading);
+  const { data, isEnd } = await compound.regularFile().read(args.u64(), args.u32());
+  reply.bool(isEnd).attach(data);
+}
+
+export async function write(compound: Compound): Promise<void> {
+  const { args, reply } = compound;
+  await mustAllow(compound, compound.readState(), writing);
+  const [offsetBytes, isStable, data] = [args.u64(), args.upTo(2) !== 0, args.bytes()];
+  const { count, verifier } = await compound.regularFile().write(offsetBytes, data, isStable);
+  reply
+    .u32(count)
+    .u32(isStable ? 2 : 0)
+    .fixed(verifier);
+}
+
+export async function commit(compound: Compound): Promise<void> {
+  compound.args.skip(12);
+  compound.reply.fixed(await compound.regularFile().commit());
+}
+
+export async function setAttributes(compound: Compound): Promise<void> {
+  const [state, { change, numbers }] = [compound.readState(), readChange(compound.args)];
+  if (change.sizeBytes !== undefined) await mustAllow(compound, state, writing, false);
+  await compound.shared().change(change, change.sizeBytes !== undefined);
+  compound.reply.words(bitmapOf(numbers));
+}
+
+/** The types are read, write, and the same two for a client that will ask again. */
+function readIsWrite(args: XdrReader): boolean {
+  return args.upTo(4) % 2 === 0;
+}
+
+function readRange(args: XdrReader, isWrite: boolean): ByteLock {
+  const [offset, length] = [args.bigint(), args.bigint()];
+  if (length === 0n || (length !== toTheEnd && offset + length > toTheEnd)) throw refusal("INVAL");
+  return lockOf(isWrite, Number(offset), Number(length));
+}
+
+function denied(reply: XdrWriter, { type, begin, end }: ByteLock): Status {
+  reply.u64(begin).bigint(end === lockEndMax ? toTheEnd : BigInt(end - begin + 1));
+  reply
+    .u32(type === "write" ? 2 : 1)
+    .u64(0)
+    .string("");
+  return "DENIED";
+}
+
+function readLocker(compound: Compound): LockState {
+  const { args, client, parts } = compound;
+  if (!args.bool()) {
+    const state = readLockState(compound);
+    args.u32();
+    return state;
+  }
+  const [, opened, , owner] = [args.u32(), readOpenState(compound), args.u32(), ownerOf(compound, readOwnerName(args))];
+  const known = [...opened.locks.values()].find((state) => state.owner.name === owner.name);
+  return known ?? parts.clients.addState(client, { kind: "lock", sequence: 0, other: parts.clients.newId(12), owner, open: opened });
+}
+
+export async function lock(compound: Compound): Promise<Status> {
+  const { args, client, parts } = compound;
+  const [isWrite, isReclaim] = [readIsWrite(args), args.bool()];
+  const [range, state] = [readRange(args, isWrite), readLocker(compound)];
+  try {
+    if (isWrite && (state.open.access & writing) === 0) throw refusal("OPENMODE");
+    const held = await parts.locks.lock(state.owner, range, isReclaim);
+    if (held !== null) return isReclaim ? "RECLAIM_CONFLICT" : denied(compound.reply, held);
+    if (!client.states.has(state.other)) {
+      await parts.locks.unlock(state.owner, range);
+      return "BAD_STATEID";
+    }
+    compound.writeChanged(state);
+    return "OK";
+  } finally {
+    // The client has never seen this id, so it would never free it.
+    if (state.sequence === 0) parts.clients.forget(client, state);
+  }
+}
+
+export async function testLock(compound: Compound): Promise<Status> {
+  const { args } = compound;
+  const range = readRange(args, readIsWrite(args));
+  const held = await compound.parts.locks.test(ownerOf(compound, readOwnerName(args)), range);
+  return held === null ? "OK" : denied(compound.reply, held);
+}
+
+export async function unlock(compound: Compound): Promise<void> {
+  compound.args.skip(8);
+  const state = readLockState(compound);
+  await compound.parts.locks.unlock(state.owner, readRange(compound.args, false));
+  compound.writeChanged(state);
+}
+
+export function freeState(compound: Compound): void {
+  const state = compound.stateOf(compound.readStateId());
+  if (state.kind === "open" || compound.parts.locks.rangesOf(state.owner).length > 0) throw refusal("LOCKS_HELD");
+  compound.parts.clients.forget(compound.client, state);
+}
+
+export function testStates(compound: Compound): void {
+  const statuses = Array.from({ length: compound.args.upTo(1024) }, () => {
+    try {
+      compound.stateOf(compound.readStateId());
+      return statusNumbers.OK;
+    } catch (reason) {
+      return statusNumbers[statusOf(reason)];
+    }
+  });
+  compound.reply.words(statuses);
+}

@@ -1,0 +1,24 @@
+/** The POSIX cases that the Linux client cannot pass over NFS 3 or 4.1, each with its reason. */
+
+const limits: readonly (readonly [cases: RegExp, reason: string, onlyVersion?: string])[] = [
+  [/^(acl|inode-flags)\/|xattr|capabilities-go/, "the protocols have no POSIX ACLs, extended attributes and file flags"],
+  [/fallocate|punch|zero-range|^seek\/(between|in-a-file-of-one|sees)|^signals\//, "fallocate and SEEK_HOLE need NFS 4.2"],
+  [/exchange|^rename\/(whiteout|noreplace.*nothing)/, "RENAME has no flags"],
+  [/tmpfile/, "no call creates a file without a name"],
+  [/^atime\//, "the server keeps access times, and the client reads from its cache"],
+  [/^capabilities\//, "AUTH_SYS carries ids, but no capabilities"],
+  [/removed-directory|directory-replaces-empty-one|open-directory-lives-on/, "the handle of a removed directory is stale"],
+  [/open-file-lives-on|cannot-be-linked-again/, "the client renames an open file to .nfsXXXX instead of removing it"],
+  [/^readdir\/permission-is-asked-at-open/, "no call opens a directory"],
+  [/^flock\/(and-fcntl|on-a-read-only)/, "the client sends flock as a lock of all bytes"],
+  [/^ofd\/(and-posix|getlk)/, "the client reports a pid for the lock of an open file", "3"],
+  [/before-1970/, "times have 32 bits without a sign", "3"],
+  [/^open\/trunc-clears-set-id/, "the client does not truncate an empty file"],
+  [/^direct\/append/, "the client rejects O_DIRECT with O_APPEND"],
+  [/chown-that-keeps-both-owners/, "the client sends nothing for this chown"],
+  [/^rmdir\/mount-point/, "the case needs a root file system that can be written"],
+];
+
+export function isLimitOfNfs(name: string, version: string): boolean {
+  return limits.some(([cases, , only = version]) => only === version && cases.test(name));
+}

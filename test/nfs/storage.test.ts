@@ -1,0 +1,114 @@
+/**
+ * What is special about shared directories and about stores on a disk. Needs root and loop devices.
+ */
+import { chownSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { freePort } from "@cfs/testkit";
+import { describe, expect, test } from "vitest";
+import { whySkipped } from "../settings.ts";
+import { RawClient, withMode, withSize } from "./raw-client.ts";
+import { patiently, Site } from "./site.ts";
+
+const mebibyte = "m".repeat(1 << 20);
+
+describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
+  test.each([
+    ["with", []],
+    ["without", ["setpriv", "--bounding-set=-dac_read_search"]],
+  ])("one command shares the files of a directory, %s handles of the kernel", async (_, before) => {
+    await using site = new Site();
+    const [path, port] = [site.directory("files"), await freePort()];
+    chownSync(path, 1000, 1000);
+    await site.must("mount", "-t", "tmpfs", "below", site.directory("files/below"));
+    for (const name of ["deep", "below", "leaving", "doomed"]) writeFileSync(join(site.directory(`files/${name}`), "file"), name);
+    const gateway = await site.start(["gateway", "nfs", path, "--listen", String(port)], port, before);
+    using first = await RawClient.connect(gateway);
+    const fileIn = async (name: string): Promise<string> => first.lookup(await first.mount(join(path, name)), "file");
+    const [deep, below, doomed, leaving] = [
+      await fileIn("deep"),
+      await fileIn("below"),
+      await fileIn("doomed"),
+      await first.mount(`${path}/leaving`),
+    ];
+    await first.write(await first.create(await first.mount(path), "new", 0o666), 0, "from the client");
+    expect(readFileSync(join(path, "new"), "utf8")).toBe("from the client");
+    expect(statSync(join(path, "new"))).toMatchObject({ uid: 1000, mode: 0o100_666 });
+    renameSync(join(path, "leaving"), join(site.base, "left"));
+    expect(await first.status("LOOKUP", leaving, "..")).toBe("STALE");
+    await gateway.crash();
+    renameSync(join(path, "deep"), join(site.directory("files/a/b"), "c"));
+    rmSync(join(path, "doomed/file"));
+    writeFileSync(join(path, "doomed/file"), "another file");
+    using second = await RawClient.connect(gateway);
+    expect([await second.read(deep), await second.read(below), await second.status("GETATTR", doomed)]).toEqual(["deep", "below", "STALE"]);
+    expect(readdirSync(path).sort()).toEqual(["a", "below", "doomed", "new"]);
+  });
+
+  test("a power cut loses nothing that was acknowledged as stable", async () => {
+    await using site = new Site();
+    const names = ["commit", "stable", "rename", "store"];
+    const onEach = (script: string): Promise<string> =>
+      site.must("bash", "-ec", `cd ${site.base}; for d in ${names.join(" ")}; do ${script}; done`);
+    await onEach("mkdir $d; truncate -s 200M $d.img; mkfs.ext4 -q $d.img; mount -o loop,commit=300 $d.img $d");
+    const shares = names.map((name) => ({ name, squash: "none", ...(name === "store" ? { metadata: name } : { directory: name }) }));
+    const gateway = await site.gateway({ stores: { store: { type: "disk", path: "store" } }, shares });
+    using first = await RawClient.connect(gateway);
+    for (const name of names) {
+      const top = await first.mount(name);
+      const file = await first.create(top, name === "rename" ? "draft" : "file");
+      await first.write(file, 0, mebibyte, name === "stable" ? 1 : 0);
+      if (name !== "stable") await first.commit(file);
+      if (name === "rename") await first.call("RENAME", top, "draft", top, "file");
+    }
+    await gateway.stop("SIGKILL");
+    // FS_IOC_SHUTDOWN, without a flush of the journal.
+    await onEach(
+      `python3 -c "import fcntl, os; fcntl.ioctl(os.open('$d', 0), 0x8004587d, bytes([2, 0, 0, 0]))"; umount $d; mount -o loop $d.img $d`,
+    );
+    using second = await RawClient.connect(await gateway.start());
+    for (const name of names)
+      expect((await second.read(await second.lookup(await second.mount(name), "file"))) === mebibyte, `${name}`).toBe(true);
+  });
+
+  test("a store frees space, reports damage, and does not hide files", async () => {
+    await using site = new Site();
+    const gateway = await site.gateway({ stores: { disk: { type: "disk", path: "store" } }, shares: [{ name: "a", metadata: "disk" }] });
+    const content = join(site.base, "store/cfs-content");
+    const folder = join(content, readdirSync(content)[0] ?? "");
+    const packs = (): string[] => readdirSync(folder).flatMap((name) => (name === "identity" ? [] : [join(folder, name)]));
+    const sizes = (): number[] => packs().map((path) => statSync(path).size);
+    using client = await RawClient.connect(gateway);
+    const top = await client.mount("a");
+    const file = await client.create(top, "file");
+    await client.write(file, 0, mebibyte, 2);
+    await client.read(file);
+    await client.call("SETATTR", file, ...withSize(70_000n), 0);
+    await expect.poll(sizes, patiently).toEqual([128 << 10]);
+    expect(await client.read(file)).toBe(mebibyte.slice(0, 70_000));
+    for (const path of packs()) writeFileSync(path, "x", { flag: "r+" });
+    expect(await client.status("READ", file, 0n, 1)).toBe("IO");
+    await client.call("REMOVE", top, "file");
+    await expect.poll(sizes, patiently).toEqual([]);
+    await expect(
+      site.gateway({ stores: { disk: { type: "disk", path: "." } }, shares: [{ name: "a", metadata: "disk" }] }),
+    ).rejects.toThrow("would not show them");
+  });
+
+  test("a full store answers NOSPC, and deleting helps", async () => {
+    await using site = new Site();
+    await site.must("mount", "-t", "tmpfs", "-o", "size=70M", "small", site.directory("small"));
+    const stores = { memory: { type: "memory", size: "6M" }, disk: { type: "disk", path: "small" } };
+    using client = await RawClient.connect(
+      await site.gateway({ stores, shares: Object.keys(stores).map((name) => ({ name, metadata: name })) }),
+    );
+    for (const name of Object.keys(stores)) {
+      const top = await client.mount(name);
+      const [large, other] = [await client.create(top, "large"), await client.create(top, "other")];
+      const write = (file: string, index: bigint): Promise<string> => client.status("WRITE", file, index << 20n, 1 << 20, 0, mebibyte);
+      for (let index = 0n; index < 7n; index++) expect(await write(large, index)).toBe(index < 5n ? "OK" : "NOSPC");
+      await client.call("REMOVE", top, "large");
+      await expect.poll(() => write(other, 0n), patiently).toBe("OK");
+      expect(await client.status("MKDIR", top, "again", ...withMode(0))).toBe("OK");
+    }
+  });
+});
