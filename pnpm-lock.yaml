@@ -29,6 +29,9 @@ importers:
       '@cfs/object-store':
         specifier: workspace:*
         version: link:packages/object-store
+      '@cfs/pool':
+        specifier: workspace:*
+        version: link:packages/pool
       '@cfs/replication':
         specifier: workspace:*
         version: link:packages/replication
@@ -98,6 +101,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/pool':
+        specifier: workspace:*
+        version: link:../pool
       '@cfs/rpc':
         specifier: workspace:*
         version: link:../rpc
@@ -197,6 +203,27 @@ importers:
       s3rver:
         specifier: 3.7.1
         version: 3.7.1(supports-color@5.5.0)
+
+  packages/pool:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/gateways':
+        specifier: workspace:*
+        version: link:../gateways
+      '@cfs/namespace':
+        specifier: workspace:*
+        version: link:../namespace
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
+      '@cfs/session':
+        specifier: workspace:*
+        version: link:../session
+      '@cfs/vfs':
+        specifier: workspace:*
+        version: link:../vfs
 
   packages/raft-ts:
     dependencies:

@@ -24,7 +24,8 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   gateways: ["core", "volumes", "vfs", "native"],
   server: ["core", "namespace", "replication", "membership", "session", "storage", "rpc", "native", "trust"],
   client: ["core", "volumes", "object-store", "namespace", "session", "storage", "rpc", "vfs", "gateways", "native", "trust"],
-  cli: ["core", "client", "server", "rpc", "trust"],
+  pool: ["core", "namespace", "session", "vfs", "gateways", "native"],
+  cli: ["core", "pool", "client", "server", "rpc", "trust"],
   testkit: [
     "core",
     "native",

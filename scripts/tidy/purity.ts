@@ -17,7 +17,7 @@ const realPorts = new Set(["packages/core/src/system.ts"]);
 const waitingScans = new Set(["kv-scan.ts", "state-scans.ts", "all-dirents.ts"].map((name) => `packages/namespace/src/${name}`));
 /** The key-value interface, and the recount of the whole state, which reads it page by page. */
 const waitingFolders: readonly string[] = ["packages/namespace/src/kv/", "packages/namespace/src/check/"];
-const rootPackages = new Set(["server", "client", "cli", "testkit", "native"]);
+const rootPackages = new Set(["server", "client", "pool", "cli", "testkit", "native"]);
 /** In the testkit, but a run there is a function of commit and seed. */
 const simulator = "packages/testkit/src/sim/";
 const bannedMembers: Readonly<Record<string, readonly string[]>> = {

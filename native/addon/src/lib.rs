@@ -1,12 +1,14 @@
 //! The thin binding between Node-API and the crates: no rule and no algorithm lives here.
 
-// Nothing in `clock`, `exit` and `memory` is called from Rust, so a test build would find them
-// unused.
+// Nothing in `clock`, `exit`, `files` and `memory` is called from Rust, so a test build would find
+// them unused.
 #[cfg(not(test))]
 mod clock;
 mod descriptor;
 #[cfg(not(test))]
 mod exit;
+#[cfg(not(test))]
+mod files;
 mod fuse;
 mod local;
 #[cfg(not(test))]

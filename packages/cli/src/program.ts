@@ -13,6 +13,7 @@ import { fsckCommand } from "./commands/fsck.ts";
 import { gatewayCommand } from "./commands/gateway.ts";
 import { mountHelperCommand } from "./commands/mount-helper.ts";
 import { mountCommand } from "./commands/mount.ts";
+import { poolCommand } from "./commands/pool.ts";
 import { serverCommand } from "./commands/server.ts";
 import { statusCommand } from "./commands/status.ts";
 import { umountCommand } from "./commands/umount.ts";
@@ -38,6 +39,7 @@ const commands: readonly CommandFactory[] = [
   statusCommand,
   adminCommand,
   volumeCommand,
+  poolCommand,
   fsckCommand,
   benchCommand,
   versionCommand,

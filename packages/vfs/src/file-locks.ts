@@ -12,6 +12,7 @@ import type { FileHandle } from "./handles.ts";
 import type { Remote } from "./remote.ts";
 import type { Awaitable, LockRange, VfsWait } from "./vfs.ts";
 
+export type LockService = Pick<Remote, "lock" | "unlock" | "testLock">;
 type LockOwner = Pick<FileLock, "kind" | "ino" | "owner">;
 
 interface Holder {
@@ -21,11 +22,11 @@ interface Holder {
 }
 
 export class FileLocks {
-  readonly #remote: Remote;
+  readonly #remote: LockService;
   /** Owners by inode; each with the handles that it set locks through. */
   readonly #owners: Map<InodeNumber, Holder[]> = new Map();
 
-  constructor(remote: Remote) {
+  constructor(remote: LockService) {
     this.#remote = remote;
   }
 

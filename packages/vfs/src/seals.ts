@@ -26,11 +26,11 @@ function refuse(inode: Inode): never {
 }
 
 export class Seals {
-  readonly #entries: Entries;
+  readonly #entries: Pick<Entries, "hasCachedWriter">;
   /** A kernel's page cache holds what was refused. */
   onRefusedPages: (ino: InodeNumber) => void = () => {};
 
-  constructor(entries: Entries) {
+  constructor(entries: Pick<Entries, "hasCachedWriter">) {
     this.#entries = entries;
   }
 

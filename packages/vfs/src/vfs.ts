@@ -101,6 +101,8 @@ export interface OpenFile {
   readonly mustSeeWrites?: boolean;
   /** Closing any descriptor of it must come here: it ends locks of the process (fcntl(2)). */
   readonly mustSeeClose?: boolean;
+  /** The kernel maps this registered file instead, and also reads it unless `direct` is set. */
+  readonly backingId?: number;
 }
 
 export interface DirectoryEntry {

@@ -18,6 +18,16 @@ unsafe extern "C" {
         data: *const *const c_uchar,
         coding: *const *mut c_uchar,
     );
+    fn ec_encode_data_update(
+        length: c_int,
+        columns: c_int,
+        rows: c_int,
+        column: c_int,
+        tables: *const c_uchar,
+        data: *const c_uchar,
+        coding: *const *mut c_uchar,
+    );
+    fn gf_inv(value: c_uchar) -> c_uchar;
     fn gf_mul(left: c_uchar, right: c_uchar) -> c_uchar;
 }
 
@@ -89,4 +99,20 @@ impl Tables {
             ec_encode_data(length as c_int, self.columns as c_int, self.rows as c_int, self.bytes.as_ptr(), data.as_ptr(), coding.as_ptr())
         };
     }
+}
+
+pub(crate) fn reciprocal(value: u8) -> u8 {
+    // SAFETY: a pure function of one byte.
+    unsafe { gf_inv(value) }
+}
+
+/// Adds `weight` times `input` to `sum`. Both have the same length.
+pub fn add_weighted(sum: &mut [u8], weight: u8, input: &[u8]) {
+    assert!(sum.len() == input.len() && sum.len() <= RUN_BYTES, "both have one length, which fits an int");
+    if weight == 0 || input.is_empty() {
+        return;
+    }
+    let tables = Tables::new(&[weight], 1, 1);
+    // SAFETY: one readable and one writable range of this length, and the table of one coefficient.
+    unsafe { ec_encode_data_update(input.len() as c_int, 1, 1, 0, tables.bytes.as_ptr(), input.as_ptr(), &sum.as_mut_ptr()) };
 }

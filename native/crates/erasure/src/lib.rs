@@ -3,11 +3,13 @@
 //! `unsafe` lives in isal.rs alone; the code above it checks every length before it gets there.
 
 mod code;
+mod columns;
 #[allow(unsafe_code)]
 mod isal;
 
 pub use code::{Code, DATA_COUNT_MAX, PARITY_COUNT_MAX};
-pub use isal::crc32c;
+pub use columns::{parity_weights, recovery_weights};
+pub use isal::{add_weighted, crc32c};
 
 use std::fmt;
 

@@ -2,7 +2,7 @@
  * `cfs umount`: takes a mount away, and waits until everything that was written there is on the
  * server.
  */
-import { shownText } from "@cfs/core";
+import { mountAt, shownText } from "@cfs/core";
 import { unmountCfs } from "@cfs/client";
 import { resolve } from "node:path";
 import { type Command, Option } from "commander";
@@ -16,6 +16,10 @@ interface UmountFlags {
 }
 
 export async function runUmount(mountpoint: string, flags: UmountFlags, ui: Ui): Promise<void> {
+  if (mountAt(resolve(mountpoint))?.type === "fuse.cfs-pool") {
+    const { withPool } = await import("../pool-actions.ts");
+    return withPool({}, ui, { exitCode: 0 }, (actions) => actions.unmount(mountpoint));
+  }
   await unmountCfs(mountpoint, {
     lazy: flags.lazy ?? false,
     timeoutMs: flags.timeout,

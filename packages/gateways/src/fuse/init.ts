@@ -36,6 +36,8 @@ export interface InitWish {
   readonly squashesRoot: boolean;
   /** Cached pages go only when told to (Vfs.onInvalidate), not whenever mtime looks new. */
   readonly explicitInvalidation: boolean;
+  /** The Vfs may name a backing file when it opens one (Linux 6.9). */
+  readonly passthrough?: boolean;
 }
 
 export interface Negotiated {
@@ -104,6 +106,7 @@ function wishedFlags(wish: InitWish): InitFlagName[] {
   if (wish.posixAcl) flags.push("posixAcl");
   flags.push("dontMask");
   if (wish.defaultPermissions && !wish.squashesRoot) flags.push("allowIdmap");
+  if (wish.passthrough === true) flags.push("passthrough");
   if (wish.cacheSymlinks) flags.push("cacheSymlinks");
   flags.push(wish.explicitInvalidation ? "explicitInvalidateData" : "autoInvalidateData");
   return flags;
@@ -128,4 +131,5 @@ export function encodeInit(words: Uint32Array, at: number, negotiated: Negotiate
   words[at + 6] = 1;
   words[at + 7] = negotiated.maxWriteBytes / pageBytes;
   words[at + 8] = upper >>> 0;
+  words[at + 9] = negotiated.flags.includes("passthrough") ? 1 : 0;
 }

@@ -25,6 +25,8 @@ export interface MountOptions extends Omit<FuseMountOptions, "readOnly" | "defau
 export interface FuseMount {
   readonly mountpoint: string;
   readonly session: FuseSession;
+  /** The open /dev/fuse. The session owns it. */
+  readonly deviceFd: number;
   /** BUSY while files are open, unless lazy. Resolves when the session has ended too (not when lazy). */
   unmount(options?: FuseUnmountOptions): Promise<void>;
 }
@@ -51,6 +53,7 @@ export async function mountFuse(parts: MountParts, options: MountOptions): Promi
   return {
     mountpoint,
     session: mounted,
+    deviceFd: fd,
     async unmount(how: FuseUnmountOptions = {}): Promise<void> {
       await fuseUnmount(mountpoint, { ...methodOf(options), ...how });
       if (how.lazy !== true) await mounted.ended;

@@ -37,6 +37,8 @@ export interface SessionOptions {
   readonly cacheSymlinks?: boolean;
   /** Pages go only when Vfs.onInvalidate says so, not when mtime changed. Default true. */
   readonly explicitInvalidation?: boolean;
+  /** The Vfs may name backing files. This excludes `writebackCache`. Default false. */
+  readonly passthrough?: boolean;
   /** Changes are refused with EROFS before they reach the Vfs. Default false. */
   readonly readOnly?: boolean;
   /** Changes that are answered only when they are durable. Default "none". */
@@ -99,6 +101,7 @@ export function completeOptions(options: SessionOptions, layout: DeviceLayout): 
     posixAcl: options.posixAcl ?? true,
     cacheSymlinks: options.cacheSymlinks ?? true,
     explicitInvalidation: options.explicitInvalidation ?? true,
+    passthrough: options.passthrough ?? false,
     readOnly: options.readOnly ?? false,
     awaited: options.awaited ?? "none",
     defaultPermissions: options.defaultPermissions ?? true,

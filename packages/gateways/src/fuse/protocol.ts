@@ -106,6 +106,7 @@ export const initFlag = {
   initExtended: 30,
   hasExpireOnly: 35,
   directIoAllowMmap: 36,
+  passthrough: 37,
   hasResend: 39,
   allowIdmap: 40,
   requestTimeout: 42,
@@ -136,6 +137,7 @@ export const openReply = {
   cacheDirectory: 0x8,
   noFlush: 0x20,
   parallelDirectWrites: 0x40,
+  passthrough: 0x80,
 } as const;
 
 /** fuse_open_in.open_flags and fuse_create_in.open_flags */

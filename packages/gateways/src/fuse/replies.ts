@@ -162,7 +162,7 @@ export class Replies {
     assert(Number.isSafeInteger(file.handle) && file.handle > 0, "a handle is 1 to 2^53-1");
     this.u64(at, file.handle);
     this.words[at + 2] = flags;
-    this.words[at + 3] = 0;
+    this.words[at + 3] = file.backingId ?? 0;
   }
 
   /** Sends the parts of `result` and releases it after the flush. `lengthMax` is what the kernel asked for. */

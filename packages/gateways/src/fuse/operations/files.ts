@@ -22,6 +22,7 @@ type Created = { entry: Entry; file: OpenFile };
 
 function replyFlags(context: Context, file: OpenFile, flags: number): number {
   let result = file.keepCache ? openReply.keepCache : 0;
+  if (file.backingId !== undefined) result = openReply.passthrough;
   // The Vfs orders writes itself, so the kernel need not.
   if (file.direct || file.mustSeeWrites === true) result |= openReply.directIo | openReply.parallelDirectWrites;
   // What was never written has nothing to report at close(2): one round trip less.

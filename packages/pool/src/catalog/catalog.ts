@@ -1,0 +1,98 @@
+/** The catalog: everything that the content files hold, and which parts of it have changed. */
+import { inodeNumber, type InodeNumber } from "@cfs/core";
+import { refusal } from "../refusal.ts";
+import { Body } from "./body.ts";
+import { Stripes } from "./stripes.ts";
+import { type Item, Tree } from "./tree.ts";
+
+/** A Map that also deletes entries holds 2^23 of them. */
+export const itemsMax = 8_000_000;
+
+export interface DriveRecord {
+  readonly name: string;
+  readonly role: "data" | "parity";
+  /** The column of a data drive, or the level of a parity file. */
+  readonly index: number;
+  /** Random. The label of the drive has it too. */
+  id: string;
+  /** The last commit before the drive went offline. Null while it takes part. */
+  leftSeq: number | null;
+  /** The names on the drive may differ from the tree. */
+  mustCheckNames: boolean;
+  isDraining: boolean;
+  /** A parity file has wrong blocks, or may have some, until a scrub has repaired them. */
+  isDamaged: boolean;
+  /** It was on another file system than "/". If that changes, its disk is not mounted. */
+  hasOwnDisk: boolean;
+  /** The directory of the working drive that this one replaces, until all files are copied. */
+  formerRoot: string | null;
+}
+
+export interface Header {
+  readonly blockBytes: number;
+  /** True from a start until a clean stop. */
+  isInUse: boolean;
+  drives: DriveRecord[];
+  /** Seconds since 1970. */
+  scrubbedSec: number | null;
+}
+
+export class Catalog {
+  readonly poolId: string;
+  header: Header;
+  /** The number of the last commit. */
+  seq = 0;
+  nextInode = 2;
+  nextBody = 1;
+  readonly tree: Tree = new Tree();
+  readonly bodies: Map<number, Body> = new Map();
+  readonly stripes: Stripes = new Stripes(this.bodies);
+  readonly changedBodies: Set<Body> = new Set();
+  /** Bodies without an inode. They stay on their drives until no parity depends on them. */
+  readonly dead: Set<Body> = new Set();
+  /** Bodies of which a block had a wrong checksum or could not be read. */
+  readonly damaged: Set<Body> = new Set();
+  /** Only their access time has changed, which wakes no drive. */
+  readonly accessed: Set<Item> = new Set();
+
+  constructor(poolId: string, blockBytes: number) {
+    this.poolId = poolId;
+    this.header = { blockBytes, isInUse: false, drives: [], scrubbedSec: null };
+  }
+
+  newInodeNumber(): InodeNumber {
+    if (Math.max(this.tree.items.size, this.bodies.size) >= itemsMax)
+      throw refusal("NO_SPACE", "the pool has 8 million files", "make a second pool");
+    return inodeNumber(this.nextInode++, 0);
+  }
+
+  newBody(column: number): Body {
+    const body = new Body(this.nextBody++, column);
+    this.bodies.set(body.id, body);
+    this.changedBodies.add(body);
+    return body;
+  }
+
+  removeBody(body: Body): void {
+    this.bodies.delete(body.id);
+    this.dead.delete(body);
+    this.changedBodies.add(body);
+  }
+
+  setAbsent(body: Body, isAbsent: boolean): void {
+    body.isAbsent = isAbsent;
+    body.restoredBlocks = 0;
+    this.changedBodies.add(body);
+  }
+
+  setDamaged(body: Body, isDamaged: boolean): void {
+    if (isDamaged) this.damaged.add(body);
+    else this.damaged.delete(body);
+    this.changedBodies.add(body);
+  }
+
+  /** The bodies of inodes on one drive. */
+  bodiesOn(column: number): Body[] {
+    return [...this.bodies.values()].filter((body) => body.column === column && body.ino !== 0);
+  }
+}

@@ -1,0 +1,167 @@
+/**
+ * All names and attributes of a pool, in memory. The state machine of the namespace changes them,
+ * so a pool has the same rules as a cluster. It answers also when drives sleep or are missing.
+ */
+import { type InodeNumber, type Name, rootInode, shownInode } from "@cfs/core";
+import type { Dirent, FileKind, Inode, State } from "@cfs/namespace";
+import { quickError } from "@cfs/vfs/rules";
+import { childPath, shownPath } from "../paths.ts";
+import type { Body } from "./body.ts";
+
+export interface Link {
+  readonly parent: InodeNumber;
+  readonly name: Name;
+}
+
+const none: readonly never[] = [];
+
+export class Item {
+  readonly inode: Inode;
+  links: readonly Link[] = none;
+  xattrs: Map<string, Uint8Array> | null = null;
+  /** Null for a directory. */
+  body: Body | null = null;
+  readonly children: Map<Name, Item> | null;
+  /** The drives that have this directory. */
+  columns: readonly number[] = none;
+  /** Lookups of the kernel, open handles, and jobs. */
+  references = 0;
+  /**
+   * Added to the inode number for the kernel (files/passthrough.ts). Null if it never had an alias.
+   */
+  alias: number | null = null;
+
+  constructor(inode: Inode) {
+    this.inode = inode;
+    this.children = inode.kind === "directory" ? new Map() : null;
+  }
+}
+
+/** An inode without links whose other fields are zero. */
+export function blankInode(ino: InodeNumber, kind: FileKind, rdev = 0, target: Uint8Array | null = null): Inode {
+  return {
+    ino,
+    generation: 1,
+    kind,
+    mode: 0,
+    flags: 0,
+    uid: 0,
+    gid: 0,
+    nlink: 0,
+    rdev,
+    sizeBytes: 0,
+    allocatedBytes: 0,
+    isAllocatedStale: false,
+    atimeSec: 0,
+    atimeNsec: 0,
+    mtimeSec: 0,
+    mtimeNsec: 0,
+    ctimeSec: 0,
+    ctimeNsec: 0,
+    birthSec: 0,
+    birthNsec: 0,
+    parent: 0,
+    entryCount: 0,
+    target,
+    inlineBytes: 0,
+    inline: null,
+    hasExtents: false,
+    xattrNames: none,
+  };
+}
+
+export class Tree implements State {
+  /** By the number that programs see. */
+  readonly items: Map<number, Item> = new Map();
+  readonly changed: Set<Item> = new Set();
+  readonly content = null;
+
+  get root(): Item {
+    return this.item(rootInode);
+  }
+
+  find(ino: number): Item | undefined {
+    return this.items.get(shownInode(ino as InodeNumber));
+  }
+
+  item(ino: number): Item {
+    const item = this.find(ino);
+    if (item === undefined) throw quickError("STALE_HANDLE", `inode ${ino} is gone`);
+    return item;
+  }
+
+  /** Paths have no slash at their begin. That of the root is empty. */
+  at(path: string): Item | undefined {
+    return path === "" ? this.root : path.split("/").reduce<Item | undefined>((item, name) => item?.children?.get(name as Name), this.root);
+  }
+
+  pathOf(link: Link | undefined): string {
+    let path = link?.name ?? "";
+    for (let up = link && this.item(link.parent).links[0]; up !== undefined; up = this.item(up.parent).links[0])
+      path = childPath(up.name, path);
+    return path;
+  }
+
+  /** For messages. */
+  nameOf(body: Body): string {
+    const link = this.find(body.ino)?.links[0];
+    return link === undefined ? "(a deleted file)" : shownPath(`/${this.pathOf(link)}`);
+  }
+
+  inode(ino: InodeNumber): Inode | null {
+    return this.find(ino)?.inode ?? null;
+  }
+
+  parentOf(directory: InodeNumber): InodeNumber | 0 {
+    return this.inode(directory)?.parent ?? 0;
+  }
+
+  inline(): null {
+    return null;
+  }
+
+  contentOf(): null {
+    return null;
+  }
+
+  addInode(inode: Inode): Item {
+    const item = new Item(inode);
+    this.items.set(shownInode(inode.ino), item);
+    this.changed.add(item);
+    return item;
+  }
+
+  changeInode(inode: Inode): void {
+    this.changed.add(this.item(inode.ino));
+  }
+
+  removeInode(inode: Inode): void {
+    this.items.delete(shownInode(inode.ino));
+  }
+
+  dirent(parent: InodeNumber, name: Name): Dirent | null {
+    return this.item(parent).children?.get(name)?.inode ?? null;
+  }
+
+  setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
+    const children = this.item(parent).children as Map<Name, Item>;
+    const old = children.get(name);
+    if (old !== undefined) old.links = old.links.filter((link) => link.parent !== parent || link.name !== name);
+    if (dirent === null) return void children.delete(name);
+    const item = this.item(dirent.ino);
+    item.links = item.links.concat({ parent, name });
+    children.set(name, item);
+  }
+
+  xattr(ino: InodeNumber, name: string): Uint8Array | null {
+    return this.item(ino).xattrs?.get(name) ?? null;
+  }
+
+  setXattr(ino: InodeNumber, name: string, value: Uint8Array | null): void {
+    if (value === null) this.item(ino).xattrs?.delete(name);
+    else (this.item(ino).xattrs ??= new Map()).set(name, value);
+  }
+
+  /** An inode without links is not saved, so a pool needs no list of them. */
+  setOrphan(): void {}
+}

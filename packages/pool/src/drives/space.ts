@@ -1,0 +1,153 @@
+/**
+ * How much a drive can take, and which drive gets a new file.
+ *
+ * Invariant: the pool accepts data only if the data drive and all parity drives have space for it.
+ * The intent logs and some spare slots are allocated ahead, so a full pool can still delete.
+ */
+import { FileBatch } from "@cfs/native/files";
+import type { FileSystemStatistics } from "@cfs/vfs";
+import { type Catalog, itemsMax } from "../catalog/catalog.ts";
+import type { Item } from "../catalog/tree.ts";
+import type { Config } from "../config.ts";
+import type { Drive } from "./drive.ts";
+import type { Drives } from "./drives.ts";
+import { labelBytes } from "./label.ts";
+
+const commitBytesMax = 32 << 20;
+/**
+ * A commit takes slots for written blocks, for the stripes that they leave, for gaps and for
+ * deletes.
+ */
+const spareCommits = 5;
+
+/** For directories and content files. */
+function usableBytes({ freeBytes, totalBytes }: Drive): number {
+  return Math.max(0, freeBytes - Math.min(totalBytes / 50 + (2 << 20), 4 * 2 ** 30));
+}
+
+export class Space {
+  readonly #catalog: Catalog;
+  readonly #drives: Drives;
+  readonly #config: Config;
+  #turn = 0;
+  #stripesMax = 0;
+  /** How much one commit writes, give or take one request. */
+  commitBytes: number = commitBytesMax;
+
+  constructor(catalog: Catalog, drives: Drives, config: Config) {
+    this.#catalog = catalog;
+    this.#drives = drives;
+    this.#config = config;
+  }
+
+  get commitBlocks(): number {
+    return Math.ceil(this.commitBytes / this.#config.blockBytes);
+  }
+
+  async measure(drives?: readonly Drive[]): Promise<void> {
+    await this.#drives.measure(drives);
+    const { blockBytes } = this.#config;
+    const smallest = Math.min(commitBytesMax, ...this.#drives.online.map(({ totalBytes }) => Math.floor(totalBytes / 128)));
+    this.commitBytes = Math.max(smallest, 1 << 20, 2 * blockBytes);
+    const sizes = this.#drives.parity.filter(({ isOnline }) => isOnline).map((drive) => drive.fileBytes + usableBytes(drive));
+    this.#stripesMax = Math.floor(Math.min(...sizes) / blockBytes) - spareCommits * this.commitBlocks;
+  }
+
+  /**
+   * If this fails the drive is full or cannot allocate ahead. Then the writes themselves decide.
+   */
+  async allocateSpareSlots(): Promise<void> {
+    const wantedBytes = labelBytes + (this.#catalog.stripes.records.count + spareCommits * this.commitBlocks) * this.#config.blockBytes;
+    const batch = new FileBatch();
+    for (const { isOnline, root, fileBytes } of this.#drives.parity)
+      if (isOnline && fileBytes < wantedBytes) batch.extend(root, fileBytes, wantedBytes - fileBytes);
+    await batch.run();
+  }
+
+  /** Short blocks may fill only half of their stripes, so pending bytes count twice. */
+  parityBytesFor(drive: Drive): number {
+    const { stripes } = this.#catalog;
+    if (stripes.records.count > this.#stripesMax + this.commitBlocks) return 0;
+    return (this.#stripesMax - stripes.column(drive.record.index).stripeCount) * this.#config.blockBytes - 2 * drive.pendingBytes;
+  }
+
+  availableOn(drive: Drive): number {
+    return drive.isOnline ? Math.max(0, Math.min(usableBytes(drive) - drive.pendingBytes, this.parityBytesFor(drive))) : 0;
+  }
+
+  /** Without a directory it is the drive with the most space, for a file that has to move. */
+  choose(sizeBytes: number, directory: Item | null): Drive | undefined {
+    const fitting = this.#drives.data.filter(
+      (drive) => !drive.record.isDraining && this.availableOn(drive) > sizeBytes && drive.freeInodes > 16 + drive.pendingBytes / 4096,
+    );
+    // A new file on a nearly full drive would have to move soon.
+    const roomy = fitting.filter((drive) => this.availableOn(drive) > 2 * this.commitBytes);
+    if (directory === null || roomy.length === 0) return this.#best(fitting, 1);
+    switch (this.#config.placement) {
+      case "mostfree":
+        return this.#best(roomy, 1);
+      case "lfs":
+        return this.#best(roomy, -1);
+      case "roundrobin":
+        return roomy[this.#turn++ % roomy.length];
+      case "pfrd": {
+        let rest = Math.random() * roomy.reduce((sum, drive) => sum + this.availableOn(drive), 0);
+        return roomy.find((drive) => (rest -= this.availableOn(drive)) < 0) ?? roomy[0];
+      }
+      case "epmfs":
+        return this.#best(this.#withPath(roomy, directory), 1);
+    }
+  }
+
+  /** A new directory goes to a drive that has its parent. */
+  chooseForDirectory(parent: Item): Drive | undefined {
+    return this.#best(
+      this.#withPath(
+        this.#drives.data.filter((drive) => drive.isOnline && !drive.record.isDraining),
+        parent,
+      ),
+      1,
+    );
+  }
+
+  /** Drives on one file system count once. */
+  statistics(): FileSystemStatistics {
+    const drives = [...new Map(this.#drives.data.filter(({ isOnline }) => isOnline).map((drive) => [drive.device, drive])).values()];
+    const sum = (of: (drive: Drive) => number): number => Math.floor(drives.reduce((total, drive) => total + of(drive), 0));
+    const filesFree = Math.min(
+      itemsMax - this.#catalog.tree.items.size,
+      sum((drive) => drive.freeInodes),
+    );
+    return {
+      blockSizeBytes: 4096,
+      blocks: sum((drive) => drive.totalBytes / 4096),
+      blocksFree: sum((drive) => Math.max(0, drive.freeBytes - drive.pendingBytes) / 4096),
+      blocksAvailable: sum((drive) => this.availableOn(drive) / 4096),
+      files: this.#catalog.tree.items.size + filesFree,
+      filesFree,
+      nameBytesMax: 255,
+    };
+  }
+
+  #withPath(drives: readonly Drive[], directory: Item): readonly Drive[] {
+    for (let at = directory; at.links.length > 0; at = this.#catalog.tree.item(at.inode.parent)) {
+      const found = drives.filter(({ record }) => at.columns.includes(record.index));
+      if (found.length > 0) return found;
+    }
+    return drives;
+  }
+
+  /**
+   * Drives on one file system have the same free space. Of those, the emptier one counts as freer.
+   */
+  #best(drives: readonly Drive[], sign: 1 | -1): Drive | undefined {
+    const used = ({ record, pendingBytes }: Drive): number =>
+      this.#catalog.stripes.column(record.index).stripeCount * this.#config.blockBytes + pendingBytes;
+    const lead = (one: Drive, other: Drive): number =>
+      one.device === other.device ? used(other) - used(one) : this.availableOn(one) - this.availableOn(other);
+    return drives.reduce<Drive | undefined>(
+      (best, drive) => (best === undefined || sign * lead(drive, best) > 0 ? drive : best),
+      undefined,
+    );
+  }
+}

@@ -1,0 +1,101 @@
+/**
+ * Reads blocks of files: from memory, from the drive with a check of the checksum, or from parity.
+ */
+import { FileBatch } from "@cfs/native/files";
+import type { ReadResult } from "@cfs/vfs";
+import type { Body } from "../catalog/body.ts";
+import type { Stripe } from "../catalog/stripe-format.ts";
+import type { Item } from "../catalog/tree.ts";
+import type { Commits } from "../parity/commits.ts";
+import { refusal } from "../refusal.ts";
+import type { Store } from "../store.ts";
+
+const verifiedMax = 65_536;
+
+export class BlockReader {
+  readonly #store: Store;
+  readonly #commits: Commits;
+  /** Blocks of open files that were verified as a whole. Small reads do not repeat that. */
+  readonly #verified = new Map<Item, Set<number>>();
+
+  constructor(store: Store, commits: Commits) {
+    this.#store = store;
+    this.#commits = commits;
+  }
+
+  closed(item: Item): void {
+    this.#verified.delete(item);
+  }
+
+  /** The length of a block without the hole at its end. */
+  lengthOf(body: Body, block: number): number {
+    return (body.inMemory(block) ?? this.#store.catalog.stripes.pieceOf(body, block))?.lengthBytes ?? 0;
+  }
+
+  async read(item: Item, offsetBytes: number, wantedBytes: number): Promise<ReadResult> {
+    const { buffers, config } = this.#store;
+    const lengthBytes = Math.max(0, Math.min(wantedBytes, item.inode.sizeBytes - offsetBytes));
+    const bytes = buffers.take(lengthBytes);
+    const reads: Promise<void>[] = [];
+    for (let done = 0; done < lengthBytes;) {
+      const begin = (offsetBytes + done) % config.blockBytes;
+      const part = bytes.subarray(done, Math.min(lengthBytes, done + config.blockBytes - begin));
+      reads.push(this.#readPart(item, Math.floor((offsetBytes + done) / config.blockBytes), begin, part));
+      done += part.length;
+    }
+    await Promise.all(reads);
+    return { lengthBytes, parts: [bytes.subarray(0, lengthBytes)], release: () => buffers.give(bytes) };
+  }
+
+  /** Reads a whole block into a buffer of the block size. Returns its length. */
+  async load(item: Item, block: number, into: Uint8Array): Promise<number> {
+    const lengthBytes =
+      (await this.#attempt(item, block, into, false)) ?? (await this.#commits.exclusive(() => this.#attempt(item, block, into, true)));
+    if (lengthBytes !== null) return lengthBytes;
+    const file = this.#store.catalog.tree.nameOf(item.body as Body);
+    throw refusal("IO", `${file} cannot be recovered, because too many drives are missing or damaged`, "restore it from a backup");
+  }
+
+  /** A failure beside a commit means nothing, because the commit may have replaced the block. */
+  async #attempt(item: Item, block: number, into: Uint8Array, isExclusive: boolean): Promise<number | null> {
+    const { catalog, recovery, drives } = this.#store;
+    const body = item.body as Body;
+    const dirty = body.inMemory(block);
+    if (dirty !== undefined) {
+      into.set(dirty.bytes.subarray(0, dirty.lengthBytes));
+      return dirty.lengthBytes;
+    }
+    const piece = catalog.stripes.pieceOf(body, block);
+    if (piece === undefined) return 0;
+    const stripe = catalog.stripes.get(body.stripes.get(block)) as Stripe;
+    if (isExclusive) return (await recovery.fetchAndReport(stripe, piece, into)) ? piece.lengthBytes : null;
+    const isSound = drives.have(body) && !catalog.damaged.has(body);
+    return (await (isSound ? recovery.read(piece, into) : recovery.fetch(stripe, piece, into))) ? piece.lengthBytes : null;
+  }
+
+  async #readPart(item: Item, block: number, begin: number, part: Uint8Array): Promise<void> {
+    const { buffers, config, catalog, drives } = this.#store;
+    const body = item.body as Body;
+    const dirty = body.inMemory(block);
+    if (dirty !== undefined) return fill(part, dirty.bytes.subarray(begin, dirty.lengthBytes));
+    if (part.length === config.blockBytes) return void part.fill(0, await this.load(item, block, part));
+    const verified = this.#verified.get(item) ?? new Set();
+    if (verified.has(block) && drives.have(body) && !catalog.damaged.has(body)) {
+      const batch = new FileBatch();
+      batch.read(drives.of(body).pathOf(body), block * config.blockBytes + begin, part);
+      if ((await batch.run())[0] === part.length) return;
+    }
+    this.#verified.set(item, verified);
+    const whole = buffers.take(config.blockBytes);
+    const lengthBytes = await this.load(item, block, whole);
+    fill(part, whole.subarray(begin, lengthBytes));
+    buffers.give(whole);
+    if (verified.size >= verifiedMax) verified.clear();
+    if (lengthBytes === config.blockBytes) verified.add(block);
+  }
+}
+
+function fill(part: Uint8Array, source: Uint8Array): void {
+  part.set(source.subarray(0, part.length));
+  part.fill(0, source.length);
+}

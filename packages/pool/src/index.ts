@@ -1,0 +1,14 @@
+/**
+ * A pool: whole files on ordinary drives of one machine, with live parity. This is what commands
+ * use.
+ */
+export { readConfig } from "./config.ts";
+export type { Config } from "./config.ts";
+export { ask, defaultLogPath, startWorker } from "./control/client.ts";
+export { createPool, drivePath } from "./control/create.ts";
+export type { Answer, Report } from "./control/messages.ts";
+export { listPoolMounts, mountPool, unmountPool } from "./control/mounts.ts";
+export type { JobResult } from "./jobs/job.ts";
+export type { JobRequest } from "./jobs/jobs.ts";
+export { fromSystem } from "./refusal.ts";
+export type { PoolStatus } from "./status.ts";

@@ -1,0 +1,124 @@
+/** Runs one job at a time, watches the drives, and starts repairs that need no decision. */
+import { CfsError, Periodic } from "@cfs/core";
+import { checkApart } from "../config.ts";
+import type { Pool } from "../pool.ts";
+import { fromSystem, refusal } from "../refusal.ts";
+import { drain } from "./drain.ts";
+import { importFiles } from "./import.ts";
+import { Job, type JobProgress, type JobResult } from "./job.ts";
+import { add, connect, heal } from "./rebuild.ts";
+import { scrub } from "./scrub.ts";
+
+export type JobRequest =
+  | { readonly command: "scrub"; readonly repair: boolean }
+  | { readonly command: "import" }
+  | { readonly command: "rebuild" | "drain"; readonly drive: string }
+  | { readonly command: "add" | "replace"; readonly drive: string; readonly path: string };
+
+interface Running {
+  readonly job: Job;
+  /** A job of a higher rank stops it. */
+  readonly rank: number;
+  readonly ended: Promise<unknown>;
+}
+
+const rank = { healing: 0, scrub: 1, other: 2 } as const;
+
+async function work(pool: Pool, request: JobRequest, job: Job): Promise<void> {
+  if (request.command === "scrub") return scrub(pool, request.repair, job);
+  if (request.command === "import") return importFiles(pool, job);
+  const { mountpoint } = pool.config;
+  if ("path" in request && mountpoint !== null) checkApart({ ...pool.config, content: [request.path] }, mountpoint);
+  if (request.command === "add") return add(pool, request.drive, request.path, job);
+  const drive = pool.drives.named(request.drive);
+  if (request.command === "drain") return drain(pool, drive, job);
+  await pool.commits.commit();
+  const { role, index } = drive.record;
+  const isBehind =
+    role === "data" ? pool.catalog.bodiesOn(index).some(({ isAbsent }) => isAbsent) : pool.catalog.stripes.staleCount(index) > 0;
+  // If the pool knows of no loss, only a scrub can find what the operator has seen.
+  const seemsComplete = request.command === "rebuild" && drive.isOnline && !isBehind;
+  await connect(pool, drive, "path" in request ? request.path : null);
+  await (seemsComplete || drive.record.isDamaged ? scrub(pool, true, job) : heal(pool, job));
+}
+
+export class Jobs {
+  readonly #pool: Pool;
+  readonly #watch: Periodic;
+  #running: Running | null = null;
+  #healedMs = 0;
+  #isClosed = false;
+
+  constructor(pool: Pool) {
+    this.#pool = pool;
+    this.#watch = new Periodic(pool, { intervalMs: 1000, failure: "the drives cannot be checked" }, () => this.#check());
+  }
+
+  get progress(): JobProgress | null {
+    return this.#running?.job.progress ?? null;
+  }
+
+  watch(): void {
+    this.#watch.start(0);
+  }
+
+  /** `onStart` gets the job before it begins. */
+  async run(request: JobRequest, onStart: (job: Job) => void): Promise<JobResult> {
+    const job = new Job("drive" in request ? `${request.command} ${request.drive}` : request.command, this.#pool.logger);
+    const own = request.command === "scrub" ? rank.scrub : rank.other;
+    while (this.#running !== null) {
+      if (this.#running.rank >= own)
+        throw refusal("BUSY", `the pool is busy with: ${this.#running.job.label}`, "wait for it; see: cfs pool status");
+      this.#running.job.stop(`${job.label} goes first`);
+      await this.#running.ended;
+    }
+    onStart(job);
+    try {
+      await this.#start(job, own, () => work(this.#pool, request, job));
+    } finally {
+      this.#pool.commits.needsHealing = true;
+    }
+    const { findings: _, ...counts } = job.result;
+    this.#pool.logger.info("a job has ended", { job: job.label, ...counts });
+    return job.result;
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    await this.#watch.close();
+    this.#running?.job.stop("the pool stops");
+    await this.#running?.ended;
+  }
+
+  #start(job: Job, own: number, run: () => Promise<void>): Promise<void> {
+    if (this.#isClosed) return Promise.reject(refusal("AGAIN", "the pool stops", "try again in a moment"));
+    const done = run().finally(() => (this.#running = null));
+    const ended = done.catch((reason: unknown) => {
+      const { code, text } = CfsError.from(fromSystem(reason));
+      if (code !== "INTERRUPTED") this.#pool.logger.error("a job has failed", { job: job.label, reason: text });
+    });
+    this.#running = { job, rank: own, ended };
+    return done;
+  }
+
+  async #check(): Promise<void> {
+    const { commits, drives, space, content, clock, config, logger } = this.#pool;
+    await commits.exclusive(async () => {
+      await drives.checkLabels();
+      await space.measure();
+    });
+    if (commits.failure !== null) return;
+    if (content.hasChanges) commits.changed(0);
+    const isDue = commits.needsHealing || clock.monotonicMs() - this.#healedMs > config.retrySeconds * 1000;
+    if (!isDue || this.#running !== null) return;
+    content.retry();
+    commits.needsHealing = false;
+    const job = new Job("repair", logger);
+    // What fails again is tried after the interval, and not at once. The log has the reason.
+    const ended = (): void => {
+      this.#healedMs = clock.monotonicMs();
+      if (job.result.problems > 0) commits.needsHealing = false;
+    };
+    this.#start(job, rank.healing, () => heal(this.#pool, job)).then(ended, ended);
+  }
+}

@@ -1,0 +1,181 @@
+/**
+ * Collects changes and commits them, one commit at a time: after a short delay, when much has been
+ * written, and when somebody waits.
+ *
+ * Invariant: writers wait while the next commit is full. So the parity is never more than two
+ * commits behind. After a commit has failed no other one runs, and the next start rolls it back.
+ */
+import { CfsError, Serial } from "@cfs/core";
+import type { Body } from "../catalog/body.ts";
+import { refusal } from "../refusal.ts";
+import type { Store } from "../store.ts";
+import { Commit, mayRemove } from "./commit.ts";
+
+const delayMs = 200;
+const deadMax = 8192;
+
+export class Commits {
+  readonly #store: Store;
+  readonly #isForced: boolean;
+  readonly #serial = new Serial();
+  readonly #written = new Set<Body>();
+  readonly #reencoded = new Set<number>();
+  #next: Promise<void> | null = null;
+  #begun = Promise.withResolvers<void>();
+  #cancelTimer: (() => void) | null = null;
+  #waiting = { bytes: 0, sinceMs: Number.POSITIVE_INFINITY };
+  #running = { ...this.#waiting };
+  #isClosed = false;
+  failure: CfsError | null = null;
+  /** The longest time that a change has waited for its parity. */
+  lagMsMax = 0;
+  /** Set when a drive that is online has missed something. The healer resets it. */
+  needsHealing = true;
+
+  constructor(store: Store, isForced: boolean) {
+    this.#store = store;
+    this.#isForced = isForced;
+  }
+
+  get lag(): { readonly bytes: number; readonly ms: number } {
+    const sinceMs = Math.min(this.#waiting.sinceMs, this.#running.sinceMs);
+    return { bytes: this.#waiting.bytes + this.#running.bytes, ms: Math.max(0, this.#store.clock.monotonicMs() - sinceMs) };
+  }
+
+  get isFull(): boolean {
+    return this.#waiting.bytes >= this.#store.space.commitBytes;
+  }
+
+  /** Changes would destroy parity that is of use again when the missing drives return. */
+  get isReadOnly(): boolean {
+    const { drives } = this.#store;
+    return this.failure !== null || (!this.#isForced && drives.offlineCount > drives.parity.length);
+  }
+
+  /** Whether further commits would free space. */
+  get isDeleting(): boolean {
+    return this.#dead(1).length > 0;
+  }
+
+  mustBeWritable(): void {
+    if (!this.isReadOnly) return;
+    const next = "connect or replace the drives; to give up their files: cfs pool mount --force";
+    throw this.failure ?? refusal("READ_ONLY", "more drives are missing than the parity covers", next);
+  }
+
+  /** `bytes` is what the change costs the next commit. */
+  changed(bytes: number, body: Body | null = null): void {
+    if (body !== null) this.#written.add(body);
+    this.#waiting.bytes += bytes;
+    if (this.#cancelTimer === null) {
+      this.#waiting.sinceMs = this.#store.clock.monotonicMs();
+      this.#cancelTimer = this.#store.clock.after(delayMs, () => this.start());
+    }
+    if (this.#waiting.bytes * 2 >= this.#store.space.commitBytes) this.start();
+  }
+
+  isPending(body: Body): boolean {
+    return this.#written.has(body) || body.frozen !== null || body.isNew || body.sizeBytes !== body.storedBytes;
+  }
+
+  reencode(index: number): void {
+    this.#reencoded.add(index);
+    this.changed(this.#store.config.blockBytes);
+  }
+
+  /** No inode has this body any more. */
+  discard(body: Body): void {
+    const { catalog, buffers } = this.#store;
+    for (const { bytes } of body.dirty?.values() ?? []) buffers.give(bytes);
+    body.dirty = null;
+    body.ino = 0;
+    this.#written.delete(body);
+    catalog.damaged.delete(body);
+    catalog.dead.add(body);
+    this.changed(0);
+  }
+
+  async whenNotFull(): Promise<void> {
+    while (this.isFull && this.failure === null) {
+      this.start();
+      await this.#begun.promise;
+    }
+    if (this.failure !== null) throw this.failure;
+  }
+
+  /**
+   * Resolves when all changes so far are on the data drives, in the parity and in the content
+   * files.
+   */
+  commit(): Promise<void> {
+    return (this.#next ??= this.#serial.run(() => this.#run()));
+  }
+
+  /** The same for a caller that does not wait. `failure` and the log have the result. */
+  start(): void {
+    if (this.#next === null && !this.#isClosed) this.commit().catch(() => undefined);
+  }
+
+  /** Runs between two commits. The work must not wait for one. */
+  exclusive<T>(work: () => T | Promise<T>): Promise<T> {
+    return this.#serial.run(work);
+  }
+
+  /** From now on only `commit` starts one. */
+  stop(): void {
+    this.#isClosed = true;
+    this.#cancelTimer?.();
+  }
+
+  async #run(): Promise<void> {
+    try {
+      await this.#store.drives.checkLabels();
+      this.#next = null;
+      if (this.failure !== null) throw this.failure;
+      const commit = this.#freeze();
+      await commit?.run();
+      if (commit?.hasFailures === true) this.needsHealing = true;
+      this.lagMsMax = Math.max(this.lagMsMax, this.lag.ms);
+      this.#running = { bytes: 0, sinceMs: Number.POSITIVE_INFINITY };
+      if (commit !== null && this.#isBehindWithDeletes) this.start();
+    } catch (reason) {
+      if (this.failure === null)
+        this.#store.logger.error("the pool accepts no more changes", { reason: (reason as Error).stack ?? String(reason) });
+      this.failure ??= refusal("IO", CfsError.from(reason).text, "check the drives, then unmount and mount the pool");
+      this.#begun.resolve();
+      throw this.failure;
+    }
+  }
+
+  /** If a timer runs, its commit goes on with them. Otherwise each unlink would start a commit. */
+  get #isBehindWithDeletes(): boolean {
+    const dead = this.#dead(deadMax);
+    const isMuch = dead.length === deadMax || dead.some(({ stripes }) => stripes.count > 4);
+    return isMuch || (dead.length > 0 && this.#cancelTimer === null);
+  }
+
+  #freeze(): Commit | null {
+    const { content, drives } = this.#store;
+    const reencoded = this.isReadOnly ? [] : [...this.#reencoded];
+    const work = { written: [...this.#written], reencoded, dead: this.#dead(deadMax), isForced: this.#isForced };
+    this.#written.clear();
+    this.#reencoded.clear();
+    this.#cancelTimer?.();
+    this.#cancelTimer = null;
+    this.#running = this.#waiting;
+    this.#waiting = { bytes: 0, sinceMs: Number.POSITIVE_INFINITY };
+    this.#begun.resolve();
+    this.#begun = Promise.withResolvers();
+    const hasWork = work.written.length + reencoded.length + work.dead.length > 0 || drives.data.some(({ names }) => names.resultCount > 0);
+    return hasWork || content.hasChanges ? new Commit(this.#store, work) : null;
+  }
+
+  #dead(countMax: number): Body[] {
+    const found: Body[] = [];
+    if (this.isReadOnly) return found;
+    for (const body of this.#store.catalog.dead) {
+      if ((body.stripes.count > 0 || mayRemove(this.#store.drives.of(body))) && found.push(body) === countMax) break;
+    }
+    return found;
+  }
+}

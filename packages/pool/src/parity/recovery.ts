@@ -1,0 +1,133 @@
+/**
+ * Reads a piece from its drive, or computes it from parity and the other pieces of its stripe.
+ *
+ * Invariant: every input and the result are verified with their checksums. So a commit that changes
+ * the stripe meanwhile can make a recovery fail, but cannot make it return wrong bytes.
+ */
+import type { Logger } from "@cfs/core";
+import { type CodedRange, FileBatch, recoveryWeights } from "@cfs/native/files";
+import type { Body } from "../catalog/body.ts";
+import type { Catalog } from "../catalog/catalog.ts";
+import type { Piece, Stripe } from "../catalog/stripe-format.ts";
+import { columnsMax } from "../config.ts";
+import type { Drive } from "../drives/drive.ts";
+import type { Drives } from "../drives/drives.ts";
+import { labelBytes } from "../drives/label.ts";
+import { firstError, mustSucceed } from "../refusal.ts";
+
+/** A buffer, or the path of a file that gets the piece at its own offset. */
+export type Target = Uint8Array | string;
+
+const weightsMax = 1024;
+
+export class Recovery {
+  readonly #catalog: Catalog;
+  readonly #drives: Drives;
+  readonly #logger: Logger;
+  readonly #weights = new Map<string, Uint8Array>();
+
+  constructor(catalog: Catalog, drives: Drives, logger: Logger) {
+    this.#catalog = catalog;
+    this.#drives = drives;
+    this.#logger = logger;
+  }
+
+  rangeIn(place: Target, { block, lengthBytes, atBytes, crc }: Piece): CodedRange {
+    return { place, offsetBytes: block * this.#catalog.header.blockBytes, lengthBytes, atBytes, crc };
+  }
+
+  /** Where a piece can be read. As a last resort, the file of an absent body is worth a try. */
+  sourceOf(piece: Piece, isLastResort = false): CodedRange | null {
+    const body = this.#catalog.bodies.get(piece.bodyId);
+    if (body === undefined) return null;
+    const drive = this.#drives.of(body);
+    if (isLastResort ? drive.path !== "" : this.#drives.have(body)) return this.rangeIn(drive.pathOf(body), piece);
+    return drive.record.formerRoot === null ? null : this.rangeIn(`${drive.record.formerRoot}/${body.path}`, piece);
+  }
+
+  parityOf({ slot, lengthBytes, crcs }: Stripe, { root, record }: Drive): CodedRange {
+    const offsetBytes = labelBytes + slot * this.#catalog.header.blockBytes;
+    return { place: root, offsetBytes, lengthBytes, atBytes: 0, crc: crcs[record.index] ?? null, isDirect: true };
+  }
+
+  /** The parity drives that have the current parity of a stripe. */
+  levelsOf(stripe: Stripe): Drive[] {
+    return this.#drives.parity.filter((drive) => drive.isOnline && (stripe.crcs[drive.record.index] ?? null) !== null);
+  }
+
+  /** From the drive alone. */
+  async read(piece: Piece, target: Target, isLastResort = false): Promise<boolean> {
+    const range = this.sourceOf(piece, isLastResort);
+    if (range === null) return false;
+    const batch = new FileBatch();
+    batch.combine([{ range, weights: [1] }], [this.rangeIn(target, piece)]);
+    const results = await batch.run();
+    if (firstError(results, 0, 1) < 0) return false;
+    mustSucceed(results, "a block cannot be written");
+    return true;
+  }
+
+  /** False if too much of the stripe is missing. Throws if the target cannot be written. */
+  async fetch(stripe: Stripe, piece: Piece, target: Target): Promise<boolean> {
+    for (const isLastResort of [false, true]) {
+      if (await this.read(piece, target, isLastResort)) return true;
+      if (piece.isCovered && (await this.#decode(stripe, piece, target, isLastResort))) return true;
+    }
+    return false;
+  }
+
+  /** The same while no commit changes the drives. Then a failed read means damage. */
+  async fetchAndReport(stripe: Stripe, piece: Piece, target: Target): Promise<boolean> {
+    if (await this.read(piece, target)) return true;
+    await this.#drives.checkLabels();
+    this.report(this.#catalog.stripes.bodyOf(piece));
+    return this.fetch(stripe, piece, target);
+  }
+
+  report(body: Body): void {
+    if (!this.#drives.have(body) || body.ino === 0 || this.#catalog.damaged.has(body)) return;
+    this.#catalog.setDamaged(body, true);
+    this.#logger.warn("a file is damaged on its drive", {
+      file: this.#catalog.tree.nameOf(body),
+      drive: this.#drives.of(body).record.name,
+    });
+  }
+
+  async #decode(stripe: Stripe, piece: Piece, target: Target, isLastResort: boolean): Promise<boolean> {
+    const others = stripe.pieces
+      .filter(
+        (other) =>
+          other.isCovered && other.atBytes < piece.atBytes + piece.lengthBytes && piece.atBytes < other.atBytes + other.lengthBytes,
+      )
+      .map((other) => ({ column: other.column, range: this.sourceOf(other, isLastResort) }));
+    const parity = this.levelsOf(stripe).map((drive) => ({ column: columnsMax + drive.record.index, range: this.parityOf(stripe, drive) }));
+    const bad = new Set([piece.column, ...others.filter(({ range }) => range === null).map(({ column }) => column)]);
+    for (;;) {
+      const lost = [...bad].filter((column) => column < columnsMax);
+      const levels = parity.filter(({ column }) => !bad.has(column)).slice(0, lost.length);
+      if (levels.length < lost.length) return false;
+      const weights = this.#weightsFor(
+        lost,
+        levels.map(({ column }) => column - columnsMax),
+      );
+      const sources = [...others.filter(({ column }) => !bad.has(column)), ...levels];
+      const batch = new FileBatch();
+      const inputs = sources.map(({ column, range }) => ({ range: range as CodedRange, weights: [weights[column] as number] }));
+      batch.combine(inputs, [this.rangeIn(target, piece)]);
+      const results = await batch.run();
+      const failed = sources.filter((_, index) => (results[index] as number) < 0);
+      for (const { column } of failed) bad.add(column);
+      if (failed.length > 0) continue;
+      if (results.at(-1) === -117) return false;
+      mustSucceed(results, "a block cannot be written");
+      return true;
+    }
+  }
+
+  #weightsFor(lost: readonly number[], levels: readonly number[]): Uint8Array {
+    const key = `${lost.join()} ${levels.join()}`;
+    if (this.#weights.size > weightsMax) this.#weights.clear();
+    if (!this.#weights.has(key)) this.#weights.set(key, recoveryWeights(lost, levels));
+    return this.#weights.get(key) as Uint8Array;
+  }
+}

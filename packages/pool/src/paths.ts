@@ -1,0 +1,36 @@
+/**
+ * Names on drives need not be UTF-8. So a pool keeps paths as strings with one byte per character.
+ */
+import { realpathSync } from "node:fs";
+import { basename, dirname, join } from "node:path";
+
+export function bytePath(text: string): string {
+  return Buffer.from(text).toString("latin1");
+}
+
+/** A byte string as people read it. */
+export function shownPath(path: string): string {
+  return Buffer.from(path, "latin1").toString();
+}
+
+/** For Node's own calls. */
+export function pathBelow(root: string, path: string): Buffer {
+  return Buffer.from(`${root}/${path}`, "latin1");
+}
+
+export function childPath(directory: string, name: string): string {
+  return directory === "" ? name : `${directory}/${name}`;
+}
+
+export function isInside(path: string, directory: string): boolean {
+  return path === directory || path.startsWith(directory === "/" ? "/" : `${directory}/`);
+}
+
+/** Resolves the symbolic links of an absolute path, as far as it can be reached. */
+export function realPath(path: string): string {
+  try {
+    return realpathSync(path);
+  } catch {
+    return join(realPath(dirname(path)), basename(path));
+  }
+}

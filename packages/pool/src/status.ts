@@ -1,0 +1,154 @@
+/** The health of a pool: what is missing, what is at risk, and what to do about it. */
+import { readdir } from "node:fs/promises";
+import { formatCount, type Name } from "@cfs/core";
+import type { Body } from "./catalog/body.ts";
+import type { Drive } from "./drives/drive.ts";
+import { reservedPaths } from "./jobs/check-names.ts";
+import type { JobProgress } from "./jobs/job.ts";
+import type { Commits } from "./parity/commits.ts";
+import { readIntents } from "./parity/intent-log.ts";
+import { shownPath } from "./paths.ts";
+import type { Store } from "./store.ts";
+
+const namesMax = 20;
+
+export interface DriveStatus {
+  readonly name: string;
+  readonly role: "data" | "parity";
+  readonly path: string;
+  readonly state: "ok" | "missing" | "rebuilding" | "draining" | "damaged";
+  readonly files: number;
+  readonly usedBytes: number;
+  readonly freeBytes: number;
+  /** Files, or stripes of a parity drive, that the drive does not have. */
+  readonly behind: number;
+}
+
+export interface PoolStatus {
+  /** "failed": files are unreadable, or the pool accepts no changes. */
+  readonly health: "ok" | "degraded" | "failed";
+  readonly mountpoint: string | null;
+  readonly pid: number | null;
+  readonly hasPassthrough: boolean;
+  /** How many more drives may fail. */
+  readonly tolerance: number;
+  /** Changes that only the memory has. */
+  readonly lag: { readonly bytes: number; readonly seconds: number; readonly secondsMax: number };
+  readonly drives: readonly DriveStatus[];
+  readonly content: readonly { readonly path: string; readonly problem: string | null }[];
+  readonly job: JobProgress | null;
+  readonly scrubbedAt: string | null;
+  /** Each of these makes the pool unhealthy. */
+  readonly problems: readonly string[];
+  readonly notes: readonly string[];
+}
+
+export interface Running extends Pick<PoolStatus, "mountpoint" | "hasPassthrough" | "job"> {
+  readonly commits: Commits;
+}
+
+function listOf({ catalog }: Store, bodies: readonly Body[]): string {
+  const names = bodies.slice(0, namesMax).map((body) => catalog.tree.nameOf(body));
+  return names.join(", ") + (bodies.length > namesMax ? ` and ${formatCount(bodies.length - namesMax)} more` : "");
+}
+
+function driveStatus({ catalog, space, config }: Store, drive: Drive): DriveStatus {
+  const { name, role, index, isDraining, isDamaged } = drive.record;
+  const bodies = role === "data" ? catalog.bodiesOn(index) : [];
+  const usedBytes =
+    role === "data" ? bodies.reduce((sum, body) => sum + body.usedBytes, 0) : catalog.stripes.records.count * config.blockBytes;
+  const behind = role === "data" ? bodies.filter(({ isAbsent }) => isAbsent).length : catalog.stripes.staleCount(index);
+  const hasDamage = isDamaged || bodies.some((body) => catalog.damaged.has(body));
+  const state = !drive.isOnline ? "missing" : behind > 0 ? "rebuilding" : hasDamage ? "damaged" : isDraining ? "draining" : "ok";
+  const freeBytes = !drive.isOnline
+    ? 0
+    : role === "data"
+      ? space.availableOn(drive)
+      : Math.max(0, drive.freeBytes + drive.fileBytes - usedBytes);
+  return { name, role, path: drive.path, state, files: bodies.length, usedBytes, freeBytes: Math.floor(freeBytes), behind };
+}
+
+function problemOf({ drives }: Store, { name, role, state, behind }: DriveStatus): string[] {
+  const spread = role === "data" ? `; or use the other drives: cfs pool rebuild ${name} --spread` : "";
+  if (state === "missing")
+    return [`${name} is missing: ${drives.named(name).problem}. Connect it or a new disk, then run: cfs pool rebuild ${name}${spread}`];
+  if (state === "rebuilding")
+    return [
+      `${name} lacks ${formatCount(behind)} ${role === "data" ? "files" : "stripes"}. A mounted pool rebuilds them; to follow it: cfs pool rebuild ${name}`,
+    ];
+  return state === "damaged" && role === "parity" ? [`${name} has damaged blocks. Run: cfs pool scrub --repair`] : [];
+}
+
+async function notesOf(store: Store): Promise<string[]> {
+  const { drives, catalog } = store;
+  const names = (group: readonly Drive[]): string => group.map(({ record }) => record.name).join(", ");
+  const shared = [...Map.groupBy(drives.online, ({ device }) => device).values()].filter((group) => group.length > 1);
+  const notes = shared.map((group) => `${names(group)} are on one file system, so they would fail together`);
+  const largestBytes = Math.max(...drives.data.map(({ totalBytes }) => totalBytes));
+  const small = drives.parity.filter(({ isOnline, totalBytes }) => isOnline && totalBytes < largestBytes * 0.9);
+  if (small.length > 0) notes.push(`no data drive can hold more than fits on ${names(small)}; use the largest drives for parity`);
+  for (const drive of drives.data.filter(({ isOnline, record }) => isOnline && !record.mustCheckNames)) {
+    const isReserved = reservedPaths(store, drive);
+    const isKnown = (name: string): boolean =>
+      store.mirror.drivesOf(catalog.tree.root.children?.get(name as Name) ?? catalog.tree.root).includes(drive);
+    const foreign = (await readdir(drive.path, "latin1").catch(() => [])).find((name) => !isReserved(name) && !isKnown(name));
+    if (foreign !== undefined && drive.names.resultCount === 0)
+      notes.push(`${drive.record.name} has files outside of the pool, such as ${shownPath(foreign)}. To add them: cfs pool import`);
+  }
+  return notes;
+}
+
+async function interruption(store: Store): Promise<string> {
+  const intents = (
+    await Promise.all(store.drives.data.filter(({ isOnline }) => isOnline).map((drive) => readIntents(store, drive)))
+  ).flat();
+  const files =
+    intents.length === 0
+      ? ""
+      : ` Until then these files may be half written on their drives: ${listOf(
+          store,
+          intents.map(({ body }) => body),
+        )}`;
+  return `the pool was not stopped cleanly. The next mount returns to the last commit, which has all synced data.${files}`;
+}
+
+/** `running` is null for a pool that no process has open. */
+export async function poolStatus(store: Store, running: Running | null): Promise<PoolStatus> {
+  const { catalog, content } = store;
+  const drives = store.drives.all.map((drive) => driveStatus(store, drive));
+  const tolerance = store.drives.parity.length - drives.filter(({ state }) => state === "missing" || state === "rebuilding").length;
+  const failure = running?.commits.failure ?? null;
+  const problems = drives.flatMap((drive) => problemOf(store, drive));
+  const absent =
+    tolerance < 0 ? [...catalog.bodies.values()].filter((body) => body.ino !== 0 && body.usedBytes > 0 && !store.drives.have(body)) : [];
+  if (absent.length > 0)
+    problems.push(`more drives are out than the parity covers. These files may be unreadable: ${listOf(store, absent)}`);
+  if (failure !== null) problems.push(`the pool accepts no changes: ${failure.text}. Check the drives, then unmount and mount it`);
+  else if (running?.commits.isReadOnly === true)
+    problems.push("the pool is read-only until drives return. To give up their files: cfs pool mount --force");
+  if (catalog.damaged.size > 0)
+    problems.push(`damaged on their drives: ${listOf(store, [...catalog.damaged])}. Run: cfs pool scrub --repair`);
+  if (catalog.stripes.uncoveredCount > 0)
+    problems.push(
+      `${formatCount(catalog.stripes.uncoveredCount)} unreadable blocks have no parity. To name their files: cfs pool scrub --repair`,
+    );
+  for (const { path, problem } of content.files)
+    if (problem !== null && !store.drives.isOnMissingDrive(path)) problems.push(`the content file ${path} is not current: ${problem}`);
+  if (running === null && catalog.header.isInUse) problems.push(await interruption(store));
+  const { bytes = 0, ms = 0 } = running?.commits.lag ?? {};
+  const { scrubbedSec } = catalog.header;
+  return {
+    health: failure !== null || tolerance < 0 ? "failed" : problems.length > 0 ? "degraded" : "ok",
+    mountpoint: running?.mountpoint ?? null,
+    pid: running === null ? null : process.pid,
+    hasPassthrough: running?.hasPassthrough ?? false,
+    tolerance: Math.max(0, tolerance - Number(drives.some(({ state }) => state === "damaged"))),
+    lag: { bytes, seconds: Math.round(ms) / 1000, secondsMax: Math.round(running?.commits.lagMsMax ?? 0) / 1000 },
+    drives,
+    content: content.files.map(({ path, problem }) => ({ path, problem })),
+    job: running?.job ?? null,
+    scrubbedAt: scrubbedSec === null ? null : new Date(scrubbedSec * 1000).toISOString(),
+    problems,
+    notes: await notesOf(store),
+  };
+}
