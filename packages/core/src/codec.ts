@@ -70,12 +70,14 @@ export class ByteWriter {
   /** A non-negative safe integer in 1 to 8 bytes. */
   varint(value: number): this {
     // Written as it is, it could never be read again.
-    assert(value >= 0, "a varint is not negative");
-    while (value >= 0x80) {
-      this.u8((value % 0x80) | 0x80);
-      value = Math.floor(value / 0x80);
-    }
-    return this.u8(value);
+    assert(value >= 0 && value <= safeMax, "a varint is a safe integer and not negative");
+    let at = this.#room(8);
+    const bytes = this.#bytes;
+    // `&` gives the low bits of any safe integer, and is much faster than `%` of a large one.
+    for (; value >= 0x80; value = Math.floor(value / 0x80)) bytes[at++] = (value & 0x7f) | 0x80;
+    bytes[at] = value;
+    this.#length = at + 1;
+    return this;
   }
 
   /** Raw bytes without a length. */
@@ -167,9 +169,13 @@ export class ByteReader {
   }
 
   varint(): number {
-    let value = 0;
-    let scale = 1;
-    for (let count = 0; count < 8; count++) {
+    const first = this.u8();
+    return first < 0x80 ? first : this.#longVarint(first & 0x7f);
+  }
+
+  #longVarint(value: number): number {
+    let scale = 0x80;
+    for (let count = 1; count < 8; count++) {
       const byte = this.u8();
       value += (byte & 0x7f) * scale;
       if (byte < 0x80) {

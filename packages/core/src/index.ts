@@ -4,6 +4,7 @@ export { inodeNumber, rootInode, shardKeyCount, shardKeyOf, shownInode } from ".
 export type { Brand, ClientId, ClusterId, DriveId, InodeNumber, Name, NodeId, SegmentId } from "./brand.ts";
 export { overlaps, withRange } from "./byte-ranges.ts";
 export type { LockedRange, LockType } from "./byte-ranges.ts";
+export { ChurnMap } from "./churn-map.ts";
 export { ByteReader, ByteWriter } from "./codec.ts";
 export { CfsError, errnoByCode } from "./errors.ts";
 export type { ErrorCode, ErrorDetails } from "./errors.ts";

@@ -4,7 +4,7 @@
  * Invariant: a proposal is answered with a result only when the entry that it became was committed and applied; in every other case
  * it is rejected, and the error says whether the command may still take effect.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, ChurnMap } from "@cfs/core";
 import type { Entry } from "raft-ts";
 import type { DriverRules } from "./driver-rules.ts";
 
@@ -32,7 +32,7 @@ interface Read {
 export class Waiters<Result> {
   readonly #rules: DriverRules;
   readonly #readTicks: number;
-  readonly #proposals: Map<number, Proposal<Result>> = new Map();
+  readonly #proposals: ChurnMap<number, Proposal<Result>> = new ChurnMap();
   readonly #reads: Map<number, Read> = new Map();
   #nextContext = 1;
 
@@ -67,7 +67,7 @@ export class Waiters<Result> {
 
   /** Everything up to `index` came as a snapshot, or leadership was lost: nobody here will learn the outcomes. */
   forget(upTo: number): void {
-    for (const [index, proposal] of this.#proposals) {
+    for (const [index, proposal] of this.#proposals.entries()) {
       if (index > upTo) continue;
       this.#proposals.delete(index);
       proposal.reject(unknownOutcome(index));

@@ -27,6 +27,7 @@ import { Leases } from "./leases.ts";
 import { OpenFiles } from "./open-files.ts";
 import type { Created } from "./open-files.ts";
 import { PartialState } from "./partial-state.ts";
+import { WalkAhead } from "./walk-ahead.ts";
 import { WriteMemory } from "./write-memory.ts";
 import { DirectoryPrefetch } from "./prefetch.ts";
 import { References } from "./references.ts";
@@ -159,7 +160,8 @@ export class CachedVfs implements GuardedVfs {
       options,
     );
     this.#ranges = new FileRanges({ remote, state, commands, attempts, space, content, seals });
-    this.#listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries });
+    const walk = new WalkAhead({ fetcher, state, leases, clock }, Math.min(options.cache.inodes, options.cache.names) / 8);
+    this.#listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk });
     fetcher.namePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, namePrefetchOptions(options));
     fetcher.inlinePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, inlinePrefetchOptions(options));
     durability.onWait = () => remote.hurry();

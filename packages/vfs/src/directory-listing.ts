@@ -20,6 +20,7 @@ import { quickError } from "./quick-error.ts";
 import type { References } from "./references.ts";
 import type { ListedEntry } from "./remote.ts";
 import type { Awaitable, Caller, DirectoryEntry } from "./vfs.ts";
+import type { WalkAhead } from "./walk-ahead.ts";
 
 interface HeldPage {
   /** The page holds every entry whose cookie is above this … */
@@ -45,6 +46,7 @@ export interface DirectoryListingParts {
   readonly references: References;
   readonly content: FileContent;
   readonly entries: Entries;
+  readonly walk: WalkAhead;
 }
 
 type Take = (entry: DirectoryEntry) => boolean;
@@ -66,6 +68,7 @@ export class DirectoryListing {
   readonly #references: References;
   readonly #content: FileContent;
   readonly #entries: Entries;
+  readonly #walk: WalkAhead;
 
   constructor(parts: DirectoryListingParts) {
     this.#state = parts.state;
@@ -74,10 +77,16 @@ export class DirectoryListing {
     this.#references = parts.references;
     this.#content = parts.content;
     this.#entries = parts.entries;
+    this.#walk = parts.walk;
   }
 
   read(directory: DirectoryHandle, cookie: number, withAttributes: boolean, take: Take): Awaitable<void> {
     const listing: Listing = { directory, withAttributes, take, cookie: placeAfter(cookie) };
+    const coming = cookie === 0 ? this.#walk.listing(directory.ino) : undefined;
+    return coming === undefined ? this.#list(listing) : coming.then(() => this.#list(listing));
+  }
+
+  #list(listing: Listing): Awaitable<void> {
     const begun = this.#attempts.run(() => this.#begin(listing));
     return begun instanceof Promise ? begun.then((goesOn) => this.#goOn(listing, goesOn)) : this.#goOn(listing, begun);
   }
@@ -118,7 +127,7 @@ export class DirectoryListing {
       if (entry.ino === 0) continue;
       const inode = listing.withAttributes ? this.#state.peekInode(entry.ino)?.inode : null;
       if (inode === undefined) return false;
-      if (!this.#give(listing, { ...entry, ino: entry.ino }, inode, entries[at + 1]?.cookie ?? null)) return true;
+      if (!this.#give(listing, entry as CachedName & { ino: InodeNumber }, inode, entries[at + 1]?.cookie ?? null)) return true;
     }
     return true;
   }
@@ -181,6 +190,7 @@ export class DirectoryListing {
     if (!this.#fetcher.mayTake(page.page.question, directory.ino)) return null;
     // Whoever lists a directory will use what is in it; the budgets of the cache decide how much of that stays.
     this.#fetcher.learnPage(directory.ino, page.page);
+    this.#walk.learned(directory.ino, page.page);
     directory.held = page;
     if (!page.page.isEnd) {
       const next = this.#fetch(directory.ino, page.upTo);

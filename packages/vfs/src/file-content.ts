@@ -280,7 +280,8 @@ export class FileContent {
   async #readRemote(file: FileHandle, inode: Inode, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
     // The kernel keeps the bytes: they must be its own before another mount may change them.
     const end = this.#leases.hold(inode.ino % shardKeyCount);
-    const reading = this.#reader.read(this.#state.peekInode(inode.ino) as FileVersion, offsetBytes, lengthBytes, wait).finally(end);
+    const reading = this.#reader.read(this.#state.peekInode(inode.ino) as FileVersion, offsetBytes, lengthBytes, wait);
+    reading.then(end, end);
     if (this.#leases.wasGivenBack(shardKeyOf(inode.ino))) this.#noteRead(inode.ino, reading);
     this.#touch(file, inode);
     const result = await reading;

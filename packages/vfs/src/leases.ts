@@ -9,7 +9,7 @@
  * Invariant: after a slot was given back nothing that is cached of it is used any more, here or in
  * the kernel.
  */
-import { shardKeyCount, shardKeyOf } from "@cfs/core";
+import { ChurnMap, shardKeyCount, shardKeyOf } from "@cfs/core";
 import type { Clock, GrantedLease, LeaseMode, SlotLease } from "@cfs/core";
 import type { Missing } from "@cfs/namespace";
 import { MustWait } from "./must-wait.ts";
@@ -106,7 +106,7 @@ export class Leases {
   readonly #numbers: Map<number, number> = new Map();
   /** The last release of each slot: a slow reply may still carry the lease that it gave back. */
   readonly #released: Map<number, GrantedLease> = new Map();
-  readonly #pins: Map<number, number> = new Map();
+  readonly #pins: ChurnMap<number, number> = new ChurnMap();
   readonly #recalls: Map<number, Recall> = new Map();
   /** Recalls of leases whose grant is still on its way. */
   readonly #early: Map<number, GrantedLease> = new Map();
@@ -321,7 +321,10 @@ export class Leases {
   }
 
   #unpin(operation: Operation, slot: number): void {
-    if (!operation.pinned.delete(slot)) return;
+    if (operation.pinned.delete(slot)) this.#letGo(slot);
+  }
+
+  #letGo(slot: number): void {
     const left = (this.#pins.get(slot) ?? 0) - 1;
     if (left > 0) this.#pins.set(slot, left);
     else this.#pins.delete(slot);
@@ -333,11 +336,12 @@ export class Leases {
     for (const slot of [...operation.pinned]) this.#unpin(operation, slot);
   }
 
-  /** Keeps a slot while something that a step began still uses it; the result ends that. */
+  /**
+   * Keeps a slot while something that a step began still uses it; call the result once to end that.
+   */
   hold(slot: number): () => void {
-    const operation = new Operation();
-    this.#pinNow(operation, slot);
-    return () => this.done(operation);
+    this.#pins.set(slot, (this.#pins.get(slot) ?? 0) + 1);
+    return () => this.#letGo(slot);
   }
 
   /** The server says what this mount may use. */

@@ -9,7 +9,7 @@
  * flush at the end of the turn in which they settle.
  * Source: Documentation/filesystems/fuse of the kernel, and its fs/fuse/dev.c for INTERRUPT.
  */
-import { CfsError, type Clock, type InodeNumber, type Logger } from "@cfs/core";
+import { CfsError, ChurnMap, type Clock, type InodeNumber, type Logger } from "@cfs/core";
 import type { Awaitable, Caller, Invalidation, Vfs } from "@cfs/vfs";
 import { waitOfChange } from "./awaited-change.ts";
 import { idsOf, unnamedId } from "./callers.ts";
@@ -104,7 +104,7 @@ export class FuseSession {
   readonly #lengths: Uint32Array;
   readonly #invalidator: Invalidator;
   readonly #directWrites: DirectWrites;
-  readonly #pending = new Map<number, Pending>();
+  readonly #pending = new ChurnMap<number, Pending>();
   readonly #interrupts: Interrupts<Pending>;
   readonly #counts = new Float64Array(operations.length);
   #context: Context;

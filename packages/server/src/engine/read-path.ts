@@ -119,8 +119,11 @@ export class ReadPath {
   }
 
   /** `ino`: whose bytes they are; null where none of them are in the log. */
-  async #fetch(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
-    if (runs.length === 1) return this.#fetchRun(runs[0] as Run, ino);
+  #fetch(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
+    return runs.length === 1 ? this.#fetchRun(runs[0] as Run, ino) : this.#fetchAll(runs, ino);
+  }
+
+  async #fetchAll(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
     const results = await Promise.allSettled(runs.map((run) => this.#fetchRun(run, ino)));
     const ranges: FileRange[] = [];
     let failed: PromiseRejectedResult | null = null;

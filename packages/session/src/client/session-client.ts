@@ -8,7 +8,7 @@
  * is told, everything that waits fails with STALE_HANDLE, and a new session under a new client id
  * begins: what was not durable is gone, the mount goes on.
  */
-import { CfsError, Periodic } from "@cfs/core";
+import { CfsError, ChurnMap, Periodic } from "@cfs/core";
 import type { ClientId, ErrorCode, FileLock, GrantedLease, InodeNumber } from "@cfs/core";
 import { decodeServerMessage, encodeClientMessage, sessionVersion } from "../format/session-format.ts";
 import { LockTable } from "../locks/lock-table.ts";
@@ -68,7 +68,7 @@ export class SessionClient extends SessionQueries implements Remote {
   #isReturning = false;
   readonly #unsettled: UnsettledCommands;
   readonly #outgoing: OutgoingFrames;
-  readonly #waiting = new Map<number, Waiting>();
+  readonly #waiting = new ChurnMap<number, Waiting>();
   #nextRequest = 1;
   #durableSeq = 0;
   #availableBytes = 0;
@@ -319,7 +319,7 @@ export class SessionClient extends SessionQueries implements Remote {
     this.#durableSeq = 0;
     this.#outgoing.end();
     const error = new CfsError("STALE_HANDLE", reason);
-    for (const waiting of [...this.#waiting.values()]) waiting.reject(error);
+    for (const waiting of this.#waiting.values()) waiting.reject(error);
     this.#waiting.clear();
     this.#unsettled.drop();
     this.#locks.drop(ownSession);
@@ -340,7 +340,7 @@ export class SessionClient extends SessionQueries implements Remote {
   #sendAgain(wasHere: boolean): void {
     const frames = this.#unsettled.frames;
     if (wasHere) frames.push(this.#claim());
-    for (const [id, { request }] of this.#waiting) frames.push(requestFrame(id, request));
+    for (const [id, { request }] of this.#waiting.entries()) frames.push(requestFrame(id, request));
     if (this.#connection !== null) this.#outgoing.begin(this.#connection, frames);
   }
 
@@ -485,7 +485,7 @@ export class SessionClient extends SessionQueries implements Remote {
     this.#stop.abort(new CfsError("INTERRUPTED", "the mount is closing"));
     await connection?.close();
     await this.#reconnecting;
-    for (const waiting of [...this.#waiting.values()]) waiting.reject(new CfsError("STALE_HANDLE", "the mount is closing"));
+    for (const waiting of this.#waiting.values()) waiting.reject(new CfsError("STALE_HANDLE", "the mount is closing"));
     this.#waiting.clear();
   }
 }

@@ -5,6 +5,7 @@
  * The work itself cannot be taken back. It ends when the drive answers; `onGivenUp` and `onLate`
  * are for what depends on it until then.
  */
+import { ChurnMap } from "@cfs/core";
 import type { CfsError } from "@cfs/core";
 
 export interface Waiting<T> {
@@ -20,13 +21,14 @@ interface Pending {
 }
 
 export class Abandonment {
-  readonly #pending = new Set<Pending>();
+  readonly #pending = new ChurnMap<number, Pending>();
+  #runCount = 0;
   readonly #reasons = new Map<string, CfsError>();
 
   /** Until `restore`. */
   abandon(directory: string, reason: CfsError): void {
     this.#reasons.set(directory, reason);
-    for (const pending of [...this.#pending]) if (isBelow(pending.path, directory)) pending.giveUp(reason);
+    for (const pending of this.#pending.values()) if (isBelow(pending.path, directory)) pending.giveUp(reason);
   }
 
   restore(directory: string): void {
@@ -43,23 +45,24 @@ export class Abandonment {
   run<T>(path: string, begin: () => Promise<T>, waiting: Waiting<T> = {}): Promise<T> {
     const known = this.reasonFor(path);
     if (known !== null) return Promise.reject(known);
+    const id = this.#runCount++;
     return new Promise((resolve, reject) => {
       const pending: Pending = {
         path,
         giveUp: (reason) => {
-          this.#pending.delete(pending);
+          this.#pending.delete(id);
           waiting.onGivenUp?.();
           reject(reason);
         },
       };
-      this.#pending.add(pending);
+      this.#pending.set(id, pending);
       begin().then(
         (result) => {
-          if (this.#pending.delete(pending)) resolve(result);
+          if (this.#pending.delete(id)) resolve(result);
           else waiting.onLate?.(result);
         },
         (reason: unknown) => {
-          if (this.#pending.delete(pending)) reject(reason);
+          if (this.#pending.delete(id)) reject(reason);
           else waiting.onLate?.(null);
         },
       );

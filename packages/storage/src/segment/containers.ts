@@ -14,7 +14,7 @@
  * later term ends the earlier ones: when `beginTerm` resolves, nothing of an earlier term is under
  * way, and all that it stored lies in containers below `firstOfTerm`.
  */
-import { CfsError, assert } from "@cfs/core";
+import { assert, CfsError, ChurnMap } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
 import type { Io, IoFile } from "../device/io.ts";
 import { readServingTerm, writeServingTerm } from "./serving-term.ts";
@@ -53,7 +53,7 @@ export class Containers {
   #allocating: Promise<void> = Promise.resolve();
   /** Insertion order is use order: the first is the least recently used. */
   readonly #files = new Map<number, Promise<IoFile>>();
-  readonly #users = new Map<number, number>();
+  readonly #users = new ChurnMap<number, number>();
   /** One sync serves all writes that completed before it began. */
   #syncing: Promise<void> | null = null;
   #nextSync: Promise<void> | null = null;

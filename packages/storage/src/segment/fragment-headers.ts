@@ -9,16 +9,15 @@ import type { FragmentCodec, FragmentHeader } from "./fragment-codec.ts";
 import { blockBytes } from "./fragment-source.ts";
 import type { FragmentSource, ReadSegment } from "./fragment-source.ts";
 
-/** 16,384 headers of 4+2 are about 10 MiB and cover 8 GiB of data. */
-const headersMax = 16_384;
-/** Fragments of a segment have at most this many indexes, so that one number is the key. */
-const fragmentsMax = 16;
+/** The headers of so many segments take about 10 MiB and cover 8 GiB of data. */
+const segmentsMax = 4_096;
 
 export class FragmentHeaders<Segment extends ReadSegment> {
   readonly #source: FragmentSource<Segment>;
   readonly #codec: FragmentCodec;
   readonly #clusterId: string;
-  readonly #known = new Map<number, FragmentHeader>();
+  /** By segment, then by index. Segment numbers use 52 bits, so one number cannot hold both. */
+  readonly #known = new Map<number, (FragmentHeader | undefined)[]>();
   /** By place. */
   readonly #loading = new Map<unknown, Promise<FragmentHeader>>();
 
@@ -29,7 +28,7 @@ export class FragmentHeaders<Segment extends ReadSegment> {
   }
 
   known(segment: Segment, index: number): FragmentHeader | null {
-    const header = this.#known.get(segment.id * fragmentsMax + index);
+    const header = this.#known.get(segment.id)?.[index];
     return header !== undefined && header.generation === segment.generation ? header : null;
   }
 
@@ -63,8 +62,10 @@ export class FragmentHeaders<Segment extends ReadSegment> {
       this.#source.give(page);
     }
     this.#check(header, segment, index);
-    if (this.#known.size >= headersMax) this.#known.delete(this.#known.keys().next().value as number);
-    this.#known.set(segment.id * fragmentsMax + index, header);
+    if (this.#known.size >= segmentsMax) this.#known.delete(this.#known.keys().next().value as number);
+    const headers = this.#known.get(segment.id) ?? [];
+    headers[index] = header;
+    this.#known.set(segment.id, headers);
     return header;
   }
 
@@ -85,10 +86,11 @@ export class FragmentHeaders<Segment extends ReadSegment> {
   }
 
   forget(segment: Segment, index: number): void {
-    this.#known.delete(segment.id * fragmentsMax + index);
+    const headers = this.#known.get(segment.id);
+    if (headers !== undefined) headers[index] = undefined;
   }
 
   forgetAll(segment: Segment): void {
-    for (let index = 0; index < segment.k + segment.m; index++) this.forget(segment, index);
+    this.#known.delete(segment.id);
   }
 }

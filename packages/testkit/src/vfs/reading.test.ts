@@ -55,6 +55,20 @@ describe("lookups", () => {
 });
 
 describe("listings", () => {
+  test("of a tree are fetched ahead, but only after a program has begun to walk it", async () => {
+    const made = new Mounted();
+    for (let index = 0; index < 20; index++)
+      await made.make("file", newFile, await made.make("below", newDirectory, await made.make(`top-${index}`, newDirectory)));
+    const at = await made.again();
+    const [first, ...tops] = (await at.list()).slice(2);
+    await turn();
+    expect(at.calls("directory")).toBe(1);
+    await at.list(first?.ino);
+    await expect.poll(() => at.calls("directory")).toBe(41);
+    for (const { ino } of tops) expect((await at.list((await at.list(ino))[2]?.ino, true))[2]?.name).toBe("file");
+    expect(at.calls("directory")).toBe(41);
+  });
+
   test("are complete, in cookie order, with attributes, from pages and from memory", async () => {
     const at = await filled(2500);
     const directory = (await at.lookup("dir")).attributes.ino;
