@@ -2,5 +2,4 @@ packages:
   - packages/*
   - native
 allowBuilds:
-  classic-level: true
   protobufjs: false

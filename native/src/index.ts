@@ -10,6 +10,7 @@ export type { LocalListenerHandlers, LocalStreamHandlers } from "./local.ts";
 // Between machines
 export { WireSession } from "./wire.ts";
 export type { WireHeaders, WireLoss, WireOptions, WireStream } from "./wire.ts";
+export { encodeRocksWrites, Rocks } from "./rocks.ts";
 export { exitAfter } from "./exit.ts";
 export { trimMemory } from "./memory.ts";
 export { SharedMemory } from "./shared-memory.ts";

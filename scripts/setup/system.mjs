@@ -41,6 +41,7 @@ const needs = [
   { apt: "gcc", for: "run", found: () => onPath("cc") || onPath("gcc") },
   { apt: "libc6-dev", for: "run", found: () => existsSync("/usr/include/stdio.h") },
   { apt: "make", for: "run", found: () => onPath("make") },
+  { apt: "librocksdb-dev", for: "run", found: () => hasLibrary("librocksdb.so") },
   { apt: "libisal-dev", for: "run", found: () => hasLibrary("libisal.so") },
   { apt: "fuse3", for: "run", found: () => onPath("fusermount3") },
   { apt: "attr", for: "test", found: () => onPath("setfattr") },

@@ -6,7 +6,6 @@ import { silentLogger, systemClock } from "@cfs/core";
 import { decodeInode, encodeInode } from "@cfs/namespace";
 import { readStateHead, stateSpace } from "@cfs/replication";
 import type { SnapshotKv } from "@cfs/namespace";
-import { crc32c } from "@cfs/native";
 import { MirroredKv } from "@cfs/storage";
 import { Cluster, whyNoMounts } from "@cfs/testkit";
 import { expect, test } from "vitest";
@@ -22,7 +21,7 @@ async function withState(cluster: Cluster, change: (state: SnapshotKv) => Promis
   const directories: string[] = [];
   for (const { path } of cluster.drives) if ((await readdir(join(path, "state"))).includes("kv")) directories.push(join(path, "state/kv"));
   const kv = await MirroredKv.open(
-    { crc32c, clock: systemClock(), log: silentLogger },
+    { clock: systemClock(), log: silentLogger },
     directories,
     { onMemberFailed: (directory) => expect.unreachable(directory), onResync: () => undefined },
     { storeId: nodeId },
@@ -83,7 +82,11 @@ test.skipIf(reason !== null)(
     const repaired = await cluster.cfs(["fsck", "--repair", "--server", cluster.address]);
     expect(repaired.stdout).toMatch(/\d+ problems, \d+ repaired/);
     const left = await cluster.cfs(["fsck", "--server", cluster.address]);
-    expect(left.stdout.match(/^! .*/gm)).toEqual([expect.stringMatching(/the entry "gone" leads to inode/)]);
+    // A repair never deletes data that somebody could still salvage.
+    expect(left.stdout.match(/^! .*/gm)).toEqual([
+      expect.stringMatching(/has inline data but no inode/),
+      expect.stringMatching(/the entry "gone" leads to inode/),
+    ]);
 
     const again = await cluster.mount();
     expect((await readFile(join(again.path, `lost+found-${lost}`))).equals(Buffer.alloc(200_002, 2))).toBe(true);

@@ -149,10 +149,10 @@ test("a drive of a format from the future", () => {
   const path = `${second ?? ""}/identity.json`;
   const text = readFileSync(path, "utf8");
   onTestFinished(() => writeFileSync(path, text));
-  writeFileSync(path, text.replace('"format": 1', '"format": 99'));
+  writeFileSync(path, text.replace('"format": 2', '"format": 99'));
   unchanged(old, () => {
     const ran = start(old);
-    expectRefusal(ran, 1, /^cfs: NOT_SUPPORTED: .*format 99, and this cfs reads formats up to 1/);
+    expectRefusal(ran, 1, /^cfs: NOT_SUPPORTED: .*format 99, and this cfs reads formats up to 2/);
     // It would be refused with that, too.
     expect(ran.err).not.toContain("--degraded");
     expectRefusal(start(old, "--degraded"), 1, /^cfs: NOT_SUPPORTED: .*format 99/);

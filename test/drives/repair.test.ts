@@ -122,10 +122,14 @@ describe.skipIf(reason !== null)("bits that flipped on two drives", () => {
     await DrivesRun.with({ replay }, async (run) => {
       const [one, two] = run.pickTwo();
       await run.work(150, "before");
-      for (const drive of [one, two]) await flipDrive(drive.path, (file) => file.startsWith("segments/"), flipsPerFile * 4, run.random);
+      const flip = async (): Promise<void> => {
+        for (const drive of [one, two]) await flipDrive(drive.path, (file) => file.startsWith("segments/"), flipsPerFile * 4, run.random);
+      };
+      await flip();
       await run.compareCold();
+      // The reads may have repaired everything.
+      await flip();
       const { fragmentsBad, findings } = await scrubAll(run);
-      // What a read found first is repaired already.
       expect(fragmentsBad).toBeGreaterThan(0);
       expect(findings.join()).toMatch(/\/writer[12]/);
       await run.work(60, "after");

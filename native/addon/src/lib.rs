@@ -15,6 +15,7 @@ mod local;
 mod memory;
 mod pack;
 mod ring;
+mod rocks;
 mod shared;
 mod uv;
 mod views;

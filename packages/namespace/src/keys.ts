@@ -9,7 +9,7 @@
  *     O|ino8               orphan: unlinked but open      B              superblock
  *     Z|ino8               content without inode          A              applied log index (written by the driver)
  *     T|ino8               a truncate that goes in steps   P              transactions over several shards
- *                                                          K              who belongs to the cluster
+ *     F|ino8               inline data of a small file    K              who belongs to the cluster
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
@@ -62,6 +62,10 @@ export const appliedKey: KvKey = "A";
 
 export function inodeKey(ino: InodeNumber): KvKey {
   return `I${big8(ino)}`;
+}
+
+export function inlineKey(ino: InodeNumber): KvKey {
+  return `F${big8(ino)}`;
 }
 
 export function direntKey(parent: InodeNumber, hash: number, name: Name): KvKey {
@@ -131,7 +135,7 @@ export function sessionKey(clientId: ClientId): KvKey {
   return `C${clientId}`;
 }
 
-/** The number in a key of a letter and one 8-byte number: I, J, M, O, Z, T, S, G. */
+/** The number in a key of a letter and one 8-byte number: F, I, J, M, O, Z, T, S, G. */
 export function parseNumberKey(key: KvKey): number {
   assert(key.length === 9, "the key is a letter and 8 bytes");
   return number8(key, 1);

@@ -19,7 +19,7 @@ import * as keys from "./keys.ts";
 import type { ScanParts } from "./kv-scan.ts";
 import { ScanWindows } from "./kv-scan.ts";
 import { RecordCache } from "./record-cache.ts";
-import { decodeInode, decodeOrphan, encodeInode, encodeOrphan } from "./record-format.ts";
+import { corrupt, decodeInode, decodeOrphan, encodeInode, encodeOrphan } from "./record-format.ts";
 import type { Dirent, Inode, LogRunUse, Region, RegionRuns, Segment, Session, Superblock, Usage } from "./records.ts";
 import { addToRuns, removeFromRuns } from "./region-runs.ts";
 import type { ContentState, State } from "./state.ts";
@@ -33,14 +33,14 @@ import { decodeTrustBook, emptyTrustBook, encodeTrustBook } from "./trust/trust-
 import type { TrustBook } from "./trust/trust-records.ts";
 
 /**
- * Clean records kept at most, by kind, or what several states share. An inode takes about 0.5 KiB
- * plus its inline data (4 KiB at most).
+ * Clean records kept at most, by kind, or what several states share. An inode takes about 0.5 KiB.
  */
 export interface KvStateOptions {
   readonly inodes: CacheCapacity;
   readonly dirents: CacheCapacity;
   readonly regions: CacheCapacity;
   readonly segments: CacheCapacity;
+  /** Values of extended attributes, and inline data. */
   readonly xattrs: CacheCapacity;
   /** Each of: runs, orphans, zombies, candidates, run of log entriess, sessions. */
   readonly others: CacheCapacity;
@@ -65,6 +65,8 @@ const loneCapacity = 4;
 
 const noBytes: Uint8Array = new Uint8Array(0);
 const markKind = { encode: (): Uint8Array => noBytes, decode: (): true => true };
+/** A value from the store may share its memory with many others, so the cache keeps a copy. */
+const bytesKind = { encode: (value: Uint8Array): Uint8Array => value, decode: (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes) };
 const sameKey = (key: KvKey): KvKey => key;
 
 export class KvState implements State, ContentState {
@@ -80,6 +82,7 @@ export class KvState implements State, ContentState {
   onUsage: (() => void) | null = null;
   readonly #kv: OrderedKv;
   readonly #inodes: RecordCache<InodeNumber, Inode>;
+  readonly #inlines: RecordCache<InodeNumber, Uint8Array>;
   readonly #dirents: DirentCache;
   readonly #xattrs: RecordCache<KvKey, Uint8Array>;
   readonly #orphans: RecordCache<InodeNumber, ClientId>;
@@ -105,7 +108,8 @@ export class KvState implements State, ContentState {
     this.#kv = kv;
     this.#inodes = new RecordCache(kv, { keyOf: keys.inodeKey, encode: encodeInode, decode: decodeInode }, max.inodes);
     this.#dirents = new DirentCache(kv, max.dirents);
-    this.#xattrs = new RecordCache(kv, { keyOf: sameKey, encode: (value) => value, decode: (bytes) => bytes }, max.xattrs);
+    this.#xattrs = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs);
+    this.#inlines = new RecordCache(kv, { keyOf: keys.inlineKey, ...bytesKind }, max.xattrs);
     this.#orphans = new RecordCache(kv, { keyOf: keys.orphanKey, encode: encodeOrphan, decode: decodeOrphan }, max.others);
     this.#zombies = new RecordCache(kv, { keyOf: keys.zombieKey, ...markKind }, max.others);
     this.#truncations = new RecordCache(
@@ -137,6 +141,7 @@ export class KvState implements State, ContentState {
     this.#trust = new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity);
     this.#caches = [
       this.#inodes,
+      this.#inlines,
       this.#dirents,
       this.#xattrs,
       this.#orphans,
@@ -226,7 +231,19 @@ export class KvState implements State, ContentState {
   }
 
   inline(inode: Inode): Uint8Array | null {
-    return inode.inline;
+    if (inode.inlineBytes === 0) return null;
+    const bytes = this.#inlines.get(inode.ino);
+    return bytes?.length === inode.inlineBytes ? bytes : corrupt(`the inline data of inode ${inode.ino} is missing; run: cfs fsck`);
+  }
+
+  setInline(ino: InodeNumber, bytes: Uint8Array | null): void {
+    this.#inlines.set(ino, bytes);
+  }
+
+  /** The inode as a mount gets it: with its inline data, if it has some. */
+  inodeWithInline(ino: InodeNumber): Inode | null {
+    const inode = this.inode(ino);
+    return inode === null || inode.inlineBytes === 0 ? inode : { ...inode, inline: this.inline(inode) };
   }
 
   addInode(inode: Inode): void {
@@ -241,6 +258,7 @@ export class KvState implements State, ContentState {
 
   removeInode(inode: Inode): void {
     this.#inodes.set(inode.ino, null);
+    if (inode.inlineBytes > 0) this.#inlines.set(inode.ino, null);
   }
 
   dirent(parent: InodeNumber, name: Name): Dirent | null {

@@ -8,7 +8,7 @@
  *     | device: rdev v | directory: parent v, entryCount v | symlink: target |   by kind
  *     | xattr count v, names | inline bytes, if flagged |
  *
- * flags: 1 the content is in extents; 2 the inline bytes are included (always in the store; on the wire when asked for); 4 and up: four
+ * flags: 1 the content is in extents; 2 the inline bytes are included (never in the store; on the wire when asked for); 4 and up: four
  * times the inode flags.
  * Dirent: | kind 1 | ino v |. Orphan: | owner's client id |. The kinds' numbers are positions in `fileKinds`.
  * Invariant: a decoder gives a record whose every field is in range, or throws CORRUPT.
@@ -94,10 +94,9 @@ export function writeInode(writer: ByteWriter, inode: Inode, withInline: boolean
   if (inline !== null) writer.raw(inline);
 }
 
-/** For the store. The inline bytes must be loaded. */
+/** For the store, which keeps inline data under a key of its own. */
 export function encodeInode(inode: Inode): Uint8Array {
-  if (inode.inlineBytes > 0 && inode.inline === null) corrupt(`inode ${inode.ino} is without its ${inode.inlineBytes} inline bytes`);
-  writeInode(shared, inode, true);
+  writeInode(shared, inode, false);
   return shared.take();
 }
 

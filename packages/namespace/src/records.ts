@@ -48,7 +48,7 @@ export interface Inode {
   readonly target: Uint8Array | null;
   /** Bytes of inline data, 0 to 4096; 0 when the content is in extents or empty. */
   inlineBytes: number;
-  /** The inline data; null when there is none, or when a partial state has not loaded it (inlineBytes > 0). Replaced, never changed in place. */
+  /** The inline data, where a mount has loaded it. Read it with `State.inline`. It is replaced, never changed in place. */
   inline: Uint8Array | null;
   /** True once content went to extents; then inlineBytes is 0 until a truncate to 0. */
   hasExtents: boolean;

@@ -59,6 +59,8 @@ export interface State {
 
 /** What only the server has: where bytes are, who may write, and the sums. Every getter's record is changed only after its change call. */
 export interface ContentState {
+  /** Sets or, with null, removes the inline data. It is a record of its own, so that attributes stay small. */
+  setInline(ino: InodeNumber, bytes: Uint8Array | null): void;
   region(ino: InodeNumber, index: number): Region | null;
   /** Sets or, with null, removes; the runs follow. */
   setRegion(ino: InodeNumber, index: number, region: Region | null): void;

@@ -35,7 +35,8 @@ export function setAllocated(content: ContentState | null, inode: Inode, allocat
 /** Replaces the inline data, of an inode without extents. An empty array is none. */
 export function setInline(content: ContentState | null, inode: Inode, bytes: Uint8Array | null): void {
   const isEmpty = bytes === null || bytes.length === 0;
-  inode.inline = isEmpty ? null : bytes;
+  if (content === null) inode.inline = isEmpty ? null : bytes;
+  else content.setInline(inode.ino, isEmpty ? null : bytes);
   inode.inlineBytes = isEmpty ? 0 : bytes.length;
   setAllocated(content, inode, inode.inlineBytes);
 }

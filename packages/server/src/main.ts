@@ -5,7 +5,7 @@
  */
 import { CfsError, jsonLogger, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { Clock, Logger, LogLevel } from "@cfs/core";
-import { crc32c, fileTime, trimMemory } from "@cfs/native";
+import { fileTime, trimMemory } from "@cfs/native";
 import { shardCountMax } from "@cfs/namespace";
 import { RpcServer, serveUnary, trustService } from "@cfs/rpc";
 import type { Address } from "@cfs/rpc";
@@ -17,6 +17,7 @@ import type { OpenDrives } from "./drives.ts";
 import { checkAddress } from "./http/check-address.ts";
 import { HttpServer } from "./http/http-server.ts";
 import { LoopWatch } from "./loop-watch.ts";
+import { keepScrubbed } from "./maintenance/state-scrub.ts";
 import { MemoryTrim } from "./memory-trim.ts";
 import type { DrivePresence } from "./maintenance/drive-set.ts";
 import { mustBeOutsideCfs, mustBePrivate } from "./new-drives.ts";
@@ -111,7 +112,7 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   times.done("drivesMs");
   let onStateFailed = (_directory: string): void => undefined;
   const store = await openState({ clock: driveClock, logger }, drives, (directory) => onStateFailed(directory));
-  atStop("the state", () => store.close());
+  atStop("the state", keepScrubbed({ clock, logger }, store));
   times.done("stateMs");
   let onFailed = (_reason: CfsError): void => undefined;
   let trust: NodeTrust | null = null;
@@ -235,7 +236,7 @@ async function openState(
   onFailed: (directory: string) => void,
 ): Promise<MirroredKv> {
   return MirroredKv.open(
-    { crc32c, clock, log: logger },
+    { clock, log: logger },
     await stateDirectories(drives.list),
     {
       onMemberFailed: (directory, error) => {

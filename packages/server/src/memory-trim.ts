@@ -1,7 +1,7 @@
 /**
  * Keeps the process small: has the allocator give free memory back when the process has grown.
  *
- * A burst of small writes passes through some buffers of 4 KiB for each file (message, state, three copies of LevelDB). They are freed at once, but
+ * A burst of small writes passes through some buffers of 4 KiB for each file (message, state, three copies of RocksDB). They are freed at once, but
  * the allocator keeps the holes between them, up to 150 MiB. Between two looks nothing is done unless the process grew.
  */
 import { Periodic } from "@cfs/core";

@@ -13,11 +13,18 @@ interface Around {
   entries: number;
   directories: number;
   xattrs: Set<string>;
+  inlineBytes: number;
 }
 
+type Followers = Readonly<Record<"dirents" | "xattrs" | "inlines", Follower>>;
+
 /** Entries and attributes that come up to this inode; those of smaller numbers have no inode. */
-async function gather(run: CheckRun, dirents: Follower, xattrs: Follower, ino: number): Promise<Around> {
-  const around: Around = { entries: 0, directories: 0, xattrs: new Set() };
+async function gather(run: CheckRun, { dirents, xattrs, inlines }: Followers, ino: number): Promise<Around> {
+  const around: Around = { entries: 0, directories: 0, xattrs: new Set(), inlineBytes: 0 };
+  await inlines.take(ino, (owner, { value }) => {
+    if (owner === ino) around.inlineBytes = value.length;
+    else run.report("inode", owner, "has inline data but no inode");
+  });
   await dirents.take(ino, (parent, entry) => {
     if (parent !== ino) return run.report("directory", parent, "has entries but no inode");
     countEntry(run, entry, around);
@@ -82,7 +89,7 @@ function checkInode(run: CheckRun, inode: Inode, around: Around): void {
     });
   }
   if (inode.inlineBytes > inode.sizeBytes) report(`has ${inode.inlineBytes} inline bytes, but its size is ${inode.sizeBytes}`);
-  if (inode.inlineBytes > 0 && inode.inline === null) report("its inline bytes are missing");
+  if (inode.inlineBytes !== around.inlineBytes) report(`records ${inode.inlineBytes} inline bytes, but ${around.inlineBytes} are stored`);
   if (!inode.hasExtents && inode.allocatedBytes !== inode.inlineBytes)
     report(
       `records ${inode.allocatedBytes} allocated bytes, but has ${inode.inlineBytes} inline bytes`,
@@ -99,10 +106,11 @@ function checkInode(run: CheckRun, inode: Inode, around: Around): void {
 export async function checkTree(run: CheckRun): Promise<void> {
   const dirents = new Follower(run.kv, "D", (key) => parseDirentKey(key).parent);
   const xattrs = new Follower(run.kv, "X", (key) => parseXattrKey(key).ino);
+  const followers = { dirents, xattrs, inlines: new Follower(run.kv, "F", parseNumberKey) };
   for await (const page of pagesOf(run.kv, "I")) {
     for (const entry of page) {
       const inode = decodeOr(run, entry, decodeInode);
-      const around = await gather(run, dirents, xattrs, parseNumberKey(entry.key));
+      const around = await gather(run, followers, parseNumberKey(entry.key));
       if (inode === null) continue;
       if (inode.ino !== parseNumberKey(entry.key)) run.report("inode", inode.ino, "is stored under the key of another inode");
       run.usage.inodes += 1;
@@ -110,7 +118,7 @@ export async function checkTree(run: CheckRun): Promise<void> {
       checkInode(run, inode, around);
     }
   }
-  await gather(run, dirents, xattrs, Infinity);
+  await gather(run, followers, Infinity);
   for await (const page of pagesOf(run.kv, "O")) {
     for (const entry of page) {
       const ino = parseNumberKey(entry.key) as InodeNumber;

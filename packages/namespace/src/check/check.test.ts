@@ -188,6 +188,8 @@ const damages: readonly [string, string, (sample: Sample) => void][] = [
   ["an orphan without an inode", "is listed as deleted, but has no inode", (s) => s.put(keys.orphanKey(nobody), encodeOrphan(clientId))],
   ["allocated bytes", "records 7 allocated bytes, but has 4196", (s) => s.changeInode(s.packed, { allocatedBytes: 7 })],
   ["allocated bytes of inline data", "records 7 allocated bytes, but has 3 inline", (s) => s.changeInode(s.inline, { allocatedBytes: 7 })],
+  ["inline data that is cut", "records 3 inline bytes, but 1 are stored", (s) => s.put(keys.inlineKey(s.inline), Uint8Array.of(1))],
+  ["inline data of nobody", "has inline data but no inode", (s) => s.put(keys.inlineKey(nobody), Uint8Array.of(1))],
   ["inline data past the size", "has 3 inline bytes, but its size is 2", (s) => s.changeInode(s.inline, { sizeBytes: 2 })],
   ["data past the size", "has data up to 110, beyond its size of 20", (s) => s.changeInode(s.packed, { sizeBytes: 20 })],
   [
@@ -311,6 +313,8 @@ function shifted(region: Region): Region {
  * gone.
  */
 const onlyTold = new Set([
+  "inline data that is cut",
+  "inline data of nobody",
   "an entry that leads nowhere",
   "an entry of the wrong kind",
   "an entry under a wrong hash",

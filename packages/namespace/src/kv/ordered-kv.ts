@@ -1,5 +1,5 @@
 /**
- * The ordered key-value interface under the namespace: in memory, on LevelDB, later behind Raft.
+ * The ordered key-value interface under the namespace: in memory, on RocksDB, later behind Raft.
  *
  * Keys are binary strings (every char code 0 to 255), so that they sort bytewise by `<` and serve as Map keys. Values are bytes,
  * borrowed: a caller never changes what it got or gave. Reads see every write that was made, durable or not.

@@ -20,7 +20,7 @@ export class PartialState implements State {
   /** What a server would answer: copies, without the inline bytes unless asked for. */
   fetch(missing: Missing, server: KvState): void {
     if (missing.kind === "inode") {
-      const inode = server.inode(missing.ino);
+      const inode = server.inodeWithInline(missing.ino);
       this.inodes.set(missing.ino, inode === null ? null : { ...inode, inline: missing.withInline ? inode.inline : null });
     } else if (missing.kind === "dirent") {
       this.dirents.set(`${missing.parent}/${missing.name}`, server.dirent(missing.parent, missing.name));

@@ -77,7 +77,7 @@ export class World {
   }
 
   inode(ino: InodeNumber): Inode {
-    const inode = this.server.inode(ino);
+    const inode = this.server.inodeWithInline(ino);
     if (inode === null) throw new Error(`inode ${ino} does not exist`);
     return inode;
   }
@@ -122,7 +122,7 @@ export class World {
   /** What the client knows is what the server has, except what only the server can know. */
   compareClient(): void {
     for (const [ino, inode] of this.client.inodes)
-      expect(comparable(inode, inode), `inode ${ino}`).toEqual(comparable(this.server.inode(ino), inode));
+      expect(comparable(inode, inode), `inode ${ino}`).toEqual(comparable(this.server.inodeWithInline(ino), inode));
     for (const [key, dirent] of this.client.dirents) {
       const slash = key.indexOf("/");
       expect(dirent, key).toEqual(

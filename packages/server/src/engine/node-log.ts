@@ -71,7 +71,7 @@ export async function openNodeLog(
 /** Log entries in memory, bytes: what a start applies again at most, about. */
 const compactBytesMax = 8 << 20;
 /** Records in memory, of all shards together. */
-const stateCaches = { inodes: 3_000, dirents: 30_000, regions: 4_000, segments: 8_000, xattrs: 1_000, others: 32_000 };
+const stateCaches = { inodes: 24_000, dirents: 30_000, regions: 4_000, segments: 8_000, xattrs: 1_000, others: 32_000 };
 
 export interface NodeReplicasParts {
   readonly log: NodeLog;

@@ -102,7 +102,7 @@ export class RequestHandler {
     switch (request.kind) {
       case "inode":
         return this.#leased(request, clientId, send, () =>
-          encodeInodeReply(this.#stateOf(request.ino).inode(request.ino), request.withInline),
+          encodeInodeReply(this.#inode(request.ino, request.withInline), request.withInline),
         );
       case "xattr":
         return this.#leased(request, clientId, send, () => encodeXattrReply(this.#xattr(request)));
@@ -189,13 +189,13 @@ export class RequestHandler {
     const dirent = this.#stateOf(parent).dirent(parent, name);
     if (dirent === null) return send({ errno: 0, body: encodeDirentReply(null, withInline), leases }, [], null);
     const granted = [...leases];
-    const inode = this.#shown(dirent.ino, clientId, granted);
+    const inode = this.#shown(dirent.ino, withInline, clientId, granted);
     const found = { dirent: { ...dirent, name, cookie: nameCookie(name) }, inode };
     send({ errno: 0, body: encodeDirentReply(found, withInline), leases: granted }, [], null);
   }
 
   /** The inode of an entry, when the session has a lease on it, or gets one now. */
-  #shown(ino: InodeNumber, clientId: ClientId, granted: GrantedLease[]): Inode | null {
+  #shown(ino: InodeNumber, withInline: boolean, clientId: ClientId, granted: GrantedLease[]): Inode | null {
     const { shards, sharing } = this.#parts;
     // Whoever needs it asks for it, and waits.
     if (logOf(shards, ino).whenUnlocked(ino) !== null) return null;
@@ -204,7 +204,11 @@ export class RequestHandler {
       if (lease === null) return null;
       granted.push(lease);
     }
-    return this.#stateOf(ino).inode(ino);
+    return this.#inode(ino, withInline);
+  }
+
+  #inode(ino: InodeNumber, withInline: boolean): Inode | null {
+    return withInline ? this.#stateOf(ino).inodeWithInline(ino) : this.#stateOf(ino).inode(ino);
   }
 
   #listed(request: Request & { kind: "directory" }, clientId: ClientId, send: SendReply): () => void {
@@ -238,7 +242,7 @@ export class RequestHandler {
     const granted = [...leases];
     const entries: ListedInode[] = [];
     for (const dirent of page) {
-      const inode = this.#shown(dirent.ino, clientId, granted);
+      const inode = this.#shown(dirent.ino, withInline, clientId, granted);
       // Removed since the page was read: the client's own command did that, so it knows.
       if (inode === null && this.#stateOf(dirent.ino).inode(dirent.ino) === null) continue;
       entries.push({ dirent, inode });

@@ -1,7 +1,7 @@
 /**
  * Space that is kept on a drive for the day when other programs fill it to the last byte: DRIVE/ballast, allotted and never written.
  *
- * A node needs a little room even to serve reads and deletes: its log goes on, and LevelDB begins a new file when it is opened. Without the ballast,
+ * A node needs a little room even to serve reads and deletes: its log goes on, and RocksDB begins a new file when it is opened. Without the ballast,
  * a full drive could only be emptied from outside. It is dropped when the drive has next to nothing left, and made again when there is room.
  */
 import { identityName } from "./identity.ts";

@@ -47,7 +47,7 @@ async function put(path: string, text: string): Promise<void> {
 describe("a drive", () => {
   it("is made once, and opened by its owner", async () => {
     const made = await Drive.format(parts, "/a", owner);
-    expect(made.identity).toMatchObject({ format: 1, ...owner, createdAt: "2023-11-14T22:13:20.000Z" });
+    expect(made.identity).toMatchObject({ format: 2, ...owner, createdAt: "2023-11-14T22:13:20.000Z" });
     made.close();
     expect(held.size).toBe(0);
     const opened = await Drive.open(parts, "/a", owner);
@@ -97,8 +97,14 @@ describe("a drive", () => {
     [
       "a format to come",
       "/a",
-      () => put("/a/identity.json", JSON.stringify({ format: 2 })),
-      /NOT_SUPPORTED: .* has format 2, and this cfs reads formats up to 1/,
+      () => put("/a/identity.json", JSON.stringify({ format: 3 })),
+      /NOT_SUPPORTED: .* has format 3, and this cfs reads formats up to 2/,
+    ],
+    [
+      "an old format",
+      "/a",
+      () => put("/a/identity.json", JSON.stringify({ format: 1 })),
+      /NOT_SUPPORTED: .* has the old format 1.*copy the files/,
     ],
   ])("is not opened from %s", async (_, path, prepare, message) => {
     await prepare();
@@ -157,7 +163,7 @@ describe("a drive", () => {
   });
 });
 
-it.each(["[]", "null", '"x"', '{"format":"1"}', '{"format":1,"clusterId":"x"}', '{"format":0}', ""])("%s is no identity", (text) => {
+it.each(["[]", "null", '"x"', '{"format":"1"}', '{"format":2,"clusterId":"x"}', '{"format":0}', ""])("%s is no identity", (text) => {
   expect(() => parseIdentity(text, "/a/identity.json")).toThrow(/CORRUPT/);
 });
 

@@ -2,7 +2,7 @@
  * A drive: one `--data` directory of a node, with its identity, its lock, its directories and its space.
  *
  *   DRIVE/identity.json   whose it is            DRIVE/journal/   the write-ahead log
- *   DRIVE/lock            one process at a time  DRIVE/segments/  fragments      DRIVE/state/  LevelDB
+ *   DRIVE/lock            one process at a time  DRIVE/segments/  fragments      DRIVE/state/  RocksDB
  *   DRIVE/ballast         room for hard times
  *
  * Invariant: nothing but `Drive.format` writes into a directory that has no identity, so a drive that is not mounted is never filled by mistake.

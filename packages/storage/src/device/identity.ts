@@ -5,7 +5,7 @@
  * It is written as identity.json.tmp and gets its name when every drive that is made with it has come so far: whoever is stopped in between can tell
  * by the pending ones which drives still belong to those that have a name.
  *
- * { "format": 1, "clusterId": 32 hex, "nodeId": 32 hex, "node": its number, 1 where it is missing, "driveId": 32 hex, "createdAt": ISO time }
+ * { "format": 2, "clusterId": 32 hex, "nodeId": 32 hex, "node": its number, 1 where it is missing, "driveId": 32 hex, "createdAt": ISO time }
  * More members may follow: they are kept out.
  */
 import { CfsError } from "@cfs/core";
@@ -17,7 +17,7 @@ import { openPlain } from "./io.ts";
 /** What an identity is called until all drives of a new node have theirs. */
 const pendingName = "identity.json.tmp";
 export const identityName = "identity.json";
-export const driveFormat = 1;
+export const driveFormat = 2;
 /** An identity is far smaller; more is no identity. */
 const identityBytesMax = 65_536;
 const idPattern = /^[0-9a-f]{32}$/;
@@ -57,6 +57,10 @@ export function parseIdentity(text: string, path: string): DriveIdentity {
       "NOT_SUPPORTED",
       `${path} has format ${format}, and this cfs reads formats up to ${driveFormat}; start the cfs that wrote it, or a newer one`,
     );
+  }
+  if (format < driveFormat) {
+    const cure = "start the older cfs that wrote it, and copy the files to a new file system on other drives";
+    throw new CfsError("NOT_SUPPORTED", `${path} has the old format ${format}, and this cfs reads format ${driveFormat}; ${cure}`);
   }
   for (const [name, id] of Object.entries({ clusterId, nodeId, driveId })) {
     if (typeof id !== "string" || !idPattern.test(id)) throw damaged(`its ${name} is not 32 hex digits`);

@@ -8,9 +8,8 @@
 import type { CfsError } from "@cfs/core";
 
 import { Abandonment } from "../device/abandonment.ts";
-import type { Crc32c } from "../journal/journal-format.ts";
 import type { Engine, EngineMaker } from "./kv-options.ts";
-import type { EngineOptions } from "./level-engine.ts";
+import type { EngineOptions } from "./rocks-engine.ts";
 
 export class AbandonableEngines implements EngineMaker {
   readonly #engines: EngineMaker;
@@ -38,9 +37,9 @@ export class AbandonableEngines implements EngineMaker {
     return this.#leaving.get(directory) ?? null;
   }
 
-  open(directory: string, crc32c: Crc32c, options: EngineOptions): Promise<Engine> {
+  open(directory: string, options: EngineOptions): Promise<Engine> {
     const opening = Promise.withResolvers<void>();
-    return this.#waits.run(directory, async () => this.#filtered(await this.#engines.open(directory, crc32c, options)), {
+    return this.#waits.run(directory, async () => this.#filtered(await this.#engines.open(directory, options)), {
       onGivenUp: () => this.#leave(directory, opening.promise),
       onLate: (engine) => {
         if (engine === null) opening.resolve();
@@ -67,7 +66,7 @@ export class AbandonableEngines implements EngineMaker {
   }
 
   #filtered(engine: Engine): Engine {
-    const { directory, snapshot } = engine;
+    const { directory } = engine;
     return {
       directory,
       get: (key) => engine.get(key),
@@ -75,7 +74,14 @@ export class AbandonableEngines implements EngineMaker {
       scan: (...range) => this.#waits.run(directory, () => engine.scan(...range)),
       write: (...batch) => this.#waits.run(directory, () => engine.write(...batch)),
       close: () => this.#close(engine),
-      ...(snapshot === undefined ? {} : { snapshot: () => snapshot.call(engine) }),
+      snapshot: () => {
+        const snapshot = engine.snapshot();
+        return {
+          get: (key) => snapshot.get(key),
+          scan: (...range) => this.#waits.run(directory, () => snapshot.scan(...range)),
+          close: () => this.#waits.run(directory, () => snapshot.close()).catch(() => undefined), // The engine closes it too.
+        };
+      },
     };
   }
 

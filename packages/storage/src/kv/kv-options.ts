@@ -1,21 +1,18 @@
-/** What a state store is built from, and its settings with their defaults: 32 MiB of cache and four write buffers of 4 MiB stay below 60 MiB. */
+/** What a state store is built from, and its settings with their defaults. */
 import type { Clock, Logger } from "@cfs/core";
 
-import type { Crc32c } from "../journal/journal-format.ts";
-import type { EngineOptions, LevelEngine } from "./level-engine.ts";
+import type { EngineOptions, RocksEngine } from "./rocks-engine.ts";
 
-/** What a member's directory is opened as; LevelEngine unless a test says otherwise. */
-export type Engine = Pick<LevelEngine, "directory" | "get" | "write" | "marker" | "scan" | "close"> &
-  Partial<Pick<LevelEngine, "snapshot">>;
+/** What a member's directory is opened as; RocksEngine unless a test says otherwise. */
+export type Engine = Pick<RocksEngine, "directory" | "get" | "write" | "marker" | "scan" | "snapshot" | "close">;
 
 export interface EngineMaker {
-  open(directory: string, crc32c: Crc32c, options: EngineOptions): Promise<Engine>;
+  open(directory: string, options: EngineOptions): Promise<Engine>;
   /** Removes what the engine has there. */
   destroy(directory: string): Promise<void>;
 }
 
 export interface MirroredKvParts {
-  readonly crc32c: Crc32c;
   readonly clock: Clock;
   readonly log: Logger;
   readonly engines?: EngineMaker;
@@ -31,9 +28,9 @@ export interface MirroredKvListener {
 export interface MirroredKvOptions {
   /** Whose state it is, the node's id: a directory with another one is refused. */
   readonly storeId: string;
-  /** Cache of the member that is read; default 8 MiB. The others have 1 MiB. */
+  /** Default 8 MiB. Only the member that is read fills its cache. */
   readonly cacheBytes?: number;
-  /** Default 2 MiB each; LevelDB may use twice that. */
+  /** Default 2 MiB each; RocksDB may use twice that. */
   readonly writeBufferBytes?: number;
   /** Pending bytes that start a flush at once; default 1 MiB. */
   readonly flushBytes?: number;
@@ -59,8 +56,4 @@ export function optionsOf(options: MirroredKvOptions): KvSettings {
     stallMs: 10_000,
     ...options,
   };
-}
-
-export function engineOptions(options: KvSettings, isRead: boolean): EngineOptions {
-  return { cacheBytes: isRead ? options.cacheBytes : mebibyte, writeBufferBytes: options.writeBufferBytes };
 }

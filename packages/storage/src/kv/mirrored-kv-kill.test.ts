@@ -8,7 +8,6 @@ import { fileURLToPath } from "node:url";
 import { silentLogger } from "@cfs/core";
 import { afterEach, beforeEach, expect, it } from "vitest";
 
-import { crc32cTable } from "../journal/crc32c.ts";
 import { MirroredKv } from "./mirrored-kv.ts";
 
 const child = fileURLToPath(new URL("./testing/killed-kv.ts", import.meta.url));
@@ -41,7 +40,7 @@ async function life(directories: readonly string[], lineCount: number): Promise<
 /** The number that the member's state is of; every key must agree. */
 async function stateOf(directory: string): Promise<number> {
   const listener = { onMemberFailed: () => undefined, onResync: () => undefined };
-  const kv = await MirroredKv.open({ crc32c: crc32cTable, clock, log: silentLogger }, [directory], listener, { storeId: "node" });
+  const kv = await MirroredKv.open({ clock, log: silentLogger }, [directory], listener, { storeId: "node" });
   const number = Number(Buffer.from(kv.get("key 0") ?? []).toString("latin1", 0, 10));
   const text = String(number).padStart(10, "0");
   for (let key = 0; key < 8; key++) expect(Buffer.from(kv.get(`key ${key}`) ?? []).toString("latin1", 0, 10)).toBe(text);

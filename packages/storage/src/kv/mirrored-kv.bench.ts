@@ -9,10 +9,7 @@ import { join } from "node:path";
 
 import { silentLogger } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { loadAddon } from "@cfs/native";
 
-import { crc32cTable } from "../journal/crc32c.ts";
-import type { Crc32c } from "../journal/journal-format.ts";
 import { MirroredKv } from "./mirrored-kv.ts";
 
 const clock: Clock = {
@@ -23,7 +20,6 @@ const clock: Clock = {
     return () => clearTimeout(timer);
   },
 };
-const crc32c: Crc32c = (loadAddon() as { crc32c?: Crc32c }).crc32c ?? crc32cTable;
 const count = 200_000;
 const value = Buffer.alloc(200, 7);
 
@@ -50,8 +46,8 @@ for (const members of [1, 3]) {
   const root = await mkdtemp(join(tmpdir(), "cfs-kv-bench-"));
   const listener = { onMemberFailed: (_: string, error: Error) => console.log("failed", error.message), onResync: () => undefined };
   const directories = Array.from({ length: members }, (_, number) => join(root, String(number)));
-  const kv = await MirroredKv.open({ crc32c, clock, log: silentLogger }, directories, listener, { storeId: "bench" });
-  console.log(`${members} members, crc32c ${crc32c === crc32cTable ? "in TypeScript" : "native"}`);
+  const kv = await MirroredKv.open({ clock, log: silentLogger }, directories, listener, { storeId: "bench" });
+  console.log(`${members} members`);
   const start = performance.now();
   const cpu = cpuMs();
   for (let number = 0; number < count; number += 4) {

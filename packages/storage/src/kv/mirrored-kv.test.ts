@@ -6,8 +6,7 @@ import { CfsError, silentLogger } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 
-import { crc32cTable } from "../journal/crc32c.ts";
-import { encodeBatch, LevelEngine } from "./level-engine.ts";
+import { RocksEngine } from "./rocks-engine.ts";
 import type { Engine, EngineMaker, MirroredKvOptions } from "./kv-options.ts";
 import { MirroredKv } from "./mirrored-kv.ts";
 
@@ -37,8 +36,8 @@ afterEach(() => rm(root, { recursive: true, force: true }));
 
 const directories = (...names: string[]): string[] => names.map((name) => join(root, name));
 
-async function openOn(names: string[], options: Partial<MirroredKvOptions> = {}, engines: EngineMaker = LevelEngine): Promise<MirroredKv> {
-  return MirroredKv.open({ crc32c: crc32cTable, clock, log, engines }, directories(...names), listener, {
+async function openOn(names: string[], options: Partial<MirroredKvOptions> = {}, engines: EngineMaker = RocksEngine): Promise<MirroredKv> {
+  return MirroredKv.open({ clock, log, engines }, directories(...names), listener, {
     storeId: "node",
     ...options,
   });
@@ -56,7 +55,7 @@ class Saboteur implements EngineMaker {
   hangCount = 0;
 
   async open(...parts: Parameters<EngineMaker["open"]>): Promise<Engine> {
-    const engine = await LevelEngine.open(...parts);
+    const engine = await RocksEngine.open(...parts);
     const check = (): void => {
       if ([...this.broken].some((name) => engine.directory.endsWith(name))) throw new CfsError("IO", "the drive is gone");
     };
@@ -73,12 +72,13 @@ class Saboteur implements EngineMaker {
         }
         await engine.write(...batch);
       },
+      snapshot: () => engine.snapshot(),
       close: () => engine.close(),
     };
   }
 
   destroy(directory: string): Promise<void> {
-    return LevelEngine.destroy(directory);
+    return RocksEngine.destroy(directory);
   }
 }
 
@@ -209,60 +209,13 @@ describe("members", () => {
     await kv.close();
   });
 
-  it("with a wrong value are outvoted by their own check, and repaired", async () => {
-    let kv = await openOn(["a", "b"]);
-    kv.write([
-      { key: "k", value: bytes("right") },
-      { key: "l", value: bytes("right") },
-    ]);
-    await kv.close();
-    const engine = await LevelEngine.open(join(root, "a"), () => 0x1234, {});
-    const marker = engine.marker.bind(engine);
-    expect(marker).toThrow(/CORRUPT/);
-    await engine.close();
-    await LevelEngine.destroy(join(root, "a"));
-    // A directory whose values carry checks of other content, but with the marker of the right one.
-    const right = await LevelEngine.open(join(root, "b"), crc32cTable, {});
-    const goodMarker = right.marker();
-    await right.close();
-    if (goodMarker === null) throw new Error("the store has a marker");
-    let isLying = true;
-    const lying = (input: Uint8Array): number => (isLying ? 1 : crc32cTable(input));
-    const wrong = await LevelEngine.open(join(root, "a"), lying, {});
-    await wrong.write(
-      encodeBatch(
-        [
-          ["k", bytes("wrong")],
-          ["l", bytes("wrong")],
-        ],
-        lying,
-      ),
-      goodMarker,
-    );
-    isLying = false;
-    await wrong.write([], goodMarker);
-    await wrong.close();
-    kv = await openOn(["a", "b"]);
-    expect(text(kv.get("k"))).toBe("right");
-    expect(await content(kv)).toEqual([
-      ["k", "right"],
-      ["l", "right"],
-    ]);
-    await kv.flush({ sync: true });
-    expect(kv.repairedCount).toBe(2);
-    await kv.close();
-    kv = await openOn(["a"]);
-    expect(text(kv.get("k"))).toBe("right");
-    await kv.close();
-  });
-
   it("of another node, of a newer cfs, in use, or all half filled are refused", async () => {
     const kv = await openOn(["a"]);
     await expect(openOn(["a"])).rejects.toThrow(/BUSY/);
     kv.write([{ key: "k", value: bytes("1") }]);
     await kv.close();
     await expect(openOn(["a"], { storeId: "other" })).rejects.toThrow(/INVALID.*belongs to node/);
-    const engine = await LevelEngine.open(join(root, "a"), crc32cTable);
+    const engine = await RocksEngine.open(join(root, "a"));
     await engine.write([], { storeId: "node", batchNumber: 9, isComplete: false });
     await engine.close();
     await expect(openOn(["a"])).rejects.toThrow(/CORRUPT: no complete copy/);

@@ -1,5 +1,5 @@
 /**
- * The state of a node: an ordered key-value store with one LevelDB directory on each of up to three
+ * The state of a node: an ordered key-value store with one RocksDB directory on each of up to three
  * drives.
  *
  * Writes are visible at once and go to the engine behind the log, in batches, to every member the
@@ -9,31 +9,31 @@
  * while work goes on.
  *
  * Invariants: every member that is not being filled holds the state of one batch, the newest or the
- * one being written; the pending writes hold what is not yet in all members. A value that is wrong in one member
- * (level-engine.ts) is taken from another and written again.
+ * one being written; the pending writes hold what is not yet in all members. A damaged member is emptied and filled again, but only
+ * after everything was read from the others.
  */
 import { assert, CfsError, Serial } from "@cfs/core";
 import type { KvEntry, KvKey, KvRange, KvWrite, SnapshotKv } from "@cfs/namespace";
 
 import { AbandonableEngines } from "./abandonable-engines.ts";
-import type { Marker } from "./level-engine.ts";
-import { encodeBatch, LevelEngine } from "./level-engine.ts";
-import { engineOptions, optionsOf } from "./kv-options.ts";
+import type { Marker } from "./rocks-engine.ts";
+import { encodeBatch, keyEnd, RocksEngine } from "./rocks-engine.ts";
+import { optionsOf } from "./kv-options.ts";
 import type { Engine, KvSettings, MirroredKvListener, MirroredKvOptions, MirroredKvParts } from "./kv-options.ts";
 import { freshest, openAll } from "./open-members.ts";
 import { overlay, PendingWrites } from "./pending-writes.ts";
-import { StateSnapshot } from "./state-snapshot.ts";
+import { noCopy, StateSnapshot } from "./state-snapshot.ts";
+import type { SnapshotCopy } from "./state-snapshot.ts";
 import { writeToEach } from "./write-to-each.ts";
 
 /** Entries that are copied in one step of a resync; flushes wait for a step. */
 const resyncEntries = 1000;
-/** Keys begin with at most this; used as the end of a scan over everything. */
-const keyEnd = "\xff".repeat(1024);
 
 interface Member {
   readonly engine: Engine;
   /** Not read, and not counted, before it is whole. */
   isComplete: boolean;
+  isDamaged?: boolean;
 }
 
 export class MirroredKv implements SnapshotKv {
@@ -45,13 +45,13 @@ export class MirroredKv implements SnapshotKv {
   readonly #pending: PendingWrites = new PendingWrites();
   #batchNumber: number;
   #flushedSequence = 0;
-  #repairedCount = 0;
   #broken: CfsError | null = null;
   #isClosing = false;
   #closing: Promise<void> | null = null;
   #cancelDelay: (() => void) | null = null;
   /** Flushes, steps of a resync and changes of the members happen one after the other. */
   readonly #turns: Serial = new Serial();
+  readonly #repairs: Serial = new Serial();
   #isFlushing = false;
   #waiters: { readonly sequence: number; resolve(): void; reject(reason: Error): void }[] = [];
   #roomWaiters: { resolve(): void; reject(reason: Error): void }[] = [];
@@ -84,8 +84,8 @@ export class MirroredKv implements SnapshotKv {
   ): Promise<MirroredKv> {
     assert(directories.length >= 1, "a state store has a directory");
     const full = optionsOf(options);
-    const engines = new AbandonableEngines(parts.engines ?? LevelEngine);
-    const found = await openAll(parts, engines, directories, listener, full);
+    const engines = new AbandonableEngines(parts.engines ?? RocksEngine);
+    const found = await openAll(engines, directories, listener, full);
     try {
       const best = freshest(full, found);
       const kv = new MirroredKv(parts, engines, listener, full, best);
@@ -134,67 +134,93 @@ export class MirroredKv implements SnapshotKv {
     return this.#engines.released(directory);
   }
 
-  /** Values that were wrong in one member and right in another. */
-  get repairedCount(): number {
-    return this.#repairedCount;
-  }
-
   get(key: KvKey): Uint8Array | null {
     const pending = this.#pending.get(key);
     return pending === undefined ? this.#stored(key) : pending;
   }
 
   #stored(key: KvKey): Uint8Array | null {
-    let wrong: CfsError | null = null;
-    for (const member of [...this.#members]) {
-      if (!member.isComplete) continue;
+    let error: CfsError | null = null;
+    for (const member of this.#complete()) {
       try {
-        const value = member.engine.get(key);
-        if (wrong !== null) this.#repair(key, value, wrong);
-        return value;
+        return member.engine.get(key);
       } catch (reason) {
-        const error = CfsError.from(reason);
-        if (error.code === "CORRUPT") wrong = error;
-        else this.#drop(member, error);
+        this.#readFailed(member, (error = CfsError.from(reason)));
       }
     }
-    throw wrong ?? this.#broken ?? new CfsError("IO", "no copy of the state store is left");
+    throw this.#broken ?? error ?? noCopy();
   }
 
-  /** The true value goes to every member once more, with the next batch. */
-  #repair(key: KvKey, value: Uint8Array | null, wrong: CfsError): void {
-    this.#repairedCount++;
-    this.#parts.log.warn("repaired a damaged value in the state store", { reason: wrong.message });
-    this.#enqueue([{ key, value }]);
+  #complete(): Member[] {
+    return this.#members.filter((member) => member.isComplete);
   }
 
   async scan(range: KvRange): Promise<readonly KvEntry[]> {
     assert(range.limit >= 1 && range.limit <= 10_000, "a scan asks for 1 to 10,000 entries");
     if (range.begin >= range.end) return [];
-    for (;;) {
-      const member = this.#members.find((one) => one.isComplete);
-      if (member === undefined) throw this.#broken ?? new CfsError("IO", "no copy of the state store is left");
+    return this.#fromAny(async (engine) => {
       // Both are as of this moment: the engine's iterator is made before the first wait.
       const pending = this.#pending.range(range);
       const deletedCount = pending.reduce((count, entry) => (entry.value === null ? count + 1 : count), 0);
+      const stored = await engine.scan(range.begin, range.end < keyEnd ? range.end : keyEnd, range.limit + deletedCount);
+      return overlay(stored, pending, range.limit);
+    });
+  }
+
+  async #fromAny<T>(read: (engine: Engine) => Promise<T>): Promise<T> {
+    let error: CfsError | null = null;
+    for (const member of this.#complete()) {
       try {
-        const stored = await member.engine.scan(range.begin, range.end, range.limit + deletedCount, (key) => this.get(key));
-        return overlay(stored, pending, range.limit);
+        if (this.#members.includes(member)) return await read(member.engine);
       } catch (reason) {
-        const error = CfsError.from(reason);
-        if (error.code === "CORRUPT" || this.#isClosing) throw error;
-        this.#drop(member, error);
+        this.#readFailed(member, (error = CfsError.from(reason)));
       }
     }
+    throw this.#broken ?? error ?? noCopy();
+  }
+
+  /** A damaged member still serves its other blocks, until it is replaced. */
+  #readFailed(member: Member, error: CfsError): void {
+    if (error.code !== "CORRUPT") return this.#drop(member, error);
+    if (member.isDamaged === true || this.#isClosing) return;
+    member.isDamaged = true;
+    const { directory } = member.engine;
+    this.#parts.log.warn("a copy of the state store is damaged", { directory, reason: error.message });
+    void this.#track(
+      directory,
+      this.#repairs.run(() => this.#replace(member)),
+    );
+  }
+
+  /** A compaction that meets damage fails all later writes. Then the member is behind the others. */
+  #writeFailed(member: Member, error: CfsError): void {
+    if (error.code !== "CORRUPT" || this.#complete().every((one) => one === member)) return this.#drop(member, error);
+    member.isComplete = false;
+    this.#readFailed(member, error);
+  }
+
+  async #replace(member: Member): Promise<void> {
+    const { directory } = member.engine;
+    const isSpare = await (await this.#snapshotOf((one) => one !== member)).isReadable(() => this.#isClosing);
+    if (this.#isClosing || !this.#members.includes(member)) return;
+    if (!isSpare || this.#complete().every((one) => one === member))
+      return this.#parts.log.error("a damaged copy of the state store stays, because the others cannot replace it", { directory });
+    this.#members.splice(this.#members.indexOf(member), 1);
+    await this.#refill(directory, member.engine);
+  }
+
+  /** Reads all copies and replaces the damaged ones. Resolves with how many were, and still are. */
+  async scrub(): Promise<{ readonly damagedCount: number; readonly leftCount: number }> {
+    const members = [...this.#members];
+    for (const member of members) await (await this.#snapshotOf((one) => one === member)).isReadable(() => this.#isClosing);
+    await this.resynced();
+    const count = (some: Member[]): number => some.filter((member) => member.isDamaged === true).length;
+    return { damagedCount: count(members), leftCount: count(this.#members) };
   }
 
   write(batch: readonly KvWrite[]): void {
     if (this.#broken !== null) throw this.#broken;
     assert(!this.#isClosing, "nothing is written after close");
-    this.#enqueue(batch);
-  }
-
-  #enqueue(batch: readonly KvWrite[]): void {
     this.#pending.write(batch);
     this.#schedule();
   }
@@ -261,12 +287,12 @@ export class MirroredKv implements SnapshotKv {
   }
 
   async #writeAll(values: ReadonlyMap<KvKey, Uint8Array | null>, marker: Marker): Promise<void> {
-    const batch = encodeBatch(values, this.#parts.crc32c);
+    const batch = encodeBatch(values);
     const write = ({ engine, isComplete }: Member): Promise<void> => engine.write(batch, { ...marker, isComplete });
     const { clock } = this.#parts;
     const { stallMs } = this.#options;
-    await writeToEach(this.#members, write, { clock, stallMs, onFailed: (member, error) => this.#drop(member, error) });
-    if (!this.#members.some((member) => member.isComplete)) throw this.#broken ?? new CfsError("IO", "no copy of the state store is left");
+    await writeToEach(this.#members, write, { clock, stallMs, onFailed: (member, error) => this.#writeFailed(member, error) });
+    if (!this.#members.some((member) => member.isComplete)) throw this.#broken ?? noCopy();
   }
 
   /**
@@ -306,11 +332,16 @@ export class MirroredKv implements SnapshotKv {
    */
   async snapshot(): Promise<StateSnapshot> {
     await this.flush({ sync: true });
-    for (const { isComplete, engine } of this.#members) {
-      if (!isComplete || engine.snapshot === undefined) continue;
-      return new StateSnapshot(engine.snapshot());
-    }
-    throw this.#broken ?? new CfsError("NOT_SUPPORTED", "no copy of the state store can provide a snapshot");
+    return this.#snapshotOf(() => true);
+  }
+
+  /** Between two flushes all members are equal. */
+  async #snapshotOf(isWanted: (member: Member) => boolean): Promise<StateSnapshot> {
+    const copyOf = (member: Member): SnapshotCopy => ({
+      engine: member.engine.snapshot(),
+      onFailed: (error) => (error.code === "BAD_HANDLE" ? undefined : this.#readFailed(member, error)),
+    });
+    return this.#turns.run(async () => new StateSnapshot(this.#complete().filter(isWanted).map(copyOf)));
   }
 
   /**
@@ -347,7 +378,11 @@ export class MirroredKv implements SnapshotKv {
   }
 
   #startRefill(directory: string, old: Engine | null): Promise<void> {
-    const task = this.#refill(directory, old)
+    return this.#track(directory, this.#refill(directory, old));
+  }
+
+  #track(directory: string, work: Promise<void>): Promise<void> {
+    const task = work
       .catch((reason: unknown) => {
         if (!this.#isClosing) this.#listener.onMemberFailed(directory, CfsError.from(reason));
       })
@@ -359,7 +394,7 @@ export class MirroredKv implements SnapshotKv {
   async #refill(directory: string, old: Engine | null): Promise<void> {
     await old?.close();
     await this.#engines.destroy(directory);
-    const engine = await this.#engines.open(directory, this.#parts.crc32c, engineOptions(this.#options, false));
+    const engine = await this.#engines.open(directory, this.#options);
     const member: Member = { engine, isComplete: false };
     if (await this.#join(member)) await this.#fill(member);
   }
@@ -404,34 +439,18 @@ export class MirroredKv implements SnapshotKv {
     return isJoined;
   }
 
-  /**
-   * One step; the last one makes the member whole. A source that fails is dropped, and the step is
-   * made again from the next.
-   */
+  /** One step; the last one makes the member whole. */
   async #copyStep(member: Member, begin: KvKey): Promise<readonly KvEntry[]> {
-    for (;;) {
-      const source = this.#members.find((one) => one.isComplete);
-      if (source === undefined) throw this.#broken ?? new CfsError("IO", "no copy of the state store is left");
-      let entries: readonly KvEntry[];
-      try {
-        entries = await source.engine.scan(begin, keyEnd, resyncEntries, (key) => this.#stored(key));
-      } catch (reason) {
-        this.#drop(source, CfsError.from(reason));
-        continue;
-      }
-      const isComplete = entries.length < resyncEntries;
-      const marker = { storeId: this.#options.storeId, batchNumber: this.#batchNumber, isComplete };
-      const batch = encodeBatch(
-        entries.map(({ key, value }) => [key, value] as const),
-        this.#parts.crc32c,
-      );
-      await member.engine.write(batch, marker).catch((reason: unknown) => {
-        this.#drop(member, CfsError.from(reason));
-        throw reason;
-      });
-      member.isComplete = isComplete;
-      return entries;
-    }
+    const entries = await this.#fromAny((engine) => engine.scan(begin, keyEnd, resyncEntries));
+    const isComplete = entries.length < resyncEntries;
+    const marker = { storeId: this.#options.storeId, batchNumber: this.#batchNumber, isComplete };
+    const batch = encodeBatch(new Map(entries.map(({ key, value }) => [key, value])));
+    await member.engine.write(batch, marker).catch((reason: unknown) => {
+      this.#drop(member, CfsError.from(reason));
+      throw reason;
+    });
+    member.isComplete = isComplete;
+    return entries;
   }
 
   close(): Promise<void> {

@@ -6,9 +6,8 @@
  */
 import { CfsError } from "@cfs/core";
 
-import { engineOptions } from "./kv-options.ts";
-import type { Engine, EngineMaker, KvSettings, MirroredKvListener, MirroredKvParts } from "./kv-options.ts";
-import type { Marker } from "./level-engine.ts";
+import type { Engine, EngineMaker, KvSettings, MirroredKvListener } from "./kv-options.ts";
+import type { Marker } from "./rocks-engine.ts";
 
 export interface Found {
   readonly directory: string;
@@ -19,14 +18,13 @@ export interface Found {
 
 /** A directory that is damaged is filled again; one that cannot be opened for another reason is no member. */
 export async function openAll(
-  parts: MirroredKvParts,
   engines: EngineMaker,
   directories: readonly string[],
   listener: MirroredKvListener,
   options: KvSettings,
 ): Promise<Found[]> {
   // All at once: each reads its own log and tables, and a start waits for the slowest instead of for all.
-  const opened = await Promise.all(directories.map((directory, index) => openOne(parts, engines, directory, options, index === 0)));
+  const opened = await Promise.all(directories.map((directory) => openOne(engines, directory, options)));
   const found: Found[] = [];
   let last: CfsError | null = null;
   for (const { directory, engine, marker, error } of opened) {
@@ -42,17 +40,10 @@ export async function openAll(
   return found;
 }
 
-/** `isRead`: reads ask this one, so it gets the cache. */
-async function openOne(
-  parts: MirroredKvParts,
-  engines: EngineMaker,
-  directory: string,
-  options: KvSettings,
-  isRead: boolean,
-): Promise<Found & { readonly error: CfsError | null }> {
+async function openOne(engines: EngineMaker, directory: string, options: KvSettings): Promise<Found & { readonly error: CfsError | null }> {
   let engine: Engine | null = null;
   try {
-    engine = await engines.open(directory, parts.crc32c, engineOptions(options, isRead));
+    engine = await engines.open(directory, options);
     return { directory, engine, marker: engine.marker(), error: null };
   } catch (reason) {
     await engine?.close();

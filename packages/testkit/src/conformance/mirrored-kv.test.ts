@@ -1,10 +1,10 @@
-/** The state store on LevelDB keeps the rules of every ordered key-value store, with one directory and with three. */
+/** The state store on RocksDB keeps the rules of every ordered key-value store, with one directory and with three. */
 import { mkdtemp, rm } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
 import { silentLogger } from "@cfs/core";
-import { crc32cTable, MirroredKv } from "@cfs/storage";
+import { MirroredKv } from "@cfs/storage";
 import { afterAll, beforeAll } from "vitest";
 
 import { kvSuite } from "./kv-suite.ts";
@@ -30,7 +30,7 @@ const directoriesOf = new WeakMap<object, readonly string[]>();
 async function openIn(directories: readonly string[]): Promise<MirroredKv> {
   const listener = { onMemberFailed: () => undefined, onResync: () => undefined };
   const options = { storeId: "suite", flushDelayMs: 1, writeBufferBytes: 64 * 1024 };
-  const kv = await MirroredKv.open({ crc32c: crc32cTable, clock, log: silentLogger }, directories, listener, options);
+  const kv = await MirroredKv.open({ clock, log: silentLogger }, directories, listener, options);
   directoriesOf.set(kv, directories);
   return kv;
 }

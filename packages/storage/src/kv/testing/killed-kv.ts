@@ -7,7 +7,6 @@ import { writeSync } from "node:fs";
 import { silentLogger } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 
-import { crc32cTable } from "../../journal/crc32c.ts";
 import { MirroredKv } from "../mirrored-kv.ts";
 
 const clock: Clock = {
@@ -22,7 +21,7 @@ const listener = {
   onMemberFailed: (directory: string, error: Error) => void writeSync(1, `wrong ${directory} ${error.message}\n`),
   onResync: () => undefined,
 };
-const kv = await MirroredKv.open({ crc32c: crc32cTable, clock, log: silentLogger }, process.argv.slice(2), listener, {
+const kv = await MirroredKv.open({ clock, log: silentLogger }, process.argv.slice(2), listener, {
   storeId: "node",
   flushBytes: 100_000,
   flushDelayMs: 2,

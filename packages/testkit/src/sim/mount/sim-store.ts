@@ -2,7 +2,7 @@
  * The ordered store of a simulated server: in memory, and it forgets at a crash what was not
  * flushed.
  *
- * Each write is there as a whole or not at all, and never without those before it, as in LevelDB:
+ * Each write is there as a whole or not at all, and never without those before it, as in RocksDB:
  * of what was not flushed a crash leaves a first part that chance decides.
  */
 import { MemoryKv } from "@cfs/namespace";

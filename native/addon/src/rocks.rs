@@ -1,0 +1,109 @@
+//! Binding of cfs-rocks. Everything but `get` runs on a thread of Node's pool.
+
+// Without its registration, which test builds leave out, the whole binding looks unused.
+#![cfg_attr(test, allow(dead_code))]
+
+use crate::views::writable_bytes;
+use cfs_rocks::{Database, View};
+use napi::bindgen_prelude::{AsyncTask, Buffer, ToNapiValue, TypeName, Unknown};
+use napi::{Env, Error, JsValue, Result, Task};
+use napi_derive::napi;
+use std::sync::Arc;
+
+/// The work is dropped when it has run, so it holds no database when its promise settles.
+pub struct Job<T> {
+    work: Option<Work<T>>,
+    /// Released on the JavaScript thread.
+    inputs: Vec<Buffer>,
+}
+
+type Work<T> = Box<dyn FnOnce(&[Buffer]) -> cfs_rocks::Result<T> + Send>;
+
+impl<T: Send + ToNapiValue + TypeName + 'static> Task for Job<T> {
+    type Output = T;
+    type JsValue = T;
+
+    fn compute(&mut self) -> Result<T> {
+        self.work.take().ok_or_else(closed)?(&self.inputs).map_err(Error::from_reason)
+    }
+
+    fn resolve(&mut self, _env: Env, output: T) -> Result<T> {
+        Ok(output)
+    }
+}
+
+fn job<T: Send + ToNapiValue + TypeName + 'static>(work: impl FnOnce() -> cfs_rocks::Result<T> + Send + 'static) -> AsyncTask<Job<T>> {
+    AsyncTask::new(Job { work: Some(Box::new(|_| work())), inputs: Vec::new() })
+}
+
+fn closed() -> Error {
+    Error::from_reason("Closed: the database is closed")
+}
+
+#[napi(catch_unwind)]
+pub fn rocks_open(path: String, options: String) -> AsyncTask<Job<RocksView>> {
+    job(move || Ok(RocksView { view: Some(Arc::new(View::newest(Arc::new(Database::open(&path, &options)?)))) }))
+}
+
+#[napi(catch_unwind)]
+pub fn rocks_destroy(path: String) -> AsyncTask<Job<()>> {
+    job(move || Database::destroy(&path))
+}
+
+#[napi]
+pub struct RocksView {
+    view: Option<Arc<View>>,
+}
+
+#[napi]
+impl RocksView {
+    fn view(&self) -> Result<Arc<View>> {
+        self.view.clone().ok_or_else(closed)
+    }
+
+    /// `scratch` begins with the key, and the value follows it if it fits. Returns the length of
+    /// the value, or -1.
+    #[napi(catch_unwind)]
+    pub fn get(&self, env: Env, scratch: Unknown, key_bytes: u32) -> Result<i32> {
+        let (address, length) = writable_bytes(env.raw(), scratch.raw())?;
+        if length <= key_bytes as usize {
+            return Err(Error::from_reason("Invalid argument: the key is too long"));
+        }
+        // SAFETY: the array is an argument of this call, and no JavaScript runs meanwhile.
+        let (key, rest) = unsafe { std::slice::from_raw_parts_mut(address, length) }.split_at_mut(key_bytes as usize);
+        let copy = |value: &[u8]| {
+            if let Some(target) = rest.get_mut(..value.len()) {
+                target.copy_from_slice(value);
+            }
+            value.len() as i32
+        };
+        Ok(self.view()?.get(key, copy).map_err(Error::from_reason)?.unwrap_or(-1))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn scan(&self, begin: &[u8], end: &[u8], limit: u32) -> Result<AsyncTask<Job<Buffer>>> {
+        let scan = self.view()?.scan(begin.to_vec(), end.to_vec());
+        Ok(job(move || scan.run(limit).map(Buffer::from)))
+    }
+
+    /// JavaScript leaves the lists unchanged until the promise settles.
+    #[napi(catch_unwind)]
+    pub fn write(&self, lists: Vec<Buffer>) -> Result<AsyncTask<Job<()>>> {
+        let view = self.view()?;
+        Ok(AsyncTask::new(Job { work: Some(Box::new(move |lists| view.database.write(lists.iter().map(AsRef::as_ref)))), inputs: lists }))
+    }
+
+    #[napi(catch_unwind)]
+    pub fn snapshot(&self) -> Result<RocksView> {
+        Ok(RocksView { view: Some(Arc::new(View::snapshot(Arc::clone(&self.view()?.database)))) })
+    }
+
+    #[napi(catch_unwind)]
+    pub fn close(&mut self) -> AsyncTask<Job<()>> {
+        let view = self.view.take();
+        job(move || {
+            drop(view);
+            Ok(())
+        })
+    }
+}

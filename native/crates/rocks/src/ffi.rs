@@ -1,0 +1,46 @@
+//! Declarations of rocksdb/c.h. All handles are opaque.
+
+use std::ffi::{c_char, c_void};
+
+pub type Handle = *mut c_void;
+pub type ErrorOut = *mut *mut c_char;
+
+unsafe extern "C" {
+    pub fn rocksdb_free(memory: Handle);
+    pub fn rocksdb_options_create() -> Handle;
+    pub fn rocksdb_options_destroy(options: Handle);
+    pub fn rocksdb_get_options_from_string(base: Handle, text: *const c_char, options: Handle, error: ErrorOut);
+    pub fn rocksdb_open(options: Handle, path: *const c_char, error: ErrorOut) -> Handle;
+    pub fn rocksdb_close(db: Handle);
+    pub fn rocksdb_destroy_db(options: Handle, path: *const c_char, error: ErrorOut);
+
+    pub fn rocksdb_writeoptions_create() -> Handle;
+    pub fn rocksdb_writeoptions_destroy(options: Handle);
+    pub fn rocksdb_writeoptions_set_sync(options: Handle, is_on: u8);
+    pub fn rocksdb_writebatch_create() -> Handle;
+    pub fn rocksdb_writebatch_destroy(batch: Handle);
+    pub fn rocksdb_writebatch_put(batch: Handle, key: *const u8, key_bytes: usize, value: *const u8, value_bytes: usize);
+    pub fn rocksdb_writebatch_delete(batch: Handle, key: *const u8, key_bytes: usize);
+    pub fn rocksdb_write(db: Handle, options: Handle, batch: Handle, error: ErrorOut);
+
+    pub fn rocksdb_create_snapshot(db: Handle) -> Handle;
+    pub fn rocksdb_release_snapshot(db: Handle, snapshot: Handle);
+    pub fn rocksdb_readoptions_create() -> Handle;
+    pub fn rocksdb_readoptions_destroy(options: Handle);
+    pub fn rocksdb_readoptions_set_verify_checksums(options: Handle, is_on: u8);
+    pub fn rocksdb_readoptions_set_fill_cache(options: Handle, is_on: u8);
+    pub fn rocksdb_readoptions_set_snapshot(options: Handle, snapshot: Handle);
+    pub fn rocksdb_readoptions_set_iterate_upper_bound(options: Handle, key: *const u8, key_bytes: usize);
+    pub fn rocksdb_get_pinned(db: Handle, options: Handle, key: *const u8, key_bytes: usize, error: ErrorOut) -> Handle;
+    pub fn rocksdb_pinnableslice_value(slice: Handle, value_bytes: *mut usize) -> *const u8;
+    pub fn rocksdb_pinnableslice_destroy(slice: Handle);
+
+    pub fn rocksdb_create_iterator(db: Handle, options: Handle) -> Handle;
+    pub fn rocksdb_iter_destroy(iterator: Handle);
+    pub fn rocksdb_iter_seek(iterator: Handle, key: *const u8, key_bytes: usize);
+    pub fn rocksdb_iter_next(iterator: Handle);
+    pub fn rocksdb_iter_valid(iterator: Handle) -> u8;
+    pub fn rocksdb_iter_key(iterator: Handle, key_bytes: *mut usize) -> *const u8;
+    pub fn rocksdb_iter_value(iterator: Handle, value_bytes: *mut usize) -> *const u8;
+    pub fn rocksdb_iter_get_error(iterator: Handle, error: ErrorOut);
+}

@@ -1,0 +1,151 @@
+/**
+ * RocksDB (crates/rocks). Keys are strings of bytes (latin1). Every read verifies checksums.
+ *
+ * Errors are CfsErrors: CORRUPT for damaged files, BUSY when somebody else has the directory open,
+ * BAD_HANDLE after `close`, NO_SPACE, and IO.
+ */
+import { CfsError } from "@cfs/core";
+import type { ErrorCode } from "@cfs/core";
+import { loadAddon } from "./binding.ts";
+
+interface NativeView {
+  get(scratch: Uint8Array, keyBytes: number): number;
+  scan(begin: Uint8Array, end: Uint8Array, limit: number): Promise<Buffer>;
+  write(lists: readonly Buffer[]): Promise<void>;
+  snapshot(): NativeView;
+  close(): Promise<void>;
+}
+
+interface RocksAddon {
+  rocksOpen(path: string, options: string): Promise<NativeView>;
+  rocksDestroy(path: string): Promise<void>;
+}
+
+const deleted = 0xffff_ffff;
+/** Holds a key and its value during `get`. */
+let scratch = Buffer.allocUnsafeSlow(16_384);
+
+/** Encodes writes for `Rocks.write` (crates/rocks/src/entries.rs). A null value deletes. */
+export function encodeRocksWrites(writes: ReadonlyMap<string, Uint8Array | null>): Buffer {
+  let sizeBytes = 0;
+  writes.forEach((value, key) => (sizeBytes += 8 + key.length + (value?.length ?? 0)));
+  const list = Buffer.allocUnsafe(sizeBytes);
+  let at = 0;
+  writes.forEach((value, key) => {
+    at = list.writeUInt32LE(key.length, at);
+    at = list.writeUInt32LE(value?.length ?? deleted, at + list.write(key, at, "latin1"));
+    if (value !== null) list.set(value, at);
+    at += value?.length ?? 0;
+  });
+  return list;
+}
+
+/** A database, or a snapshot of one. */
+export class Rocks {
+  readonly #path: string;
+  readonly #view: NativeView;
+  readonly #snapshots: Set<Rocks> = new Set();
+  readonly #running: Set<Promise<unknown>> = new Set();
+  readonly #origin: Rocks | null;
+  #written: Promise<void> = Promise.resolve();
+  #closed: Promise<void> | null = null;
+
+  private constructor(path: string, view: NativeView, origin: Rocks | null) {
+    this.#path = path;
+    this.#view = view;
+    this.#origin = origin;
+  }
+
+  /** `options` is an option string of RocksDB: `name=value;name=value`. */
+  static async open(path: string, options: string): Promise<Rocks> {
+    const opening = (loadAddon() as RocksAddon).rocksOpen(path, options);
+    return new Rocks(path, await opening.catch((reason: unknown) => fail("open", path, reason)), null);
+  }
+
+  static destroy(path: string): Promise<void> {
+    return (loadAddon() as RocksAddon).rocksDestroy(path).catch((reason: unknown) => fail("remove", path, reason));
+  }
+
+  /** Small values share slabs of memory. Copy a value to keep it for long. */
+  get(key: string): Uint8Array | null {
+    let valueBytes: number;
+    try {
+      valueBytes = this.#view.get(scratch, scratch.write(key, 0, "latin1"));
+    } catch (reason) {
+      return fail("read", this.#path, reason);
+    }
+    if (valueBytes < 0) return null;
+    if (key.length + valueBytes > scratch.length) {
+      scratch = Buffer.allocUnsafeSlow(2 * (key.length + valueBytes));
+      return this.get(key);
+    }
+    const value = Buffer.allocUnsafe(valueBytes);
+    scratch.copy(value, 0, key.length, key.length + valueBytes);
+    return value;
+  }
+
+  /**
+   * The first `limit` entries of [begin, end), as they are at the call. Values share one buffer.
+   */
+  async scan(begin: string, end: string, limit: number): Promise<{ key: string; value: Uint8Array }[]> {
+    const list = await this.#run("scan", () => this.#view.scan(Buffer.from(begin, "latin1"), Buffer.from(end, "latin1"), limit));
+    const entries = [];
+    for (let at = 0; at < list.length;) {
+      const keyEnd = at + 4 + list.readUInt32LE(at);
+      const key = list.toString("latin1", at + 4, keyEnd);
+      at = keyEnd + 4 + list.readUInt32LE(keyEnd);
+      entries.push({ key, value: list.subarray(keyEnd + 4, at) });
+    }
+    return entries;
+  }
+
+  /**
+   * Writes all lists atomically. They are on stable storage when this resolves. After a failed
+   * write all later ones fail here, because a RocksDB with assertions would abort the process.
+   */
+  write(lists: readonly Buffer[]): Promise<void> {
+    return (this.#written = this.#written.then(() => this.#run("write to", () => this.#view.write(lists))));
+  }
+
+  snapshot(): Pick<Rocks, "get" | "scan" | "close"> {
+    if (this.#closed !== null) throw new CfsError("BAD_HANDLE", `the database ${this.#path} is closed`);
+    const snapshot = new Rocks(this.#path, this.#view.snapshot(), this);
+    this.#snapshots.add(snapshot);
+    return snapshot;
+  }
+
+  /** Closes the snapshots too. When this resolves, the directory can be opened again. */
+  close(): Promise<void> {
+    return (this.#closed ??= this.#close());
+  }
+
+  async #close(): Promise<void> {
+    await Promise.allSettled([this.#view.close(), ...this.#running, ...[...this.#snapshots].map((one) => one.close())]);
+    if (this.#origin !== null) this.#origin.#snapshots.delete(this);
+  }
+
+  async #run<T>(verb: string, begin: () => Promise<T>): Promise<T> {
+    let work: Promise<T> | null = null;
+    try {
+      this.#running.add((work = begin()));
+      return await work;
+    } catch (reason) {
+      return fail(verb, this.#path, reason);
+    } finally {
+      if (work !== null) this.#running.delete(work);
+    }
+  }
+}
+
+/** The first match counts. A file that the database names and that is missing is damage too. */
+const codes: readonly (readonly [RegExp, ErrorCode])[] = [
+  [/^Closed:/, "BAD_HANDLE"],
+  [/No space left/, "NO_SPACE"],
+  [/While lock file|lock hold by current process/, "BUSY"],
+  [/^Corruption:|^Not implemented:|No such file.*for (random|sequentially) read/s, "CORRUPT"],
+];
+
+function fail(verb: string, path: string, cause: unknown): never {
+  const text = cause instanceof Error ? cause.message : String(cause);
+  throw new CfsError(codes.find(([pattern]) => pattern.test(text))?.[1] ?? "IO", `cannot ${verb} the database ${path}: ${text}`, { cause });
+}

@@ -1,0 +1,97 @@
+/** Flipped bits in the files of the state store never change an answer while one copy is intact. */
+import { cp, mkdtemp, readdir, readFile, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { silentLogger, systemClock } from "@cfs/core";
+import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
+import { MirroredKv } from "./mirrored-kv.ts";
+
+let root = "";
+const expected = new Map<string, string | null>();
+const failed: string[] = [];
+const listener = { onMemberFailed: (_: string, error: Error) => void failed.push(error.message), onResync: () => undefined };
+
+function openOn(...names: string[]): Promise<MirroredKv> {
+  const directories = names.map((name) => join(root, name));
+  return MirroredKv.open({ clock: systemClock(), log: silentLogger }, directories, listener, { storeId: "node" });
+}
+
+/** Flips one bit in each of these files. `share` of the file lies before it. */
+async function flip(name: string, files: RegExp, share: number): Promise<void> {
+  const found = (await readdir(join(root, name))).filter((file) => files.test(file));
+  expect(found).not.toEqual([]);
+  for (const file of found) {
+    const bytes = await readFile(join(root, name, file));
+    const at = Math.floor(share * bytes.length);
+    bytes[at] = (bytes[at] ?? 0) ^ 4;
+    await writeFile(join(root, name, file), bytes);
+  }
+}
+
+function wrongKeys(kv: Pick<MirroredKv, "get">): string[] {
+  return [...expected].filter(([key, value]) => (kv.get(key)?.toString() ?? null) !== value).map(([key]) => key);
+}
+
+// Two tables and a log of three batches. Later ones overwrite and delete keys of earlier ones.
+beforeAll(async () => {
+  root = await mkdtemp(join(tmpdir(), "cfs-kv-"));
+  for (const steps of [[1], [2], [3, 5, 7]]) {
+    await using kv = await openOn("intact");
+    for (const step of steps) {
+      for (let count = 0; count < 2_500; count += step) {
+        const [key, value] = [`key ${10_000 + count}`, step > 1 && count % 11 === 0 ? null : `${step} ${count ** 3}`];
+        expected.set(key, value);
+        kv.write([{ key, value: value === null ? null : Buffer.from(value) }]);
+      }
+      await kv.flush({ sync: true });
+    }
+  }
+});
+beforeEach(async () => {
+  failed.length = 0;
+  for (const name of ["a", "b", "c"]) {
+    await rm(join(root, name), { recursive: true, force: true });
+    await cp(join(root, "intact"), join(root, name), { recursive: true });
+  }
+});
+afterAll(() => rm(root, { recursive: true, force: true }));
+
+const cases = [/\.sst$/, /\.log$/, /^MANIFEST/, /^CURRENT/].flatMap((files) => [0.1, 0.6, 0.9].map((share) => ({ files, share })));
+
+test.each(cases)("two copies with a flipped bit in $files at $share are replaced", async ({ files, share }) => {
+  await flip("a", files, share);
+  await flip("b", files, share);
+  const kv = await openOn("a", "b", "c");
+  expect(wrongKeys(kv)).toEqual([]);
+  const entries = await kv.scan({ begin: "", end: "z", limit: 10_000 });
+  expect(entries.map(({ key, value }) => [key, value.toString()])).toEqual([...expected].filter(([, value]) => value !== null));
+  await kv.resynced();
+  await kv.close();
+  expect(failed).toEqual([]);
+  await using alone = await openOn("a");
+  expect(wrongKeys(alone)).toEqual([]);
+});
+
+test("a scrub finds damage in a copy that nobody reads", async () => {
+  await flip("c", /\.sst$/, 0.3);
+  await using kv = await openOn("a", "b", "c");
+  expect(await kv.scrub()).toEqual({ damagedCount: 1, leftCount: 0 });
+  expect(await kv.scrub()).toEqual({ damagedCount: 0, leftCount: 0 });
+  expect(kv.directories).toHaveLength(3);
+});
+
+test("no copy is emptied while it has the only intact version of a block", async () => {
+  await flip("a", /\.sst$/, 0.1);
+  await flip("b", /\.sst$/, 0.7);
+  await using kv = await openOn("a", "b");
+  expect(await kv.scrub()).toEqual({ damagedCount: 2, leftCount: 2 });
+  expect(wrongKeys(kv)).toEqual([]);
+  await using snapshot = await kv.snapshot();
+  expect(wrongKeys(snapshot)).toEqual([]);
+});
+
+test("a lone copy reports damage instead of an old or missing value", async () => {
+  await flip("a", /\.sst$/, 0.3);
+  await using kv = await openOn("a");
+  expect(() => wrongKeys(kv)).toThrow(/CORRUPT/);
+});

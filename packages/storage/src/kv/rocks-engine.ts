@@ -1,0 +1,118 @@
+/**
+ * One copy of the state store: a RocksDB directory, with a marker that says what it holds.
+ *
+ * Invariant: every batch is synced and carries the marker. Recovery stops at the first damaged
+ * record of the write-ahead log. So a directory that opens holds the state of one exact batch.
+ */
+import { mkdir } from "node:fs/promises";
+import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import type { KvEntry, KvKey } from "@cfs/namespace";
+import { encodeRocksWrites, Rocks } from "@cfs/native";
+
+export interface Marker {
+  /** Whose state this is: two directories with different ones never belong together. */
+  readonly storeId: string;
+  /** Counts batches of the store, on all its directories alike. */
+  readonly batchNumber: number;
+  /** A directory that is being filled holds anything but a whole state. */
+  readonly isComplete: boolean;
+}
+
+export type StoredBatch = readonly Buffer[];
+
+export interface EngineOptions {
+  /** Block cache; default 8 MiB. */
+  readonly cacheBytes?: number;
+  /** Memory that takes writes before they become a table; there can be two. Default 2 MiB. */
+  readonly writeBufferBytes?: number;
+}
+
+export type EngineSnapshot = ReturnType<Rocks["snapshot"]>;
+
+/** All keys of entries are below this one. */
+export const keyEnd: KvKey = "\xff".repeat(32);
+const markerKey = `${keyEnd}marker`;
+const markerVersion = 3;
+const mebibyte = 1024 * 1024;
+
+/** Source: include/rocksdb/options.h, advanced_options.h and table.h. */
+function optionString({ cacheBytes = 8 * mebibyte, writeBufferBytes = 2 * mebibyte }: EngineOptions): string {
+  return [
+    "create_if_missing=true;paranoid_checks=true;wal_recovery_mode=kPointInTimeRecovery",
+    // Distributions build RocksDB without the CRC instruction, so XXH3 is much faster.
+    `block_based_table_factory={block_cache=${cacheBytes};checksum=kXXH3;format_version=5;filter_policy=bloomfilter:10:false}`,
+    `write_buffer_size=${writeBufferBytes};compression=kLZ4Compression;memtable_prefix_bloom_size_ratio=0.02;memtable_whole_key_filtering=true`,
+    // Small files and levels: a compaction needs little free space, and open tables little memory.
+    "target_file_size_base=2M;max_bytes_for_level_base=10M;level_compaction_dynamic_level_bytes=false;max_open_files=256",
+    "allow_fallocate=false;max_manifest_file_size=4M;max_file_opening_threads=1;table_cache_numshardbits=0",
+    // All copies share the threads. Two drives that hang must leave one of each kind.
+    "max_background_flushes=3;max_background_compactions=3",
+    // Debian builds RocksDB with assertions, and its logger fails one when the drive returns
+    // errors.
+    "info_log_level=HEADER_LEVEL;keep_log_file_num=1;stats_dump_period_sec=0;stats_persist_period_sec=0",
+  ].join(";");
+}
+
+export class RocksEngine {
+  readonly directory: string;
+  readonly #db: Rocks;
+
+  private constructor(directory: string, db: Rocks) {
+    this.directory = directory;
+    this.#db = db;
+  }
+
+  /** Makes the directory if it is missing. BUSY when it is in use, CORRUPT when it is damaged. */
+  static async open(directory: string, options: EngineOptions = {}): Promise<RocksEngine> {
+    await mkdir(directory, { recursive: true });
+    return new RocksEngine(directory, await Rocks.open(directory, optionString(options)));
+  }
+
+  static destroy(directory: string): Promise<void> {
+    return Rocks.destroy(directory);
+  }
+
+  snapshot(): EngineSnapshot {
+    return this.#db.snapshot();
+  }
+
+  /** Null when there is none. CORRUPT when a block that could hold the key is damaged. */
+  get(key: KvKey): Uint8Array | null {
+    return this.#db.get(key);
+  }
+
+  /** Up to `limit` entries of [begin, end) as of the call, in order. `end` is at most `keyEnd`. */
+  scan(begin: KvKey, end: KvKey, limit: number): Promise<KvEntry[]> {
+    return this.#db.scan(begin, end, limit);
+  }
+
+  /** All of it or nothing, on stable storage when it resolves. */
+  write(batch: StoredBatch, { storeId, batchNumber, isComplete }: Marker): Promise<void> {
+    const marker = new ByteWriter().u8(markerVersion).latin1(storeId).i64(batchNumber).u8(Number(isComplete)).take();
+    return this.#db.write([...batch, encodeRocksWrites(new Map([[markerKey, marker]]))]);
+  }
+
+  /** Null in a directory that was never written to. */
+  marker(): Marker | null {
+    const bytes = this.#db.get(markerKey);
+    if (bytes === null) return null;
+    const reader = new ByteReader(bytes, `the marker of ${this.directory}`);
+    const version = reader.u8();
+    if (version !== markerVersion) {
+      const found = `the state store ${this.directory} has format ${version}`;
+      throw new CfsError("NOT_SUPPORTED", `${found}, this cfs reads ${markerVersion}; start the cfs that wrote it`);
+    }
+    const marker = { storeId: reader.latin1(), batchNumber: reader.i64(), isComplete: reader.u8() === 1 };
+    reader.end();
+    return marker;
+  }
+
+  close(): Promise<void> {
+    return this.#db.close();
+  }
+}
+
+/** Encodes a batch once for all copies. A null value deletes. */
+export function encodeBatch(values: ReadonlyMap<KvKey, Uint8Array | null>): StoredBatch {
+  return [encodeRocksWrites(values)];
+}
