@@ -8,6 +8,7 @@ use cfs_rocks::{Database, View};
 use napi::bindgen_prelude::{AsyncTask, Buffer, ToNapiValue, TypeName, Unknown};
 use napi::{Env, Error, JsValue, Result, Task};
 use napi_derive::napi;
+use std::cell::RefCell;
 use std::sync::Arc;
 
 /// The work is dropped when it has run, so it holds no database when its promise settles.
@@ -42,7 +43,7 @@ fn closed() -> Error {
 
 #[napi(catch_unwind)]
 pub fn rocks_open(path: String, options: String) -> AsyncTask<Job<RocksView>> {
-    job(move || Ok(RocksView { view: Some(Arc::new(View::newest(Arc::new(Database::open(&path, &options)?)))) }))
+    job(move || Ok(RocksView { view: Some(Arc::new(View::newest(Arc::new(Database::open(&path, &options)?)))).into() }))
 }
 
 #[napi(catch_unwind)]
@@ -52,13 +53,14 @@ pub fn rocks_destroy(path: String) -> AsyncTask<Job<()>> {
 
 #[napi]
 pub struct RocksView {
-    view: Option<Arc<View>>,
+    /// napi borrows the object as long as a task runs, so `close` cannot take `&mut self`.
+    view: RefCell<Option<Arc<View>>>,
 }
 
 #[napi]
 impl RocksView {
     fn view(&self) -> Result<Arc<View>> {
-        self.view.clone().ok_or_else(closed)
+        self.view.borrow().clone().ok_or_else(closed)
     }
 
     /// `scratch` begins with the key, and the value follows it if it fits. Returns the length of
@@ -95,11 +97,11 @@ impl RocksView {
 
     #[napi(catch_unwind)]
     pub fn snapshot(&self) -> Result<RocksView> {
-        Ok(RocksView { view: Some(Arc::new(View::snapshot(Arc::clone(&self.view()?.database)))) })
+        Ok(RocksView { view: Some(Arc::new(View::snapshot(Arc::clone(&self.view()?.database)))).into() })
     }
 
     #[napi(catch_unwind)]
-    pub fn close(&mut self) -> AsyncTask<Job<()>> {
+    pub fn close(&self) -> AsyncTask<Job<()>> {
         let view = self.view.take();
         job(move || {
             drop(view);

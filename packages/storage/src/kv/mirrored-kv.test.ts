@@ -177,7 +177,8 @@ describe("members", () => {
     engines.broken.add("/d");
     kv.write([{ key: "k", value: bytes("3") }]);
     await expect(kv.flush({ sync: true })).rejects.toThrow(/no copy/);
-    expect(() => kv.write([])).toThrow(/no copy/);
+    kv.write([]);
+    await expect(kv.flush({ sync: true })).rejects.toThrow(/no copy/);
     await kv.close();
   });
 

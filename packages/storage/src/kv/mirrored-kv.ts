@@ -186,10 +186,8 @@ export class MirroredKv implements SnapshotKv {
     member.isDamaged = true;
     const { directory } = member.engine;
     this.#parts.log.warn("a copy of the state store is damaged", { directory, reason: error.message });
-    void this.#track(
-      directory,
-      this.#repairs.run(() => this.#replace(member)),
-    );
+    const replacing = this.#repairs.run(() => this.#replace(member));
+    this.#track(directory, replacing).catch((reason: unknown) => this.#break(CfsError.from(reason)));
   }
 
   /** A compaction that meets damage fails all later writes. Then the member is behind the others. */
@@ -218,8 +216,8 @@ export class MirroredKv implements SnapshotKv {
     return { damagedCount: count(members), leftCount: count(this.#members) };
   }
 
+  /** Timers call this, so it does not throw when no copy is left. `flush` reports that. */
   write(batch: readonly KvWrite[]): void {
-    if (this.#broken !== null) throw this.#broken;
     assert(!this.#isClosing, "nothing is written after close");
     this.#pending.write(batch);
     this.#schedule();
