@@ -1,7 +1,7 @@
 /**
  * A named store that needs no cluster: memory, a directory in the format of cfs, or S3.
  *
- * On a disk, "cfs-metadata" is one LevelDB for all trees, and "cfs-content" has their packs.
+ * On a disk, "cfs-metadata" is one RocksDB for all trees, and "cfs-content" has their packs.
  */
 import { existsSync, readdirSync, statfsSync } from "node:fs";
 import { join } from "node:path";
@@ -9,7 +9,6 @@ import { CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { KeySpace, MemoryKv } from "@cfs/namespace";
 import type { OrderedKv, SnapshotKv } from "@cfs/namespace";
-import { crc32c } from "@cfs/native";
 import { DirectoryStore, MemoryStore, S3Store } from "@cfs/object-store";
 import type { ObjectStore } from "@cfs/object-store";
 import type { StoreConfig } from "../gateway-config.ts";
@@ -68,7 +67,7 @@ export class LocalStore {
     const { MirroredKv } = await import("@cfs/storage");
     // With one directory, the call that meets a failure reports it.
     const listener = { onMemberFailed: () => undefined, onResync: () => undefined };
-    this.#kv ??= await MirroredKv.open({ crc32c, clock, log: logger }, [directory], listener, { storeId: "nfs" });
+    this.#kv ??= await MirroredKv.open({ clock, log: logger }, [directory], listener, { storeId: "nfs" });
     return new KeySpace(this.#kv, `${Buffer.from(tree).toString("latin1")}\0`);
   }
 
