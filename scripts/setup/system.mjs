@@ -48,6 +48,7 @@ const needs = [
   { apt: "acl", for: "test", found: () => onPath("setfacl") },
   { apt: "git", for: "test", found: () => onPath("git") },
   { apt: "rsync", for: "test", found: () => onPath("rsync") },
+  { apt: "openssl", for: "test", found: () => onPath("openssl") },
   { apt: "sqlite3", for: "test", found: () => onPath("sqlite3") },
   { apt: "qemu-utils", for: "test", found: () => onPath("qemu-img") },
   { apt: "libnbd-bin", for: "test", found: () => onPath("nbdinfo") },

@@ -9,6 +9,9 @@ import { OwnCertificate } from "@cfs/client";
 import { silentLogger, SteadyClock, systemClock } from "@cfs/core";
 import { adminService, trustService, UnaryClient } from "@cfs/rpc";
 import type {
+  AuditReply,
+  AuthorityListReply,
+  AuthorityRotateRequest,
   ClientEvictReply,
   ClientListReply,
   DriveReply,
@@ -144,7 +147,15 @@ export class AdminClient {
     return (await this.#call(trustService.enrolmentRevoke, { id }, callTimeoutMs)).enrolment;
   }
 
-  audit(): AsyncGenerator<{ readonly text: string }, void, void> {
+  authorityList(): Promise<AuthorityListReply> {
+    return this.#call(trustService.authorityList, {}, callTimeoutMs);
+  }
+
+  authorityRotate(request: AuthorityRotateRequest): Promise<AuthorityListReply> {
+    return this.#call(trustService.authorityRotate, request, callTimeoutMs);
+  }
+
+  audit(): AsyncGenerator<AuditReply, void, void> {
     return this.#stream(trustService.audit, {});
   }
 
@@ -167,4 +178,11 @@ export async function withAdmin<T>(server: ServerAddress, ui: Pick<Ui, "signal">
   const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, homedir(), server, options);
   await using client = await UnaryClient.openAny({ clock, security: certificate?.security ?? null }, server, options);
   return await work(new AdminClient(client, ui.signal));
+}
+
+/** Gives this machine a new certificate if the cluster has other authorities now. */
+export async function followAuthorities(server: ServerAddress, ui: Pick<Ui, "signal">): Promise<void> {
+  using clock = new SteadyClock(systemClock());
+  const options = { timeoutMs: callTimeoutMs, signal: ui.signal };
+  await (await OwnCertificate.open({ clock, logger: silentLogger }, homedir(), server, options))?.follow(options);
 }

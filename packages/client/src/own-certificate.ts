@@ -1,14 +1,15 @@
 /**
  * The certificate with which this machine reaches one cluster, kept valid while somebody uses it.
  *
- * It is renewed when two thirds of its time are over. Each process takes what another one of this
- * user has renewed meanwhile from the file that they share.
+ * It is renewed when two thirds of its time are over, and when the authorities of the cluster
+ * change. Each process takes what another one of this user has renewed meanwhile from the file that
+ * they share.
  */
 import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { addressOf, addressText, clusterSecurity, datesOf, renew } from "@cfs/rpc";
-import type { ClientSecurity, EnrolOptions, ServerAddress } from "@cfs/rpc";
-import { CredentialStore, isGrant } from "@cfs/trust";
+import { addressOf, addressText, clusterSecurity, datesOf, renew, trustService, UnaryClient } from "@cfs/rpc";
+import type { Address, ClientSecurity, EnrolOptions, ServerAddress } from "@cfs/rpc";
+import { CredentialStore, isGrant, keyringLabel } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 
 export interface OwnCertificateParts {
@@ -16,7 +17,8 @@ export interface OwnCertificateParts {
   readonly logger: Logger;
 }
 
-const lookEveryMs = 600_000;
+const lookEveryMs = 60_000;
+const firstLookMs = 5_000;
 const renewTimeoutMs = 10_000;
 
 export class OwnCertificate {
@@ -24,7 +26,10 @@ export class OwnCertificate {
   readonly #store: CredentialStore;
   readonly #server: ServerAddress;
   readonly #renewals: Periodic;
+  readonly #closing: AbortController = new AbortController();
   #credentials: ClientCredentials;
+  /** The certificate that the file had at the last look. */
+  #saved: string | undefined;
   #security: ClientSecurity;
 
   private constructor(parts: OwnCertificateParts, store: CredentialStore, server: ServerAddress, credentials: ClientCredentials) {
@@ -34,7 +39,7 @@ export class OwnCertificate {
     this.#credentials = credentials;
     this.#security = clusterSecurity(parts.clock, credentials.clusterId, credentials);
     const options = { intervalMs: lookEveryMs, failure: "the certificate of this machine was not renewed" };
-    this.#renewals = new Periodic(parts, options, () => this.#renewWhenDue({ timeoutMs: renewTimeoutMs }));
+    this.#renewals = new Periodic(parts, options, () => this.follow({ timeoutMs: renewTimeoutMs, signal: this.#closing.signal }));
   }
 
   /**
@@ -61,7 +66,9 @@ export class OwnCertificate {
     return certificate;
   }
 
+  /** For a new connection. The cluster counts on what any process of this user has got. */
   get security(): ClientSecurity {
+    this.#reload();
     return this.#security;
   }
 
@@ -73,7 +80,7 @@ export class OwnCertificate {
   /** As `open`, and renews it from then on, until `close`. */
   static async keep(...what: Parameters<typeof OwnCertificate.open>): Promise<OwnCertificate | null> {
     const certificate = await OwnCertificate.open(...what);
-    if (certificate !== null) certificate.#renewals.start();
+    if (certificate !== null) certificate.#renewals.start(firstLookMs);
     return certificate;
   }
 
@@ -86,14 +93,37 @@ export class OwnCertificate {
     return this.#parts.clock.wallTime().sec >= datesOf(this.#credentials.certificate).renewSec;
   }
 
-  async #renewWhenDue(options: EnrolOptions): Promise<void> {
-    if (!this.#isDue()) return;
-    const saved = this.#store.load(this.#credentials.clusterId);
-    if (saved !== null && saved.id === this.#credentials.id) this.#use(saved);
-    if (!this.#isDue()) return;
+  #reload(): void {
+    try {
+      const saved = this.#store.load(this.#credentials.clusterId);
+      if (saved?.id === this.#credentials.id && saved.certificate !== this.#saved) this.#use(saved);
+      this.#saved = saved?.certificate;
+    } catch (reason) {
+      this.#parts.logger.warn("the saved certificate of this machine cannot be read", { reason: CfsError.from(reason).message });
+    }
+  }
+
+  get #servers(): Address[] {
     const named = [this.#server, ...(this.#server.others ?? [])].map(addressText);
-    const servers = [...new Set([...named, ...this.#credentials.addresses])].map(addressOf);
-    const { key, certificate, authorities, grants, addresses } = await renew(this.#parts, servers, this.#security, options);
+    return [...new Set([...named, ...this.#credentials.addresses])].map(addressOf);
+  }
+
+  /** Renews the certificate if that is due, or if the cluster has other authorities now. */
+  async follow(options: EnrolOptions): Promise<void> {
+    await this.#renewWhenDue(options);
+    const server = { ...this.#server, others: this.#servers.slice(1) };
+    await using client = await UnaryClient.openAny({ clock: this.#parts.clock, security: this.security }, server, options);
+    const { label } = await client.call(trustService.keyring, {}, options);
+    if (label !== keyringLabel(this.#credentials.authorities)) await this.#renew(options);
+  }
+
+  async #renewWhenDue(options: EnrolOptions): Promise<void> {
+    this.#reload();
+    if (this.#isDue()) await this.#renew(options);
+  }
+
+  async #renew(options: EnrolOptions): Promise<void> {
+    const { key, certificate, authorities, grants, addresses } = await renew(this.#parts, this.#servers, this.#security, options);
     const all = [...new Set([...this.#credentials.addresses, ...addresses])];
     this.#use({ ...this.#credentials, key, certificate, authorities, grants: grants.filter(isGrant), addresses: all });
     this.#store.save(this.#credentials);
@@ -101,6 +131,7 @@ export class OwnCertificate {
   }
 
   async close(): Promise<void> {
+    this.#closing.abort();
     await this.#renewals.close();
   }
 }

@@ -63,3 +63,4 @@ export type { Answer, Ask, Course, Fate, Transacted, TransactParts, TransactRequ
 export { isLocked, isSameTransaction, transactionText } from "./transaction/transactions.ts";
 export type { Crossing, Decision, Lock, Prepared, TransactionBook, TransactionId } from "./transaction/transactions.ts";
 export { isAtimeUpdate } from "./attributes.ts";
+export { auditLinesMax } from "./trust/trust-records.ts";

@@ -10,6 +10,7 @@
  *     Z|ino8               content without inode          A              applied log index (written by the driver)
  *     T|ino8               a truncate that goes in steps   P              transactions over several shards
  *     F|ino8               inline data of a small file    K              who belongs to the cluster
+ *                                                          V|node|seq8    a line of a node's audit log
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
@@ -129,6 +130,10 @@ export function candidateKey(id: SegmentId): KvKey {
 
 export function logRunKey(run: number): KvKey {
   return `J${big8(run)}`;
+}
+
+export function auditKey(node: string, seq: number): KvKey {
+  return `V${node}${big8(seq)}`;
 }
 
 export function sessionKey(clientId: ClientId): KvKey {

@@ -99,6 +99,7 @@ export class KvState implements State, ContentState {
   readonly #usages: RecordCache<KvKey, Usage>;
   readonly #books: RecordCache<KvKey, TransactionBook>;
   readonly #trust: RecordCache<KvKey, TrustBook>;
+  readonly #audit: RecordCache<KvKey, Uint8Array>;
   #shard = 0;
   #shardCount = 1;
   readonly #caches: readonly Pick<DirentCache, "dirtyCount" | "cleanCount" | "drain">[];
@@ -139,6 +140,7 @@ export class KvState implements State, ContentState {
     this.#usages = new RecordCache(kv, { keyOf: sameKey, encode: system.encodeUsage, decode: system.decodeUsage }, loneCapacity);
     this.#books = new RecordCache(kv, { keyOf: sameKey, encode: encodeBook, decode: decodeBook }, loneCapacity);
     this.#trust = new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity);
+    this.#audit = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs);
     this.#caches = [
       this.#inodes,
       this.#inlines,
@@ -157,6 +159,7 @@ export class KvState implements State, ContentState {
       this.#usages,
       this.#books,
       this.#trust,
+      this.#audit,
     ];
     this.#findShard(this.superblock());
   }
@@ -395,6 +398,15 @@ export class KvState implements State, ContentState {
 
   setTrust(book: TrustBook): void {
     this.#trust.set(keys.trustKey, book);
+  }
+
+  auditLine(node: string, seq: number): string | null {
+    const bytes = this.#audit.get(keys.auditKey(node, seq));
+    return bytes === null ? null : Buffer.from(bytes).toString();
+  }
+
+  setAuditLine(node: string, seq: number, line: string | null): void {
+    this.#audit.set(keys.auditKey(node, seq), line === null ? null : Buffer.from(line));
   }
 
   usage(): Usage {

@@ -97,6 +97,7 @@ export interface ContentState {
   setTransactions(book: TransactionBook): void;
   trust(): TrustBook;
   setTrust(book: TrustBook): void;
+  setAuditLine(node: string, seq: number, line: string | null): void;
   /** A record was found to contradict another. Told to people; no part of the state. */
   noteDamage(what: string): void;
 }

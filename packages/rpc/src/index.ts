@@ -22,6 +22,9 @@ export type { ClientSecurity, Credentials, KnownPeer, ServerSecurity } from "./s
 export type { PeerIdentity } from "@cfs/trust";
 export { trustService } from "./trust-service.ts";
 export type {
+  AuditReply,
+  AuthorityListReply,
+  AuthorityRotateRequest,
   CertificateReply,
   EnrolmentRecord,
   Token,

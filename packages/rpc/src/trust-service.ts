@@ -24,6 +24,7 @@ export interface CertificateReply {
   readonly authorities: readonly string[];
   readonly addresses: readonly string[];
   readonly gossipKey: Uint8Array;
+  readonly spareGossipKey: Uint8Array;
   /** The sealed key of the authority as JSON; empty for a client. */
   readonly authorityKey: string;
 }
@@ -58,6 +59,29 @@ export interface EnrolmentRecord {
   readonly revoked: number;
 }
 
+export interface AuthorityListReply {
+  readonly authorities: readonly {
+    readonly fingerprint: string;
+    readonly since: number;
+    readonly until: number;
+    readonly isNew: boolean;
+  }[];
+  readonly behind: readonly EnrolmentRecord[];
+}
+
+export interface AuthorityRotateRequest {
+  readonly step: "STEP_UNKNOWN" | "STEP_ADD" | "STEP_SWITCH" | "STEP_RETIRE" | "STEP_ROLLBACK";
+  readonly force: boolean;
+  readonly certificate: string;
+  readonly key: string;
+}
+
+export interface AuditReply {
+  readonly text: string;
+  readonly node: string;
+  readonly isCopy: boolean;
+}
+
 type Empty = Readonly<Record<never, never>>;
 
 interface Named {
@@ -67,12 +91,15 @@ interface Named {
 export interface TrustService {
   readonly enrol: UnaryMethod<EnrolRequest, CertificateReply>;
   readonly renew: UnaryMethod<RenewRequest, CertificateReply>;
+  readonly keyring: UnaryMethod<Empty, { readonly label: string }>;
+  readonly authorityList: UnaryMethod<Empty, AuthorityListReply>;
+  readonly authorityRotate: UnaryMethod<AuthorityRotateRequest, AuthorityListReply>;
   readonly tokenCreate: UnaryMethod<TokenCreateRequest, TokenCreateReply>;
   readonly tokenList: UnaryMethod<Empty, { readonly tokens: readonly Token[] }>;
   readonly tokenRevoke: UnaryMethod<Named, { readonly record: Token | null }>;
   readonly enrolmentList: UnaryMethod<Empty, { readonly enrolments: readonly EnrolmentRecord[] }>;
   readonly enrolmentRevoke: UnaryMethod<Named, { readonly enrolment: EnrolmentRecord | null }>;
-  readonly audit: ServerStreamMethod<Empty, { readonly text: string }>;
+  readonly audit: ServerStreamMethod<Empty, AuditReply>;
 }
 
 function method<Kind extends "unary" | "serverStream", Request extends object, Reply extends object>(
@@ -91,6 +118,9 @@ function method<Kind extends "unary" | "serverStream", Request extends object, R
 export const trustService: TrustService = {
   enrol: method("unary", "Enrol", "CertificateReply"),
   renew: method("unary", "Renew", "CertificateReply"),
+  keyring: method("unary", "Keyring"),
+  authorityList: method("unary", "AuthorityList"),
+  authorityRotate: method("unary", "AuthorityRotate", "AuthorityListReply"),
   tokenCreate: method("unary", "TokenCreate"),
   tokenList: method("unary", "TokenList"),
   tokenRevoke: method("unary", "TokenRevoke"),

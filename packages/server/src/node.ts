@@ -117,7 +117,7 @@ export class Node {
       rejections: () => parts.trust()?.check.rejections ?? {},
       clusterText: async () => this.#serving.current?.metrics.text() ?? "",
     });
-    this.#tickets = new Tickets({ clock, secret: () => parts.trust()?.gossipKey ?? null });
+    this.#tickets = new Tickets({ clock, secret: () => parts.trust()?.gossipKeys[0] ?? null });
     this.#blocks = new BlockService({ containers: own.containers, tickets: this.#tickets, pool: parts.io.pool, logger });
     this.#transport = transport;
     this.#links = links;
@@ -271,6 +271,7 @@ export class Node {
           number === replicas.self || state === "removed" ? [] : [address],
         );
       },
+      auditLine: (node, seq) => replicas.machine(firstGroup).state.auditLine(node, seq),
       run: (command) => {
         const context = { signal: AbortSignal.timeout(trustTimeoutMs), peer: "this node", isForwarded: false, identity: null };
         return calls.trustChange({ command: encodeCommand(command) }, context);
@@ -299,7 +300,7 @@ export class Node {
     const { clusterId, nodeId } = this.#parts.drives;
     return Members.open(
       { ...this.#parts, onMember },
-      { clusterId, nodeId, listen: this.#listen, address: this.#address, seeds, key: this.#parts.trust()?.gossipKey ?? null },
+      { clusterId, nodeId, listen: this.#listen, address: this.#address, seeds, keys: () => this.#parts.trust()?.gossipKeys ?? null },
     );
   }
 

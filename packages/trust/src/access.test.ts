@@ -12,9 +12,20 @@ function openTo(identity: PeerIdentity | null): string[] {
   return methods.filter((path) => mayCall(identity, path)).map((path) => path.replace("/cfs.v1.", ""));
 }
 
-const ofClients = ["Session/Stream", "Blocks/Stream", "Trust/Enrol", "Trust/Renew", "Admin/Status", "Admin/DriveList", "Admin/NodeList"];
+const ofClients = [
+  "Session/Stream",
+  "Blocks/Stream",
+  "Trust/Enrol",
+  "Trust/Renew",
+  "Trust/Keyring",
+  "Admin/Status",
+  "Admin/DriveList",
+  "Admin/NodeList",
+];
 const ofAdministrators = [
-  ..."TokenCreate TokenList TokenRevoke EnrolmentList EnrolmentRevoke Audit".split(" ").map((name) => `Trust/${name}`),
+  ..."AuthorityList AuthorityRotate TokenCreate TokenList TokenRevoke EnrolmentList EnrolmentRevoke Audit"
+    .split(" ")
+    .map((name) => `Trust/${name}`),
   ..."DriveAdd DriveRemove DriveReplace Scrub Fsck ClientList ClientEvict NodeDrain Rebalance NodeRemove Shutdown"
     .split(" ")
     .map((name) => `Admin/${name}`),

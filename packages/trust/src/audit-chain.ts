@@ -1,6 +1,6 @@
 /**
  * The lines of the audit log. Each has the hash of all before it, so a line that was changed,
- * removed or added later is found. Only a cut at the end needs a copy elsewhere to be noticed.
+ * removed or added later is found. The copy in the cluster shows a cut at the end.
  *
  *     {"seq":7,"time":"…","node":"…","who":"client 3f2a…","did":"revoke","object":"client
  *     91bc…","result":"ok","hash":"…"}
@@ -70,4 +70,17 @@ export function verifyAudit(text: string): AuditVerdict {
     place = { seq: place.seq + 1, hash };
   }
   return { place, brokenLine: last === "" ? null : lines.length };
+}
+
+/**
+ * The first line of `text` that differs from the copy in the cluster, or that only the copy has.
+ * Null when there is none. `copy`: some whole lines of the same log.
+ */
+export function firstDifference(text: string, copy: string): number | null {
+  const lines = text.split("\n");
+  for (const line of copy.split("\n").slice(0, -1)) {
+    const seq = Number.parseInt(line.slice('{"seq":'.length), 10);
+    if (lines[seq - 1] !== line) return Math.min(seq, lines.length);
+  }
+  return null;
 }

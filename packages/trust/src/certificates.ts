@@ -115,7 +115,7 @@ export async function issueCertificate(
   const certificate = await x509.X509CertificateGenerator.create({
     serialNumber: serialNumber(random),
     subject: `CN=${identity.role} ${identity.id.slice(0, 8)}`,
-    issuer: issuer.subject,
+    issuer: issuer.subjectName,
     notBefore: dateOf(fromSec - lifetimes.clockSkew),
     notAfter: dateOf(untilSec),
     signingAlgorithm: algorithm,

@@ -1,7 +1,7 @@
 /** @cfs/trust: who belongs to a cluster, how it proves that, and what it may do. */
 export { accessByMethod, accessOf, mayCall } from "./access.ts";
 export type { Access } from "./access.ts";
-export { auditLine, auditStart, verifyAudit } from "./audit-chain.ts";
+export { auditLine, auditStart, firstDifference, verifyAudit } from "./audit-chain.ts";
 export type { AuditFact, AuditMoment, AuditPlace, AuditVerdict } from "./audit-chain.ts";
 export { createAuthority, createRequest, fingerprintOf, issueCertificate, nodeHostName } from "./certificates.ts";
 export type { CertificateRequest, KeyedCertificate, Validity } from "./certificates.ts";
@@ -20,3 +20,5 @@ export { decodeNodeSecrets, encodeNodeSecrets, parseSealedKey } from "./node-sec
 export type { NodeSecrets } from "./node-secrets.ts";
 export { openKey, sealKey } from "./sealed-key.ts";
 export type { SealedKey } from "./sealed-key.ts";
+export { keyringLabel } from "./keyring.ts";
+export type { Keyring, KeyringEntry } from "./keyring.ts";

@@ -17,12 +17,14 @@ export interface NodeSecrets {
   /** PEM. */
   readonly key: string;
   readonly certificate: string;
-  /** Certificates of the authorities that this node trusts, newest first. */
+  /** Certificates of the authorities that this node trusts. The first one has issued its own. */
   readonly authorities: readonly string[];
   /** The key of the first authority, on the nodes that issue certificates. */
   readonly authorityKey: SealedKey | null;
   /** 32 bytes, base64: encrypts the packets by which nodes find each other. */
   readonly gossipKey: string;
+  /** The gossip key of the second authority, during a rotation. */
+  readonly spareGossipKey?: string | undefined;
 }
 
 export function encodeNodeSecrets(secrets: NodeSecrets): string {
@@ -43,6 +45,7 @@ export function decodeNodeSecrets(text: string, path: string): NodeSecrets {
     authorities,
     authorityKey: fields.has("authorityKey") ? sealedKey(fields.fields("authorityKey")) : null,
     gossipKey: fields.text("gossipKey"),
+    spareGossipKey: fields.has("spareGossipKey") ? fields.text("spareGossipKey") : undefined,
   };
 }
 

@@ -1,6 +1,6 @@
 /** `cfs admin audit`: who did what to the cluster, and who was rejected; verified line by line. */
 import { shownText } from "@cfs/core";
-import { verifyAudit } from "@cfs/trust";
+import { firstDifference, verifyAudit } from "@cfs/trust";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
 import { exitCodes } from "../exit.ts";
@@ -10,6 +10,7 @@ import { newCommand } from "./command.ts";
 
 interface Line {
   readonly time: string;
+  readonly node: string;
   readonly who: string;
   readonly did: string;
   readonly object: string;
@@ -18,22 +19,27 @@ interface Line {
 
 /** True when nobody has changed the log. */
 export async function runAudit({ server }: ServerFlags, ui: Ui): Promise<boolean> {
-  const text = await withAdmin(server, ui, async (admin) => {
-    let all = "";
-    for await (const piece of admin.audit()) all += piece.text;
-    return all;
+  const copies = new Map<string, string>();
+  const own = { node: "", text: "" };
+  await withAdmin(server, ui, async (admin) => {
+    for await (const { node, text, isCopy } of admin.audit()) {
+      if (isCopy) copies.set(node, (copies.get(node) ?? "") + text);
+      else [own.node, own.text] = [node, own.text + text];
+    }
   });
-  const { brokenLine } = verifyAudit(text);
-  const lines = text.split("\n").filter((line) => line !== "");
-  const records = lines.slice(0, brokenLine === null ? lines.length : brokenLine - 1).map((line) => JSON.parse(line) as Line);
+  const faults = [verifyAudit(own.text).brokenLine, firstDifference(own.text, copies.get(own.node) ?? "")].filter((line) => line !== null);
+  const brokenLine = faults.length === 0 ? null : Math.min(...faults);
+  const trusted = own.text.split("\n").slice(0, (brokenLine ?? 0) - 1);
+  const lines = new Set([...trusted, ...[...copies.values()].flatMap((text) => text.split("\n").slice(0, -1))]);
+  const records = [...lines].map((line) => JSON.parse(line) as Line).toSorted((one, other) => one.time.localeCompare(other.time));
   ui.result({ lines: records, brokenLine }, () => {
-    const columns = ["time", "who", "did", "object", "result"].map((title) => ({ title }));
+    const columns = ["time", "node", "who", "did", "object", "result"].map((title) => ({ title }));
     ui.table(
       columns,
-      records.map(({ time, who, did, object, result }) => [time, who, did, object, result].map(shownText)),
+      records.map(({ time, node, who, did, object, result }) => [time, node.slice(0, 8), who, did, object, result].map(shownText)),
     );
     if (brokenLine !== null)
-      ui.note(`line ${brokenLine} was changed, or lines before it are missing: nothing from there on can be trusted`);
+      ui.note(`line ${brokenLine} of this node was changed or removed; from there on you see the copy that the cluster has`);
   });
   return brokenLine === null;
 }

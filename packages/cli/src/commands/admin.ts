@@ -10,6 +10,7 @@ import { untilServerEnded } from "../server-end.ts";
 import { adminClientCommand } from "./admin-client.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
 import { adminAuditCommand } from "./admin-audit.ts";
+import { adminAuthorityCommand } from "./admin-authority.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
@@ -87,6 +88,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminScrubCommand(ui, ended))
     .addCommand(adminClientCommand(ui))
     .addCommand(adminTokenCommand(ui))
+    .addCommand(adminAuthorityCommand(ui))
     .addCommand(adminAuditCommand(ui, ended))
     .addCommand(adminShutdownCommand(ui));
 }

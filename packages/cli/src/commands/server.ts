@@ -91,6 +91,7 @@ const configSchema = {
   advertise: list(parseAddress),
   labels: list(parseLabel),
   authoritySecret: single(parsePath),
+  strictAudit: single(parseSwitch),
   rebuildAfter: single(parseGrace),
   rebuildRate: single(parseRate),
 } satisfies ConfigSchema;
@@ -105,6 +106,7 @@ export interface ServerStartFlags {
   readonly advertise?: readonly Address[];
   readonly label?: readonly string[];
   readonly authoritySecret?: string;
+  readonly strictAudit?: true;
   readonly rebuildAfter?: number;
   readonly rebuildRate?: number;
   readonly config?: string;
@@ -153,6 +155,7 @@ export function serverOptions(flags: ServerStartFlags, kind: "init" | "join" | "
     advertise: flags.advertise ?? file.advertise ?? [],
     labels: flags.label ?? file.labels ?? [],
     authoritySecret: flags.authoritySecret ?? file.authoritySecret ?? null,
+    isAuditStrict: flags.strictAudit ?? file.strictAudit,
     nodeGraceMs: flags.rebuildAfter ?? file.rebuildAfter,
     rebuildBytesPerSecond: flags.rebuildRate ?? file.rebuildRate,
     join: null,
@@ -255,6 +258,7 @@ function withServerFlags(command: Command): Command {
       "a file with the secret that opens the key of the cluster's authority (default: a file in ~/.cfs)",
       flag(parsePath),
     )
+    .option("--strict-audit", "refuse admin commands and certificates while no drive takes the audit log")
     .option("--http <address>", "the address for /metrics and /healthz, on this machine (default: off)", flag(parseAddress))
     .option("--config <file>", `a YAML file with the keys ${Object.keys(configSchema).join(", ")}`, flag(parsePath))
     .option("--log <level>", `how much to log: ${logLevels.join(", ")} (default: info)`, flag(parseLogLevel))

@@ -24,6 +24,7 @@ const enrolments: Arbitrary<Enrolment> = fc.record({
   grants,
   name: fc.string(),
   sinceSec: safe,
+  keyring: hex(8),
   untilSec: safe,
   revokedSec: fc.option(safe, { nil: null }),
 });
@@ -31,12 +32,16 @@ const enrolments: Arbitrary<Enrolment> = fc.record({
 export const trustBooks: Arbitrary<TrustBook> = fc.record({
   tokens: fc.array(tokens, { maxLength: 4 }).map((list) => new Map(list.map((token) => [token.hash, token]))),
   enrolments: fc.array(enrolments, { maxLength: 4 }).map((list) => new Map(list.map((one) => [one.id, one]))),
+  audited: fc.array(fc.tuple(hex(16), safe), { maxLength: 4 }).map((list) => new Map(list)),
+  keyring: fc.option(fc.record({ label: hex(8), text: fc.string() })),
 });
 
 export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
   fc.record({ kind: fc.constant("addToken" as const), token: tokens }),
   fc.record({ kind: fc.constant("dropToken" as const), hash: hex(32) }),
   fc.record({ kind: fc.constant("enrol" as const), tokenHash: fc.option(hex(32), { nil: null }), enrolment: enrolments }),
-  fc.record({ kind: fc.constant("renew" as const), id: hex(16), untilSec: safe }),
+  fc.record({ kind: fc.constant("renew" as const), id: hex(16), untilSec: safe, keyring: hex(8) }),
+  fc.record({ kind: fc.constant("keyring" as const), before: hex(8), keyring: fc.record({ label: hex(8), text: fc.string() }) }),
+  fc.record({ kind: fc.constant("audit" as const), node: hex(16), after: safe, lines: fc.array(fc.string()) }),
   fc.record({ kind: fc.constant("revoke" as const), id: hex(16) }),
 );

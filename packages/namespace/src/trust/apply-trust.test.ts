@@ -24,6 +24,7 @@ function enrol(digit: string, changes: Partial<Enrolment> = {}, nowSec = 150): s
     grants: [],
     name: "laptop",
     sinceSec: nowSec,
+    keyring: "first",
     untilSec: 1_000_000,
     revokedSec: null,
     ...changes,
@@ -57,11 +58,11 @@ test("a revoked token lets nobody in", () => {
 test("who is revoked stays so, and is forgotten when no certificate of it can count", () => {
   change({ kind: "addToken", token });
   enrol("1", { untilSec: 300 });
-  expect(change({ kind: "renew", id: id("1"), untilSec: 400 })).toBe("ok");
+  expect(change({ kind: "renew", keyring: "first", id: id("1"), untilSec: 400 })).toBe("ok");
   expect(change({ kind: "revoke", id: id("1") }, 160)).toBe("ok");
-  expect(change({ kind: "renew", id: id("1"), untilSec: 900 })).toBe("KEY_REVOKED");
+  expect(change({ kind: "renew", keyring: "first", id: id("1"), untilSec: 900 })).toBe("KEY_REVOKED");
   expect(world.server.trust().enrolments.get(id("1"))).toMatchObject({ untilSec: 400, revokedSec: 160 });
   change({ kind: "addToken", token: { ...token, hash: "cd".repeat(32) } }, 401);
   expect(world.server.trust().enrolments.size).toBe(0);
-  expect(change({ kind: "renew", id: id("1"), untilSec: 900 })).toBe("NOT_FOUND");
+  expect(change({ kind: "renew", keyring: "first", id: id("1"), untilSec: 900 })).toBe("NOT_FOUND");
 });

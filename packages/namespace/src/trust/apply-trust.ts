@@ -3,8 +3,8 @@
  * same token exactly one gets in, and nobody gets in with a token after its end.
  */
 import { done, fail } from "../outcome.ts";
-import type { Outcome, State } from "../state.ts";
-import { enrolmentsMax, tokensMax } from "./trust-records.ts";
+import type { ContentState, Outcome, State } from "../state.ts";
+import { auditLinesMax, enrolmentsMax, tokensMax } from "./trust-records.ts";
 import type { ChangeTrust, Enrolment, TrustBook, TrustChange } from "./trust-records.ts";
 
 /** Used and expired tokens stay for so long: who comes too late learns why. */
@@ -17,13 +17,26 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
   const outcome = judge(book, change, nowSec);
   if (outcome.errno !== 0) return outcome;
   content.setTrust(book);
-  forget(book, nowSec);
-  carryOut(book, change, nowSec);
+  carryOut(content, change, nowSec);
+  // Audit lines come from every node, and one with a wrong clock must not end enrolments.
+  if (change.kind !== "audit") forget(book, nowSec);
   return done;
 }
 
-function judge({ tokens, enrolments }: TrustBook, change: TrustChange, nowSec: number): Outcome {
+/** The keyring that the sender has used. A node whose copy is old must issue nothing from it. */
+function keyringOf(change: TrustChange): string | null {
+  if (change.kind === "enrol") return change.enrolment.keyring;
+  if (change.kind === "keyring") return change.before;
+  return change.kind === "renew" ? change.keyring : null;
+}
+
+function judge({ tokens, enrolments, audited, keyring }: TrustBook, change: TrustChange, nowSec: number): Outcome {
+  if (keyring !== null && (keyringOf(change) ?? keyring.label) !== keyring.label) return fail("BUSY");
   switch (change.kind) {
+    case "keyring":
+      return done;
+    case "audit":
+      return change.after === (audited.get(change.node) ?? 0) ? done : fail("EXISTS");
     case "addToken":
       if (tokens.has(change.token.hash)) return fail("EXISTS");
       return tokens.size >= tokensMax ? fail("NO_SPACE") : done;
@@ -54,8 +67,19 @@ function judgeToken(tokens: TrustBook["tokens"], hash: string, { role, grants }:
   return isAllowed ? null : fail("NOT_PERMITTED");
 }
 
-function carryOut({ tokens, enrolments }: TrustBook, change: TrustChange, nowSec: number): void {
+function carryOut(content: ContentState, change: TrustChange, nowSec: number): void {
+  const book = content.trust();
+  const { tokens, enrolments } = book;
   switch (change.kind) {
+    case "keyring":
+      return void (book.keyring = change.keyring);
+    case "audit":
+      for (const [index, line] of change.lines.entries()) {
+        const seq = change.after + index + 1;
+        content.setAuditLine(change.node, seq, line);
+        if (seq > auditLinesMax) content.setAuditLine(change.node, seq - auditLinesMax, null);
+      }
+      return void book.audited.set(change.node, change.after + change.lines.length);
     case "addToken":
       return void tokens.set(change.token.hash, change.token);
     case "dropToken":
@@ -68,7 +92,7 @@ function carryOut({ tokens, enrolments }: TrustBook, change: TrustChange, nowSec
     case "renew":
     case "revoke": {
       const known = enrolments.get(change.id) as Enrolment;
-      const next = change.kind === "renew" ? { untilSec: change.untilSec } : { revokedSec: nowSec };
+      const next = change.kind === "renew" ? { untilSec: change.untilSec, keyring: change.keyring } : { revokedSec: nowSec };
       return void enrolments.set(change.id, { ...known, ...next });
     }
   }

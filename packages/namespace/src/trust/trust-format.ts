@@ -1,9 +1,11 @@
 /**
  * Binary form of the trust book (key K) and of the command that changes it. v = varint.
  *
- *     book        | version 1 | count v | token | … | count v | enrolment | …
+ *     book        | version 2 | count v | token | … | count v | enrolment | … |
+ *                 | count v | node 16, last audit line v | … | keyring 0 or 1, label, text |
  *     token       | hash 32 | role 1 | grants | created v | until v | used by 0 or 1, id 16 |
  *     enrolment   | id 16 | role 1 | grants | name | since v | until v | revoked 0 or 1, time v |
+ *                 | label of its keyring |
  *     grants      | count v | name | …
  *     command     | now v | kind 1 | as the kind says |
  */
@@ -12,13 +14,13 @@ import { readList } from "../content-format.ts";
 import { corrupt } from "../record-format.ts";
 import type { ChangeTrust, EnrolledRole, Enrolment, TokenRecord, TrustBook, TrustChange } from "./trust-records.ts";
 
-const version = 1;
+const version = 2;
 const hashBytes = 32;
 const idBytes = 16;
 const shared = new ByteWriter(1024);
 /** The numbers are on disk: never changed. */
 const roles: readonly EnrolledRole[] = ["node", "client"];
-const kinds: readonly TrustChange["kind"][] = ["addToken", "dropToken", "enrol", "renew", "revoke"];
+const kinds: readonly TrustChange["kind"][] = ["addToken", "dropToken", "enrol", "renew", "revoke", "keyring", "audit"];
 
 function writeHex(writer: ByteWriter, text: string): ByteWriter {
   return writer.raw(Buffer.from(text, "hex"));
@@ -32,12 +34,12 @@ function readRole(reader: ByteReader): EnrolledRole {
   return roles[reader.u8()] ?? corrupt("a role is out of range");
 }
 
-function writeGrants(writer: ByteWriter, grants: readonly string[]): void {
-  writer.varint(grants.length);
-  for (const grant of grants) writer.utf8(grant);
+function writeTexts(writer: ByteWriter, texts: readonly string[]): void {
+  writer.varint(texts.length);
+  for (const text of texts) writer.utf8(text);
 }
 
-function readGrants(reader: ByteReader): string[] {
+function readTexts(reader: ByteReader): string[] {
   return readList(reader, reader.varint(), () => reader.utf8());
 }
 
@@ -50,7 +52,7 @@ function readOptional<T>(reader: ByteReader, read: () => T): T | null {
 
 function writeToken(writer: ByteWriter, token: TokenRecord): void {
   writeHex(writer, token.hash).u8(roles.indexOf(token.role));
-  writeGrants(writer, token.grants);
+  writeTexts(writer, token.grants);
   writer
     .varint(token.createdSec)
     .varint(token.untilSec)
@@ -62,7 +64,7 @@ function readToken(reader: ByteReader): TokenRecord {
   return {
     hash: readHex(reader, hashBytes),
     role: readRole(reader),
-    grants: readGrants(reader),
+    grants: readTexts(reader),
     createdSec: reader.varint(),
     untilSec: reader.varint(),
     usedBy: readOptional(reader, () => readHex(reader, idBytes)) ?? "",
@@ -71,34 +73,38 @@ function readToken(reader: ByteReader): TokenRecord {
 
 function writeEnrolment(writer: ByteWriter, enrolment: Enrolment): void {
   writeHex(writer, enrolment.id).u8(roles.indexOf(enrolment.role));
-  writeGrants(writer, enrolment.grants);
+  writeTexts(writer, enrolment.grants);
   writer.utf8(enrolment.name).varint(enrolment.sinceSec).varint(enrolment.untilSec);
   if (enrolment.revokedSec === null) writer.u8(0);
   else writer.u8(1).varint(enrolment.revokedSec);
+  writer.utf8(enrolment.keyring);
 }
 
 function readEnrolment(reader: ByteReader): Enrolment {
   return {
     id: readHex(reader, idBytes),
     role: readRole(reader),
-    grants: readGrants(reader),
+    grants: readTexts(reader),
     name: reader.utf8(),
     sinceSec: reader.varint(),
     untilSec: reader.varint(),
     revokedSec: readOptional(reader, () => reader.varint()),
+    keyring: reader.utf8(),
   };
 }
 
 export function emptyTrustBook(): TrustBook {
-  return { tokens: new Map(), enrolments: new Map() };
+  return { tokens: new Map(), enrolments: new Map(), audited: new Map(), keyring: null };
 }
 
-export function encodeTrustBook({ tokens, enrolments }: TrustBook): Uint8Array {
+export function encodeTrustBook({ tokens, enrolments, audited, keyring }: TrustBook): Uint8Array {
   shared.begin().u8(version).varint(tokens.size);
   for (const token of tokens.values()) writeToken(shared, token);
   shared.varint(enrolments.size);
   for (const enrolment of enrolments.values()) writeEnrolment(shared, enrolment);
-  return shared.take();
+  shared.varint(audited.size);
+  for (const [node, seq] of audited) writeHex(shared, node).varint(seq);
+  return (keyring === null ? shared.u8(0) : shared.u8(1).utf8(keyring.label).utf8(keyring.text)).take();
 }
 
 export function decodeTrustBook(bytes: Uint8Array): TrustBook {
@@ -106,8 +112,15 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   if (reader.u8() !== version) corrupt("the trust book has an unknown version");
   const tokens = readList(reader, reader.varint(), readToken);
   const enrolments = readList(reader, reader.varint(), readEnrolment);
+  const audited = new Map(readList(reader, reader.varint(), () => [readHex(reader, idBytes), reader.varint()] as const));
+  const keyring = readOptional(reader, () => ({ label: reader.utf8(), text: reader.utf8() }));
   reader.end();
-  return { tokens: new Map(tokens.map((token) => [token.hash, token])), enrolments: new Map(enrolments.map((one) => [one.id, one])) };
+  return {
+    tokens: new Map(tokens.map((token) => [token.hash, token])),
+    enrolments: new Map(enrolments.map((one) => [one.id, one])),
+    audited,
+    keyring,
+  };
 }
 
 export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeTrust): void {
@@ -122,7 +135,11 @@ export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeT
       writeHex(writer, change.tokenHash ?? "");
       return writeEnrolment(writer, change.enrolment);
     case "renew":
-      return void writeHex(writer, change.id).varint(change.untilSec);
+      return void writeHex(writer, change.id).varint(change.untilSec).utf8(change.keyring);
+    case "keyring":
+      return void writer.utf8(change.before).utf8(change.keyring.label).utf8(change.keyring.text);
+    case "audit":
+      return writeTexts(writeHex(writer, change.node).varint(change.after), change.lines);
     case "revoke":
       return void writeHex(writer, change.id);
   }
@@ -142,7 +159,11 @@ function readChange(reader: ByteReader): TrustChange {
     case "enrol":
       return { kind, tokenHash: readOptional(reader, () => readHex(reader, hashBytes)), enrolment: readEnrolment(reader) };
     case "renew":
-      return { kind, id: readHex(reader, idBytes), untilSec: reader.varint() };
+      return { kind, id: readHex(reader, idBytes), untilSec: reader.varint(), keyring: reader.utf8() };
+    case "keyring":
+      return { kind, before: reader.utf8(), keyring: { label: reader.utf8(), text: reader.utf8() } };
+    case "audit":
+      return { kind, node: readHex(reader, idBytes), after: reader.varint(), lines: readTexts(reader) };
     case "revoke":
       return { kind, id: readHex(reader, idBytes) };
   }

@@ -29,6 +29,14 @@ export interface Enrolment {
   /** When its newest certificate ends, with the time for a renewal. */
   readonly untilSec: number;
   readonly revokedSec: number | null;
+  /** The label of the keyring that came with its newest certificate. */
+  readonly keyring: string;
+}
+
+/** The authorities of the cluster. Only nodes interpret the text (keyring.ts in trust). */
+export interface KeyringRecord {
+  readonly label: string;
+  readonly text: string;
 }
 
 export interface TrustBook {
@@ -36,18 +44,28 @@ export interface TrustBook {
   readonly tokens: Map<string, TokenRecord>;
   /** By id. */
   readonly enrolments: Map<string, Enrolment>;
+  /** By node id: the number of the last line of its audit log that the shard has. */
+  readonly audited: Map<string, number>;
+  /** Null before the first rotation: then the secrets of each node name the only authority. */
+  keyring: KeyringRecord | null;
 }
 
 /** The whole book is one record. */
 export const tokensMax = 1_000;
 export const enrolmentsMax = 10_000;
+/** The shard keeps so many of the newest audit lines of each node. */
+export const auditLinesMax = 10_000;
 
 export type TrustChange =
   | { readonly kind: "addToken"; readonly token: TokenRecord }
   | { readonly kind: "dropToken"; readonly hash: string }
   /** With a token, which is used up; null: for the first machines of a cluster. */
   | { readonly kind: "enrol"; readonly tokenHash: string | null; readonly enrolment: Enrolment }
-  | { readonly kind: "renew"; readonly id: string; readonly untilSec: number }
+  | { readonly kind: "renew"; readonly id: string; readonly untilSec: number; readonly keyring: string }
+  /** `before`: the label of the keyring that it replaces. */
+  | { readonly kind: "keyring"; readonly before: string; readonly keyring: KeyringRecord }
+  /** The lines of a node's audit log that follow the line with the number `after`. */
+  | { readonly kind: "audit"; readonly node: string; readonly after: number; readonly lines: readonly string[] }
   | { readonly kind: "revoke"; readonly id: string };
 
 /** A command of the server. What ended before `nowSec` is forgotten on the way. */

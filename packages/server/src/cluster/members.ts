@@ -4,7 +4,7 @@
  */
 import { createHash } from "node:crypto";
 import { lookup } from "node:dns/promises";
-import { CfsError } from "@cfs/core";
+import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { nodeAead, nodeHash, noMetadata, SwimAgent } from "@cfs/membership";
 import { addressOf, addressText } from "@cfs/rpc";
@@ -27,11 +27,27 @@ export interface MembersOptions {
   readonly address: string;
   /** Of other nodes. */
   readonly seeds: readonly string[];
-  /** The secret of the cluster; null without certificates, on one machine. */
-  readonly key: Uint8Array | null;
+  /** The secrets of the cluster at the moment; the first one seals. Null without certificates. */
+  readonly keys: () => readonly string[] | null;
 }
 
 const joinTimeoutMs = 30_000;
+const followKeysMs = 250;
+
+/** Without a secret the key only keeps packets of other clusters away. */
+function gossipKeys({ keys, clusterId }: MembersOptions): { readonly id: number; readonly bytes: Uint8Array }[] {
+  return (keys() ?? [clusterId]).map((secret) => {
+    const derived = createHash("sha512").update(`cfs membership of ${secret}`).digest();
+    return { id: derived.readUInt32LE(32), bytes: derived.subarray(0, 32) };
+  });
+}
+
+function followKeys({ keys: ring }: SwimAgent, options: MembersOptions): void {
+  const keys = gossipKeys(options);
+  for (const key of keys) ring.install(key);
+  ring.use(keys[0]?.id ?? ring.activeId);
+  for (const id of ring.ids) if (keys.every((key) => key.id !== id)) ring.remove(id);
+}
 
 /** Packets name their sender by its number address, so a name is looked up once. */
 async function numeric(address: string): Promise<string> {
@@ -42,8 +58,10 @@ async function numeric(address: string): Promise<string> {
 export class Members {
   readonly #agent: SwimAgent;
   readonly #network: UdpNetwork;
+  readonly #rotations: Periodic;
 
-  private constructor(agent: SwimAgent, network: UdpNetwork) {
+  private constructor(agent: SwimAgent, network: UdpNetwork, rotations: Periodic) {
+    this.#rotations = rotations;
     this.#agent = agent;
     this.#network = network;
   }
@@ -52,11 +70,9 @@ export class Members {
     const { clusterId, nodeId, listen } = options;
     const [address = "", ...seeds] = await Promise.all([options.address, ...options.seeds].map(numeric));
     const network = await UdpNetwork.open(listen, logger);
-    // Without a secret the key only keeps packets of other clusters away.
-    const bytes = options.key ?? createHash("sha256").update(`cfs membership of ${clusterId}`).digest();
     const agent = new SwimAgent(
       { clock, random, network, aead: nodeAead, hash: nodeHash, logger },
-      { name: nodeId, address, clusterId, keys: [{ id: 1, bytes }], metadata: noMetadata },
+      { name: nodeId, address, clusterId, keys: gossipKeys(options), metadata: noMetadata },
     );
     agent.onEvent((event) => {
       if (event.type === "joined" || event.type === "refuted") onMember(event.member.name, true);
@@ -67,12 +83,16 @@ export class Members {
       // It goes on asking.
       logger.info("no other node has answered about who is alive", { reason: CfsError.from(reason).message });
     });
-    return new Members(agent, network);
+    const often = { intervalMs: followKeysMs, failure: "the keys of the gossip were not updated" };
+    const rotations = new Periodic({ clock, logger }, often, async () => followKeys(agent, options));
+    rotations.start();
+    return new Members(agent, network, rotations);
   }
 
   /** At once: the others notice that this node is gone, or hear it from its streams. */
   async close(): Promise<void> {
     this.#agent.close();
+    await this.#rotations.close();
     await this.#network.close();
   }
 }

@@ -11,7 +11,7 @@ import { Tickets } from "./tickets.ts";
 const secret = randomBytes(32);
 
 function ticketsAt(sec: number, key: Uint8Array | null = secret): Tickets {
-  return new Tickets({ clock: { wallTime: () => ({ sec, nsec: 0 }) }, secret: () => key });
+  return new Tickets({ clock: { wallTime: () => ({ sec, nsec: 0 }) }, secret: () => key?.join() ?? null });
 }
 
 test("a ticket opens its own fragment, and nothing else does", async () => {

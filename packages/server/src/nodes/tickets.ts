@@ -5,8 +5,9 @@
  *   | version 1 | drive id | container v | offset v | size v | end in seconds v | code 16 |
  *
  * The code is the BLAKE3 hash of a key and all bytes before the code. BLAKE3 resists length
- * extension, so this is a MAC. The key comes from a secret that only nodes have.
- * A place is never used twice. So a ticket gives the bytes that it was issued for, or none.
+ * extension, so this is a MAC. The key comes from a secret that only nodes have. A rotation changes
+ * it, and mounts ask for new tickets then. A place is never used twice. So a ticket gives the bytes
+ * that it was issued for, or none.
  */
 import { hkdfSync, timingSafeEqual } from "node:crypto";
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
@@ -24,7 +25,7 @@ export interface TicketPlace {
 export interface TicketsParts {
   readonly clock: Pick<Clock, "wallTime">;
   /** Null without certificates: then all clients are on this machine and may read everything. */
-  readonly secret: () => Uint8Array | null;
+  readonly secret: () => string | null;
 }
 
 const version = 1;
@@ -39,6 +40,7 @@ export class Tickets {
   readonly #hashed = new ByteWriter(256);
   readonly #hash = Buffer.allocUnsafeSlow(32);
   readonly #code = this.#hash.subarray(0, codeBytes);
+  #secret: string | null = null;
   #key: Uint8Array | null = null;
 
   constructor(parts: TicketsParts) {
@@ -66,8 +68,9 @@ export class Tickets {
 
   /** The result is valid until the next call. */
   #codeOf(body: Uint8Array): Uint8Array {
-    const secret = this.#key === null ? this.#parts.secret() : null;
-    if (secret !== null) this.#key = new Uint8Array(hkdfSync("sha256", secret, "", "cfs read tickets", 32));
+    const secret = this.#parts.secret();
+    if (secret !== null && secret !== this.#secret) this.#key = new Uint8Array(hkdfSync("sha256", secret, "", "cfs read tickets", 32));
+    this.#secret = secret;
     blake3(
       this.#hashed
         .begin()

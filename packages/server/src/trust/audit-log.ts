@@ -17,6 +17,7 @@ import { writePrivate } from "./secrets-files.ts";
 export const auditName = "audit.log";
 const writeWaitMs = 3_000;
 const rejectionsPerMinute = 20;
+const recentMax = 1_000;
 
 export interface AuditLogParts {
   readonly paths: () => readonly string[];
@@ -31,17 +32,22 @@ export class AuditLog {
   #place: AuditPlace = auditStart;
   /** The drives that have all lines so far. A line on any other drive would break its chain. */
   #whole: ReadonlySet<string> = new Set();
+  /** The newest lines, so that shipping them needs no drive. */
+  #recent: string[] = [];
+  /** `write` fails when no drive takes its line, and so does the command that it announces. */
+  readonly isStrict: boolean;
   #minute = 0;
   #rejections = 0;
   #unlisted = 0;
 
-  private constructor(parts: AuditLogParts, nodeId: string) {
+  private constructor(parts: AuditLogParts, nodeId: string, isStrict: boolean) {
+    this.isStrict = isStrict;
     this.#parts = parts;
     this.#nodeId = nodeId;
   }
 
-  static async open(parts: AuditLogParts, nodeId: string): Promise<AuditLog> {
-    const log = new AuditLog(parts, nodeId);
+  static async open(parts: AuditLogParts, nodeId: string, isStrict: boolean): Promise<AuditLog> {
+    const log = new AuditLog(parts, nodeId, isStrict);
     await log.spread();
     return log;
   }
@@ -65,32 +71,57 @@ export class AuditLog {
     // What was changed stays as evidence on its own drive.
     const isReplaceable = (text: string): boolean => text !== best.text && best.text.startsWith(text.slice(0, text.lastIndexOf("\n") + 1));
     for (const { path, text } of copies) if (isReplaceable(text)) await writePrivate(`${path}/${auditName}`, best.text);
-    if (best.place.seq > this.#place.seq) this.#place = best.place;
+    if (best.place.seq > this.#place.seq) [this.#place, this.#recent] = [best.place, []];
     this.#whole = new Set(copies.map(({ path }) => path));
   }
 
   write(fact: AuditFact): Promise<void> {
     return this.#turns.run(async () => {
-      const { clock, logger, paths } = this.#parts;
-      const unlisted = this.#unlisted;
+      const { clock, paths } = this.#parts;
+      // A drive that has missed a line, because it was full, gets the whole log again.
+      if (!paths().some((path) => this.#whole.has(path)))
+        await waitAtMost(
+          clock,
+          writeWaitMs,
+          this.#spread().catch(() => undefined),
+        );
+      const unlisted = { who: "others", did: "connect", object: "cluster", result: `${this.#unlisted} more rejections` };
+      const facts = this.#unlisted > 0 ? [unlisted, fact] : [fact];
       this.#unlisted = 0;
-      const lines: string[] = [];
-      const add = (one: AuditFact): void => {
-        const { sec } = clock.wallTime();
-        const next = auditLine(this.#place, { time: new Date(sec * 1000).toISOString(), node: this.#nodeId }, one);
-        this.#place = next.place;
-        lines.push(next.line);
-      };
-      if (unlisted > 0) add({ who: "others", did: "connect", object: "cluster", result: `${unlisted} more rejections` });
-      add(fact);
-      this.#whole = new Set(paths().filter((path) => this.#whole.has(path)));
-      const writes = [...this.#whole].map((path) =>
-        append(`${path}/${auditName}`, lines.join("")).catch((reason: unknown) =>
-          logger.error("the audit log could not be written to a drive", { path, reason: CfsError.from(reason).message }),
-        ),
-      );
-      await waitAtMost(clock, writeWaitMs, Promise.all(writes));
+      const moment = { time: new Date(clock.wallTime().sec * 1000).toISOString(), node: this.#nodeId };
+      let place = this.#place;
+      const lines = facts.map((one) => {
+        const next = auditLine(place, moment, one);
+        place = next.place;
+        return next.line;
+      });
+      if (await this.#append(lines.join(""))) {
+        this.#place = place;
+        this.#recent = [...this.#recent, ...lines.map((line) => line.slice(0, -1))].slice(-recentMax);
+      } else if (this.isStrict) {
+        throw new CfsError("IO", "no drive takes the audit log, and this server runs with --strict-audit", {
+          details: { next: "free some space on its drives, or start it without --strict-audit" },
+        });
+      }
     });
+  }
+
+  /** False when no drive has the text. One that is only slow keeps getting lines. */
+  async #append(text: string): Promise<boolean> {
+    const { clock, logger, paths } = this.#parts;
+    const whole = new Set(paths().filter((path) => this.#whole.has(path)));
+    this.#whole = whole;
+    const writes = [...whole].map((path) =>
+      append(`${path}/${auditName}`, text).catch((reason: unknown) => {
+        whole.delete(path);
+        logger.error("the audit log could not be written to a drive", { path, reason: CfsError.from(reason).message });
+        throw reason;
+      }),
+    );
+    await waitAtMost(clock, writeWaitMs, Promise.allSettled(writes));
+    // A strict log waits for one drive as long as that takes.
+    if (this.isStrict) await Promise.any(writes).catch(() => undefined);
+    return whole.size > 0;
   }
 
   /** Never waited for: who is rejected must not hold up others. */
@@ -107,13 +138,18 @@ export class AuditLog {
     });
   }
 
-  /** The whole log, from the first drive that has it. */
+  /** The whole log, from the drive that has most of it. */
   async text(): Promise<string> {
-    for (const path of this.#parts.paths()) {
-      const text = await textAt(path);
-      if (text !== "") return text;
-    }
-    return "";
+    const texts = await Promise.all(this.#parts.paths().map(textAt));
+    return texts.reduce((longest, text) => (text.length > longest.length ? text : longest), "");
+  }
+
+  /** Up to `limit` lines that follow the line with this number, without their ends. */
+  async linesAfter(seq: number, limit: number): Promise<string[]> {
+    const count = this.#place.seq - seq;
+    if (count <= 0) return [];
+    const lines = count <= this.#recent.length ? this.#recent.slice(-count) : (await this.text()).split("\n").slice(seq, -1);
+    return lines.slice(0, limit);
   }
 
   /** Resolves when everything is written. */

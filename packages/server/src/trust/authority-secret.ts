@@ -2,14 +2,19 @@
  * The secret that opens the key of the authority. It lies apart from the drives, so that a stolen
  * drive cannot issue certificates: in a file that the operator names, or in
  * `~/.cfs/CLUSTER/authority.secret` of the user who runs the server.
+ *
+ * The file may have several secrets, one in each line. The last one seals new keys.
  */
 import { mkdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CfsError } from "@cfs/core";
 import type { Random } from "@cfs/core";
+import { openKey, sealKey } from "@cfs/trust";
+import type { SealedKey } from "@cfs/trust";
 import { writePrivate } from "./secrets-files.ts";
 
 const lengthMin = 8;
+const keyPurpose = "cfs authority";
 
 export interface SecretPlace {
   readonly home: string;
@@ -22,27 +27,71 @@ function pathOf({ home, clusterId, file }: SecretPlace): string {
   return file ?? join(home, ".cfs", clusterId, "authority.secret");
 }
 
-/** Null when there is none at the usual place. */
-export async function readAuthoritySecret(place: SecretPlace): Promise<string | null> {
+/** Empty when there is no file at the usual place. */
+async function readSecrets(place: SecretPlace): Promise<string[]> {
   const path = pathOf(place);
   let text: string;
   try {
     text = (await readFile(path, "utf8")).trim();
   } catch (cause) {
-    if (place.file === null && (cause as NodeJS.ErrnoException).code === "ENOENT") return null;
+    if (place.file === null && (cause as NodeJS.ErrnoException).code === "ENOENT") return [];
     throw new CfsError("NOT_FOUND", `the secret of the authority cannot be read from ${path}`, { cause });
   }
-  if (text.length < lengthMin) throw new CfsError("INVALID", `the secret in ${path} is shorter than ${lengthMin} characters`);
-  return text;
+  const secrets = text.split(/\s*\n\s*/);
+  if (secrets.some((secret) => secret.length < lengthMin))
+    throw new CfsError("INVALID", `a secret in ${path} is shorter than ${lengthMin} characters`);
+  return secrets;
 }
 
 /** For a new authority: what the operator has chosen, or a new random one at the usual place. */
-export async function chooseAuthoritySecret(place: SecretPlace, random: Pick<Random, "bytes">): Promise<string> {
-  const known = await readAuthoritySecret(place);
-  if (known !== null) return known;
+async function chooseSecret(place: SecretPlace, random: Pick<Random, "bytes">): Promise<string> {
+  const known = (await readSecrets(place)).at(-1);
+  if (known !== undefined) return known;
   const secret = Buffer.from(random.bytes(new Uint8Array(32))).toString("base64url");
   const path = pathOf(place);
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   await writePrivate(path, `${secret}\n`);
   return secret;
+}
+
+/** The keys of authorities that this node has opened. */
+export class AuthorityKeys {
+  readonly #place: SecretPlace;
+  readonly #random: Pick<Random, "bytes">;
+  readonly #open: Map<string, string> = new Map();
+  /** Each attempt takes a tenth of a second, so none is repeated. */
+  readonly #tried: Set<string> = new Set();
+
+  constructor(random: Pick<Random, "bytes">, place: SecretPlace) {
+    this.#random = random;
+    this.#place = place;
+  }
+
+  /** PEM; null while the key is locked. */
+  keyOf(key: SealedKey | null): string | null {
+    return this.#open.get(key?.sealed ?? "") ?? null;
+  }
+
+  async seal(text: string): Promise<SealedKey> {
+    const key = sealKey(this.#random, text, await chooseSecret(this.#place, this.#random), keyPurpose);
+    this.#open.set(key.sealed, text);
+    return key;
+  }
+
+  /** Tries the secrets that the file has now. Resolves with the error if all new ones are wrong. */
+  async unlock(key: SealedKey | null): Promise<CfsError | null> {
+    if (key === null || this.#open.has(key.sealed)) return null;
+    let failure: CfsError | null = null;
+    for (const secret of (await readSecrets(this.#place)).toReversed()) {
+      if (this.#tried.has(key.salt + secret)) continue;
+      this.#tried.add(key.salt + secret);
+      try {
+        this.#open.set(key.sealed, openKey(key, secret, keyPurpose));
+        return null;
+      } catch (reason) {
+        failure = CfsError.from(reason);
+      }
+    }
+    return failure;
+  }
 }

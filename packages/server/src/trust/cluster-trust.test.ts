@@ -39,9 +39,10 @@ beforeEach(async () => {
     get book() {
       return state.trust();
     },
+    auditLine: () => null,
     run: (command: ChangeTrust) => run(command),
   };
-  trust = new ClusterTrust({ log, clock, random, addresses: () => ["10.0.0.1:9400"] }, secrets, authority.key);
+  trust = new ClusterTrust({ log, clock, random, addresses: () => ["10.0.0.1:9400"] }, secrets, { keyOf: () => authority.key });
   check = new PeerCheck({ trust, clock, audit: { reject: () => undefined } });
 });
 
@@ -122,13 +123,13 @@ test("without the key of the authority nothing is issued", async () => {
   const { text } = await newClientToken();
   const locked = new ClusterTrust(
     {
-      log: { book: trust.book, run: () => Promise.resolve({ errno: 0 }) },
+      log: { book: trust.book, auditLine: () => null, run: () => Promise.resolve({ errno: 0 }) },
       clock: { wallTime: () => ({ sec: nowSec, nsec: 0 }) },
       random,
       addresses: () => [],
     },
     trust.secrets,
-    null,
+    { keyOf: () => null },
   );
   const { secret } = parseToken(text);
   const { request } = await createRequest();
@@ -136,9 +137,9 @@ test("without the key of the authority nothing is issued", async () => {
 });
 
 test("a node that knows nobody yet lets other nodes in, and nobody else", async () => {
-  const log = { book: new KvState(new MemoryKv()).trust(), run: () => Promise.resolve({ errno: 0 }) };
+  const log = { book: new KvState(new MemoryKv()).trust(), auditLine: () => null, run: () => Promise.resolve({ errno: 0 }) };
   const clock = { wallTime: () => ({ sec: nowSec, nsec: 0 }) };
-  const newcomer = new ClusterTrust({ log, clock, random, addresses: () => [] }, trust.secrets, null);
+  const newcomer = new ClusterTrust({ log, clock, random, addresses: () => [] }, trust.secrets, { keyOf: () => null });
   const id = "ab".repeat(16);
   expect(newcomer.standing({ role: "node", id, grants: [] })).toBeNull();
   expect(newcomer.standing({ role: "client", id, grants: [] })?.code).toBe("KEY_REJECTED");

@@ -8,14 +8,17 @@
 import { CfsError, errnoByCode } from "@cfs/core";
 import type { Clock, ErrorCode, Random } from "@cfs/core";
 import type { ChangeTrust, Enrolment, Outcome, TokenRecord, TrustBook, TrustChange } from "@cfs/namespace";
-import { formatToken, fingerprintOf, isGrant, issueCertificate, lifetimes, newSecret, secretHash } from "@cfs/trust";
-import type { Grant, NodeSecrets, PeerIdentity, Role } from "@cfs/trust";
+import { formatToken, fingerprintOf, isGrant, issueCertificate, keyringLabel, lifetimes, newSecret, secretHash } from "@cfs/trust";
+import type { Grant, Keyring, KeyringEntry, NodeSecrets, PeerIdentity, Role } from "@cfs/trust";
+import type { AuthorityKeys } from "./authority-secret.ts";
 
 /** The first shard, as this node reaches it. */
 export interface TrustLog {
   readonly book: TrustBook;
   /** HOST:PORT of the other nodes. Default: there are none. */
   readonly others?: readonly string[];
+  /** From the copy of the audit logs; null for a line that it does not have. */
+  auditLine(node: string, seq: number): string | null;
   run(command: ChangeTrust): Promise<Pick<Outcome, "errno">>;
 }
 
@@ -31,6 +34,8 @@ export interface IssuedCertificate {
   readonly identity: PeerIdentity;
   /** PEM. */
   readonly certificate: string;
+  /** Its first authority has issued the certificate. */
+  readonly keyring: Keyring;
 }
 
 export interface EnrolWish {
@@ -47,13 +52,12 @@ const idPattern = /^[0-9a-f]{32}$/;
 
 export class ClusterTrust {
   readonly #parts: ClusterTrustParts;
-  /** PEM; null while the key of the authority is locked on this node. */
-  readonly #authorityKey: string | null;
+  readonly #keys: Pick<AuthorityKeys, "keyOf">;
   secrets: NodeSecrets;
 
-  constructor(parts: ClusterTrustParts, secrets: NodeSecrets, authorityKey: string | null) {
+  constructor(parts: ClusterTrustParts, secrets: NodeSecrets, keys: Pick<AuthorityKeys, "keyOf">) {
     this.#parts = parts;
-    this.#authorityKey = authorityKey;
+    this.#keys = keys;
     this.secrets = secrets;
   }
 
@@ -63,7 +67,38 @@ export class ClusterTrust {
 
   /** This node can issue certificates. */
   get isUnlocked(): boolean {
-    return this.#authorityKey !== null;
+    return this.#keys.keyOf(this.keyring[0].key) !== null;
+  }
+
+  /** Gives the key of the authority as PEM. */
+  mustBeUnlocked(authority: KeyringEntry = this.keyring[0]): string {
+    const key = this.#keys.keyOf(authority.key);
+    if (key !== null) return key;
+    throw new CfsError("ACCESS_DENIED", "this node cannot issue certificates, because the key of the authority is locked", {
+      details: { next: "ask another server, or start this one with the secret: cfs server start --authority-secret FILE" },
+    });
+  }
+
+  /** As the log has it. The secrets of this node follow with its next certificate. */
+  get keyring(): Keyring {
+    const { authorities, authorityKey: key, gossipKey } = this.secrets;
+    const { keyring } = this.book;
+    return keyring === null ? [{ certificate: authorities[0] as string, key, gossipKey }] : (JSON.parse(keyring.text) as Keyring);
+  }
+
+  get label(): string {
+    return this.book.keyring?.label ?? labelOf(this.keyring);
+  }
+
+  /** `before`: the label of the keyring from which the caller has made this one. */
+  async setKeyring(before: string, keyring: Keyring): Promise<void> {
+    await this.change({ kind: "keyring", before, keyring: { label: labelOf(keyring), text: JSON.stringify(keyring) } });
+  }
+
+  /** The lines `after` + 1 to `last` of a node's audit log, as far as the cluster keeps them. */
+  auditCopy(node: string, after: number, last: number): string {
+    const lines = Array.from({ length: last - after }, (_, index) => this.#parts.log.auditLine(node, after + index + 1));
+    return lines.map((line) => (line === null ? "" : `${line}\n`)).join("");
   }
 
   /** Of all nodes, this one first: a machine renews its certificate at any of them. */
@@ -79,8 +114,10 @@ export class ClusterTrust {
     return Buffer.from(this.#parts.random.bytes(new Uint8Array(16))).toString("hex");
   }
 
-  async #change(change: TrustChange): Promise<ErrorCode | null> {
+  /** Resolves with why the log has refused the change, or with null. */
+  async change(change: TrustChange): Promise<ErrorCode | null> {
     const { errno } = await this.#parts.log.run({ type: "changeTrust", nowSec: this.#nowSec, change });
+    if (errno === errnoByCode.BUSY) throw new CfsError("AGAIN", "the authorities of the cluster have just changed; try again");
     return errno === 0 ? null : CfsError.fromErrno(errno, "").code;
   }
 
@@ -99,7 +136,7 @@ export class ClusterTrust {
       untilSec: createdSec + ttlSec,
       usedBy: "",
     };
-    const refusal = await this.#change({ kind: "addToken", token });
+    const refusal = await this.change({ kind: "addToken", token });
     if (refusal !== null) throw new CfsError(refusal, "the cluster has too many tokens; revoke some: cfs admin token list");
     const authority = fingerprintOf(this.secrets.authorities[0] as string);
     return { text: formatToken({ role, secret, authority, addresses: this.#parts.addresses() }), token };
@@ -107,7 +144,7 @@ export class ClusterTrust {
 
   async dropToken(id: string): Promise<TokenRecord> {
     const token = oneOf([...this.book.tokens.values()], id, ({ hash }) => hash.startsWith(id), "token");
-    await this.#change({ kind: "dropToken", hash: token.hash });
+    await this.change({ kind: "dropToken", hash: token.hash });
     return token;
   }
 
@@ -130,12 +167,12 @@ export class ClusterTrust {
 
   async #admit(identity: PeerIdentity, name: string, request: Uint8Array, token: TokenRecord | null): Promise<IssuedCertificate> {
     const nowSec = this.#nowSec;
-    const certificate = await this.#issue(identity, request, nowSec);
+    const issued = await this.#issue(identity, request, nowSec);
     const untilSec = nowSec + lifetimes[identity.role] + lifetimes.renewal;
-    const enrolment: Enrolment = { ...identity, name, sinceSec: nowSec, untilSec, revokedSec: null };
-    const refusal = await this.#change({ kind: "enrol", tokenHash: token?.hash ?? null, enrolment });
+    const enrolment: Enrolment = { ...identity, name, sinceSec: nowSec, untilSec, revokedSec: null, keyring: labelOf(issued.keyring) };
+    const refusal = await this.change({ kind: "enrol", tokenHash: token?.hash ?? null, enrolment });
     if (refusal !== null) throw tokenError(refusal, token ?? undefined);
-    return { identity, certificate };
+    return issued;
   }
 
   async renew(identity: PeerIdentity, request: Uint8Array): Promise<IssuedCertificate> {
@@ -144,23 +181,20 @@ export class ClusterTrust {
     const known = this.book.enrolments.get(identity.id);
     if (known === undefined || known.role !== identity.role) throw unknownPeer(identity);
     const next = { ...identity, grants: known.grants.filter(isGrant) };
-    const certificate = await this.#issue(next, request, nowSec);
-    const refusal = await this.#change({ kind: "renew", id: identity.id, untilSec: nowSec + lifetimes[identity.role] + lifetimes.renewal });
+    const issued = await this.#issue(next, request, nowSec);
+    const untilSec = nowSec + lifetimes[identity.role] + lifetimes.renewal;
+    const refusal = await this.change({ kind: "renew", id: identity.id, untilSec, keyring: labelOf(issued.keyring) });
     if (refusal === "KEY_REVOKED") throw revokedPeer(identity);
     if (refusal !== null) throw unknownPeer(identity);
-    return { identity: next, certificate };
+    return issued;
   }
 
-  async #issue(identity: PeerIdentity, request: Uint8Array, nowSec: number): Promise<string> {
-    const { clusterId, authorities } = this.secrets;
-    if (this.#authorityKey === null) {
-      throw new CfsError("ACCESS_DENIED", "this node cannot issue certificates, because the key of the authority is locked", {
-        details: { next: "start the server with the secret that opens it: cfs server start --authority-secret FILE" },
-      });
-    }
-    const authority = { key: this.#authorityKey, certificate: authorities[0] as string };
+  async #issue(identity: PeerIdentity, request: Uint8Array, nowSec: number): Promise<IssuedCertificate> {
+    const { keyring, secrets } = this;
+    const parts = { authority: { key: this.mustBeUnlocked(), certificate: keyring[0].certificate }, random: this.#parts.random };
     const validity = { fromSec: nowSec, untilSec: nowSec + lifetimes[identity.role] };
-    return issueCertificate({ authority, random: this.#parts.random }, { clusterId, ...identity }, request, validity);
+    const certificate = await issueCertificate(parts, { clusterId: secrets.clusterId, ...identity }, request, validity);
+    return { identity, certificate, keyring };
   }
 
   /** `named`: its id or the beginning of it, or the name of the machine. */
@@ -168,7 +202,7 @@ export class ClusterTrust {
     const all = [...this.book.enrolments.values()];
     const active = all.filter(({ revokedSec }) => revokedSec === null);
     const enrolment = oneOf(active, named, ({ id, name }) => id.startsWith(named) || name === named, "enrolled machine");
-    await this.#change({ kind: "revoke", id: enrolment.id });
+    await this.change({ kind: "revoke", id: enrolment.id });
     return this.book.enrolments.get(enrolment.id) ?? enrolment;
   }
 
@@ -182,6 +216,14 @@ export class ClusterTrust {
     if (known === undefined || known.role !== identity.role) return unknownPeer(identity);
     return known.revokedSec === null ? null : revokedPeer(identity);
   }
+}
+
+export function certificatesOf(keyring: Keyring): string[] {
+  return keyring.map(({ certificate }) => certificate);
+}
+
+function labelOf(keyring: Keyring): string {
+  return keyringLabel(certificatesOf(keyring));
 }
 
 export function peerName({ role, id }: PeerIdentity): string {

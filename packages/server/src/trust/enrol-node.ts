@@ -6,8 +6,8 @@ import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { enrol } from "@cfs/rpc";
 import type { Address, EnrolOptions } from "@cfs/rpc";
-import { parseSealedKey } from "@cfs/trust";
 import type { JoinToken, NodeSecrets } from "@cfs/trust";
+import { secretsOf } from "./certificate-reply.ts";
 
 export interface NewNode {
   readonly token: JoinToken;
@@ -33,8 +33,6 @@ export async function enrolNode(
   if (token.role !== "node") {
     throw new CfsError("INVALID", "this token is for a client, and a server needs one for a node");
   }
-  const { key, certificate, clusterId, authorities, addresses, ...reply } = await enrol(parts, seed, token, { name, id: nodeId }, options);
-  const gossipKey = Buffer.from(reply.gossipKey).toString("base64");
-  const authorityKey = parseSealedKey(reply.authorityKey);
-  return { secrets: { version: 1, clusterId, nodeId, key, certificate, authorities, authorityKey, gossipKey }, addresses };
+  const reply = await enrol(parts, seed, token, { name, id: nodeId }, options);
+  return { secrets: secretsOf(reply, 1), addresses: reply.addresses };
 }

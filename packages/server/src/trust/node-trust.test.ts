@@ -1,11 +1,20 @@
 /** A node of a cluster from its first start: files, restarts, and a second node that enrols. */
-import { chmodSync, mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLogger, systemClock, systemRandom } from "@cfs/core";
 import { applyCommand, KvState, MemoryKv } from "@cfs/namespace";
 import { RpcServer, serveUnary, trustService } from "@cfs/rpc";
-import { CredentialStore, decodeNodeSecrets, encodeNodeSecrets, lifetimes, parseToken, verifyAudit } from "@cfs/trust";
+import {
+  createAuthority,
+  createRequest,
+  CredentialStore,
+  decodeNodeSecrets,
+  encodeNodeSecrets,
+  lifetimes,
+  parseToken,
+  verifyAudit,
+} from "@cfs/trust";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
 import { enrolNode } from "./enrol-node.ts";
 import { NodeTrust } from "./node-trust.ts";
@@ -36,6 +45,7 @@ beforeEach(() => {
     get book() {
       return state.trust();
     },
+    auditLine: (node: string, seq: number) => state.auditLine(node, seq),
     run: async (command: Parameters<typeof applyCommand>[1]) => applyCommand(state, command, context),
   };
   parts = { log, clock: systemClock(), random: systemRandom(), logger: silentLogger, paths: () => drives };
@@ -172,4 +182,33 @@ test("a drive that comes later gets the whole audit log, and no link on a drive 
   await trust.audit.write(fact);
   await trust.spread();
   expect(readFileSync(victim, "utf8")).toBe("");
+});
+
+test("a strict audit log refuses what no drive takes, and goes on with an unbroken chain", async () => {
+  const { audit } = (await open({ isInit: true, isAuditStrict: true })) as NodeTrust;
+  const fact = { who: "test", did: "something", object: "", result: "ok" };
+  for (const drive of drives) renameSync(drive, `${drive}.gone`);
+  await expect(audit.write(fact)).rejects.toThrow(/no drive takes the audit log/);
+  for (const drive of drives) renameSync(`${drive}.gone`, drive);
+  await audit.write(fact);
+  expect(verifyAudit(await audit.text())).toMatchObject({ brokenLine: null, place: { seq: 2 } });
+});
+
+test("a rotation waits for machines that are behind, and never locks out a node", async () => {
+  const { rotation, cluster } = (await open({ isInit: true })) as NodeTrust;
+  const { request } = await createRequest();
+  await cluster.admit({ role: "client", id: "0c".repeat(16), grants: [] }, "laptop", request);
+  const first = cluster.label;
+  await expect(rotation.switchTo("new", true)).rejects.toThrow(/only one authority/);
+  const [one, other] = [await createAuthority(parts.random, clusterId, 2e9), await createAuthority(parts.random, clusterId, 2e9)];
+  await expect(rotation.add({ ...one, key: other.key })).rejects.toThrow(/^INVALID/);
+  await rotation.add(null);
+  await expect(rotation.switchTo("new", true)).rejects.toThrow(/has not reached node 01010101/);
+  await cluster.renew({ role: "node", id: nodeId, grants: [] }, request);
+  await expect(rotation.switchTo("new", false)).rejects.toThrow(/has not reached client 0c0c0c0c \(laptop\)/);
+  await rotation.switchTo("new", true);
+  await rotation.switchTo("new", false);
+  expect(cluster.keyring[0].isNew).toBe(true);
+  // A node with an old copy of the keyring cannot issue from it.
+  await expect(cluster.change({ kind: "renew", id: nodeId, untilSec: 4e9, keyring: first })).rejects.toThrow(/^AGAIN/);
 });

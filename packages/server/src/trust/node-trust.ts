@@ -11,12 +11,16 @@ import { hostname } from "node:os";
 import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { addressOf, clusterSecurity, datesOf, renew } from "@cfs/rpc";
-import type { Address, ClientSecurity, RpcServer } from "@cfs/rpc";
-import { createAuthority, createRequest, CredentialStore, lifetimes, openKey, sealKey } from "@cfs/trust";
+import type { Address, ClientSecurity, NewCertificate, RpcServer } from "@cfs/rpc";
+import { createAuthority, createRequest, CredentialStore, keyringLabel, lifetimes } from "@cfs/trust";
 import type { NodeSecrets, PeerIdentity } from "@cfs/trust";
+import { waitAtMost } from "../wait-at-most.ts";
 import { AuditLog } from "./audit-log.ts";
-import { chooseAuthoritySecret, readAuthoritySecret } from "./authority-secret.ts";
-import { ClusterTrust } from "./cluster-trust.ts";
+import { shipAudit } from "./audit-shipper.ts";
+import { AuthorityRotation } from "./authority-rotation.ts";
+import { AuthorityKeys } from "./authority-secret.ts";
+import { replyOf, secretsOf } from "./certificate-reply.ts";
+import { certificatesOf, ClusterTrust } from "./cluster-trust.ts";
 import type { ClusterTrustParts } from "./cluster-trust.ts";
 import { localNames, reachableAt } from "./reachable.ts";
 import { PeerCheck } from "./peer-check.ts";
@@ -38,6 +42,8 @@ export interface NodeTrustOptions {
   readonly home: string;
   /** The file with the secret of the authority; null: the usual place. */
   readonly authoritySecret: string | null;
+  /** Commands fail when the audit log cannot be written. Default: they run. */
+  readonly isAuditStrict?: boolean | undefined;
   /** Where other machines reach this node; empty: at the addresses of this machine. */
   readonly advertise: readonly Address[];
 }
@@ -48,17 +54,22 @@ export interface FirstTokens {
   readonly nodeToken: string;
 }
 
-const keyPurpose = "cfs authority";
 /** Connections of who was revoked end within this, on every node. */
 const recheckMs = 2_000;
-const renewEveryMs = 3_600_000;
+/** A renewal that has failed is repeated after this time. */
+const renewAgainMs = 10_000;
 const renewTimeoutMs = 5_000;
+/** Without a majority no lines are shipped. The next start sends them. */
+const closeWaitMs = 200;
 const admitEveryMs = 5_000;
 
 export class NodeTrust {
   readonly cluster: ClusterTrust;
   readonly audit: AuditLog;
   readonly check: PeerCheck;
+  readonly rotation: AuthorityRotation;
+  readonly #keys: AuthorityKeys;
+  readonly #shipments: Periodic;
   readonly #parts: NodeTrustParts;
   readonly #files: SecretsFiles;
   readonly #rechecks: Periodic;
@@ -66,6 +77,7 @@ export class NodeTrust {
   /** Until the user of the server is let in: a node that joins has to hear of the others first. */
   readonly #admissions: Periodic;
   readonly #options: NodeTrustOptions;
+  #renewAfterMs = 0;
   #rpc: RpcServer | null = null;
   #security: ClientSecurity | null = null;
 
@@ -74,20 +86,27 @@ export class NodeTrust {
     options: NodeTrustOptions,
     files: SecretsFiles,
     audit: AuditLog,
-    known: { readonly secrets: NodeSecrets; readonly authorityKey: string | null },
+    known: { readonly secrets: NodeSecrets; readonly keys: AuthorityKeys },
   ) {
     this.#parts = parts;
     this.#options = options;
     this.#files = files;
     const addresses = (): readonly string[] => (this.#rpc === null ? [] : reachableAt(this.#rpc.address, options.advertise));
-    const cluster = new ClusterTrust({ ...parts, addresses }, known.secrets, known.authorityKey);
+    const cluster = new ClusterTrust({ ...parts, addresses }, known.secrets, known.keys);
+    this.#keys = known.keys;
+    this.rotation = new AuthorityRotation({ ...parts, cluster, keys: known.keys });
+    this.#shipments = new Periodic(
+      parts,
+      { intervalMs: recheckMs, failure: "the cluster has not taken the newest lines of the audit log" },
+      () => shipAudit(audit, cluster),
+    );
     this.cluster = cluster;
     this.audit = audit;
     this.check = new PeerCheck({ trust: cluster, clock: parts.clock, audit });
     this.#rechecks = new Periodic(parts, { intervalMs: recheckMs, failure: "checking connections failed" }, () => this.recheck());
     const admissions = { intervalMs: admitEveryMs, failure: "the user who runs this server got no certificate for cfs admin" };
     this.#admissions = new Periodic(parts, admissions, () => this.#admitOperator(this.#rpc === null ? [] : localNames(this.#rpc.address)));
-    this.#renewals = new Periodic(parts, { intervalMs: renewEveryMs, failure: "renewing the certificate of this node failed" }, () =>
+    this.#renewals = new Periodic(parts, { intervalMs: recheckMs, failure: "renewing the certificate of this node failed" }, () =>
       this.#renew(),
     );
   }
@@ -102,13 +121,19 @@ export class NodeTrust {
         details: { next: "start its server: cfs server start --data DIR" },
       });
     }
-    const audit = await AuditLog.open(parts, options.nodeId);
+    const audit = await AuditLog.open(parts, options.nodeId, options.isAuditStrict === true);
     if (known === null) return NodeTrust.#create(parts, options, files, audit);
-    const trust = new NodeTrust(parts, options, files, audit, { secrets: known, authorityKey: await unlock(parts, options, known) });
+    const keys = new AuthorityKeys(parts.random, { ...options, file: options.authoritySecret });
+    const failure = await keys.unlock(known.authorityKey);
+    // After a rotation with a new secret, a node that has only the old one must still start.
+    if (failure !== null && parts.log.book.keyring === null) throw failure;
+    if (keys.keyOf(known.authorityKey) === null)
+      parts.logger.warn("the key of the authority is locked: this node serves, but issues no certificates");
+    const trust = new NodeTrust(parts, options, files, audit, { secrets: known, keys });
     // Drives that came later lack them.
     await files.write(known);
     try {
-      await trust.#renew();
+      if (trust.#isDue) await trust.#renew();
     } catch (reason) {
       // No node serves yet, perhaps. It is tried again.
       parts.logger.warn("the certificate of this node was not renewed", { reason: CfsError.from(reason).message });
@@ -119,7 +144,7 @@ export class NodeTrust {
   static async #create(parts: NodeTrustParts, options: NodeTrustOptions, files: SecretsFiles, audit: AuditLog): Promise<NodeTrust> {
     const { random, clock } = parts;
     const { clusterId, nodeId } = options;
-    const secret = await chooseAuthoritySecret({ ...options, file: options.authoritySecret }, random);
+    const keys = new AuthorityKeys(random, { ...options, file: options.authoritySecret });
     const authority = await createAuthority(random, clusterId, clock.wallTime().sec);
     const { key, request } = await createRequest();
     const draft: NodeSecrets = {
@@ -129,10 +154,10 @@ export class NodeTrust {
       key,
       certificate: "",
       authorities: [authority.certificate],
-      authorityKey: sealKey(random, authority.key, secret, keyPurpose),
+      authorityKey: await keys.seal(authority.key),
       gossipKey: randomBytes(32).toString("base64"),
     };
-    const trust = new NodeTrust(parts, options, files, audit, { secrets: draft, authorityKey: authority.key });
+    const trust = new NodeTrust(parts, options, files, audit, { secrets: draft, keys });
     const { certificate } = await trust.cluster.admit({ role: "node", id: nodeId, grants: [] }, hostname(), request);
     trust.cluster.secrets = { ...draft, certificate };
     // Last: from now on every start asks for certificates.
@@ -149,6 +174,7 @@ export class NodeTrust {
     this.#rpc = rpc;
     this.#rechecks.start();
     this.#renewals.start();
+    this.#shipments.start();
     if (!this.#options.isInit) {
       this.#admissions.start(0);
       return null;
@@ -174,8 +200,10 @@ export class NodeTrust {
     return this.#security;
   }
 
-  get gossipKey(): Uint8Array {
-    return Buffer.from(this.cluster.secrets.gossipKey, "base64");
+  /** Base64. This node seals with the first one, and accepts all. */
+  get gossipKeys(): readonly string[] {
+    const { gossipKey, spareGossipKey } = this.cluster.secrets;
+    return spareGossipKey === undefined ? [gossipKey] : [gossipKey, spareGossipKey];
   }
 
   /** Ends the connections of who has no access any more. */
@@ -187,14 +215,14 @@ export class NodeTrust {
    * Other nodes issue it if this one lacks the key of the authority. They also do after a long time
    * without power: an expired certificate is good for a renewal, but not for a change of the log.
    */
-  async #nextCertificate(): Promise<{ readonly key: string; readonly certificate: string }> {
+  async #nextCertificate(): Promise<NewCertificate> {
     const { clock, log } = this.#parts;
     const { secrets, isUnlocked } = this.cluster;
     const others = (log.others ?? []).map(addressOf);
     try {
       if (isUnlocked || others.length === 0) {
         const { key, request } = await createRequest();
-        return { ...(await this.cluster.renew({ role: "node", id: secrets.nodeId, grants: [] }, request)), key };
+        return { ...replyOf(this.cluster, await this.cluster.renew({ role: "node", id: secrets.nodeId, grants: [] }, request)), key };
       }
     } catch (reason) {
       if (others.length === 0) throw reason;
@@ -202,13 +230,24 @@ export class NodeTrust {
     return renew({ clock }, others, this.security, { timeoutMs: renewTimeoutMs });
   }
 
+  get #isDue(): boolean {
+    return this.#parts.clock.wallTime().sec >= datesOf(this.cluster.secrets.certificate).renewSec;
+  }
+
+  /** Renews the certificate when its time has come, and after each step of a rotation. */
   async #renew(): Promise<void> {
-    const { secrets } = this.cluster;
-    if (this.#parts.clock.wallTime().sec < datesOf(secrets.certificate).renewSec) return;
-    const { key, certificate } = await this.#nextCertificate();
-    this.cluster.secrets = { ...secrets, version: secrets.version + 1, key, certificate };
-    await this.#files.write(this.cluster.secrets);
-    this.#parts.logger.info("renewed the certificate of this node");
+    const { clock, logger } = this.#parts;
+    const { secrets, keyring, book } = this.cluster;
+    for (const { key } of keyring) await this.#keys.unlock(key);
+    const isBehind = book.keyring !== null && book.keyring.label !== keyringLabel(secrets.authorities);
+    if (!(isBehind || this.#isDue) || clock.monotonicMs() < this.#renewAfterMs) return;
+    this.#renewAfterMs = clock.monotonicMs() + renewAgainMs;
+    const next = secretsOf(await this.#nextCertificate(), secrets.version + 1);
+    await this.#files.write(next);
+    this.cluster.secrets = next;
+    this.#renewAfterMs = 0;
+    logger.info("renewed the certificate of this node");
+    if (this.#rpc !== null) this.#admissions.start(0);
   }
 
   /**
@@ -216,23 +255,23 @@ export class NodeTrust {
    * or counts for nothing any more. `addresses`: where this machine reaches the server.
    */
   async #admitOperator(addresses: readonly string[]): Promise<"done"> {
-    const { clusterId, nodeId, authorities } = this.cluster.secrets;
-    if (!this.cluster.book.enrolments.has(nodeId)) throw new CfsError("AGAIN", "this node does not know yet who belongs to the cluster");
+    const { cluster } = this;
+    const { clusterId, nodeId } = cluster.secrets;
+    if (!cluster.book.enrolments.has(nodeId)) throw new CfsError("AGAIN", "this node does not know yet who belongs to the cluster");
     const store = new CredentialStore(this.#options.home);
-    const known = store.load(clusterId);
-    const isOfThisAuthority = known?.authorities.includes(authorities[0] as string) === true;
-    const all = isOfThisAuthority ? [...new Set([...(known?.addresses ?? []), ...addresses])].slice(-addressesMax) : addresses;
-    if (known !== null && isOfThisAuthority && this.cluster.standing({ role: "client", id: known.id, grants: [] }) === null) {
-      if (all.length > known.addresses.length) store.save({ ...known, addresses: all });
-      return "done";
-    }
-    if (!this.cluster.isUnlocked) return "done";
-    const id = Buffer.from(this.#parts.random.bytes(new Uint8Array(16))).toString("hex");
-    const identity: PeerIdentity = { role: "client", id, grants: ["admin", "root"] };
+    const saved = store.load(clusterId);
+    const known = saved !== null && cluster.standing({ role: "client", id: saved.id, grants: [] }) === null ? saved : null;
+    const all = [...new Set([...(saved?.addresses ?? []), ...addresses])].slice(-addressesMax);
+    if (known !== null && all.length > known.addresses.length) store.save({ ...known, addresses: all });
+    if (!cluster.isUnlocked || (known !== null && keyringLabel(known.authorities) === cluster.label)) return "done";
+    const id = known?.id ?? Buffer.from(this.#parts.random.bytes(new Uint8Array(16))).toString("hex");
+    const wanted: PeerIdentity = { role: "client", id, grants: ["admin", "root"] };
     const { key, request } = await createRequest();
-    const { certificate } = await this.cluster.admit(identity, `${hostname()} (user of the server)`, request);
-    store.save({ clusterId, id, grants: identity.grants, addresses: all, authorities, key, certificate });
-    await this.audit.write({ who: "the user of the server", did: "enrol", object: `client ${id.slice(0, 8)}`, result: "ok" });
+    const issuing = known === null ? cluster.admit(wanted, `${hostname()} (user of the server)`, request) : cluster.renew(wanted, request);
+    const { certificate, keyring, identity } = await issuing;
+    store.save({ clusterId, id, grants: identity.grants, addresses: all, authorities: certificatesOf(keyring), key, certificate });
+    const did = known === null ? "enrol" : "renew";
+    await this.audit.write({ who: "the user of the server", did, object: `client ${id.slice(0, 8)}`, result: "ok" });
     return "done";
   }
 
@@ -240,6 +279,7 @@ export class NodeTrust {
     await this.#admissions.close();
     await this.#rechecks.close();
     await this.#renewals.close();
+    await waitAtMost(this.#parts.clock, closeWaitMs, this.#shipments.close());
     await this.audit.close();
   }
 }
@@ -256,17 +296,5 @@ export function serveAlone(rpc: Pick<RpcServer, "address">, home: string, logger
   } catch (reason) {
     logger.warn("old certificates of this user name the address of this server", { reason: CfsError.from(reason).message });
   }
-  return null;
-}
-
-async function unlock(
-  { logger }: Pick<NodeTrustParts, "logger">,
-  options: NodeTrustOptions,
-  { authorityKey }: NodeSecrets,
-): Promise<string | null> {
-  if (authorityKey === null) return null;
-  const secret = await readAuthoritySecret({ ...options, file: options.authoritySecret });
-  if (secret !== null) return openKey(authorityKey, secret, keyPurpose);
-  logger.warn("the key of the authority is locked: this node serves, but issues no certificates");
   return null;
 }

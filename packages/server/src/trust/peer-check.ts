@@ -41,6 +41,7 @@ export class PeerCheck implements ServerSecurity {
   meet(certificate: X509Certificate | null, peer: string): KnownPeer {
     const sinceMs = this.#parts.clock.monotonicMs();
     const judged = this.#judge(certificate);
+    let judgedWith = this.credentials;
     const who = judged instanceof CfsError || judged === null ? peer : `${peerName(judged.identity)} at ${peer}`;
     return {
       identity: judged instanceof CfsError ? null : (judged?.identity ?? null),
@@ -50,10 +51,19 @@ export class PeerCheck implements ServerSecurity {
         return refusal;
       },
       farewell: () => {
-        if (judged !== null && !(judged instanceof CfsError)) return this.#standing(judged);
+        if (certificate !== null && judged !== null && !(judged instanceof CfsError)) {
+          if (judgedWith !== this.credentials && !this.#isIssued(certificate))
+            return new CfsError("UNREACHABLE", "the authority of this connection was retired; connect again");
+          judgedWith = this.credentials;
+          return this.#standing(judged);
+        }
         return this.#parts.clock.monotonicMs() < sinceMs + strangerMs ? null : new CfsError("TIMED_OUT", "the machine did not enrol");
       },
     };
+  }
+
+  #isIssued(certificate: X509Certificate): boolean {
+    return this.credentials.authorities.some((text) => certificate.verify(new X509Certificate(text).publicKey));
   }
 
   #judge(certificate: X509Certificate | null): JudgedPeer | CfsError | null {

@@ -2,24 +2,39 @@
  * The service cfs.v1.Trust of a node: wire records in and out, and a line in the audit log for
  * each.
  */
+import { X509Certificate } from "node:crypto";
 import { CfsError } from "@cfs/core";
+import { auditLinesMax } from "@cfs/namespace";
 import type { Enrolment, TokenRecord } from "@cfs/namespace";
-import type { CallContext, CertificateReply, Client, EnrolmentRecord, Handlers, Token, TrustService, WireRole } from "@cfs/rpc";
-import { isGrant, lifetimes } from "@cfs/trust";
+import type {
+  AuditReply,
+  AuthorityListReply,
+  AuthorityRotateRequest,
+  CallContext,
+  Client,
+  EnrolmentRecord,
+  Handlers,
+  Token,
+  TrustService,
+  WireRole,
+} from "@cfs/rpc";
+import { fingerprintOf, isGrant, lifetimes } from "@cfs/trust";
 import type { Role } from "@cfs/trust";
 import { clientNamed } from "../admin/client-named.ts";
+import { replyOf } from "./certificate-reply.ts";
 import { peerName } from "./cluster-trust.ts";
 import type { ClusterTrust, IssuedCertificate } from "./cluster-trust.ts";
 import type { NodeTrust } from "./node-trust.ts";
 
 export interface TrustHandlerParts {
-  readonly trust: Pick<NodeTrust, "cluster" | "audit" | "check" | "recheck">;
+  readonly trust: Pick<NodeTrust, "cluster" | "audit" | "check" | "recheck" | "rotation">;
   /** The mounts that have a session. */
   readonly mounts: () => readonly Client[];
 }
 
 /** For who reads the audit log over the network: below the limit of a message. */
 const auditPieceChars = 1 << 20;
+const auditPieceLines = 500;
 
 const wireRoles = { node: "ROLE_NODE", client: "ROLE_CLIENT" } as const satisfies Readonly<Record<Role, WireRole>>;
 
@@ -33,8 +48,8 @@ export function tokenRecord({ hash, role, grants, createdSec, untilSec, usedBy }
   return { id: hash.slice(0, 8), role: wireRoles[role], grants, created: createdSec, until: untilSec, usedBy };
 }
 
-function enrolmentRecord({ role, sinceSec, untilSec, revokedSec, ...rest }: Enrolment): EnrolmentRecord {
-  return { ...rest, role: wireRoles[role], since: sinceSec, until: untilSec, revoked: revokedSec ?? 0 };
+function enrolmentRecord({ id, role, grants, name, sinceSec, untilSec, revokedSec }: Enrolment): EnrolmentRecord {
+  return { id, grants, name, role: wireRoles[role], since: sinceSec, until: untilSec, revoked: revokedSec ?? 0 };
 }
 
 /** People may name the mount instead of the certificate that it has shown. */
@@ -65,6 +80,7 @@ async function audited<T>(
   { did, object, run, nameOf }: Act<T>,
 ): Promise<T> {
   const who = identity === null ? peer : `${peerName(identity)} at ${peer}`;
+  if (audit.isStrict && identity !== null) await audit.write({ who, did, object, result: "begun" });
   try {
     const result = await run();
     await audit.write({ who, did, object: nameOf(result), result: "ok" });
@@ -75,20 +91,38 @@ async function audited<T>(
   }
 }
 
-function replyOf({ secrets, addresses }: ClusterTrust, { identity, certificate }: IssuedCertificate): CertificateReply {
-  const { clusterId, authorities } = secrets;
-  const { role, id, grants } = identity;
-  const isNode = role === "node";
-  const gossipKey = isNode ? Buffer.from(secrets.gossipKey, "base64") : new Uint8Array(0);
-  const authorityKey = isNode ? JSON.stringify(secrets.authorityKey) : "";
-  return { clusterId, id, grants, certificate, authorities, addresses, gossipKey, authorityKey };
+function authorityList({ cluster, rotation }: TrustHandlerParts["trust"]): AuthorityListReply {
+  const authorities = cluster.keyring.map(({ certificate, isNew = false }) => {
+    const { validFrom, validTo } = new X509Certificate(certificate);
+    return { isNew, fingerprint: fingerprintOf(certificate), since: Date.parse(validFrom) / 1000, until: Date.parse(validTo) / 1000 };
+  });
+  return { authorities, behind: rotation.behind.map(enrolmentRecord) };
+}
+
+async function rotate({ rotation }: TrustHandlerParts["trust"], { step, force, certificate, key }: AuthorityRotateRequest): Promise<void> {
+  if (step === "STEP_ADD") return rotation.add(certificate === "" && key === "" ? null : { certificate, key });
+  if (step === "STEP_SWITCH") return rotation.switchTo("new", force);
+  if (step === "STEP_ROLLBACK") return rotation.switchTo("old", force);
+  if (step === "STEP_RETIRE") return rotation.retire(force);
+  throw new CfsError("INVALID", "the request names no step");
+}
+
+/** The copies come first, so that the log of this node is never older than its copy. */
+async function* auditPieces({ cluster, audit }: TrustHandlerParts["trust"]): AsyncGenerator<AuditReply, void, void> {
+  for (const [node, last] of new Map(cluster.book.audited)) {
+    for (let after = Math.max(0, last - auditLinesMax); after < last; after += auditPieceLines)
+      yield { node, isCopy: true, text: cluster.auditCopy(node, after, Math.min(last, after + auditPieceLines)) };
+  }
+  const text = await audit.text();
+  for (let at = 0; at <= text.length; at += auditPieceChars)
+    yield { node: cluster.secrets.nodeId, isCopy: false, text: text.slice(at, at + auditPieceChars) };
 }
 
 const ofIssued = ({ identity }: IssuedCertificate): string => peerName(identity);
 const ofToken = ({ hash }: TokenRecord): string => `token ${hash.slice(0, 8)}`;
 
 export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<TrustService> {
-  const { cluster, audit } = trust;
+  const { cluster } = trust;
   return {
     enrol: async ({ secret, role, name, certificateRequest: request, id }, context) => {
       const wish = { secret, role: roleOf(role), name, request, id: id === "" ? null : id };
@@ -122,9 +156,13 @@ export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<Tr
       trust.recheck();
       return { enrolment: enrolmentRecord(revoked) };
     },
-    async *audit() {
-      const text = await audit.text();
-      for (let at = 0; at < text.length; at += auditPieceChars) yield { text: text.slice(at, at + auditPieceChars) };
+    keyring: async () => ({ label: cluster.label }),
+    authorityList: async () => authorityList(trust),
+    authorityRotate: async (request, context) => {
+      const object = `${request.step}${request.force ? ", forced" : ""}`;
+      await audited(trust, context, { did: "rotate authority", object, run: () => rotate(trust, request), nameOf: () => object });
+      return authorityList(trust);
     },
+    audit: () => auditPieces(trust),
   };
 }
