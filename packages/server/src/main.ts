@@ -119,10 +119,8 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   const parts = { io, store, drives, clock, machineClock, driveClock, random, logger, trust: () => trust };
   const node = await Node.open(parts, { ...options, shardCount, startedMs }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
-  onStateFailed = (directory) => {
-    node.stateFailed(directory);
-    if (store.directories.length === 0) onFailed(new CfsError("IO", `the last copy of the state has failed: ${directory}`));
-  };
+  onStateFailed = (directory) =>
+    store.directories.length > 0 ? node.stateFailed(directory) : onFailed(new CfsError("IO", "no copy of the state is left"));
   times.done("engineMs");
   trust = await openTrust(node, parts, options);
   atStop("the audit log", () => trust?.close() ?? Promise.resolve());
