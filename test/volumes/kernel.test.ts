@@ -1,12 +1,12 @@
 /**
  * The kernel's nbd in User-Mode Linux, with ext4 and XFS, under kill -9. Needs root.
- * CFS_LONG=1 runs 50 rounds for each back end, and for the nodes of a cluster.
+ * CFS_LONG=1 runs 50 rounds for each back end. In a cluster, each round also kills a node.
  */
 import { randomInt } from "node:crypto";
 import { copyFileSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { Guest, whyNoGuests } from "@cfs/testkit";
-import type { CommandResult, TestNode } from "@cfs/testkit";
+import type { CommandResult } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { isLong } from "../settings.ts";
 import { MiB, Site } from "./site.ts";
@@ -22,7 +22,7 @@ const files = (mode: string): string => `python3 -IS $SHARED/files.py ${mode} /m
 const check = `mount /dev/nbd0 /mnt; ${files("check")}; umount /mnt; e2fsck -fn /dev/nbd0`;
 
 function startWriter(): Promise<CommandResult> {
-  return guest.run(`rm -f /tmp/stop; mount -o discard /dev/nbd0 /mnt; ${files("write")}`, 600_000);
+  return guest.run(`mount -o discard /dev/nbd0 /mnt; ${files("write")}`, 600_000);
 }
 
 async function untilMoreFiles(writer: Promise<CommandResult>): Promise<void> {
@@ -32,10 +32,14 @@ async function untilMoreFiles(writer: Promise<CommandResult>): Promise<void> {
   expect(await Promise.race([progress.then(() => null), writer])).toBeNull();
 }
 
-async function killGateway(site: Site, name: string, round: number): Promise<void> {
+async function killAndCheck(site: Site, name: string, round: number): Promise<void> {
   const writer = startWriter();
   await untilMoreFiles(writer);
   if (round % 3 === 0) await site.api("snapshot", { name: "db", snapshot: `s${round}` }).then(() => untilMoreFiles(writer));
+  const { cluster } = site;
+  const node = round % 2 === 0 ? await cluster?.serving() : cluster?.nodes[round % 3];
+  // The file system must see no error from this.
+  await node?.end("SIGKILL").then(() => untilMoreFiles(writer));
   // Some rounds last until an upload to S3 has begun.
   if (site.s3 !== null && round % 3 === 1) {
     const newestLog = (): Promise<string> => site.must("sh", "-c", "ls -v volumes/log-* | tail -1");
@@ -46,21 +50,7 @@ async function killGateway(site: Site, name: string, round: number): Promise<voi
   if (round % 2 === 1) await site.loseKeptChanges();
   expect((await writer).stderr).toMatch(/Errno (5|30)/);
   await Promise.all([guest.must(`umount /mnt; ${disconnect}`), site.start()]);
-  await guest.must(`${connect(site, name)}; ${check}`);
-}
-
-/** The file system must see no error at all. */
-async function killNode(site: Site, node: TestNode): Promise<void> {
-  const writer = startWriter();
-  await untilMoreFiles(writer);
-  await node.end("SIGKILL");
-  await untilMoreFiles(writer);
-  await guest.must("touch /tmp/stop");
-  expect(await writer).toMatchObject({ code: 0 });
-  await guest.must(`umount /mnt; ${check}`);
-  if (!isLong) return;
-  await site.cluster?.restart(node);
-  await site.cluster?.until((all) => all.length > 0 && all.every(({ state }) => state === "NODE_UP"));
+  await Promise.all([guest.must(`${connect(site, name)}; ${check}`), node && isLong ? cluster?.restart(node) : null]);
 }
 
 describe.skipIf(reason !== null)("the kernel", { timeout: 300_000 * rounds }, () => {
@@ -94,9 +84,7 @@ describe.skipIf(reason !== null)("the kernel", { timeout: 300_000 * rounds }, ()
     writeFileSync(join(guest.directory, "acks"), "");
     await guest.must(`: >$SHARED/acks; ${connect(site, name)}; mkfs.ext4 -q -b 4096 /dev/nbd0`);
     for (let round = 0; round < rounds; round++) {
-      await killGateway(site, name, round);
-      const { cluster } = site;
-      if (cluster !== null) await killNode(site, round % 2 === 0 ? await cluster.serving() : (cluster.nodes[round % 3] as TestNode));
+      await killAndCheck(site, name, round);
       if (isLong) console.log(`${kind}: round ${round + 1} of ${rounds}`);
     }
     await site.api("clone", { source: "db@s0", name: "copy" });

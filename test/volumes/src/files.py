@@ -30,7 +30,7 @@ if mode == "check":
 
 parent = os.open(".", os.O_RDONLY)
 with open(acks, "ab", buffering=0) as report:
-    while not os.path.exists("/tmp/stop"):
+    while True:
         store(str(count), content(count))
         store("counter", b"%9d" % count)
         os.fsync(parent)

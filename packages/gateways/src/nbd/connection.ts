@@ -63,6 +63,7 @@ export class Connection {
       this.#cancelDeadline();
       logger.info("a client has connected", { client: this.#client, export: this.#exportName });
       this.#transmission = new Transmission({ buffers, onError: (reason) => this.#warn("a request failed", reason) }, agreement);
+      this.#socket = this.#transmission.socket.on("error", this.#onSocketError);
       await this.#transmission.run();
       logger.info("a client has disconnected", { client: this.#client, export: this.#exportName });
     } catch (reason) {

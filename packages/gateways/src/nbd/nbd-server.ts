@@ -24,13 +24,13 @@ export class NbdServer {
   /** The caller makes it listen. With `security`, its clients must use TLS. */
   newListener(security: NbdSecurity | null): Server {
     const listener = createServer({ noDelay: true, allowHalfOpen: true, ...keepAlive }, (socket) => {
+      if (this.#connections.size >= connectionsMax) return void socket.destroy();
       const connection = new Connection({ ...this.#parts, buffers: this.#buffers, security }, socket);
       this.#connections.set(
         connection,
         connection.run().finally(() => this.#connections.delete(connection)),
       );
     });
-    listener.maxConnections = connectionsMax;
     this.#listeners.push(listener);
     return listener;
   }

@@ -6,10 +6,13 @@
  * request counts against the limits until its reply was sent. At a limit the connection reads no
  * more.
  */
+import type { Socket } from "node:net";
+import { TLSSocket } from "node:tls";
 import { CfsError } from "@cfs/core";
 import type { Extent } from "@cfs/volumes";
-import type { Buffers, DataBuffer } from "./buffers.ts";
+import type { Buffers } from "./buffers.ts";
 import { runCommand } from "./commands.ts";
+import { directSocket } from "./direct-socket.ts";
 import type { Agreement } from "./negotiation.ts";
 import { command, payloadBytesMax, requestBytes } from "./protocol.ts";
 import { dataReply, decodeRequest, errorReply, simpleReply, statusReply } from "./replies.ts";
@@ -20,10 +23,13 @@ export interface TransmissionParts {
   readonly onError: (reason: CfsError) => void;
 }
 
+const scratchBytes = 128 << 10;
 const openCountMax = 256;
 const openBytesMax = 16 << 20;
 
 export class Transmission {
+  /** Replaces the socket of the negotiation. */
+  readonly socket: Socket;
   readonly #parts: TransmissionParts;
   readonly #agreement: Agreement;
   readonly #ended = Promise.withResolvers<void>();
@@ -33,6 +39,8 @@ export class Transmission {
   #write: Request | null = null;
   /** Of the header or of the write. */
   #arrivedBytes = 0;
+  /** What has arrived and must wait. The socket is paused meanwhile. */
+  #held: Buffer | null;
   #openCount = 0;
   #openBytes = 0;
   readonly #answered: Request[] = [];
@@ -42,13 +50,15 @@ export class Transmission {
   constructor(parts: TransmissionParts, agreement: Agreement) {
     this.#parts = parts;
     this.#agreement = agreement;
+    const { socket } = agreement;
+    this.#held = socket.read(socket.readableLength) as Buffer | null;
+    this.socket = socket instanceof TLSSocket || !socket.readable ? socket.on("data", this.#receive) : this.#readDirectly(socket);
   }
 
   /** Resolves when the connection has stopped and no request is under way. */
   run(): Promise<void> {
-    const { socket } = this.#agreement;
-    socket.on("data", this.#receive).on("end", this.stop).on("close", this.stop).resume();
-    if (!socket.readable) this.stop();
+    this.socket.on("end", this.#goOn).on("close", this.stop);
+    this.#goOn();
     return this.#ended.promise;
   }
 
@@ -62,26 +72,56 @@ export class Transmission {
     return this.#openCount >= openCountMax || this.#openBytes >= openBytesMax;
   }
 
+  /** The rest of a write goes from the kernel to its buffer, and all else to one scratch buffer. */
+  #readDirectly(socket: Socket): Socket {
+    const scratch = Buffer.allocUnsafeSlow(scratchBytes);
+    return directSocket(socket, {
+      buffer: () => this.#write?.buffer?.data.subarray(this.#arrivedBytes) ?? scratch,
+      callback: (count, target) => {
+        if (target === scratch) this.#receive(scratch.subarray(0, count));
+        else this.#arrived(count);
+        return true;
+      },
+    });
+  }
+
+  readonly #goOn = (): void => {
+    const held = this.#held;
+    this.#held = null;
+    if (held !== null) this.#receive(held);
+    if (this.#held !== null) return;
+    if (this.socket.readable) this.socket.resume();
+    else this.stop();
+  };
+
   readonly #receive = (bytes: Buffer): void => {
     for (let at = 0; at < bytes.length && !this.#isStopped;) {
       const write = this.#write;
-      if (write === null && this.#isFull) return this.#agreement.socket.pause().unshift(bytes.subarray(at));
+      if (write === null && this.#isFull) {
+        this.#held = bytes.subarray(at);
+        this.socket.pause();
+        return;
+      }
       if (write === null && this.#arrivedBytes === 0 && at + requestBytes <= bytes.length) {
         this.#accept(decodeRequest(bytes, at));
         at += requestBytes;
         continue;
       }
-      const target = write === null ? this.#header : (write.buffer as DataBuffer).data;
-      const count = bytes.copy(target, this.#arrivedBytes, at);
+      const count = bytes.copy(write?.buffer?.data ?? this.#header, this.#arrivedBytes, at);
       at += count;
-      this.#arrivedBytes += count;
-      if (this.#arrivedBytes < target.length) return;
-      this.#arrivedBytes = 0;
-      this.#write = null;
-      if (write === null) this.#accept(decodeRequest(target, 0));
-      else this.#start(write);
+      this.#arrived(count);
     }
   };
+
+  #arrived(count: number): void {
+    const write = this.#write;
+    this.#arrivedBytes += count;
+    if (this.#arrivedBytes < (write?.lengthBytes ?? requestBytes)) return;
+    this.#arrivedBytes = 0;
+    this.#write = null;
+    if (write === null) this.#accept(decodeRequest(this.#header, 0));
+    else if (!this.#isStopped) this.#start(write);
+  }
 
   #accept(request: Request | null): void {
     if (request === null || (request.type === command.write && request.lengthBytes > payloadBytesMax)) {
@@ -129,7 +169,7 @@ export class Transmission {
   }
 
   readonly #send = (): void => {
-    const { socket } = this.#agreement;
+    const { socket } = this;
     const answered = this.#answered.splice(0);
     const last = this.#replies.pop() as Buffer;
     if (answered.length > 1) socket.cork();
@@ -139,13 +179,12 @@ export class Transmission {
   };
 
   #finish(requests: readonly Request[], isSent: boolean): void {
-    const { socket } = this.#agreement;
     for (const { buffer } of requests) {
       this.#openCount--;
       this.#openBytes -= buffer?.data.length ?? 0;
       if (buffer !== null && isSent) this.#parts.buffers.give(buffer);
     }
     if (this.#isStopped || !isSent) this.stop();
-    else if (socket.isPaused() && !this.#isFull) socket.resume();
+    else if (this.#held !== null) this.#goOn();
   }
 }

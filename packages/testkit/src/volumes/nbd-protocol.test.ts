@@ -66,6 +66,14 @@ test("a write may arrive byte by byte, and one that breaks off changes nothing",
   expect([...(await next.read(0, 3))]).toEqual([1, 2, 0]);
 });
 
+test("requests and the end of the connection may come right behind the last option", async () => {
+  const { port, name } = await serve(await fileBed(await newDrive()));
+  await using client = await TestClient.greet(port);
+  client.sendOption(1, Buffer.from(name));
+  client.socket.end(Buffer.concat(Array.from({ length: 600 }, () => requestHeader(command.read, 0, 1))));
+  expect(await client.receive(10 + 600 * 17)).toHaveLength(10_210);
+});
+
 test("a client that reads no replies holds up only itself", async () => {
   const { port, name } = await serve();
   await using greedy = await TestClient.open(port, name);
