@@ -38,6 +38,10 @@ export class InodeCache {
   readonly #entries: Map<InodeNumber, CachedInode> = new Map();
   /** Those whose inline data is loaded. */
   readonly #inlined: Map<InodeNumber, CachedInode> = new Map();
+  /** The last change of each inode that was dropped before this change was durable. */
+  readonly #dropped: Map<InodeNumber, number> = new Map();
+  /** `#dropped` has nothing up to this number. */
+  #prunedSeq = 0;
   readonly #slots: SlotIndex = new SlotIndex();
   readonly #hand: ClockHand<CachedInode>;
   readonly #inlineHand: ClockHand<CachedInode>;
@@ -138,19 +142,28 @@ export class InodeCache {
   changedAfter(seq: number): InodeNumber[] {
     const changed: InodeNumber[] = [];
     for (const entry of this.#entries.values()) if (entry.seq > seq) changed.push(entry.ino);
+    for (const [ino, changeSeq] of this.#dropped) if (changeSeq > seq) changed.push(ino);
     return changed;
   }
 
   drop(ino: InodeNumber): void {
     const entry = this.#entries.get(ino);
-    if (entry !== undefined) this.#evict(entry);
+    if (entry === undefined) return;
+    if (entry.seq > this.#prunedSeq) this.#dropped.set(ino, entry.seq);
+    this.#evict(entry);
   }
 
   dropSlot(slot: number): void {
     for (const ino of this.#slots.in(slot)) this.drop(ino);
   }
 
-  clear(): void {
+  /** `lastSeq` is 0 for a new session, which has no changes yet. */
+  clear(lastSeq: number): void {
+    for (const { ino, seq } of this.#entries.values()) if (seq > this.#prunedSeq) this.#dropped.set(ino, seq);
+    if (lastSeq === 0) {
+      this.#dropped.clear();
+      this.#prunedSeq = 0;
+    }
     this.#entries.clear();
     this.#slots.clear();
     this.#inlined.clear();
@@ -161,6 +174,10 @@ export class InodeCache {
 
   /** After a command or a fetch: recounts, and evicts. Returns the newest command among what was evicted. */
   settle(durableSeq: number): number {
+    if (durableSeq > this.#prunedSeq) {
+      for (const [ino, seq] of this.#dropped) if (seq <= durableSeq) this.#dropped.delete(ino);
+      this.#prunedSeq = durableSeq;
+    }
     if (this.#changed.length > 0) {
       for (const entry of this.#changed) this.#count(entry);
       this.#changed = [];

@@ -238,7 +238,7 @@ export class PartialState implements State {
 
   /** Forgets everything but the list of orphans. */
   voidAll(lastSeq: number): void {
-    this.#inodes.clear();
+    this.#inodes.clear(lastSeq);
     this.#names.clear();
     this.#xattrs.clear();
     this.#staleBefore = lastSeq;

@@ -219,3 +219,16 @@ describe("durability", () => {
     expect(at.server.stateOf(ino).inode(ino)).toBeNull();
   });
 });
+
+test("fsync reports a lost write also if the leases ended before the session did", async () => {
+  const at = new Mounted();
+  const [handle, other] = [await at.open(await at.make("file")), await at.open(await at.make("other"))];
+  await at.vfs.syncAll();
+  at.remote.pause();
+  await at.write(handle, 0, "lost");
+  at.remote.listener?.onLeasesExpired();
+  await at.server.loseSession(at.remote, "cut off");
+  at.remote.resume();
+  await expect(async () => at.vfs.sync(handle, false)).rejects.toThrow("cut off");
+  await at.vfs.sync(other, false);
+});
