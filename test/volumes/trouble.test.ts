@@ -2,6 +2,7 @@
 import { randomBytes } from "node:crypto";
 import { command, commandFlag, TestClient } from "@cfs/gateways/nbd/testing";
 import { startCluster } from "@cfs/testkit";
+import type { NodeCluster } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { whySkipped } from "../settings.ts";
 import { MiB, Site } from "./site.ts";
@@ -28,7 +29,9 @@ test.skipIf(whySkipped("volumes in a full cluster") !== null)(
       while ((errno = await client.request(command.write, at, piece)) === 0) at += piece.length;
       expect(errno).toBe(enospc);
     }
-    expect(await client.request(command.flush, 0, 0)).toBe(0);
+    // The server can reject the last writes after the gateway has answered them.
+    expect([0, enospc]).toContain(await client.request(command.flush, 0, 0));
+    expect(await client.request(command.trim, MiB, MiB)).toBe(0);
     expect((await client.read(at - 4096, 4096)).some((byte) => byte !== 0)).toBe(true);
     await site.qemuIo("old", "read 0 4k");
     await site.volume("delete", "old");
@@ -53,6 +56,31 @@ test("a gateway that hangs is fenced, and changes nothing when it goes on", asyn
   expect(await late).not.toBe(0);
   await expect(TestClient.open(port, name)).rejects.toThrow("was detached");
   await site.qemuIo("db/ro", "read -P 2 0 4k", "read -P 1 4k 4k");
+});
+
+test("a client notices nothing when the cluster ends the session of its gateway", async () => {
+  await using site = await Site.open("cluster");
+  await site.start();
+  await using client = await TestClient.open(site.port, await site.attached("db", MiB));
+  const { cluster, gateway } = site as Site & { cluster: NodeCluster };
+  const node = await cluster.serving();
+  const data = randomBytes(8192);
+  await client.request(command.write, 0, randomBytes(8192), commandFlag.fua);
+  await using reader = await TestClient.open(site.port, "db/ro");
+  await node.end("SIGKILL");
+  const reading = reader.read(0, 8192);
+  const writing = client.request(command.write, 0, data);
+  await expect.poll(() => site.log, { timeout: 60_000 }).toContain("longer than the lease");
+  gateway?.kill("SIGSTOP");
+  await cluster.restart(node);
+  await site.volume("snapshot", "db@s");
+  gateway?.kill("SIGCONT");
+  expect([await writing, await client.request(command.flush, 0, 0)]).toEqual([0, 0]);
+  expect(await reading).toHaveLength(8192);
+  expect(site.log).toContain("the session has ended");
+  expect(data.equals(await client.read(0, 8192))).toBe(true);
+  await expect.poll(() => site.api("describe", { name: "db" }), { timeout: 60_000 }).toMatchObject({ isWriterConnected: true });
+  expect(await site.stop("SIGTERM")).toBe(0);
 });
 
 test("without S3 a gateway takes writes, and says at its end where they are", async () => {

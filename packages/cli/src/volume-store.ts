@@ -1,4 +1,5 @@
 /** The options that say where volumes are, for `cfs volume` and `cfs gateway nbd`. */
+import { addAbortListener } from "node:events";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import type { CallVerb, Endpoint, StoreChoice } from "@cfs/client/volumes";
@@ -73,6 +74,9 @@ export function withVolumes<T>(command: Command, ui: Ui, work: (call: CallVerb) 
     if (!ui.isJson) ui.note(fields?.["reason"] === undefined ? message : `${message}: ${fields["reason"]}`);
   };
   return withStack(async (stack) => {
+    stack.use(
+      addAbortListener(ui.signal, () => warn("ending the current step; a second Ctrl-C stops at once, and you can repeat the command")),
+    );
     const { api } = command.opts<StoreFlags>();
     const choice = api === undefined ? await chosenStore(command, ui, ["create", "import"].includes(command.name())) : { api };
     const { reachVolumes } = await import("@cfs/client/volumes");

@@ -270,6 +270,13 @@ export class CachedVfs implements GuardedVfs {
     this.#open.files.get(handle).guard = guard;
   }
 
+  takeError(handle: number): CfsError | null {
+    const file = this.#open.files.get(handle);
+    const taken = this.#open.errors.take(file.ino, file.errorsSeen);
+    file.errorsSeen = taken?.seen ?? file.errorsSeen;
+    return taken?.error ?? null;
+  }
+
   flush(handle: number, lockOwner: string): Awaitable<void> {
     const file = this.#open.files.get(handle);
     const unlocked = this.#locks.flush(file, lockOwner);

@@ -5,7 +5,7 @@
  * The front end hands out references with every Entry: each counts one lookup, given back by `forget` (fuse protocol, FUSE_FORGET).
  * Names are byte strings (core Name); times are seconds and nanoseconds since 1970, seconds may be negative.
  */
-import type { FileLock, InodeNumber, Name } from "@cfs/core";
+import type { CfsError, FileLock, InodeNumber, Name } from "@cfs/core";
 
 export type Awaitable<T> = T | Promise<T>;
 
@@ -279,4 +279,6 @@ export interface GuardedVfs extends Vfs {
    * can change the file between the two. Block volumes fence their writers with this.
    */
   guardChanges(handle: number, guard: ChangeGuard): void;
+  /** Returns the error of an earlier write that `flush` would report, without a wait. */
+  takeError(handle: number): CfsError | null;
 }

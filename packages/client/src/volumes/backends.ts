@@ -23,6 +23,8 @@ export type StoreChoice = ClusterChoice | DirectoryChoice | { readonly memoryByt
 async function openCluster(stack: AsyncDisposableStack, logger: Logger, choice: ClusterChoice): Promise<Backend> {
   const connected = await connectGateway(logger, { ...choice, settings: { atime: "noatime" } });
   stack.defer(() => connected.close());
+  // Each disk has repaired or reported its own losses. They must not keep the session open.
+  stack.defer(async () => void (await Promise.allSettled([connected.vfs.syncAll()])));
   if (!connected.mayBeRoot) {
     throw new CfsError("ACCESS_DENIED", "the certificate of this machine lacks the grant root, which volumes need", {
       details: { next: "pass a new token with --token; make it with: cfs admin token create --client --grant root" },

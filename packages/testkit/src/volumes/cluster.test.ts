@@ -48,18 +48,30 @@ test("a write that waits for the server while its writer is detached never happe
   expect(await admin.content("db")).toEqual(Buffer.alloc(8192));
 });
 
-test("a lost session ends a disk only if it has lost writes, and then no flush succeeds", async () => {
-  const [server, gateway] = await two();
+test("writes that a session has lost are made again, unless their writer was detached", async () => {
+  const [server, gateway, admin] = await two();
   const { disk } = await gateway.newDisk("db", 8192);
-  await server.loseSession(gateway.remote, "cut off");
-  await disk.write(0, Buffer.alloc(8192, 1));
-  await disk.flush();
-  gateway.remote.pause();
-  await disk.write(0, Buffer.alloc(8192, 2));
-  await server.loseSession(gateway.remote, "cut off");
-  gateway.remote.resume();
-  for (const call of [() => disk.flush(), () => disk.flush(), () => readBytes(disk, 0, 1)])
-    await expect(call()).rejects.toThrow("are lost");
+  const loseWrites = async (value: number): Promise<Buffer> => {
+    await disk.write(0, await readBytes(disk, 0, 8192));
+    await disk.flush();
+    gateway.remote.pause();
+    const data = Buffer.alloc(8192, value);
+    await disk.write(0, data);
+    await disk.zero(0, 4096);
+    data.fill(9);
+    await server.loseSession(gateway.remote, "cut off");
+    gateway.remote.resume();
+    return Buffer.alloc(8192).fill(value, 4096);
+  };
+  expect((await loseWrites(1)).equals(await readBytes(disk, 0, 8192))).toBe(true);
+  const flushed = await loseWrites(2);
+  await Promise.race([disk.flush(), disk.flush()].map((flush) => Promise.resolve(flush)));
+  expect(flushed.equals(await admin.content("db"))).toBe(true);
+  await loseWrites(3);
+  await admin.volumes.detach("db", null, true);
+  for (const call of [() => disk.flush(), () => disk.flush(), () => disk.zero(0, 1)])
+    await expect(call()).rejects.toThrow("detached");
+  expect(flushed.equals(await admin.content("db"))).toBe(true);
 });
 
 test("two processes agree on one writer, and it uses one gateway", async () => {

@@ -115,3 +115,12 @@ test("a full disk refuses new data, and works again after a trim", async () => {
   await disk.flush();
   await disk.write(8 * MiB, Buffer.alloc(2 * MiB, 2));
 });
+
+test("a map that was cut after an orderly end does not bring back an older state", async () => {
+  const io = await newDrive();
+  const bed = await fileBed(io);
+  await bed.volumes.create("db", MiB);
+  await bed.backend.close();
+  await io.truncate(await io.open("/v/map", openPlain), 100);
+  await expect(fileBed(io)).rejects.toThrow("CORRUPT");
+});

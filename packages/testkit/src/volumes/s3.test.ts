@@ -87,3 +87,10 @@ test("the bucket alone has the volumes, and the old directory changes nothing af
   await expect(s3Bed(io, store, { mayTakeOver: true })).rejects.toThrow("STALE_HANDLE");
   expect(data.equals(await (await s3Bed(drive, store, { owner: "second" })).content("db"))).toBe(true);
 });
+
+test("a directory without its log, and two copies of a directory, are noticed", async () => {
+  const { io, store, bed } = await uploaded();
+  await s3Bed(io, store);
+  await expect(bed.chunks.upload()).rejects.toThrow("a copy of first has taken over");
+  await expect(s3Bed(await newDrive(), store)).rejects.toThrow("the log of first is missing");
+});

@@ -20,6 +20,7 @@ import { randomId } from "../random-id.ts";
 import type { VolumeRecord } from "../volume-record.ts";
 import { ClusterDisk } from "./cluster-disk.ts";
 import { copyLive, endCopies } from "./live-copy.ts";
+import { ReplayingDisk } from "./replaying-disk.ts";
 import { directoryOf, gone, root, unless, VolumeFiles } from "./volume-files.ts";
 import type { VolumeFile } from "./volume-files.ts";
 
@@ -162,7 +163,8 @@ export class ClusterBackend implements Backend {
     const { checkLeases, random } = this.#parts;
     const mark = isWriter ? writerMark + randomId(random) : null;
     if (mark !== null) await this.#setWriter(id, mark);
-    return new ClusterDisk({ files: this.#files, file: await this.#files.open(id, isWriter ? "write" : "read"), checkLeases }, id, mark);
+    const file = await this.#files.open(id, isWriter ? "write" : "read");
+    return new ReplayingDisk(new ClusterDisk({ files: this.#files, file, checkLeases }, id, mark));
   }
 
   fence(id: string): Promise<void> {

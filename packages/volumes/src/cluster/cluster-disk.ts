@@ -5,9 +5,6 @@
  * change, while it has the write lease. To remove the mark, another process needs that lease. It
  * gets the lease behind all changes of the writer, or after the server has ended the writer's
  * session. So no change can follow a fence.
- *
- * The vfs answers writes before the server has them. If it reports one as lost, the disk fails for
- * ever: a later flush must not tell a file system that its earlier writes are safe.
  */
 import { CfsError } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
@@ -30,7 +27,6 @@ const extentsMax = 64;
 export class ClusterDisk implements Disk {
   readonly #parts: ClusterDiskParts;
   readonly #image: string;
-  #loss: CfsError | null = null;
   /** The last copy that this writer has met, and the pieces that it saves or has saved for it. */
   #copy = { mark: "", pieces: new Map<number, Promise<void> | "saved">() };
   readonly #mustSave = new CfsError("AGAIN", "a copy needs the old data");
@@ -60,7 +56,6 @@ export class ClusterDisk implements Disk {
       result.release();
       if (result.lengthBytes === 0) at = target.fill(0, at).length;
     }
-    await this.#checkLoss(false);
   }
 
   write(offsetBytes: number, data: Uint8Array): Promise<void> {
@@ -73,13 +68,20 @@ export class ClusterDisk implements Disk {
   async zero(offsetBytes: number, lengthBytes: number): Promise<void> {
     const { files, file } = this.#parts;
     const endBytes = offsetBytes + lengthBytes;
+    this.#parts.checkLeases();
     // mkfs discards the whole volume, which is one hole.
     const first = lengthBytes > pieceBytes ? Math.min(await files.next("data", file, offsetBytes), endBytes - 1) : offsetBytes;
     await this.#change(first, endBytes, pieceBytes, (begin, end) => files.vfs.allocate(file.handle, punchHole, begin, end - begin, root));
   }
 
-  flush(): Promise<void> {
-    return this.#checkLoss(true);
+  /** The caller must ask `takeLoss` afterwards. */
+  async flush(): Promise<void> {
+    await this.#parts.files.vfs.whenDurable();
+  }
+
+  /** Reports once that a change was lost after it had succeeded. */
+  takeLoss(): CfsError | null {
+    return this.#parts.files.vfs.takeError(this.#parts.file.handle);
   }
 
   async extents(offsetBytes: number, lengthBytes: number, countMax: number): Promise<Extent[]> {
@@ -105,7 +107,6 @@ export class ClusterDisk implements Disk {
   /** No step crosses the border of a piece. */
   async #change(begin: number, end: number, stepBytes: number, step: (begin: number, end: number) => Awaitable<unknown>): Promise<void> {
     this.#parts.checkLeases();
-    await this.#checkLoss(false);
     for (let at = begin; at < end;) {
       const piece = Math.floor(at / pieceBytes);
       const stepEnd = Math.min(end, at + stepBytes, (piece + 1) * pieceBytes);
@@ -133,19 +134,5 @@ export class ClusterDisk implements Disk {
       pieces.delete(piece);
       throw reason;
     }
-  }
-
-  /** The vfs reports each loss once. */
-  async #checkLoss(mustSync: boolean): Promise<void> {
-    const { files, file } = this.#parts;
-    try {
-      await (mustSync ? files.vfs.sync(file.handle, true) : files.vfs.flush(file.handle, ""));
-    } catch (cause) {
-      this.#loss ??= new CfsError("STALE_HANDLE", `writes that were not flushed are lost: ${CfsError.from(cause).text}`, {
-        cause,
-        details: { next: "connect again, and mount the file system of the volume again" },
-      });
-    }
-    if (this.#loss !== null) throw this.#loss;
   }
 }

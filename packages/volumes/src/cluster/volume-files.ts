@@ -19,18 +19,23 @@ export interface VolumeFile extends AsyncDisposable {
   readonly handle: number;
 }
 
-/** Null if `work` fails with one of the codes. */
-export async function unless<T>(codes: readonly ErrorCode[], work: () => Awaitable<T>): Promise<T | null> {
+/**
+ * Null if `work` fails with one of the codes. STALE_HANDLE can mean that a file is gone, or that the
+ * session has ended. Another attempt shows which.
+ */
+export async function unless<T>(codes: readonly ErrorCode[], work: () => Awaitable<T>, attempts = 3): Promise<T | null> {
   try {
     return await work();
   } catch (reason) {
-    if (reason instanceof CfsError && codes.includes(reason.code)) return null;
+    const { code } = CfsError.from(reason);
+    if (codes.includes(code)) return null;
+    if (code === "STALE_HANDLE" && attempts > 1) return unless(codes, work, attempts - 1);
     throw reason;
   }
 }
 
 /** The codes for something that another process has removed. */
-export const gone: readonly ErrorCode[] = ["NOT_FOUND", "STALE_HANDLE", "NO_DATA"];
+export const gone: readonly ErrorCode[] = ["NOT_FOUND", "NO_DATA"];
 
 async function lookup(vfs: GuardedVfs, parent: InodeNumber, name: string): Promise<InodeNumber> {
   const { ino } = (await vfs.lookup(parent, name as Name, root)).attributes;

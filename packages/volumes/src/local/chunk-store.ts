@@ -8,7 +8,7 @@ import type { Awaitable } from "@cfs/vfs";
 import type { Disk } from "../backend.ts";
 import type { VolumeRecord } from "../volume-record.ts";
 import type { BlockSet } from "./block-set.ts";
-import { Gate } from "./gate.ts";
+import { Gate } from "../gate.ts";
 
 export interface Chunk {
   /** How many images have it. */

@@ -128,6 +128,7 @@ export class FileChunks implements ChunkStore<FileChunk> {
     await this.#background.close();
     try {
       await this.flush();
+      await this.#map.seal();
     } finally {
       await this.#map.close();
       await this.#parts.io.close(this.#data);

@@ -8,7 +8,7 @@ import type { Awaitable } from "@cfs/vfs";
 import { blockBytes, fenced } from "../backend.ts";
 import type { Disk, Extent } from "../backend.ts";
 import type { Chunk, ChunkStore, Image } from "./chunk-store.ts";
-import { allEnded } from "./gate.ts";
+import { allEnded } from "../gate.ts";
 
 const blockBelow = (offsetBytes: number): number => Math.floor(offsetBytes / blockBytes);
 const blockAbove = (offsetBytes: number): number => Math.ceil(offsetBytes / blockBytes);

@@ -66,17 +66,12 @@ export class WriteAheadLog<Entry> {
     path: string,
     entries: readonly Entry[],
   ): Promise<WriteAheadLog<Entry>> {
-    const header = Buffer.alloc(headerBytes);
-    header.write(fileMagic);
-    random.bytes(header.subarray(8, 12));
     const file = await io.open(`${path}.new`, { ...openExisting, create: true });
-    const log = new WriteAheadLog<Entry>(io, path, file, header.readUInt32LE(8));
+    const log = new WriteAheadLog<Entry>(io, path, file, Buffer.from(random.bytes(new Uint8Array(4))).readUInt32LE());
     try {
       await io.truncate(file, 0);
       for (const entry of entries) await log.append(entry);
-      header.writeUIntLE(log.#sizeBytes, 12, 6);
-      header.writeUInt32LE(crc32(header.subarray(0, 18)), 18);
-      await io.write(file, [header], 0);
+      await log.#writeHeader(log.#sizeBytes);
       await log.sync();
       await io.rename(file.path, path);
       return log;
@@ -148,6 +143,20 @@ export class WriteAheadLog<Entry> {
 
   async read(position: number, target: Uint8Array): Promise<void> {
     if ((await this.#io.read(this.#file, target, position)) < target.length) throw damaged(this.path, position);
+  }
+
+  /** Lets the next `open` recognise damage to the last entries too, and a file that was cut. */
+  seal(): Promise<void> {
+    return this.#writeHeader(this.#syncedBytes);
+  }
+
+  /** The header is inside one sector, so a crash does not tear it. */
+  #writeHeader(wholeBytes: number): Promise<void> {
+    const header = Buffer.alloc(headerBytes, fileMagic);
+    header.writeUInt32LE(this.#salt, 8);
+    header.writeUIntLE(wholeBytes, 12, 6);
+    header.writeUInt32LE(crc32(header.subarray(0, 18)), 18);
+    return this.#io.write(this.#file, [header], 0);
   }
 
   close(): Promise<void> {

@@ -1,7 +1,7 @@
 /**
  * The objects that describe the volumes under one prefix.
  *
- *     volume-owner                    which directory has the log
+ *     volume-owner                    which directory has the log, and which process uses it
  *     volume-manifests/GENERATION     all records and maps after the log of that generation; JSON, gzip
  *     volume-chunks/GENERATION-NUMBER data (chunk-objects.ts)
  *
@@ -37,25 +37,33 @@ export function chunkKey(generation: number, number: number): string {
 export class Bucket {
   readonly #store: ObjectStore;
   readonly #owner: string;
+  /** Keeps two processes apart that run on copies of one directory. The later one wins. */
+  readonly #incarnation: string;
   /** The manifests and chunks that may exist. Null until the bucket was listed. */
   #known: Set<string> | null = null;
 
-  constructor(store: ObjectStore, owner: string) {
+  constructor(store: ObjectStore, owner: string, incarnation: string) {
+    this.#incarnation = incarnation;
     this.#store = store;
     this.#owner = owner;
   }
 
   /** For a directory that has no log yet. */
   async acquire(mayTakeOver: boolean): Promise<Manifest> {
-    const owner = await this.#readOwner();
-    if (owner !== null && owner !== this.#owner && !mayTakeOver) {
+    const [owner] = await this.#readOwner();
+    if (owner !== undefined && owner !== this.#owner && !mayTakeOver) {
       throw new CfsError("BUSY", `the volumes in ${this.#store.location} belong to ${owner}`, {
         details: { next: "use that directory; if it is lost or its gateway has stopped for good, add --take-over" },
       });
     }
-    await this.#store.put(ownerKey, Buffer.from(this.#owner));
+    await this.#writeOwner();
     const old = await this.#newest();
     if (old === null && (await this.#keys(chunkPrefix)).length > 0) throw this.lost("manifest");
+    if (old !== null && old.outline.length > 0 && !mayTakeOver) {
+      throw new CfsError("CORRUPT", `the log of ${this.#owner} is missing`, {
+        details: { next: "restore it, or go on from the last upload: add --s3 URL --take-over" },
+      });
+    }
     const generation = old === null ? 0 : old.generation + takeOverGap;
     const manifest = { format: manifestFormat, outline: [], objects: [], maps: {}, ...old, generation };
     await this.publish(manifest);
@@ -63,17 +71,22 @@ export class Bucket {
   }
 
   async resume(): Promise<Manifest> {
-    await this.checkOwner();
+    const [owner] = await this.#readOwner();
+    if (owner !== this.#owner) throw this.#notOwned(owner);
+    await this.#writeOwner();
     const manifest = await this.#newest();
     if (manifest === null) throw this.lost("manifest");
     return manifest;
   }
 
   async checkOwner(): Promise<void> {
-    const owner = await this.#readOwner();
-    if (owner === null) throw this.lost(`object ${ownerKey}`);
-    if (owner === this.#owner) return;
-    throw new CfsError("STALE_HANDLE", `${owner} has taken over the volumes in ${this.#store.location}`, {
+    const [owner, incarnation] = await this.#readOwner();
+    if (incarnation !== this.#incarnation) throw this.#notOwned(owner === this.#owner ? `a copy of ${owner}` : owner);
+  }
+
+  #notOwned(owner: string | undefined): CfsError {
+    if (owner === undefined) return this.lost(`object ${ownerKey}`);
+    return new CfsError("STALE_HANDLE", `${owner} has taken over the volumes in ${this.#store.location}`, {
       details: { next: "use the gateway there; this directory is out of date" },
     });
   }
@@ -98,9 +111,13 @@ export class Bucket {
     });
   }
 
-  async #readOwner(): Promise<string | null> {
+  #writeOwner(): Promise<void> {
+    return this.#store.put(ownerKey, Buffer.from(`${this.#owner}\0${this.#incarnation}`));
+  }
+
+  async #readOwner(): Promise<string[]> {
     const bytes = await this.#store.get(ownerKey);
-    return bytes === null ? null : Buffer.from(bytes).toString();
+    return bytes === null ? [] : Buffer.from(bytes).toString().split("\0");
   }
 
   async #keys(prefix: string): Promise<string[]> {

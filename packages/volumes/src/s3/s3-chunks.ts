@@ -11,9 +11,10 @@ import { blockBytes } from "../backend.ts";
 import type { ChunkStore, Image, TableChange } from "../local/chunk-store.ts";
 import type { DirectoryParts } from "../local/file-chunks.ts";
 import { FreeSpace } from "../local/free-space.ts";
-import { allEnded } from "../local/gate.ts";
+import { allEnded } from "../gate.ts";
 import { blocksOf } from "../local/local-disk.ts";
 import { WriteAheadLog } from "../local/write-ahead-log.ts";
+import { randomId } from "../random-id.ts";
 import { Bucket } from "./bucket.ts";
 import type { Manifest } from "./bucket.ts";
 import { ChunkObjects } from "./chunk-objects.ts";
@@ -77,7 +78,7 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
   static async open(parts: S3Parts, options: S3Options): Promise<S3Chunks> {
     const { io } = parts;
     const generations = (await io.list(options.directory)).flatMap((name) => /^log-(\d+)$/.exec(name)?.[1] ?? []).map(Number);
-    const bucket = new Bucket(parts.store, options.owner);
+    const bucket = new Bucket(parts.store, options.owner, randomId(parts.random));
     const manifest = await (generations.length === 0 ? bucket.acquire(options.mayTakeOver === true) : bucket.resume());
     const chunks = new S3Chunks(parts, options, bucket, manifest);
     for (const generation of generations.sort((one, other) => one - other)) {
@@ -152,6 +153,7 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
     await this.#background.close();
     try {
       await this.flush();
+      await this.#log.seal();
       while (!this.#isUploaded) await this.upload();
     } catch (reason) {
       const { code, text } = CfsError.from(reason);
