@@ -10,7 +10,7 @@ import type { Volumes } from "@cfs/volumes";
 import type { StoreChoice } from "./backends.ts";
 import { endpointText, listen, nbdUri } from "./listen.ts";
 import type { Endpoint } from "./listen.ts";
-import { openWhenFree } from "./open-when-free.ts";
+import { openPatiently } from "./open-when-free.ts";
 import { socketOf } from "./volume-directory.ts";
 
 export interface NbdGatewayOptions {
@@ -38,8 +38,7 @@ export function serveNbd(stack: AsyncDisposableStack, volumes: Volumes): NbdServ
 /** `stack` stops the gateway. */
 export async function startNbdGateway(stack: AsyncDisposableStack, logger: Logger, options: NbdGatewayOptions): Promise<RunningGateway> {
   const { store, endpoints, security, api, natsUrl, signal } = options;
-  const volumes = await openWhenFree(stack, logger, store, signal);
-  if (volumes instanceof Error) throw volumes;
+  const volumes = await openPatiently(stack, logger, store, signal);
   const nbd = serveNbd(stack, volumes);
   for (const endpoint of endpoints) await listen(nbd.newListener("path" in endpoint ? null : security), endpoint, logger);
   const events = stack.adopt(await VolumeEvents.open(volumes.catalog), (opened) => opened.close());

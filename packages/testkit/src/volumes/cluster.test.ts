@@ -69,8 +69,7 @@ test("writes that a session has lost are made again, unless their writer was det
   expect(flushed.equals(await admin.content("db"))).toBe(true);
   await loseWrites(3);
   await admin.volumes.detach("db", null, true);
-  for (const call of [() => disk.flush(), () => disk.flush(), () => disk.zero(0, 1)])
-    await expect(call()).rejects.toThrow("detached");
+  for (const call of [() => disk.flush(), () => disk.flush(), () => disk.zero(0, 1)]) await expect(call()).rejects.toThrow("detached");
   expect(flushed.equals(await admin.content("db"))).toBe(true);
 });
 

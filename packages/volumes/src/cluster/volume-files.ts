@@ -20,8 +20,8 @@ export interface VolumeFile extends AsyncDisposable {
 }
 
 /**
- * Null if `work` fails with one of the codes. STALE_HANDLE can mean that a file is gone, or that the
- * session has ended. Another attempt shows which.
+ * Null if `work` fails with one of the codes. STALE_HANDLE can mean that a file is gone, or that
+ * the session has ended. Another attempt shows which.
  */
 export async function unless<T>(codes: readonly ErrorCode[], work: () => Awaitable<T>, attempts = 3): Promise<T | null> {
   try {
