@@ -85,9 +85,9 @@ export async function s3Bed(
   return Object.assign(new Bed(new LocalBackend(chunks, parts.random)), { chunks });
 }
 
-export async function clusterBed(server: MemoryServer): Promise<Bed & { remote: MemoryRemote }> {
+export async function clusterBed(server: MemoryServer): Promise<Bed & { remote: MemoryRemote; vfs: CachedVfs }> {
   const remote = server.connect();
   const vfs = new CachedVfs({ ...parts, remote });
   const backend = await ClusterBackend.open({ ...parts, vfs, placement: remote.placement, checkLeases() {} }, "the cluster");
-  return Object.assign(new Bed(backend), { remote });
+  return Object.assign(new Bed(backend), { remote, vfs });
 }
