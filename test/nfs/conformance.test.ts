@@ -4,10 +4,11 @@ import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import { chmodSync } from "node:fs";
 import { createInterface } from "node:readline";
+import { programs } from "@cfs/gateways/nfs/testing";
 import { S3Server } from "@cfs/object-store/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { isLong, whySkipped } from "../settings.ts";
-import { behindAttributes, RawClient, readAttributes, withMode, withSize } from "./raw-client.ts";
+import { behindAttributes, encode, RawClient, readAttributes, withMode, withSize } from "./raw-client.ts";
 import type { Field } from "./raw-client.ts";
 import { libnfsLoad, patiently, Site } from "./site.ts";
 import type { Service } from "./site.ts";
@@ -176,6 +177,21 @@ describe.skipIf(isSkipped)("failures", () => {
     await server.crash();
     await root.write(file, 4, "paper");
     expect(await root.commit(file)).toBe(verifier);
+  });
+
+  test("a lost session changes the verifier, and the gateway takes its locks again", async () => {
+    const file = await root.create(await fresh("cluster-cluster"), "file");
+    // NLM TEST is 1 and LOCK is 2. The reply has an empty cookie and the status.
+    const nlm = async (procedure: number, ...fields: Field[]): Promise<number> =>
+      (await root.rpc.call(programs.nlm, 4, procedure, encode("", ...fields))).u64();
+    expect(await nlm(2, 0, 1, "host", file, "", 1, 0n, 0n, 0, 1)).toBe(0);
+    const verifier = await root.write(file, 0, "kept", 2);
+    const admin = (...args: string[]): Promise<string> =>
+      site.cfs("admin", "client", ...args, "--server", `127.0.0.1:${server.port}`, "--json");
+    await admin("evict", /[0-9a-f]{32}/.exec(await admin("list"))?.[0] ?? "");
+    await expect.poll(() => root.commit(file), patiently).not.toBe(verifier);
+    expect(await nlm(1, 1, "host", file, "", 2, 0n, 0n)).toBe(1);
+    expect(await root.read(file)).toBe("kept");
   });
 
   test("kill -9 in the middle of writes loses nothing committed, and no handle", { timeout: 900_000 }, async () => {

@@ -13,7 +13,7 @@ import { buildC } from "@cfs/testkit/posix";
 export const patiently = { timeout: 90_000, interval: 100 };
 
 export function libnfsLoad(): string {
-  return buildC({ name: "nfs-load", sources: [join(import.meta.dirname, "src/load.c")], libraries: ["-lnfs"] });
+  return buildC({ name: "nfs-load", sources: [join(import.meta.dirname, "src/load.c")], flags: ["-lnfs"] });
 }
 
 export class Service {
@@ -104,7 +104,11 @@ export class Site {
 
   /** `before` are words in front of the program, such as setpriv. */
   start(args: readonly string[], port: number, before: readonly string[] = []): Promise<Service> {
-    return new Service([...this.#inside, ...before, process.execPath, ...programArguments(args)], this.env, port).start();
+    return this.service([...before, process.execPath, ...programArguments(args)], port);
+  }
+
+  service(words: readonly string[], port: number): Promise<Service> {
+    return new Service([...this.#inside, ...words], this.env, port).start();
   }
 
   async server(): Promise<Service> {

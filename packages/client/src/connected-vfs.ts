@@ -125,7 +125,7 @@ function blocksBy(transport: NetworkTransport): (address: string, signal: AbortS
  */
 async function openSession(parts: SessionClientParts, options: SessionClientOptions): Promise<SessionClient> {
   const startMs = parts.clock.monotonicMs();
-  for (;;) {
+  for (let isFirst = true; ; isFirst = false) {
     try {
       await replayLeft(parts, options);
       return await SessionClient.open(parts, options);
@@ -133,7 +133,7 @@ async function openSession(parts: SessionClientParts, options: SessionClientOpti
       const { code, message } = CfsError.from(reason);
       const waitMs = code === "AGAIN" ? leaseWaitMs : code === "UNREACHABLE" ? failOverMs : 0;
       if (parts.clock.monotonicMs() >= startMs + waitMs) throw reason;
-      parts.logger.info("waiting for a server that takes this mount", { reason: message });
+      if (isFirst) parts.logger.info("waiting for a server that takes this mount", { reason: message });
       await delay(retryMs);
     }
   }

@@ -16,7 +16,20 @@
 
 #include <nfsc/libnfs.h>
 
-#ifdef LIBNFS_API_V2
+#ifdef WITHOUT_NFS
+/* The same steps in a directory, for comparison. */
+static int fd;
+#define nfs_parse_url_dir(nfs, address) (&(struct nfs_url){.path = (char *)address})
+#define nfs_mount(nfs, server, path) chdir(path)
+#define nfs_creat(nfs, name, mode, file) ((void)file, (fd = creat(name + 1, mode)) < 0)
+#define nfs_open(nfs, name, flags, file) ((fd = open(name + 1, flags)) < 0)
+#define nfs_unlink(nfs, name) unlink(name + 1)
+#define nfs_fsync(nfs, file) fsync(fd)
+#define nfs_close(nfs, file) (fsync(fd) | close(fd))
+#define nfs_pread pread
+#define nfs_pwrite pwrite
+#define transfer(call, offset, length) (call(fd, block, length, offset) == length)
+#elif defined LIBNFS_API_V2
 #define transfer(call, offset, length) (call(nfs, file, block, length, offset) == length)
 #else
 #define transfer(call, offset, length) (call(nfs, file, offset, length, block) == length)

@@ -50,7 +50,7 @@ export function nfsCommand(ui: Ui): Command {
         squashModes,
       ),
     )
-    .option("--name <path>", "the path that clients mount (default: the path of the directory)", flag(parseSharePath))
+    .option("--name <path>", "the path that clients mount (default: that of the directory, or /cfs)", flag(parseSharePath))
     .addOption(new Option("--durability <level>", "with memory, only fsync and close wait for the disk").choices(durabilityLevels))
     .addOption(serverOption())
     .addOption(tokenOption())

@@ -50,7 +50,7 @@ export function configOfFlags(source: string | ServerAddress, flags: NfsFlags): 
       ? { shares: [{ ...rules, name: name ?? resolve(source), directory: source }] }
       : {
           stores: { cluster: { type: "cluster", server: formatServers(source) } },
-          shares: [{ ...rules, name: name ?? path ?? "/", metadata: "cluster", path }],
+          shares: [{ ...rules, name: name ?? path ?? "/cfs", metadata: "cluster", path }],
         };
   return configOf(file, ".", flags, (keys, message) => {
     throw new UsageError(`--${String(keys.at(-1))}: ${message}`);
@@ -61,7 +61,11 @@ export async function serve(config: GatewayConfig, flags: NfsFlags, ui: Ui): Pro
   const logger = jsonLogger((line) => ui.stderr.write(line), flags.logLevel);
   // The timers of the gateway do not keep the process alive while it waits for a server.
   using _alive = setInterval(() => undefined, stopMs);
-  const gateway = await startNfsGateway(config, logger, homedir()).catch(named);
+  const gateway = await startNfsGateway(config, logger, homedir()).catch((reason: unknown) => {
+    if (flags.config !== undefined || config.stores.size === 0 || CfsError.from(reason).code !== "UNREACHABLE") named(reason);
+    const next = "start the server, or name it with --server; to share an ordinary directory: cfs gateway nfs DIRECTORY";
+    throw new CfsError("UNREACHABLE", CfsError.from(reason).text, { details: { next } });
+  });
   const { shares, unannounced, graceSeconds } = gateway;
   ui.result({ pid: process.pid, host: config.host, port: config.port, shares, unannounced, graceSeconds }, () => {
     for (const line of greeting(config, gateway, flags.config !== undefined)) ui.print(line);

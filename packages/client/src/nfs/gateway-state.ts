@@ -49,7 +49,8 @@ export async function openLockRecords(directory: string, port: number): Promise<
   const startCount = earlier.startCount + 1;
   const save = (clients: readonly string[]): Promise<void> =>
     writeWhole(path, JSON.stringify({ startCount, clients }), rename).catch((reason: unknown) => Promise.reject(CfsError.from(reason)));
-  await save(earlier.clients);
+  // Without clients to notify, a gateway can start on a full disk.
+  if (earlier.clients.length > 0) await save(earlier.clients);
   return { startCount, clients: earlier.clients, save };
 }
 

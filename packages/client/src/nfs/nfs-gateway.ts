@@ -91,7 +91,10 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
 }
 
 async function openShare(stores: StoreRegistry, config: ShareConfig): Promise<Share> {
-  const opened = await stores.open(config);
+  const opened = await stores.open(config).catch((reason: unknown) => {
+    if (!(reason instanceof CfsError)) throw reason;
+    throw new CfsError(reason.code, `the share ${config.name} cannot be opened: ${reason.text}`, { details: reason.details });
+  });
   const { uid, gid } = await opened.tree.status(opened.root);
   const users =
     "directory" in config.source && !canActAsOthers

@@ -121,6 +121,10 @@ export class StoreRegistry {
     const tree = new VfsTree(vfs, hooks);
     const listener = remote.listener as RemoteListener;
     this.#vfsList.push(vfs);
+    // The write verifier has reported such a loss to the clients, so it must not fail the stop.
+    this.#parts.owner.defer(() =>
+      vfs.syncAll().catch((reason: unknown) => this.#parts.logger.debug("uncommitted changes were lost", { reason: String(reason) })),
+    );
     remote.listener = {
       ...listener,
       onRejected(rejection) {

@@ -17,7 +17,7 @@ export interface CProgram {
   /** Absolute; headers are named too, so that a change in one builds anew. */
   readonly sources: readonly string[];
   /** Such as "-lnfs". */
-  readonly libraries?: readonly string[];
+  readonly flags?: readonly string[];
 }
 
 function hashOf({ sources }: CProgram): string {
@@ -36,7 +36,7 @@ export function buildC(program: CProgram): string {
   try {
     const output = join(workshop, program.name);
     const sources = program.sources.filter((source) => source.endsWith(".c"));
-    const done = spawnSync(process.env["CC"] ?? "cc", [...flags, "-o", output, ...sources, ...(program.libraries ?? [])], {
+    const done = spawnSync(process.env["CC"] ?? "cc", [...flags, "-o", output, ...sources, ...(program.flags ?? [])], {
       encoding: "utf8",
     });
     if (done.error !== undefined) throw new Error(`no C compiler (apt-get install gcc libc6-dev): ${done.error.message}`);

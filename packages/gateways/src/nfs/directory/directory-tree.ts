@@ -73,6 +73,7 @@ export class DirectoryTree implements FileTree {
   }
 
   #sweepIdle(): void {
+    this.#finder.nfsMounts.forget();
     this.#sweep(true);
     this.#cancelSweep = this.#files.size === 0 ? null : this.#parts.clock.after(idleMs, () => this.#sweepIdle());
   }
@@ -261,8 +262,8 @@ export class DirectoryTree implements FileTree {
     return { blockSizeBytes: bsize, blocks, blocksFree: bfree, blocksAvailable: bavail, files, filesFree: ffree, nameBytesMax };
   }
 
-  openLocks(id: FileId): OwnerLocks {
-    return openHostLocks(this.#file(id));
+  openLocks(id: FileId, isReadOnly: boolean): OwnerLocks {
+    return openHostLocks(this.#file(id), isReadOnly);
   }
 
   close(): void {

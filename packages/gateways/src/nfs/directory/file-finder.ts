@@ -16,12 +16,15 @@ import { XdrWriter } from "../rpc/xdr-format.ts";
 import type { FileId, Found } from "../shares/file-tree.ts";
 import { isDots } from "../shares/shared-file.ts";
 import { refusal, statusOf } from "../status.ts";
+import { NfsMounts } from "./nfs-mounts.ts";
 import { calls, checked, entriesAfter, identityOf, openName, reopen } from "./system-calls.ts";
 
 interface Place {
   /** Null for the shared directory. */
   parent: Place | null;
   name: string;
+  /** How many walks had begun when the file was last seen here. */
+  walkCount: number;
 }
 
 const keyBytes = 12;
@@ -31,32 +34,37 @@ const absences = new Set([-2, -13, -20, -116]);
 
 export class FileFinder {
   readonly root: FileId;
+  readonly nfsMounts: NfsMounts;
   /** The kernel finds the files of the directory's own mount. */
-  readonly usesKernel: boolean;
+  readonly #usesKernel: boolean;
   readonly #fd: number;
   readonly #device: number;
   readonly #mount: number;
-  readonly #top: Place = { parent: null, name: "." };
+  readonly #top: Place = { parent: null, name: ".", walkCount: 0 };
   readonly #places = new RecentMap<string, Place>(500_000);
   readonly #gone = new RecentMap<FileId, true>(16_384);
   readonly #searches = new Serial();
   /** What the walk has not read yet. The next search goes on with it. */
-  #unread: { readonly place: Place; readonly cookie: bigint }[] = [];
+  readonly #unread: { readonly place: Place; readonly cookie: bigint }[] = [];
+  #walkCount = 0;
+  #endedWalkCount = 0;
   #isClosed = false;
 
   /** Takes a descriptor of the directory that is open for reading. */
   constructor(fd: number) {
     const { device, mount, generation } = identityOf(fd);
+    this.nfsMounts = new NfsMounts(fd);
     this.#fd = fd;
     this.#device = device;
     this.#mount = mount;
     this.root = this.identify(fd).id;
     const opened = mount < 0 ? -1 : calls.fdFromHandle(fd, Buffer.from(generation, "latin1"));
     if (opened >= 0) closeSync(opened);
-    this.usesKernel = opened >= 0;
+    this.#usesKernel = opened >= 0;
   }
 
   identify(fd: number): Found {
+    if (this.nfsMounts.has(fd)) throw refusal("ACCES");
     const { status, ino, device, mount, generation } = identityOf(fd);
     return { id: keyOf(ino, device === this.#device && mount === this.#mount ? 0 : device) + generation, status };
   }
@@ -67,7 +75,7 @@ export class FileFinder {
   }
 
   needsPath(id: FileId): boolean {
-    return !this.usesKernel || !id.startsWith("\0\0\0\0", 8);
+    return !this.#usesKernel || !id.startsWith("\0\0\0\0", 8);
   }
 
   /** Notes that the file has this name now. */
@@ -84,7 +92,8 @@ export class FileFinder {
 
   #note(key: string, parent: Place, name: string): Place {
     const known = this.#places.get(key);
-    return known === undefined ? this.#places.set(key, { parent, name }) : Object.assign(known, { parent, name });
+    const place = { parent, name, walkCount: this.#walkCount };
+    return known === undefined ? this.#places.set(key, place) : Object.assign(known, place);
   }
 
   #placeOf(id: FileId): Place | undefined {
@@ -94,13 +103,24 @@ export class FileFinder {
   /** Returns a new descriptor, or null if the file needs a search. */
   open(id: FileId): number | null {
     if (this.#isClosed) throw refusal("DELAY");
-    const needsPath = this.needsPath(id);
-    const fd = needsPath
-      ? this.#openPlace(this.#placeOf(id))
-      : present(calls.fdFromHandle(this.#fd, Buffer.from(id.slice(keyBytes), "latin1")));
-    if (fd !== null && (!needsPath || this.identify(fd).id === id)) return fd;
-    if (fd !== null) closeSync(fd);
-    if (!needsPath || this.#gone.get(id)) throw refusal("STALE");
+    if (!this.needsPath(id)) {
+      const opened = present(calls.fdFromHandle(this.#fd, Buffer.from(id.slice(keyBytes), "latin1")));
+      if (opened === null) throw refusal("STALE");
+      return opened;
+    }
+    const place = this.#placeOf(id);
+    const fd = this.#openPlace(place);
+    let found = "";
+    try {
+      if (fd !== null) found = this.identify(fd).id;
+    } finally {
+      if (fd !== null && found !== id) closeSync(fd);
+    }
+    if (found === id) return fd;
+    // So one walk is enough for all files that a local program has deleted or replaced.
+    const wasMissed = place !== undefined && place.walkCount < this.#endedWalkCount;
+    const hasSuccessor = found.startsWith(id.slice(0, keyBytes));
+    if (wasMissed || hasSuccessor || this.#gone.get(id)) throw refusal("STALE");
     return null;
   }
 
@@ -113,6 +133,10 @@ export class FileFinder {
       if (fd !== null) closeSync(fd);
       fd = present(next);
       if (fd === null) break;
+      if (this.nfsMounts.has(fd)) {
+        closeSync(fd);
+        return null;
+      }
     }
     return fd;
   }
@@ -125,17 +149,27 @@ export class FileFinder {
         if (fd !== null) return fd;
         const next = this.#unread.pop();
         if (next !== undefined) this.#readPage(next.place, next.cookie);
-        else if (isFromTop) this.#gone.set(id, true);
-        else [this.#unread, isFromTop] = [[{ place: this.#top, cookie: 0n }], true];
+        else {
+          this.#endedWalkCount = this.#walkCount;
+          if (isFromTop) this.#gone.set(id, true);
+          else this.#beginWalk();
+          isFromTop = true;
+        }
       }
     });
   }
 
+  #beginWalk(): void {
+    this.#walkCount++;
+    this.#unread.push({ place: this.#top, cookie: 0n });
+  }
+
   #readPage(place: Place, cookie: bigint): void {
-    const pathFd = this.#openPlace(place);
-    if (pathFd === null) return;
+    let pathFd: number | null = null;
     let fd: number | null = null;
     try {
+      pathFd = this.#openPlace(place);
+      if (pathFd === null) return;
       const { id, status } = this.identify(pathFd);
       // A listing shows the inode under a mount point, and not the one that is mounted.
       this.#places.set(id.slice(0, keyBytes), place);
@@ -147,9 +181,12 @@ export class FileFinder {
         if (mayBeDirectory) this.#unread.push({ place: child, cookie: 0n });
       }
     } catch (reason) {
-      if (statusOf(reason) !== "NOENT") throw reason;
+      // One broken directory must not hide the files of all others.
+      if (statusOf(reason) !== "DELAY") return;
+      this.#unread.push({ place, cookie });
+      throw reason;
     } finally {
-      closeSync(pathFd);
+      if (pathFd !== null) closeSync(pathFd);
       if (fd !== null) closeSync(fd);
     }
   }

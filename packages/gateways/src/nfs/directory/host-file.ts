@@ -75,6 +75,8 @@ export class HostFile {
         () => void (this.#runningSync = null),
         (reason: unknown) => {
           this.#runningSync = null;
+          // Some file systems cannot sync a directory.
+          if ((reason as NodeJS.ErrnoException).code === "EINVAL" && this.#writer === null) return;
           onFailure();
           throw reason;
         },

@@ -9,8 +9,8 @@ import { calls, checked, reopen } from "./system-calls.ts";
 const kinds = { read: 0, write: 1, none: 2 } as const;
 
 /** Each owner has an open file of its own (F_OFD_SETLK). */
-export function openHostLocks(file: HostFile): OwnerLocks {
-  const writable = file.open(constants.O_RDWR);
+export function openHostLocks(file: HostFile, isReadOnly: boolean): OwnerLocks {
+  const writable = isReadOnly ? -system.errno.EROFS : file.open(constants.O_RDWR);
   const fd = writable >= 0 ? writable : checked(reopen(file.fd, constants.O_RDONLY));
   const call = (isTest: boolean, kind: number, { begin, end }: ByteLock): ReturnType<typeof calls.fdLock> =>
     calls.fdLock(fd, isTest, kind, begin, end === lockEndMax ? 0 : end - begin + 1);

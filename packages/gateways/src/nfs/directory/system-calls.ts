@@ -4,7 +4,7 @@
  * Every call names a descriptor and at most one name, and follows no symlink. So no client can
  * reach a file outside of the directory, whatever it renames meanwhile.
  */
-import { constants } from "node:fs";
+import { constants, readFileSync } from "node:fs";
 import { constants as system } from "node:os";
 import { getSystemErrorName } from "node:util";
 import { assert, CfsError } from "@cfs/core";
@@ -129,6 +129,12 @@ export function identityOf(fd: number): Identity {
   const mount = calls.fdToHandle(fd, handle, 0);
   const generation = mount >= 0 ? handle.toString("latin1", 0, 8 + handle.readUInt32LE(0)) : otherGeneration(fd);
   return { status, ino: fields.getBigUint64(32, true), device: deviceOf(u32(136), u32(140)), mount, generation };
+}
+
+/** Asks no server of the file system. */
+export function mountOf(fd: number): number {
+  const mount = calls.fdToHandle(fd, longHandle, 0);
+  return mount >= 0 ? mount : Number(/^mnt_id:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "latin1"))?.[1]);
 }
 
 /** The last resort is the time of birth. */

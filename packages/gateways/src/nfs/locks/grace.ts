@@ -7,7 +7,7 @@
 import { Serial } from "@cfs/core";
 
 export interface LockRecords {
-  /** How often this gateway has started. */
+  /** It is higher than at any earlier start that gave a lock. */
   readonly startCount: number;
   /** The clients that had locks when it stopped. */
   readonly clients: readonly string[];

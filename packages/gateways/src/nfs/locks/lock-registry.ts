@@ -129,7 +129,7 @@ export class LockRegistry {
     holder.lossCount = share.tree.lockLossCount;
     try {
       await holder.locks.close();
-      holder.locks = await share.tree.openLocks(id);
+      holder.locks = await share.tree.openLocks(id, share.options.isReadOnly);
       for (const range of holder.ranges) if (!(await holder.locks.set(range))) throw refusal("DENIED");
       return true;
     } catch (reason) {
@@ -145,13 +145,20 @@ export class LockRegistry {
     return this.#queues.get(share) as Serial;
   }
 
-  #with<T>(owner: LockOwner, work: (holder: Holder) => Promise<T>): Promise<T> {
+  async #with<T>(owner: LockOwner, work: (holder: Holder) => Promise<T>): Promise<T> {
+    // Lost locks come before new ones.
+    if (owner.share.tree.lockLossCount > 0) await this.restore();
     return this.#queueOf(owner).run(async () => {
       let holder = this.#holders.get(keyOf(owner));
       if (holder === undefined) {
         if (this.#holders.size >= this.#holdersMax) throw refusal("NOSPC");
         const { tree } = owner.share;
-        holder = { owner, locks: await tree.openLocks(owner.id), lossCount: tree.lockLossCount, ranges: [] };
+        holder = {
+          owner,
+          locks: await tree.openLocks(owner.id, owner.share.options.isReadOnly),
+          lossCount: tree.lockLossCount,
+          ranges: [],
+        };
         this.#holders.set(keyOf(owner), holder);
       }
       try {

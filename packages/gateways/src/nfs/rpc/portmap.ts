@@ -11,9 +11,17 @@ const tcp = 6;
 const udp = 17;
 
 export function portmapPrograms(served: readonly Program[], port: number): Program[] {
+  const common = { name: "portmap", number: programs.portmap, allowsUdp: true };
+  const entries = [...[2, 3, 4].map((version) => ({ ...common, version })), ...served].flatMap(({ number, version, allowsUdp }) =>
+    (allowsUdp ? [false, true] : [false]).map((isUdp) => ({
+      number,
+      version,
+      isUdp,
+      port: number === programs.portmap ? portmapPort : port,
+    })),
+  );
   // For an unknown version the program itself reports which ones it has.
-  const portOf = (wanted: number, isUdp: boolean): number =>
-    served.some(({ number, allowsUdp }) => number === wanted && (allowsUdp || !isUdp)) ? port : 0;
+  const portOf = (number: number, isUdp: boolean): number => entries.find((one) => one.number === number && one.isUdp === isUdp)?.port ?? 0;
   const procedure = (name: string, run: (call: Call) => unknown): Procedure => ({
     name,
     run(call) {
@@ -27,8 +35,20 @@ export function portmapPrograms(served: readonly Program[], port: number): Progr
     reply.u32(portOf(number, protocol === udp));
   });
   const dump = procedure("DUMP", ({ reply }) => {
-    for (const { number, version, allowsUdp } of served)
-      for (const protocol of allowsUdp ? [tcp, udp] : [tcp]) reply.bool(true).u32(number).u32(version).u32(protocol).u32(port);
+    for (const one of entries)
+      reply
+        .bool(true)
+        .u32(one.number)
+        .u32(one.version)
+        .u32(one.isUdp ? udp : tcp)
+        .u32(one.port);
+    reply.bool(false);
+  });
+  const dumpAddresses = procedure("DUMP", ({ reply }) => {
+    for (const one of entries) {
+      reply.bool(true).u32(one.number).u32(one.version);
+      for (const text of [one.isUdp ? "udp" : "tcp", universalAddress("0.0.0.0", one.port), "cfs"]) reply.string(text);
+    }
     reply.bool(false);
   });
   const getAddress = procedure("GETADDR", ({ args, reply, peer }) => {
@@ -38,10 +58,9 @@ export function portmapPrograms(served: readonly Program[], port: number): Progr
     const host = /^(.+)\.\d+\.\d+$/.exec(asked)?.[1] ?? peer.localAddress ?? anyHost(netId);
     reply.string(found === 0 ? "" : universalAddress(host, found));
   });
-  const common = { name: "portmap", number: programs.portmap, allowsUdp: true };
   return [
     { ...common, version: 2, procedures: { ...refusals, 3: getPort, 4: dump } },
-    ...[3, 4].map((version) => ({ ...common, version, procedures: { ...refusals, 3: getAddress } })),
+    ...[3, 4].map((version) => ({ ...common, version, procedures: { ...refusals, 3: getAddress, 4: dumpAddresses } })),
   ];
 }
 

@@ -111,7 +111,7 @@ export class RpcServer implements ConnectionOwner {
   #accept(socket: Socket): void {
     const { remoteAddress = "", remotePort = 0, localAddress = "" } = socket;
     const peer = { address: plainAddress(remoteAddress), port: remotePort, localAddress: plainAddress(localAddress) };
-    const isKnown = this.#parts.isKnown(peer.address);
+    const isKnown = peer.address === peer.localAddress || this.#parts.isKnown(peer.address);
     const isWelcome = remoteAddress !== "" && (isKnown || 2 * this.connections.size < this.#connectionsMax);
     const fd = isWelcome ? this.#calls.fdDuplicate((socket as unknown as { _handle: { fd: number } })._handle.fd) : -1;
     socket.destroy();

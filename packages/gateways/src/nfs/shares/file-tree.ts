@@ -77,7 +77,7 @@ export interface FileTree {
   /** Afterwards all earlier changes of the file are durable, or `lossCount` has risen. */
   sync(id: FileId): Awaitable<void>;
   statistics(id: FileId): Awaitable<FileSystemStatistics>;
-  openLocks(id: FileId): Awaitable<OwnerLocks>;
+  openLocks(id: FileId, isReadOnly: boolean): Awaitable<OwnerLocks>;
 }
 
 /** Goes on at once if the value is there. */

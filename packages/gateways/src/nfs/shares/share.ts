@@ -92,8 +92,10 @@ export class Share {
     return this.#allowed.get(address) ?? this.#allowed.set(address, this.#networks.check(address, familyOf(address)));
   }
 
-  allows({ address, port }: Peer): boolean {
-    return this.allowsAddress(address) && (port < 1024 || !this.options.needsPrivilegedPort);
+  allows({ address, port, localAddress }: Peer): boolean {
+    // This machine can connect through any of its addresses.
+    const isAllowed = this.allowsAddress(address) || (address === localAddress && this.allowsAddress("127.0.0.1"));
+    return isAllowed && (port < 1024 || !this.options.needsPrivilegedPort);
   }
 
   callerOf(credentials: Credentials | null): Caller {

@@ -161,6 +161,7 @@ export class SharedFile {
     const { uid, mode, kind } = this.status;
     const isOwner = this.caller.uid === 0 || this.caller.uid === uid;
     const isTouched = change.mtime === "now" && change.atime === undefined;
+    if (!isOwner && change.atime !== undefined && change.mtime === undefined) throw refusal("PERM");
     // Linux leaves the size out when a truncation does not change it.
     if (isTouched && !isOwner && kind === "file" && change.sizeBytes === undefined) change.atime = "now";
     if (change.sizeBytes !== undefined) {

@@ -3,7 +3,7 @@
  * own mounts. The gateway's own machine sees everything.
  */
 import type { Logger } from "@cfs/core";
-import type { Call, Program } from "../rpc/dispatcher.ts";
+import type { Call, Peer, Program } from "../rpc/dispatcher.ts";
 import { authSys, programs } from "../rpc/message-format.ts";
 import type { ShareTable } from "../shares/share-table.ts";
 import { refusal, statusNumbers, statusOf } from "../status.ts";
@@ -71,14 +71,13 @@ export class MountProgram implements Program {
   }
 
   #dump({ peer, reply }: Call): Status {
-    for (const { address, path } of this.mounts)
-      if (address === peer.address || isOwn(peer.address)) reply.bool(true).string(address).string(path);
+    for (const { address, path } of this.mounts) if (address === peer.address || isOwn(peer)) reply.bool(true).string(address).string(path);
     reply.bool(false);
     return "OK";
   }
 
   #export({ peer, reply }: Call): Status {
-    for (const share of this.#shares.list.filter((one) => one.allowsAddress(peer.address) || isOwn(peer.address))) {
+    for (const share of this.#shares.list.filter((one) => one.allowsAddress(peer.address) || isOwn(peer))) {
       reply.bool(true).string(share.path);
       for (const network of share.options.allow) reply.bool(true).string(network);
       reply.bool(false);
@@ -92,6 +91,6 @@ function namesOf(path: string): string[] {
   return path.split("/").filter((name) => name !== "");
 }
 
-function isOwn(address: string): boolean {
-  return address === "127.0.0.1" || address === "::1";
+function isOwn({ address, localAddress }: Peer): boolean {
+  return address === localAddress || address === "127.0.0.1" || address === "::1";
 }

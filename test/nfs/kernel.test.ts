@@ -1,0 +1,154 @@
+/**
+ * Two other machines mount with the client of Linux. Needs root, User-Mode Linux and nfs-common.
+ */
+import { copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { programArguments, whyNoGuests } from "@cfs/testkit";
+import type { Guest } from "@cfs/testkit";
+import { buildC, listCases, parseResult } from "@cfs/testkit/posix";
+import type { CaseResult } from "@cfs/testkit/posix";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { isLong } from "../settings.ts";
+import { isLimitOfNfs } from "./nfs-limits.ts";
+import { patiently, Site } from "./site.ts";
+import type { Service } from "./site.ts";
+
+const whyNot = whyNoGuests();
+if (whyNot !== null) console.warn(`the NFS client of the kernel is not tested: ${whyNot}`);
+
+/** These make thousands of calls, which are slow in User-Mode Linux. */
+const heavy = /thousand|many|contention|while|parallel|atomic|asynchronous|program-replaced|^readdir\/(removed|two|cookie)/;
+const shares = ["directory", "cluster"];
+let site: Site;
+let gateway: Service;
+let guests: Record<"3" | "4.1", Guest>;
+
+async function start(): Promise<void> {
+  site = new Site();
+  await site.isolate();
+  const [server, old, modern] = await Promise.all([site.server(), site.guest(), site.guest()]);
+  guests = { "3": old, "4.1": modern };
+  const rules = { squash: "none", allow: [old.address, modern.address] };
+  writeFileSync(join(site.directory("files"), "present"), "already here\n");
+  gateway = await site.gateway({
+    lease: "20s",
+    stores: { main: { type: "cluster", server: `127.0.0.1:${server.port}` } },
+    shares: [
+      { name: "/srv/directory", directory: "files", ...rules },
+      { name: "/srv/cluster", metadata: "main", ...rules },
+    ],
+  });
+  const mount = (options: string): string =>
+    `for s in ${shares.join(" ")}; do mkdir /mnt/$s; mount -t nfs ${options} $HOST:/srv/$s /mnt/$s; done`;
+  await Promise.all([old.must(mount("-o vers=3")), modern.must(mount(""))]);
+}
+
+/** Takes a lock in each share, and holds them until `release`. */
+async function hold(guest: Guest, name: string): Promise<void> {
+  await guest.must(`mkfifo /tmp/${name}; exec 8>/mnt/directory/${name} 9>/mnt/cluster/${name}; flock 8; flock 9; cat /tmp/${name} &`);
+}
+
+async function release(guest: Guest, name: string): Promise<void> {
+  await guest.must(`echo >/tmp/${name}`);
+}
+
+function tryLocks(guest: Guest, name: string): Promise<string> {
+  return guest.must(`for s in /mnt/*; do flock -n 9 9>>$s/${name} || echo -n "$? "; done`);
+}
+
+async function failedCases(version: keyof typeof guests, share: string): Promise<string[]> {
+  const folder = join(import.meta.dirname, "../posix/cases");
+  const program = buildC({
+    name: "posix-cases",
+    sources: readdirSync(folder)
+      .sort()
+      .map((name) => join(folder, name)),
+  });
+  const possible = listCases(program).filter((name) => !isLimitOfNfs(name, version));
+  // The short run gives each pair of version and share another twelfth of the cases.
+  const part = (version === "3" ? 0 : 2) + shares.indexOf(share);
+  const names = isLong ? possible : possible.filter((name) => !heavy.test(name) && name.length % 12 === part);
+  copyFileSync(program, join(guests[version].directory, share));
+  const results = new Map<string, CaseResult>();
+  const failed = (): string[] => names.filter((name) => (results.get(name)?.status ?? "fail") === "fail");
+  // Some cases give another process 100 ms, which a guest on a busy machine can miss.
+  for (let attempt = 0; attempt < 3 && failed().length > 0; attempt++) {
+    if (attempt > 0) console.warn(`NFS ${version}, ${share}: repeating ${failed().join(" ")}`);
+    const place = `/mnt/${share}/${version}-${attempt}`;
+    const { stdout } = await guests[version].run(`mkdir ${place}; $SHARED/${share} ${place} ${failed().join(" ")}`, 1_200_000);
+    for (const result of stdout.trim().split("\n").map(parseResult)) results.set(result.name, result);
+  }
+  console.log(
+    `NFS ${version}, ${share}: ${names.filter((name) => results.get(name)?.status === "pass").length} of ${names.length} cases pass`,
+  );
+  return failed().map((name) => `${version} ${name}: ${results.get(name)?.detail}`);
+}
+
+describe.skipIf(whyNot !== null)("the client of Linux", () => {
+  beforeAll(start);
+  afterAll(() => site[Symbol.asyncDispose]());
+
+  test("finds the shares, mounts with default options, and sees the files that were there", async () => {
+    for (const [version, guest] of Object.entries(guests))
+      expect(await guest.must("cat /mnt/directory/present /proc/mounts")).toMatch(new RegExp(`^already here.*vers=${version},`, "s"));
+    expect(await guests[3].must("showmount -e $HOST")).toContain("/srv/cluster");
+    expect(await guests[3].must("rpcinfo -p $HOST; rpcinfo $HOST")).toMatch(/nlockmgr.*nlockmgr/s);
+    expect(await guests[4.1].must("mkdir all; mount $HOST:/ all; ls all/srv; umount all")).toBe("cluster\ndirectory\n");
+  });
+
+  test.each(shares)("passes the POSIX cases in a %s share", { timeout: 1_300_000 }, async (share) => {
+    expect((await Promise.all([failedCases("3", share), failedCases("4.1", share)])).flat()).toEqual([]);
+  });
+
+  test("counts together with another client under a lock", async () => {
+    const count = "for s in /mnt/*; do for i in {1..10}; do { flock 9; echo $(($(<$s/count) + 1)) >$s/count; } 9>>$s/count; done; done";
+    await Promise.all(Object.values(guests).map((guest) => guest.must(count)));
+    expect(await guests[3].must("cat /mnt/*/count")).toBe("20\n20\n");
+  });
+
+  test("keeps its locks, open files and uncommitted writes through kill -9 of the gateway", async () => {
+    const all = Object.entries(guests);
+    await Promise.all(all.map(([version, guest]) => hold(guest, `lock${version}`)));
+    const writing = all.map(([version, guest]) =>
+      guest.must(
+        `mkfifo go; head -c 3M /dev/urandom >half; { cat half; touch $SHARED/begun; cat go half; } | tee /mnt/{directory,cluster}/data${version} >$SHARED/data`,
+      ),
+    );
+    await expect.poll(() => all.every(([, guest]) => existsSync(join(guest.directory, "begun"))), patiently).toBe(true);
+    await gateway.stop("SIGKILL");
+    await Promise.all([...all.map(([, guest]) => release(guest, "go")), gateway.start(), ...writing]);
+    for (const [[version, writer], other] of all.map((one) => [one, one[0] === "3" ? guests[4.1] : guests[3]] as const)) {
+      expect(readFileSync(join(site.base, `files/data${version}`)).equals(readFileSync(join(writer.directory, "data")))).toBe(true);
+      await other.must(`cmp /mnt/*/data${version}`);
+      expect(await tryLocks(other, `lock${version}`)).toBe("1 1 ");
+    }
+    const local = await site.run(
+      "python3",
+      "-c",
+      `import fcntl; fcntl.lockf(open("${site.base}/files/lock3", "w"), fcntl.LOCK_EX | fcntl.LOCK_NB)`,
+    );
+    expect(local.stderr).toContain("BlockingIOError");
+    await release(guests[4.1], "lock4.1");
+    await expect.poll(() => tryLocks(guests[3], "lock4.1"), patiently).toBe("");
+  });
+
+  test("loses its NLM locks when it reports a restart", async () => {
+    await guests[3].must("sm-notify -f -d");
+    await expect.poll(() => tryLocks(guests[4.1], "lock3"), patiently).toBe("");
+    expect(gateway.log).not.toContain('"error"');
+  });
+
+  test.runIf(isLong)("can mount a share inside its own directory", async () => {
+    const cfs = [process.execPath, ...programArguments([])].join(" ");
+    const script = `mkdir -p own/inside; mkfifo ready; ${cfs} gateway nfs own --listen 12049 --json >ready & read <ready
+      mount -o port=12049 127.0.0.1:/tmp/own own/inside; ! ls -l own/inside/inside; ls own/inside; umount own/inside; kill $!`;
+    expect(await guests[3].must(script)).toBe("inside\n");
+  });
+
+  test.runIf(isLong)("loses its NFSv4 locks when it dies", async () => {
+    await hold(guests[4.1], "last");
+    await guests[4.1].close();
+    expect(await tryLocks(guests[3], "last")).toBe("1 1 ");
+    await expect.poll(() => tryLocks(guests[3], "last"), patiently).toBe("");
+  });
+});
