@@ -35,6 +35,7 @@ test("a scrub names the side that is wrong, and repairs it", async () => {
     /^progress .*ok \/a .*done 4 4 fixed=4 errors=0\n$/s,
   );
   await expectHealthy(bed, files);
+  expect(bed.shell("stat -c %s d2/.cfs-pool/changed-*")).toBe("900000");
 
   flipBit(bed.path("d4/d"), 1);
   flipBit(bed.path("parity2/cfs.parity"), 20);

@@ -84,6 +84,19 @@ test("with too many drives missing the pool is read-only, and complete when one 
   await expectHealthy(bed);
 });
 
+test("a drive that is not rebuilt yet counts as missing, so no write makes its parity stale", async () => {
+  const bed = await PoolBed.mounted({ parityCount: 1, lines: ["placement roundrobin"] });
+  for (const name of "abc") bed.put(`m/${name}`, 5000);
+  const files = filesIn(bed.mountpoint);
+  bed.unplug("d2", "parity1");
+  bed.newDisk("d2");
+  expect(await bed.run({ command: "rebuild", drive: "d2" })).toMatchObject({ problems: 1 });
+  expect(() => bed.put("m/a", 10)).toThrow("EROFS");
+  bed.plug("parity1");
+  await bed.run({ command: "rebuild", drive: "parity1" });
+  await expectHealthy(bed, files);
+});
+
 test("drives are added, replaced and drained while a file is written", async () => {
   const bed = await PoolBed.mounted({ dataCount: 3, parityCount: 1 });
   bed.populate();

@@ -1,5 +1,6 @@
 /** The catalog: everything that the content files hold, and which parts of it have changed. */
 import { inodeNumber, type InodeNumber } from "@cfs/core";
+import { columnsMax } from "../config.ts";
 import { refusal } from "../refusal.ts";
 import { Body } from "./body.ts";
 import { Stripes } from "./stripes.ts";
@@ -54,6 +55,8 @@ export class Catalog {
   readonly damaged: Set<Body> = new Set();
   /** Only their access time has changed, which wakes no drive. */
   readonly accessed: Set<Item> = new Set();
+  /** By column: the number of absent bodies. */
+  readonly absentCounts: Int32Array = new Int32Array(columnsMax);
 
   constructor(poolId: string, blockBytes: number) {
     this.poolId = poolId;
@@ -74,12 +77,15 @@ export class Catalog {
   }
 
   removeBody(body: Body): void {
+    this.setAbsent(body, false);
     this.bodies.delete(body.id);
     this.dead.delete(body);
     this.changedBodies.add(body);
   }
 
   setAbsent(body: Body, isAbsent: boolean): void {
+    if (!this.bodies.has(body.id)) return;
+    (this.absentCounts[body.column] as number) += Number(isAbsent) - Number(body.isAbsent);
     body.isAbsent = isAbsent;
     body.restoredBlocks = 0;
     this.changedBodies.add(body);

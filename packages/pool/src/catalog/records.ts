@@ -120,6 +120,7 @@ export class RecordReader {
       if (item.body !== null) item.body.ino = item.inode.ino;
     }
     for (const body of bodies.values()) if (body.ino === 0) dead.add(body);
+    for (const body of bodies.values()) if (body.isAbsent) (this.#catalog.absentCounts[body.column] as number)++;
     for (const body of damaged) if (body.ino === 0) damaged.delete(body);
     stripes.index(header.blockBytes);
   }

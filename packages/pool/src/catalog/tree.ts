@@ -35,6 +35,10 @@ export class Item {
     this.inode = inode;
     this.children = inode.kind === "directory" ? new Map() : null;
   }
+
+  get mtimeNs(): bigint {
+    return BigInt(this.inode.mtimeSec) * 1_000_000_000n + BigInt(this.inode.mtimeNsec);
+  }
 }
 
 /** An inode without links whose other fields are zero. */

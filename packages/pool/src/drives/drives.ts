@@ -48,6 +48,14 @@ export class Drives {
     return this.all.reduce((count, drive) => count + Number(!drive.isOnline), 0);
   }
 
+  /** Whether some data can be recovered only if a drive returns. One that is being rebuilt is out too. */
+  get needReturn(): boolean {
+    if (this.offlineCount === 0) return false;
+    const { absentCounts, stripes } = this.#catalog;
+    const data = this.data.filter(({ isOnline, record }) => !isOnline || (absentCounts[record.index] !== 0 && record.formerRoot === null));
+    return data.length > this.parity.filter(({ isOnline, record }) => isOnline && stripes.staleCount(record.index) === 0).length;
+  }
+
   of({ column }: { readonly column: number }): Drive {
     const drive = this.#byColumn.get(column);
     assert(drive !== undefined, "a drive stays as long as something is on it");

@@ -72,8 +72,7 @@ export class Passthrough {
     try {
       await using file = await open(pathBelow(root, body.path), constants.O_RDONLY | constants.O_NOFOLLOW);
       const { size, mtimeNs } = await file.stat({ bigint: true });
-      const isUntouched =
-        Number(size) === body.sizeBytes && mtimeNs === BigInt(item.inode.mtimeSec) * 1_000_000_000n + BigInt(item.inode.mtimeNsec);
+      const isUntouched = Number(size) === body.sizeBytes && mtimeNs === item.mtimeNs;
       const id = isUntouched && this.deviceFd !== null ? openBacking(this.deviceFd, file.fd) : 0;
       return id > 0 ? { id, body, driveId: record.id } : null;
     } catch {

@@ -36,6 +36,8 @@ export class NameCheck {
   readonly foreign: { readonly path: string; readonly isDirectory: boolean; readonly ino: bigint; readonly sizeBytes: number }[] = [];
   /** Bodies whose file is missing or has another size. They may be in a commit at the moment. */
   readonly suspects: Body[] = [];
+  /** Bodies that were written after their last change in the pool. The same applies. */
+  readonly touched: Body[] = [];
   readonly #pool: Pool;
   readonly #drive: Drive;
   readonly #job: Job;
@@ -113,6 +115,7 @@ export class NameCheck {
       if (status !== null) this.#bodies.set(status.ino, body);
       const inode = tree.find(body.ino)?.inode;
       if (inode === undefined || body.isAbsent) return;
+      if (status?.isFile() === true && status.mtimeNs > tree.item(body.ino).mtimeNs) this.touched.push(body);
       if (status === null || Number(status.size) !== inode.sizeBytes) this.suspects.push(body);
       else if (
         this.#drive.record.mustCheckNames &&

@@ -110,6 +110,14 @@ class Import {
     const known = catalog.tree.item(link.parent).children?.get(link.name);
     const item = known?.body === null ? known : this.#newItem(found);
     const isRenamed = item !== known && this.#name(item, link);
+    const { mode, uid, gid } = item.inode;
+    if (mode !== Number(found.status.mode & 0o7777n) || uid !== Number(found.status.uid) || gid !== Number(found.status.gid))
+      this.#job.report(
+        shownPath(`/${path}`),
+        this.#drive.record.name,
+        `it has mode ${mode.toString(8)} and owner ${uid}:${gid} now, as on another drive`,
+        true,
+      );
     this.#directories.set(path, item);
     mirror.spread(item, this.#drive);
     if (isRenamed) await commits.commit();
@@ -239,6 +247,11 @@ class Import {
 
 export async function importFiles(pool: Pool, job: Job): Promise<void> {
   pool.commits.mustBeWritable();
+  // An interrupted import left parity that depends on these files. It must go before they can change.
+  while (pool.commits.isDeleting && pool.catalog.dead.values().some((body) => !body.ownsNames && body.stripes.count > 0)) {
+    job.advance();
+    await pool.commits.commit();
+  }
   const drives = pool.drives.data.filter(({ isOnline, record }) => isOnline && !record.isDraining);
   // All drives at once, so that their blocks meet in a stripe before its parity is written.
   await inParallel(drives, drives.length, async (drive) => {

@@ -1,5 +1,5 @@
 /** Adds, replaces and rebuilds drives, and completes such work after a restart. */
-import { changeDrive } from "../config.ts";
+import { changeDrive, readConfig } from "../config.ts";
 import { type Drive, hasOwnDisk, labelPathOf } from "../drives/drive.ts";
 import { readLabel } from "../drives/label.ts";
 import { allocateReserves, attach, join, mustBeUsable } from "../drives/members.ts";
@@ -79,7 +79,9 @@ function mustNotBeNeeded({ drives, catalog }: Pool, drive: Drive): void {
  */
 export async function connect(pool: Pool, drive: Drive, newPath: string | null): Promise<void> {
   const { name } = drive.record;
-  const path = newPath ?? drive.path;
+  // The operator may have edited the file since the start.
+  const { data, parity } = readConfig(pool.config.path);
+  const path = newPath ?? (drive.record.role === "data" ? data.get(name) : parity[drive.record.index]) ?? drive.path;
   if (path === "")
     throw refusal("NOT_FOUND", `the drive ${name} is not in the configuration`, `name its place: cfs pool replace ${name} PATH`);
   await pool.commits.exclusive(async () => {
@@ -91,7 +93,7 @@ export async function connect(pool: Pool, drive: Drive, newPath: string | null):
     mustNotBeNeeded(pool, drive);
     if (label.kind === "label" && label.id === drive.record.id && !drive.isOnline) drive.setPath(path);
     else {
-      if (newPath === null) mustBeMounted(drive);
+      if (newPath === null && change === null) mustBeMounted(drive);
       // If only the label of a parity file is damaged, its blocks may be needed. A scrub checks
       // them.
       await takeEmptyDrive(pool, drive, path, label.kind === "unknown");

@@ -120,11 +120,11 @@ class Restore {
   /** Somebody may have copied the files to this drive, or have deleted only .cfs-pool. */
   async #copyOf(body: Body): Promise<string | null> {
     const { tree } = this.#pool.catalog;
-    const { inode, links } = tree.item(body.ino);
+    const { mtimeNs, links } = tree.item(body.ino);
     const path = tree.pathOf(links[0]);
     const status = await statusOf(this.#drive, path);
     if (status?.isFile() !== true || Number(status.size) !== body.storedBytes || Number(status.nlink) !== links.length) return null;
-    return status.mtimeNs === BigInt(inode.mtimeSec) * 1_000_000_000n + BigInt(inode.mtimeNsec) ? path : null;
+    return status.mtimeNs === mtimeNs ? path : null;
   }
 
   async #block(body: Body, block: number): Promise<void> {
@@ -163,7 +163,8 @@ export async function restoreDrive(pool: Pool, drive: Drive, job: Job): Promise<
 /** Encodes the stripes again that a parity drive has missed, or that left out a piece. */
 export async function restoreParity({ catalog: { stripes }, drives, recovery, commits }: Pool, job: Job): Promise<void> {
   const levels = drives.parity.filter(({ isOnline }) => isOnline);
-  if (commits.isReadOnly || (stripes.uncoveredCount === 0 && levels.every(({ record }) => stripes.staleCount(record.index) === 0))) return;
+  if (!commits.mayReencode || (stripes.uncoveredCount === 0 && levels.every(({ record }) => stripes.staleCount(record.index) === 0)))
+    return;
   const stale: number[] = [];
   for (const index of stripes.records.indexes()) {
     const stripe = stripes.get(index) as Stripe;
@@ -184,5 +185,5 @@ export async function restoreParity({ catalog: { stripes }, drives, recovery, co
   await commits.commit();
   for (const { path, record } of levels)
     if (stripes.staleCount(record.index) > 0)
-      job.report(path, record.name, "some parity could not be written; the drive may be too small", false);
+      job.report(path, record.name, "some parity could not be written; the drive is full, or too many others are missing", false);
 }

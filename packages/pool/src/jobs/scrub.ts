@@ -4,9 +4,10 @@
  * Each block of data and of parity has its own checksum, so a scrub knows which side is wrong. What
  * looks wrong is checked again between two commits before it counts.
  */
+import { constants, copyFile, rm } from "node:fs/promises";
 import { CfsError } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
-import type { Body } from "../catalog/body.ts";
+import { type Body, ownDirectory } from "../catalog/body.ts";
 import type { Piece, Stripe } from "../catalog/stripe-format.ts";
 import type { Drive } from "../drives/drive.ts";
 import { readLabel } from "../drives/label.ts";
@@ -29,6 +30,9 @@ class Scrub {
   readonly #files = new Map<Body, { count: number; failure: string | null }>();
   readonly #parity = new Map<Drive, number[]>();
   readonly #misfits = new Map<Body, string>();
+  /** Files whose time shows that a program has written them on their drive. */
+  readonly #touched = new Set<Body>();
+  readonly #copies = new Map<Body, string>();
 
   constructor(pool: Pool, job: Job, mayRepair: boolean) {
     this.#pool = pool;
@@ -40,16 +44,32 @@ class Scrub {
     const { catalog, commits } = this.#pool;
     const check = new NameCheck(this.#pool, drive, this.#job, this.#mayRepair);
     await check.run();
+    for (const body of check.touched) this.#touched.add(body);
     for (const body of check.suspects) {
       await commits.exclusive(async () => {
         const status = await statusOf(drive, body.path);
         if (body.isNew || catalog.tree.find(body.ino)?.inode.kind !== "file" || Number(status?.size) === body.storedBytes) return;
         this.#misfits.set(body, status === null ? "its data is missing on the drive" : "it has a wrong size on the drive");
         catalog.setDamaged(body, true);
+        await this.#keepCopy(body);
         if (this.#mayRepair) catalog.setAbsent(body, true);
       });
     }
     for (const body of check.unnamed) await commits.exclusive(() => this.#checkName(drive, body));
+  }
+
+  /** The change may be somebody's work, which the repair would destroy. */
+  async #keepCopy(body: Body): Promise<void> {
+    if (!this.#mayRepair || !this.#touched.delete(body)) return;
+    const { path } = this.#pool.drives.of(body);
+    const copy = `${path}/${ownDirectory}/changed-${body.id}-${this.#pool.catalog.seq}`;
+    try {
+      await copyFile(`${path}/${body.path}`, copy, constants.COPYFILE_FICLONE);
+      this.#copies.set(body, `; a program changed it on the drive, and ${copy} has that version`);
+    } catch (reason) {
+      await rm(copy, { force: true });
+      this.#copies.set(body, `; a program changed it on the drive, and that version cannot be kept: ${CfsError.from(reason).text}`);
+    }
   }
 
   async #checkName(drive: Drive, body: Body): Promise<void> {
@@ -85,14 +105,19 @@ class Scrub {
     const { catalog, drives, commits } = this.#pool;
     for (const body of suspected) if (drives.have(body) && !this.#misfits.has(body)) catalog.setDamaged(body, false);
     for (const [body, problem] of this.#misfits)
-      this.#job.report(catalog.tree.nameOf(body), drives.of(body).record.name, problem, !catalog.damaged.has(body));
+      this.#job.report(
+        catalog.tree.nameOf(body),
+        drives.of(body).record.name,
+        problem + (this.#copies.get(body) ?? ""),
+        !catalog.damaged.has(body),
+      );
     for (const [body, { count, failure }] of this.#files) {
       if (body.ino === 0) continue;
       const isRepaired = this.#mayRepair && failure === null && (await syncBodies(drives.of(body), [body], [])) === 0;
       this.#job.report(
         catalog.tree.nameOf(body),
         drives.of(body).record.name,
-        `${blocks(count)} damaged${failure === null ? "" : `; ${failure}`}`,
+        `${blocks(count)} damaged${failure === null ? "" : `; ${failure}`}${this.#copies.get(body) ?? ""}`,
         isRepaired,
       );
       if (body.ino === 0) continue;
@@ -151,6 +176,7 @@ class Scrub {
     const found = this.#files.get(body) ?? { count: 0, failure: null };
     this.#files.set(body, found);
     found.count++;
+    await this.#keepCopy(body);
     try {
       const target = this.#mayRepair ? drives.of(body).pathOf(body) : new Uint8Array(piece.lengthBytes);
       if (!(await recovery.fetch(catalog.stripes.get(index) as Stripe, piece, target))) found.failure = unrecoverable;

@@ -42,6 +42,9 @@ export class Commit {
   readonly #names = new Map<Drive, FileBatch>();
   readonly #pendingBytes = new Map<Drive, number>();
   readonly #save: (seq: number) => Promise<void>;
+  /** Judged before this commit makes bodies absent, because their blocks go into stripes of their own. */
+  #needsReturn: boolean;
+  readonly #offlineCount: number;
   /** A drive that is online has missed something. */
   hasFailures = false;
 
@@ -49,6 +52,8 @@ export class Commit {
   constructor(store: Store, work: CommitWork) {
     this.#store = store;
     this.#work = work;
+    this.#needsReturn = store.drives.needReturn;
+    this.#offlineCount = store.drives.offlineCount;
     for (const body of work.written) {
       const drive = store.drives.of(body);
       this.#sizes.set(drive, (this.#sizes.get(drive) ?? new Map<Body, number>()).set(body, body.sizeBytes));
@@ -75,7 +80,7 @@ export class Commit {
     await Promise.all([parity.sync(), ...writers.map((writer) => writer.overwriteAndSync())]);
     this.hasFailures = parity.failed.size > 0 || writers.some(({ hasFailures }) => hasFailures);
     if (this.hasFailures) await drives.checkLabels();
-    if (plan.drafts.size > 0) this.#mustBeRecoverable(parity);
+    if (writers.length + this.#work.dead.length > 0 || this.hasFailures) this.#mustBeRecoverable(parity);
     this.#apply(parity);
     await this.#save(catalog.seq + 1);
     const touched = await this.#updateDrives();
@@ -106,9 +111,12 @@ export class Commit {
   /** If a cable takes many drives away, the old state stays, which is complete when they return. */
   #mustBeRecoverable({ failed }: ParityWriter): void {
     const { drives } = this.#store;
+    if (drives.offlineCount > this.#offlineCount) this.#needsReturn = drives.needReturn;
     const out = drives.all.filter((drive) => !drive.isOnline || failed.has(drive));
     const needsParity = this.#work.written.some((body) => !drives.have(body));
-    const isTooMany = out.length > drives.parity.length && (needsParity || !this.#work.isForced);
+    const isTooMany = this.#work.isForced
+      ? out.length > drives.parity.length && needsParity
+      : out.length > drives.parity.length || this.#needsReturn;
     if (!isTooMany && !(needsParity && drives.parity.every((drive) => out.includes(drive)))) return;
     const names = out.map(({ record }) => record.name).join(", ");
     throw refusal("IO", `too many drives failed during a write: ${names}`, "connect them, then unmount and mount the pool");

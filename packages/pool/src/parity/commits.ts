@@ -49,7 +49,12 @@ export class Commits {
   /** Changes would destroy parity that is of use again when the missing drives return. */
   get isReadOnly(): boolean {
     const { drives } = this.#store;
-    return this.failure !== null || (!this.#isForced && drives.offlineCount > drives.parity.length);
+    return this.failure !== null || (!this.#isForced && drives.needReturn);
+  }
+
+  /** It only adds redundancy, unless it would make the parity of a missing drive stale. */
+  get mayReencode(): boolean {
+    return !this.isReadOnly || (this.failure === null && this.#store.drives.parity.every(({ isOnline }) => isOnline));
   }
 
   /** Whether further commits would free space. */
@@ -156,7 +161,7 @@ export class Commits {
 
   #freeze(): Commit | null {
     const { content, drives } = this.#store;
-    const reencoded = this.isReadOnly ? [] : [...this.#reencoded];
+    const reencoded = !this.mayReencode ? [] : [...this.#reencoded];
     const work = { written: [...this.#written], reencoded, dead: this.#dead(deadMax), isForced: this.#isForced };
     this.#written.clear();
     this.#reencoded.clear();
