@@ -19,6 +19,7 @@ import { moveAway } from "./drain.ts";
 import type { Job } from "./job.ts";
 
 const checkpointBytes = 256 << 20;
+const writeBackBytes = 16 << 20;
 const checkpointFiles = 4096;
 
 export const unrecoverable = "it cannot be recovered, because too many drives are missing or damaged";
@@ -135,6 +136,11 @@ class Restore {
     };
     if (!(await attempt()) && !(await commits.exclusive(attempt))) throw new CfsError("IO", unrecoverable);
     this.#job.doneBytes += files.reader.lengthOf(body, block);
+    if (((block + 1) * this.#pool.config.blockBytes) % writeBackBytes !== 0) return;
+    // The drive writes while the next blocks are computed. The checkpoint reports errors.
+    const batch = new FileBatch();
+    batch.startWriteBack(this.#drive.pathOf(body));
+    await batch.run();
   }
 }
 
