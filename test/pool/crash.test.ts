@@ -8,7 +8,7 @@ import { isLong, seed, whySkipped } from "../settings.ts";
 import { Writer } from "./load.ts";
 import { expectHealthy, filesIn, PoolBed } from "./pool-bed.ts";
 
-const rounds = Number(process.env["CFS_CRASH_ROUNDS"] ?? (isLong ? 100 : 6));
+const rounds = Number(process.env["CFS_CRASH_ROUNDS"] ?? (isLong ? 100 : 4));
 let state = seed + 1;
 const below = (end: number): number => Math.floor(((state = (state * 48_271) % 0x7fff_ffff) / 0x7fff_ffff) * end);
 

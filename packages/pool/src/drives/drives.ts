@@ -48,7 +48,7 @@ export class Drives {
     return this.all.reduce((count, drive) => count + Number(!drive.isOnline), 0);
   }
 
-  /** Whether some data can be recovered only if a drive returns. One that is being rebuilt is out too. */
+  /** Whether some data needs a missing drive. A drive that is being rebuilt counts as out. */
   get needReturn(): boolean {
     if (this.offlineCount === 0) return false;
     const { absentCounts, stripes } = this.#catalog;

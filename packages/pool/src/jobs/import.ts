@@ -247,7 +247,7 @@ class Import {
 
 export async function importFiles(pool: Pool, job: Job): Promise<void> {
   pool.commits.mustBeWritable();
-  // An interrupted import left parity that depends on these files. It must go before they can change.
+  // The parity of an interrupted import must go before these files can change.
   while (pool.commits.isDeleting && pool.catalog.dead.values().some((body) => !body.ownsNames && body.stripes.count > 0)) {
     job.advance();
     await pool.commits.commit();

@@ -42,7 +42,7 @@ export class Commit {
   readonly #names = new Map<Drive, FileBatch>();
   readonly #pendingBytes = new Map<Drive, number>();
   readonly #save: (seq: number) => Promise<void>;
-  /** Judged before this commit makes bodies absent, because their blocks go into stripes of their own. */
+  /** Bodies that become absent in this commit do not count: they get stripes of their own. */
   #needsReturn: boolean;
   readonly #offlineCount: number;
   /** A drive that is online has missed something. */
