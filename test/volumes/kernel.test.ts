@@ -10,10 +10,12 @@ import type { CommandResult } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { isLong } from "../settings.ts";
 import { MiB, Site } from "./site.ts";
+import type { Kind } from "./site.ts";
 
 const reason = whyNoGuests();
 if (reason !== null) console.warn(`the kernel's nbd is not tested: ${reason}`);
 const rounds = isLong ? 50 : 1;
+const kinds: readonly Kind[] = isLong ? ["file", "s3", "cluster"] : ["cluster"];
 let guest: Guest;
 
 const connect = (site: Site, name: string): string => `nbd-client $HOST ${site.port} /dev/nbd0 -N ${name} -C ${name.includes("/") ? 2 : 1}`;
@@ -77,7 +79,7 @@ describe.skipIf(reason !== null)("the kernel", { timeout: 300_000 * rounds }, ()
     expect(await allocated()).toBeLessThan(before);
   });
 
-  test.each(["file", "s3", "cluster"] as const)("ext4 keeps all that was synced after kill -9: %s", async (kind) => {
+  test.each(kinds)("ext4 keeps all that was synced after kill -9: %s", async (kind) => {
     await using site = await Site.open(kind, 3);
     await site.start();
     const name = await site.attached("db", 128 * MiB);
