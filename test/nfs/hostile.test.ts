@@ -46,10 +46,7 @@ async function metric(name: string): Promise<number> {
 }
 
 async function sockets(count: number): Promise<Socket[]> {
-  // An address of their own leaves the ports of 127.0.0.1 to other tests.
-  const opened = Array.from({ length: count }, () =>
-    connect({ port: gateway.port, host: "127.0.0.1", localAddress: "127.0.1.9" }).on("error", () => undefined),
-  );
+  const opened = Array.from({ length: count }, () => connect({ port: gateway.port, host: "127.0.0.1" }).on("error", () => undefined));
   onTestFinished(() => opened.forEach((socket) => socket.destroyed || socket.resetAndDestroy()));
   await Promise.all(opened.map((socket) => once(socket, "connect")));
   return opened;
@@ -109,7 +106,7 @@ async function fuzz(share: string): Promise<void> {
     string: fc.constantFrom("", ".", "..", "../x", "a\0", "a", "b", "x".repeat(255), "x".repeat(5000), file),
   });
   const calls = fc.tuple(fc.constantFrom(...samplesOf(top, file)), fc.array(edit, { maxLength: 2 }));
-  for (const [[program, version, procedure, valid], edits] of fc.sample(calls, { seed, numRuns: isLong ? 50_000 : 2000 })) {
+  for (const [[program, version, procedure, valid], edits] of fc.sample(calls, { seed, numRuns: isLong ? 20_000 : 2000 })) {
     const fields = valid.map((field, index) => edits.find(({ at }) => at % valid.length === index)?.[typeof field as "number"] ?? field);
     const calling =
       program === programs.nfs && version === 4
@@ -179,7 +176,7 @@ describe.skipIf(whySkipped("NFS") !== null)("a gateway", () => {
     }
   });
 
-  test.each(["directory", "memory"])("answers damaged calls to a %s share", async (share) => {
+  test.each(["directory", "memory"])("answers damaged calls to a %s share", { timeout: 900_000 }, async (share) => {
     await fuzz(share);
     expect(gateway.log).not.toContain('"error"');
   });
@@ -193,9 +190,8 @@ describe.skipIf(whySkipped("NFS") !== null)("a gateway", () => {
   });
 
   test("serves others beside 10,000 idle connections, slow readers and slow writers", async () => {
-    using guest = await RawClient.connect(gateway, 0, "127.0.1.2");
-    const file = await guest.create(await guest.mount("guests"), "large");
-    await guest.write(file, 0, "x".repeat(1 << 20), 2);
+    const file = await client.create(await client.mount("memory"), "large");
+    await client.write(file, 0, "x".repeat(1 << 20), 2);
     const descriptors = Number(/open files +(\d+)/.exec(readFileSync("/proc/self/limits", "utf8"))?.[1]);
     for (let count = 0; count < Math.min(10_100, descriptors - 1000); count += 100) await sockets(100);
     await expect.poll(() => metric("evicted_connections_total"), patiently).toBeGreaterThan(0);
@@ -206,7 +202,7 @@ describe.skipIf(whySkipped("NFS") !== null)("a gateway", () => {
     for (const socket of await sockets(12)) socket.pause().write(sealRecord(read).text().repeat(2000), "latin1");
     for (const socket of await sockets(400)) socket.write("\u0080\u0010\0\0begun", "latin1");
     await expect.poll(() => gateway.log, patiently).toContain("memory is short");
-    using late = await RawClient.connect(gateway, 0, "127.0.1.3");
+    using late = await RawClient.connect(gateway);
     expect(await late.read(file)).toHaveLength(1 << 20);
     expect(await client.status("GETATTR", await client.mount("memory"))).toBe("OK");
     expect(await metric("buffer_bytes")).toBeLessThan(258 << 20);

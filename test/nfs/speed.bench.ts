@@ -16,11 +16,11 @@ import type { Service } from "./site.ts";
 const steps = [
   ["write", 512, 1],
   ["read", 512, 1],
-  ["small-read", 20_000, 1],
-  ["commit", 1500, 1],
-  ["commit", 500, 8],
-  ["create", 1000, 1],
-  ["create", 250, 8],
+  ["small-read", 10_000, 1],
+  ["commit", 1000, 1],
+  ["commit", 300, 8],
+  ["create", 600, 1],
+  ["create", 150, 8],
 ] as const;
 const targets = process.argv.slice(2);
 await using site = new Site();
