@@ -71,7 +71,7 @@ class Demo {
       longestMs = Math.max(longestMs, performance.now() - beganMs);
     }
     console.log(`   The program wrote ${filesPerStep} files before and ${filesPerStep} after that, and saw no error.`);
-    console.log(`   Its longest wait was ${(longestMs / 1000).toFixed(1)} s. Another server has taken over.`);
+    console.log(`   Its longest wait was ${(longestMs / 1000).toFixed(1)} s. The other servers have taken over.`);
   }
 
   async compare(): Promise<void> {
@@ -116,11 +116,11 @@ export async function runDemo(parts: DemoParts, state: State): Promise<void> {
   const before = await demo.until(isSafe);
   console.log(`   Now ${mayFail(before)} may fail.`);
 
-  const serving = before.details.nodes.find(({ role }) => role === "ROLE_SERVES");
+  const serving = before.details.nodes.find(({ role }) => role === "ROLE_COORDINATES");
   const index = Number(serving?.address.split(":").at(-1)) - state.port;
   const victim = state.servers[index] ?? null;
   if (serving === undefined || !isRunning(victim)) throw new Problem("no server serves at the moment", "Run the demo again.");
-  console.log(`\n2. A program writes files and syncs each. Server ${serving.number}, which answers it, dies by kill -9.`);
+  console.log(`\n2. A program writes files and syncs each. Server ${serving.number}, the coordinator, dies by kill -9.`);
   await demo.writeThrough(() => void process.kill(victim.pid, "SIGKILL"));
   console.log("\n3. Reading goes on too. cfs admin status says:");
   for (const warning of (await untilStatus(root, state, signal, () => true)).warnings) console.log(`     ! ${warning}`);

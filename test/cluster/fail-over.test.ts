@@ -100,7 +100,7 @@ class Reader implements AsyncDisposable {
     const clock = new SteadyClock(systemClock());
     const connection = await new NetworkTransport({ clock }).connect(addressOf(address), { timeoutMs: 5_000 });
     const reader = new Reader(clock, connection);
-    const session = { clientId: randomBytes(16).toString("hex") as ClientId, durableSeq: 0, isReturning: false, isAlone: false };
+    const session = { clientId: randomBytes(16).toString("hex") as ClientId, durableSeq: 0, isReturning: false, isAlone: false, epoch: 0 };
     await reader.#ask({ type: "hello", version: sessionVersion, ...session, host: "test", mountpoint: "" });
     return reader;
   }

@@ -72,7 +72,7 @@ describe.skipIf(reason !== null)("three servers with two drives each", () => {
       for (let round = 1; round <= 3; round++) {
         const gone = await cluster.serving();
         await gone.end("SIGKILL");
-        await cluster.until((nodes) => nodes.some(({ role, address }) => role === "ROLE_SERVES" && address !== gone.address));
+        await cluster.until((nodes) => nodes.some(({ role, address }) => role === "ROLE_COORDINATES" && address !== gone.address));
         expect(await wrongNow(cluster, files, `without-serving-${round}`)).toEqual([]);
         await files.write(mount.path, `two-${round}`);
         await cluster.restart(gone);

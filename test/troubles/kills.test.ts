@@ -34,7 +34,7 @@ async function killOne(site: Site, mount: Mount): Promise<void> {
     await load.verify();
     await site.must("find", mount.path, "-mindepth", "1", "-delete");
   }
-  report("stall when the node that serves is killed", ...stallsMs[0]);
+  report("stall when the coordinator is killed", ...stallsMs[0]);
   report("stall when another node is killed", ...stallsMs[1]);
 }
 

@@ -31,7 +31,7 @@ function useOwnClock(server: Server): void {
   });
 }
 
-/** Restarts each server once. The one that serves goes first, so the service moves most often. */
+/** Restarts each server once. The coordinator goes first, so the service moves most often. */
 async function roll(site: Site, load: Load, change: (server: Server) => void): Promise<number[]> {
   const stallsMs: number[] = [];
   for (const left = new Set(site.servers); left.size > 0;) {
@@ -79,7 +79,7 @@ test.skipIf(isSkipped())("restarts, clock jumps and an upgrade cause no error", 
     for (const seconds of [600, -600])
       report(`stall when a clock jumps by ${seconds} s`, await load.stallMs(() => jumpClock(site, seconds)));
 
-    const isRaised = (): boolean => site.servers.some((server) => server.logged("all shards use new rules").length > 0);
+    const isRaised = (): boolean => site.servers.some((server) => server.logged("the shards of this node use new rules").length > 0);
     const upgrade = ({ environment }: Server): void => {
       expect(isRaised(), "new rules while a node has the old release").toBe(false);
       Object.assign(environment, { NODE_OPTIONS: nextRelease, LD_PRELOAD: "" });

@@ -102,10 +102,9 @@ export class Site {
     return { host, path, remount };
   }
 
-  /** The server that began to serve last. */
+  /** The server that began to coordinate last. */
   get serving(): Server {
-    const termOf = (server: Server): number => Number(server.logged("this node serves").at(-1)?.["term"] ?? 0);
-    return this.servers.reduce((one, other) => (termOf(other) > termOf(one) ? other : one));
+    return this.servers.reduce((one, other) => (epochOf(other) > epochOf(one) ? other : one));
   }
 
   #reported(field: "voters" | "up"): readonly Server[] {
@@ -113,15 +112,18 @@ export class Site {
     return this.servers.filter(({ number }) => numbers.includes(String(number)));
   }
 
-  /** The voters that do not serve. */
+  /** The voters beside the coordinator. */
   get followers(): readonly Server[] {
     const { serving } = this;
     return this.#reported("voters").filter((server) => server !== serving);
   }
 
-  /** Waits until the node that serves reaches all servers that run, and no replica has to move. */
+  /**
+   * Waits until the coordinator reaches all servers that run, and no replica or leader has to move.
+   */
   settled(): Promise<void> {
     return this.until("all shards have their replicas", () => {
+      if (epochOf(this.serving, "all shards have their replicas") !== epochOf(this.serving)) return false;
       const up = this.#reported("up");
       return this.servers.every((server) => server.isRunning === up.includes(server));
     });
@@ -147,6 +149,10 @@ export class Site {
     if (code !== 0) throw new Error(`${file} ${args.join(" ")} ended with ${code}: ${stderr}`);
     return stdout;
   }
+}
+
+function epochOf(server: Server, message = "this node coordinates"): number {
+  return Number(server.logged(message).at(-1)?.["epoch"] ?? 0);
 }
 
 function environmentOf(base: string): NodeJS.ProcessEnv {

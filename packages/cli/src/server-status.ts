@@ -78,8 +78,8 @@ export function printDrives(drives: readonly Drive[], ui: Ui): void {
 
 const wordByRole: Readonly<Record<NodeRole, string>> = {
   ROLE_UNKNOWN: "unknown",
-  ROLE_SERVES: "serves",
-  ROLE_VOTES: "can take over",
+  ROLE_COORDINATES: "coordinates",
+  ROLE_VOTES: "votes",
   ROLE_LEARNS: "stores data",
 };
 
@@ -90,17 +90,19 @@ export function printNodes(nodes: readonly Node[], ui: Ui): void {
     { title: "state" },
     { title: "role" },
     { title: "address" },
+    right("serves"),
     right("replicas"),
     right("drives"),
     { title: "labels" },
   ];
   ui.table(
     columns,
-    nodes.map(({ number, state, role, address, replicas, shards, drives, labels, isDraining }) => [
+    nodes.map(({ number, state, role, address, leads, replicas, shards, drives, labels, isDraining }) => [
       String(number),
       state === "NODE_UP" ? ui.paint("green", "up") : ui.paint("red", "down"),
       isDraining && role === "ROLE_LEARNS" ? "drains" : `${wordByRole[role]}${isDraining ? ", drains" : ""}`,
       shownText(address),
+      `${leads} shard${leads === 1 ? "" : "s"}`,
       `${replicas} of ${shards}`,
       String(drives),
       shownText(labels.join(" ")),

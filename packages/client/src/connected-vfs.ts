@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { CfsError, SteadyClock, systemClock } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import { addressOf, NetworkTransport, serverText } from "@cfs/rpc";
-import type { Connection, ServerAddress } from "@cfs/rpc";
+import type { Address, Connection, ServerAddress } from "@cfs/rpc";
 import { ServerAddresses, SessionClient } from "@cfs/session/client";
 import type { SessionClientOptions, SessionClientParts } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
@@ -76,7 +76,10 @@ export async function connectVfs(
   const keeping = options.settings?.isReadOnly === true ? null : keepChanges(logger);
   const remote = await openSession(
     {
-      connect: (signal) => servers.connect((address) => transport.connect(address, { timeoutMs: connectTimeoutMs, signal })),
+      connect: (signal, wanted) => {
+        const connect = (address: Address): Promise<Connection> => transport.connect(address, { timeoutMs: connectTimeoutMs, signal });
+        return wanted === undefined ? servers.connect(connect) : connect(addressOf(wanted));
+      },
       onServers: (serving, all) => servers.learn(serving, all),
       clock,
       machineClock,

@@ -32,7 +32,7 @@ export const cacheModes = ["writethrough", "writeback", "none"] as const;
 export type CacheMode = (typeof cacheModes)[number];
 
 export interface MountOptions {
-  /** Any server of the cluster; the mount finds the one that serves. */
+  /** Any server of the cluster; the mount finds the coordinator. */
   readonly server: ServerAddress;
   /** Of the user who mounts: has the certificates of this machine. */
   readonly home: string;

@@ -1,6 +1,7 @@
 /** Every name of the whole tree, page by page in the order of directories: for the search of paths by inode number. */
 import type { InodeNumber, Name } from "@cfs/core";
-import type { KvKey, KvReader } from "./kv/ordered-kv.ts";
+import type { ShardReader } from "./check/check.ts";
+import type { KvKey } from "./kv/ordered-kv.ts";
 import * as keys from "./keys.ts";
 import { decodeDirent, decodeInode } from "./record-format.ts";
 
@@ -17,7 +18,7 @@ export interface DirentPage {
 }
 
 /** `from` null: from the first. */
-export async function listAllDirents(kv: KvReader, from: KvKey | null, limit: number): Promise<DirentPage> {
+export async function listAllDirents(kv: ShardReader, from: KvKey | null, limit: number): Promise<DirentPage> {
   const { begin, end } = keys.kindRange("D");
   const entries = await kv.scan({ begin: from ?? begin, end, limit });
   const dirents = entries.map(({ key, value }) => {
@@ -29,8 +30,8 @@ export async function listAllDirents(kv: KvReader, from: KvKey | null, limit: nu
 }
 
 /** The directory that holds this directory; null when the inode is none or not there. */
-export function parentOf(kv: KvReader, ino: InodeNumber): InodeNumber | null {
-  const bytes = kv.get(keys.inodeKey(ino));
+export async function parentOf(kv: ShardReader, ino: InodeNumber): Promise<InodeNumber | null> {
+  const bytes = await kv.get(keys.inodeKey(ino));
   const parent = bytes === null ? 0 : decodeInode(bytes).parent;
   return parent === 0 ? null : parent;
 }

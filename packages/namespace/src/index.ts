@@ -5,8 +5,8 @@ export { accessAclName, defaultAclName } from "./acl.ts";
 export { applyCommand } from "./apply.ts";
 export { listAllDirents, parentOf } from "./all-dirents.ts";
 export type { DirentPage, PlacedDirent } from "./all-dirents.ts";
-export { checkDefaults, checkState } from "./check/check.ts";
-export type { CheckLimits, Problem, ProblemMend } from "./check/check.ts";
+export { checkDefaults, checkedShard, checkShards, checkState } from "./check/check.ts";
+export type { CheckedShard, CheckLimits, Problem, ProblemMend, ShardReader } from "./check/check.ts";
 export { isDivisible, stepsOf, truncateOnly } from "./bounded-steps.ts";
 export { decodeCommand, encodeCommand, readCommand, writeCommand } from "./command-format.ts";
 export type * from "./commands.ts";
@@ -64,3 +64,4 @@ export { isLocked, isSameTransaction, transactionText } from "./transaction/tran
 export type { Crossing, Decision, Lock, Prepared, TransactionBook, TransactionId } from "./transaction/transactions.ts";
 export { isAtimeUpdate } from "./attributes.ts";
 export { auditLinesMax } from "./trust/trust-records.ts";
+export { CopiedRecords, ScratchState } from "./transaction/scratch-state.ts";

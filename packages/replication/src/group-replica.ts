@@ -116,8 +116,8 @@ export class GroupReplica<Result> {
     const { dataBytesMax } = parts.driver.log;
     const entryBytesMax = Math.min(parts.options.raft.entryBytesMax ?? dataBytesMax, dataBytesMax);
     const { wakefulGroup, raft } = parts.options;
-    // Who leads that group takes the others over, and nobody else should be on the way to lead them.
-    const patience = wakefulGroup !== null && this.group !== wakefulGroup ? { rank: othersRank } : {};
+    // The leader of that group appoints the other leaders at any moment, so they have no leases.
+    const patience = wakefulGroup !== null && this.group !== wakefulGroup ? { rank: othersRank, readMode: "quorum" as const } : {};
     const options = { ...raft, ...patience, entryBytesMax, id: this.self, applied: machine.appliedIndex, commitGate: true };
     this.raft = parts.makeRaft({ storage: this.#storage(), random: parts.driver.random }, options);
     this.desk.advance(this.#appliedIndex);

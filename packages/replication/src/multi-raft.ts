@@ -120,9 +120,10 @@ export class MultiRaft<Result> {
 
   status(group: GroupId): GroupStatus {
     const replica = this.#group(group);
-    const entryBytes = this.#parts.log.groups.get(group)?.sizeBytes ?? 0;
+    const entries = this.#parts.log.groups.get(group);
+    const [entryBytes, lastTerm] = [entries?.sizeBytes ?? 0, entries?.term(entries.lastIndex) ?? 0];
     const { appliedIndex, desk } = replica;
-    return { ...replica.raft.status(), appliedIndex, mates: desk.mates, heldIndex: desk.heldIndex, entryBytes };
+    return { ...replica.raft.status(), appliedIndex, mates: desk.mates, heldIndex: desk.heldIndex, entryBytes, lastTerm };
   }
 
   /** A replica of a new group, with the group's first configuration; without voters where it joins a group that others began. */
@@ -447,10 +448,9 @@ export class MultiRaft<Result> {
     if (this.#parts.log.fileCount > 1) this.#startReclaim();
   }
 
-  /** A node without a vote in the wakeful group needs no timers for the other groups. */
-  #isSpare(replica: GroupReplica<Result>): boolean {
-    const wakeful = this.#groups.get(this.#options.wakefulGroup ?? replica.group) ?? replica;
-    return wakeful !== replica && !wakeful.raft.status().configuration.voters.includes(wakeful.self);
+  /** The leader of the wakeful group appoints the other leaders, so their followers need no timers. */
+  #isSpare({ group }: GroupReplica<Result>): boolean {
+    return group !== (this.#options.wakefulGroup ?? group);
   }
 
   #fail(reason: unknown): void {

@@ -50,6 +50,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   /** They need records that a transaction has locked. */
   readonly #waiting: (() => void)[] = [];
   #isClosed = false;
+  /** Numbers the transactions that this process begins in the shard, over all epochs of a term. */
+  transactionCount = 0;
 
   private constructor(parts: NamespaceMachineParts, group: GroupId, head: StateHead) {
     this.#parts = parts;

@@ -87,6 +87,8 @@ export interface GroupStatus extends RaftStatus {
   /** How far payloads are here for certain. */
   readonly heldIndex: number;
   readonly entryBytes: number;
+  /** Of the last durable entry. */
+  readonly lastTerm: number;
 }
 
 /** Facts, as they happen; every one may be left out. Listeners must not call the driver back in the same turn. */

@@ -128,8 +128,8 @@ export class Shard {
    * AGAIN when it was not taken, TIMED_OUT when leadership was lost and it may still take effect.
    */
   async propose({ payload, ...entry }: Proposal): Promise<Committed> {
-    if (this.#isClosed) throw new CfsError("IO", "the server is closing");
     this.mustLead();
+    if (this.#isClosed) throw new CfsError("IO", "the server is closing");
     this.#pending++;
     this.#scheduleCheckpoint();
     try {

@@ -74,7 +74,7 @@ export interface TransactCall {
   readonly command: Command;
 }
 
-/** One for each time that the node becomes the leader of the shard: ids are numbered from 1. */
+/** One for each time that the node begins to serve the shard. */
 export class Transactions implements ShardAccess {
   readonly #parts: TransactionsParts;
   readonly #options: TransactionsOptions;
@@ -85,7 +85,7 @@ export class Transactions implements ShardAccess {
   /** Courses that go on without anybody waiting for them. */
   readonly #background: Set<Promise<void>> = new Set();
   readonly #pauses: Set<() => void> = new Set();
-  #lastNumber = 0;
+
   #cancelSettle: (() => void) | null = null;
   #isClosed = false;
 
@@ -152,13 +152,13 @@ export class Transactions implements ShardAccess {
    * records that it changed. The shard must be the one that `homeShardOf` says.
    *
    * The caller sees to it that all earlier commands of the client are applied, in every shard that
-   * this one may need, and that the client has a session there.
+   * this one may need.
    */
   async transact({ clientId, seq, seqCount, command }: TransactCall): Promise<Transacted> {
     const { shard, shardCount } = this.#place;
     const own: TransactionId[] = [];
     const nextId = (): TransactionId => {
-      const id = { shard, term: this.#shard.term, number: ++this.#lastNumber };
+      const id = { shard, term: this.#shard.term, number: ++this.#shard.machine.transactionCount };
       this.#inWork.add(transactionText(id));
       own.push(id);
       return id;
@@ -203,7 +203,12 @@ export class Transactions implements ShardAccess {
 
   async run(command: Command): Promise<Outcome> {
     this.#settleLater();
-    const { outcome } = await this.#shard.propose({ clientId: null, seq: 0, seqCount: 0, command, payload: null });
+    const propose = (own: Command): Promise<Committed> =>
+      this.#shard.propose({ clientId: null, seq: 0, seqCount: 0, command: own, payload: null });
+    // Without a session here, a file that loses its last name would go although it is open.
+    const clientId = command.type === "prepare" ? command.crossing.clientId : null;
+    if (clientId !== null && this.#shard.state.session(clientId) === null) await propose({ type: "openSession", clientId });
+    const { outcome } = await propose(command);
     return outcome;
   }
 
@@ -213,6 +218,7 @@ export class Transactions implements ShardAccess {
    */
   async fateOf(id: TransactionId): Promise<Fate> {
     await this.#shard.confirm();
+    this.#shard.mustLead();
     const isDecided = this.#shard.state.transactions().decisions.some((decision) => isSameTransaction(decision.id, id));
     if (isDecided) return "committed";
     return this.#shard.term === id.term && this.#inWork.has(transactionText(id)) ? "open" : "aborted";
@@ -312,8 +318,8 @@ export class Transactions implements ShardAccess {
   }
 
   #mustBeOpen(): void {
-    if (this.#isClosed) throw new CfsError("IO", "the server is closing");
     this.#shard.mustLead();
+    if (this.#isClosed) throw new CfsError("IO", "the server is closing");
   }
 
   /** Before the shards: what is under way ends, and is settled after the next start. */

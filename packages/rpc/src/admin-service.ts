@@ -160,7 +160,7 @@ export type NodeState = "NODE_UNKNOWN" | "NODE_UP" | "NODE_DOWN";
  * serves: mounts use it. votes: it can take over. learns: it has a copy of everything, and can be
  * asked to vote.
  */
-export type NodeRole = "ROLE_UNKNOWN" | "ROLE_SERVES" | "ROLE_VOTES" | "ROLE_LEARNS";
+export type NodeRole = "ROLE_UNKNOWN" | "ROLE_COORDINATES" | "ROLE_VOTES" | "ROLE_LEARNS";
 
 /** A server of the cluster. */
 export interface Node {
@@ -174,6 +174,7 @@ export interface Node {
   readonly role: NodeRole;
   /** Shards of which it has a replica, and how many there are. */
   readonly replicas: number;
+  readonly leads: number;
   readonly shards: number;
   readonly drives: number;
   /** It takes no data, and gives away what it has. */

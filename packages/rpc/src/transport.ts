@@ -114,7 +114,7 @@ export interface Address {
  * another node, or the direct reads of a mount.
  * On the wire it is the gRPC method /cfs.v1.<Service>/Stream.
  */
-export const streamServices = ["Session", "Raft", "Drives", "Blocks"] as const;
+export const streamServices = ["Session", "Raft", "Drives", "Blocks", "Shards"] as const;
 export type StreamService = (typeof streamServices)[number];
 
 /** Must set `onFrames` and `onClosed` before it returns, or close the connection. */

@@ -1,6 +1,6 @@
 /**
  * The composition root of a node: everything real is made here, top to bottom in start order; stop
- * is the reverse. What runs on it is in node.ts, and what only the node that serves has in
+ * is the reverse. What runs on it is in node.ts, and what it runs in one epoch is in
  * service.ts.
  */
 import { CfsError, jsonLogger, SteadyClock, systemClock, systemRandom } from "@cfs/core";

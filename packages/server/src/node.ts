@@ -3,7 +3,7 @@
  * other nodes, and the service that comes and goes with the leadership.
  */
 import { CfsError } from "@cfs/core";
-import type { Clock, Logger, Random, SteadyClock } from "@cfs/core";
+import type { ClientId, Clock, Logger, Random, SteadyClock } from "@cfs/core";
 import { addressOf, adminService, maintenanceService, NetworkTransport, serveUnary } from "@cfs/rpc";
 import type { Address, AdminService, Client, Connection, Handlers, Route, StreamService, Transport } from "@cfs/rpc";
 import { encodeCommand, rulesVersionMax } from "@cfs/namespace";
@@ -16,6 +16,7 @@ import type { MembersParts } from "./cluster/members.ts";
 import { Neighbours } from "./cluster/neighbours.ts";
 import type { NodeCard } from "./cluster/node-book.ts";
 import { PeerLinks } from "./cluster/peer-links.ts";
+import type { ReplicaOverview } from "./cluster/replica-overview.ts";
 import { Serving } from "./cluster/serving.ts";
 import { callsOfNode, enterBy } from "./cluster/serving-calls.ts";
 import type { ServingCallsParts } from "./cluster/serving-calls.ts";
@@ -26,6 +27,7 @@ import type { NodeLog } from "./engine/node-log.ts";
 import { payloadPool } from "./engine/payload-pool.ts";
 import { firstGroup } from "./engine/replicas.ts";
 import type { Replicas } from "./engine/replicas.ts";
+import type { Shards } from "./engine/shards.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
 import type { DrivePresence } from "./maintenance/drive-set.ts";
 import { openUpkeep } from "./maintenance/upkeep.ts";
@@ -35,7 +37,7 @@ import { BlockService } from "./nodes/block-service.ts";
 import { Tickets } from "./nodes/tickets.ts";
 import { OwnDrives } from "./nodes/own-drives.ts";
 import { openService } from "./service.ts";
-import type { Service, ServiceOptions } from "./service.ts";
+import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
 import { auditedCalls } from "./trust/audited-calls.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
@@ -95,6 +97,8 @@ export class Node {
   readonly metrics: NodeMetrics;
   /** HOST:PORT, where others reach this node; empty before it listens. */
   #address = "";
+  /** Admin calls that this node works on. */
+  #callCount = 0;
   #listen: Address = { host: "", port: 0 };
   /** Why the node cannot go on; null while it can. */
   fatal: string | null = null;
@@ -122,8 +126,19 @@ export class Node {
     this.#transport = transport;
     this.#links = links;
     this.#replicas = replicas;
-    const find = (node: number): string | null => this.#addressOf(node);
-    this.#serving = new Serving({ replicas, logger, open: () => this.#openService(), addressOf: find, onFailed });
+    this.#serving = new Serving({
+      ...this.#view,
+      replicas,
+      clock,
+      logger,
+      onFailed,
+      random: parts.random,
+      clusterId: parts.drives.clusterId,
+      isScattered: options.isScattered ?? false,
+      connect: (node, signal) => this.#connect(node, signal, "Shards"),
+      rulesVersionOf: (node) => links.rulesVersionOf(node),
+      open: (shards, clientIds, overview) => this.#openService(shards, clientIds, overview),
+    });
     this.#neighbours = new Neighbours({
       replicas,
       links,
@@ -132,6 +147,7 @@ export class Node {
       card: () => this.#card,
       enter: (card) => enterBy(this.#callsParts, card, links),
       openMembers: (seeds, onMember) => this.#openMembers(seeds, onMember),
+      onDown: (node) => this.#serving.nodeDown(node),
       onAddresses: (addresses) => this.#serving.setServers(addresses),
     });
   }
@@ -182,7 +198,12 @@ export class Node {
       onFailed,
     );
     stack.defer(() => replicas.close());
-    const upkeep = await openUpkeep({ ...parts, log: log.log, own, connectDrives: (other, signal) => node.#connectDrives(other, signal) });
+    const upkeep = await openUpkeep({
+      ...parts,
+      log: log.log,
+      own,
+      connectDrives: (other, signal) => node.#connect(other, signal, "Drives"),
+    });
     stack.defer(() => upkeep.close());
     const node: Node = new Node(parts, options, { log, own, upkeep, transport, links, replicas }, onFailed);
     onDriveFailed = (driveId, reason) => upkeep.driveSet.writeFailed(driveId, reason);
@@ -194,28 +215,39 @@ export class Node {
     return node;
   }
 
-  #openService(): Promise<Service> {
-    const connectDrives = (node: number, signal: AbortSignal): Promise<Connection> => this.#connectDrives(node, signal);
+  /** The other nodes as this one sees them. */
+  get #view(): Pick<ServiceParts, "addressOf" | "isUp" | "downMs" | "shares"> {
+    return {
+      addressOf: (node) => this.#addressOf(node),
+      isUp: (node) => this.#neighbours.isUp(node),
+      downMs: (node) => this.#neighbours.downMs(node),
+      shares: () => this.#serving.shares,
+    };
+  }
+
+  #openService(shards: Shards, clientIds: readonly ClientId[], keeper: ReplicaOverview | null): Promise<Service> {
+    const connectDrives = (node: number, signal: AbortSignal): Promise<Connection> => this.#connect(node, signal, "Drives");
     const parts = {
       ...this.#parts,
       log: this.#log,
       own: this.#own,
       upkeep: this.#upkeep,
-      addressOf: (node: number) => this.#addressOf(node),
+      ...this.#view,
+      shards,
+      keeper,
       directReads: { tickets: this.#tickets, addressOf: (node: number) => this.#addressOf(node) },
       replicas: this.#replicas,
       connectDrives,
-      isUp: (node: number) => this.#neighbours.isUp(node),
-      rulesVersionOf: (node: number) => this.#links.rulesVersionOf(node),
+      hasCalls: () => this.#callCount > 0,
       fatal: () => this.fatal,
     };
-    return openService(parts, this.#options);
+    return openService(parts, { ...this.#options, clientIds });
   }
 
-  #connectDrives(node: number, signal: AbortSignal): Promise<Connection> {
+  #connect(node: number, signal: AbortSignal, service: StreamService): Promise<Connection> {
     const address = this.#addressOf(node);
     if (address === null) return Promise.reject(new CfsError("UNREACHABLE", `the address of node ${node} is not known`));
-    return this.#transport.connect(addressOf(address), { timeoutMs: connectTimeoutMs, signal, service: "Drives" });
+    return this.#transport.connect(addressOf(address), { timeoutMs: connectTimeoutMs, signal, service });
   }
 
   /** A copy of the state could not go on. */
@@ -239,14 +271,16 @@ export class Node {
       security: () => this.#parts.trust()?.security ?? null,
       addressOf: (node) => this.#addressOf(node),
       isUp: (node) => this.#neighbours.isUp(node),
-      serving: () => this.#serving.current?.calls ?? null,
+      problem: () => this.#serving.coordinator.problem,
+      onBusy: (change) => void (this.#callCount += change),
+      serving: () => this.#serving.current?.admin?.calls ?? null,
     };
   }
 
   #calls(onShutdown: () => void): Handlers<AdminService> {
     const { clock, logger } = this.#parts;
-    const isUp = (node: number): boolean => this.#neighbours.isUp(node);
-    return callsOfNode(this.#callsParts, ownCalls({ replicas: this.#replicas, isUp, clock, logger, onShutdown }));
+
+    return callsOfNode(this.#callsParts, ownCalls({ ...this.#view, replicas: this.#replicas, clock, logger, onShutdown }));
   }
 
   /** The services Admin and Maintenance. `onShutdown`: somebody asks the node to stop. */
@@ -258,7 +292,7 @@ export class Node {
     ];
   }
 
-  /** Who belongs to the cluster, as this node knows it; changes go to the node that serves. */
+  /** Who belongs to the cluster, as this node knows it; changes go to the coordinator. */
   get trustLog(): TrustLog {
     const replicas = this.#replicas;
     const calls = this.#calls(() => undefined);
@@ -281,7 +315,7 @@ export class Node {
 
   /** The mounts that have a session with this node. */
   get clients(): readonly Client[] {
-    return this.#serving.current?.status.clients ?? [];
+    return this.#serving.current?.admin?.status.clients ?? [];
   }
 
   /** A connection was opened to this node. */
@@ -290,6 +324,7 @@ export class Node {
     if (service === "Blocks") return this.#blocks.accept(connection);
     // A node that is alone has nobody who could come.
     const hasOthers = this.#replicas.self !== 1 || (this.#replicas.map?.nodes.length ?? 0) > 1;
+    if (hasOthers && service === "Shards") return this.#serving.streams.accept(connection);
     if (hasOthers) return service === "Raft" ? this.#links.accept(connection) : this.#own.accept(connection);
     connection.close().catch((reason: unknown) => {
       this.#parts.logger.warn("closing a connection failed", { peer: connection.peer, reason: CfsError.from(reason).message });
@@ -314,8 +349,8 @@ export class Node {
 
   get health(): Health & { readonly fatal: string | null } {
     const { fatal } = this;
-    const { current } = this.#serving;
-    if (current !== null) return { ...current.status.health(), fatal };
+    const admin = this.#serving.current?.admin ?? null;
+    if (admin !== null) return { ...admin.status.health(), fatal };
     const warnings = driveWarnings(this.#upkeep.driveSet.list());
     if (this.#replicas.leader === 0) warnings.unshift("this server knows of no server that serves; see: cfs admin node list");
     return { level: fatal === null ? (warnings.length === 0 ? "ok" : "warning") : "critical", warnings, notes: [], fatal };

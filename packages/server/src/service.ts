@@ -1,25 +1,25 @@
 /**
- * What only the node that serves runs: the engine, the work on drives, the tables of the cluster,
- * and what tells about them. Reads like a parts list, in start order; stop is the reverse.
+ * What a node runs in one epoch: the engine. The coordinator adds the tables of the cluster, the
+ * work on drives, and the status. Reads like a parts list, in start order; stop is the reverse.
  */
-import { Serial } from "@cfs/core";
+import { CfsError, Serial } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { maintenanceService } from "@cfs/rpc";
 import type { AbandonableIo } from "@cfs/storage";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { NodeStatus } from "./admin/node-status.ts";
 import { ownVersion } from "./admin/version.ts";
+import type { Served } from "./cluster/duty.ts";
+import type { Beat } from "./cluster/epoch-calls.ts";
 import { NodeBook } from "./cluster/node-book.ts";
-import { ReplicaKeeper } from "./cluster/replica-keeper.ts";
-import { keepRules } from "./cluster/rules-keeper.ts";
-import type { RulesKeeperParts } from "./cluster/rules-keeper.ts";
-import { SlowLeaderWatch } from "./cluster/slow-leader.ts";
+import type { ReplicaOverview } from "./cluster/replica-overview.ts";
 import type { ServingCalls } from "./cluster/serving-calls.ts";
 import type { OpenDrives } from "./drives.ts";
 import { Engine } from "./engine/engine.ts";
 import type { EngineOptions, EngineParts } from "./engine/engine.ts";
 import type { NodeLog } from "./engine/node-log.ts";
 import type { Replicas } from "./engine/replicas.ts";
+import type { Shards, ShardsOptions } from "./engine/shards.ts";
 import { Metrics } from "./http/metrics.ts";
 import { ClusterDrives } from "./maintenance/cluster-drives.ts";
 import { ClusterNodes } from "./maintenance/cluster-nodes.ts";
@@ -46,32 +46,39 @@ export interface ServiceParts {
   readonly logger: Logger;
   /** Whether another node answers. */
   readonly isUp: (node: number) => boolean;
-  readonly rulesVersionOf: RulesKeeperParts["rulesVersionOf"];
+  readonly downMs: EngineParts["downMs"];
+  readonly shards: Shards;
+  /** Null unless this node coordinates. */
+  readonly keeper: ReplicaOverview | null;
+  readonly shares: () => Beat["shares"];
+  /** An admin call is under way. */
+  readonly hasCalls: () => boolean;
   /** Null without certificates. */
   readonly trust: () => NodeTrust | null;
   /** Why the node cannot go on; null while it can. */
   readonly fatal: () => string | null;
 }
 
-export interface ServiceOptions extends Pick<EngineOptions, "isScattered" | "nodeGraceMs" | "rebuildBytesPerSecond"> {
+export interface ServiceOptions extends Pick<EngineOptions, "nodeGraceMs" | "rebuildBytesPerSecond">, ShardsOptions {
   /** When the process began, on `clock`. */
   readonly startedMs: number;
 }
 
-export interface Service {
+export interface Service extends Served {
   readonly engine: Engine;
-  readonly status: NodeStatus;
   readonly metrics: Metrics;
-  readonly book: NodeBook;
-  readonly calls: ServingCalls;
-  close(): Promise<void>;
+  /** Null unless this node coordinates. */
+  readonly admin: { readonly status: NodeStatus; readonly calls: ServingCalls } | null;
 }
 
 const rebuildTimeoutMs = 30_000;
 
-/** AGAIN when another node leads. */
-export async function openService(parts: ServiceParts, { startedMs, ...options }: ServiceOptions): Promise<Service> {
-  const { upkeep, replicas, clock, logger } = parts;
+/** AGAIN when the epoch is over. */
+export async function openService(
+  parts: ServiceParts,
+  { startedMs, ...options }: ServiceOptions & Pick<EngineOptions, "clientIds">,
+): Promise<Service> {
+  const { upkeep, keeper, replicas, clock, logger } = parts;
   const { self } = replicas;
   const { clusterId, nodeId, list: open } = parts.drives;
   await using stack = new AsyncDisposableStack();
@@ -84,23 +91,30 @@ export async function openService(parts: ServiceParts, { startedMs, ...options }
     { ...options, clusterId, rootUid: process.getuid?.() ?? 0, rootGid: process.getgid?.() ?? 0 },
   );
   atStop("the engine", () => engine.close());
+  stack.defer(followOwnDrives(engine, parts));
+  const built = (admin: Service["admin"], metrics: Metrics): Service => {
+    // They end first, because the other parts wait for them.
+    atStop("calls to other nodes", () => nodeCalls.close());
+    const rest = stack.move();
+    return {
+      engine,
+      admin,
+      metrics,
+      get isBusy() {
+        return parts.hasCalls() || engine.overview.summaries.some(({ isBalancing }) => isBalancing);
+      },
+      close: () => rest.disposeAsync(),
+    };
+  };
+  if (keeper === null) return built(null, new Metrics(engine, null));
+
   const book = new NodeBook(engine.shards.first);
-  const isLost = (number: number): boolean => engine.others.list.some(({ node, isGivenUp }) => node === number && isGivenUp);
-  const keeper = new ReplicaKeeper({ ...parts, isLost, packNow: () => engine.packer.hurry() });
-  keeper.start();
-  atStop("changes of replicas", () => keeper.close());
-  const rules = keepRules({ ...parts, shards: engine.shards });
-  atStop("the change of the rules", () => rules.close());
-  const pace = new SlowLeaderWatch(parts);
-  pace.start();
-  atStop("the watch over the log", () => pace.close());
   const reports = new NodeReports({ table: engine.table, self, ownReport: upkeep.ownReport, calls: nodeCalls, clock, logger });
   atStop("reports of nodes", () => reports.close());
   const turns = new Serial();
   const drives = new ClusterDrives({ engine, self, driveSet: upkeep.driveSet, reports, calls: nodeCalls, book, turns, clock, logger });
   atStop("work on drives", () => drives.close());
-  // They end first, because the other parts wait for them.
-  atStop("calls to other nodes", () => nodeCalls.close());
+
   const nodes = new ClusterNodes({ ...parts, engine, keeper, reports, book, turns, revoke: (id) => revoke(parts.trust(), id) });
   atStop("work on nodes", () => nodes.close());
   const status = new NodeStatus(
@@ -108,9 +122,22 @@ export async function openService(parts: ServiceParts, { startedMs, ...options }
     { clusterId, nodeId, version: ownVersion(), startedMs },
   );
   const calls = adminHandlers({ engine, drives, nodes, status, book, clock, logger });
-  const metrics = new Metrics({ engine, drives, status });
-  const rest = stack.move();
-  return { engine, status, metrics, book, calls, close: () => rest.disposeAsync() };
+  return built({ status, calls }, new Metrics(engine, { drives, status }));
+}
+
+/** Joins the engine with the watch over the drives of this node. The result ends that. */
+function followOwnDrives({ segments, table, shards }: Engine, { upkeep: { driveSet }, logger }: ServiceParts): () => void {
+  // Other nodes see for themselves that a write fails.
+  segments.onDriveFailed = (index, reason) => {
+    if (reason.code !== "QUOTA") driveSet.writeFailed(table.records[index]?.id ?? "", reason);
+  };
+  const follow = (): void => {
+    table.follow().catch((reason: unknown) => logger.warn("following the drives failed", { reason: CfsError.from(reason).message }));
+  };
+  if (!shards.team.isOver) driveSet.onChange = follow;
+  return () => {
+    if (driveSet.onChange === follow) driveSet.onChange = null;
+  };
 }
 
 /** A node that has joined without certificates has none to lose. */

@@ -17,3 +17,4 @@ export {
 } from "./format/blocks-format.ts";
 export type { BlocksRequest } from "./format/blocks-format.ts";
 export type { PackedPiece, PlannedPlace, PlannedSegment, PlanPiece, StoredPiece } from "./format/plan-format.ts";
+export type { ShardMap } from "./format/map-format.ts";

@@ -13,6 +13,7 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Blocks/Stream": "client",
   "/cfs.v1.Raft/Stream": "node",
   "/cfs.v1.Drives/Stream": "node",
+  "/cfs.v1.Shards/Stream": "node",
   "/cfs.v1.Trust/Enrol": "anyone",
   "/cfs.v1.Trust/Renew": "renewal",
   "/cfs.v1.Trust/Keyring": "renewal",

@@ -5,7 +5,7 @@
  * submission is the order of application. The one exception is a reap of an inode that is no longer cached.
  */
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
-import { applyCommand, isAtimeUpdate, NotCached } from "@cfs/namespace";
+import { applyCommand, homeShardOf, isAtimeUpdate, NotCached, shardOf } from "@cfs/namespace";
 import type { ApplyContext, ClientCommand, Moment } from "@cfs/namespace";
 import { NotLeased } from "./leases.ts";
 import type { Attempts } from "./attempts.ts";
@@ -40,6 +40,9 @@ export class CommandRunner {
   readonly #attempts: Attempts;
   readonly #isReadOnly: boolean;
   readonly #withdrawals: WeakMap<Promise<unknown>, () => void> = new WeakMap();
+  /** The home shard of the command that runs, and whether the command has used another one. */
+  #home = 0;
+  #isCrossing = false;
   /** Called after every change with the inodes that lost their last name. */
   onOrphans: (orphans: readonly InodeNumber[]) => void = () => {};
 
@@ -51,6 +54,11 @@ export class CommandRunner {
     this.#numbers = parts.numbers;
     this.#attempts = parts.attempts;
     this.#isReadOnly = options.isReadOnly;
+    parts.state.onUse = (ino) => this.#use(ino);
+  }
+
+  #use(ino: InodeNumber): void {
+    this.#isCrossing ||= shardOf(ino, this.#remote.placement.shardCount) !== this.#home;
   }
 
   get isReadOnly(): boolean {
@@ -101,6 +109,9 @@ export class CommandRunner {
 
   /** Applies and submits, inside a step. Throws NotCached before any change, or a CfsError that names the command. */
   apply(command: ClientCommand, payload: PooledPayload | null = null, spaceBytes = 0): void {
+    this.#home = homeShardOf(command, this.#remote.placement.shardCount);
+    this.#isCrossing = false;
+    if (command.type === "makeNode") this.#use(command.ino);
     this.#state.stampSeq = this.#durability.lastSeq + 1;
     this.#state.isChanging = true;
     let errno: number;
@@ -148,7 +159,7 @@ export class CommandRunner {
 
   #submit(command: ClientCommand, payload: PooledPayload | null, spaceBytes: number): void {
     const seq = this.#durability.submit(payload?.memoryBytes ?? ownBytesOf(command), spaceBytes, isAtimeUpdate(command));
-    this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null);
+    this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, this.#isCrossing);
   }
 
   #finish<T>(result: T): T {

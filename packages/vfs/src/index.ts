@@ -23,3 +23,4 @@ export type {
   WriteOptions,
 } from "./vfs.ts";
 export type { DataReader, FileVersion } from "./remote.ts";
+export type { Claim } from "./remote.ts";

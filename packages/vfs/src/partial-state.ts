@@ -53,6 +53,8 @@ export class PartialState implements State {
   readonly orphans: Set<InodeNumber> = new Set();
   /** A command runs: what it reads it may change. */
   isChanging = false;
+  /** Is notified of each inode that a command reads. */
+  onUse: (ino: InodeNumber) => void = () => undefined;
   readonly #leases: Pick<Leases, "allows">;
   readonly #durableSeq: () => number;
   readonly #inodes: InodeCache;
@@ -77,6 +79,7 @@ export class PartialState implements State {
 
   inode(ino: InodeNumber): Inode | null {
     if (!this.#leases.allows(ino % shardKeyCount, this.isChanging)) this.#refuse(ino, { kind: "inode", ino, withInline: false });
+    if (this.isChanging) this.onUse(ino);
     return this.#inodes.get(ino);
   }
 

@@ -56,8 +56,8 @@ export interface Remote {
   listener: RemoteListener | null;
   /** How the file system is divided; fixed when it was made. */
   readonly placement: Placement;
-  /** Takes a command with the next sequence number (1, 2, 3 …) and, for a write, its bytes: the views are given, `release` hands them back when no longer needed. */
-  submit(seq: number, command: ClientCommand, payload: readonly Uint8Array[], release: (() => void) | null): void;
+  /** Takes a command with the next sequence number (1, 2, 3 …) and, for a write, its bytes: the views are given, `release` hands them back when no longer needed. `isCrossing` false: it needs only one shard. */
+  submit(seq: number, command: ClientCommand, payload: readonly Uint8Array[], release: (() => void) | null, isCrossing?: boolean): void;
   /** Somebody waits for durability: what was submitted goes out now. Without it a small command may wait a few milliseconds for company. */
   hurry(): void;
   /** In ascending order of the slots. Resolves when this mount has all of them, which the listener hears before. */

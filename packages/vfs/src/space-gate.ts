@@ -3,7 +3,7 @@
  * when nobody is left to be told.
  *
  * When room seems short, the caller waits until everything sent is durable (then the server's number is fresh, and nothing is
- * counted twice); with nothing on its way the server is asked. Only then the write fails, unless fallocate has set space aside for its range.
+ * counted twice); if that is not enough, the server is asked. Only then the write fails, unless fallocate has set space aside for its range.
  */
 import type { InodeNumber } from "@cfs/core";
 import { MustWait } from "./must-wait.ts";
@@ -48,16 +48,14 @@ export class SpaceGate {
       });
     }
     throw new MustWait(async () => {
-      await this.#refresh();
+      await this.#refresh(needBytes);
       question.isFresh = true;
     });
   }
 
-  async #refresh(): Promise<void> {
-    if (!this.#durability.isAllDurable) {
-      await this.#durability.whenDurable();
-      return;
-    }
+  async #refresh(needBytes: number): Promise<void> {
+    if (!this.#durability.isAllDurable) await this.#durability.whenDurable();
+    if (needBytes <= this.#durability.spaceLeftBytes) return;
     const statistics = await this.#remote.statistics();
     if (this.#durability.isAllDurable) this.#durability.setAvailable(statistics.blocksAvailable * statistics.blockSizeBytes);
   }

@@ -79,7 +79,7 @@ export function adminNodeCommand(ui: Ui, ended: Ended): Command {
     description: "list the servers of a cluster, with their state and role",
     examples: [
       ["cfs admin node list", "as the server of this machine knows them"],
-      ["cfs admin node list --json | jq '.nodes[] | select(.role == \"ROLE_SERVES\").address'", "the one that serves"],
+      ["cfs admin node list --json | jq '.nodes[] | select(.role == \"ROLE_COORDINATES\").address'", "the coordinator"],
     ],
   })
     .addOption(serverOption())

@@ -1,12 +1,12 @@
 /** Every name leads to an inode of its kind, every inode has as many names as it says, and every directory hangs on the root. */
 import { rootInode, shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import type { KvEntry, KvReader } from "../kv/ordered-kv.ts";
+import type { KvEntry } from "../kv/ordered-kv.ts";
 import { inodeKey, parseDirentKey, parseNumberKey } from "../keys.ts";
 import { shardOf } from "../placement.ts";
 import { decodeDirent, decodeInode } from "../record-format.ts";
 import type { FileKind, Inode } from "../records.ts";
-import type { CheckRun, ProblemMend } from "./check.ts";
+import type { LinkRun, ProblemMend, ShardReader } from "./check.ts";
 import { inodeMend } from "./check-tree.ts";
 import { decodeOr, pagesOf } from "./stream.ts";
 
@@ -17,7 +17,7 @@ interface Names {
   parent: InodeNumber;
 }
 
-function addName(run: CheckRun, names: Map<number, Names>, entry: KvEntry, isMine: (ino: number) => boolean): void {
+function addName(run: LinkRun, names: Map<number, Names>, entry: KvEntry, isMine: (ino: number) => boolean): void {
   const dirent = decodeOr(run, entry, decodeDirent);
   if (dirent === null || !isMine(dirent.ino)) return;
   const { parent } = parseDirentKey(entry.key);
@@ -32,7 +32,7 @@ function addName(run: CheckRun, names: Map<number, Names>, entry: KvEntry, isMin
     run.report("directory", parent, `two names of inode ${dirent.ino} have different kinds: ${dirent.kind} and ${known.kind}`);
 }
 
-function compare(run: CheckRun, inode: Inode, names: Names | undefined): void {
+function compare(run: LinkRun, inode: Inode, names: Names | undefined): void {
   const count = names?.count ?? 0;
   if (names !== undefined && names.kind !== inode.kind)
     run.report("inode", inode.ino, `is a ${inode.kind}, but its name says ${names.kind}`);
@@ -65,8 +65,7 @@ function linkMends(inode: Inode, count: number): ProblemMend[] {
 }
 
 /** A name and its inode may be in different shards, so this looks at all of them together. */
-export async function checkLinks(runs: readonly CheckRun[]): Promise<void> {
-  const inodes = runs.reduce((sum, { usage }) => sum + usage.inodes, 0);
+export async function checkLinks(runs: readonly LinkRun[], inodes: number): Promise<void> {
   const passes = Math.max(1, Math.ceil(inodes / (runs[0]?.limits.inodesPerPass ?? 1)));
   for (let pass = 0; pass < passes; pass++) {
     const isMine = (ino: number): boolean => Math.floor(ino / shardKeyCount) % passes === pass;
@@ -78,7 +77,7 @@ export async function checkLinks(runs: readonly CheckRun[]): Promise<void> {
 }
 
 /** What is left of `names` has no inode. */
-async function compareInodes(run: CheckRun, names: Map<number, Names>, isMine: (ino: number) => boolean): Promise<void> {
+async function compareInodes(run: LinkRun, names: Map<number, Names>, isMine: (ino: number) => boolean): Promise<void> {
   for await (const page of pagesOf(run.kv, "I")) {
     for (const entry of page) {
       const ino = parseNumberKey(entry.key);
@@ -91,7 +90,7 @@ async function compareInodes(run: CheckRun, names: Map<number, Names>, isMine: (
 }
 
 /** Once more through all entries, because only few of them are wanted by name. */
-async function reportDangling(run: CheckRun, missing: ReadonlyMap<number, Names>): Promise<void> {
+async function reportDangling(run: LinkRun, missing: ReadonlyMap<number, Names>): Promise<void> {
   for await (const page of pagesOf(run.kv, "D")) {
     for (const entry of page) {
       const dirent = decodeOr(run, entry, decodeDirent);
@@ -108,20 +107,20 @@ async function reportDangling(run: CheckRun, missing: ReadonlyMap<number, Names>
 }
 
 /** The records of the inode's shard. */
-function readerOf({ shards }: CheckRun, ino: InodeNumber): KvReader {
-  return shards[shardOf(ino, shards.length)] as KvReader;
+function readerOf({ shards }: LinkRun, ino: InodeNumber): ShardReader {
+  return shards[shardOf(ino, shards.length)] as ShardReader;
 }
 
 const rootedMax = 100_000;
 
 /** Walks up from every directory; directories seen to hang on the root are remembered, some of them. */
-export async function checkRooted(run: CheckRun): Promise<void> {
+export async function checkRooted(run: LinkRun): Promise<void> {
   let rooted = new Set<number>([rootInode]);
   for await (const page of pagesOf(run.kv, "I")) {
     for (const entry of page) {
       const inode = decodeOr(run, entry, decodeInode);
       if (inode?.kind !== "directory" || inode.nlink === 0) continue;
-      const path = pathToRoot(run, inode, rooted);
+      const path = await pathToRoot(run, inode, rooted);
       if (path === null) run.report("inode", inode.ino, "a directory cannot be reached from the root");
       else for (const ino of path) rooted.add(ino);
       if (rooted.size > rootedMax) rooted = new Set([rootInode]);
@@ -130,13 +129,13 @@ export async function checkRooted(run: CheckRun): Promise<void> {
 }
 
 /** The directories from here to one that is known to be rooted; null when the way up ends or goes in a circle. */
-function pathToRoot(run: CheckRun, directory: Inode, rooted: ReadonlySet<number>): Set<number> | null {
+async function pathToRoot(run: LinkRun, directory: Inode, rooted: ReadonlySet<number>): Promise<Set<number> | null> {
   const path = new Set<number>();
   let at = directory;
   while (!rooted.has(at.ino)) {
     if (path.has(at.ino) || at.parent === 0) return null;
     path.add(at.ino);
-    const bytes = readerOf(run, at.parent).get(inodeKey(at.parent));
+    const bytes = await readerOf(run, at.parent).get(inodeKey(at.parent));
     const up = bytes === null ? null : decodeOr(run, { key: inodeKey(at.parent), value: bytes }, decodeInode);
     if (up === null) return null;
     at = up;

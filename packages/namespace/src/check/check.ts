@@ -6,8 +6,9 @@
  * Memory is flat: records are streamed in key order, and what needs random access (links, references) is counted in as many passes
  * as keep the tables within their limits. Time grows with records × passes.
  */
+import { assert } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import type { KvReader } from "../kv/ordered-kv.ts";
+import type { KvKey, KvReader } from "../kv/ordered-kv.ts";
 import { superblockKey, usageKey } from "../keys.ts";
 import type { MendItem } from "../mend.ts";
 import type { Superblock, Usage } from "../records.ts";
@@ -49,8 +50,7 @@ export const checkDefaults: CheckLimits = { inodesPerPass: 250_000, chunksPerPas
 /** What the passes of one shard share. */
 export interface CheckRun {
   readonly kv: KvReader;
-  /** All shards of the file system, this one too, by number. */
-  readonly shards: readonly KvReader[];
+
   readonly limits: CheckLimits;
   readonly superblock: Superblock;
   /** Sums as recounted. */
@@ -65,34 +65,102 @@ export interface CheckRun {
   report(what: string, id: string | number, message: string, ...mends: readonly ProblemMend[]): void;
 }
 
+/** The records of a shard, which may be on another node. */
+export interface ShardReader extends Pick<KvReader, "scan"> {
+  get(key: KvKey): Uint8Array | null | Promise<Uint8Array | null>;
+}
+
+/** What the passes over all shards know of one. */
+export interface LinkRun extends Pick<CheckRun, "limits" | "missing" | "report"> {
+  readonly kv: ShardReader;
+  /** All shards of the file system, this one too, by number. */
+  readonly shards: readonly ShardReader[];
+}
+
+export interface Findings {
+  readonly problems: Problem[];
+  unlistedCount: number;
+}
+
+/** The passes that need only one shard run where that shard is. */
+export interface CheckedShard extends ShardReader {
+  /** `inodeCount` is null when the superblock is wrong. */
+  checkTree(): Promise<Findings & { readonly inodeCount: number | null }>;
+  checkRest(missing: readonly number[]): Promise<Findings>;
+}
+
+function note(findings: Findings, problem: Problem, { problemsMax }: CheckLimits): void {
+  if (findings.problems.length < problemsMax) findings.problems.push(problem);
+  else findings.unlistedCount++;
+}
+
+function reporter(findings: Findings, shard: number, limits: CheckLimits): CheckRun["report"] {
+  return (what, id, message, ...mends) => note(findings, { shard, what, id: String(id), message, mends }, limits);
+}
+
+export function checkedShard(kv: KvReader, shard: number, shardCount: number, limits: CheckLimits = checkDefaults): CheckedShard {
+  let begun: CheckRun | null = null;
+  return {
+    get: (key) => kv.get(key),
+    scan: (range) => kv.scan(range),
+    async checkTree() {
+      const findings: Findings = { problems: [], unlistedCount: 0 };
+      const report = reporter(findings, shard, limits);
+      const superblock = readSuperblock(kv, shard, shardCount, report);
+      if (superblock === null) return { ...findings, inodeCount: null };
+      begun = { kv, limits, superblock, usage: emptyUsage(), noted: { segmentLiveBytes: 0 }, missing: new Set(), report };
+      await checkTree(begun);
+      return { ...findings, inodeCount: begun.usage.inodes };
+    },
+    async checkRest(missing) {
+      assert(begun !== null, "the tree is checked first");
+      const findings: Findings = { problems: [], unlistedCount: 0 };
+      const run = { ...begun, missing: new Set(missing), report: reporter(findings, shard, limits) };
+      await checkContent(run);
+      await checkSegments(run);
+      await checkSessions(run);
+      checkTransactions(run);
+      checkUsage(run);
+      return findings;
+    },
+  };
+}
+
 /** `shards`: all of the file system, by number. */
-export async function checkState(shards: readonly KvReader[], limits: Partial<CheckLimits> = {}): Promise<Problem[]> {
+export function checkState(shards: readonly KvReader[], limits: Partial<CheckLimits> = {}): Promise<Problem[]> {
   const all = { ...checkDefaults, ...limits };
-  const problems: Problem[] = [];
-  let unlisted = 0;
+  return checkShards(
+    shards.map((kv, shard) => checkedShard(kv, shard, shards.length, all)),
+    all,
+  );
+}
+
+/** As `checkState`, for shards on several nodes. */
+export async function checkShards(shards: readonly CheckedShard[], limits: CheckLimits = checkDefaults): Promise<Problem[]> {
+  const all: Findings = { problems: [], unlistedCount: 0 };
+  const add = ({ problems, unlistedCount }: Findings): void => {
+    for (const problem of problems) note(all, problem, limits);
+    all.unlistedCount += unlistedCount;
+  };
+  let inodeCount = 0;
+  const unusable: Problem[] = [];
+  for (const shard of shards) {
+    const found = await shard.checkTree();
+    if (found.inodeCount === null) unusable.push(...found.problems);
+    else inodeCount += found.inodeCount;
+    add(found);
+  }
+  if (unusable.length > 0) return unusable;
   const missing = new Set<number>();
-  const runs = shards.flatMap((kv, shard) => {
-    const report: CheckRun["report"] = (what, id, message, ...mends) => {
-      if (problems.length < all.problemsMax) problems.push({ shard, what, id: String(id), message, mends });
-      else unlisted += 1;
-    };
-    const superblock = readSuperblock(kv, shard, shards.length, report);
-    return superblock === null
-      ? []
-      : [{ kv, shards, limits: all, superblock, usage: emptyUsage(), noted: { segmentLiveBytes: 0 }, missing, report }];
-  });
-  if (runs.length < shards.length) return problems;
-  for (const run of runs) await checkTree(run);
-  await checkLinks(runs);
+  const runs = shards.map((kv, shard) => ({ kv, shards, limits, missing, report: reporter(all, shard, limits) }));
+  await checkLinks(runs, inodeCount);
   for (const run of runs) {
     await checkRooted(run);
-    await checkContent(run);
-    await checkSegments(run);
-    await checkSessions(run);
-    checkTransactions(run);
-    checkUsage(run);
+    add(await run.kv.checkRest([...missing]));
   }
-  if (unlisted > 0) problems.push({ shard: 0, what: "check", id: "", message: `${unlisted} more problems are not listed`, mends: [] });
+  const { problems, unlistedCount } = all;
+  if (unlistedCount > 0)
+    problems.push({ shard: 0, what: "check", id: "", message: `${unlistedCount} more problems are not listed`, mends: [] });
   return problems;
 }
 

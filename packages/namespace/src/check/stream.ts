@@ -18,7 +18,7 @@ export async function* pagesOf(kv: Pick<OrderedKv, "scan">, letter: string): Asy
 }
 
 /** Null after reporting bytes that are not what they should be. */
-export function decodeOr<T>(run: CheckRun, entry: KvEntry, decode: (bytes: Uint8Array) => T): T | null {
+export function decodeOr<T>(run: Pick<CheckRun, "report">, entry: KvEntry, decode: (bytes: Uint8Array) => T): T | null {
   try {
     return decode(entry.value);
   } catch (reason) {

@@ -20,7 +20,7 @@ function make(name: string, kind: "file" | "directory", mode: number, parent: In
 }
 
 function judge(command: ClientCommand): string | null {
-  return needsRoot({ stateOf: () => world.server, clientId }, command);
+  return needsRoot({ stateOf: () => world.server, orphan: (ino) => world.server.orphan(ino), clientId }, command);
 }
 
 function write(ino: InodeNumber, caller = kernelAda): ClientCommand {

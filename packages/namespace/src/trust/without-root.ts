@@ -11,15 +11,17 @@
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import { accessAclName, defaultAclName, parseAcl } from "../acl.ts";
 import type { ClientCommand, SetAttributes, SetFlags, SetXattr } from "../commands.ts";
-import type { KvState } from "../kv-state.ts";
 import { mayExecute, mayRead, mayWrite, sticky } from "../permission.ts";
 import type { Inode } from "../records.ts";
 import { inodeFlag } from "../records.ts";
+import type { State } from "../state.ts";
 import { capabilityName } from "../xattr.ts";
 
 export interface WithoutRootParts {
   /** The state that has the inode. */
-  readonly stateOf: (ino: InodeNumber) => KvState;
+  readonly stateOf: (ino: InodeNumber) => State;
+  /** The session that keeps an inode without a name. */
+  readonly orphan: (ino: InodeNumber) => ClientId | null;
   readonly clientId: ClientId;
 }
 
@@ -31,7 +33,7 @@ const tagMask = 0x10;
 const tagOther = 0x20;
 
 /** Some user but root, in any group but that of root, has all rights of `mask`. */
-export function isOpenToOthers(state: KvState, inode: Inode, mask: number): boolean {
+export function isOpenToOthers(state: State, inode: Inode, mask: number): boolean {
   if (inode.uid !== 0) return true;
   const has = (permissions: number): boolean => (permissions & mask) === mask;
   const acl = inode.xattrNames.includes(accessAclName) ? state.xattr(inode.ino, accessAclName) : null;
@@ -129,7 +131,7 @@ class Judge {
   }
 
   reap(ino: InodeNumber): string | null {
-    const owner = this.#parts.stateOf(ino).orphan(ino);
+    const owner = this.#parts.orphan(ino);
     return owner === null || owner === this.#parts.clientId ? null : `inode ${ino}, which another machine has open`;
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The admin service of the node that serves: what `cfs admin`, `cfs fsck` and stock gRPC clients
+ * The admin service of the coordinator: what `cfs admin`, `cfs fsck` and stock gRPC clients
  * call. Each handler hands on to the part that does the work.
  *
  * Control calls answer from memory and never wait for the data path. At most one scrub and one fsck
@@ -66,8 +66,8 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
       const away = engine.segments.table.find(({ index, isLeaving }) => !isLeaving && engine.segments.isAway(index));
       if (away !== undefined)
         throw new CfsError("AGAIN", `server ${away.node} does not answer`, { details: { next: "start it or remove it first" } });
-      engine.repairer.isBalancing = true;
-      const { moveBytes, reencodeBytes } = await engine.healer.current();
+
+      const { moveBytes, reencodeBytes } = await engine.overview.current("balance");
       return { remainingBytes: moveBytes + reencodeBytes };
     },
     trustChange: async ({ command: bytes }) => {

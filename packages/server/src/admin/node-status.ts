@@ -5,8 +5,9 @@
 import type { Clock } from "@cfs/core";
 import type { Client, JsonObject, StatusReply } from "@cfs/rpc";
 import type { Drive, Io } from "@cfs/storage";
+import type { Beat } from "../cluster/epoch-calls.ts";
+import type { ReplicaOverview } from "../cluster/replica-overview.ts";
 import type { Engine } from "../engine/engine.ts";
-import type { ReplicaKeeper } from "../cluster/replica-keeper.ts";
 import type { ClusterDrives } from "../maintenance/cluster-drives.ts";
 import type { ClusterNodes } from "../maintenance/cluster-nodes.ts";
 import type { NodeReports } from "../maintenance/node-reports.ts";
@@ -26,7 +27,8 @@ export interface NodeStatusParts {
   readonly drives: ClusterDrives;
   readonly nodes: ClusterNodes;
   readonly reports: NodeReports;
-  readonly keeper: Pick<ReplicaKeeper, "hasExposedPayloads">;
+  readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads">;
+  readonly shares: () => Beat["shares"];
   readonly upkeep: Pick<Upkeep, "driveSet" | "ownReport">;
   readonly open: readonly Drive[];
   readonly io: Io;
@@ -65,7 +67,7 @@ export class NodeStatus {
     await this.#refresh();
     const { engine, drives } = this.#parts;
     const { report } = engine.capacity;
-    const usage = engine.shards.usage();
+    const usage = engine.overview.usage;
     const health = this.health();
     const usedBytes = usage.segmentLiveBytes + usage.journalLiveBytes + usage.reservedBytes;
     return {
@@ -88,7 +90,7 @@ export class NodeStatus {
     const { engine, drives, reports, upkeep, replicas, io, open } = this.#parts;
     const { stateCopies, stateCopiesWanted } = upkeep.ownReport.now;
     const { report } = engine.capacity;
-    const { queued, problems } = engine.repairer.progress;
+    const { counts, summaries } = engine.overview;
     const { records } = engine.table;
     const driveOf = (index: number): Drive | null => open.find(({ driveId }) => driveId === records[index]?.id) ?? null;
     // Drives on one file system have one ballast between them.
@@ -98,21 +100,23 @@ export class NodeStatus {
       drives: drives.members.map((drive) => ({
         ...drive,
         isFull: engine.table.isFull(drive.index),
-        isSlow: engine.segments.slow.has(drive.index),
+        isSlow: summaries.some(({ slowDrives }) => slowDrives.includes(drive.index)),
       })),
       reports: reports.nodes.flatMap((node) => {
         const reply = node === replicas.self ? null : reports.of(node);
         return reply === null ? [] : [{ ...reply, node }];
       }),
       layout: engine.segments.layout,
-      repairQueued: queued,
-      reencodeWaiting: engine.compactor.narrow.waiting,
-      unplacedFragments: engine.healer.census.unplacedFragments,
-      repairProblems: problems.map(
-        ({ segment, fragment, reason }) =>
-          `fragment ${fragment} of segment ${segment} could not be repaired: ${reason}; cfs admin scrub names the files`,
-      ),
-      damage: engine.shards.list.flatMap(({ state }) => [...state.damage]),
+      repairQueued: counts.repairQueued,
+      reencodeWaiting: counts.reencodeWaiting,
+      unplacedFragments: engine.overview.census.unplacedFragments,
+      repairProblems: summaries
+        .flatMap(({ problems }) => problems)
+        .map(
+          ({ segment, fragment, reason }) =>
+            `fragment ${fragment} of segment ${segment} could not be repaired: ${reason}; cfs admin scrub names the files`,
+        ),
+      damage: summaries.flatMap(({ contradictions }) => contradictions),
       stateCopies,
       stateCopiesWanted,
       availableBytes: engine.capacity.availableBytes,
@@ -131,7 +135,7 @@ export class NodeStatus {
 
   #clusterFacts(): ClusterFacts {
     const { engine, nodes, replicas, isUp } = this.#parts;
-    const { table, healer, compactor } = engine;
+    const { table, overview } = engine;
     const present = table.nodes.filter(({ state }) => state !== "removed");
     return {
       servers: present.map(({ number, address }) => {
@@ -143,9 +147,9 @@ export class NodeStatus {
       lagging: nodes.lagging,
       spareVoters: nodes.spareVoters,
       protection: this.protection,
-      healing: healer.progress,
+      healing: overview.progress,
       drains: nodes.drains,
-      isShortOfSpace: compactor.narrow.waiting > 0 && !compactor.hasSpace,
+      isShortOfSpace: overview.summaries.some(({ hasSpace }) => !hasSpace),
     };
   }
 
@@ -155,10 +159,10 @@ export class NodeStatus {
 
   get protection(): ProtectionDetails {
     const { engine, nodes, keeper } = this.#parts;
-    const { census, isCurrent } = engine.healer;
+    const { census, isCurrent } = engine.overview;
     const { unreadableBytes, degradedBytes, nodeRiskBytes, domainRiskBytes } = census;
     const data = census.tolerance ?? census.planner.newTolerance;
-    const exposedLogBytes = engine.table.nodes.length > 1 && keeper.hasExposedPayloads ? engine.shards.usage().journalLiveBytes : 0;
+    const exposedLogBytes = engine.table.nodes.length > 1 && keeper.hasExposedPayloads ? engine.overview.usage.journalLiveBytes : 0;
     const log = exposedLogBytes > 0 ? { nodes: 0, domains: 0 } : nodes.spareVoters;
     return {
       isCurrent,
@@ -176,44 +180,45 @@ export class NodeStatus {
 
   details(health: Health): NodeDetails {
     const { engine, drives, nodes, upkeep, io } = this.#parts;
-    const { shards, packer, packQueue, reclaimer, compactor, segments } = engine;
-    const usage = shards.usage();
-    const { queued, repaired, repairedBytes, problems } = engine.repairer.progress;
+    const { shards, segments } = engine;
+    const { usage, counts, summaries } = engine.overview;
+    const { repairQueued: queued, repaired, repairedBytes } = counts;
+    const problems = summaries.flatMap((summary) => summary.problems);
     const memory = process.memoryUsage();
     return {
       nodes: this.nodes,
       protection: this.protection,
-      healing: engine.healer.progress,
+      healing: engine.overview.progress,
       drains: nodes.drains,
       health: { level: health.level, notes: health.notes },
       space: explainSpace(usage, engine.capacity.report, this.#measured),
       layout: segments.layout,
       journal: this.#journal(),
-      packing: { waitingBytes: packQueue.bytes, waitingWrites: packQueue.length, segmentsPacked: packer.segmentsPacked },
+      packing: { waitingBytes: counts.packBytes, waitingWrites: counts.packWrites, segmentsPacked: counts.packed },
       segments: {
         count: usage.segments,
-        dead: reclaimer.deadSegments,
-        dropped: reclaimer.segmentsDropped,
-        compacted: compactor.segmentsCompacted,
+        dead: counts.dead,
+        dropped: counts.dropped,
+        compacted: counts.compacted,
       },
       repair: {
         queued,
-        unplaced: engine.healer.census.unplacedFragments,
+        unplaced: engine.overview.census.unplacedFragments,
         repaired,
         repairedBytes,
         problems: problems.slice(0, 100).map(({ segment, fragment, reason }) => `fragment ${fragment} of segment ${segment}: ${reason}`),
         moves: drives.moves,
       },
       reencode: {
-        waiting: compactor.narrow.waiting,
-        done: compactor.narrow.reencoded,
-        bytes: compactor.bytesReencoded,
-        hasSpace: compactor.hasSpace,
+        waiting: counts.reencodeWaiting,
+        done: counts.reencoded,
+        bytes: counts.reencodedBytes,
+        hasSpace: summaries.every(({ hasSpace }) => hasSpace),
       },
-      reads: { bytes: segments.counts.bytesRead, degraded: segments.counts.degradedReads, checksumErrors: segments.counts.checksumErrors },
+      reads: { bytes: counts.bytesRead, degraded: counts.degradedReads, checksumErrors: counts.checksumErrors },
       sessions: this.clients,
       inodes: usage.inodes,
-      shards: shards.list.length,
+      shards: shards.count,
       io: { kind: io.kind, description: io.description, silentMs: upkeep.driveSet.silentMs },
       memory: { residentBytes: memory.rss, heapBytes: memory.heapUsed, poolBytes: io.pool.memory.byteLength },
     };
@@ -222,20 +227,22 @@ export class NodeStatus {
   /** The mounts that have a session. */
   get clients(): readonly Client[] {
     const { engine, clock } = this.#parts;
+    const { summaries } = engine.overview;
     return engine.sessions.sessions.map(({ sinceMs, ...session }) => ({
       ...session,
+      leases: summaries.reduce((sum, { leases }) => sum + (leases[session.clientId] ?? 0), 0),
       connectedMs: Math.floor(clock.monotonicMs() - sinceMs),
     }));
   }
 
   #journal(): NodeDetails["journal"] {
-    const { log, shards } = this.#parts.engine;
+    const { log, overview } = this.#parts.engine;
     const files = log.files();
     let bytes = 0;
     for (const { sizeBytes, driveIds } of files) bytes += sizeBytes * driveIds.length;
     const { pendingBytes } = log.statistics.journal;
     return {
-      appliedIndex: shards.list.reduce((sum, shard) => sum + shard.appliedIndex, 0),
+      appliedIndex: overview.counts.appliedIndex,
       pendingBytes,
       files: files.length,
       bytes,
@@ -259,6 +266,6 @@ export class NodeStatus {
   async #refresh(): Promise<void> {
     const { engine, reports, clock } = this.#parts;
     const asked = reports.nodes.map((node) => reports.ask(node, true));
-    await waitAtMost(clock, measureWaitMs, Promise.allSettled([...asked, engine.capacity.refresh(), engine.healer.current()]));
+    await waitAtMost(clock, measureWaitMs, Promise.allSettled([...asked, engine.capacity.refresh(), engine.overview.current()]));
   }
 }

@@ -2,12 +2,15 @@
 import type { Clock, Logger } from "@cfs/core";
 import { pidSpace } from "@cfs/rpc";
 import type { Node, NodeRole } from "@cfs/rpc";
+import type { Beat } from "../cluster/epoch-calls.ts";
 import type { OwnCalls } from "../cluster/serving-calls.ts";
+import { firstGroup } from "../engine/replicas.ts";
 import type { Replicas } from "../engine/replicas.ts";
 
 export interface OwnCallsParts {
   readonly replicas: Pick<Replicas, "driver" | "groups" | "leader" | "map" | "self">;
   readonly isUp: (node: number) => boolean;
+  readonly shares: () => Beat["shares"];
   readonly clock: Clock;
   readonly logger: Logger;
   /** Stops the node; called after the answer was given. */
@@ -17,18 +20,15 @@ export interface OwnCallsParts {
 /** Time for the answer to reach its caller before the server goes. */
 const shutdownDelayMs = 50;
 
-export function nodesOf({ replicas, isUp }: Pick<OwnCallsParts, "replicas" | "isUp">): Node[] {
+export function nodesOf({ replicas, isUp, shares }: Pick<OwnCallsParts, "replicas" | "isUp" | "shares">): Node[] {
   const { map, groups, leader, driver } = replicas;
-  const configurations = groups.map((group) => driver.status(group).configuration);
-  const [first] = configurations;
+  const first = driver.status(firstGroup).configuration;
+  // The first node has everything until the coordinator reports something else.
+  const unreported = (node: number): number => (first.voters.join() === String(node) ? groups.length : 0);
+  const shareOf = (node: number): Beat["shares"][number] => shares()[node] ?? { replicas: unreported(node), leads: unreported(node) };
   const roleOf = (node: number): NodeRole => {
-    if (node === leader && isUp(node)) return "ROLE_SERVES";
-    return first?.voters.includes(node) === true ? "ROLE_VOTES" : "ROLE_LEARNS";
-  };
-  const replicasOf = (node: number): number => {
-    // A node without a vote follows only the first shard. A voter of that one votes in all.
-    if (first?.voters.includes(replicas.self) !== true) return first?.voters.includes(node) === true ? groups.length : 1;
-    return configurations.filter(({ voters, learners }) => voters.includes(node) || learners.includes(node)).length;
+    if (node === leader && isUp(node)) return "ROLE_COORDINATES";
+    return first.voters.includes(node) || shareOf(node).leads > 0 ? "ROLE_VOTES" : "ROLE_LEARNS";
   };
   return (map?.nodes ?? [])
     .filter(({ state }) => state !== "removed")
@@ -41,7 +41,7 @@ export function nodesOf({ replicas, isUp }: Pick<OwnCallsParts, "replicas" | "is
       isDraining: wanted === "draining",
       isSelf: number === replicas.self,
       role: roleOf(number),
-      replicas: replicasOf(number),
+      ...shareOf(number),
       shards: groups.length,
       drives: (map?.drives ?? []).filter(({ node, state }) => node === number && state !== "removed").length,
     }));

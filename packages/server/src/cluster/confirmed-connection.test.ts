@@ -1,4 +1,4 @@
-/** What leaves a node that is not certain to be the one that serves. */
+/** What leaves a node that is not certain to be the coordinator. */
 import { CfsError } from "@cfs/core";
 import { MemoryTransport } from "@cfs/rpc";
 import type { Connection } from "@cfs/rpc";

@@ -21,10 +21,11 @@ export interface NeighboursParts {
   readonly logger: Logger;
   /** What this node says about itself now. */
   readonly card: () => NodeCard;
-  /** Has the node that serves enter it in the tables. */
+  /** Has the coordinator enter it in the tables. */
   readonly enter: (card: NodeCard) => Promise<void>;
   /** Begins to find out who is alive, by asking these nodes first. */
-  readonly openMembers: (seeds: readonly string[], onMember: (nodeId: string, isAlive: boolean) => void) => Promise<Members>;
+  readonly openMembers: (seeds: readonly string[], onMember: (nodeId: string, isAlive: boolean) => void) => Promise<Pick<Members, "close">>;
+  readonly onDown: (node: number) => void;
   /** The addresses of all nodes have changed. */
   readonly onAddresses: (addresses: readonly string[]) => void;
 }
@@ -38,7 +39,8 @@ export class Neighbours {
   readonly #addresses: Map<PeerId, string> = new Map();
   /** Why a node counts as down: one reason is enough. */
   readonly #down: Map<PeerId, Set<string>> = new Map();
-  #members: Members | null = null;
+  readonly #downSinceMs: Map<PeerId, number> = new Map();
+  #members: Pick<Members, "close"> | null = null;
   #hasOpened = false;
   #problem = "";
 
@@ -67,6 +69,11 @@ export class Neighbours {
     this.#parts.logger.info(isUp ? "a node is up" : "a node is down", { node: peer });
     const { replicas } = this.#parts;
     replicas.driver.setPeerUp(peer, isUp);
+    if (isUp) this.#downSinceMs.delete(peer);
+    else {
+      this.#downSinceMs.set(peer, this.#parts.clock.monotonicMs());
+      this.#parts.onDown(peer);
+    }
     if (isUp || peer !== replicas.leader) return;
     const heirs = replicas.voters.filter((node) => this.isUp(node)).toSorted((one, other) => one - other);
     replicas.succeed(Math.max(0, heirs.indexOf(replicas.self)));
@@ -74,6 +81,12 @@ export class Neighbours {
 
   isUp(peer: PeerId): boolean {
     return peer === this.#parts.replicas.self || this.#down.get(peer)?.size === 0;
+  }
+
+  /** For how long the node has been down; 0 while it is up. */
+  downMs(peer: PeerId): number {
+    const sinceMs = this.#downSinceMs.get(peer);
+    return sinceMs === undefined ? 0 : this.#parts.clock.monotonicMs() - sinceMs;
   }
 
   async #look(): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * The tables of nodes and drives, for the node that serves: it alone changes them.
+ * The tables of nodes and drives, for the coordinator: it alone changes them.
  *
  * They are part of the state of the first shard, so every replica of it has them
  * (docs/internals/cluster.md).

@@ -1,6 +1,5 @@
 /**
- * Moves the replicas of all shards to the nodes that replica-plan.ts chooses. It runs on the node
- * that serves.
+ * Moves the replicas of the shards that this node leads to the nodes that replica-plan.ts chooses.
  *
  * Payloads do not move with a replica. When a voter fails or leaves, the keeper has the packer
  * store all payloads of that time in segments.
@@ -12,26 +11,22 @@ import type { NodeRecord } from "@cfs/namespace";
 import type { GroupId, GroupStatus } from "@cfs/replication";
 import { firstGroup } from "../engine/replicas.ts";
 import type { Replicas } from "../engine/replicas.ts";
-import { chooseVoters, nextSteps } from "./replica-plan.ts";
+import { basisOf } from "./epoch-calls.ts";
+import type { Beat, ReplicaReport, ShardReport } from "./epoch-calls.ts";
+import { areVotersSpread, chooseVoters, nextSteps } from "./replica-plan.ts";
 import type { GroupGoal } from "./replica-plan.ts";
 
 export interface ReplicaKeeperParts {
-  readonly replicas: Pick<Replicas, "driver" | "groups" | "handOver" | "machine" | "map" | "self" | "voters">;
-  readonly isUp: (node: number) => boolean;
-  /** The node has been down for the whole grace time. */
-  readonly isLost: (node: number) => boolean;
+  readonly replicas: Pick<Replicas, "driver" | "handOver" | "machine" | "map" | "self">;
+  readonly groups: readonly GroupId[];
+  /** Null before the coordinator has sent one. */
+  readonly beat: () => Beat | null;
+  /** On the coordinator: whether the replicas of any other shard still change. */
+  readonly areOthersMoving: () => boolean;
   /** Packs the payloads that wait now, also while programs write. */
   readonly packNow: () => void;
   readonly clock: Clock;
   readonly logger: Logger;
-}
-
-/** What the shards still need from a node. */
-export interface NodeDuties {
-  /** The number of shards in which the node votes. */
-  readonly votes: number;
-  /** The node may have a copy of a payload that is not packed yet. */
-  readonly holdsPayloads: boolean;
 }
 
 const lookMs = 250;
@@ -53,6 +48,7 @@ export class ReplicaKeeper {
   readonly #exposed: Map<GroupId, number> = new Map();
   /** Describes the cluster for which all shards were at their goal. */
   #settledFor = "";
+  #report: Omit<ReplicaReport, "hasExposedPayloads"> | null = null;
 
   constructor(parts: ReplicaKeeperParts) {
     this.#parts = parts;
@@ -63,60 +59,57 @@ export class ReplicaKeeper {
     this.#looks.start();
   }
 
-  /** The shards do not need a node that has no votes and holds no payloads. */
-  dutiesOf(node: number): NodeDuties {
-    const { driver, groups } = this.#parts.replicas;
-    const votes = groups.filter((group) => votersOf(driver.status(group)).includes(node)).length;
-    const wasHolder = groups.some((group) => this.#holders.get(group)?.includes(node) ?? true);
-    return { votes, holdsPayloads: votes > 0 || wasHolder || this.#exposed.size > 0 };
+  /** Null before the first look. */
+  get report(): ReplicaReport | null {
+    return this.#report && { ...this.#report, hasExposedPayloads: this.#exposed.size > 0 };
   }
 
-  /** Some payloads may have too few copies on the present voters. */
-  get hasExposedPayloads(): boolean {
-    return this.#holders.size === 0 || this.#exposed.size > 0;
-  }
+  readonly #isUp = (node: number): boolean => this.#parts.beat()?.up.includes(node) === true;
 
   async #look(): Promise<void> {
-    const { replicas, isUp, isLost, logger } = this.#parts;
-    const nodes = replicas.map?.nodes ?? [];
-    // A node that is alone has nothing to change.
-    if (nodes.length < 2) return;
-    const cluster = JSON.stringify(nodes.map((node) => [node, isUp(node.number), isLost(node.number)]));
-    if (cluster !== this.#settledFor) {
-      const isSettled = await this.#move(nodes);
-      this.#settledFor = isSettled ? cluster : "";
-      const up = nodes.map(({ number }) => number).filter(isUp);
-      if (isSettled) logger.info("all shards have their replicas", { voters: replicas.voters.join(), up: up.join() });
-    }
+    const [{ map }, beat] = [this.#parts.replicas, this.#parts.beat()];
+    if (map === null || beat === null) return;
+    const basis = basisOf(map.mapEpoch, beat);
+    if (basis !== this.#settledFor) this.#settledFor = (await this.#move(map.nodes, beat, basis)) ? basis : "";
     await this.#packExposed();
   }
 
-  /** Takes one step in each shard. Returns true when all shards are at their goal. */
-  async #move(nodes: readonly NodeRecord[]): Promise<boolean> {
-    const { replicas, isUp, isLost } = this.#parts;
-    const { driver, groups, self } = replicas;
-    for (const group of groups) this.#noteHolders(group);
-    const first = driver.status(firstGroup);
-    const { voters } = first.configuration;
-    const chosen = chooseVoters({ nodes, voters, leader: self, isUp, isLost });
-    if (!this.#isOk(self)) {
-      const heirs = voters.filter((node) => isUp(node) && this.#isOk(node));
-      if (await replicas.handOver(heirs)) return false;
-    }
-    // The next leader takes the vote of this node away.
-    const wanted = [...new Set([...chosen, self])];
+  /** Takes one step in each shard. Returns true when nothing is left to do or to report. */
+  async #move(nodes: readonly NodeRecord[], beat: Beat, basis: string): Promise<boolean> {
+    const { replicas, groups, areOthersMoving } = this.#parts;
+    const { driver, self } = replicas;
     const everybody = nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
-    // The second node of a cluster is on its way to vote.
-    const goal = { voters: [...new Set([...wanted, ...votersOf(first)])], learners: wanted.length < 3 ? everybody : [] };
-    const others = groups.filter((group) => group !== firstGroup);
-    const areReady = others.every((group) => this.#hasVoters(group, wanted));
-    const firstGoal = { voters: areReady ? wanted : voters, learners: everybody };
-    const open = others.filter((group) => !this.#isAt(group, goal));
-    if (open.length === 0 && areReady && this.#isAt(firstGroup, firstGoal)) return chosen.includes(self) && this.#isOk(self);
-    // A change of the first shard that is not committed may still be undone.
-    const moving = first.isConfigurationCommitted ? open.slice(0, copiesMax) : [];
-    await Promise.all([this.#change(firstGroup, firstGoal), ...moving.map((group) => this.#change(group, goal))]);
-    return false;
+    const view = { nodes, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
+    const changes: (readonly [GroupId, GroupGoal])[] = [];
+    let isBehind = false;
+    const shards = groups.map((group): ShardReport => {
+      this.#noteHolders(group);
+      const status = driver.status(group);
+      const { voters, learners } = status.configuration;
+      const isFirst = group === firstGroup;
+      const chosen = isFirst || !areVotersSpread(nodes) ? beat.voters : chooseVoters({ ...view, voters }, group - 1);
+      // The next leader takes the vote of this node away. The second node is on its way to vote.
+      const goal = { voters: [...new Set([...chosen, self])], learners: isFirst || chosen.length < 3 ? everybody : [] };
+      const isMoving = !this.#isAt(group, goal);
+      // The first shard changes last, so that its voters stand for a cluster that is ready.
+      if (isMoving) changes.push([group, isFirst && areOthersMoving() ? { ...goal, voters } : goal]);
+      const fit = this.#caughtUp(status).filter((node) => chosen.includes(node) && voters.includes(node));
+      isBehind ||= fit.length < chosen.filter(this.#isUp).length;
+      return { shard: group - 1, voters: votersOf(status), learners, fit, isMoving };
+    });
+    this.#report = { basis, shards };
+    const mustLeave = groups[0] === firstGroup && !this.#isOk(self);
+    if (mustLeave && (await replicas.handOver(shards[0]?.voters.filter((node) => this.#isUp(node) && this.#isOk(node)) ?? [])))
+      return false;
+    await Promise.all(changes.slice(0, copiesMax).map(([group, goal]) => this.#change(group, goal)));
+    return changes.length === 0 && !isBehind && !mustLeave;
+  }
+
+  #caughtUp({ id, progress, commit }: GroupStatus): readonly number[] {
+    const near = progress.filter(
+      ({ node, state, match }) => this.#isUp(node) && state === "replicate" && commit - match <= entriesBehindMax,
+    );
+    return [id, ...near.map(({ node }) => node)];
   }
 
   #isOk(node: number): boolean {
@@ -138,10 +131,9 @@ export class ReplicaKeeper {
   }
 
   async #change(group: GroupId, goal: GroupGoal): Promise<void> {
-    const { replicas, isUp, logger } = this.#parts;
-    const { configuration, progress, commit } = replicas.driver.status(group);
-    const near = progress.filter(({ node, state, match }) => isUp(node) && state === "replicate" && commit - match <= entriesBehindMax);
-    const steps = nextSteps(goal, { configuration, caughtUp: new Set([replicas.self, ...near.map(({ node }) => node)]) });
+    const { replicas, logger } = this.#parts;
+    const status = replicas.driver.status(group);
+    const steps = nextSteps(goal, { configuration: status.configuration, caughtUp: new Set(this.#caughtUp(status)) });
     if (steps.length === 0) return;
     try {
       await replicas.driver.changeConfiguration(group, { type: "change", steps, transition: "auto" });
@@ -156,7 +148,7 @@ export class ReplicaKeeper {
   /** More voters promise more copies, so every change exposes the payloads from before it. */
   #noteHolders(group: GroupId): void {
     const status = this.#parts.replicas.driver.status(group);
-    const holders = votersOf(status).filter(this.#parts.isUp);
+    const holders = votersOf(status).filter(this.#isUp);
     if (this.#holders.get(group)?.join() !== holders.join()) this.#exposed.set(group, status.lastIndex);
     this.#holders.set(group, holders);
   }

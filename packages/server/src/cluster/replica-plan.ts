@@ -1,11 +1,8 @@
 /**
  * Decides which nodes vote, and how a group gets there (docs/adr/0012-five-voters.md). Pure.
- *
- * All shards have the same voters, because one node leads all of them. Other nodes are learners of
- * the first shard only, which has the cluster map.
- *
- * Invariant: a voter of the first shard votes in all shards, so the winner of its election can lead
- * them. A new voter therefore enters the first shard last, and an old one leaves it first.
+ * Up to six nodes, all shards have the voters of the first shard. So one half of four or six nodes
+ * has the majority in every shard. In larger clusters, rendezvous hashing gives each shard its own
+ * voters. Every node has a replica of the first shard, which has the cluster map.
  */
 import type { NodeRecord } from "@cfs/namespace";
 import type { Configuration, ConfigurationStep } from "@cfs/replication";
@@ -13,7 +10,7 @@ import { failureDomains } from "../engine/failure-domains.ts";
 
 export interface ClusterView {
   readonly nodes: readonly NodeRecord[];
-  /** The present voters of the first shard. */
+  /** The present voters of the shard. */
   readonly voters: readonly number[];
   readonly leader: number;
   readonly isUp: (node: number) => boolean;
@@ -21,8 +18,20 @@ export interface ClusterView {
   readonly isLost: (node: number) => boolean;
 }
 
+/** Whether each shard has voters of its own. */
+export function areVotersSpread(nodes: readonly NodeRecord[]): boolean {
+  return nodes.filter(({ state }) => state === "ok").length > 6;
+}
+
+function rankOf(shard: number, node: number): number {
+  let value = Math.imul(shard, 0x9e37_79b1) ^ Math.imul(node, 0x7feb_352d);
+  value = Math.imul(value ^ (value >>> 16), 0x85eb_ca6b);
+  value = Math.imul(value ^ (value >>> 13), 0xc2b2_ae35);
+  return (value ^ (value >>> 16)) >>> 0;
+}
+
 /** Returns the nodes that should vote. A voter stays as long as no other node can replace it. */
-export function chooseVoters({ nodes, voters, leader, isUp, isLost }: ClusterView): readonly number[] {
+export function chooseVoters({ nodes, voters, leader, isUp, isLost }: ClusterView, shard = 0): readonly number[] {
   const isFit = ({ number, state }: NodeRecord): boolean => state === "ok" && !isLost(number);
   const candidates = new Set(nodes.filter((node) => voters.includes(node.number) || (isFit(node) && isUp(node.number))));
   // Two voters are worse than one, because each needs the other.
@@ -36,6 +45,7 @@ export function chooseVoters({ nodes, voters, leader, isUp, isLost }: ClusterVie
     Number(!isFit(node)),
     Number(count < voters.length && !isUp(node.number)),
     chosen.filter((other) => domainOf(other) === domainOf(node)).length,
+    shard === 0 ? 0 : rankOf(shard, node.number),
     Number(node.number !== leader),
     Number(!voters.includes(node.number)),
     Number(!isUp(node.number)),

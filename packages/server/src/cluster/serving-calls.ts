@@ -1,5 +1,5 @@
 /**
- * Admin calls that only the node that serves can answer: they go there from any node, so people may
+ * Admin calls that only the coordinator can answer: they go there from any node, so people may
  * ask any.
  */
 import { CfsError } from "@cfs/core";
@@ -7,12 +7,13 @@ import type { Clock } from "@cfs/core";
 import { adminService, addressOf, UnaryClient } from "@cfs/rpc";
 import type { AdminService, CallContext, ClientSecurity, Handlers, ServerStreamMethod, UnaryMethod } from "@cfs/rpc";
 import type { Replicas } from "../engine/replicas.ts";
+import { isPassing } from "../engine/team.ts";
 import type { NodeCard } from "./node-book.ts";
 import type { PeerLinks } from "./peer-links.ts";
 
 /** What each node answers for itself. */
 export type OwnCalls = Pick<Handlers<AdminService>, "nodeList" | "shutdown">;
-/** What the node that serves answers for all. */
+/** What the coordinator answers for all. */
 export type ServingCalls = Omit<Handlers<AdminService>, keyof OwnCalls>;
 
 export interface ServingCallsParts {
@@ -23,7 +24,11 @@ export interface ServingCallsParts {
   readonly security: () => ClientSecurity | null;
   /** HOST:PORT of a node; null where it is not known. */
   readonly addressOf: (node: number) => string | null;
-  /** Null while this node does not serve. */
+  /** Why this node, as the coordinator, cannot begin an epoch; empty when nothing is known. */
+  readonly problem: () => string;
+  /** Counts a call that a new epoch would interrupt. */
+  readonly onBusy: (change: number) => void;
+  /** Null unless this node coordinates. */
   readonly serving: () => ServingCalls | null;
 }
 
@@ -34,6 +39,9 @@ const enterTimeoutMs = 10_000;
 /** After the loss of a node another one serves within this. */
 const patienceMs = 3_000;
 const lookMs = 100;
+/** These calls begin again when the end of an epoch interrupts them. */
+const repeatable: ReadonlySet<string> = new Set(["fsck", "scrub", "rebalance", "nodeJoin", "nodeDrain"]);
+const attemptsMax = 3;
 
 type AnyCall = (request: unknown, context: CallContext) => Promise<unknown> | AsyncIterable<unknown>;
 
@@ -41,21 +49,21 @@ type AnyCall = (request: unknown, context: CallContext) => Promise<unknown> | As
 type Target = { readonly own: ServingCalls } | { readonly client: UnaryClient };
 
 /**
- * Who took the last one for the node that serves looks again: it may be lost, and another one about
+ * Who took the last one for the coordinator looks again: it may be lost, and another one about
  * to serve.
  */
 async function targetOf(
-  { replicas, clock, security, addressOf: find, serving, isUp }: ServingCallsParts,
+  { replicas, clock, security, addressOf: find, serving, isUp, problem }: ServingCallsParts,
   context: CallContext,
 ): Promise<Target> {
   const { signal, isForwarded } = context;
   const untilMs = clock.monotonicMs() + patienceMs;
   let failure: unknown = null;
-  while (!signal.aborted && clock.monotonicMs() < untilMs) {
+  while (!signal.aborted && clock.monotonicMs() < untilMs + (replicas.leader === replicas.self && problem() === "" ? patienceMs : 0)) {
     const own = serving();
     if (own !== null) return { own };
     const { leader } = replicas;
-    // Whoever passed the call on took this node for the one that serves.
+    // Whoever passed the call on took this node for the coordinator.
     const address = leader === 0 || leader === replicas.self || isForwarded ? null : find(leader);
     try {
       if (address !== null)
@@ -70,7 +78,7 @@ async function targetOf(
   const down = replicas.voters.filter((node) => !isUp(node));
   const hasMajority = down.length === 0 || 2 * down.length < replicas.voters.length;
   const why = hasMajority
-    ? "one is about to take over"
+    ? problem() || "one is about to take over"
     : `it takes a majority of the servers ${replicas.voters.join(", ")}, and ${down.join(", ")} cannot be reached`;
   throw new CfsError("UNREACHABLE", `no node serves this file system at the moment: ${why}`, {
     cause: failure,
@@ -91,7 +99,7 @@ async function* passOn<Request, Reply>(
 }
 
 /**
- * Has the node that serves enter this one in the tables; `links` has nodes that may know which it
+ * Has the coordinator enter this one in the tables; `links` has nodes that may know which it
  * is.
  */
 export async function enterBy(parts: ServingCallsParts, card: NodeCard, links: Pick<PeerLinks, "peers" | "addressOf">): Promise<void> {
@@ -121,11 +129,22 @@ export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<A
     ([name, method]: [string, UnaryMethod<unknown, unknown> | ServerStreamMethod<unknown, unknown>]) => {
       if (ownByName[name] !== undefined) return [name, ownByName[name]];
       const answers = async function* (request: unknown, context: CallContext): AsyncGenerator<unknown, void, void> {
-        const target = await targetOf(parts, context);
-        if ("client" in target) return yield* passOn(target.client, method, request, context);
-        const answer = (target.own as unknown as Readonly<Record<string, AnyCall>>)[name]?.(request, context);
-        if (method.kind === "unary") yield await (answer as Promise<unknown>);
-        else yield* answer as AsyncIterable<unknown>;
+        for (let attempt = 1; ; attempt++) {
+          const target = await targetOf(parts, context);
+          if ("client" in target) return yield* passOn(target.client, method, request, context);
+          const change = name === "status" ? 0 : 1;
+          parts.onBusy(change);
+          try {
+            const answer = (target.own as unknown as Readonly<Record<string, AnyCall>>)[name]?.(request, context);
+            if (method.kind === "unary") yield await (answer as Promise<unknown>);
+            else yield* answer as AsyncIterable<unknown>;
+            return;
+          } catch (reason) {
+            if (!isPassing(reason) || parts.serving() === target.own || !repeatable.has(name) || attempt === attemptsMax) throw reason;
+          } finally {
+            parts.onBusy(-change);
+          }
+        }
       };
       const unary = async (request: unknown, context: CallContext): Promise<unknown> => {
         for await (const reply of answers(request, context)) return reply;

@@ -1,156 +1,257 @@
 /**
- * Whether this node serves: from when it leads all shards until it loses one of them, and then
- * again.
+ * A node goes from epoch to epoch, as the coordinator tells it, and is the coordinator itself while
+ * it leads the first shard.
  *
- * Clients that come to a node that does not serve hear where the one is that does. What a node that
- * serves says is held back while another one could serve already (confirmed-connection.ts).
+ * Mounts that come at a wrong moment are sent to the coordinator. What the coordinator says to
+ * mounts is held back while another node could be in its place (confirmed-connection.ts).
  */
 import { CfsError } from "@cfs/core";
-import type { Logger } from "@cfs/core";
+import type { ClientId } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
 import { encodeServerMessage } from "@cfs/session";
 import { firstGroup } from "../engine/replicas.ts";
-import type { Leadership, Replicas } from "../engine/replicas.ts";
-import type { SessionServer } from "@cfs/session/server";
+import type { Shards } from "../engine/shards.ts";
+import { isPassing, Team } from "../engine/team.ts";
+import { CallStreams } from "./call-streams.ts";
+import type { CallStreamsParts } from "./call-streams.ts";
 import { ConfirmedConnection } from "./confirmed-connection.ts";
 import type { Certainty } from "./confirmed-connection.ts";
+import { Coordinator } from "./coordinator.ts";
+import { Duty } from "./duty.ts";
+import type { DutyParts, Served } from "./duty.ts";
+import type { Beat, EpochCalls, Offer, Pulse } from "./epoch-calls.ts";
+import type { ReplicaOverview } from "./replica-overview.ts";
+import { Rest } from "./rest.ts";
 
-/** What a node runs while it serves. */
-export interface Served {
-  readonly engine: {
-    readonly sessions: Pick<SessionServer, "accept" | "farewell" | "setServers">;
-    readonly shards: { readonly leadership: Leadership };
-  };
-  close(): Promise<void>;
-}
-
-export interface ServingParts<Service extends Served> {
-  readonly replicas: Pick<Replicas, "self" | "leader" | "changed" | "driver">;
-  readonly logger: Logger;
-  /** AGAIN when another node leads. */
-  readonly open: () => Promise<Service>;
+export interface ServingParts<Service extends Served>
+  extends Omit<DutyParts<Service>, "team" | "areOthersMoving" | "onSlow" | "open">, Pick<CallStreamsParts, "clusterId" | "connect"> {
+  /** `overview` is null unless this node coordinates. */
+  readonly open: (shards: Shards, clientIds: readonly ClientId[], overview: ReplicaOverview | null) => Promise<Service>;
+  readonly isUp: (node: number) => boolean;
+  readonly downMs: (node: number) => number;
   /** HOST:PORT of a node; null where it is not known. */
   readonly addressOf: (node: number) => string | null;
   /** The node cannot go on. */
   readonly onFailed: (reason: CfsError) => void;
 }
 
-const lookAgainMs = 1_000;
-/** A proposal fails with these when its shard gets another leader. */
-const leadershipCodes: readonly string[] = ["AGAIN", "TIMED_OUT"];
+/** A node leaves an epoch whose coordinator has been silent for so long. */
+const forsakenMs = 5_000;
+const unreachedMs = 2_000;
+const slowRestMs = 30_000;
 
 export class Serving<Service extends Served> {
   readonly #parts: ServingParts<Service>;
-  #current: Service | null = null;
-  #certainty: Certainty | null = null;
+  readonly #rest: Rest;
+  readonly #calls: EpochCalls;
+  /** Engines of earlier epochs close beside the new one. They can change nothing any more. */
+  readonly #closing = new Set<Promise<void>>();
+  readonly streams: CallStreams;
+  readonly coordinator: Coordinator;
+  #epoch = 0;
+  #duty: Duty<Service> | null = null;
+  /** No proposal of an earlier epoch is under way after this. */
+  #settled: Promise<unknown> = Promise.resolve();
   #servers: readonly string[] = [];
-  readonly #closing: PromiseWithResolvers<void> = Promise.withResolvers();
+  #cancelForsaken: () => void = () => undefined;
+  #isStarted = false;
   #isClosed = false;
-  #running: Promise<void> = Promise.resolve();
+  /** As the coordinator has reported them last. */
+  shares: Beat["shares"] = {};
 
   constructor(parts: ServingParts<Service>) {
     this.#parts = parts;
+    this.#rest = new Rest(parts.clock, slowRestMs);
+    this.#calls = {
+      offer: () => this.#offer(),
+      lead: (owners) => this.#lead(owners),
+      serve: (clientIds, mapEpoch) => this.#serve(clientIds, mapEpoch),
+      beat: (beat) => this.#beat(beat),
+    };
+    this.streams = new CallStreams({ ...parts, self: parts.replicas.self, answer: (...call) => this.#answer(...call) });
+    this.coordinator = new Coordinator({
+      ...parts,
+      streams: this.streams,
+      isLost: (number) => this.current?.engine.others.list.some(({ node, isGivenUp }) => node === number && isGivenUp) === true,
+      isBusy: () => this.current?.isBusy === true,
+    });
   }
 
   /** Null while this node does not serve. */
   get current(): Service | null {
-    return this.#current;
+    const duty = this.#duty;
+    return duty === null || duty.team.isOver || (duty.team.isCoordinator && !this.coordinator.isServing) ? null : duty.service;
   }
 
   /** For a node that needs nobody else: resolves when it serves, or throws why it cannot. */
   async begin(): Promise<void> {
-    this.#take(await this.#parts.open());
-  }
-
-  /** Serves whenever this node leads. */
-  start(): void {
-    this.#running = this.#run().catch((reason: unknown) => this.#parts.onFailed(CfsError.from(reason)));
-  }
-
-  async #run(): Promise<void> {
-    const { replicas, logger } = this.#parts;
-    while (!this.#isClosed) {
-      if (this.#current === null && !(await this.#tryOpen())) {
-        await Promise.race([replicas.changed(lookAgainMs), this.#closing.promise]);
-        continue;
-      }
-      await Promise.race([this.#current?.engine.shards.leadership.over, this.#closing.promise]);
-      if (this.#isClosed) return;
-      logger.warn("this node does not lead any more, and stops serving", { node: replicas.self });
-      await this.#end();
-    }
-  }
-
-  async #tryOpen(): Promise<boolean> {
-    const { replicas, logger, open } = this.#parts;
-    if (replicas.leader !== replicas.self) return false;
-    logger.info("this node leads, and is about to serve", { node: replicas.self });
     try {
-      const service = await open();
-      if (this.#isClosed || service.engine.shards.leadership.isOver) {
-        await service.close();
-        return false;
-      }
-      this.#take(service);
-      logger.info("this node serves", { node: replicas.self, term: service.engine.shards.leadership.term });
-      return true;
+      await this.#parts.replicas.elect();
+      await this.coordinator.begin();
     } catch (reason) {
-      if (this.#isClosed) return false;
-      // Another node leads by now. Else nobody but this node can say what is wrong.
-      if (replicas.leader === replicas.self && !leadershipCodes.includes(CfsError.from(reason).code)) throw reason;
-      logger.info("this node does not serve yet", { reason: CfsError.from(reason).message });
-      return false;
+      await this.close();
+      throw reason;
     }
   }
 
-  #take(service: Service): void {
-    const { driver } = this.#parts.replicas;
-    const { leadership } = service.engine.shards;
-    this.#certainty = {
-      get isCertain() {
-        return !leadership.isOver && driver.holdsLease(firstGroup);
+  start(): void {
+    this.#isStarted = true;
+    this.coordinator.start();
+  }
+
+  /** A stream to the node broke, or membership has declared it dead. */
+  nodeDown(node: number): void {
+    this.coordinator.nodeDown(node);
+    this.streams.reset(node);
+  }
+
+  async #answer(epoch: number, name: string, args: readonly unknown[]): Promise<unknown> {
+    if (this.#isClosed || epoch < this.#epoch) throw new CfsError("AGAIN", `server ${this.#parts.replicas.self} has left epoch ${epoch}`);
+    if (epoch > this.#epoch) this.#leave();
+    this.#epoch = epoch;
+    if (Object.hasOwn(this.#calls, name))
+      return await (this.#calls[name as keyof EpochCalls] as (...all: readonly unknown[]) => unknown)(...args);
+    return this.#present.team.answer(name, args);
+  }
+
+  get #present(): Duty<Service> {
+    if (this.#duty === null) throw new CfsError("AGAIN", `server ${this.#parts.replicas.self} has no part in epoch ${this.#epoch}`);
+    return this.#duty;
+  }
+
+  #offer(): Offer {
+    const { groups, driver } = this.#parts.replicas;
+    const replicas = groups.map((group) => {
+      const { configuration, lastTerm, stableIndex, role } = driver.status(group);
+      return {
+        voters: [...new Set([...configuration.voters, ...configuration.votersOutgoing])],
+        lastTerm,
+        lastIndex: stableIndex,
+        isLeader: role === "leader",
+      };
+    });
+    return { replicas, isResting: this.#rest.isOn };
+  }
+
+  #lead(owners: readonly number[]): Promise<void> {
+    const { replicas, clock, open } = this.#parts;
+    const epoch = this.#epoch;
+    const team = new Team({ clock, send: (node, name, args) => this.streams.call(node, epoch, name, args) }, replicas.self, {
+      epoch,
+      owners,
+    });
+    const overview = team.isCoordinator ? this.coordinator.overview : null;
+    const duty = new Duty(
+      {
+        ...this.#parts,
+        team,
+        open: (shards, clientIds) => open(shards, clientIds, overview),
+        areOthersMoving: () => overview?.areOthersMoving !== false,
+        onSlow: async (faster) => {
+          this.#rest.begin();
+          if (team.isCoordinator) await replicas.handOver(faster);
+        },
       },
-      async confirm() {
-        await driver.readIndex(firstGroup);
-        if (leadership.isOver) throw new CfsError("AGAIN", "this node does not lead any more");
-      },
+      this.#settled,
+    );
+    this.#duty = duty;
+    const leave = (): void => {
+      // At the first start, the caller of `begin` gets the cause instead.
+      if (this.#isStarted) this.coordinator.left(epoch);
+      if (this.#duty === duty) this.#leave();
     };
-    this.#current = service;
-    service.engine.sessions.setServers(this.#servers);
+    team.over.then(leave, leave);
+    return duty.lead();
+  }
+
+  async #serve(clientIds: readonly ClientId[], mapEpoch: number): Promise<void> {
+    const duty = this.#present;
+    try {
+      await duty.serve(clientIds, mapEpoch);
+    } catch (reason) {
+      // The coordinator goes on without a node that fails, but not without itself.
+      const error = CfsError.from(reason);
+      const isOwnFault = error.code === "CORRUPT" || (duty.team.isCoordinator && !isPassing(error));
+      if (this.#isStarted && !this.#isClosed && duty.team.epoch === this.#epoch && isOwnFault) this.#parts.onFailed(error);
+      throw reason;
+    }
+    this.setServers(this.#servers);
+    const { self, epoch, owners } = duty.team;
+    this.#parts.logger.info("this node serves", { node: self, epoch, shards: owners.filter((node) => node === self).length });
+  }
+
+  #beat(beat: Beat | null): Pulse {
+    const { clock, downMs } = this.#parts;
+    const duty = this.#duty;
+    this.#cancelForsaken();
+    if (duty !== null) duty.beat = beat;
+    if (duty?.team.isCoordinator === false) this.#cancelForsaken = clock.after(forsakenMs, () => duty.team.end());
+    if (beat !== null && Object.keys(beat.shares).length > 0) this.shares = beat.shares;
+    const unreached = beat?.up.filter((node) => downMs(node) > unreachedMs) ?? [];
+    return { hasLeft: duty === null, isResting: this.#rest.isOn, unreached, replicas: duty?.report ?? null };
+  }
+
+  #leave(): void {
+    const duty = this.#duty;
+    if (duty === null) return;
+    this.#duty = null;
+    this.#cancelForsaken();
+    duty.team.end();
+    this.#settled = duty.settled();
+    const closing: Promise<void> = duty
+      .close()
+      .catch((reason: unknown) => this.#parts.onFailed(CfsError.from(reason)))
+      .finally(() => this.#closing.delete(closing));
+    this.#closing.add(closing);
   }
 
   /** A client wants a session. */
   accept(connection: Connection): void {
-    const [service, certainty] = [this.#current, this.#certainty];
-    if (service !== null && certainty !== null) return service.engine.sessions.accept(new ConfirmedConnection(connection, certainty));
     const { replicas, addressOf, logger } = this.#parts;
-    const { leader } = replicas;
+    const { current } = this;
+    if (current !== null) return current.engine.sessions.accept(new ConfirmedConnection(connection, this.#certaintyOf(this.#present.team)));
     connection.onFrames = () => undefined;
     connection.onClosed = () => undefined;
-    const serving = leader === replicas.self ? "" : (addressOf(leader) ?? "");
-    connection.send({ head: encodeServerMessage({ type: "servers", serving, all: this.#servers }), payload: [] });
+    connection.send({
+      head: encodeServerMessage({ type: "servers", serving: addressOf(replicas.leader) ?? "", all: this.#servers }),
+      payload: [],
+    });
     connection.close().catch((reason: unknown) => {
       logger.warn("closing a client connection failed", { reason: CfsError.from(reason).message });
     });
   }
 
+  /** The other nodes need no lease: a mount trusts them only while the coordinator answers too. */
+  #certaintyOf(team: Team): Certainty {
+    const { driver } = this.#parts.replicas;
+    return {
+      get isCertain() {
+        return !team.isOver && (!team.isCoordinator || driver.holdsLease(firstGroup));
+      },
+      async confirm() {
+        team.mustLast();
+        await driver.readIndex(firstGroup);
+      },
+    };
+  }
+
   /** Where the nodes are: clients find another one when this one is lost. */
   setServers(addresses: readonly string[]): void {
     this.#servers = addresses;
-    this.#current?.engine.sessions.setServers(addresses);
-  }
-
-  async #end(): Promise<void> {
-    const service = this.#current;
-    this.#current = null;
-    this.#certainty = null;
-    await service?.close();
+    this.#duty?.service?.engine.sessions.setServers(addresses, this.#parts.addressOf(this.#duty.team.coordinator) ?? "");
   }
 
   async close(): Promise<void> {
+    const { current } = this;
     this.#isClosed = true;
-    this.#closing.resolve();
-    await this.#running;
-    await this.#end();
+    const coordinating = this.coordinator.close();
+    try {
+      // A node that needs nobody else completes its work first.
+      if (this.#parts.replicas.isOnlyVoter) await current?.close();
+    } finally {
+      this.#leave();
+      this.streams.close();
+      await Promise.all([coordinating, this.#settled, ...this.#closing]);
+    }
   }
 }

@@ -1,5 +1,5 @@
 /**
- * The node that serves gives way when its own log is much slower than the logs of its followers.
+ * A node gives its shards away when its own log is much slower than the logs of its followers.
  *
  * Every command waits for the log of the leader, but not for a slow follower. The watch compares
  * nodes with each other, so a load that slows all of them changes nothing.
@@ -10,7 +10,9 @@ import type { GroupId } from "@cfs/replication";
 import type { Replicas } from "../engine/replicas.ts";
 
 export interface SlowLeaderParts {
-  readonly replicas: Pick<Replicas, "driver" | "handOver" | "voters">;
+  readonly replicas: Pick<Replicas, "driver" | "isOutOfSpace" | "voters">;
+  /** Gets the nodes that were faster. */
+  readonly onSlow: (faster: readonly number[]) => Promise<unknown>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -44,19 +46,22 @@ export class SlowLeaderWatch {
 
   async #look(): Promise<void> {
     const { replicas, logger } = this.#parts;
-    const { driver, voters } = replicas;
-    if (voters.length < 2) return;
+    const { driver } = replicas;
+    if (replicas.voters.length < 2) return;
     const lasting = this.#leads.find(({ group, index }) => driver.status(group).stableIndex < index);
     this.#leads = driver.awakeGroups.flatMap((group) => {
-      const { progress, stableIndex } = driver.status(group);
+      const { progress, stableIndex, configuration } = driver.status(group);
+      const { voters } = configuration;
       const nodes = progress.filter(({ node, match }) => match > stableIndex && voters.includes(node)).map(({ node }) => node);
-      return 2 * nodes.length + 1 >= voters.length ? [{ group, index: stableIndex + 1, nodes }] : [];
+      return nodes.length > 0 && 2 * nodes.length + 1 >= voters.length ? [{ group, index: stableIndex + 1, nodes }] : [];
     });
-    this.#wasLate = [...this.#wasLate.slice(1 - looksKept), lasting !== undefined];
-    if (lasting === undefined || this.#wasLate.filter(Boolean).length < lateLooksMax) return;
+    // A log without free space takes no command at all.
+    const isLate = lasting !== undefined || replicas.isOutOfSpace;
+    this.#wasLate = [...this.#wasLate.slice(1 - looksKept), isLate];
+    if (!isLate || this.#wasLate.filter(Boolean).length < lateLooksMax) return;
     this.#wasLate = [];
-    logger.warn("the log of this node is slow, so another node takes over", { next: "check the drives of this node" });
-    await replicas.handOver(lasting.nodes);
+    logger.warn("the log of this node is slow or full, so another node takes over", { next: "check the drives of this node" });
+    await this.#parts.onSlow(lasting?.nodes ?? []);
   }
 
   close(): Promise<void> {

@@ -2,12 +2,12 @@
  * Keeps the store of segments in step with the tables of nodes and drives: it has the drives of
  * this node that are in service, and those of all other nodes.
  *
- * It is opened after this node leads all shards and has applied what was committed: then no
- * fragment of an earlier serving node can get a name any more, and the new term on the drives says
+ * It is opened after all nodes of the epoch lead their shards and have applied what was committed:
+ * then no fragment of an earlier epoch can get a name any more, and the new term on the drives says
  * so.
  */
 import { CfsError } from "@cfs/core";
-import type { DriveRecord, KvState, NodeRecord } from "@cfs/namespace";
+import type { DriveRecord, NodeRecord } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import { LocalDrive, nativeCodec, SegmentStore } from "@cfs/storage";
 import { OtherNodes } from "../nodes/other-nodes.ts";
@@ -17,10 +17,10 @@ import type { EngineOptions, EngineParts } from "./engine.ts";
 import { failureDomains } from "./failure-domains.ts";
 import { payloadPool } from "./payload-pool.ts";
 
-export type DriveTableParts = Pick<EngineParts, "io" | "clock" | "logger" | "own" | "replicas" | "connectDrives">;
+export type DriveTableParts = Pick<EngineParts, "io" | "clock" | "logger" | "own" | "replicas" | "connectDrives" | "downMs">;
 
 export interface DriveTableOptions extends Pick<EngineOptions, "clusterId" | "nodeGraceMs"> {
-  /** Of the first shard, in which this node began to serve. */
+  /** The epoch. */
   readonly term: number;
 }
 
@@ -30,7 +30,7 @@ const weightStepsPerDoubling = 8;
 export class DriveTable {
   readonly #parts: DriveTableParts;
   readonly #term: number;
-  readonly #state: KvState;
+
   /** By id. */
   readonly #own = new Map<string, LocalDrive>();
   /** By index: the last measurement. */
@@ -39,32 +39,34 @@ export class DriveTable {
   readonly others: OtherNodes;
   /** Ids of the drives that their nodes report as suspect. */
   suspects: ReadonlySet<string> = new Set();
+  /** Of the tables that placement follows. */
+  plannedEpoch = 0;
   /** Is notified of a drive of this node that has come into service. */
   onOwnDrive: ((drive: LocalDrive) => void) | null = null;
 
-  constructor(parts: DriveTableParts, { clusterId, term, nodeGraceMs }: DriveTableOptions, state: KvState) {
+  constructor(parts: DriveTableParts, { clusterId, term, nodeGraceMs }: DriveTableOptions) {
     const { io, clock, logger } = parts;
     this.#parts = parts;
     this.#term = term;
-    this.#state = state;
+
     this.segments = new SegmentStore({ pool: io.pool, codec: nativeCodec, clock: parts.clock, logger, clusterId });
     this.segments.onSpent = (drive, bytes) => this.#spend(drive, bytes);
     const { release } = payloadPool(io.pool);
     this.others = new OtherNodes(
-      { connect: parts.connectDrives, segments: this.segments, pool: io.pool, release, crc32c, clock, logger },
+      { connect: parts.connectDrives, downMs: parts.downMs, segments: this.segments, pool: io.pool, release, crc32c, clock, logger },
       { node: parts.replicas.self, clusterId, term, ...(nodeGraceMs === undefined ? {} : { graceMs: nodeGraceMs }) },
     );
   }
 
   /** By number: the first is number 1. */
   get nodes(): readonly NodeRecord[] {
-    return this.#state.superblock()?.nodes ?? [];
+    return this.#parts.replicas.map?.nodes ?? [];
   }
 
   /** By index. The drives of a node that was removed are removed with it. */
   get records(): readonly DriveRecord[] {
     const { nodes } = this;
-    return (this.#state.superblock()?.drives ?? []).map((one) =>
+    return (this.#parts.replicas.map?.drives ?? []).map((one) =>
       nodes[one.node - 1]?.state === "removed" ? { ...one, state: "removed" } : one,
     );
   }
@@ -117,6 +119,7 @@ export class DriveTable {
 
   /** Gives the store what placement has to know about each drive. */
   plan(): void {
+    this.plannedEpoch = this.#parts.replicas.map?.mapEpoch ?? 0;
     const { nodes } = this;
     const domains = failureDomains(nodes);
     const givenUp = new Set(this.others.list.filter(({ isGivenUp }) => isGivenUp).map(({ node }) => node));

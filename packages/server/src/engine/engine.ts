@@ -1,22 +1,26 @@
 /**
- * The engine of the node that serves: shards, segments and the background work on them. Reads like
- * a parts list, in start order; stop is the reverse.
+ * The engine of a node in one epoch: its shards, segments and the background work on them. Reads
+ * like a parts list, in start order; stop is the reverse.
  *
- * Log and replicas are there before it and stay after it: a node that loses the leadership closes
- * its engine, and opens another one when it leads again. Nothing is served before everything that
- * was committed is applied, so what clients see is what was acknowledged.
+ * Log and replicas are there before it and stay after it: each epoch has another engine. Nothing is
+ * served before everything that was committed is applied, so what clients see is what was
+ * acknowledged.
  */
 import { CfsError, Serial } from "@cfs/core";
-import type { Clock, Logger, Random, SegmentId } from "@cfs/core";
-import { listLogRuns, listRegions, listSessions, regionBytes, shardOf } from "@cfs/namespace";
+import type { ClientId, Clock, Logger, Random, SegmentId } from "@cfs/core";
+import { listLogRuns, listRegions, regionBytes } from "@cfs/namespace";
 import type { FragmentPlace, KvState, ListedRegion, Segment } from "@cfs/namespace";
 import type { Connection, RebuildRequest } from "@cfs/rpc";
 import { SessionServer, Sharing } from "@cfs/session/server";
 import { NativePacker } from "@cfs/storage";
-import type { Ballast, DrivePresence, FileGroupLog, FragmentDrive, Io, SegmentStore } from "@cfs/storage";
+import type { Ballast, DrivePresence, FileGroupLog, FragmentDrive, Io, SegmentPacker, SegmentStore } from "@cfs/storage";
 import type { OtherNodes } from "../nodes/other-nodes.ts";
 import type { OwnDrives } from "../nodes/own-drives.ts";
+import { AllShards } from "./all-shards.ts";
 import { Capacity } from "./capacity.ts";
+import { Inspection } from "./inspection.ts";
+import { otherServers } from "./other-servers.ts";
+import { Overview } from "./overview.ts";
 import { Compactor } from "./reclaim/compactor.ts";
 import type { NodeLog } from "./node-log.ts";
 import { DriveTable } from "./drive-table.ts";
@@ -39,7 +43,8 @@ import type { SegmentWriterParts } from "./segment-writer.ts";
 import { formatOrCheck } from "./format.ts";
 import type { Replicas } from "./replicas.ts";
 import { ReservedSpace } from "./reserved-space.ts";
-import { Shards } from "./shards.ts";
+import { clientsOf } from "./shards.ts";
+import type { Shards } from "./shards.ts";
 import { Sweeper } from "./reclaim/sweeper.ts";
 import { endTruncations } from "./reclaim/truncations.ts";
 import { UnnamedSegments } from "./unnamed-segments.ts";
@@ -49,13 +54,21 @@ import { stopStep } from "../wait-at-most.ts";
 export interface EngineDrive {
   readonly driveId: string;
   readonly path: string;
-  readonly ballast: Ballast;
+  readonly ballast: Pick<Ballast, "bytes" | "keep" | "drop">;
 }
 
 export interface EngineParts {
   readonly io: Io;
   readonly log: NodeLog;
   readonly replicas: Replicas;
+  /** The engine closes them. */
+  readonly shards: Shards;
+  /** For how long another node has been down. */
+  readonly downMs: (node: number) => number;
+  /** Default: a `NativePacker` with threads. */
+  readonly packer?: SegmentPacker;
+  /** Default: a new one. The simulator watches its own. */
+  readonly sharing?: Sharing;
   /** Drives come and go while the engine runs. */
   readonly drives: readonly EngineDrive[];
   /** What is on the drives, and their space. */
@@ -76,8 +89,8 @@ export interface EngineOptions {
   /** Owner of the root directory of a new file system. */
   readonly rootUid: number;
   readonly rootGid: number;
-  /** For tests: every new directory goes to another shard than its parent. */
-  readonly isScattered: boolean;
+  /** The sessions that the first shard had when the epoch began. */
+  readonly clientIds: readonly ClientId[];
   /**
    * After so long without an answer the data of another node is stored elsewhere. Default: 10
    * minutes.
@@ -112,20 +125,26 @@ export class Engine {
   readonly #rate: RateLimit;
   readonly sessions: SessionServer;
   readonly sweeper: Sweeper;
+  readonly sharing: Sharing;
+  readonly inspection: Inspection;
+  readonly allShards: AllShards;
+  readonly overview: Overview;
   readonly #background: Serial = new Serial();
   #isClosed = false;
+  #closing: Promise<void> | null = null;
 
   private constructor(
     parts: EngineParts,
-    built: { shards: Shards; table: DriveTable; capacity: Capacity },
+    built: { reserved: ReservedSpace; table: DriveTable; capacity: Capacity },
     { clusterId, rebuildBytesPerSecond = rebuildBytesPerSecondDefault }: EngineOptions,
   ) {
-    const { io, clock, logger } = parts;
+    const { io, shards, clock, logger } = parts;
     const { log, figures } = parts.log;
-    const { shards, table, capacity } = built;
+    const { reserved, table, capacity } = built;
     const { segments, others } = table;
-    const rate = new RateLimit(clock, () => rebuildBytesPerSecond * segments.nodeCount);
+    const rate = new RateLimit(clock, () => (rebuildBytesPerSecond * segments.nodeCount) / this.overview.healerCount);
     this.#rate = rate;
+    this.sharing = parts.sharing ?? new Sharing();
     this.table = table;
     this.#parts = parts;
     this.log = log;
@@ -136,8 +155,8 @@ export class Engine {
     this.figures = figures;
     const { pool } = io;
     const store = segments;
-    const packerOfBytes = new NativePacker(pool, clusterId);
-    this.packQueue = new PackQueue(shards.list.length);
+    const packerOfBytes = parts.packer ?? new NativePacker(pool, clusterId);
+    this.packQueue = new PackQueue(shards.count);
     this.reads = new ReadPath({ shards, store, packer: packerOfBytes, pool });
     const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
     const unnamed = new UnnamedSegments(shards, clock);
@@ -148,10 +167,10 @@ export class Engine {
     const walk = new ReferenceWalk({ shards, availableBytes, clock, logger });
     this.compactor = new Compactor({ shards, store, reads: this.reads, writer: this.writer, walk, rate, availableBytes, clock, logger });
     this.sweeper = new Sweeper({ shards, store, clock, logger });
-    const sharing = new Sharing();
+
     this.reclaimer = new Reclaimer({
       shards,
-      heirOf: (ino, clientId) => sharing.heirOf(ino, clientId),
+      heirOf: (ino, clientId) => this.sharing.heirOf(ino, clientId),
       store,
       proof: new SegmentProof({ shards, store, walk, clock, logger }),
       clock,
@@ -161,15 +180,30 @@ export class Engine {
     });
     this.repairer = new Repairer({ shards, store, rate, rebuild: (...what) => this.#rebuild(...what), clock, logger });
     this.healer = new Healer({ shards, store, unnamed, repairer: this.repairer, compactor: this.compactor, clock, logger });
-    this.sessions = new SessionServer({
-      random: parts.random,
+    this.inspection = new Inspection(shards);
+    this.allShards = new AllShards(this);
+    this.overview = new Overview({ engine: this, reserved, clock, logger });
+    this.sessions = this.#openSessions();
+  }
+
+  #openSessions(): SessionServer {
+    const { shards, sharing, others, capacity, figures, segments: store } = this;
+    const { io, clock, random, logger, directReads } = this.#parts;
+    return new SessionServer({
+      others: otherServers({
+        shards,
+        sessions: () => this.sessions,
+        usages: () => this.overview.usages(),
+        addressOf: directReads.addressOf,
+      }),
+      random,
       shards: shards.logs,
       sharing,
-      planner: new ReadPlanner({ shards, store, ...parts.directReads }),
+      planner: new ReadPlanner({ shards, store, ...directReads }),
       reader: new PatientReader({ reader: this.reads, isNodeAway: () => !this.#isClosed && others.isAnyAway, clock }),
       writer: this.writer,
       space: capacity,
-      pool: payloadPool(pool),
+      pool: payloadPool(io.pool),
       clock,
       logger,
       figures,
@@ -179,23 +213,25 @@ export class Engine {
   }
 
   static async open(parts: EngineParts, options: EngineOptions): Promise<Engine> {
-    const { replicas, clock, random, logger, drives } = parts;
+    const { shards, clock, logger, drives } = parts;
     await using stack = new AsyncDisposableStack();
-    const shards = await Shards.open({ replicas, clock, random, logger }, { isScattered: options.isScattered });
+
     stack.defer(() => shards.close());
-    const { state } = shards.first;
+    await shards.settle();
     await formatOrCheck({ shards, drives, clock }, options);
     await Promise.all(shards.list.map((shard) => endTruncations({ shard, clock, logger })));
-    const table = new DriveTable(parts, { ...options, term: shards.leadership.term }, state);
+    const table = new DriveTable(parts, { ...options, term: shards.team.epoch });
     const { others } = table;
     stack.defer(() => others.close());
     for (const shard of shards.list) shard.fetchPayload = (index, term) => others.payloads.read(shard.id, index, term);
+    // The engine of the next epoch may be open already, and watches the same states.
+    shards.team.mustLast();
     const reserved = new ReservedSpace(shards.list.map((shard) => shard.state));
     const capacity = await Capacity.open({ measure: () => table.measure(), promisedBytes: () => reserved.bytes, clock, logger });
-    const engine = new Engine(parts, { shards, table, capacity }, options);
+    const engine = new Engine(parts, { reserved, table, capacity }, options);
     stack.move();
     try {
-      await engine.#start();
+      await engine.#start(options.clientIds);
       return engine;
     } catch (reason) {
       await engine.close();
@@ -203,8 +239,8 @@ export class Engine {
     }
   }
 
-  async #start(): Promise<void> {
-    await this.#expectClients();
+  async #start(clientIds: readonly ClientId[]): Promise<void> {
+    await this.#expectClients(clientIds);
     this.others.onPresence = (drive, before) => this.#drivePresence(drive, before);
     this.table.onOwnDrive = (drive) => this.#drivePresence(drive, "lost");
     this.reclaimer.start();
@@ -212,6 +248,10 @@ export class Engine {
     this.#inBackground(() => this.#requeue());
     this.sweeper.start();
     this.healer.start();
+    if (!this.shards.team.isCoordinator) return;
+    await this.overview.start();
+    // The time of the mounts begins when all nodes are ready for them.
+    this.sessions.expectReturn(clientIds);
   }
 
   /**
@@ -230,7 +270,7 @@ export class Engine {
   async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {
     const { id, generation, k, fragmentBytes, places } = segment;
     const { records } = this.table;
-    const { term } = this.shards.leadership;
+    const term = this.shards.team.epoch;
     const sources = places.filter(({ drive }) => drive !== to && this.segments.isHere(drive));
     const drives = [to, ...sources.map(({ drive }) => drive)].flatMap((index) => records[index] ?? []);
     const node = records[to]?.node;
@@ -246,13 +286,11 @@ export class Engine {
   }
 
   /** The first shard says whose sessions go on. A crash can leave a part of others behind. */
-  async #expectClients(): Promise<void> {
-    const [known = [], ...others] = await Promise.all(
-      this.shards.list.map(async ({ state }) => (await listSessions(state, null, 1_000)).map(({ clientId }) => clientId)),
-    );
+  async #expectClients(known: readonly ClientId[]): Promise<void> {
     this.sessions.expectReturn(known);
-    const left = new Set(others.flat().filter((clientId) => !known.includes(clientId)));
-    for (const clientId of left) await this.reclaimer.endSession(clientId);
+    const found = await Promise.all(this.shards.list.map(({ state }) => clientsOf(state)));
+    for (const clientId of new Set(found.flat())) if (!known.includes(clientId)) await this.reclaimer.endSession(clientId);
+    if (this.shards.team.isCoordinator) await this.reclaimer.dropOrphans(this.shards.first, null);
   }
 
   /** One thing after the other, none of them unheard. */
@@ -285,15 +323,19 @@ export class Engine {
   }
 
   /** Log and replicas stay. */
-  async close(): Promise<void> {
-    if (this.#isClosed) return;
+  close(): Promise<void> {
+    return (this.#closing ??= this.#close());
+  }
+
+  async #close(): Promise<void> {
     this.#isClosed = true;
     this.#rate.close();
     // The repairer first: what runs in the background may wait for it.
     const { sessions, repairer, sweeper, reclaimer, compactor, packer, capacity, shards, others } = this;
-    const parts = { reclaimer, compactor, packer, capacity, shards, others };
+    const parts = { reclaimer, compactor, packer, capacity, shards, others, overview: this.overview, inspection: this.inspection };
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
       ["sessions", () => sessions.close()],
+
       ["repairer", () => repairer.close()],
       ["healer", () => this.healer.close()],
       ["sweeper", () => sweeper.close()],
@@ -301,18 +343,22 @@ export class Engine {
       ...Object.entries(parts).map(([what, part]) => [what, () => part.close()] as const),
     ];
     const failures: unknown[] = [];
-    for (const [what, step] of steps) await stopStep(this.#parts, what, step()).catch((reason: unknown) => failures.push(reason));
+    const run = ([what, step]: (typeof steps)[number]): Promise<unknown> =>
+      stopStep(this.#parts, what, step()).catch((reason: unknown) => failures.push(reason));
+    // After the end of the epoch no work can be completed, so no part waits for another one.
+    if (shards.team.isOver) await Promise.all(steps.map(run));
+    else for (const step of steps) await run(step);
     if (failures.length > 0) throw new AggregateError(failures, "the engine did not close cleanly");
   }
 }
 
 /** Numbers of each shard that were never used, also not by a crash. */
-function segmentNumbers({ list }: Shards): SegmentWriterParts["nextSegment"] {
-  const next = list.map(({ state }) => (state.superblock()?.nextSegment ?? 1) + segmentGap);
+function segmentNumbers(shards: Shards): SegmentWriterParts["nextSegment"] {
+  const next = new Map(shards.list.map((shard) => [shard, (shard.state.superblock()?.nextSegment ?? 1) + segmentGap]));
   return (ino) => {
-    const shard = shardOf(ino, next.length);
-    const id = next[shard] as SegmentId;
-    next[shard] = id + 1;
+    const shard = shards.ofInode(ino);
+    const id = next.get(shard) as SegmentId;
+    next.set(shard, id + 1);
     return id;
   };
 }

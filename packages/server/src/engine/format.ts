@@ -10,10 +10,11 @@ import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { DriveRecord } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
+import { firstGroup } from "./replicas.ts";
 import type { Shards } from "./shards.ts";
 
 export interface FormatParts {
-  readonly shards: Pick<Shards, "list" | "first">;
+  readonly shards: Pick<Shards, "list" | "count" | "map">;
   readonly drives: readonly { readonly driveId: string }[];
   readonly clock: Clock;
 }
@@ -27,10 +28,9 @@ export interface FormatOptions {
 
 export async function formatOrCheck({ shards, drives, clock }: FormatParts, options: FormatOptions): Promise<void> {
   const { clusterId, rootUid: uid, rootGid: gid } = options;
-  const { list, first } = shards;
-  const shardCount = list.length;
+  const { list, count: shardCount } = shards;
   const time = clock.wallTime();
-  const isMade = first.state.superblock() !== null;
+  const isMade = shards.map !== null;
   const format = async (one: Shard, shard: number, table: readonly DriveRecord[]): Promise<void> => {
     const superblock = one.state.superblock();
     if (superblock !== null) return mustBe(superblock.clusterId, clusterId);
@@ -40,12 +40,13 @@ export async function formatOrCheck({ shards, drives, clock }: FormatParts, opti
       "the new file system could not be created",
     );
   };
-  await Promise.all(list.slice(1).map((one, index) => format(one, index + 1, [])));
-  await format(
-    first,
-    0,
-    drives.map(({ driveId }, index) => ({ index, id: driveId, node: 1, state: "ok" })),
-  );
+  await Promise.all(list.filter(({ id }) => id !== firstGroup).map((one) => format(one, one.id - 1, [])));
+  if (list[0]?.id === firstGroup)
+    await format(
+      list[0],
+      0,
+      drives.map(({ driveId }, index) => ({ index, id: driveId, node: 1, state: "ok" })),
+    );
 }
 
 function mustBe(found: string, clusterId: string): void {

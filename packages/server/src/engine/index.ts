@@ -1,15 +1,14 @@
-/**
- * The parts of an engine between the connections of clients and the log: for the simulator, which
- * joins them as Engine does.
- */
-export { Capacity } from "./capacity.ts";
+/** The parts of a node that need no machine: for the simulator, which joins them as Node does. */
+export { Neighbours } from "../cluster/neighbours.ts";
+export { NodeBook } from "../cluster/node-book.ts";
+export type { NodeCard } from "../cluster/node-book.ts";
+export { PeerLinks } from "../cluster/peer-links.ts";
+export type { Served } from "../cluster/duty.ts";
+export { Serving } from "../cluster/serving.ts";
+export { OwnDrives } from "../nodes/own-drives.ts";
+export { Rebuilder } from "../nodes/rebuilder.ts";
+export { Engine } from "./engine.ts";
+export type { EngineParts } from "./engine.ts";
 export { OperationFigures } from "./operation-figures.ts";
-export { payloadPool } from "./payload-pool.ts";
-export { ReadPath } from "./read-path.ts";
-export { Reclaimer } from "./reclaim/reclaimer.ts";
-export { ReferenceWalk } from "./reclaim/reference-walk.ts";
 export { Replicas } from "./replicas.ts";
-export { SegmentProof } from "./reclaim/segment-proof.ts";
-export { SegmentWriter } from "./segment-writer.ts";
-export { Shards } from "./shards.ts";
-export { endTruncations } from "./reclaim/truncations.ts";
+export type { Shards } from "./shards.ts";

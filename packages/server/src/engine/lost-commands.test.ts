@@ -54,7 +54,26 @@ test("a transaction whose decision was not taken runs again", async () => {
 test("a transaction ends when the leadership does, so that the engine can close", async () => {
   await using bed = await EngineBed.start({ driveCount: 1, shardCount: 2 });
   const command = await mkdir(await bed.connect(), rootInode, 1);
-  const [transactions] = bed.engine.shards.transactions;
+  const transactions = bed.engine.shards.transactionsOf(0);
   bed.replicas.driver.steer(2, (raft) => raft.resign());
-  await expect(transactions?.transact({ clientId: null, seq: 0, seqCount: 0, command })).rejects.toThrow("has lost the leadership");
+  await expect(transactions.transact({ clientId: null, seq: 0, seqCount: 0, command })).rejects.toThrow("has lost the leadership");
+});
+
+test("a session writes only to the shards that it uses", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1, shardCount: 4 });
+  const { list } = bed.engine.shards;
+  const client = await bed.connect();
+  const known = (): boolean[] => list.map(({ state }) => state.session(client.clientId) !== null);
+  expect(known()).toEqual([true, false, false, false]);
+  await sync(client, await mkdir(client, rootInode, 1), {
+    type: "unlink",
+    parent: rootInode,
+    name: "d2" as Name,
+    directory: true,
+    ...change,
+  });
+  expect(known()).toEqual([true, true, true, false]);
+  await client.close();
+  await vi.waitFor(() => expect(known()).not.toContain(true), soon);
+  expect(await bed.check()).toEqual([]);
 });

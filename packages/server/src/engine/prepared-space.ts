@@ -17,7 +17,7 @@ export interface PreparedSpaceParts {
   readonly log: Pick<FileGroupLog, "spareBytes" | "giveBackSpares">;
   readonly containers: NodeContainers;
   /** Those in service at the moment. */
-  readonly drives: readonly { readonly driveId: string; readonly ballast: Ballast }[];
+  readonly drives: readonly { readonly driveId: string; readonly ballast: Pick<Ballast, "bytes" | "keep" | "drop"> }[];
   readonly logFileBytes: number;
   readonly logger: Logger;
 }
@@ -77,7 +77,7 @@ export class PreparedSpace {
     }
   }
 
-  #ballastOf(driveId: string): Ballast | undefined {
+  #ballastOf(driveId: string): PreparedSpaceParts["drives"][number]["ballast"] | undefined {
     return this.#parts.drives.find((one) => one.driveId === driveId)?.ballast;
   }
 }

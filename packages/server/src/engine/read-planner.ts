@@ -18,7 +18,7 @@ import { segmentRawBytesMax } from "./segment-writer.ts";
 import type { Shards } from "./shards.ts";
 
 export interface ReadPlannerParts {
-  readonly shards: Pick<Shards, "first" | "ofInode" | "segment">;
+  readonly shards: Pick<Shards, "map" | "ofInode" | "segment">;
   readonly store: Pick<SegmentStore, "isHere">;
   readonly tickets: Pick<Tickets, "issue">;
   /** Where mounts reach a node; null if that is not known. */
@@ -86,7 +86,7 @@ export class ReadPlanner {
 
   #place({ drive, container, offsetBytes }: FragmentPlace, sizeBytes: number): PlannedPlace {
     const { shards, store, tickets, addressOf } = this.#parts;
-    const record = shards.first.state.superblock()?.drives.find(({ index }) => index === drive);
+    const record = shards.map?.drives.find(({ index }) => index === drive);
     if (record === undefined || container === 0 || !store.isHere(drive)) return { drive, address: "", ticket: noTicket };
     return {
       drive,

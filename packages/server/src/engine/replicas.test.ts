@@ -9,7 +9,9 @@ import type { PeerItem } from "@cfs/replication";
 import { FileGroupLog, MemoryIo, seededRandom } from "@cfs/storage";
 import { afterEach, expect, test, vi } from "vitest";
 import { firstGroup, Replicas } from "./replicas.ts";
-import { Shards } from "./shards.ts";
+import type { Shards } from "./shards.ts";
+import type { Team } from "./team.ts";
+import { loneTeam, openAllShards } from "./testing/lone-shards.ts";
 
 const shardCount = 3;
 const patience = { timeout: 20_000, interval: 20 };
@@ -61,10 +63,21 @@ afterEach(async () => {
   net = new Net();
 });
 
+/** Begins an epoch in which the node has all shards. */
+async function openShards(replicas: Replicas): Promise<Shards> {
+  if (replicas.isOnlyVoter) await replicas.elect();
+  if (replicas.leader !== replicas.self) throw new Error("it does not lead the first shard");
+  for (const other of net.nodes.values())
+    if (!net.cut.has(other.replicas.self)) other.replicas.follow(loneTeam(other.replicas, systemClock(), replicas.self));
+  return openAllShards({ replicas, clock: systemClock(), random: seededRandom(1), logger: silentLogger });
+}
+
+const lead = async (replicas: Replicas): Promise<Team> => (await openShards(replicas)).team;
+
 async function threeNodes(): Promise<readonly [Replicas, Replicas, Replicas]> {
   const nodes = [await net.add(1), await net.add(2), await net.add(3)] as const;
   const [first] = nodes;
-  await first.lead();
+  await lead(first);
   for (const group of first.groups) {
     await first.driver.changeConfiguration(group, {
       type: "change",
@@ -81,41 +94,38 @@ async function threeNodes(): Promise<readonly [Replicas, Replicas, Replicas]> {
 
 test("the leader of the first shard gets the others, and another node takes over when it is lost", async () => {
   const [first, second, third] = await threeNodes();
-  const leadership = await first.lead();
+  const leadership = await lead(first);
   expect([first.isOnlyVoter, leadership.isOver, first.driver.holdsLease(firstGroup)]).toEqual([false, false, true]);
   // Another node wins a shard: it gives it back, and the leadership of before is over.
   expect(first.driver.transferLeadership(3, 2)).toBe(true);
   await leadership.over;
-  await first.lead();
+  await lead(first);
   expect(second.driver.status(3).role).toBe("follower");
-  await expect(second.lead()).rejects.toThrow("does not lead the first shard");
 
-  const before = await first.lead();
+  const before = await lead(first);
   net.cut.add(1);
-  const heir = await Promise.any([second, third].map((node) => vi.waitFor(() => node.lead(), patience)));
-  expect(heir.term).toBeGreaterThan(before.term);
+  const heir = await Promise.any([second, third].map((node) => vi.waitFor(() => lead(node), patience)));
+  expect(heir.epoch).toBeGreaterThan(before.epoch);
   await before.over;
   expect(first.driver.holdsLease(firstGroup)).toBe(false);
 }, 60_000);
 
 test("a node that is about to stop hands over at once", async () => {
   const [first, second, third] = await threeNodes();
-  await first.lead();
+  await lead(first);
   await first.handOver([1, 2, 3]);
   expect(first.driver.status(firstGroup).role).toBe("follower");
-  await Promise.any([second, third].map((node) => vi.waitFor(() => node.lead(), patience)));
+  await Promise.any([second, third].map((node) => vi.waitFor(() => lead(node), patience)));
 }, 60_000);
 
-const openShards = (replicas: Replicas): Promise<Shards> =>
-  Shards.open({ replicas, clock: systemClock(), random: seededRandom(1), logger: silentLogger });
 const command = { type: "refuse", errno: 5 } as const;
 
 test("work of an earlier leadership proposes nothing when the node leads again", async () => {
   const [first] = await threeNodes();
   const shards = await openShards(first);
   first.driver.transferLeadership(3, 2);
-  await shards.leadership.over;
-  await first.lead();
+  await shards.team.over;
+  await lead(first);
   await expect(shards.first.run(command)).rejects.toThrow("has lost the leadership");
   await shards.close();
 }, 60_000);

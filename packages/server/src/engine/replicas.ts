@@ -1,17 +1,18 @@
 /**
  * The replicas of all shards on this node: one Raft group each, over the log and the store that
  * they share. Every node has them, whether it serves or not.
- *
- * One node serves: the leader of the first shard takes the others over (`lead`), and other leaders
- * give way to it. Only a node that leads all shards proposes anything.
+ * A node takes over the shards that the roster of an epoch gives to it (`lead`), and other leaders
+ * give way to it.
  */
-import { assert, CfsError } from "@cfs/core";
+import { CfsError } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { crc32c } from "@cfs/native";
 import { MultiRaft, NamespaceMachine } from "@cfs/replication";
 import type { DriverRules, GroupId, GroupLog, MultiRaftListener, Peers, SoftState } from "@cfs/replication";
 import type { KvStateOptions, Outcome, SnapshotKv, Superblock } from "@cfs/namespace";
 import { TakeOver } from "./take-over.ts";
+import { epochsPerTerm } from "./team.ts";
+import type { Team } from "./team.ts";
 
 export interface ReplicasParts {
   readonly log: GroupLog;
@@ -45,16 +46,7 @@ export interface ReplicasOptions {
   readonly compactBytes: number;
 }
 
-/** What this node leads, until it loses any of it. */
-export interface Leadership {
-  /** Of the first shard. */
-  readonly term: number;
-  readonly isOver: boolean;
-  /** Resolves then. */
-  readonly over: Promise<void>;
-}
-
-/** The group that says who serves, and has the tables of nodes and drives. */
+/** The group that elects the coordinator, and has the tables of nodes and drives. */
 export const firstGroup: GroupId = 1;
 /** Enough to spread a file system over hundreds of nodes. */
 const shardCountDefault = 256;
@@ -93,23 +85,30 @@ export class Replicas {
   readonly groups: readonly GroupId[];
   readonly driver: MultiRaft<Outcome>;
   readonly #clock: Clock;
+  readonly #log: GroupLog;
   readonly #machines: ReadonlyMap<GroupId, NamespaceMachine>;
   readonly #roles: Roles;
+  /** Of the newest epoch that this node knows. */
+  #team: Team | null = null;
   #cancelYield: (() => void) | null = null;
   #cancelSuccession: () => void = () => undefined;
   #isClosed = false;
 
   private constructor(
     driver: MultiRaft<Outcome>,
-    parts: { readonly clock: Clock; readonly machines: ReadonlyMap<GroupId, NamespaceMachine>; readonly roles: Roles },
+    parts: Pick<ReplicasParts, "clock" | "log"> & { readonly machines: ReadonlyMap<GroupId, NamespaceMachine>; readonly roles: Roles },
     self: number,
   ) {
     this.driver = driver;
     this.self = self;
     this.groups = [...driver.groups].toSorted((one, other) => one - other);
     this.#clock = parts.clock;
+    this.#log = parts.log;
     this.#machines = parts.machines;
     this.#roles = parts.roles;
+    parts.roles.onLost = (group) => {
+      if (group === null || this.#team?.ownerOf(group - 1) === self) this.#team?.end();
+    };
     parts.roles.onChange = () => this.#yieldLater(0);
   }
 
@@ -125,7 +124,7 @@ export class Replicas {
     const driver = await openDriver(parts, options, machines, {
       onRole: (group, role) => roles.set(group, role),
       onBroken: (reason) => {
-        roles.end();
+        roles.onLost(null);
         onFailed(reason);
       },
     });
@@ -137,7 +136,7 @@ export class Replicas {
       const last = known.size === 0 ? missing.pop() : undefined;
       if (last !== undefined) await driver.createGroup(last, configuration);
       await Promise.all(missing.map((group) => driver.createGroup(group, configuration)));
-      return new Replicas(driver, { clock: parts.clock, machines, roles }, self);
+      return new Replicas(driver, { ...parts, machines, roles }, self);
     } catch (reason) {
       await driver.close();
       throw reason;
@@ -155,7 +154,7 @@ export class Replicas {
     return this.machine(firstGroup).state.superblock();
   }
 
-  /** The node that serves or is about to; 0 when nobody is known. */
+  /** The coordinator; 0 when nobody is known. */
   get leader(): number {
     return this.#roles.of(firstGroup).leader;
   }
@@ -168,7 +167,7 @@ export class Replicas {
     });
   }
 
-  /** The nodes that can serve. */
+  /** The nodes that can coordinate. */
   get voters(): readonly number[] {
     return this.driver.status(firstGroup).configuration.voters;
   }
@@ -178,28 +177,54 @@ export class Replicas {
     return this.#roles.changed(this.#clock, timeoutMs);
   }
 
-  /**
-   * Resolves when this node leads all shards and has applied everything that was committed before.
-   * AGAIN when another node leads the first one.
-   */
-  async lead(): Promise<Leadership> {
-    const { driver, self } = this;
-    const takeOver = new TakeOver(driver, this.#clock);
-    const { isOnlyVoter } = this;
-    for (let others = this.#notLed(); others.length > 0; others = this.#notLed()) {
-      if (this.#isClosed || driver.broken !== null) throw driver.broken ?? new CfsError("IO", "the server is closing");
-      const { leader } = this.#roles.of(firstGroup);
-      if (leader !== self && !isOnlyVoter) throw new CfsError("AGAIN", "this node does not lead the first shard", { details: { leader } });
-      for (const group of others) takeOver.step(group);
-      await this.changed(takeOverLookMs);
-    }
-    const leadership = this.#roles.watch();
-    await Promise.all(this.groups.map((group) => driver.readIndex(group)));
-    return leadership;
+  get isOutOfSpace(): boolean {
+    return this.#log.room !== "enough";
   }
 
-  #notLed(): readonly GroupId[] {
-    return this.groups.filter((group) => this.#roles.of(group).role !== "leader");
+  /** Of the first shard. */
+  get term(): number {
+    return this.#roles.of(firstGroup).term;
+  }
+
+  /** Gives away the shards that belong to other nodes in this epoch. */
+  follow(team: Team): void {
+    this.#team = team;
+    this.#yieldLater(0);
+  }
+
+  /** For the only voter: resolves when it leads the first shard. */
+  async elect(): Promise<void> {
+    await this.#takeOver([firstGroup], null);
+  }
+
+  /**
+   * Resolves when this node leads its shards of the epoch, and has applied everything that was
+   * committed before. The team ends when the node loses one of them.
+   */
+  async lead(team: Team): Promise<void> {
+    const own = this.groups.filter((group) => team.ownerOf(group - 1) === this.self);
+    team.mustLast();
+    this.follow(team);
+    await this.#takeOver(
+      own.filter((group) => group !== firstGroup),
+      team,
+    );
+    if (team.isCoordinator && (this.leader !== this.self || this.term !== Math.floor(team.epoch / epochsPerTerm))) team.end();
+    await Promise.race([team.over, Promise.all(own.map((group) => this.driver.readIndex(group)))]);
+    team.mustLast();
+  }
+
+  async #takeOver(groups: readonly GroupId[], team: Team | null): Promise<void> {
+    const { driver } = this;
+    const takeOver = new TakeOver(driver, this.#clock);
+    for (;;) {
+      if (this.#isClosed || driver.broken !== null) throw driver.broken ?? new CfsError("IO", "the server is closing");
+      team?.mustLast();
+      const missing = groups.filter((group) => this.#roles.of(group).role !== "leader");
+      if (missing.length === 0) return;
+      for (const group of missing) takeOver.step(group, team?.others ?? []);
+      await this.changed(takeOverLookMs);
+    }
   }
 
   #yieldLater(delayMs: number): void {
@@ -210,12 +235,14 @@ export class Replicas {
     });
   }
 
-  /** Gives what this node leads to the leader of the first shard. True when there was something. */
+  /** Gives the shards of other nodes to them. True when this node leads any. */
   #yield(): boolean {
-    const { leader } = this.#roles.of(firstGroup);
-    if (leader === 0 || leader === this.self) return false;
-    const own = this.groups.filter((group) => this.#roles.of(group).role === "leader");
-    for (const group of own) this.driver.transferLeadership(group, leader);
+    const team = this.#team;
+    if (team === null || team.isOver) return false;
+    const own = this.groups.filter(
+      (group) => group !== firstGroup && this.#roles.of(group).role === "leader" && team.ownerOf(group - 1) !== this.self,
+    );
+    for (const group of own) this.driver.transferLeadership(group, team.ownerOf(group - 1));
     return own.length > 0;
   }
 
@@ -301,9 +328,11 @@ function openDriver(
 /** Who leads which group, and who waits for a change. */
 class Roles {
   readonly #roles: Map<GroupId, SoftState> = new Map();
-  readonly #watches: Set<() => void> = new Set();
-  #changed: PromiseWithResolvers<void> = Promise.withResolvers();
+
+  readonly #waiting: Set<() => void> = new Set();
   onChange: () => void = () => undefined;
+  /** This node does not lead the group any more; null stands for all groups. */
+  onLost: (group: GroupId | null) => void = () => undefined;
 
   of(group: GroupId): SoftState {
     return this.#roles.get(group) ?? nobody;
@@ -312,46 +341,17 @@ class Roles {
   set(group: GroupId, role: SoftState): void {
     const before = this.#roles.get(group);
     this.#roles.set(group, role);
-    if (before?.role === "leader" && (role.role !== "leader" || role.term !== before.term)) this.end();
-    this.#wake();
+    if (before?.role === "leader" && (role.role !== "leader" || role.term !== before.term)) this.onLost(group);
+    for (const wake of this.#waiting) wake();
     this.onChange();
-  }
-
-  /** This node leads something no more. */
-  end(): void {
-    for (const end of this.#watches) end();
-    this.#watches.clear();
-    this.#wake();
-  }
-
-  #wake(): void {
-    this.#changed.resolve();
-    this.#changed = Promise.withResolvers();
   }
 
   async changed(clock: Clock, timeoutMs: number): Promise<void> {
     const late = Promise.withResolvers<void>();
     const cancel = clock.after(timeoutMs, late.resolve);
-    await Promise.race([this.#changed.promise, late.promise]);
+    this.#waiting.add(late.resolve);
+    await late.promise;
+    this.#waiting.delete(late.resolve);
     cancel();
-  }
-
-  /** Of a node that leads everything now. */
-  watch(): Leadership {
-    const over = Promise.withResolvers<void>();
-    const { role, term } = this.of(firstGroup);
-    assert(role === "leader", "it leads the first shard");
-    let isOver = false;
-    this.#watches.add(() => {
-      isOver = true;
-      over.resolve();
-    });
-    return {
-      term,
-      over: over.promise,
-      get isOver() {
-        return isOver;
-      },
-    };
   }
 }

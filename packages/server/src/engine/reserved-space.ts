@@ -10,6 +10,8 @@ export class ReservedSpace {
   readonly #countedBytes: Map<CountedState, number> = new Map();
   readonly #changed: CountedState[];
   #bytes = 0;
+  /** In the shards of other nodes. */
+  elsewhereBytes = 0;
 
   constructor(states: readonly CountedState[]) {
     this.#changed = [...states];
@@ -26,6 +28,6 @@ export class ReservedSpace {
       this.#bytes += reservedBytes - (this.#countedBytes.get(state) ?? 0);
       this.#countedBytes.set(state, reservedBytes);
     }
-    return this.#bytes;
+    return this.#bytes + this.elsewhereBytes;
   }
 }

@@ -25,6 +25,7 @@ test("a mount that tries again and again, while another one has its place, is in
       host: "host",
       mountpoint: name,
       isAlone: true,
+      epoch: 0,
     } as const;
     connection.onFrames = () => undefined;
     const closed = new Promise<void>((resolve) => (connection.onClosed = () => resolve()));

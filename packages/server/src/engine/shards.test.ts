@@ -11,7 +11,8 @@ import { crc32c } from "@cfs/native";
 import { noUpdate } from "@cfs/replication";
 import { FileGroupLog, MemoryIo, seededRandom } from "@cfs/storage";
 import { Replicas, shardCountOf } from "./replicas.ts";
-import { Shards } from "./shards.ts";
+import type { Shards } from "./shards.ts";
+import { openAllShards } from "./testing/lone-shards.ts";
 import { closeAll } from "./transaction-gate.ts";
 
 const clientId = "a".repeat(32) as ClientId;
@@ -49,7 +50,7 @@ class Node {
     const replicas = await Replicas.open({ log, kv: this.kv, ...parts }, { shardCount, caches, compactBytes: 1 << 20 }, (reason) => {
       throw reason;
     });
-    const shards = await Shards.open({ replicas, ...parts });
+    const shards = await openAllShards({ replicas, ...parts });
     const close = async (): Promise<void> => {
       await shards.close();
       await replicas.close();
@@ -74,7 +75,9 @@ function makeDirectory(ino: InodeNumber): Command & { readonly type: "makeNode" 
 }
 
 async function problemsOf(shards: Shards): Promise<readonly string[]> {
-  const snapshots = await shards.snapshots();
+  await shards.gate.quiet();
+  const snapshots = await shards.gate.snapshots();
+  shards.gate.open();
   const problems = await checkState(snapshots);
   await closeAll(snapshots);
   return problems.map(({ message }) => message);
@@ -124,7 +127,7 @@ test("a directory of another shard is there after a restart, and what a crash le
   const first = await node.open();
   const count = await format(first.shards);
   const made = inodeNumber(count, 1);
-  const [home] = first.shards.transactions;
+  const home = first.shards.transactionsOf(0);
   expect(await home?.transact({ clientId, seq: 1, seqCount: 1, command: makeDirectory(made) })).toMatchObject({ outcome: { errno: 0 } });
   await expect.poll(() => problemsOf(first.shards)).toEqual([]);
   // As a process leaves it that ends before it decides.
@@ -132,7 +135,7 @@ test("a directory of another shard is there after a restart, and what a crash le
   const reads = [await home?.read({ kind: "inode", ino: rootInode, withInline: false })].filter((copy) => copy !== undefined);
   const dirent = { kind: "dirent", parent: rootInode, name: command.name as Name, dirent: null } as const;
   const crossing = { id: { shard: 0, term: 1, number: 99 }, clientId, command: encodeCommand(command), reads: [...reads, dirent] };
-  expect(await first.shards.transactions[1]?.run({ type: "prepare", crossing })).toMatchObject({ errno: 0 });
+  expect(await first.shards.transactionsOf(1).run({ type: "prepare", crossing })).toMatchObject({ errno: 0 });
   expect(first.shards.list[1]?.state.transactions().prepared).toHaveLength(1);
   await first.close();
 

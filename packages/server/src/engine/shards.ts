@@ -1,22 +1,24 @@
 /**
- * The shards of a file system, on the node that leads all of them: what sessions and background
+ * The shards that this node serves in an epoch: what sessions and background
  * work use.
  *
  * They are handed out when this node has applied everything that was committed before: what clients
- * see then is what was acknowledged. When the leadership is over, nothing is taken any more.
+ * see then is what was acknowledged. When the epoch is over, nothing is taken any more.
  */
 import { assert, CfsError } from "@cfs/core";
-import type { Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";
+import type { ClientId, Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";
 import { Shard, Transactions } from "@cfs/replication";
-import { listSegments, shardOf, shardOfSegment } from "@cfs/namespace";
-import type { Command, KvSnapshot, Segment, Usage } from "@cfs/namespace";
+import { decodeCommand, encodeCommand, listSegments, listSessions, shardOf, shardOfSegment } from "@cfs/namespace";
+import type { Command, Fate, KvState, Missing, Outcome, RecordCopy, Segment, Superblock, TransactionId, Usage } from "@cfs/namespace";
 import type { ShardAccess } from "@cfs/replication";
 import type { ShardLog, ShardLogs } from "@cfs/session/server";
-import type { Leadership, Replicas } from "./replicas.ts";
+import type { Replicas } from "./replicas.ts";
+import type { Called, Team } from "./team.ts";
 import { TransactionGate } from "./transaction-gate.ts";
 
 export interface ShardsParts {
   readonly replicas: Replicas;
+  readonly team: Team;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -29,65 +31,103 @@ export interface ShardsOptions {
 
 const segmentsPerPage = 512;
 
+/** What the transactions of other nodes ask of a shard. */
+interface TransactionCalls {
+  read(shard: number, wanted: Missing): Promise<RecordCopy>;
+  run(shard: number, command: Uint8Array): Promise<Outcome>;
+  fateOf(id: TransactionId): Promise<Fate>;
+  confirm(shard: number): Promise<void>;
+}
+
 export class Shards {
-  /** By number. */
+  /** In ascending order. */
   readonly list: readonly Shard[];
-  /** Of each shard: what takes part in commands that need several. */
-  readonly transactions: readonly Transactions[];
-  readonly leadership: Leadership;
-  readonly #gate: TransactionGate;
+  readonly team: Team;
+  readonly gate: TransactionGate;
+  readonly #replicas: Replicas;
+  /** By number; null for those of other nodes. */
+  readonly #all: readonly ({ readonly shard: Shard; readonly transactions: Transactions } | null)[];
+  readonly #callsOf: (node: number) => Called<TransactionCalls>;
   readonly #isScattered: boolean;
 
-  private constructor(
-    leadership: Leadership,
-    list: readonly Shard[],
-    { clock, random, logger }: ShardsParts,
-    { isScattered = false }: ShardsOptions,
-  ) {
-    this.leadership = leadership;
-    this.#gate = new TransactionGate({ shards: list, clock });
+  private constructor({ replicas, team, clock, random, logger }: ShardsParts, { isScattered = false }: ShardsOptions) {
+    const access = (shard: number): ShardAccess => this.gate.through(this.access(shard));
+    this.team = team;
+    this.#replicas = replicas;
     this.#isScattered = isScattered;
-    this.list = list;
-    const access = (shard: number): ShardAccess => {
-      const transactions = this.transactions[shard];
-      assert(transactions !== undefined, "all shards are on this node");
-      return this.#gate.through(transactions);
-    };
-    this.transactions = list.map((shard) => new Transactions({ shard, access, clock, random, logger }));
+    this.#all = replicas.groups.map((id) => {
+      if (team.ownerOf(id - 1) !== team.self) return null;
+      const shard = new Shard(id, { driver: replicas.driver, clock, leadership: team, machine: replicas.machine(id) });
+      return { shard, transactions: new Transactions({ shard, access, clock, random, logger }) };
+    });
+    this.list = this.#all.flatMap((own) => own?.shard ?? []);
+    this.gate = new TransactionGate({ shards: this.list, clock });
+    this.#callsOf = team.offer<TransactionCalls>(
+      {
+        read: (shard, wanted) => this.transactionsOf(shard).read(wanted),
+        run: (shard, command) => this.transactionsOf(shard).run(decodeCommand(command)),
+        fateOf: (id) => this.transactionsOf(id.shard).fateOf(id),
+        confirm: (shard) => this.transactionsOf(shard).confirm(),
+      },
+      ["run", "fateOf"],
+    );
   }
 
-  /** Takes over the leadership of all shards. AGAIN when another node leads the first one. */
+  /** Takes over the leadership of the shards. AGAIN when the epoch is over. */
   static async open(parts: ShardsParts, options: ShardsOptions = {}): Promise<Shards> {
-    const { replicas, clock } = parts;
-    const leadership = await replicas.lead();
-    const { driver } = replicas;
-    const list = replicas.groups.map((id) => new Shard(id, { driver, clock, leadership, machine: replicas.machine(id) }));
-    const shards = new Shards(leadership, list, parts, options);
-    try {
-      await Promise.all(shards.transactions.map((transactions) => transactions.settle()));
-      return shards;
-    } catch (reason) {
-      await shards.close();
-      throw reason;
-    }
+    await parts.replicas.lead(parts.team);
+    return new Shards(parts, options);
   }
 
-  /** Has the root directory, and the table of drives. */
+  /** Ends the transactions of earlier epochs, once all nodes have their shards. */
+  async settle(): Promise<void> {
+    await Promise.all(this.list.map(({ id }) => this.transactionsOf(id - 1).settle()));
+  }
+
+  /** Any shard of the file system, as transactions reach it. */
+  access(shard: number): ShardAccess {
+    if (this.#all[shard] !== null) return this.transactionsOf(shard);
+    const calls = this.#callsOf(this.team.ownerOf(shard));
+    return {
+      read: (wanted) => calls.read(shard, wanted),
+      run: (command) => calls.run(shard, encodeCommand(command)),
+      fateOf: (id) => calls.fateOf(id),
+      confirm: () => calls.confirm(shard),
+    };
+  }
+
+  transactionsOf(number: number): Transactions {
+    const transactions = this.#all[number]?.transactions;
+    assert(transactions !== undefined, "this node serves the shard");
+    return transactions;
+  }
+
+  /** Of the whole file system. */
+  get count(): number {
+    return this.#all.length;
+  }
+
+  /** The tables of nodes and drives, which every node has. */
+  get map(): Superblock | null {
+    return this.#replicas.map;
+  }
+
+  /** Has the root directory and the tables. Only the coordinator serves it. */
   get first(): Shard {
-    return this.#at(0);
+    return this.at(0);
   }
 
   ofInode(ino: InodeNumber): Shard {
-    return this.#at(shardOf(ino, this.list.length));
+    return this.at(shardOf(ino, this.count));
   }
 
   ofSegment(id: SegmentId): Shard {
-    return this.#at(shardOfSegment(id));
+    return this.at(shardOfSegment(id));
   }
 
-  #at(number: number): Shard {
-    const shard = this.list[number];
-    assert(shard !== undefined, "a file system has all its shards");
+  at(number: number): Shard {
+    const shard = this.#all[number]?.shard;
+    assert(shard !== undefined, "this node serves the shard");
     return shard;
   }
 
@@ -109,42 +149,25 @@ export class Shards {
     }
   }
 
-  /** The sums over all shards. */
+  /** The sums over the shards of this node. */
   usage(): Readonly<Usage> {
-    const [first, ...others] = this.list.map(({ state }) => state.usage());
-    assert(first !== undefined, "a file system has a shard");
-    if (others.length === 0) return first;
-    const sums = { ...first };
-    for (const usage of others) for (const name of Object.keys(sums) as (keyof Usage)[]) sums[name] += usage[name];
-    return sums;
+    return sumOf(this.list.map(({ state }) => state.usage()));
   }
 
   /** As sessions use them. */
   get logs(): ShardLogs {
-    const placement = { shardCount: this.list.length, isScattered: this.#isScattered };
-    return { placement, list: this.list.length === 1 ? this.list : this.list.map((shard, number) => this.#withOthers(shard, number)) };
+    const placement = { shardCount: this.count, isScattered: this.#isScattered };
+    return { placement, list: this.count === 1 ? this.list : this.#all.map((own) => own && this.#withOthers(own.shard, own.transactions)) };
   }
 
   /** A command of the server's own that may need other shards too, and must succeed. */
   async commit(shard: number, command: Command, refusal: string): Promise<void> {
-    const transactions = this.transactions[shard];
-    assert(transactions !== undefined, "a file system has all its shards");
-    const { outcome } = await transactions.propose({ clientId: null, seq: 0, seqCount: 0, command, payload: null });
+    const { outcome } = await this.transactionsOf(shard).propose({ clientId: null, seq: 0, seqCount: 0, command, payload: null });
     if (outcome.errno !== 0) throw CfsError.fromErrno(outcome.errno, refusal);
   }
 
-  /**
-   * The states of all shards at one moment at which no transaction is open: as `checkState` wants
-   * them. To be closed before the shards.
-   */
-  snapshots(): Promise<readonly KvSnapshot[]> {
-    return this.#gate.snapshots();
-  }
-
   /** Commands of clients may need other shards too. */
-  #withOthers(shard: Shard, number: number): ShardLog {
-    const transactions = this.transactions[number];
-    assert(transactions !== undefined, "each shard takes part in transactions");
+  #withOthers(shard: Shard, transactions: Transactions): ShardLog {
     return {
       get state() {
         return shard.state;
@@ -159,7 +182,22 @@ export class Shards {
 
   /** The replicas stay. */
   async close(): Promise<void> {
-    await Promise.all(this.transactions.map((transactions) => transactions.close()));
+    this.team.end();
+    this.gate.open();
+    await Promise.all(this.list.map(({ id }) => this.transactionsOf(id - 1).close()));
     await Promise.all(this.list.map((shard) => shard.close()));
   }
+}
+
+/** Adds up records of numbers, field by field. */
+export function sumOf<Sums extends { [Name in keyof Sums]: number }>([first, ...others]: readonly Sums[]): Sums {
+  assert(first !== undefined, "there is something to add up");
+  const sums: Record<keyof Sums, number> = { ...first };
+  for (const other of others) for (const name of Object.keys(sums) as (keyof Sums)[]) sums[name] += other[name];
+  return sums as Sums;
+}
+
+/** The clients that have a session in a shard. A server admits far fewer than one page holds. */
+export async function clientsOf(state: KvState): Promise<readonly ClientId[]> {
+  return (await listSessions(state, null, 5_000)).map(({ clientId }) => clientId);
 }

@@ -1,7 +1,7 @@
 /**
- * The leader of the first shard takes over the other shards.
+ * A node takes over the shards that an epoch gives to it.
  *
- * It does not wait for their leases, because only the lease of the first shard protects answers.
+ * It does not wait for their old leaders, because these shards have no leases.
  * Voters refuse it where their log is longer. Then it nominates one of them, which wins the
  * election, sends the missing entries and transfers the leadership back.
  */
@@ -29,16 +29,19 @@ export class TakeOver {
     this.#clock = clock;
   }
 
-  /** Does what is due for a group that this node does not lead yet. */
-  step(group: GroupId): void {
+  /**
+   * Does what is due for a group that this node does not lead yet. `givers` transfer what they
+   * lead.
+   */
+  step(group: GroupId, givers: readonly number[]): void {
     const attempt = this.#attempts.get(group);
-    if (attempt === undefined) return this.#begin(group, 1);
+    if (attempt === undefined) return this.#begin(group, 1, givers.includes(this.#driver.status(group).leader));
     const nowMs = this.#clock.monotonicMs();
     const share = (nowMs - attempt.sinceMs) / (attempt.count * attemptMs);
     if (share < nominationShare) return;
     const { leader, refusedBy } = this.#driver.status(group);
-    // That leader transfers the group. If it fails, the election timers of the group run out.
-    if (leader !== 0) return;
+    // That leader transfers the group.
+    if (leader !== 0 && share < 1) return;
     const nominee = refusedBy.find((node) => !attempt.nominated.includes(node));
     if (nominee !== undefined) {
       attempt.nominated.push(nominee);
@@ -47,8 +50,8 @@ export class TakeOver {
     } else if (share >= 1) this.#begin(group, attempt.count + 1);
   }
 
-  #begin(group: GroupId, count: number): void {
+  #begin(group: GroupId, count: number, isGiven = false): void {
     this.#attempts.set(group, { count, nominated: [], sinceMs: this.#clock.monotonicMs() });
-    this.#driver.steer(group, (raft) => raft.nominate(raft.status().id));
+    if (!isGiven) this.#driver.steer(group, (raft) => raft.nominate(raft.status().id));
   }
 }

@@ -21,8 +21,7 @@ export class TransactionGate {
   readonly #parts: TransactionGateParts;
   /** Null while everybody may pass. */
   #opened: PromiseWithResolvers<void> | null = null;
-  /** Who wants it closed. */
-  #holders = 0;
+
   /** Commands of transactions on their way to other shards. */
   #underWay = 0;
 
@@ -48,21 +47,15 @@ export class TransactionGate {
     };
   }
 
-  async snapshots(): Promise<readonly KvSnapshot[]> {
-    const { shards } = this.#parts;
-    if (shards.length === 1) return this.#takeAll();
-    this.#holders++;
+  /** Closes the gate, and resolves when this node has no transaction, or the gate is open again. */
+  async quiet(): Promise<void> {
     this.#opened ??= Promise.withResolvers();
-    try {
-      while (!this.#isQuiet) await new Promise<void>((resolve) => void this.#parts.clock.after(lookMs, resolve));
-      return await this.#takeAll();
-    } finally {
-      this.#holders--;
-      if (this.#holders === 0) {
-        this.#opened?.resolve();
-        this.#opened = null;
-      }
-    }
+    while (this.#opened !== null && !this.#isQuiet) await new Promise<void>((resolve) => void this.#parts.clock.after(lookMs, resolve));
+  }
+
+  open(): void {
+    this.#opened?.resolve();
+    this.#opened = null;
   }
 
   get #isQuiet(): boolean {
@@ -73,7 +66,7 @@ export class TransactionGate {
     return this.#underWay === 0 && !this.#parts.shards.some(isOpen);
   }
 
-  async #takeAll(): Promise<readonly KvSnapshot[]> {
+  async snapshots(): Promise<readonly KvSnapshot[]> {
     const taken = await Promise.allSettled(this.#parts.shards.map((shard) => shard.snapshot()));
     const snapshots = taken.flatMap((one) => (one.status === "fulfilled" ? [one.value] : []));
     const failed = taken.find((one) => one.status === "rejected");

@@ -1,10 +1,11 @@
 /**
- * The metrics of the cluster, which the serving node has. Everything is read from the parts when
- * somebody scrapes; nothing is kept twice.
+ * The metrics of a node that serves. The coordinator adds those of the cluster. Everything is read
+ * from the parts when somebody scrapes; nothing is kept twice.
  *
  * Invariant: names end in their unit, counters in `_total`; each is described in
  * docs/operating/metrics.md.
  */
+import type { Usage } from "@cfs/namespace";
 import { Counter, Gauge, Registry } from "prom-client";
 import type { JournalStatistics } from "@cfs/storage";
 import type { NodeStatus } from "../admin/node-status.ts";
@@ -12,8 +13,7 @@ import type { Engine } from "../engine/engine.ts";
 import type { ClusterDrives } from "../maintenance/cluster-drives.ts";
 import { registerLatency } from "./latency-metric.ts";
 
-export interface MetricsParts {
-  readonly engine: Engine;
+export interface ClusterParts {
   readonly drives: ClusterDrives;
   readonly status: NodeStatus;
 }
@@ -22,17 +22,19 @@ type Read = () => number;
 
 export class Metrics {
   readonly #registry: Registry = new Registry();
-  readonly #parts: MetricsParts;
+  readonly #engine: Engine;
 
-  constructor(parts: MetricsParts) {
-    this.#parts = parts;
+  constructor(engine: Engine, cluster: ClusterParts | null) {
+    this.#engine = engine;
     this.#addTraffic();
     this.#addJournal();
     this.#addSegments();
     this.#addRepair();
-    this.#addDrives();
-    this.#addHealth();
-    this.#addCluster();
+    if (cluster === null) return;
+    this.#addSpace();
+    this.#addDrives(cluster);
+    this.#addHealth(cluster);
+    this.#addCluster(cluster);
   }
 
   text(): Promise<string> {
@@ -64,7 +66,7 @@ export class Metrics {
   }
 
   #addTraffic(): void {
-    const { figures, sessions } = this.#parts.engine;
+    const { figures, sessions } = this.#engine;
     const operations = new Counter({
       name: "cfs_operations_total",
       help: "Commands and requests of mounts, by kind",
@@ -87,7 +89,7 @@ export class Metrics {
   }
 
   #addJournal(): void {
-    const { log, packQueue, shards, packer, figures } = this.#parts.engine;
+    const { log, packQueue, shards, packer, figures } = this.#engine;
     registerLatency(
       this.#registry,
       { name: "cfs_journal_sync_seconds", help: "Time to write a batch of journal entries to all copies" },
@@ -109,19 +111,23 @@ export class Metrics {
   }
 
   #addSegments(): void {
-    const { shards, segments, reclaimer, compactor, capacity } = this.#parts.engine;
-    const usage = (): ReturnType<typeof shards.usage> => shards.usage();
-    this.#gauge("cfs_inodes_count", "Inodes: files, directories and others", () => usage().inodes);
-    this.#gauge("cfs_segments_count", "Segments", () => usage().segments);
-    this.#gauge("cfs_segment_live_bytes", "Stored data that files use", () => usage().segmentLiveBytes);
-    this.#gauge("cfs_segment_stored_bytes", "All stored data, also what no file uses any more", () => usage().segmentStoredBytes);
-    this.#gauge("cfs_fragment_bytes", "All fragments, with parity and headers", () => usage().fragmentBytes);
+    const { segments, reclaimer, compactor } = this.#engine;
     this.#counter("cfs_dropped_segments_total", "Deleted segments", () => reclaimer.segmentsDropped);
     this.#counter("cfs_compacted_segments_total", "Compacted segments", () => compactor.segmentsCompacted);
     this.#counter("cfs_reencoded_segments_total", "Segments re-encoded to full redundancy", () => compactor.narrow.reencoded);
     this.#gauge("cfs_reencode_waiting_segments", "Segments that wait to be re-encoded", () => compactor.narrow.waiting);
     this.#counter("cfs_segment_read_bytes_total", "Bytes read from fragments", () => segments.counts.bytesRead);
     this.#counter("cfs_segment_written_bytes_total", "Bytes written to fragments", () => segments.counts.bytesWritten);
+  }
+
+  #addSpace(): void {
+    const { overview, capacity } = this.#engine;
+    const usage = (): Usage => overview.usage;
+    this.#gauge("cfs_inodes_count", "Inodes: files, directories and others", () => usage().inodes);
+    this.#gauge("cfs_segments_count", "Segments", () => usage().segments);
+    this.#gauge("cfs_segment_live_bytes", "Stored data that files use", () => usage().segmentLiveBytes);
+    this.#gauge("cfs_segment_stored_bytes", "All stored data, also what no file uses any more", () => usage().segmentStoredBytes);
+    this.#gauge("cfs_fragment_bytes", "All fragments, with parity and headers", () => usage().fragmentBytes);
     this.#gauge(
       "cfs_capacity_bytes",
       "User data that the drives can hold",
@@ -134,7 +140,7 @@ export class Metrics {
   }
 
   #addRepair(): void {
-    const { repairer, segments, healer } = this.#parts.engine;
+    const { repairer, segments, healer } = this.#engine;
     this.#counter("cfs_repaired_fragments_total", "Fragments that were rebuilt or moved", () => repairer.repaired);
     this.#counter("cfs_repaired_bytes_total", "Bytes of fragments that were rebuilt or moved", () => repairer.repairedBytes);
     this.#gauge("cfs_repair_queue_fragments", "Fragments that wait for repair", () => repairer.progress.queued);
@@ -145,8 +151,7 @@ export class Metrics {
     this.#counter("cfs_checksum_errors_total", "Wrong checksums found by reads", () => segments.counts.checksumErrors);
   }
 
-  #addDrives(): void {
-    const { drives } = this.#parts;
+  #addDrives({ drives }: ClusterParts): void {
     const labelled = (name: string, help: string, read: (drive: ClusterDrives["members"][number]) => number): void => {
       const gauge = new Gauge({
         name,
@@ -171,8 +176,7 @@ export class Metrics {
     );
   }
 
-  #addCluster(): void {
-    const { status, engine } = this.#parts;
+  #addCluster({ status }: ClusterParts): void {
     const up = new Gauge({
       name: "cfs_node_up",
       help: "1 if the server answers",
@@ -183,21 +187,20 @@ export class Metrics {
         for (const { number, address, state } of status.nodes) up.set({ node: number, address }, Number(state === "NODE_UP"));
       },
     });
-    const { healer } = engine;
+    const { overview } = this.#engine;
     this.#gauge("cfs_spare_nodes_count", "Servers that can be lost now while everything goes on", () => status.protection.nodes);
     this.#gauge("cfs_spare_drives_count", "Drives that can be lost now while all segments stay readable", () => status.protection.drives);
-    this.#gauge("cfs_degraded_bytes", "File data that lacks a fragment", () => healer.census.degradedBytes);
-    this.#gauge("cfs_unreadable_bytes", "File data with too few fragments", () => healer.census.unreadableBytes);
-    this.#gauge("cfs_rebuild_remaining_bytes", "Data that has to be rebuilt or moved", () => healer.progress?.remainingBytes ?? 0);
+    this.#gauge("cfs_degraded_bytes", "File data that lacks a fragment", () => overview.census.degradedBytes);
+    this.#gauge("cfs_unreadable_bytes", "File data with too few fragments", () => overview.census.unreadableBytes);
+    this.#gauge("cfs_rebuild_remaining_bytes", "Data that has to be rebuilt or moved", () => overview.progress?.remainingBytes ?? 0);
   }
 
-  #addHealth(): void {
-    const { status, engine } = this.#parts;
+  #addHealth({ status }: ClusterParts): void {
     const valueByLevel = { ok: 0, warning: 1, critical: 2 } as const;
     this.#gauge("cfs_health_level", "0 ok, 1 warning, 2 critical", () => valueByLevel[status.health().level]);
     this.#gauge("cfs_uptime_seconds", "Time since the server started", () => status.uptimeMs / 1000);
     this.#gauge("cfs_state_dirty_records_count", "Records of the state that are not stored yet", () =>
-      engine.shards.list.reduce((sum, { state }) => sum + state.dirtyCount, 0),
+      this.#engine.shards.list.reduce((sum, { state }) => sum + state.dirtyCount, 0),
     );
   }
 }

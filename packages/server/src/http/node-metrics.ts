@@ -6,7 +6,7 @@ export interface NodeMetricsParts {
   readonly rebuiltBytes: () => number;
   /** Connections and calls from other machines, by reason; empty without certificates. */
   readonly rejections: () => Readonly<Record<string, number>>;
-  /** The metrics of the cluster; empty while this node does not serve. */
+  /** The metrics of the engine; empty while this node does not serve. */
   readonly clusterText: () => Promise<string>;
 }
 
@@ -20,7 +20,7 @@ export class NodeMetrics {
     collectDefaultMetrics({ register: this.#registry });
     const serving: Gauge = new Gauge({
       name: "cfs_serving",
-      help: "1 if this server answers the mounts",
+      help: "1 if this server serves shards",
       registers,
       collect: () => serving.set(Number(parts.isServing())),
     });

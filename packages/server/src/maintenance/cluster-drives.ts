@@ -1,5 +1,5 @@
 /**
- * The drives of all nodes, for the node that serves: it lists, adds, removes and replaces them.
+ * The drives of all nodes, for the coordinator: it lists, adds, removes and replaces them.
  *
  * It changes only the table of drives. The healer moves the fragments, and each node moves its own
  * journal and state.
@@ -7,14 +7,15 @@
  * nothing needs it, unless it is lost or somebody forces that.
  */
 import { CfsError, Periodic } from "@cfs/core";
-import type { Clock, Logger, Serial } from "@cfs/core";
-import type { DriveRecord } from "@cfs/namespace";
+import type { Clock, ErrorCode, Logger, Serial } from "@cfs/core";
+import type { DriveRecord, FragmentPlace } from "@cfs/namespace";
 import { maintenanceService } from "@cfs/rpc";
 import type { Drive } from "@cfs/rpc";
 import type { Damage } from "@cfs/storage";
 import type { MoveDetails } from "../admin/details.ts";
 import type { NodeBook } from "../cluster/node-book.ts";
 import type { Engine } from "../engine/engine.ts";
+import type { Census } from "../engine/repair/census.ts";
 import type { NodeCalls } from "../nodes/node-calls.ts";
 import { blankDrive, driveName, memberNamed, takesData } from "./drive-record.ts";
 import type { Member } from "./drive-record.ts";
@@ -23,7 +24,7 @@ import type { DriveSet } from "./drive-set.ts";
 import type { NodeReports } from "./node-reports.ts";
 
 export interface ClusterDrivesParts {
-  readonly engine: Pick<Engine, "table" | "segments" | "healer" | "capacity">;
+  readonly engine: Pick<Engine, "table" | "segments" | "overview" | "capacity">;
   readonly self: number;
   /** The drives of this node. */
   readonly driveSet: DriveSet;
@@ -51,44 +52,35 @@ export class ClusterDrives {
   readonly #looks: Periodic;
 
   constructor(parts: ClusterDrivesParts) {
-    const { engine, driveSet, logger } = parts;
-    const { segments, table } = engine;
     this.#parts = parts;
-    const repair = segments.onDamage;
-    segments.onDamage = (damage) => {
-      // The reclaimer may have freed a part of an unused segment before a node failed.
-      if (damage.segment.liveBytes > 0) this.noteDamage(damage);
-      repair?.(damage);
-    };
-    // Other nodes see for themselves that a write fails.
-    segments.onDriveFailed = (index, reason) => {
-      if (reason.code !== "QUOTA") driveSet.writeFailed(table.records[index]?.id ?? "", reason);
-    };
-    driveSet.onChange = () => {
-      table.follow().catch((reason: unknown) => logger.warn("following the drives failed", { reason: CfsError.from(reason).message }));
-    };
+    parts.engine.overview.onDamaged = (place, code) => this.#countError(place, code);
     this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "removing an empty drive failed" }, () => this.#look());
     this.#looks.start(0);
   }
 
-  /** A read or a scrub has found a fragment wrong. */
+  /** A scrub has found a fragment wrong. */
   noteDamage({ segment, fragment, reason }: Damage): void {
-    const { engine, reports } = this.#parts;
     const place = segment.places[fragment];
-    if (place === undefined || place.container === 0 || !["CORRUPT", "IO", "NOT_FOUND"].includes(reason.code)) return;
+    if (place !== undefined) this.#countError(place, reason.code);
+  }
+
+  #countError(place: FragmentPlace, code: ErrorCode): void {
+    const { engine, reports } = this.#parts;
+    if (place.container === 0 || !["CORRUPT", "IO", "NOT_FOUND"].includes(code)) return;
     const key = `${place.drive}/${place.container}/${place.offsetBytes}`;
     if (this.#damaged.has(key)) return;
     if (this.#damaged.size >= damagedMax) this.#damaged.clear();
     this.#damaged.add(key);
-    reports.noteError(engine.table.records[place.drive]?.id ?? "", reason.code === "IO" ? "readErrors" : "checksumErrors");
+    reports.noteError(engine.table.records[place.drive]?.id ?? "", code === "IO" ? "readErrors" : "checksumErrors");
   }
 
   get members(): readonly Member[] {
     const present = this.#parts.engine.table.records.filter(({ state }) => state !== "removed");
-    return present.map((record) => this.#member(record)).toSorted((one, other) => one.node - other.node);
+    const { census } = this.#parts.engine.overview;
+    return present.map((record) => this.#member(record, census)).toSorted((one, other) => one.node - other.node);
   }
 
-  #member(record: DriveRecord): Member {
+  #member(record: DriveRecord, census: Census = this.#parts.engine.overview.census): Member {
     const { engine, reports } = this.#parts;
     const { index, id, node } = record;
     const reported = reports.of(node)?.drives.find(({ driveId }) => driveId === id) ?? blankDrive(id, node);
@@ -100,7 +92,7 @@ export class ClusterDrives {
       capacityBytes: totalBytes,
       usedBytes: totalBytes - freeBytes,
       reservedBytes: reserveBytes,
-      fragmentBytes: engine.healer.census.loadOf(index).bytes,
+      fragmentBytes: census.loadOf(index).bytes,
     };
   }
 
@@ -118,7 +110,7 @@ export class ClusterDrives {
 
   get moves(): readonly MoveDetails[] {
     this.#findMoves();
-    const { census } = this.#parts.engine.healer;
+    const { census } = this.#parts.engine.overview;
     return [...this.#moves].map(([index, move]) => {
       const remainingFragments = census.loadOf(index).fragments;
       return { ...move, remainingFragments, totalFragments: Math.max(move.totalFragments, remainingFragments) };
@@ -162,7 +154,7 @@ export class ClusterDrives {
   remove(word: string, force: boolean): Promise<Member> {
     const { engine, turns } = this.#parts;
     return turns.run(async () => {
-      const census = await engine.healer.current();
+      const census = await engine.overview.current();
       const { members } = this;
       const member = memberNamed(members, word);
       const name = driveName(member, members);
@@ -198,7 +190,7 @@ export class ClusterDrives {
         throw new CfsError("BUSY", `drive ${member.driveId} is already being moved or rebuilt; see: cfs admin status`);
       const added = await this.#add(member.node, path);
       if (added.driveId === member.driveId) return added;
-      const { unreadableBytes } = await engine.healer.current();
+      const { unreadableBytes } = await engine.overview.current();
       const isLost = ["DRIVE_FAILED", "DRIVE_MISSING"].includes(member.state) && !engine.segments.isHere(member.index);
       // A lost drive that data may depend on stays in the table, so that it can come back.
       await this.#leave(member, "replace", isLost && unreadableBytes === 0);
@@ -207,7 +199,7 @@ export class ClusterDrives {
   }
 
   async #leave({ index, driveId, node }: Member, kind: MoveDetails["kind"], isAtOnce: boolean): Promise<void> {
-    const totalFragments = this.#parts.engine.healer.census.loadOf(index).fragments;
+    const totalFragments = this.#parts.engine.overview.census.loadOf(index).fragments;
     await this.#setState(index, isAtOnce ? "removed" : "draining");
     this.#moves.set(index, { driveId, node, kind, totalFragments });
   }
@@ -220,11 +212,11 @@ export class ClusterDrives {
 
   /** Finds the moves that came with the removal of a node, or that an earlier term has begun. */
   #findMoves(): void {
-    const { table, healer } = this.#parts.engine;
+    const { table, overview } = this.#parts.engine;
     for (const { index, id, node, state } of table.records) {
-      const isGoing = state === "draining" || (state === "removed" && !healer.isEmpty(index));
+      const isGoing = state === "draining" || (state === "removed" && !overview.isEmpty(index));
       if (!isGoing || this.#moves.has(index)) continue;
-      this.#moves.set(index, { driveId: id, node, kind: "remove", totalFragments: healer.census.loadOf(index).fragments });
+      this.#moves.set(index, { driveId: id, node, kind: "remove", totalFragments: overview.census.loadOf(index).fragments });
     }
   }
 
@@ -232,7 +224,7 @@ export class ClusterDrives {
     this.#findMoves();
     const { engine, reports, logger } = this.#parts;
     for (const { index, id, node, state } of engine.table.records) {
-      if (!this.#moves.has(index) || !engine.healer.isEmpty(index)) continue;
+      if (!this.#moves.has(index) || !engine.overview.isEmpty(index)) continue;
       if (state === "draining") {
         if (reports.of(node)?.releasedIds.includes(id) !== true) continue;
         await this.#setState(index, "removed");
@@ -243,7 +235,6 @@ export class ClusterDrives {
   }
 
   async close(): Promise<void> {
-    this.#parts.driveSet.onChange = null;
     await this.#looks.close();
   }
 }

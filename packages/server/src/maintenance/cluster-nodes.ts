@@ -1,5 +1,5 @@
 /**
- * The nodes of the cluster, for the node that serves: it drains and removes them, and knows how
+ * The nodes of the cluster, for the coordinator: it drains and removes them, and knows how
  * many of them the log can lose.
  *
  * A drain is only a state in the table of nodes, so it goes on after a fail-over.
@@ -10,7 +10,7 @@ import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger, Serial } from "@cfs/core";
 import type { DrainDetails } from "../admin/details.ts";
 import type { NodeBook } from "../cluster/node-book.ts";
-import type { ReplicaKeeper } from "../cluster/replica-keeper.ts";
+import type { ReplicaOverview } from "../cluster/replica-overview.ts";
 import type { Engine } from "../engine/engine.ts";
 import { failureDomains } from "../engine/failure-domains.ts";
 import { firstGroup } from "../engine/replicas.ts";
@@ -19,9 +19,9 @@ import { mustBeReadable, whyNeeded } from "./drive-removal.ts";
 import type { NodeReports } from "./node-reports.ts";
 
 export interface ClusterNodesParts {
-  readonly engine: Pick<Engine, "table" | "segments" | "healer" | "capacity">;
+  readonly engine: Pick<Engine, "table" | "segments" | "overview" | "capacity">;
   readonly replicas: Pick<Replicas, "voters" | "driver" | "self">;
-  readonly keeper: Pick<ReplicaKeeper, "dutiesOf">;
+  readonly keeper: Pick<ReplicaOverview, "dutiesOf" | "shards">;
   readonly reports: Pick<NodeReports, "issuers" | "nodes">;
   readonly book: NodeBook;
   readonly isUp: (node: number) => boolean;
@@ -52,36 +52,43 @@ export class ClusterNodes {
     this.#looks.start();
   }
 
+  get #voterSets(): readonly (readonly number[])[] {
+    return [this.#parts.replicas.voters, ...this.#parts.keeper.shards.map(({ voters }) => voters)];
+  }
+
   /** Voters that answer, but do not store what they get. Nothing can count on them. */
   get lagging(): readonly number[] {
     const { replicas, isUp } = this.#parts;
     const behind = replicas.driver.status(firstGroup).progress.filter(({ match }) => match < this.#commits.due);
-    return behind.map(({ node }) => node).filter((node) => node !== replicas.self && replicas.voters.includes(node) && isUp(node));
+    return behind
+      .map(({ node }) => node)
+      .filter((node) => node !== replicas.self && this.#voterSets.some((voters) => voters.includes(node)) && isUp(node));
   }
 
   /** How many more nodes and failure domains can be lost while every shard keeps its majority. */
   get spareVoters(): { readonly nodes: number; readonly domains: number } {
-    const { isUp, engine, replicas } = this.#parts;
+    const { isUp, engine } = this.#parts;
     const domains = failureDomains(engine.table.nodes);
     const { lagging } = this;
-    const by = (unitOf: (node: number) => unknown): number => {
-      const up = replicas.voters.filter((node) => isUp(node) && !lagging.includes(node));
+    const spareOf = (voters: readonly number[], unitOf: (node: number) => unknown): number => {
+      const up = voters.filter((node) => isUp(node) && !lagging.includes(node));
       const sizes = [...Map.groupBy(up, unitOf).values()].map(({ length }) => length).toSorted((one, other) => other - one);
       let left = up.length;
-      return sizes.findIndex((size) => (left -= size) <= replicas.voters.length / 2);
+      return sizes.findIndex((size) => (left -= size) <= voters.length / 2);
     };
+    const by = (unitOf: (node: number) => unknown): number => Math.min(...this.#voterSets.map((voters) => spareOf(voters, unitOf)));
     return { nodes: by((node) => node), domains: by((node) => domains.get(node) ?? node) };
   }
 
   get drains(): readonly DrainDetails[] {
-    const { table, healer } = this.#parts.engine;
+    const { table, overview } = this.#parts.engine;
     const draining = table.nodes.filter(({ state }) => state === "draining");
     return draining.map(({ number: node }) => {
       const drives = table.records.filter((record) => record.node === node).map(({ index }) => index);
       const { votes, holdsPayloads } = this.#parts.keeper.dutiesOf(node);
       const hasVotes = votes > 0;
-      const remainingBytes = drives.reduce((sum, drive) => sum + healer.census.loadOf(drive).bytes, 0);
-      return { node, remainingBytes, hasVotes, isSafe: !hasVotes && !holdsPayloads && drives.every((drive) => healer.isEmpty(drive)) };
+      const remainingBytes = drives.reduce((sum, drive) => sum + overview.census.loadOf(drive).bytes, 0);
+      return { node, remainingBytes, hasVotes, isSafe: !hasVotes && !holdsPayloads && drives.every((drive) => overview.isEmpty(drive)) };
     });
   }
 
@@ -96,7 +103,7 @@ export class ClusterNodes {
           details: { next: "copy ~/.cfs/CLUSTER/authority.secret to another server, and restart that one" },
         });
       }
-      const facts = { census: await engine.healer.current(), table: engine.segments.table, spaces: engine.capacity.report.drives };
+      const facts = { census: await engine.overview.current(), table: engine.segments.table, spaces: engine.capacity.report.drives };
       const why = this.#whyVoteNeeded(number) ?? whyNeeded(facts, ({ node }) => node === number);
       if (why !== null) {
         throw new CfsError("INVALID", `server ${number} cannot be drained: ${why}`, {
@@ -132,7 +139,7 @@ export class ClusterNodes {
     const { engine, book, isUp, revoke, turns } = this.#parts;
     return turns.run(async () => {
       const { id } = book.node(number);
-      const census = await engine.healer.current();
+      const census = await engine.overview.current();
       if (!this.drains.some(({ node, isSafe }) => node === number && isSafe)) {
         if (isUp(number))
           throw new CfsError("BUSY", `server ${number} is up and still has data or votes`, {

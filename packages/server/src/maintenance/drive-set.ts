@@ -3,7 +3,7 @@
  * which leave.
  *
  * A drive serves three things: fragments, copies of the journal, and copies of the state. All three
- * are notified here of whatever happens to it. The serving node decides which drives leave
+ * are notified here of whatever happens to it. The coordinator decides which drives leave
  * (cluster-drives.ts). A drive that failed comes back by itself when it works again
  * (drive-return.ts).
  */
@@ -186,7 +186,7 @@ export class DriveSet {
     return { ...blankDrive(driveId, this.#parts.nodeNumber), path, ...errors, ...shown };
   }
 
-  /** Takes over what the serving node knows. Safe to repeat. */
+  /** Takes over what the coordinator knows. Safe to repeat. */
   async follow({ leavingIds, removedIds, errors }: ReportRequest): Promise<void> {
     if (this.#isClosed) return;
     for (const { driveId, readErrors, checksumErrors } of errors) {

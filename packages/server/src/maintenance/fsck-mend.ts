@@ -8,7 +8,7 @@
  */
 import { mendItemsMax } from "@cfs/namespace";
 import type { Command, MendItem, Problem } from "@cfs/namespace";
-import type { Shards } from "../engine/shards.ts";
+import type { AllShards } from "../engine/all-shards.ts";
 
 /** Items with lists inside count as many as they hold. */
 function weightOf(item: MendItem): number {
@@ -17,14 +17,11 @@ function weightOf(item: MendItem): number {
   return item.kind === "regions" ? 1 + item.indexes.length / 8 : 1;
 }
 
-type MendedShards = Pick<Shards, "list" | "ofInode" | "commit">;
+type MendedShards = Pick<AllShards, "commit">;
 
 /** Each problem in the shard that it names. */
 export async function mendProblems(shards: MendedShards, problems: readonly Problem[], signal: AbortSignal): Promise<void> {
-  for (const shard of shards.list.keys()) {
-    const own = problems.filter((problem) => problem.shard === shard);
-    await mendShard(shards, shard, own, signal);
-  }
+  for (const [shard, own] of Map.groupBy(problems, (problem) => problem.shard)) await mendShard(shards, shard, own, signal);
 }
 
 async function mendShard(shards: MendedShards, shard: number, problems: readonly Problem[], signal: AbortSignal): Promise<void> {
@@ -39,7 +36,7 @@ async function mendShard(shards: MendedShards, shard: number, problems: readonly
   };
   for (const mend of problems.flatMap(({ mends }) => mends)) {
     if (mend.kind === "reap") {
-      if (shards.ofInode(mend.ino).state.inode(mend.ino)?.nlink === 0) await propose({ type: "reap", ino: mend.ino });
+      await propose({ type: "reap", ino: mend.ino });
       continue;
     }
     // The root directory may be in another shard: names there come alone.

@@ -9,13 +9,12 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
-import { checkState } from "@cfs/namespace";
-import type { KvRange, KvReader, Problem, Segment } from "@cfs/namespace";
+import { checkShards } from "@cfs/namespace";
+import type { Problem, Segment } from "@cfs/namespace";
 import type { FsckProgress, FsckRequest } from "@cfs/rpc";
 import type { Engine } from "../engine/engine.ts";
 import { AbsentDrives } from "./absent-drives.ts";
 import { nameOfMember } from "./drive-record.ts";
-import { closeAll } from "../engine/transaction-gate.ts";
 import { filesIn, heldFiles, pathsNow } from "./damaged-files.ts";
 import type { NamedMember } from "./drive-record.ts";
 import { mendProblems } from "./fsck-mend.ts";
@@ -23,7 +22,7 @@ import { inodesMax } from "./paths.ts";
 import { reportWhile } from "./running-report.ts";
 
 export interface FsckParts {
-  readonly engine: Pick<Engine, "shards" | "segments" | "repairer">;
+  readonly engine: Pick<Engine, "allShards" | "inspection" | "overview" | "segments">;
   readonly drives: { readonly members: readonly NamedMember[] };
   readonly clock: Clock;
   readonly logger: Logger;
@@ -51,6 +50,8 @@ class FsckRun {
   #phase = "namespace";
   #itemsChecked = 0;
   #itemsTotal = 0;
+  /** The records that all nodes had read when the recount began; null while none runs. */
+  #readBefore: number | null = null;
   #found = 0;
   #listed = 0;
   #repaired = 0;
@@ -65,7 +66,7 @@ class FsckRun {
     this.#findings = [];
     return {
       phase: this.#phase,
-      itemsChecked: this.#itemsChecked,
+      itemsChecked: this.#readBefore === null ? this.#itemsChecked : this.#parts.engine.overview.counts.recordsRead - this.#readBefore,
       itemsTotal: this.#itemsTotal,
       problemsFound: this.#found,
       problemsRepaired: this.#repaired,
@@ -90,7 +91,7 @@ class FsckRun {
 
   async run(signal: AbortSignal): Promise<void> {
     const problems = await this.#checkNamespace(signal);
-    if (problems.length === 0) this.#forgetDamage();
+    if (problems.length === 0) await this.#parts.engine.allShards.forgetDamage();
     for (const line of await this.#described(problems, signal)) this.#tell(line);
     await this.#checkFragments(signal);
     if (this.#isRepair) {
@@ -101,24 +102,20 @@ class FsckRun {
   }
 
   async #checkNamespace(signal: AbortSignal): Promise<Problem[]> {
-    const snapshots = await this.#parts.engine.shards.snapshots();
+    const { inspection, overview } = this.#parts.engine;
+    this.#readBefore = overview.counts.recordsRead;
     try {
-      return await checkState(snapshots.map((snapshot) => new CountedKv(snapshot, signal, (count) => (this.#itemsChecked += count))));
+      return await inspection.with(signal, checkShards);
     } finally {
-      await closeAll(snapshots);
+      this.#readBefore = null;
     }
-  }
-
-  /** What commands have met is not there, or not any more. */
-  #forgetDamage(): void {
-    for (const { state } of this.#parts.engine.shards.list) state.damage.clear();
   }
 
   /** One line for each, with the path of the file or directory where it has one. */
   async #described(problems: readonly Problem[], signal: AbortSignal): Promise<string[]> {
     const wanted = new Set<InodeNumber>();
     for (const problem of problems) if (wanted.size < inodesMax) inodeOf(problem).forEach((ino) => wanted.add(ino));
-    const paths = wanted.size === 0 ? new Map<InodeNumber, string>() : await pathsNow(this.#parts.engine.shards, wanted, signal);
+    const paths = await pathsNow(this.#parts.engine.inspection, wanted, signal);
     return problems.map((problem) => {
       const { what, id, message } = problem;
       const path = inodeOf(problem).map((ino) => paths.get(ino))[0];
@@ -136,13 +133,13 @@ class FsckRun {
     for (let pass = 0; pass < mendPassesMax && wrong.some(({ mends }) => mends.length > 0); pass++) {
       this.#phase = "mending";
       this.#itemsChecked = 0;
-      await mendProblems(this.#parts.engine.shards, wrong, signal);
+      await mendProblems(this.#parts.engine.allShards, wrong, signal);
       wrong = await this.#checkNamespace(signal);
       const added = wrong.filter((problem) => !known.has(keyOf(problem)));
       for (const line of await this.#described(added, signal)) this.#tell(line);
       for (const problem of added) known.add(keyOf(problem));
     }
-    if (wrong.length === 0) this.#forgetDamage();
+    if (wrong.length === 0) await this.#parts.engine.allShards.forgetDamage();
     const still = new Set(wrong.map(keyOf));
     for (const key of known) if (!still.has(key)) this.#repaired++;
   }
@@ -151,11 +148,13 @@ class FsckRun {
     const { engine } = this.#parts;
     this.#phase = "fragments";
     this.#itemsChecked = 0;
-    this.#itemsTotal = engine.shards.usage().segments;
-    const working = new Set<Promise<void>>();
-    for await (const segment of engine.shards.segments()) {
+    this.#itemsTotal = engine.overview.usage.segments;
+    const working = new Set<Promise<unknown>>();
+    for await (const segment of engine.allShards.segments()) {
       signal.throwIfAborted();
-      const work = this.#checkSegment(segment).finally(() => working.delete(work));
+      const work: Promise<unknown> = this.#checkSegment(segment).then(() => working.delete(work));
+      // One that fails stays in the set, and ends the run.
+      work.catch(() => undefined);
       working.add(work);
       if (working.size >= inParallel) await Promise.race(working);
     }
@@ -167,9 +166,11 @@ class FsckRun {
   /** Tells of the wrong fragments, each with the files that lie there. */
   async #nameFiles(signal: AbortSignal): Promise<void> {
     const { engine } = this.#parts;
-    const ids = new Set(this.#wrongFragments.map(({ segment }) => segment));
-    const segments = [...ids].flatMap((id) => engine.shards.segment(id) ?? []);
-    const files = await filesIn({ shards: engine.shards, segments: engine.segments }, segments, signal);
+    const files = await filesIn(
+      engine,
+      this.#wrongFragments.map(({ segment }) => segment),
+      signal,
+    );
     for (const { segment, finding } of this.#wrongFragments) this.#findings.push(`${finding}${heldFiles(files.get(segment))}`);
     this.#wrongFragments.length = 0;
   }
@@ -196,13 +197,13 @@ class FsckRun {
 
   /** Why the fragment is wrong; null when it is right or no longer wanted. */
   async #wrong(segment: Segment, fragment: number): Promise<CfsError | null> {
-    const { shards, segments } = this.#parts.engine;
+    const { allShards, segments } = this.#parts.engine;
     try {
       await segments.checkHeader(segment, fragment);
       const first = segment.places.findIndex(({ drive }) => drive === segment.places[fragment]?.drive);
       return first === fragment ? null : new CfsError("CORRUPT", `it is on the same drive as fragment ${first}`);
     } catch (reason) {
-      const now = shards.segment(segment.id);
+      const now = await allShards.segment(segment.id);
       if (now === null || now.liveBytes === 0) return null;
       if (JSON.stringify(now.places[fragment]) !== JSON.stringify(segment.places[fragment])) return null;
       return CfsError.from(reason);
@@ -215,13 +216,13 @@ class FsckRun {
     this.#itemsChecked = 0;
     this.#itemsTotal = this.#missing.length;
     if (this.#missing.length === 0) return;
-    await engine.repairer.addMissing();
-    for (const { segment, fragment } of this.#missing) engine.repairer.add(segment, fragment);
-    await engine.repairer.drain();
+    await engine.allShards.repairMissing();
+    for (const { segment, fragment } of this.#missing) await engine.allShards.repair(segment, fragment);
+    await engine.allShards.repaired();
     for (const { segment: id, fragment } of this.#missing) {
       signal.throwIfAborted();
-      const segment = engine.shards.segment(id);
-      if (segment === null || (await this.#wrong(structuredClone(segment), fragment)) === null) this.#repaired++;
+      const segment = await engine.allShards.segment(id);
+      if (segment === null || (await this.#wrong(segment, fragment)) === null) this.#repaired++;
       this.#itemsChecked++;
     }
   }
@@ -235,30 +236,6 @@ function keyOf({ shard, what, id, message }: Problem): string {
 function inodeOf({ what, id }: Problem): InodeNumber[] {
   if (what !== "inode" && what !== "directory" && what !== "region") return [];
   return [Number.parseInt(id, 10) as InodeNumber];
-}
-
-/** Counts what is read, and stops when nobody wants the result any more. */
-class CountedKv implements KvReader {
-  readonly #kv: KvReader;
-  readonly #signal: AbortSignal;
-  readonly #onRead: (count: number) => void;
-
-  constructor(kv: KvReader, signal: AbortSignal, onRead: (count: number) => void) {
-    this.#kv = kv;
-    this.#signal = signal;
-    this.#onRead = onRead;
-  }
-
-  get(key: string): Uint8Array | null {
-    return this.#kv.get(key);
-  }
-
-  async scan(range: KvRange): ReturnType<KvReader["scan"]> {
-    this.#signal.throwIfAborted();
-    const entries = await this.#kv.scan(range);
-    this.#onRead(entries.length);
-    return entries;
-  }
 }
 
 export function fsck(parts: FsckParts, request: FsckRequest, signal: AbortSignal): AsyncGenerator<FsckProgress, void, void> {

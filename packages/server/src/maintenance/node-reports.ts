@@ -1,7 +1,7 @@
 /**
- * What each node reports about its drives, as the serving node has received it last.
+ * What each node reports about its drives, as the coordinator has received it last.
  *
- * The serving node asks every second. With each question a node learns which of its drives leave,
+ * The coordinator asks every second. With each question a node learns which of its drives leave,
  * and which errors reads have found on them. So a node that was away misses nothing.
  */
 import { CfsError, Periodic } from "@cfs/core";

@@ -1,5 +1,5 @@
 /**
- * What this node reports about its drives to the node that serves, which may be this one.
+ * What this node reports about its drives to the coordinator, which may be this one.
  *
  * The figures come from memory. The sizes of journal and state are measured at most every few
  * seconds, and nobody waits long for them, because a drive may hang.

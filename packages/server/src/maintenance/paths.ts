@@ -7,7 +7,7 @@
 import { rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { listAllDirents, parentOf, shardOf } from "@cfs/namespace";
-import type { KvReader, PlacedDirent } from "@cfs/namespace";
+import type { ShardReader, PlacedDirent } from "@cfs/namespace";
 
 export const inodesMax = 10_000;
 const pageEntries = 2_000;
@@ -30,13 +30,13 @@ function escaped(character: string): string {
 
 /** `shards`: all of the file system, by number. Paths from the root of the file system; an inode without a name (removed, or still open) is missing in the result. */
 export async function findPaths(
-  shards: readonly KvReader[],
+  shards: readonly ShardReader[],
   wanted: ReadonlySet<InodeNumber>,
   signal: AbortSignal,
 ): Promise<Map<InodeNumber, string>> {
   const files = await findNames(shards, wanted, signal);
   const ancestors = new Set<InodeNumber>();
-  for (const { parent } of files.values()) addAncestors(shards, parent, ancestors);
+  for (const { parent } of files.values()) await addAncestors(shards, parent, ancestors);
   const directories = ancestors.size === 0 ? files : await findNames(shards, ancestors, signal);
   const paths = new Map<InodeNumber, string>();
   for (const [ino, dirent] of files) {
@@ -48,7 +48,7 @@ export async function findPaths(
 }
 
 async function findNames(
-  shards: readonly KvReader[],
+  shards: readonly ShardReader[],
   wanted: ReadonlySet<InodeNumber>,
   signal: AbortSignal,
 ): Promise<Map<InodeNumber, PlacedDirent>> {
@@ -65,11 +65,11 @@ async function findNames(
   return found;
 }
 
-function addAncestors(shards: readonly KvReader[], first: InodeNumber, ancestors: Set<InodeNumber>): void {
+async function addAncestors(shards: readonly ShardReader[], first: InodeNumber, ancestors: Set<InodeNumber>): Promise<void> {
   let at: InodeNumber | null = first;
   while (at !== null && at !== rootInode && !ancestors.has(at)) {
     ancestors.add(at);
-    at = parentOf(shards[shardOf(at, shards.length)] as KvReader, at);
+    at = await parentOf(shards[shardOf(at, shards.length)] as ShardReader, at);
   }
 }
 

@@ -20,7 +20,7 @@ import type { NamedMember } from "./drive-record.ts";
 import { reportWhile } from "./running-report.ts";
 
 export interface ScrubParts {
-  readonly engine: Pick<Engine, "shards" | "segments" | "repairer">;
+  readonly engine: Pick<Engine, "allShards" | "inspection" | "overview" | "segments">;
   readonly drives: { readonly members: readonly NamedMember[]; noteDamage(damage: Damage): void };
   readonly clock: Clock;
   readonly logger: Logger;
@@ -82,14 +82,16 @@ class ScrubRun {
     this.#startedMs = clock.monotonicMs();
     this.bytesTotal = await this.#total();
     // What could not be repaired before is tried again, once.
-    await engine.repairer.addMissing();
-    const working = new Set<Promise<void>>();
-    for await (const segment of engine.shards.segments()) {
+    await engine.allShards.repairMissing();
+    const working = new Set<Promise<unknown>>();
+    for await (const segment of engine.allShards.segments()) {
       for (let fragment = 0; fragment < segment.places.length; fragment++) {
         signal.throwIfAborted();
         if (this.#drive !== null && segment.places[fragment]?.drive !== this.#drive) continue;
         await this.#hold(signal);
-        const work = this.#check(segment, fragment).finally(() => working.delete(work));
+        const work: Promise<unknown> = this.#check(segment, fragment).then(() => working.delete(work));
+        // One that fails stays in the set, and ends the run.
+        work.catch(() => undefined);
         working.add(work);
         if (working.size >= inParallel) await Promise.race(working);
       }
@@ -106,9 +108,9 @@ class ScrubRun {
 
   async #total(): Promise<number> {
     const { engine } = this.#parts;
-    if (this.#drive === null) return engine.shards.usage().fragmentBytes;
+    if (this.#drive === null) return engine.overview.usage.fragmentBytes;
     let bytes = 0;
-    for await (const { places, fragmentBytes } of engine.shards.segments()) {
+    for await (const { places, fragmentBytes } of engine.allShards.segments()) {
       for (const { drive } of places) if (drive === this.#drive) bytes += fragmentBytes + fragmentBlockBytes;
     }
     return bytes;
@@ -136,7 +138,7 @@ class ScrubRun {
     this.fragmentsBad++;
     const drive = segment.places[fragment]?.drive ?? -1;
     const isAway = reason.code === "UNREACHABLE";
-    if (!isAway) this.#parts.engine.repairer.add(segment.id, fragment);
+    if (!isAway) await this.#parts.engine.allShards.repair(segment.id, fragment);
     if (isAway || reason.code === "NO_DEVICE") return this.#absent.add({ segment: segment.id, fragment, drive, isAway });
     this.#parts.drives.noteDamage({ segment, fragment, reason });
     if (this.#damaged.length >= damagedMax) return;
@@ -152,18 +154,18 @@ class ScrubRun {
    * wrong.
    */
   async #verify(segment: Segment, fragment: number): Promise<CfsError | null> {
-    const { segments, shards } = this.#parts.engine;
+    const { segments, allShards } = this.#parts.engine;
     let at = segment;
     for (let attempt = 0; ; attempt++) {
       try {
         await segments.checkFragment(at, fragment);
         return null;
       } catch (reason) {
-        const now = shards.segment(at.id);
+        const now = await allShards.segment(at.id);
         if (now === null || now.liveBytes === 0) return null;
         const isMoved = JSON.stringify(now.places[fragment]) !== JSON.stringify(at.places[fragment]);
         if (!isMoved || attempt > 2) return CfsError.from(reason);
-        at = structuredClone(now);
+        at = now;
       }
     }
   }
@@ -175,15 +177,17 @@ class ScrubRun {
   async #repair(signal: AbortSignal): Promise<void> {
     const { engine } = this.#parts;
     if (this.fragmentsBad === 0) return;
-    await engine.repairer.drain();
+    const problems = await engine.allShards.repaired();
     await this.#lookAgain(signal);
-    const ids = [...new Set(this.#damaged.map(({ segment }) => segment))];
-    const segments = ids.flatMap((id) => engine.shards.segment(id) ?? []);
-    const files = await filesIn({ shards: engine.shards, segments: engine.segments }, segments, signal);
+    const files = await filesIn(
+      engine,
+      this.#damaged.map(({ segment }) => segment),
+      signal,
+    );
     for (const { segment: id, fragment, where, reason } of this.#damaged) {
       const still = await this.#stillWrong(id, fragment);
       if (still === null) this.fragmentsRepaired++;
-      const problem = engine.repairer.progress.problems.find((one) => one.segment === id && one.fragment === fragment);
+      const problem = problems.find((one) => one.segment === id && one.fragment === fragment);
       const result = still === null ? "repaired" : `not repaired (${problem?.reason ?? still.text})`;
       this.#findings.push(`fragment ${fragment} of segment ${id} on ${where}: ${reason}; ${result}${heldFiles(files.get(id))}`);
     }
@@ -191,9 +195,9 @@ class ScrubRun {
     if (more > 0) this.#findings.push(`${more} more wrong fragments are not listed; run the scrub again`);
   }
 
-  #stillWrong(id: SegmentId, fragment: number): Promise<CfsError | null> {
-    const segment = this.#parts.engine.shards.segment(id);
-    return segment === null ? Promise.resolve(null) : this.#verify(structuredClone(segment), fragment);
+  async #stillWrong(id: SegmentId, fragment: number): Promise<CfsError | null> {
+    const segment = await this.#parts.engine.allShards.segment(id);
+    return segment === null ? null : this.#verify(segment, fragment);
   }
 
   /**

@@ -1,6 +1,6 @@
 /**
  * The work on drives that every node does, whether it serves or not, and the service "Maintenance"
- * by which the serving node asks for it.
+ * by which the coordinator asks for it.
  */
 import type { Handlers, MaintenanceService } from "@cfs/rpc";
 import type { FileGroupLog } from "@cfs/storage";

@@ -1,9 +1,11 @@
 /**
- * The service "Drives" of a node: lends its drives and the payloads of its log to the serving node.
+ * The service "Drives" of a node: lends its drives and the payloads of its log to the nodes that
+ * serve.
  *
- * Invariants: of two serving nodes only the one of the later term is served; the drives know terms
- * too, so that this holds after a restart. Requests of one connection run side by side, within a
- * budget of bytes; past it the connection is paused. What was received wrong is not stored.
+ * Invariants: only nodes of the latest epoch are served, which is the term here; the drives know
+ * terms too, so that this holds after a restart. Requests of one connection run side by side,
+ * within a budget of bytes; past it the connection is paused. What was received wrong is not
+ * stored.
  */
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";

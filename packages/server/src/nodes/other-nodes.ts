@@ -17,6 +17,8 @@ import { RemotePayloads } from "./remote-payloads.ts";
 export interface OtherNodesParts extends Omit<NodeLinkParts, "connect"> {
   /** Opens a "Drives" stream to a node. */
   readonly connect: (node: number, signal: AbortSignal) => Promise<Connection>;
+  /** For how long a node has been down. Its grace time does not begin again with each epoch. */
+  readonly downMs?: ((node: number) => number) | undefined;
   readonly segments: Pick<SegmentStore, "addDrive" | "removeDrive">;
 }
 
@@ -38,6 +40,7 @@ export class OtherNodes {
   readonly payloads: RemotePayloads;
   /** The table was seen once: what comes from now on is new. */
   #isFollowing = false;
+  #isClosed = false;
   /** Hears of a drive that can or cannot be used any more. */
   onPresence: ((drive: RemoteDrive, before: DrivePresence) => void) | null = null;
 
@@ -64,6 +67,7 @@ export class OtherNodes {
    * could not be reached.
    */
   async follow(table: readonly DriveRecord[]): Promise<void> {
+    if (this.#isClosed) return;
     const opening: Promise<void>[] = [];
     for (const record of table) {
       if (record.node === this.#options.node) continue;
@@ -109,7 +113,7 @@ export class OtherNodes {
     const { connect, ...parts } = this.#parts;
     const node = new RemoteNode(
       { ...parts, connect: (signal) => connect(number, signal) },
-      { ...this.#options, node: number },
+      { ...this.#options, node: number, downMs: parts.downMs?.(number) ?? 0 },
       (drive, before) => this.onPresence?.(drive, before),
     );
     this.#nodes.set(number, node);
@@ -122,6 +126,7 @@ export class OtherNodes {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     await Promise.all(this.list.map((node) => node.close()));
   }
 }

@@ -17,6 +17,8 @@ import { RemoteDrive, replyOf } from "./remote-drive.ts";
 export interface RemoteNodeOptions extends NodeLinkOptions {
   /** Default: 10 minutes. */
   readonly graceMs?: number;
+  /** So much of that time has passed already. */
+  readonly downMs?: number;
 }
 
 export type PresenceListener = (drive: RemoteDrive, before: DrivePresence) => void;
@@ -53,7 +55,7 @@ export class RemoteNode {
       onServing: (driveIds) => this.#serving(new Set(driveIds)),
       onLost: () => this.#away(),
     });
-    this.#startGrace();
+    this.#startGrace(options.downMs);
   }
 
   get node(): number {
@@ -113,11 +115,12 @@ export class RemoteNode {
   }
 
   /** From when it was last heard, whatever attempts fail meanwhile. */
-  #startGrace(): void {
+  #startGrace(passedMs = 0): void {
     const { graceMs = graceDefaultMs, node } = this.#options;
     if (this.#isGivenUp || this.#isClosed || this.#cancelGrace !== null) return;
-    this.#graceEndsMs = this.#parts.clock.monotonicMs() + graceMs;
-    this.#cancelGrace = this.#parts.clock.after(graceMs, () => {
+    const leftMs = Math.max(0, graceMs - passedMs);
+    this.#graceEndsMs = this.#parts.clock.monotonicMs() + leftMs;
+    this.#cancelGrace = this.#parts.clock.after(leftMs, () => {
       this.#parts.logger.error("a node has not answered for long; its data is rebuilt on the others", { node, graceMs });
       this.#cancelGrace = null;
       this.#isGivenUp = true;

@@ -17,6 +17,8 @@ const costBytes = 1 << 20;
 
 export class RemotePayloads {
   readonly #parts: RemotePayloadsParts;
+  /** By group: the node that had the last payload. It is asked first. */
+  readonly #lastLinks = new Map<number, unknown>();
 
   constructor(parts: RemotePayloadsParts) {
     this.#parts = parts;
@@ -27,11 +29,13 @@ export class RemotePayloads {
    * NOT_FOUND when none has them.
    */
   async read(group: number, index: number, term: number): Promise<Uint8Array> {
-    const links = this.#parts.links();
+    const last = this.#lastLinks.get(group);
+    const links = this.#parts.links().toSorted((one, other) => Number(other === last) - Number(one === last));
     let failure: CfsError | null = null;
     for (const link of links.filter(({ isOpen }) => isOpen)) {
       try {
         return await link.request({ kind: "payload", group, index, term }, null, costBytes, ({ reply, payload }) => {
+          this.#lastLinks.set(group, link);
           if (reply.kind === "bytes" && reply.crc === this.#parts.crc32c(payload)) return Uint8Array.from(payload);
           throw new CfsError("CORRUPT", `the payload of entry ${index} of group ${group} was changed on its way`);
         });

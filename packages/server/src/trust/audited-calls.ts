@@ -2,7 +2,7 @@
  * Writes each admin call that changes the cluster to the audit log: once before it begins, and once
  * with its result. So a call that ends the server has a line too.
  *
- * The node that was asked names the administrator. The node that serves names that node.
+ * The node that was asked names the administrator. The coordinator names that node.
  */
 import { CfsError } from "@cfs/core";
 import type { AdminService, CallContext, Handlers } from "@cfs/rpc";

@@ -1,5 +1,5 @@
 /**
- * Frames on their way to one connection at a time, in order.
+ * Frames on their way to one connection, in order.
  *
  * A command may wait a moment for company: one message, one turn of the server and one journal
  * write then serve many.
@@ -28,7 +28,7 @@ export interface OutgoingFramesParts {
 
 export class OutgoingFrames {
   readonly #parts: OutgoingFramesParts;
-  #connection: Connection | null = null;
+  #connection: Connection | null;
   #frames: Frame[] = [];
   #isDraining = false;
   #lazyBytes = 0;
@@ -36,23 +36,12 @@ export class OutgoingFrames {
   #cancelLazy: (() => void) | null = null;
   #hurriedUntilMs = 0;
 
-  constructor(parts: OutgoingFramesParts) {
+  constructor(parts: OutgoingFramesParts, connection: Connection) {
     this.#parts = parts;
-  }
-
-  get isOpen(): boolean {
-    return this.#connection !== null;
-  }
-
-  /** Sends these first. Until `end`, everything that is sent goes to this connection. */
-  begin(connection: Connection, frames: Frame[]): void {
     this.#connection = connection;
-    this.#isDraining = false;
-    this.#frames = frames;
-    this.#pump();
   }
 
-  /** What was not given to the connection is forgotten, as is everything sent before `begin`. */
+  /** What was not given to the connection is forgotten, and so is everything that comes later. */
   end(): void {
     this.#connection = null;
     this.#frames = [];
@@ -66,8 +55,10 @@ export class OutgoingFrames {
     if (++this.#sentCount % framesPerMessage === 0) this.#connection.flush();
   }
 
-  sendLazily(frame: Frame, payloadBytes: number): void {
+  sendLazily(frame: Frame): void {
     if (this.#connection === null) return;
+    let payloadBytes = 0;
+    for (const part of frame.payload) payloadBytes += part.length;
     this.#frames.push(frame);
     this.#lazyBytes += payloadBytes + frame.head.length;
     // Where somebody just waited for durability, the next write is likely to be waited for too.

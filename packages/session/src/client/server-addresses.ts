@@ -1,5 +1,5 @@
 /**
- * The servers of a cluster, as a mount knows them: it goes to the one that serves, and tries the
+ * The servers of a cluster, as a mount knows them: it goes to the coordinator, and tries the
  * others when that is lost.
  */
 import { CfsError } from "@cfs/core";
@@ -12,8 +12,10 @@ import type { Address, Connection } from "@cfs/rpc";
  * known.
  */
 export function servedElsewhere(serving: string): CfsError {
-  const where = serving === "" ? "no server serves this file system at the moment" : `another server serves this file system: ${serving}`;
-  return new CfsError("AGAIN", where);
+  return new CfsError(
+    "AGAIN",
+    serving === "" ? "no server serves this file system at the moment" : `the mount waits for the coordinator ${serving}`,
+  );
 }
 
 /** A server that has not answered for so long does not hold up the attempt at the next one. */
@@ -42,7 +44,8 @@ export class ServerAddresses {
     const known = new Map([...all.map(addressOf), ...this.#told].map((address) => [addressText(address), address]));
     if (serving !== "") known.set(serving, addressOf(serving));
     this.#all = [...known.values()];
-    this.#redirectCount = serving === "" ? 0 : this.#redirectCount + 1;
+    // A coordinator names itself while it begins an epoch.
+    this.#redirectCount = serving === "" || serving === this.#next ? 0 : this.#redirectCount + 1;
     this.#next = serving === "" ? this.#after(this.#next) : serving;
   }
 
@@ -52,7 +55,7 @@ export class ServerAddresses {
     return next === undefined ? text : addressText(next);
   }
 
-  /** Connects to the one that serves, as far as it is known, or to any that is there. */
+  /** Connects to the coordinator, as far as it is known, or to any that is there. */
   async connect(connectTo: (address: Address) => Promise<Connection>): Promise<Connection> {
     const begin = this.#next;
     const first = this.#all.findIndex((address) => addressText(address) === begin);

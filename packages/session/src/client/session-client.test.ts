@@ -33,7 +33,15 @@ async function connected(kept: KeptChanges | null = null) {
         const message = decodeClientMessage(head);
         heard.push(message);
         if (message.type === "hello")
-          say({ type: "welcome", version: sessionVersion, clusterId: "", seq: 0, availableBytes: 1, placement });
+          say({
+            type: "welcome",
+            version: sessionVersion,
+            clusterId: "",
+            seq: 0,
+            availableBytes: 1,
+            placement,
+            map: { epoch: 1, others: [], servers: [] },
+          });
       }
     };
   });

@@ -1,5 +1,5 @@
 /**
- * The client's end of a session: implements the vfs's Remote on a hot-stream connection.
+ * The client's end of a session: implements the vfs's Remote on streams to the servers.
  *
  * Invariant: what was submitted is kept, bytes included, until the server says that it is durable;
  * after a reconnect everything that the server does not have is sent again in order, before
@@ -8,17 +8,21 @@
  * is told, everything that waits fails with STALE_HANDLE, and a new session under a new client id
  * begins: what was not durable is gone, the mount goes on.
  */
-import { CfsError, ChurnMap, Periodic } from "@cfs/core";
+import { CfsError, ChurnMap, Periodic, shardKeyCount } from "@cfs/core";
 import type { ClientId, ErrorCode, FileLock, GrantedLease, InodeNumber } from "@cfs/core";
-import { decodeServerMessage, encodeClientMessage, sessionVersion } from "../format/session-format.ts";
+import { homeShardOf } from "@cfs/namespace";
+import { decodeClientMessage, encodeClientMessage, sessionVersion } from "../format/session-format.ts";
 import { LockTable } from "../locks/lock-table.ts";
 import type { ClientCommand, Placement } from "@cfs/namespace";
 import type { LockRequest } from "../locks/lock-table.ts";
 import type { Request, ServerMessage } from "../format/session-format.ts";
-import type { Connection, Frame, ReceivedFrame } from "@cfs/rpc";
+import type { Frame } from "@cfs/rpc";
 import type { Remote, RemoteListener, VfsWait } from "@cfs/vfs";
+import { Connections } from "./connections.ts";
+import type { Welcome } from "./connections.ts";
+import { FreeSpace } from "./free-space.ts";
 import type { KeptChange } from "./kept-changes.ts";
-import { OutgoingFrames } from "./outgoing-frames.ts";
+import type { Lane, Lanes } from "./lanes.ts";
 import { servedElsewhere } from "./server-addresses.ts";
 import type { SessionClientOptions, SessionClientParts, SessionState } from "./session-parts.ts";
 import { SessionQueries } from "./session-queries.ts";
@@ -48,9 +52,10 @@ function ownLock({ owner, ...lock }: FileLock): LockRequest {
   return { ...lock, owner: { session: ownSession, id: owner } };
 }
 
-function requestFrame(id: number, request: Request): Frame {
-  return { head: encodeClientMessage({ type: "request", id, request }), payload: [] };
-}
+/**
+ * A new mount tries for so long to reach the other servers, once the coordinator has admitted it.
+ */
+const admittedMs = 10_000;
 
 export class SessionClient extends SessionQueries implements Remote {
   listener: RemoteListener | null = null;
@@ -58,16 +63,15 @@ export class SessionClient extends SessionQueries implements Remote {
   placement: Placement = { shardCount: 1, isScattered: false };
   readonly #parts: SessionClientParts;
   readonly #options: SessionClientOptions;
-  readonly #stop = new AbortController();
-  #connection: Connection | null = null;
-  /** True once welcome came: before that nothing but hello is sent. */
-  #isWelcome = false;
+  #connections: Connections | null = null;
+  /** Null until all servers have welcomed this client. */
+  #lanes: Lanes | null = null;
   #state: SessionState;
   #clientId: ClientId;
   /** The server welcomed this client id before. */
   #isReturning = false;
   readonly #unsettled: UnsettledCommands;
-  readonly #outgoing: OutgoingFrames;
+  readonly #space: FreeSpace;
   readonly #waiting = new ChurnMap<number, Waiting>();
   #nextRequest = 1;
   #durableSeq = 0;
@@ -81,11 +85,7 @@ export class SessionClient extends SessionQueries implements Remote {
   #isExpired = false;
   /** Other servers can take over. */
   hasOthers = false;
-  /**
-   * Claims that the server has not answered. It takes back all leases that a claim does not name,
-   * also those that were on their way here: until the answer what replies bring is void.
-   */
-  #openClaims = 0;
+
   #goodbye: (() => void) | null = null;
   /**
    * The server is about to stop: resolves when what others still hold back for this session has
@@ -99,7 +99,7 @@ export class SessionClient extends SessionQueries implements Remote {
     this.#parts = parts;
     this.#options = options;
     this.#unsettled = new UnsettledCommands(parts.kept);
-    this.#outgoing = new OutgoingFrames(parts);
+    this.#space = new FreeSpace(parts.clock);
     this.#pings = new Periodic(parts, { intervalMs: pingMs, failure: "asking the server for a sign of life failed" }, () => this.#ping());
     this.#clientId = this.#newClient();
     this.#state = { kind: "connecting", sinceMs: parts.clock.monotonicMs(), lastError: "" };
@@ -113,14 +113,31 @@ export class SessionClient extends SessionQueries implements Remote {
   static async open(parts: SessionClientParts, options: SessionClientOptions, left: readonly KeptChange[] = []): Promise<SessionClient> {
     const client = new SessionClient(parts, options);
     if (left.length > 0) client.#goOnWith(left);
-    await client.#connect();
-    return client;
+    for (let untilMs: number | null = null; ; await client.#pause(options.retryMs)) {
+      try {
+        await client.#connect();
+        return client;
+      } catch (reason) {
+        // Others would have to wait for a session that this mount leaves behind.
+        if (client.#connections?.mayHaveSession === true) untilMs ??= parts.clock.monotonicMs() + admittedMs;
+        if (untilMs === null || parts.clock.monotonicMs() > untilMs || CfsError.from(reason).code === "STALE_HANDLE") throw reason;
+      }
+    }
+  }
+
+  #pause(delayMs: number): Promise<void> {
+    return new Promise((resolve) => void this.#parts.clock.after(delayMs, resolve));
   }
 
   #goOnWith(left: readonly KeptChange[]): void {
     this.#isReturning = true;
     this.#durableSeq = (left[0] as KeptChange).seq - 1;
-    for (const { seq, head, payload } of left) this.#unsettled.add({ seq, kept: null, frame: { head, payload }, release: null });
+    for (const { seq, head, payload } of left) {
+      const message = decodeClientMessage(head);
+      if (message.type !== "command") throw new CfsError("STALE_HANDLE", `kept change ${seq} is no command`);
+      const slot = homeShardOf(message.command as ClientCommand, shardKeyCount);
+      this.#unsettled.add({ seq, kept: null, frame: { head, payload }, release: null, slot, isCrossing: true, spaceBytes: 0 });
+    }
   }
 
   #newClient(): ClientId {
@@ -156,103 +173,81 @@ export class SessionClient extends SessionQueries implements Remote {
     return this.#unsettled.count;
   }
 
-  async #connect(): Promise<void> {
-    const connection = await this.#parts.connect(this.#stop.signal);
-    this.#connection = connection;
-    this.#isWelcome = false;
-    this.#openClaims = 0;
-    await new Promise<void>((resolve, reject) => {
-      connection.onClosed = (reason) => {
-        const error = reason ?? new CfsError("UNREACHABLE", "the server closed the connection");
-        reject(this.#refused ?? error);
-        this.#disconnected(connection, error);
-      };
-      connection.onFrames = (frames) => {
-        try {
-          this.#receive(frames, resolve);
-        } catch (reason) {
-          this.#parts.logger.error("the server sent an unknown message", { reason: CfsError.from(reason).message });
-          this.#drop(connection);
-        }
-      };
-      const session = { clientId: this.#clientId, durableSeq: this.#durableSeq, isReturning: this.#isReturning };
-      const { host, mountpoint, isAlone } = this.#options;
-      connection.send({
-        head: encodeClientMessage({ type: "hello", version: sessionVersion, ...session, host, mountpoint, isAlone }),
-        payload: [],
-      });
-    });
+  #connect(): Promise<void> {
+    const session = { clientId: this.#clientId, durableSeq: this.#durableSeq, isReturning: this.#isReturning };
+    const { host, mountpoint, isAlone } = this.#options;
+    this.#connections = new Connections(
+      this.#parts,
+      { type: "hello", version: sessionVersion, ...session, host, mountpoint, isAlone },
+      {
+        onMessage: (lane, message, payload) => this.#take(lane, message, payload),
+        onOpen: (lanes, welcome) => this.#welcome(lanes, welcome),
+        onEnded: (reason) => this.#disconnected(reason),
+      },
+    );
+    return this.#connections.open();
   }
 
-  #refused: CfsError | null = null;
-
-  #receive(frames: readonly ReceivedFrame[], welcomed: () => void): void {
-    for (const frame of frames) {
-      const message = decodeServerMessage(frame.head);
-      if (message.type === "reply") this.#reply(message, frame.payload);
-      else this.#take(message, welcomed);
-    }
-  }
-
-  #take(message: Exclude<ServerMessage, { type: "reply" }>, welcomed: () => void): void {
+  #take(lane: Lane, message: Exclude<ServerMessage, Welcome>, payload: Uint8Array): void {
     switch (message.type) {
-      case "welcome":
-        this.#clusterId = message.clusterId;
-        this.#welcome(message);
-        return welcomed();
+      case "reply":
+        return this.#reply(lane, message, payload);
       case "progress":
-        // What an old session still says after it was lost is about numbers that begin anew.
-        if (this.#isWelcome) this.#progress(message.durableSeq, message.availableBytes);
-        return undefined;
+        lane.durableSeq = Math.max(lane.durableSeq, message.durableSeq);
+        return this.#lanes === null ? undefined : this.#progress(this.#lanes, lane, message.availableBytes);
       case "recall":
         return this.listener?.onRecall(message.lease);
       case "leased":
-        this.#openClaims--;
+        lane.openClaims--;
         return this.listener?.onLeases(message.leases, false);
       case "leaving":
-        return this.#leave();
+        return this.#leave(lane);
       case "servers":
-        if (!this.#isWelcome) this.#refused = servedElsewhere(message.serving);
         this.hasOthers = message.all.length > 1;
-        return this.#parts.onServers?.(message.serving, message.all);
+        this.#parts.onServers?.(message.serving, message.all);
+        return lane.answeredMs === null ? this.#connections?.end(servedElsewhere(message.serving)) : undefined;
       case "pong":
-        return this.#alive(message.sentMs);
+        lane.answeredMs = Math.max(lane.answeredMs ?? 0, message.sentMs);
+        return this.#lanes !== null && this.#renew(this.#lanes) ? this.#claim() : undefined;
       default:
         return this.#rejected(message);
     }
   }
 
-  #leave(): void {
+  #leave(lane: Lane): void {
     this.#parts.logger.info("the server is about to stop");
-    const settle = (): void => this.#outgoing.send({ head: encodeClientMessage({ type: "settled" }), payload: [] });
+    const settle = (): void => this.#lanes?.send(lane, { type: "settled" }, "all");
     this.onLeaving().then(settle, settle);
   }
 
-  #welcome({ seq, availableBytes, placement }: ServerMessage & { type: "welcome" }): void {
+  /** The claim comes behind the commands: others get what it does not name, and must see them. */
+  #welcome(lanes: Lanes, { clusterId, availableBytes, placement }: Welcome): void {
+    this.#clusterId = clusterId;
     this.placement = placement;
     const wasHere = this.#isReturning;
     this.checkLeases();
-    this.#isWelcome = true;
     this.#isReturning = true;
     this.#welcomedMs = this.#parts.clock.monotonicMs();
     this.#state = { kind: "connected" };
-    this.#progress(Math.max(seq, this.#durableSeq), availableBytes);
-    this.#alive(this.#parts.machineClock.monotonicMs());
-    this.#sendAgain(wasHere);
+    this.#progress(lanes, lanes.first, availableBytes);
+    this.#renew(lanes);
+    this.#lanes = lanes;
+    for (const command of this.#unsettled.all) lanes.command(command);
+    if (wasHere) this.#claim();
+    for (const [id, { request }] of this.#waiting.entries()) lanes.request(id, request);
     this.#ping();
     this.#pings.start();
   }
 
   /**
-   * The server has answered what was sent at this time: it keeps the leases for some time after
-   * that.
+   * Any server can end the session, so leases count from the oldest answer. Returns true when they
+   * had ended and count again.
    */
-  #alive(sentMs: number): void {
-    this.#leasedUntilMs = Math.max(this.#leasedUntilMs, sentMs + leaseMs);
-    if (!this.#isExpired || this.#parts.machineClock.monotonicMs() > this.#leasedUntilMs) return;
+  #renew({ list }: Lanes): boolean {
+    this.#leasedUntilMs = Math.max(this.#leasedUntilMs, Math.min(...list.map(({ answeredMs }) => answeredMs ?? 0)) + leaseMs);
+    if (!this.#isExpired || this.#parts.machineClock.monotonicMs() > this.#leasedUntilMs) return false;
     this.#isExpired = false;
-    // Else the claim comes with everything that is sent after the welcome.
-    if (this.#outgoing.isOpen) this.#outgoing.send(this.#claim());
+    return true;
   }
 
   #ping(): void {
@@ -273,28 +268,17 @@ export class SessionClient extends SessionQueries implements Remote {
 
   /** A server that stands still does not say so: another one serves by now, or will soon. */
   #leaveSilent(): void {
-    const connection = this.#connection;
-    if (connection === null || !this.#isWelcome) return;
-    this.#disconnected(connection, new CfsError("TIMED_OUT", `the server has said nothing for ${leaseMs / 1000} s`));
-    this.#drop(connection);
-  }
-
-  #drop(connection: Connection): void {
-    connection.close().catch((failure: unknown) => {
-      this.#parts.logger.error("closing the connection failed", { reason: CfsError.from(failure).message });
-    });
+    if (this.#lanes !== null) this.#connections?.end(new CfsError("TIMED_OUT", `a server has said nothing for ${leaseMs / 1000} s`));
   }
 
   #askForLife(): void {
     const sentMs = Math.floor(this.#parts.machineClock.monotonicMs());
-    if (this.#isWelcome) this.#outgoing.send({ head: encodeClientMessage({ type: "ping", sentMs }), payload: [] });
+    for (const lane of this.#lanes?.list ?? []) this.#lanes?.send(lane, { type: "ping", sentMs }, "none");
   }
 
-  #claim(): Frame {
-    this.#openClaims++;
-    const { leases, openFiles } = this.listener?.claim() ?? { leases: [], openFiles: [] };
+  #claim(): void {
     const locks = [...this.#locks.held()].map(({ owner, ...lock }) => ({ ...lock, owner: owner.id, action: "try" as const }));
-    return { head: encodeClientMessage({ type: "claim", leases, openFiles, locks }), payload: [] };
+    this.#lanes?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, locks);
   }
 
   #rejected(message: ServerMessage & { type: "rejected" }): void {
@@ -305,19 +289,18 @@ export class SessionClient extends SessionQueries implements Remote {
 
   /** The server ends the session or does not begin it. */
   #refuse(error: CfsError): void {
-    this.#refused = error;
     if (error.code === "STALE_HANDLE") this.#lost(error.text);
+    this.#connections?.end(error);
   }
 
   /** Nothing of the old session counts any more; the next hello begins a new one. */
   #lost(reason: string): void {
     if (this.#state.kind === "closed" || this.#goodbye) return;
     this.#parts.logger.error("the session has ended; starting a new one", { reason, undurableCommands: this.undurableCount });
-    this.#isWelcome = false;
+    this.#lanes = null;
     this.#clientId = this.#newClient();
     this.#isReturning = false;
     this.#durableSeq = 0;
-    this.#outgoing.end();
     const error = new CfsError("STALE_HANDLE", reason);
     for (const waiting of this.#waiting.values()) waiting.reject(error);
     this.#waiting.clear();
@@ -326,33 +309,26 @@ export class SessionClient extends SessionQueries implements Remote {
     this.listener?.onSessionLost(reason);
   }
 
-  #progress(durableSeq: number, availableBytes: number): void {
-    this.#availableBytes = availableBytes;
-    this.#durableSeq = Math.max(this.#durableSeq, durableSeq);
-    this.#unsettled.settle(this.#durableSeq);
-    this.listener?.onProgress({ durableSeq: this.#durableSeq, availableBytes });
-  }
-
-  /**
-   * `wasHere`: the server knows the session, and hears what this mount has. That comes behind the
-   * commands: what is not named goes to others, who must see what was changed there.
-   */
-  #sendAgain(wasHere: boolean): void {
-    const frames = this.#unsettled.frames;
-    if (wasHere) frames.push(this.#claim());
-    for (const [id, { request }] of this.#waiting.entries()) frames.push(requestFrame(id, request));
-    if (this.#connection !== null) this.#outgoing.begin(this.#connection, frames);
+  #progress(lanes: Lanes, from: Lane, reportedBytes: number): void {
+    const isSpread = lanes.list.length > 1;
+    const settledSeq = this.#unsettled.settle(({ seq, slot, spaceBytes }) => {
+      const lane = lanes.of(slot);
+      if (seq > lane.durableSeq) return false;
+      if (isSpread && spaceBytes > 0) this.#space.spend(lane, spaceBytes);
+      return true;
+    });
+    this.#durableSeq = Math.max(this.#durableSeq, settledSeq);
+    this.#availableBytes = isSpread ? this.#space.left(from, reportedBytes) : reportedBytes;
+    lanes.advance();
+    this.listener?.onProgress({ durableSeq: this.#durableSeq, availableBytes: this.#availableBytes });
   }
 
   hurry(): void {
-    this.#outgoing.hurry();
+    this.#lanes?.hurry();
   }
 
-  #disconnected(connection: Connection, reason: CfsError): void {
-    if (this.#connection !== connection) return;
-    this.#connection = null;
-    this.#isWelcome = false;
-    this.#outgoing.end();
+  #disconnected(reason: CfsError): void {
+    this.#lanes = null;
     if (this.#goodbye || this.#state.kind === "closed") {
       this.#goodbye?.();
       return;
@@ -360,9 +336,7 @@ export class SessionClient extends SessionQueries implements Remote {
     if (this.#state.kind === "connected") {
       this.#parts.logger.warn("the server is away; operations wait", { reason: reason.message });
       this.#state = { kind: "connecting", sinceMs: this.#parts.clock.monotonicMs(), lastError: reason.text };
-      this.#reconnecting ??= this.#reconnect().finally(() => {
-        this.#reconnecting = null;
-      });
+      this.#reconnecting ??= this.#reconnect();
     }
   }
 
@@ -371,20 +345,19 @@ export class SessionClient extends SessionQueries implements Remote {
     while (this.#state.kind === "connecting" && !this.#goodbye) {
       // A server that welcomes this client and ends the connection at once is not asked in a loop.
       const pauseMs = this.#welcomedMs + this.#options.retryMs - clock.monotonicMs();
-      if (pauseMs > 0) await new Promise<void>((resolve) => void clock.after(pauseMs, resolve));
+      await (pauseMs > 0 ? this.#pause(pauseMs) : Promise.resolve());
+      if (this.state.kind === "closed") break;
       try {
-        this.#refused = null;
         await this.#connect();
         this.#parts.logger.info("the server is back", { durableSeq: this.#durableSeq });
       } catch (reason) {
         if (finalCodes.has(CfsError.from(reason).code)) return this.#shutOut(CfsError.from(reason));
         const sinceMs = this.#state.kind === "connecting" ? this.#state.sinceMs : this.#parts.clock.monotonicMs();
         if (this.#state.kind === "connecting") this.#state = { kind: "connecting", sinceMs, lastError: CfsError.from(reason).text };
-        await new Promise<void>((resolve) => {
-          this.#parts.clock.after(this.#options.retryMs, resolve);
-        });
+        await this.#pause(this.#options.retryMs);
       }
     }
+    this.#reconnecting = null;
   }
 
   /** This machine has no access any more: everything fails from now on, until the unmount. */
@@ -397,7 +370,7 @@ export class SessionClient extends SessionQueries implements Remote {
 
   #closedBy: CfsError = new CfsError("STALE_HANDLE", "the mount is closing");
 
-  submit(seq: number, command: ClientCommand, payload: readonly Uint8Array[], release: (() => void) | null): void {
+  submit(seq: number, command: ClientCommand, payload: readonly Uint8Array[], release: (() => void) | null, isCrossing = true): void {
     if (this.#state.kind === "closed") {
       release?.();
       throw this.#closedBy;
@@ -405,10 +378,10 @@ export class SessionClient extends SessionQueries implements Remote {
     const frame: Frame = { head: encodeClientMessage({ type: "command", seq, command }), payload };
     // Whoever is answered after this keeps the change, also when this process is killed.
     const kept = this.#parts.kept?.add(seq, frame.head, payload) ?? null;
-    this.#unsettled.add({ seq, kept, frame, release });
-    let payloadBytes = 0;
-    for (const part of payload) payloadBytes += part.length;
-    this.#outgoing.sendLazily(frame, payloadBytes);
+    const spaceBytes = command.type === "write" || command.type === "allocate" ? command.lengthBytes : 0;
+    const unsettled = { seq, kept, frame, release, slot: homeShardOf(command, shardKeyCount), isCrossing, spaceBytes };
+    this.#unsettled.add(unsettled);
+    this.#lanes?.command(unsettled);
   }
 
   protected ask(request: Request, wait?: VfsWait, isServers = false): Promise<Answer> {
@@ -419,16 +392,17 @@ export class SessionClient extends SessionQueries implements Remote {
       this.#waiting.set(id, { request, resolve, reject });
       if (wait !== undefined) {
         wait.onInterrupt = () => {
-          if (isServers && this.#isWelcome) return this.#outgoing.send({ head: encodeClientMessage({ type: "cancel", id }), payload: [] });
+          if (isServers && this.#lanes !== null)
+            return this.#lanes.send(this.#lanes.ofRequest(request), { type: "cancel", id }, "crossing");
           // The reply may still come: it is dropped when it does.
           if (this.#waiting.delete(id)) reject(new CfsError("INTERRUPTED", "the operation was interrupted"));
         };
       }
-      this.#outgoing.send(requestFrame(id, request));
+      this.#lanes?.request(id, request);
     });
   }
 
-  #reply(message: ServerMessage & { type: "reply" }, payload: Uint8Array): void {
+  #reply(lane: Lane, message: ServerMessage & { type: "reply" }, payload: Uint8Array): void {
     const waiting = this.#waiting.get(message.id);
     if (!waiting) {
       if (payload.length > 0) this.give(payload);
@@ -436,7 +410,7 @@ export class SessionClient extends SessionQueries implements Remote {
     }
     this.#waiting.delete(message.id);
     // While leases have ended here, another mount may have these by now.
-    if (message.leases.length > 0 && this.#openClaims === 0 && !this.#isExpired)
+    if (message.leases.length > 0 && lane.openClaims === 0 && !this.#isExpired)
       this.listener?.onLeases(message.leases, waiting.request.kind === "grant");
     if (message.errno === 0) {
       // The head is borrowed for this callback, and what is decoded of it may be kept.
@@ -448,11 +422,11 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[]): void {
-    this.#outgoing.send({ head: encodeClientMessage({ type: "release", lease, openFiles }), payload: [] });
+    this.#lanes?.send(this.#lanes.of(lease.slot), { type: "release", lease, openFiles }, "all");
   }
 
   closed(ino: InodeNumber): void {
-    this.#outgoing.send({ head: encodeClientMessage({ type: "closed", ino }), payload: [] });
+    this.#lanes?.send(this.#lanes.of(ino), { type: "closed", ino }, "crossing");
   }
 
   override async lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {
@@ -471,19 +445,16 @@ export class SessionClient extends SessionQueries implements Remote {
    */
   async close(): Promise<void> {
     if (this.#state.kind === "closed") return;
-    const connection = this.#connection;
-    if (connection && this.#isWelcome) {
+    if (this.#lanes !== null) {
       const gone = new Promise<void>((resolve) => {
         this.#goodbye = resolve;
         this.#parts.clock.after(1_000, resolve);
       });
-      this.#outgoing.send({ head: encodeClientMessage({ type: "goodbye" }), payload: [] });
+      this.#lanes.send(this.#lanes.first, { type: "goodbye" }, "all");
       await gone;
     }
     this.#state = { kind: "closed" };
-    await this.#pings.close();
-    this.#stop.abort(new CfsError("INTERRUPTED", "the mount is closing"));
-    await connection?.close();
+    await Promise.all([this.#pings.close(), this.#connections?.close()]);
     await this.#reconnecting;
     for (const waiting of this.#waiting.values()) waiting.reject(new CfsError("STALE_HANDLE", "the mount is closing"));
     this.#waiting.clear();

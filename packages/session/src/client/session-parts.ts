@@ -4,7 +4,8 @@ import type { Connection } from "@cfs/rpc";
 import type { KeptChanges } from "./kept-changes.ts";
 
 export interface SessionClientParts {
-  readonly connect: (signal: AbortSignal) => Promise<Connection>;
+  /** Connects to HOST:PORT. Without an address: to the coordinator, as far as it is known. */
+  readonly connect: (signal: AbortSignal, address?: string) => Promise<Connection>;
   readonly clock: Clock;
   /** The machine's own: a lease ends in real time, also while this process stands still. */
   readonly machineClock: Clock;

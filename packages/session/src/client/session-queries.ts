@@ -33,7 +33,8 @@ export abstract class SessionQueries {
   }
 
   async takeLeases(leases: readonly SlotLease[]): Promise<void> {
-    await this.ask({ kind: "lease", leases });
+    // Each slot may have another server.
+    for (const lease of leases) await this.ask({ kind: "lease", leases: [lease] });
   }
 
   async lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {

@@ -8,6 +8,12 @@ export interface UnsettledCommand {
   /** Its place in the memory that outlives this process; null: it is not there. */
   readonly kept: number | null;
   readonly frame: Frame;
+  /** Of the inode that it names first: the server of that shard gets it. */
+  readonly slot: number;
+  /** It may read or change other shards. */
+  readonly isCrossing: boolean;
+  /** The free space that it may take. */
+  readonly spaceBytes: number;
   /** Frees the memory of its payload. */
   readonly release: (() => void) | null;
 }
@@ -24,22 +30,25 @@ export class UnsettledCommands {
     return this.#commands.length;
   }
 
-  get frames(): Frame[] {
-    return [...this.#commands].map(({ frame }) => frame);
+  get all(): Iterable<UnsettledCommand> {
+    return this.#commands;
   }
 
   add(command: UnsettledCommand): void {
     this.#commands.push(command);
   }
 
-  /** Everything up to this number is durable. */
-  settle(durableSeq: number): void {
-    for (let first = this.#commands.first; first !== undefined && first.seq <= durableSeq; first = this.#commands.first) {
+  /** Drops the durable commands at the front. Returns the last of them, or 0. */
+  settle(isDurable: (command: UnsettledCommand) => boolean): number {
+    let seq = 0;
+    for (let first = this.#commands.first; first !== undefined && isDurable(first); first = this.#commands.first) {
       // Before its memory is used again.
       this.#kept?.release(first.kept);
       first.release?.();
       this.#commands.shift();
+      seq = first.seq;
     }
+    return seq;
   }
 
   /** None of them will ever be durable. */

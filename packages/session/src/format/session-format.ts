@@ -15,8 +15,10 @@ import { decodeCommand, writeCommand, readList } from "@cfs/namespace";
 import type { Command, Placement } from "@cfs/namespace";
 import { readInodes, readLease, readLeases, readLock, writeInodes, writeLease, writeLeases, writeLock } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
+import { readMap, writeMap } from "./map-format.ts";
+import type { ShardMap } from "./map-format.ts";
 
-export const sessionVersion = 8;
+export const sessionVersion = 9;
 
 /** The most entries that one directory page may ask for. */
 export const pageEntriesMax = 4096;
@@ -75,6 +77,8 @@ export type ClientMessage =
       readonly mountpoint: string;
       /** It has a kernel with a write-back cache, and must be the only one. */
       readonly isAlone: boolean;
+      /** Of the map that has led the client here; 0 when it looks for the coordinator. */
+      readonly epoch: number;
     }
   | { readonly type: "command"; readonly seq: number; readonly command: Command }
   | { readonly type: "request"; readonly id: number; readonly request: Request }
@@ -111,6 +115,7 @@ export type ServerMessage =
       readonly availableBytes: number;
       /** How the file system is divided. */
       readonly placement: Placement;
+      readonly map: ShardMap;
     }
   | { readonly type: "progress"; readonly durableSeq: number; readonly availableBytes: number }
   | { readonly type: "rejected"; readonly seq: number; readonly errno: number; readonly ino: number; readonly message: string }
@@ -170,6 +175,7 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
         .utf8(message.host)
         .utf8(message.mountpoint)
         .u8(message.isAlone ? 1 : 0)
+        .varint(message.epoch)
         .take();
     case "command":
       writeCommand(writer.u8(2).varint(message.seq), message.command);
@@ -279,6 +285,8 @@ export function decodeClientMessage(head: Uint8Array): ClientMessage {
         host: reader.utf8(),
         mountpoint: reader.utf8(),
         isAlone: reader.u8() === 1,
+        // An older client must get as far as the check of its version.
+        epoch: reader.remaining === 0 ? 0 : reader.varint(),
       };
       reader.end();
       if (!/^[0-9a-f]{32}$/.test(clientId)) throw new CfsError("CORRUPT", "client message: a client id is 32 hex digits");
@@ -376,15 +384,15 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
   const writer = shared.begin();
   switch (message.type) {
     case "welcome":
-      return writer
+      writer
         .u8(1)
         .u16(message.version)
         .latin1(message.clusterId)
         .varint(message.seq)
         .varint(message.availableBytes)
         .varint(message.placement.shardCount)
-        .u8(message.placement.isScattered ? 1 : 0)
-        .take();
+        .u8(message.placement.isScattered ? 1 : 0);
+      return writeMap(writer, message.map).take();
     case "progress":
       return writer.u8(2).varint(message.durableSeq).varint(message.availableBytes).take();
     case "rejected":
@@ -420,6 +428,7 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
         seq: reader.varint(),
         availableBytes: reader.varint(),
         placement: { shardCount: Math.max(1, reader.varint()), isScattered: reader.u8() === 1 },
+        map: readMap(reader),
       };
     case 2:
       return { type: "progress", durableSeq: reader.varint(), availableBytes: reader.varint() };

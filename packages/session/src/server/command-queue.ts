@@ -15,6 +15,7 @@ import { homeShardOf, isAtimeUpdate, isDivisible, mayNeedOthers } from "@cfs/nam
 import type { ClientCommand, Command, Write } from "@cfs/namespace";
 import type { PayloadPool } from "@cfs/rpc";
 import type { Committed, OnApplied, SegmentWriter, ShardLog, ShardLogs, Space, StoredSegment } from "./ports.ts";
+import { logAt, openSessionIn } from "./shard-logs.ts";
 import { runSteps } from "./stepped-command.ts";
 import type { UnlinkedFiles } from "./unlinked-files.ts";
 import { groupWriteBytesMin, WriteGroups } from "./write-groups.ts";
@@ -26,11 +27,11 @@ type Item =
   | { readonly kind: "group"; readonly group: WriteGroup }
   | { readonly kind: "command"; readonly seq: number; readonly command: ClientCommand; readonly payload: Uint8Array | null }
   | {
-      readonly kind: "refused";
+      readonly kind: "judged";
       readonly seq: number;
       readonly command: ClientCommand;
       readonly payload: Uint8Array | null;
-      readonly why: CfsError;
+      readonly why: Promise<CfsError | null>;
     }
   | { readonly kind: "request"; readonly passesAtimes: boolean; readonly answer: () => void };
 
@@ -62,6 +63,10 @@ interface Sent {
 interface Barrier {
   readonly count: number;
   readonly answer: () => void;
+}
+
+function commandOf(item: Exclude<Item, { readonly kind: "request" }>): ClientCommand {
+  return item.kind === "group" ? (item.group.writes[0] as PayloadWrite).command : item.command;
 }
 
 export class CommandQueue {
@@ -102,10 +107,10 @@ export class CommandQueue {
     this.#runs = new WriteRuns(parts.pool, (write) => this.#addWrite(write));
   }
 
-  /** Takes over `payload`. `refusal`: why the command only uses its number. */
-  command(seq: number, command: ClientCommand, payload: Uint8Array | null, refusal: CfsError | null = null): void {
+  /** Takes over `payload`. `refusal`: why the command only uses its number, if it does. */
+  command(seq: number, command: ClientCommand, payload: Uint8Array | null, refusal: Promise<CfsError | null> | null = null): void {
     if (payload) this.queuedBytes += payload.length;
-    if (refusal !== null) this.#add({ kind: "refused", seq, command, payload, why: refusal });
+    if (refusal !== null) this.#add({ kind: "judged", seq, command, payload, why: refusal });
     else if (payload === null || command.type !== "write") this.#add({ kind: "command", seq, command, payload });
     else if (payload.length < groupWriteBytesMin && !this.#space.isShort) this.#runs.add({ seq, command, payload });
     else {
@@ -159,7 +164,7 @@ export class CommandQueue {
 
   #homeOf(command: ClientCommand): ShardLog {
     const { list } = this.#parts.shards;
-    return list[list.length === 1 ? 0 : homeShardOf(command, list.length)] as ShardLog;
+    return logAt(this.#parts.shards, homeShardOf(command, list.length));
   }
 
   #sealLast(): void {
@@ -188,19 +193,23 @@ export class CommandQueue {
     await Promise.resolve();
     for (let item = this.#next(); item && !this.#isClosed; item = this.#next()) {
       const room =
-        item.kind === "command"
-          ? this.#homeOf(item.command).whenRoom(item.payload?.length ?? 0)
-          : (this.#parts.shards.list[0] as ShardLog).whenRoom(0);
-      if (room) {
-        await room;
-        // Closed meanwhile: the client may have come back elsewhere and send this again, so it must
-        // not be proposed here too.
+        item.kind === "request" ? null : this.#homeOf(commandOf(item)).whenRoom(item.kind === "command" ? (item.payload?.length ?? 0) : 0);
+      if (room !== null) await room;
+      // The client may have come back elsewhere, and sends the command again.
+      if (this.#isClosed) return;
+      const opened = item.kind === "request" ? null : this.#openSessions(commandOf(item));
+      if (opened !== null) {
+        await opened;
+      } else if (item.kind === "judged") {
+        const why = await item.why;
         if (this.#isClosed) return;
-      }
-      if (item.kind === "group") {
+        this.#items.shift();
+        if (why === null) this.#items.unshift({ ...item, kind: "command" });
+        else this.#reject(item.seq, item.command, item.payload, why);
+      } else if (item.kind === "group") {
         this.#items.shift();
         await this.#proposeGroup(item.group);
-      } else if (item.kind === "command" && isDivisible(item.command)) {
+      } else if (item.kind === "command" && isDivisible(item.command) && !this.#isApplied(item)) {
         // The steps follow from the state as the command will find it.
         await this.#allApplied();
         const rest = await runSteps(this.#homeOf(item.command), item.command, () => this.#isClosed);
@@ -216,10 +225,23 @@ export class CommandQueue {
       } else {
         this.#items.shift();
         if (item.kind === "request") this.#whenApplied(item.answer, item.passesAtimes);
-        else if (item.kind === "refused") this.#reject(item.seq, item.command, item.payload, item.why);
         else this.#propose(item.seq, item.command, item.payload);
       }
     }
+  }
+
+  /** Null when the shard has the session of the client, and that of the next user of a file. */
+  #openSessions(command: ClientCommand): Promise<unknown> | null {
+    const log = this.#homeOf(command);
+    const own = this.#lastSeqs.has(log) ? null : openSessionIn(log, this.#clientId);
+    if (own !== null || command.type !== "reap") return own;
+    const logged = this.#parts.unlinked.commandFor(command, this.#clientId);
+    return logged.type === "handOver" ? openSessionIn(log, logged.clientId) : null;
+  }
+
+  /** The steps of a command that is sent again would destroy what was written behind it. */
+  #isApplied({ seq, command }: Item & { readonly kind: "command" }): boolean {
+    return seq <= (this.#homeOf(command).state.session(this.#clientId)?.seq ?? 0);
   }
 
   #mayNeedOthers(command: ClientCommand): boolean {

@@ -5,3 +5,4 @@ export { SessionServer } from "./session-server.ts";
 export type { SessionInfo, SessionServerParts } from "./session-server.ts";
 export { Sharing } from "./sharing.ts";
 export { UnlinkedFiles } from "./unlinked-files.ts";
+export { openSessionIn } from "./shard-logs.ts";

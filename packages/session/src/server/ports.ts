@@ -3,7 +3,19 @@
  * figures. The engine of a storage node implements all of it.
  */
 import type { ClientId, InodeNumber } from "@cfs/core";
-import type { ClientCommand, Command, ExtentSource, KvState, NewSegment, Outcome, Placement } from "@cfs/namespace";
+import type {
+  ClientCommand,
+  Command,
+  ExtentSource,
+  KvState,
+  Missing,
+  NewSegment,
+  Outcome,
+  Placement,
+  RecordCopy,
+  Usage,
+} from "@cfs/namespace";
+import type { ShardMap } from "../format/map-format.ts";
 import type { PlanPiece } from "../format/plan-format.ts";
 
 /** One command for the log. */
@@ -43,11 +55,29 @@ export interface ShardLog {
   whenUnlocked(ino: InodeNumber): Promise<void> | null;
 }
 
-/** All shards of a file system. */
+/** The shards of a file system. */
 export interface ShardLogs<Log = ShardLog> {
   readonly placement: Placement;
-  /** By number. */
-  readonly list: readonly Log[];
+  /** By number; null for those that another node serves. */
+  readonly list: readonly (Log | null)[];
+}
+
+/** The other nodes that serve in this epoch. Calls fail only when the epoch is over. */
+export interface OtherServers {
+  /** This node decides which sessions exist. */
+  readonly isCoordinator: boolean;
+  readonly map: ShardMap;
+  /** Asks the coordinator. */
+  hasSession(clientId: ClientId): Promise<boolean>;
+  /** Has the coordinator end the session. */
+  endSession(clientId: ClientId, why: string): Promise<unknown>;
+  /** Calls `SessionServer.fence` on the others. */
+  fence(clientId: ClientId, why: string): Promise<unknown>;
+  /** Calls `SessionServer.forget` on the others. */
+  forget(clientId: ClientId): Promise<unknown>;
+  read(wanted: Missing): Promise<RecordCopy>;
+  /** What their shards use now. The free space of this node is up to date after that. */
+  usages(): Promise<readonly Usage[]>;
 }
 
 /** Free space for user data. */

@@ -20,8 +20,8 @@ import type { Request } from "../format/session-format.ts";
 import type { LockMessage } from "../format/lease-format.ts";
 import type { LockRequest } from "../locks/lock-table.ts";
 import { NewNames } from "./new-names.ts";
-import type { FilePlanner, FileReader, SessionFigures, ShardLog, ShardLogs, Space } from "./ports.ts";
-import { logOf } from "./shard-logs.ts";
+import type { FilePlanner, FileReader, OtherServers, SessionFigures, ShardLog, ShardLogs, Space } from "./ports.ts";
+import { findLog, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { requestOf } from "./sharing.ts";
 import type { Sharing } from "./sharing.ts";
 
@@ -40,11 +40,12 @@ export interface ReplyBody {
 
 export type SendReply = (reply: ReplyBody, parts: readonly Uint8Array[], release: (() => void) | null) => void;
 
-export type RequestLog = Pick<ShardLog, "state" | "commit" | "whenUnlocked">;
+export type RequestLog = Pick<ShardLog, "state" | "run" | "commit" | "whenUnlocked">;
 
 export interface RequestHandlerParts {
   readonly shards: ShardLogs<RequestLog>;
   readonly sharing: Sharing;
+  readonly others?: Pick<OtherServers, "map" | "usages">;
   readonly reader: FileReader;
   /** Without it plans are empty, and mounts send all reads here. */
   readonly planner?: FilePlanner;
@@ -113,7 +114,7 @@ export class RequestHandler {
       case "directory":
         return this.#listed(request, clientId, send);
       case "names":
-        later(this.#newNames(request), send);
+        this.#whenUnlocked(request.parent, () => later(this.#newNames(request), send));
         break;
       case "read":
         this.#read(request, send);
@@ -128,7 +129,7 @@ export class RequestHandler {
         sendNumbers(send, [promisedBytes(this.#stateOf(request.ino), request.ino, request.offsetBytes, request.lengthBytes)]);
         break;
       case "statistics":
-        if (space.isVague) later(this.#statistics(), send);
+        if (space.isVague || this.#isSpread) later(this.#statistics(), send);
         else sendNumbers(send, this.#statisticsNumbers());
         break;
       case "grant":
@@ -142,6 +143,10 @@ export class RequestHandler {
         return unreachable(request, "request");
     }
     return null;
+  }
+
+  get #isSpread(): boolean {
+    return (this.#parts.others?.map.others.length ?? 0) > 0;
   }
 
   #stateOf(ino: InodeNumber): KvState {
@@ -198,7 +203,8 @@ export class RequestHandler {
   #shown(ino: InodeNumber, withInline: boolean, clientId: ClientId, granted: GrantedLease[]): Inode | null {
     const { shards, sharing } = this.#parts;
     // Whoever needs it asks for it, and waits.
-    if (logOf(shards, ino).whenUnlocked(ino) !== null) return null;
+    const log = findLog(shards, ino);
+    if (log === null || log.whenUnlocked(ino) !== null) return null;
     if (!sharing.mayRead(clientId, ino)) {
       const lease = sharing.tryRead(clientId, ino);
       if (lease === null) return null;
@@ -244,10 +250,16 @@ export class RequestHandler {
     for (const dirent of page) {
       const inode = this.#shown(dirent.ino, withInline, clientId, granted);
       // Removed since the page was read: the client's own command did that, so it knows.
-      if (inode === null && this.#stateOf(dirent.ino).inode(dirent.ino) === null) continue;
+      if (inode === null && this.#isGone(dirent.ino)) continue;
       entries.push({ dirent, inode });
     }
     return { errno: 0, body: encodeDirectoryReply(entries, page.length < count, withInline), leases: granted };
+  }
+
+  /** A transaction that has made the name may not have made the inode yet. */
+  #isGone(ino: InodeNumber): boolean {
+    const log = findLog(this.#parts.shards, ino);
+    return log !== null && log.whenUnlocked(ino) === null && log.state.inode(ino) === null;
   }
 
   async #newNames({ parent, since }: Request & { kind: "names" }): Promise<ReplyBody> {
@@ -285,16 +297,13 @@ export class RequestHandler {
   }
 
   async #statistics(): Promise<ReplyBody> {
-    await this.#parts.space.refresh();
-    return { errno: 0, body: encodeNumbersReply(this.#statisticsNumbers()) };
+    const [usages] = await Promise.all([this.#parts.others?.usages(), this.#parts.space.refresh()]);
+    return { errno: 0, body: encodeNumbersReply(this.#statisticsNumbers(usages)) };
   }
 
-  #statisticsNumbers(): number[] {
+  #statisticsNumbers(elsewhere: readonly Usage[] = []): number[] {
     const { shards, space } = this.#parts;
-    return statisticsNumbers(
-      shards.list.map(({ state }) => state.usage()),
-      space,
-    );
+    return statisticsNumbers([...elsewhere, ...shards.list.flatMap((log) => log?.state.usage() ?? [])], space);
   }
 
   #read({ ino, offsetBytes, lengthBytes }: Request & { kind: "read" }, send: SendReply): void {
@@ -327,9 +336,8 @@ export class RequestHandler {
   async #grant(clientId: ClientId, shard: number): Promise<ReplyBody> {
     const command = { type: "grantInodes", clientId, count: this.#options.grantCount } as const;
     const { shards, sharing } = this.#parts;
-    const log = shards.list[shard];
-    if (log === undefined) throw new CfsError("INVALID", `shard ${shard} of ${shards.list.length} was asked for inode numbers`);
-    const { granted } = await log.commit(command, "inode numbers were not granted");
+    const log = logAt(shards, shard);
+    const [, { granted }] = await Promise.all([openSessionIn(log, clientId), log.commit(command, "inode numbers were not granted")]);
     assert(granted !== undefined, "a grant that succeeded names what was granted");
     const body = encodeNumbersReply([granted.begin, granted.end]);
     return { errno: 0, body, leases: sharing.freshSlots(clientId, shard, shards.list.length) };

@@ -24,7 +24,9 @@ beforeEach(() => {
     const caller = { uid: 0, gid: 0, groups: null };
     applyCommand(state, { type: "makeNode", parent: rootInode, name: `f${ino}` as Name, ino, mode, ...node, caller, time }, context);
   }
-  squash = new RootSquash({ placement: { shardCount: 1, isScattered: false }, list: [{ state }] } as unknown as ShardLogs);
+  squash = new RootSquash({ placement: { shardCount: 1, isScattered: false }, list: [{ state }] } as unknown as ShardLogs, {
+    read: () => expect.unreachable("there is one node"),
+  });
 });
 
 test("root is squashed unless the certificate grants it, and never on the machine of the server", () => {
@@ -45,7 +47,7 @@ test("content that only root may read is not sent, neither alone nor with an ino
   expect(squash.allowed(listing)).toMatchObject({ withInline: false });
 });
 
-test("a command that needs root is refused with the reason", () => {
+test("a command that needs root is refused with the reason", async () => {
   const unlink: ClientCommand = {
     type: "unlink",
     parent: rootInode,
@@ -54,5 +56,5 @@ test("a command that needs root is refused with the reason", () => {
     caller: { uid: 1000, gid: 1000, groups: null },
     time,
   };
-  expect(squash.refusalOf(unlink, clientId)?.message).toMatch(/^NOT_PERMITTED: unlink: inode \d+ of root/);
+  expect((await squash.refusalOf(unlink, clientId))?.message).toMatch(/^NOT_PERMITTED: unlink: inode \d+ of root/);
 });

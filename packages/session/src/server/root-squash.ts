@@ -6,12 +6,12 @@
  */
 import { CfsError } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
-import { isOpenToOthers, mayExecute, mayRead, mayWrite, needsRoot } from "@cfs/namespace";
-import type { ClientCommand } from "@cfs/namespace";
+import { CopiedRecords, isOpenToOthers, mayExecute, mayRead, mayWrite, needsRoot, NotCached, ScratchState } from "@cfs/namespace";
+import type { ClientCommand, RecordCopy, State } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
 import type { Request } from "../format/session-format.ts";
-import type { ShardLogs } from "./ports.ts";
-import { logOf } from "./shard-logs.ts";
+import type { OtherServers, ShardLogs } from "./ports.ts";
+import { findLog, logOf } from "./shard-logs.ts";
 
 /** `identity` null: a connection of this machine, which may do everything. */
 export function isSquashed(identity: PeerIdentity | null): boolean {
@@ -21,15 +21,30 @@ export function isSquashed(identity: PeerIdentity | null): boolean {
 export class RootSquash {
   readonly #shards: ShardLogs;
 
-  constructor(shards: ShardLogs) {
+  readonly #others: Pick<OtherServers, "read">;
+
+  constructor(shards: ShardLogs, others: Pick<OtherServers, "read">) {
     this.#shards = shards;
+    this.#others = others;
   }
 
-  /** Why the command is not carried out; null when it may be. */
-  refusalOf(command: ClientCommand, clientId: ClientId): CfsError | null {
-    const why = needsRoot({ stateOf: (ino) => logOf(this.#shards, ino).state, clientId }, command);
-    if (why === null) return null;
-    return new CfsError("NOT_PERMITTED", `${command.type}: ${why}; the certificate of this machine has no grant for root`);
+  /** Why the command is not carried out; null when it may be. `copies`: records of other nodes. */
+  refusalOf(command: ClientCommand, clientId: ClientId, copies: readonly RecordCopy[] = []): Promise<CfsError | null> | null {
+    const stateOf = (ino: InodeNumber): State => findLog(this.#shards, ino)?.state ?? new ScratchState(new CopiedRecords(copies).source);
+    try {
+      const why = needsRoot({ stateOf, orphan: (ino) => logOf(this.#shards, ino).state.orphan(ino), clientId }, command);
+      if (why === null) return null;
+      return Promise.resolve(
+        new CfsError("NOT_PERMITTED", `${command.type}: ${why}; the certificate of this machine has no grant for root`),
+      );
+    } catch (reason) {
+      if (!(reason instanceof NotCached)) throw reason;
+      // A read fails only at the end of the epoch, and then no rejection gets into the log.
+      return this.#others
+        .read(reason.missing)
+        .then((copy) => this.refusalOf(command, clientId, [...copies, copy]))
+        .catch((failure: unknown) => CfsError.from(failure));
+    }
   }
 
   /**

@@ -5,17 +5,19 @@
  * is durable. A release of a lease counts when everything that the client sent before it has been
  * applied.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, errnoByCode } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, Logger } from "@cfs/core";
+import { homeShardOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import { decodeClientMessage, encodeServerMessage, sessionVersion } from "../format/session-format.ts";
 import type { ClientMessage, Request, ServerMessage } from "../format/session-format.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { CommandQueueParts } from "./command-queue.ts";
-import type { SessionFigures } from "./ports.ts";
+import type { OtherServers, SessionFigures } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
 import { isSquashed, RootSquash } from "./root-squash.ts";
+import { logAt } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
 
 /** The connection is paused while more payload than this waits. */
@@ -40,8 +42,11 @@ const clientCommands: ReadonlySet<string> = new Set([
 /** The answers to these requests need not show the newest access times (vfs: fetcher.ts). */
 const passAtimes: ReadonlySet<Request["kind"]> = new Set(["directory", "read", "plan"]);
 
+const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OUT];
+
 export interface SessionLinkParts extends CommandQueueParts {
   readonly sharing: Sharing;
+  readonly others: OtherServers;
   readonly handler: RequestHandler;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -57,6 +62,7 @@ export interface Admission {
   readonly rejections: readonly Rejected[];
   /** Where the servers of the cluster are. */
   readonly servers: readonly string[];
+  readonly coordinator: string;
 }
 
 export interface LinkOwner {
@@ -98,7 +104,7 @@ export class SessionLink {
     this.#parts = parts;
     this.#connection = connection;
     this.#owner = owner;
-    this.#squash = isSquashed(connection.identity) ? new RootSquash(parts.shards) : null;
+    this.#squash = isSquashed(connection.identity) ? new RootSquash(parts.shards, parts.others) : null;
     this.heardMs = parts.clock.monotonicMs();
     connection.onFrames = (frames) => this.#receive(frames);
     connection.onClosed = () => this.#end(false);
@@ -209,6 +215,8 @@ export class SessionLink {
     const cancel = this.#parts.handler.answer(allowed, clientId, (reply, parts, release) => {
       isAnswered = true;
       this.#cancels.delete(id);
+      // The shard is about to get another leader, and the client asks that one.
+      if (request.kind === "grant" && leaderErrnos.includes(reply.errno)) this.drop(new CfsError("AGAIN", "the log did not take a grant"));
       this.#reply(id, reply, parts, release);
     });
     if (cancel !== null && !isAnswered) this.#cancels.set(id, cancel);
@@ -227,7 +235,7 @@ export class SessionLink {
     const { space, shards } = this.#parts;
     this.#clientId = message.clientId;
     this.#isBack = message.isReturning;
-    const { seq, rejections, servers } = await this.#owner.admit(message);
+    const { seq, rejections, servers, coordinator } = await this.#owner.admit(message);
     if (this.isEnded) return;
     this.#lastSeq = seq;
     this.#queue = this.#openQueue(message.clientId);
@@ -235,8 +243,16 @@ export class SessionLink {
     const clusterId = list[0]?.state.superblock()?.clusterId ?? "";
     // Before the welcome, which says that everything up to `seq` is settled.
     for (const rejected of rejections) this.#send(rejected);
-    this.#send({ type: "welcome", version: sessionVersion, clusterId, seq, availableBytes: space.availableBytes, placement });
-    if (servers.length > 1) this.tellServers(servers);
+    this.#send({
+      type: "welcome",
+      version: sessionVersion,
+      clusterId,
+      seq,
+      availableBytes: space.availableBytes,
+      placement,
+      map: this.#parts.others.map,
+    });
+    if (servers.length > 1) this.tellServers(servers, coordinator);
   }
 
   #openQueue(clientId: ClientId): CommandQueue {
@@ -268,7 +284,11 @@ export class SessionLink {
       if (payload) this.#parts.pool.release(payload);
       return;
     }
-    if (seq !== this.#lastSeq + 1) throw new CfsError("INVALID", `command ${seq} came after command ${this.#lastSeq}`);
+    const { shards, others } = this.#parts;
+    logAt(shards, homeShardOf(command, shards.list.length));
+    // The numbers in between may have gone to other servers.
+    if (seq !== this.#lastSeq + 1 && others.map.others.length === 0)
+      throw new CfsError("INVALID", `command ${seq} came after command ${this.#lastSeq}`);
     const wantsPayload = command.type === "write" && command.source.kind === "payload";
     if (
       wantsPayload !== (payload !== null) ||
@@ -301,8 +321,8 @@ export class SessionLink {
     this.#send({ type: "progress", durableSeq: seq, availableBytes: space.availableBytes });
   }
 
-  tellServers(all: readonly string[]): void {
-    this.#send({ type: "servers", serving: "", all });
+  tellServers(all: readonly string[], coordinator: string): void {
+    this.#send({ type: "servers", serving: coordinator, all });
   }
 
   recall(lease: GrantedLease): void {

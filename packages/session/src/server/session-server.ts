@@ -4,6 +4,7 @@
  * A client that lost its connection keeps its session, with leases, locks and open files, for the
  * lease time. When it comes back with the same id it goes on where the log has it; what it sends
  * again is recognised by its sequence number.
+ * The coordinator admits and ends sessions for all servers.
  * Invariant: of one client, commands of one connection at a time are on their way to the log.
  */
 import { CfsError, Periodic, Serial } from "@cfs/core";
@@ -11,10 +12,11 @@ import type { ClientId, Random } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
 import { sessionVersion } from "../format/session-format.ts";
 import type { ClientMessage, ServerMessage } from "../format/session-format.ts";
-import type { FilePlanner, FileReader, ShardLog } from "./ports.ts";
+import type { FilePlanner, FileReader } from "./ports.ts";
 import { RequestHandler } from "./request-handler.ts";
 import { SessionLink } from "./session-link.ts";
 import type { Admission, SessionLinkParts } from "./session-link.ts";
+import { logAt, openSessionIn } from "./shard-logs.ts";
 import { UnlinkedFiles } from "./unlinked-files.ts";
 
 /**
@@ -39,7 +41,7 @@ export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "
   readonly reader: FileReader;
   /** Without it plans are empty, and mounts send all reads here. */
   readonly planner?: FilePlanner;
-  /** Reaps what a session left behind, and then ends it in the log. */
+  /** Reaps what a session has left in the shards of this node, and ends it there. */
   readonly endSession: (clientId: ClientId) => Promise<void>;
 }
 
@@ -83,7 +85,7 @@ export class SessionServer {
    */
   readonly #returning: Map<ClientId, number> = new Map();
   /** Sessions that are about to end: their clients must not come back to them. */
-  readonly #ending: Map<ClientId, Promise<void>> = new Map();
+  readonly #ending: Map<ClientId, Promise<unknown>> = new Map();
   /** One client is admitted after the other. */
   readonly #admissions: Serial = new Serial();
   /** Goes on while there are several clients. */
@@ -95,6 +97,8 @@ export class SessionServer {
   readonly #reported = new Set<string>();
   /** Of the cluster: clients find another one when this one is lost. */
   #servers: readonly string[] = [];
+  #coordinator = "";
+  #hasAdmitted = false;
   #isClosed = false;
 
   constructor(parts: SessionServerParts) {
@@ -119,9 +123,10 @@ export class SessionServer {
   }
 
   /** Clients hear at once where the servers of the cluster are now. */
-  setServers(addresses: readonly string[]): void {
+  setServers(addresses: readonly string[], coordinator: string): void {
+    this.#coordinator = coordinator;
     this.#servers = addresses;
-    for (const { link } of this.#active.values()) link?.tellServers(addresses);
+    for (const { link } of this.#active.values()) link?.tellServers(addresses, coordinator);
   }
 
   accept(connection: Connection): void {
@@ -157,7 +162,7 @@ export class SessionServer {
    * Decides whether a client may have a session; the sequence number it goes on from. Throws BUSY.
    */
   async #admit(link: SessionLink, hello: Hello): Promise<Admission> {
-    const { clock } = this.#parts;
+    const { clock, others, sharing } = this.#parts;
     const { clientId } = hello;
     if (this.#isClosed) throw new CfsError("UNREACHABLE", "the server is stopping");
     if (hello.version !== sessionVersion) {
@@ -166,41 +171,41 @@ export class SessionServer {
         `the client speaks session version ${hello.version}, this server ${sessionVersion}; use the same release of cfs on both sides`,
       );
     }
-    if (!this.#active.has(clientId) && !this.#returning.has(clientId)) this.#endAbsent();
-    this.#mustFit(hello);
+    if (hello.epoch !== (others.isCoordinator ? 0 : others.map.epoch)) {
+      link.tellServers(this.#servers, this.#coordinator);
+      throw new CfsError("AGAIN", "the client does not have the present shard map");
+    }
+    if (others.isCoordinator) {
+      if (!this.#active.has(clientId) && !this.#returning.has(clientId)) this.#endAbsent();
+      this.#mustFit(hello);
+    } else if (!(await others.hasSession(clientId))) throw new CfsError("AGAIN", "the coordinator does not know this client");
     const before = this.#active.get(clientId);
     // What it still had under way has been applied when its old connection has ended: only then the
     // last command is known.
     await before?.link?.replaced();
-    const isGone = this.#ending.has(clientId) || !this.#isKnown(clientId);
-    if (isGone && hello.isReturning)
+    const first = others.isCoordinator ? logAt(this.#parts.shards, 0) : null;
+    if (first !== null && !hello.isReturning && !this.#ending.has(clientId)) await openSessionIn(first, clientId);
+    if (this.#ending.has(clientId) || first?.state.session(clientId) === null)
       throw new CfsError("STALE_HANDLE", `the server no longer knows client ${clientId}: it was away for longer than its lease`);
-    if (isGone) await this.#open(clientId);
     if (link.isEnded) throw new CfsError("UNREACHABLE", "the client closed the connection");
+    // No mount can reach this node before the coordinator takes mounts.
+    if (!others.isCoordinator && !this.#hasAdmitted) this.expectReturn([...this.#returning.keys()]);
+    this.#hasAdmitted = true;
     this.#returning.delete(clientId);
+    // It has nothing, so nobody must wait for its claim.
+    if (!hello.isReturning) sharing.drop(clientId);
     this.#reported.clear();
     const rejections = (before?.rejections ?? []).filter(({ seq }) => seq > hello.durableSeq);
     const sinceMs = before?.sinceMs ?? clock.monotonicMs();
     const seq = this.#lastSeq(hello, before?.durableSeq ?? 0);
     this.#active.set(clientId, { clientId, hello, sinceMs, rejections, link, durableSeq: seq, awaySinceMs: 0 });
     this.#watches.start();
-    return { seq, rejections, servers: this.#servers };
+    return { seq, rejections, servers: this.#servers, coordinator: this.#coordinator };
   }
 
-  /** The first shard gets the session last, and loses it first: then the others have it too. */
-  #isKnown(clientId: ClientId): boolean {
-    const [first] = this.#parts.shards.list;
-    return first !== undefined && first.state.session(clientId) !== null;
-  }
-
-  async #open(clientId: ClientId): Promise<void> {
-    const [first, ...others] = this.#parts.shards.list;
-    const open = async (log: ShardLog | undefined): Promise<void> => {
-      // A crash may have left it behind where it was opened, or closed, half.
-      if (log?.state.session(clientId) === null) await log.commit({ type: "openSession", clientId }, "the session could not be opened");
-    };
-    await Promise.all(others.map(open));
-    await open(first);
+  /** Whether the client was admitted, and its session has not begun to end. */
+  has(clientId: ClientId): boolean {
+    return this.#active.has(clientId);
   }
 
   /**
@@ -246,29 +251,48 @@ export class SessionServer {
 
   #expire(active: ActiveSession): void {
     if (this.#active.get(active.clientId) !== active) return;
-    this.#active.delete(active.clientId);
-    this.#end(active.clientId);
+    this.#end(active.clientId, "its mount has gone");
   }
 
-  /** `before`: what has to be over first. */
-  #end(clientId: ClientId, before: Promise<void> = Promise.resolve()): void {
-    this.#ending.set(clientId, this.#finish(clientId, before));
+  #end(clientId: ClientId, why: string): void {
+    if (this.#ending.has(clientId)) return;
+    const { others, logger } = this.#parts;
+    const fenced = this.fence(clientId, why);
+    const ending = Promise.all([
+      fenced,
+      others.isCoordinator ? this.#finish(clientId, why, fenced) : others.endSession(clientId, why),
+    ]).then(
+      () => this.#ending.delete(clientId),
+      (reason: unknown) =>
+        logger.warn("the session of a client ends in the next epoch", { clientId, reason: CfsError.from(reason).message }),
+    );
+    this.#ending.set(clientId, ending);
   }
 
   /**
-   * Others get what the session had when its end is in the log. Else the client could come back
-   * after a crash, with changes that they have not seen.
+   * Others get what the session had when no server works for it any more, and its end is in the
+   * log. Else the client could come back after a crash, with changes that they have not seen.
    */
-  async #finish(clientId: ClientId, before: Promise<void>): Promise<void> {
-    const { endSession, sharing, logger } = this.#parts;
-    try {
-      await before;
-      await endSession(clientId);
-      this.#ending.delete(clientId);
-    } catch (reason) {
-      logger.error("the session of a client could not be ended in the log", { clientId, reason: CfsError.from(reason).message });
-    }
-    sharing.drop(clientId);
+  async #finish(clientId: ClientId, why: string, fenced: Promise<void>): Promise<void> {
+    const { others, shards } = this.#parts;
+    await Promise.all([fenced, others.fence(clientId, why)]);
+    const first = logAt(shards, 0);
+    await first.whenRoom(0);
+    await first.run({ type: "closeSession", clientId });
+    await Promise.all([this.forget(clientId), others.forget(clientId)]);
+  }
+
+  /** Resolves when no command of the client is under way on this node, and none can come. */
+  async fence(clientId: ClientId, why: string): Promise<void> {
+    this.#active.delete(clientId);
+    this.#returning.delete(clientId);
+    await Promise.all([...this.#links].filter((link) => link.clientId === clientId).map((link) => link.evicted(why)));
+  }
+
+  /** The first shard has ended the session: frees what it had on this node. */
+  forget(clientId: ClientId): Promise<void> {
+    this.#parts.sharing.drop(clientId);
+    return this.#parts.endSession(clientId);
   }
 
   /** Others go on without a client that has been silent for longer than its lease. */
@@ -288,16 +312,12 @@ export class SessionServer {
     }
   }
 
-  /** Ends a session at once: its locks and leases are free. False when there is none. */
-  async evict(clientId: ClientId, why: string): Promise<boolean> {
-    const active = this.#active.get(clientId);
-    if (active === undefined) return false;
-    this.#active.delete(clientId);
-    const { host, mountpoint } = active.hello;
-    this.#parts.logger.warn("the session of a client was ended", { clientId, host, mountpoint, why });
-    this.#end(clientId, active.link?.evicted(why));
+  /** Ends a session at once: its locks and leases are free. */
+  async evict(clientId: ClientId, why: string): Promise<void> {
+    const { host, mountpoint = "" } = this.#active.get(clientId)?.hello ?? {};
+    if (host !== undefined) this.#parts.logger.warn("the session of a client was ended", { clientId, host, mountpoint, why });
+    this.#end(clientId, why);
     await this.#ending.get(clientId);
-    return true;
   }
 
   /**
@@ -328,9 +348,7 @@ export class SessionServer {
   #endLate(): void {
     const nowMs = this.#parts.clock.monotonicMs();
     for (const [clientId, untilMs] of [...this.#returning]) {
-      if (nowMs < untilMs) continue;
-      this.#returning.delete(clientId);
-      this.#end(clientId);
+      if (nowMs >= untilMs) this.#end(clientId, "this client did not reach all servers in time");
     }
   }
 

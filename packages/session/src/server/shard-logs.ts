@@ -1,11 +1,25 @@
 /** Finds the shard of an inode. */
-import { assert } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import { CfsError } from "@cfs/core";
+import type { ClientId, InodeNumber } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
-import type { ShardLogs } from "./ports.ts";
+import type { ShardLog, ShardLogs } from "./ports.ts";
 
-export function logOf<Log>({ list }: Pick<ShardLogs<Log>, "list">, ino: InodeNumber): Log {
-  const log = list[list.length === 1 ? 0 : shardOf(ino, list.length)];
-  assert(log !== undefined, "a file system has all its shards");
+/** Null when another node serves it. */
+export function findLog<Log>({ list }: Pick<ShardLogs<Log>, "list">, ino: InodeNumber): Log | null {
+  return list[list.length === 1 ? 0 : shardOf(ino, list.length)] ?? null;
+}
+
+export function logOf<Log>(shards: Pick<ShardLogs<Log>, "list">, ino: InodeNumber): Log {
+  return logAt(shards, shardOf(ino, shards.list.length));
+}
+
+export function logAt<Log>({ list }: Pick<ShardLogs<Log>, "list">, shard: number): Log {
+  const log = list[shard] ?? null;
+  if (log === null) throw new CfsError("INVALID", `this server does not serve shard ${shard} of ${list.length}`);
   return log;
+}
+
+/** A shard gets the record of a session when it first needs it. Null when it has the record. */
+export function openSessionIn(log: Pick<ShardLog, "state" | "run">, clientId: ClientId): Promise<unknown> | null {
+  return log.state.session(clientId) === null ? log.run({ type: "openSession", clientId }) : null;
 }

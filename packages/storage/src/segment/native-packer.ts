@@ -29,7 +29,11 @@ export class NativePacker implements SegmentPacker {
   readonly #pool: BufferPool;
   readonly #clusterId: string;
 
-  constructor(pool: BufferPool, clusterId: string) {
+  readonly #pack: typeof packSegment;
+
+  /** The simulator gives a `pack` that uses no other thread. */
+  constructor(pool: BufferPool, clusterId: string, pack: typeof packSegment = packSegment) {
+    this.#pack = pack;
     this.#pool = pool;
     this.#clusterId = clusterId;
   }
@@ -45,7 +49,7 @@ export class NativePacker implements SegmentPacker {
     if (outBytes > bufferBytesMax) throw new CfsError("IO", `the data does not fit one segment of ${target.k}+${target.m}`);
     const out = await this.#pool.takeOrWait(outBytes);
     try {
-      const packed = await packSegment(native, {
+      const packed = await this.#pack(native, {
         dataCount: target.k,
         parityCount: target.m,
         clusterId: this.#clusterId as ClusterId,

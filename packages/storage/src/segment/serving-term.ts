@@ -1,11 +1,11 @@
 /**
- * DRIVE/segments/term: for which serving node the drive works.
+ * DRIVE/segments/term: for which epoch the drive works.
  *
  *   block 0 and block 1, 4096 bytes apart   | term 8 | first container 8 | crc32c of both 4 |
  *
- * The serving node changes while the drive goes on. Its Raft term tells who is the latest, and the
- * number of the first container of that term tells what is older. A restart of the node that has
- * the drive changes neither.
+ * The nodes that serve change while the drive goes on. Their epoch is the term of the drive, and
+ * the number of the first container of that term tells what is older. A restart of the node that
+ * has the drive changes neither.
  * The blocks are written in turns and in place: a torn write leaves the other one, and a full drive
  * needs no space for it. A damaged file counts as term 0 whose first container is 0: then nothing
  * is old until the next term begins.

@@ -121,7 +121,7 @@ export class NodeCluster implements AsyncDisposable {
       await first?.start(["start", ...serverFlags], cluster.environment);
       for (const node of others) await node.start(["join", "--seed", first?.address ?? ""], cluster.environment);
       await cluster.until(
-        (all) => all.length === nodes && (nodes < 3 || all.filter(({ role }) => role === "ROLE_VOTES").length === (nodes < 5 ? 2 : 4)),
+        (all) => all.length === nodes && (nodes < 3 || all.filter(({ role }) => role === "ROLE_VOTES").length >= (nodes < 5 ? 2 : 4)),
       );
       return cluster;
     } catch (reason) {
@@ -162,10 +162,10 @@ export class NodeCluster implements AsyncDisposable {
     }
   }
 
-  /** The node that serves; waits until there is one. */
+  /** The coordinator; waits until there is one. */
   async serving(): Promise<TestNode> {
-    const nodes = await this.until((all) => all.some(({ role }) => role === "ROLE_SERVES"));
-    const address = nodes.find(({ role }) => role === "ROLE_SERVES")?.address;
+    const nodes = await this.until((all) => all.some(({ role }) => role === "ROLE_COORDINATES"));
+    const address = nodes.find(({ role }) => role === "ROLE_COORDINATES")?.address;
     const node = this.nodes.find((one) => one.address === address);
     if (node === undefined) throw new Error(`an unknown node serves: ${address}`);
     return node;

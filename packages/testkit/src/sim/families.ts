@@ -2,13 +2,21 @@
 import { assert } from "@cfs/core";
 
 import type { Family } from "./family.ts";
-import { mountFamily, shardedFamily } from "./mount/mount-family.ts";
+import { clusterFamily, mountFamily, shardedFamily } from "./mount/mount-family.ts";
 import { raftFamily } from "./raft/raft-family.ts";
 import { shardFamily } from "./shard/shard-family.ts";
 import { swimFamily } from "./swim/swim-family.ts";
 import { transactionFamily } from "./transaction/transaction-family.ts";
 
-export const families: readonly Family[] = [raftFamily, shardFamily, swimFamily, mountFamily, shardedFamily, transactionFamily];
+export const families: readonly Family[] = [
+  raftFamily,
+  shardFamily,
+  swimFamily,
+  mountFamily,
+  shardedFamily,
+  transactionFamily,
+  clusterFamily,
+];
 
 export function familyOf(name: string): Family {
   const family = families.find((other) => other.name === name);

@@ -65,7 +65,7 @@ export class StoreRemote extends SessionQueries implements Remote {
       read: (...range) => namespace.packs.read(...range).then((bytes) => ({ lengthBytes: bytes.length, parts: [bytes], release: nothing })),
     };
     this.#handler = new RequestHandler({
-      shards: { placement: this.placement, list: [{ state: namespace.state, commit, whenUnlocked: () => null }] },
+      shards: { placement: this.placement, list: [{ state: namespace.state, commit, run: commit, whenUnlocked: () => null }] },
       sharing: new Sharing(),
       reader,
       space: spaceOf(parts.freeBytes),

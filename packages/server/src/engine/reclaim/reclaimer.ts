@@ -14,7 +14,9 @@ import type { ClientId, Clock, InodeNumber, Logger, SegmentId } from "@cfs/core"
 import { listCandidates, listOrphans, listZombies } from "@cfs/namespace";
 import type { Command, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
+import { openSessionIn } from "@cfs/session/server";
 import type { SegmentStore } from "@cfs/storage";
+import { firstGroup } from "../replicas.ts";
 import type { Shards } from "../shards.ts";
 import type { SegmentProof } from "./segment-proof.ts";
 
@@ -106,14 +108,13 @@ export class Reclaimer {
   }
 
   /**
-   * Everything that an ended session still held open goes, and its record. The first shard says
-   * whether there is a session, so it ends there first.
+   * Everything that an ended session still held open goes, and its record. The first shard has
+   * dropped its record already.
    */
   async endSession(clientId: ClientId): Promise<void> {
-    const [first, ...others] = this.#parts.shards.list;
-    if (first !== undefined) await this.#endSessionIn(first, clientId);
-    for (let begin = 0; begin < others.length; begin += shardsInParallel) {
-      await Promise.all(others.slice(begin, begin + shardsInParallel).map((shard) => this.#endSessionIn(shard, clientId)));
+    const used = this.#parts.shards.list.filter(({ id, state }) => id === firstGroup || state.session(clientId) !== null);
+    for (let begin = 0; begin < used.length; begin += shardsInParallel) {
+      await Promise.all(used.slice(begin, begin + shardsInParallel).map((shard) => this.#endSessionIn(shard, clientId)));
     }
   }
 
@@ -121,13 +122,13 @@ export class Reclaimer {
    * Another session can hand a file over until the record is gone, therefore the second look.
    */
   async #endSessionIn(shard: Shard, clientId: ClientId): Promise<void> {
-    await this.#dropOrphans(shard, clientId);
+    await this.dropOrphans(shard, clientId);
     if (shard.state.session(clientId)) await this.#run(shard, { type: "closeSession", clientId });
-    await this.#dropOrphans(shard, clientId);
+    await this.dropOrphans(shard, clientId);
   }
 
   /** Also those of sessions that are gone: a crash can leave one behind. */
-  async #dropOrphans(shard: Shard, clientId: ClientId): Promise<void> {
+  async dropOrphans(shard: Shard, clientId: ClientId | null): Promise<void> {
     const { state } = shard;
     let after: InodeNumber | 0 = 0;
     for (;;) {
@@ -141,6 +142,7 @@ export class Reclaimer {
 
   async #reapOrHandOver(shard: Shard, ino: InodeNumber, clientId: ClientId): Promise<void> {
     const heir = this.#parts.heirOf(ino, clientId);
+    if (heir !== null) await openSessionIn(shard, heir);
     if (heir !== null) await this.#run(shard, { type: "handOver", ino, clientId: heir });
     // The next user may have closed it meanwhile.
     if (this.#parts.heirOf(ino, clientId) === null) await this.#run(shard, { type: "reap", ino });

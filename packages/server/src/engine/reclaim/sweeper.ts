@@ -2,9 +2,10 @@
  * Gives back what a crash left behind: fragments that were written but never logged, and the unused
  * tails of containers.
  *
- * Only containers from before this node began to serve are looked at; what is used in them stands
- * in the records of segments from before that, and only gets less. All shards share the containers.
- * A drive that was away is looked at when it is back.
+ * Only containers from before this epoch are looked at; what is used in them stands in the records
+ * of segments from before that, and only gets less. All shards share the containers, so the
+ * coordinator sweeps, and asks each node what its shards use. A drive that was away is looked at
+ * when it is back.
  * Complete or nothing: the walk over the records of all shards must find exactly as many of these
  * segments as there are, with none dropped meanwhile, or nothing is given back and the walk is made
  * again later.
@@ -16,9 +17,10 @@ import type { KvState, Segment } from "@cfs/namespace";
 import type { FragmentDrive, SegmentStore } from "@cfs/storage";
 import { fragmentBlockBytes } from "@cfs/storage";
 import type { Shards } from "../shards.ts";
+import type { Called } from "../team.ts";
 
 export interface SweeperParts {
-  readonly shards: Pick<Shards, "list" | "ofSegment">;
+  readonly shards: Pick<Shards, "list" | "ofSegment" | "team">;
   readonly store: SegmentStore;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -32,7 +34,13 @@ interface Range {
   readonly end: number;
 }
 
+interface SweeperCalls {
+  /** Begin and end of each range in turn, by drive and container; null when nothing is proven. */
+  usedRanges(): Promise<Record<string, number[]> | null>;
+}
+
 export class Sweeper {
+  readonly #callsOf: (node: number) => Called<SweeperCalls>;
   readonly #parts: SweeperParts;
   /** Of each shard: segments below this number are from before the start. */
   readonly #newFrom: ReadonlyMap<KvState, number>;
@@ -45,6 +53,7 @@ export class Sweeper {
   /** To be made before anything is written or dropped. */
   constructor(parts: SweeperParts) {
     this.#parts = parts;
+    this.#callsOf = parts.shards.team.offer<SweeperCalls>({ usedRanges: () => this.#used() });
     const states = parts.shards.list.map(({ state }) => state);
     this.#newFrom = new Map(states.map((state) => [state, state.superblock()?.nextSegment ?? 1]));
     this.#oldCount = states.reduce((sum, state) => sum + state.usage().segments, 0);
@@ -62,7 +71,7 @@ export class Sweeper {
   }
 
   start(): void {
-    this.#sweeps.start(0);
+    if (this.#parts.shards.team.isCoordinator) this.#sweeps.start(0);
   }
 
   async close(): Promise<void> {
@@ -78,21 +87,22 @@ export class Sweeper {
       const drive = store.drive(index);
       if (drive !== null) before.set(drive, await drive.oldContainers());
     }
-    const used = await this.#used();
-    if (!used) {
+    const used = await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).usedRanges()));
+    if (!used.every((ranges) => ranges !== null)) {
       logger.info("segments changed while they were counted; the search for unused space starts again later");
       return false;
     }
     for (const [drive, numbers] of before) {
-      for (const number of numbers) await this.#sweepContainer(drive, number, used.get(`${drive.index}/${number}`) ?? []);
+      for (const number of numbers)
+        await this.#sweepContainer(drive, number, rangesOf(used.flatMap((ranges) => ranges[`${drive.index}/${number}`] ?? [])));
     }
     if (this.bytesGivenBack > 0) logger.info("freed space that no segment uses", { bytes: this.bytesGivenBack });
     return true;
   }
 
   /** Used ranges by drive and container; null when the walk cannot prove that it saw everything. */
-  async #used(): Promise<Map<string, Range[]> | null> {
-    const used = new Map<string, Range[]>();
+  async #used(): Promise<Record<string, number[]> | null> {
+    const used: Record<string, number[]> = {};
     const expected = this.#oldCount;
     let count = 0;
     for (const { state } of this.#parts.shards.list) {
@@ -103,7 +113,7 @@ export class Sweeper {
           addRanges(used, segment);
         }
         const last: Segment | undefined = page.at(-1);
-        if (this.#isClosed) return null;
+        if (this.#isClosed || this.#parts.shards.team.isOver) return null;
         if (page.length < 512 || !last) break;
         after = last.id;
       }
@@ -127,12 +137,15 @@ export class Sweeper {
   }
 }
 
-function addRanges(used: Map<string, Range[]>, { places, fragmentBytes }: Segment): void {
+function rangesOf(bounds: readonly number[]): Range[] {
+  return Array.from({ length: bounds.length / 2 }, (_, at) => ({ begin: bounds[2 * at] as number, end: bounds[2 * at + 1] as number }));
+}
+
+function addRanges(used: Record<string, number[]>, { places, fragmentBytes }: Segment): void {
   for (const { drive, container, offsetBytes } of places) {
-    const key = `${drive}/${container}`;
-    const range = { begin: offsetBytes, end: offsetBytes + fragmentBytes + fragmentBlockBytes };
-    const ranges = used.get(key);
-    if (ranges) ranges.push(range);
-    else used.set(key, [range]);
+    const bounds = (used[`${drive}/${container}`] ??= []);
+    const end = offsetBytes + fragmentBytes + fragmentBlockBytes;
+    if (bounds.at(-1) === offsetBytes) bounds[bounds.length - 1] = end;
+    else bounds.push(offsetBytes, end);
   }
 }

@@ -54,3 +54,19 @@ test("the server ends what a client had begun that is gone", async () => {
   expect(state.inode(ino)?.sizeBytes).toBe(700);
   expect(await bed.check()).toEqual([]);
 });
+
+test("a truncate that is sent again leaves what came behind it", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1, shardCount: 2 });
+  const { first } = bed.engine.shards;
+  const [ino, client] = [await bed.create(), await bed.connect()];
+  const commands = [
+    truncateTo(ino, 0),
+    { type: "allocate", ino, action: "reserve", keepSize: false, offsetBytes: 0, lengthBytes: sizeBytes, ...change } as const,
+  ];
+  // An earlier leader has applied both, and the client has not got that report.
+  for (const [at, command] of commands.entries())
+    await first.propose({ clientId: client.clientId, seq: at + 1, seqCount: 1, command, payload: null });
+  for (const [at, command] of commands.entries()) client.submit(at + 1, command, [], null);
+  await vi.waitFor(() => expect(client.durableSeq).toBe(2), { timeout: 20_000 });
+  expect(first.state.inode(ino)?.sizeBytes).toBe(sizeBytes);
+});

@@ -10,6 +10,24 @@ export interface DriveLoad {
   bytes: number;
 }
 
+const censusSums = [
+  "segmentCount",
+  "unreadableBytes",
+  "degradedBytes",
+  "nodeRiskBytes",
+  "domainRiskBytes",
+  "moveBytes",
+  "reencodeBytes",
+  "unplacedFragments",
+] as const;
+
+/** The result of a census as plain data, for another node. */
+export interface CensusResult {
+  readonly sums: Readonly<Record<string, number>>;
+  readonly tolerance: Tolerance | null;
+  readonly loads: readonly (readonly [drive: number, DriveLoad])[];
+}
+
 export class Census {
   /** The drives as they were when the walk began. */
   readonly planner: Planner;
@@ -45,6 +63,20 @@ export class Census {
     return this.#loads.get(drive) ?? { fragments: 0, bytes: 0 };
   }
 
+  get result(): CensusResult {
+    return { sums: Object.fromEntries(censusSums.map((name) => [name, this[name]])), tolerance: this.tolerance, loads: [...this.#loads] };
+  }
+
+  /** Adds the census of other shards. */
+  merge({ sums, tolerance, loads }: CensusResult): void {
+    for (const name of censusSums) this[name] += sums[name] ?? 0;
+    if (tolerance !== null) this.#lower(tolerance);
+    for (const [drive, load] of loads) {
+      const { fragments, bytes } = this.loadOf(drive);
+      this.#loads.set(drive, { fragments: fragments + load.fragments, bytes: bytes + load.bytes });
+    }
+  }
+
   /** Returns whether the segment is to be re-encoded. */
   add(segment: Segment): boolean {
     const { places, fragmentBytes, liveBytes } = segment;
@@ -65,12 +97,16 @@ export class Census {
     return true;
   }
 
+  #lower(own: Tolerance): void {
+    const { drives, nodes, domains } = this.tolerance ?? own;
+    this.tolerance = { drives: Math.min(drives, own.drives), nodes: Math.min(nodes, own.nodes), domains: Math.min(domains, own.domains) };
+  }
+
   /** Returns whether the segment can be read. */
   #addRisk(segment: Segment): boolean {
     const { liveBytes } = segment;
     const own = this.planner.tolerance(segment);
-    const { drives, nodes, domains } = this.tolerance ?? own;
-    this.tolerance = { drives: Math.min(drives, own.drives), nodes: Math.min(nodes, own.nodes), domains: Math.min(domains, own.domains) };
+    this.#lower(own);
     if (own.drives < 0) this.unreadableBytes += liveBytes;
     else if (own.drives < segment.m) this.degradedBytes += liveBytes;
     if (own.nodes === 0) this.nodeRiskBytes += liveBytes;

@@ -5,7 +5,7 @@
 import { randomBytes, randomFillSync } from "node:crypto";
 import { CfsError, inodeNumber, rootInode, silentLogger, systemClock } from "@cfs/core";
 import type { ClientId, InodeNumber, Logger, Name } from "@cfs/core";
-import { checkState, MemoryKv, shardOf } from "@cfs/namespace";
+import { checkShards, MemoryKv, shardOf } from "@cfs/namespace";
 import type { Command, FragmentPlace, Segment, Write } from "@cfs/namespace";
 import { MemoryTransport } from "@cfs/rpc";
 import { SessionClient } from "@cfs/session/client";
@@ -19,7 +19,7 @@ import type { EngineParts } from "../engine.ts";
 import { openNodeLog, openReplicas } from "../node-log.ts";
 import type { NodeLog } from "../node-log.ts";
 import type { Replicas } from "../replicas.ts";
-import { closeAll } from "../transaction-gate.ts";
+import { openAllShards } from "./lone-shards.ts";
 
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } } as const;
 const clientId = "000102030405060708090a0b0c0d0e0f" as ClientId;
@@ -100,9 +100,10 @@ export class EngineBed implements AsyncDisposable {
     const { connectDrives = connectNowhere } = options;
     const rebuilder = new Rebuilder({ io, own, connectDrives, clock, logger, clusterId, self: 1 });
     const rebuildAt: EngineParts["rebuildAt"] = (_node, request) => rebuilder.rebuild(request);
+    const shards = await openAllShards({ replicas, clock, random, logger });
     const engine = await Engine.open(
-      { io, log, replicas, drives, own, directReads, connectDrives, rebuildAt, clock, random, logger },
-      { clusterId, rootUid: 0, rootGid: 0, isScattered: false, ...(options.graceMs === undefined ? {} : { nodeGraceMs: options.graceMs }) },
+      { io, log, replicas, shards, downMs: () => 0, drives, own, directReads, connectDrives, rebuildAt, clock, random, logger },
+      { clusterId, rootUid: 0, rootGid: 0, clientIds: [], ...(options.graceMs === undefined ? {} : { nodeGraceMs: options.graceMs }) },
     );
     const bed = new EngineBed(engine, io, { log, own, replicas, rebuilder });
     await bed.#transport.listen(address, (connection) => engine.sessions.accept(connection));
@@ -248,9 +249,7 @@ export class EngineBed implements AsyncDisposable {
         range.release();
       }
     }
-    const snapshots = await this.engine.shards.snapshots();
-    const found = await checkState(snapshots);
-    await closeAll(snapshots);
+    const found = await this.engine.inspection.with(new AbortController().signal, checkShards);
     return [...problems, ...found.map(({ what, id, message }) => `${what} ${id}: ${message}`)];
   }
 

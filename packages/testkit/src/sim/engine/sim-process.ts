@@ -43,6 +43,8 @@ export class SimProcess {
   readonly #queue: EventQueue;
   #state: "down" | "up" | "paused" = "down";
   #life = 0;
+  /** Is notified before each piece of work. */
+  onRun: () => void = nothing;
   readonly #random: SimRandom;
   #waiting: Work[] = [];
 
@@ -125,8 +127,10 @@ export class SimProcess {
 
   #enter(life: number, work: Work): void {
     if (this.#state === "down" || life !== this.#life) return;
-    if (this.#state === "up") work.run();
-    else if (this.#waiting.length < waitingMax) this.#waiting.push(work);
+    if (this.#state === "up") {
+      this.onRun();
+      work.run();
+    } else if (this.#waiting.length < waitingMax) this.#waiting.push(work);
   }
 }
 

@@ -9,7 +9,7 @@ import { MountNode } from "./mount-node.ts";
 import { drawMountPlan } from "./mount-plan.ts";
 import { standardMountRules } from "./mount-rules.ts";
 import { superuser } from "./mount-user.ts";
-import { ServerNode } from "./server-node.ts";
+import { ServerGroup } from "./server-group.ts";
 import { SimWires } from "./sim-connection.ts";
 
 test("who came back does not wait for ever for one that never does", async () => {
@@ -23,9 +23,18 @@ test("who came back does not wait for ever for one that never does", async () =>
     logger: () => silentLogger,
     plan: drawMountPlan(new SimRandom(1)),
   };
-  const server = new ServerNode({ ...parts, onStarted: () => undefined, onSessionClosed: () => undefined, observe: () => undefined });
+  const server =
+    new ServerGroup({ ...parts, onApplied: () => undefined, observe: () => undefined }).list[0] ?? expect.unreachable("there is a server");
   const mounts = [2, 3].map((id) => {
-    return new MountNode({ ...parts, random: random.fork(`${id}`), onPromised: () => undefined, onMounted: () => undefined }, id);
+    return new MountNode(
+      {
+        ...parts,
+        random: random.fork(`${id}`),
+        history: { submitted: () => undefined, promised: () => undefined },
+        onMounted: () => undefined,
+      },
+      id,
+    );
   });
   server.start();
   for (const mount of mounts) mount.start();

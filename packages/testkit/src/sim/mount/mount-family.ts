@@ -4,8 +4,9 @@
  */
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
 import { standardMountRules } from "./mount-rules.ts";
-import { drawShardedPlan } from "./mount-plan.ts";
+import { drawClusterPlan, drawShardedPlan } from "./mount-plan.ts";
 import { runMount } from "./mount-run.ts";
+import { plantedClusterBugs } from "./planted-cluster.ts";
 import { mountRulesWithBug, plantedMountBugs } from "./planted-mounts.ts";
 
 export const mountFamily: Family = {
@@ -18,7 +19,15 @@ export const mountFamily: Family = {
 
 export const shardedFamily: Family = {
   name: "sharded",
-  about: "as mount, with 2 to 4 shards and every directory in another one: crashes, power failures, broken connections",
+  about: "as mount, with 2 to 4 shards and every directory in another one",
   planted: [],
   run: (seed: number, options: RunOptions): Promise<RunOutcome> => runMount(seed, options, standardMountRules, drawShardedPlan),
+};
+
+export const clusterFamily: Family = {
+  name: "cluster",
+  about: "as sharded, with 3 to 8 servers that all serve: also partitions, joins, drains and rebuilds",
+  planted: Object.keys(plantedClusterBugs),
+  run: (seed: number, options: RunOptions): Promise<RunOutcome> =>
+    runMount(seed, options, { ...standardMountRules, ...plantedClusterBugs[options.planted ?? ""] }, drawClusterPlan),
 };

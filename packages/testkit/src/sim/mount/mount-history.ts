@@ -3,11 +3,12 @@
  *
  * A mount is answered before its change is durable. So when a session ends, the commands that the
  * log did not get of it never happened; what its mount saw after the first of them says nothing.
- * How far the log got is known: the state has the number of the last command of each session.
+ * Each shard can lose other commands, and the history watches which ones it applies.
  * Everything else must fit one order of all mounts, as if there had been no crash at all.
  */
 import type { ClientId } from "@cfs/core";
 
+import type { KvState } from "@cfs/namespace";
 import { checkLinearizable, History } from "../../linearizability/index.ts";
 import type { Operation } from "../../linearizability/index.ts";
 import { SafetyViolation } from "../violation.ts";
@@ -24,15 +25,26 @@ export interface Deed {
   seenSeq: number;
 }
 
+/** The commands of one session. */
+interface Commands {
+  /** The home shard of each, from the first. */
+  readonly homes: number[];
+  /** By shard: the last one that it has applied. */
+  readonly applied: Map<number, number>;
+  /** So many are applied without a gap. */
+  count: number;
+}
+
+function isApplied({ homes, applied }: Commands, seq: number): boolean {
+  return seq <= (applied.get(homes[seq - 1] ?? -1) ?? 0);
+}
+
 export class MountHistory {
   checkCount = 0;
   answeredCount = 0;
   readonly #history: History<Input, Output> = new History();
   readonly #deeds: Deed[] = [];
-  /** What a client was told to be durable. */
-  readonly #promised: Map<ClientId, number> = new Map();
-  /** The last command of each session that has ended. */
-  readonly #ended: Map<ClientId, number> = new Map();
+  readonly #sessions: Map<ClientId, Commands> = new Map();
 
   call(mount: number, clientId: ClientId, input: Input): Deed {
     const deed = { operation: this.#history.call(mount, input), clientId, ownSeq: 0, seenSeq: 0 };
@@ -47,39 +59,44 @@ export class MountHistory {
     this.answeredCount++;
   }
 
+  #of(clientId: ClientId): Commands {
+    const commands: Commands = this.#sessions.get(clientId) ?? { homes: [], applied: new Map(), count: 0 };
+    this.#sessions.set(clientId, commands);
+    return commands;
+  }
+
+  submitted(clientId: ClientId, shard: number): void {
+    this.#of(clientId).homes.push(shard);
+  }
+
+  applied(clientId: ClientId, shard: number, seq: number): void {
+    const commands = this.#of(clientId);
+    commands.applied.set(shard, Math.max(seq, commands.applied.get(shard) ?? 0));
+    while (isApplied(commands, commands.count + 1)) commands.count++;
+  }
+
   /** Everything of the client up to `seq` is durable, as it was told. */
   promised(clientId: ClientId, seq: number): void {
-    this.#promised.set(clientId, Math.max(seq, this.#promised.get(clientId) ?? 0));
-  }
-
-  sessionEnded(clientId: ClientId, seq: number): void {
-    this.#mustHave(clientId, seq);
-    this.#ended.set(clientId, seq);
-  }
-
-  /** A server is up, or the run is over: what it has of each session. */
-  found(seqs: ReadonlyMap<ClientId, number>): void {
-    for (const clientId of this.#promised.keys()) {
-      const seq = seqs.get(clientId) ?? this.#ended.get(clientId) ?? 0;
-      this.#mustHave(clientId, seq);
-    }
-    for (const [clientId, seq] of seqs) if (this.#ended.has(clientId)) this.#ended.set(clientId, seq);
-  }
-
-  #mustHave(clientId: ClientId, seq: number): void {
     this.checkCount++;
-    const promised = this.#promised.get(clientId) ?? 0;
-    if (seq < promised)
-      throw new SafetyViolation("durable commands", `client ${clientId} was told that ${promised} are durable, but the server has ${seq}`);
+    const { count } = this.#of(clientId);
+    if (count < seq)
+      throw new SafetyViolation("durable commands", `client ${clientId} was told that ${seq} are durable, but the servers have ${count}`);
   }
 
-  /** `seqs`: of the sessions that the state has at the end. */
-  judge(seqs: ReadonlyMap<ClientId, number>): void {
-    this.found(seqs);
+  /** A node begins to serve the shard: it must have everything that any replica has applied. */
+  found(shard: number, state: KvState): void {
+    for (const [clientId, { applied }] of this.#sessions) {
+      this.checkCount++;
+      if ((state.session(clientId)?.seq ?? Infinity) < (applied.get(shard) ?? 0))
+        throw new SafetyViolation("durable commands", `shard ${shard} has lost commands of client ${clientId}`);
+    }
+  }
+
+  judge(): void {
     const kept = this.#deeds.filter((deed) => {
-      const lastSeq = seqs.get(deed.clientId) ?? this.#ended.get(deed.clientId) ?? 0;
-      if (deed.ownSeq > 0) return deed.ownSeq <= lastSeq;
-      return deed.operation.answeredAt !== null && deed.seenSeq <= lastSeq;
+      const commands = this.#of(deed.clientId);
+      if (deed.ownSeq > 0) return isApplied(commands, deed.ownSeq);
+      return deed.operation.answeredAt !== null && deed.seenSeq <= commands.count;
     });
     this.checkCount += kept.length;
     judgeMounts(kept.map(({ operation }) => operation));

@@ -7,13 +7,19 @@
  */
 import { assert, CfsError, SteadyClock } from "@cfs/core";
 import type { ClientId, Logger } from "@cfs/core";
-import { SessionClient } from "@cfs/session/client";
+import { homeShardOf } from "@cfs/namespace";
+import { addressOf } from "@cfs/rpc";
+import type { Address, Connection } from "@cfs/rpc";
+import { ServerAddresses, SessionClient } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
 
 import { SimClock } from "../engine/sim-clock.ts";
 import { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
+import { SafetyViolation } from "../violation.ts";
+import type { MountHistory } from "./mount-history.ts";
+import type { MountPlan } from "./mount-plan.ts";
 import type { MountRules } from "./mount-rules.ts";
 import type { SimWires } from "./sim-connection.ts";
 
@@ -25,8 +31,8 @@ export interface MountNodeParts {
   readonly random: SimRandom;
   readonly rules: MountRules;
   readonly logger: (who: number) => Logger;
-  /** A client was told that everything up to this command is durable. */
-  readonly onPromised: (clientId: ClientId, seq: number) => void;
+  readonly plan: Pick<MountPlan, "serverCount" | "keepsSessions">;
+  readonly history: Pick<MountHistory, "submitted" | "promised">;
   /** Once for each life. */
   readonly onMounted: (mount: Mounted) => void;
 }
@@ -91,7 +97,7 @@ export class MountNode {
       lostCount: 0,
       onSubmit: () => undefined,
     };
-    watch(mounted, this.#parts.onPromised);
+    watch(mounted, this.#parts);
     this.mounted = mounted;
     sim.note(process.id, "is mounted", session.clientId);
     this.#parts.onMounted(mounted);
@@ -101,11 +107,19 @@ export class MountNode {
     const { wires, random } = this.#parts;
     const { process } = this;
     const names = random.fork(`clients of life ${process.life}`);
+    const servers = new ServerAddresses(
+      Array.from({ length: Math.min(8, this.#parts.plan.serverCount) }, (_, at) => ({ host: "server", port: at + 1 })),
+      clock,
+    );
     for (;;) {
       try {
         return await SessionClient.open(
           {
-            connect: (signal) => wires.connect(process, signal),
+            connect: (signal, wanted) => {
+              const connect = ({ port }: Address): Promise<Connection> => wires.connect(process, port, "Session", signal);
+              return wanted === undefined ? servers.connect(connect) : connect(addressOf(wanted));
+            },
+            onServers: (serving, all) => servers.learn(serving, all),
             clock,
             machineClock,
             logger,
@@ -126,13 +140,14 @@ export class MountNode {
 /**
  * Notes which commands are sent, what is promised to be durable, and what is lost with a session.
  */
-function watch(mounted: Mounted, promised: MountNodeParts["onPromised"]): void {
+function watch(mounted: Mounted, { sim, history, plan }: MountNodeParts): void {
   const { session } = mounted;
   const submit = session.submit.bind(session);
-  session.submit = (seq, ...rest) => {
+  session.submit = (seq, command, ...rest) => {
     mounted.lastSeq = seq;
-    mounted.onSubmit(session.clientId, seq);
-    submit(seq, ...rest);
+    history.submitted(session.clientId, homeShardOf(command, session.placement.shardCount));
+    if (command.type !== "reap") mounted.onSubmit(session.clientId, seq);
+    submit(seq, command, ...rest);
   };
   const { listener } = session;
   assert(listener !== null, "the vfs listens");
@@ -141,10 +156,17 @@ function watch(mounted: Mounted, promised: MountNodeParts["onPromised"]): void {
     ...listener,
     onProgress: (progress) => {
       durableSeq = progress.durableSeq;
-      promised(session.clientId, durableSeq);
+      try {
+        history.promised(session.clientId, durableSeq);
+      } catch (reason) {
+        sim.fail(reason);
+      }
       listener.onProgress(progress);
     },
+    onRejected: ({ seq, message }) =>
+      sim.fail(new SafetyViolation("no errors", `command ${seq} of mount ${mounted.node.process.id}: ${message}`)),
     onSessionLost: (message) => {
+      if (plan.keepsSessions) sim.fail(new SafetyViolation("sessions last", `mount ${mounted.node.process.id}: ${message}`));
       if (mounted.lastSeq > durableSeq) mounted.tellsLoss = "must";
       mounted.lastSeq = 0;
       durableSeq = 0;

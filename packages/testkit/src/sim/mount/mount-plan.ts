@@ -5,16 +5,29 @@ import type { SimRandom } from "../engine/sim-random.ts";
 import { drawMeans } from "../nemesis.ts";
 
 export const mountTroubles = ["killServer", "losePower", "break", "breakAll", "killMount", "pauseMount", "pauseServer", "delay"] as const;
-export type MountTrouble = (typeof mountTroubles)[number];
+const clusterTroubles = [...mountTroubles, "partition", "cutLink", "drain"] as const;
+const serverTroubles = ["killServer", "losePower", "pauseServer", "partition", "cutLink", "drain"] as const;
+export type MountTrouble = (typeof mountTroubles)[number] | "partition" | "cutLink" | "drain";
 
 export interface MountPlan {
   /** How the file system is divided. */
   readonly placement: Placement;
-  readonly mountCount: 2 | 3;
+  readonly serverCount: number;
+  /** So many servers join only during the trouble. */
+  readonly lateCount: number;
+  /** After this time the data of a server is rebuilt. */
+  readonly graceMs: number;
+  /** The only server that fails; null: any does. */
+  readonly victim: number | null;
+  readonly mountCount: number;
+  /** Only servers fail, so no mount may lose its session. */
+  readonly keepsSessions: boolean;
   readonly fileCount: number;
   /** What is written at once: small files lie in their inode, others in the log. */
   readonly recordBytes: number;
   readonly thinkMeanUs: number;
+  /** 0 to 1: operations that follow the last one at once. */
+  readonly burstRate: number;
   /** 0 to 1: operations that are followed by fsync(2). */
   readonly syncRate: number;
   /** 0 to 1: operations on files; the others are on names. */
@@ -50,6 +63,12 @@ const standstills: Partial<MountPlan> = {
 export function drawMountPlan(random: SimRandom): MountPlan {
   const plan: MountPlan = {
     placement: { shardCount: 1, isScattered: false },
+    serverCount: 1,
+    lateCount: 0,
+    graceMs: 600_000,
+    victim: null,
+    keepsSessions: false,
+    burstRate: 0,
     mountCount: random.pick([2, 2, 3]),
     fileCount: random.between(1, 3),
     recordBytes: random.pick([16, 16, 700, 3_000]),
@@ -68,12 +87,6 @@ export function drawMountPlan(random: SimRandom): MountPlan {
   return random.fork("standstills").chance(1 / 3) ? { ...plan, ...standstills } : plan;
 }
 
-/**
- * What can go wrong where a session outlives it: shards lose different commands in a crash, and the
- * client sends all of them again. Of a client that is gone nobody could say which ones there were.
- */
-const shardedTroubles = ["killServer", "losePower", "break", "breakAll", "delay"] as const satisfies readonly MountTrouble[];
-
 /** Every directory is in another shard than its parent. */
 export function drawShardedPlan(random: SimRandom): MountPlan {
   const plan = drawMountPlan(random);
@@ -81,6 +94,29 @@ export function drawShardedPlan(random: SimRandom): MountPlan {
   return {
     ...plan,
     placement: { shardCount: own.between(2, 4), isScattered: true },
-    meanUsBetween: drawMeans(own, shardedTroubles, 2e6 * 3 ** own.next()),
+  };
+}
+
+/** One seed in four rebuilds data. Then only one server fails, or reads could rightly fail. */
+export function drawClusterPlan(random: SimRandom): MountPlan {
+  const own = random.fork("cluster");
+  const serverCount = own.pick([3, 3, 3, 4, 4, 5, 6, 7, 8]);
+  const rebuilds = serverCount > 3 && own.chance(0.4);
+  const keepsSessions = own.chance(0.4);
+  return {
+    ...drawMountPlan(random),
+    ...(rebuilds ? { graceMs: 2_500, victim: own.between(1, serverCount) } : { lateCount: own.chance(0.3) ? own.below(serverCount) : 0 }),
+    serverCount,
+    placement: { shardCount: own.between(3, 8), isScattered: true },
+    recordBytes: own.pick([16, 3_000, 3_000]),
+    thinkMeanUs: own.pick([100_000, 200_000, 600_000]),
+    burstRate: 0.85,
+    keepsSessions,
+    meanUsBetween: drawMeans(
+      own,
+      (keepsSessions ? serverTroubles : clusterTroubles).filter((kind) => !rebuilds || kind !== "breakAll"),
+      2e6 * 4 ** own.next(),
+    ),
+    calmUs: 90e6,
   };
 }

@@ -3,6 +3,7 @@
  * nothing.
  */
 import type { DriverRules, Shard } from "@cfs/replication";
+import type { Shards } from "@cfs/server/engine";
 import type { SessionClient } from "@cfs/session/client";
 import type { Sharing } from "@cfs/session/server";
 
@@ -13,6 +14,8 @@ export interface MountRules {
   readonly driver: DriverRules | null;
   /** The shard of each life of the server. */
   readonly shard: (shard: Shard) => void;
+  /** The shards of a node in each epoch, before its engine opens. */
+  readonly shards: (shards: Shards, sharing: Sharing) => void;
   /** The frames that a client sends together. */
   readonly reorder: Reorder | null;
   /** What the server of each life shares out. */
@@ -24,6 +27,7 @@ export interface MountRules {
 export const standardMountRules: MountRules = {
   driver: null,
   shard: () => undefined,
+  shards: () => undefined,
   reorder: null,
   sharing: () => undefined,
   session: () => undefined,

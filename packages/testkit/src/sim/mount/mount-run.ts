@@ -1,14 +1,16 @@
 /**
- * One seed of a server with its mounts: trouble, then calm, then the verdict.
+ * One seed of servers with their mounts: trouble, then calm, then the verdict.
  *
  *   begin:   a first mount makes the files
  *   trouble: all mounts work, and what the plan says goes wrong
  *   calm:    faults end; everybody is answered within a bound, and everything is durable
- *   verdict: the server loses power once more; what a new mount finds then belongs to the history
+ *   verdict: all servers lose power once more; what a new mount finds then belongs to the history
  */
 import { assert, rootInode } from "@cfs/core";
 import type { InodeNumber, Logger, Name } from "@cfs/core";
 
+import type { Shards } from "@cfs/server/engine";
+import type { Sharing } from "@cfs/session/server";
 import { simulationOf } from "../family.ts";
 import type { RunOptions, RunOutcome } from "../family.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
@@ -24,10 +26,10 @@ import type { MountPlan, MountTrouble } from "./mount-plan.ts";
 import type { MountRules } from "./mount-rules.ts";
 import { MountUser, nameCount, superuser } from "./mount-user.ts";
 import type { Places } from "./mount-user.ts";
-import { ServerNode } from "./server-node.ts";
+import { ServerGroup } from "./server-group.ts";
 import { SimWires } from "./sim-connection.ts";
 
-const beginMaxUs = 10e6;
+const beginMaxUs = 30e6;
 const stepUs = 250_000;
 
 export async function runMount(
@@ -66,11 +68,12 @@ class MountRun {
   readonly #random: SimRandom;
   readonly #plan: MountPlan;
   readonly #wires: SimWires;
-  readonly #server: ServerNode;
+  readonly #servers: ServerGroup;
   readonly #mounts: MountNode[] = [];
   readonly #users: Map<MountNode, MountUser> = new Map();
   readonly #lockUsers: Map<MountNode, readonly LockUser[]> = new Map();
   readonly #locks: LockWatch;
+  #epoch = 0;
   #places: Places | null = null;
   #phase: "begin" | "trouble" | "calm" = "begin";
 
@@ -81,27 +84,37 @@ class MountRun {
     this.#plan = plan;
     this.#wires = new SimWires(sim, sim.random.fork("wires"), rules.reorder);
     const parts = { sim, wires: this.#wires, rules, plan: this.#plan, logger: (who: number) => this.#logger(who) };
-    this.#server = new ServerNode({
+    this.#servers = new ServerGroup({
       ...parts,
-      random: sim.random.fork("server"),
-      onStarted: (seqs) => this.history.found(seqs),
-      onSessionClosed: (clientId, seq) => {
-        this.#locks.sessionEnded(clientId);
-        this.history.sessionEnded(clientId, seq);
+      onApplied: (shard, { clientId, seq, command }, { errno }) => {
+        if (clientId !== null && errno === 0) this.history.applied(clientId, shard, seq);
+        if (command.type === "closeSession") this.#locks.sessionEnded(command.clientId);
       },
-      observe: (sharing) => this.#locks.observe(sharing),
+      observe: (shards, sharing) => this.#observe(shards, sharing),
     });
-    for (let id = 2; id < 2 + this.#plan.mountCount; id++) {
+    for (let id = plan.serverCount + 1; id <= plan.serverCount + plan.mountCount; id++) {
       const node = new MountNode(
         {
           ...parts,
           random: sim.random.fork(`mount ${id}`),
-          onPromised: (clientId, seq) => this.history.promised(clientId, seq),
+          history: this.history,
           onMounted: (mount) => this.#mounted(mount),
         },
         id,
       );
       this.#mounts.push(node);
+    }
+  }
+
+  #observe({ list, team }: Shards, sharing: Sharing): void {
+    this.#locks.observe(sharing);
+    // A node that has stood still may open its engine after the next epoch has begun.
+    if (team.epoch < this.#epoch) return;
+    this.#epoch = team.epoch;
+    try {
+      for (const { id, state } of list) this.history.found(id - 1, state);
+    } catch (reason) {
+      this.#sim.fail(reason);
     }
   }
 
@@ -117,18 +130,23 @@ class MountRun {
   async tell(): Promise<void> {
     const [first, ...others] = this.#mounts;
     assert(first !== undefined, "there are mounts");
-    this.#server.start();
+    const { serverCount, lateCount, troubleUs, calmUs } = this.#plan;
+    const { list } = this.#servers;
+    for (const server of list.slice(0, serverCount - lateCount)) server.start();
+    if (lateCount === 0) await this.#until(beginMaxUs, () => this.#servers.unsettled);
     first.start();
     await this.#until(beginMaxUs, () => (this.#places === null ? "the files are not there" : null));
     this.#phase = "trouble";
+    for (const late of list.slice(serverCount - lateCount)) this.#undo(troubleUs / 4, () => late.process.state === "down" && late.start());
     for (const node of others) node.start();
     this.#wires.delayMeanUs = this.#plan.delayMeanUs;
     for (const [kind, meanUs] of this.#plan.meanUsBetween) this.#later(kind as MountTrouble, meanUs);
     await this.#sim.run(this.#sim.nowUs + this.#plan.troubleUs);
     await this.#calm();
     await this.#lookAgain();
-    await this.#within(this.#plan.calmUs, "the state is to be checked", this.#server.check());
-    this.history.judge(await this.#server.seqs());
+    await this.#until(calmUs, () => this.#servers.unsettled);
+    await this.#within(calmUs, "the state is to be checked", this.#servers.check());
+    this.history.judge();
   }
 
   /** Runs until nothing is missing; `missing` says what. */
@@ -162,10 +180,15 @@ class MountRun {
       const node = { kind, mode: 0o755, umask: 0, rdev: 0, target: null };
       return (await vfs.makeNode(parent, name as Name, node, superuser)).attributes.ino;
     };
-    const names = await make(rootInode, "names", "directory");
-    const folder = await make(rootInode, "files", "directory");
-    const files: InodeNumber[] = [];
-    for (let file = 0; file < this.#plan.fileCount; file++) files.push(await make(folder, `file${file}`, "file"));
+    const [names, files]: [InodeNumber[], InodeNumber[]] = [[], []];
+    const count = Math.min(3, this.#plan.placement.shardCount);
+    const folders: InodeNumber[] = [];
+    for (let number = 0; number < count; number++) {
+      names.push(await make(number === 2 ? (names[0] as InodeNumber) : rootInode, `names${number}`, "directory"));
+      folders.push(await make(rootInode, `files${number}`, "directory"));
+    }
+    for (let file = 0; file < this.#plan.fileCount; file++)
+      files.push(await make(folders[file % count] as InodeNumber, `file${file}`, "file"));
     await vfs.syncAll();
     this.#places = { names, files, nextValue: 1 };
     const [first] = this.#mounts;
@@ -202,13 +225,15 @@ class MountRun {
   #disturb(kind: MountTrouble): void {
     const random = this.#random;
     const mount = random.pick(this.#mounts);
-    this.#sim.note(0, "trouble", kind);
+    const { list } = this.#servers;
+    const server = list[(this.#plan.victim ?? 0) - 1] ?? random.pick(list);
+    this.#sim.note(0, "trouble", kind, server.process.id, mount.process.id);
     switch (kind) {
       case "killServer":
       case "losePower":
-        if (this.#server.process.state === "down") return;
-        this.#server.crash(kind === "killServer" ? "kill" : "power");
-        return this.#undo(random.pick([50_000, 500_000, 4_000_000]), () => this.#server.process.state === "down" && this.#server.start());
+        if (server.process.state === "down") return;
+        server.crash(kind === "killServer" ? "kill" : "power");
+        return this.#undo(random.pick([50_000, 500_000, 4_000_000]), () => server.process.state === "down" && server.start());
       case "break":
         return this.#wires.break(mount.process);
       case "breakAll":
@@ -219,14 +244,35 @@ class MountRun {
         return this.#undo(random.pick([50_000, 1_000_000, 5_000_000]), () => mount.process.state === "down" && mount.start());
       case "pauseMount":
       case "pauseServer": {
-        const { process } = kind === "pauseMount" ? mount : this.#server;
+        const { process } = kind === "pauseMount" ? mount : server;
         if (!process.isUp) return;
         process.pause();
         return this.#undo(random.pick([100_000, 1_500_000, 5_000_000]), () => process.state === "paused" && process.resume());
       }
+      case "partition":
+      case "cutLink":
+        return this.#partition(kind, server.process.id);
+      case "drain":
+        return this.#servers.toggleDrain(server.process.id);
       case "delay":
         this.#wires.delayMeanUs = this.#plan.delayMeanUs * 4 ** (random.next() * 4 - 1);
     }
+  }
+
+  /** Cuts off the server with some others, or from one other server or mount. */
+  #partition(kind: "partition" | "cutLink", server: number): void {
+    const random = this.#random;
+    const { keepsSessions, serverCount } = this.#plan;
+    const ids = [...(this.#plan.victim === null ? this.#servers.list : []), ...(keepsSessions ? [] : this.#mounts)].map(
+      ({ process }) => process.id,
+    );
+    if (ids.length === 0) ids.push(server);
+    const side = new Set([server, ...(kind === "cutLink" ? [random.pick(ids)] : ids.filter(() => random.chance(0.25)))]);
+    this.#sim.note(0, kind, [...side].join());
+    const areApart = (one: number, other: number): boolean =>
+      kind === "cutLink" ? one !== other && side.has(one) && side.has(other) : side.has(one) !== side.has(other);
+    this.#wires.partition((one, other) => areApart(one, other) && !(keepsSessions && Math.max(one, other) > serverCount));
+    this.#undo(random.pick([500_000, 3_000_000, 12_000_000]), () => this.#wires.partition(() => false));
   }
 
   #endMount(mount: MountNode): void {
@@ -246,8 +292,9 @@ class MountRun {
     this.#phase = "calm";
     this.#sim.note(0, "calm");
     this.#wires.delayMeanUs = 200;
-    for (const { process } of [this.#server, ...this.#mounts]) if (process.state === "paused") process.resume();
-    for (const node of [this.#server, ...this.#mounts]) if (node.process.state === "down") node.start();
+    this.#wires.partition(() => false);
+    for (const { process } of [...this.#servers.list, ...this.#mounts]) if (process.state === "paused") process.resume();
+    for (const node of [...this.#servers.list, ...this.#mounts]) if (node.process.state === "down") node.start();
     for (const user of [...this.#users.values(), ...[...this.#lockUsers.values()].flat()]) user.stop();
     await this.#until(this.#plan.calmUs, () => {
       for (const mount of this.#mounts) {
@@ -262,8 +309,10 @@ class MountRun {
   /** After one more loss of power a mount that knows nothing looks at everything. */
   async #lookAgain(): Promise<void> {
     for (const mount of this.#mounts) this.#endMount(mount);
-    this.#server.crash("power");
-    this.#server.start();
+    for (const server of this.#servers.list) {
+      server.crash("power");
+      server.start();
+    }
     const [first] = this.#mounts;
     assert(first !== undefined, "there are mounts");
     first.start();

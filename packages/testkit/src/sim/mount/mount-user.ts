@@ -29,7 +29,8 @@ type Drawn = Exclude<Input, { readonly kind: "listed" }>;
 
 /** What all mounts work on. */
 export interface Places {
-  readonly names: InodeNumber;
+  /** The directories over which the names are spread. */
+  readonly names: readonly InodeNumber[];
   readonly files: readonly InodeNumber[];
   /** Each value is written once in a run. */
   nextValue: number;
@@ -69,7 +70,7 @@ export class MountUser {
   async work(): Promise<void> {
     const { random, plan } = this.#parts;
     while (!this.#isStopped) {
-      await this.#pause(random.exponential(plan.thinkMeanUs));
+      if (!random.chance(plan.burstRate)) await this.#pause(random.exponential(plan.thinkMeanUs));
       if (this.#isStopped) break;
       await this.act(this.#draw());
       if (random.chance(plan.syncRate)) await this.sync();
@@ -131,7 +132,9 @@ export class MountUser {
   async #do(input: Drawn): Promise<Output> {
     if ("file" in input) return this.#doFile(input);
     const { vfs } = this.#mount;
-    const { names } = this.#parts.places;
+    const all = this.#parts.places.names;
+    const directoryOf = (number: number): InodeNumber => all[number % all.length] as InodeNumber;
+    const names = directoryOf(input.name);
     const name = nameOf(input.name);
     try {
       if (input.kind === "lookup" || input.kind === "create") {
@@ -143,7 +146,7 @@ export class MountUser {
         return input.kind === "lookup" ? entry.attributes.uid : done;
       }
       if (input.kind === "unlink") await vfs.unlink(names, name, superuser);
-      else await vfs.rename(names, name, names, nameOf(input.to), 0, superuser);
+      else await vfs.rename(names, name, directoryOf(input.to), nameOf(input.to), 0, superuser);
       return done;
     } catch (reason) {
       const { code } = CfsError.from(reason);

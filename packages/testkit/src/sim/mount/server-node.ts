@@ -1,48 +1,38 @@
 /**
- * The simulated server of mounts: from the connections of clients to log and state everything is
- * what ships, joined as Engine joins it; without packer, compactor and drives for segments.
+ * A simulated server. Everything between its connections and its disk is what ships, joined as Node
+ * joins it: replicas, epochs and the whole engine. It has no admin calls and no certificates, and
+ * the simulation stands in for membership.
  *
- * Each start is a new life over the same disk and store. It listens when its shard has applied what
- * the log has, as a real server does.
+ * Each start is a new incarnation over the same disk and store.
  */
-import { assert, CfsError, SteadyClock } from "@cfs/core";
+import { CfsError, Periodic, SteadyClock } from "@cfs/core";
 import type { ClientId, Logger } from "@cfs/core";
-import { checkState, listSessions } from "@cfs/namespace";
-import type { KvState } from "@cfs/namespace";
-import type { Shard } from "@cfs/replication";
-import { crc32c } from "@cfs/native";
-import {
-  Capacity,
-  endTruncations,
-  OperationFigures,
-  payloadPool,
-  ReadPath,
-  Reclaimer,
-  ReferenceWalk,
-  Replicas,
-  SegmentProof,
-  SegmentWriter,
-  Shards,
-} from "@cfs/server/engine";
-import { SessionServer, Sharing } from "@cfs/session/server";
-import { FileGroupLog, NativePacker, nativeCodec, SegmentStore } from "@cfs/storage";
-import type { Io } from "@cfs/storage";
+import type { Entry, Outcome } from "@cfs/namespace";
+import { crc32c, packSegmentSync } from "@cfs/native";
+import { decodeEntry } from "@cfs/replication";
+import type { NamespaceMachine } from "@cfs/replication";
+import type { Address } from "@cfs/rpc";
+import { Engine, Neighbours, NodeBook, OperationFigures, OwnDrives, PeerLinks, Rebuilder, Replicas, Serving } from "@cfs/server/engine";
+import type { EngineParts, NodeCard, Served, Shards } from "@cfs/server/engine";
+import { Sharing } from "@cfs/session/server";
+import { FileGroupLog, NativePacker } from "@cfs/storage";
 
 import { SimClock } from "../engine/sim-clock.ts";
 import { SimDisk } from "../engine/sim-disk.ts";
 import { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
-import { SafetyViolation } from "../violation.ts";
 import type { MountPlan } from "./mount-plan.ts";
 import type { MountRules } from "./mount-rules.ts";
 import type { SimWires } from "./sim-connection.ts";
 import { SimStore } from "./sim-store.ts";
 
 const clusterId = "c0".repeat(16);
-const driveId = "d".repeat(32);
 const driveBytes = 2 ** 40;
 const caches = { inodes: 50, dirents: 100, regions: 50, segments: 10, xattrs: 10, others: 100 };
+const ballast = { bytes: 0, keep: async () => undefined, drop: async () => undefined };
+const membershipMs = 2_000;
+const callTimeoutUs = 3e6;
 
 export interface ServerNodeParts {
   readonly sim: Simulation;
@@ -50,34 +40,47 @@ export interface ServerNodeParts {
   readonly random: SimRandom;
   readonly plan: MountPlan;
   readonly rules: MountRules;
-  /** The server is up; the number of the last command of each session that it has. */
-  readonly onStarted: (seqs: ReadonlyMap<ClientId, number>) => void;
-  /** A session has ended with this command as its last one. */
-  readonly onSessionClosed: (clientId: ClientId, seq: number) => void;
-  /** What each life shares out, before anybody uses it. */
-  readonly observe: (sharing: Sharing) => void;
+  /** All servers, by number from 1. */
+  readonly servers: readonly ServerNode[];
+  /** A replica has applied a committed entry. */
+  readonly onApplied: (shard: number, entry: Entry, outcome: Outcome) => void;
+  /** The node is about to serve these shards. */
+  readonly observe: (shards: Shards, sharing: Sharing) => void;
   readonly logger: (who: number) => Logger;
 }
 
-interface Serving {
-  readonly shards: readonly Shard[];
-  readonly sharing: Sharing;
-  readonly sessions: SessionServer;
+export interface SimService extends Served {
+  readonly engine: Engine;
+  /** Null unless the node coordinates. */
+  readonly book: NodeBook | null;
 }
+
+type NodeParts = Omit<EngineParts, "shards" | "downMs">;
+
+const addressOf = (node: number): string => `server:${node}`;
 
 export class ServerNode {
   readonly process: SimProcess;
   readonly disk: SimDisk;
-  serving: Serving | null = null;
+  serving: Serving<SimService> | null = null;
+  #rebuilder: Rebuilder | null = null;
   readonly #parts: ServerNodeParts;
   readonly #store: SimStore;
+  readonly #card: NodeCard;
 
-  constructor(parts: ServerNodeParts) {
+  constructor(parts: ServerNodeParts, number: number) {
     const { sim, random } = parts;
+    const id = String(number).padStart(32, "0");
     this.#parts = parts;
-    this.process = new SimProcess(1, sim.queue, random.fork("pauses"));
-    this.disk = new SimDisk({ queue: sim.queue, random: random.fork("disk") }, { poolBytes: 16 << 20 });
+    this.#card = { id, address: addressOf(number), labels: [], driveIds: [id] };
+    this.process = new SimProcess(number, sim.queue, random.fork("pauses"));
+    this.disk = new SimDisk({ queue: sim.queue, random: random.fork("disk") }, { poolBytes: 48 << 20 });
     this.#store = new SimStore(random.fork("store"));
+  }
+
+  /** Null while it does not serve. */
+  get service(): SimService | null {
+    return this.serving?.current ?? null;
   }
 
   start(): void {
@@ -88,6 +91,7 @@ export class ServerNode {
   crash(kind: "kill" | "power"): void {
     this.process.crash();
     this.serving = null;
+    this.#rebuilder = null;
     this.#parts.wires.died(this.process);
     this.#store.crash();
     if (kind === "power") this.disk.losePower();
@@ -102,152 +106,134 @@ export class ServerNode {
   }
 
   async #boot(): Promise<void> {
-    const { sim, random, plan, rules, wires } = this.#parts;
+    const { sim, plan, rules, wires } = this.#parts;
     const { process } = this;
-    const own = random.fork(`life ${process.life}`);
-    const logger = this.#parts.logger(process.id);
+    const { id, address } = this.#card;
+    const [self, random, logger] = [process.id, this.#parts.random.fork(`life ${process.life}`), this.#parts.logger(process.id)];
     const machineClock = new SimClock(process, sim.queue);
     const clock = new SteadyClock(machineClock);
     const io = this.disk.mount(process);
-    await io.makeDirectory("/drive");
-    await io.syncDirectory("/");
-    const log = await FileGroupLog.open(
-      { io, crc32c, clock, random: own, logger },
-      {
-        drives: [{ driveId, path: "/drive" }],
-        clusterId,
-        nodeId: "1".padStart(32, "0"),
-        fileBytes: plan.logFileBytes,
-        chunkBytes: 64 << 10,
-        cacheBytes: 1 << 20,
-        reclaimBytes: 4 * plan.logFileBytes,
-      },
-    );
+    for (const path of ["/drive", "/drive/segments"]) await io.makeDirectory(path);
+    for (const path of ["/", "/drive"]) await io.syncDirectory(path);
+    const drives = [{ driveId: id, path: "/drive", ballast }];
+    const fileBytes = plan.logFileBytes;
+    const sizes = { fileBytes, chunkBytes: 64 << 10, cacheBytes: 1 << 20, reclaimBytes: 4 * fileBytes };
+    const groupLog = await FileGroupLog.open({ io, crc32c, clock, random, logger }, { drives, clusterId, nodeId: id, ...sizes });
+    const log = { log: groupLog, fileBytes, figures: new OperationFigures() };
+    const transport = { connect: ({ port }: Address) => wires.connect(process, port, "Raft") };
+    const links = new PeerLinks({ transport, pool: { release: () => undefined }, clock, logger }, () => ({
+      clusterId,
+      number: self,
+      address,
+      rulesVersion: 1,
+    }));
+    const measure = async () => [{ driveId: id, device: 0, totalBytes: driveBytes, freeBytes: driveBytes }];
+    const own = await OwnDrives.open({ io, log, drives, measure, logger }, clusterId, (_drive, reason) => sim.fail(reason));
+    const driving = { schedule: (run: () => void) => process.after(0, run), ...(rules.driver === null ? {} : { rules: rules.driver }) };
     const replicas = await Replicas.open(
-      {
-        log,
-        kv: this.#store.open(process),
-        clock: machineClock,
-        random: own,
-        logger,
-        schedule: (run) => process.after(0, run),
-        ...(rules.driver === null ? {} : { rules: rules.driver }),
-      },
-      { shardCount: plan.placement.shardCount, caches, compactBytes: plan.compactBytes },
+      { log: groupLog, kv: this.#store.open(process), clock: machineClock, random, logger, peers: links, ...driving },
+      { self, shardCount: plan.placement.shardCount, caches, compactBytes: plan.compactBytes },
       (reason) => sim.fail(reason.cause ?? reason),
     );
-    const shards = await Shards.open({ replicas, clock: machineClock, random: own, logger }, plan.placement);
-    for (const [number, shard] of shards.list.entries()) {
-      rules.shard(shard);
-      await this.#format(shard, number, clock);
-      await endTruncations({ shard, clock, logger });
-    }
-    this.serving = await this.#serve(shards, io, clock, own, logger);
-    const { sessions } = this.serving;
-    const seqs = await this.seqs();
-    this.#parts.onStarted(seqs);
-    sessions.expectReturn([...seqs.keys()]);
-    sim.note(process.id, "serves", seqs.size);
-    wires.listen(process, (connection) => sessions.accept(connection));
+    for (const group of replicas.groups) this.#watch(replicas.machine(group), group - 1);
+    const parts: NodeParts = {
+      ...{ io, log, replicas, drives, own, clock, random, logger },
+      packer: new NativePacker(io.pool, clusterId, async (...what) => packSegmentSync(...what)),
+      directReads: { tickets: { issue: () => new Uint8Array(0) }, addressOf },
+      connectDrives: (node, signal) => wires.connect(process, node, "Drives", signal),
+      rebuildAt: (node, request) => this.#call(node, (other) => other.#rebuilder?.rebuild(request)),
+    };
+    this.#rebuilder = new Rebuilder({ ...parts, clusterId, self });
+    const serving = await this.#takePart(parts, links);
+    const services = { Session: serving, Raft: links, Drives: own, Shards: serving.streams, Blocks: null };
+    wires.listen(process, (connection, service) => services[service]?.accept(connection));
   }
 
-  async #format(shard: Shard, number: number, clock: SteadyClock): Promise<void> {
-    if (shard.state.superblock() !== null) return;
-    const drives = [{ index: 0, id: driveId, node: 1, state: "ok" as const }];
-    const { shardCount } = this.#parts.plan.placement;
-    await shard.commit(
-      { type: "format", clusterId, shard: number, shardCount, drives, uid: 0, gid: 0, time: clock.wallTime() },
-      "formatting failed",
+  #watch(machine: NamespaceMachine, shard: number): void {
+    const apply = machine.apply.bind(machine);
+    machine.apply = (commands, index) => {
+      const outcomes = apply(commands, index);
+      commands.forEach(({ command }, at) => this.#parts.onApplied(shard, decodeEntry(command), outcomes[at] as Outcome));
+      return outcomes;
+    };
+  }
+
+  async #takePart(parts: NodeParts, links: PeerLinks): Promise<Serving<SimService>> {
+    const { sim, plan, wires } = this.#parts;
+    const neighbours = new Neighbours({
+      ...parts,
+      links,
+      card: () => this.#card,
+      enter: () => this.#enter(),
+      openMembers: async (_seeds, onMember) => this.#members(parts, onMember),
+      onDown: (node) => serving.nodeDown(node),
+      onAddresses: (addresses) => serving.setServers(addresses),
+    });
+    const downMs = (node: number): number => neighbours.downMs(node);
+    const serving: Serving<SimService> = new Serving({
+      ...parts,
+      clusterId,
+      addressOf,
+      downMs,
+      isScattered: plan.placement.isScattered,
+      isUp: (node) => neighbours.isUp(node),
+      connect: (node, signal) => wires.connect(this.process, node, "Shards", signal),
+      rulesVersionOf: (node) => links.rulesVersionOf(node),
+      open: (shards, clientIds) => this.#serve({ ...parts, shards, downMs }, clientIds),
+      onFailed: (reason) => sim.fail(reason.cause ?? reason),
+    });
+    if (parts.replicas.isOnlyVoter) await serving.begin();
+    this.serving = serving;
+    neighbours.start();
+    serving.start();
+    return serving;
+  }
+
+  async #serve(parts: EngineParts, clientIds: readonly ClientId[]): Promise<SimService> {
+    const { rules, plan, observe } = this.#parts;
+    const { shards } = parts;
+    const sharing = new Sharing();
+    for (const shard of shards.list) rules.shard(shard);
+    rules.shards(shards, sharing);
+    rules.sharing(sharing);
+    observe(shards, sharing);
+    const engine = await Engine.open({ ...parts, sharing }, { clusterId, rootUid: 0, rootGid: 0, clientIds, nodeGraceMs: plan.graceMs });
+    return { engine, book: shards.team.isCoordinator ? new NodeBook(shards.first) : null, isBusy: false, close: () => engine.close() };
+  }
+
+  /** Nodes join in the order of their numbers. */
+  async #enter(): Promise<void> {
+    const { servers } = this.#parts;
+    const coordinator = servers.find(({ service }) => service?.book);
+    await this.#call(coordinator?.process.id ?? 1, ({ service }) =>
+      Promise.all(servers.slice(0, this.process.id).map(async (one) => service?.book?.enter(one.#card))),
     );
   }
 
-  async #serve(shards: Shards, io: Io, clock: SteadyClock, random: SimRandom, logger: Logger): Promise<Serving> {
-    const { pool } = io;
-    const { list } = shards;
-    const store = new SegmentStore({ pool, codec: nativeCodec, logger, clusterId });
-    const packer = new NativePacker(pool, clusterId);
-    const figures = new OperationFigures();
-    const capacity = await Capacity.open({
-      measure: () => Promise.resolve([{ drive: 0, node: 1, device: 0, totalBytes: driveBytes, freeBytes: driveBytes, preparedBytes: 0 }]),
-      promisedBytes: () => list.reduce((sum, { state }) => sum + state.usage().reservedBytes, 0),
-      clock,
-      logger,
+  /** Stands for a unary call. */
+  #call<Result>(node: number, work: (other: ServerNode) => Promise<Result> | undefined): Promise<Result> {
+    const { wires, servers } = this.#parts;
+    const { process } = this;
+    const { life } = process;
+    const other = servers[node - 1] as ServerNode;
+    return new Promise((resolve, reject) => {
+      process.after(callTimeoutUs, () => reject(new CfsError("UNREACHABLE", `server ${node} does not answer`)));
+      if (wires.areApart(process.id, node)) return;
+      other.process.after(wires.delayUs(), () => {
+        work(other)?.then(
+          (result) => process.arriveIn(life, () => resolve(result)),
+          (reason: unknown) => process.arriveIn(life, () => reject(reason)),
+        );
+      });
     });
-    const reader = new ReadPath({ shards, store, packer, pool });
-    const writer = new SegmentWriter({
-      packer,
-      store,
-      pool,
-      unnamed: new Set(),
-      isNodeAway: () => false,
-      nextSegment: () => {
-        throw new CfsError("NOT_SUPPORTED", "simulated writes are too small for segments");
-      },
-    });
-    const availableBytes = (): number => capacity.availableBytes;
-    const sharing = new Sharing();
-    this.#parts.rules.sharing(sharing);
-    this.#parts.observe(sharing);
-    const walk = new ReferenceWalk({ shards, availableBytes, clock, logger });
-    const reclaimer = new Reclaimer({
-      shards,
-      heirOf: (ino, clientId) => sharing.heirOf(ino, clientId),
-      store,
-      proof: new SegmentProof({ shards, store, walk, clock, logger }),
-      clock,
-      logger,
-      onDropped: () => undefined,
-      compact: () => Promise.resolve(),
-    });
-    reclaimer.start();
-    const sessions = new SessionServer({
-      random,
-      shards: shards.logs,
-      sharing,
-      reader,
-      writer,
-      space: capacity,
-      pool: payloadPool(pool),
-      clock,
-      logger,
-      figures,
-      onApplied: () => undefined,
-      endSession: (clientId) => {
-        this.#parts.onSessionClosed(clientId, lastSeqOf(list, clientId));
-        return reclaimer.endSession(clientId);
-      },
-    });
-    return { shards: list, sharing, sessions };
   }
 
-  /** The last command of each session that the state has. */
-  async seqs(): Promise<ReadonlyMap<ClientId, number>> {
-    assert(this.serving !== null, "the server is up");
-    const { shards } = this.serving;
-    const found = await Promise.all(shards.map(({ state }) => listSessions(state, null, 1_000)));
-    return new Map(found.flat().map(({ clientId }) => [clientId, lastSeqOf(shards, clientId)]));
+  #members(parts: NodeParts, onMember: (nodeId: string, isAlive: boolean) => void): Periodic {
+    const { servers, wires } = this.#parts;
+    const looks = new Periodic(parts, { intervalMs: membershipMs, failure: "membership failed" }, () => {
+      for (const other of servers) onMember(other.#card.id, other.process.isUp && !wires.areApart(this.process.id, other.process.id));
+    });
+    looks.start();
+    return looks;
   }
-
-  /** Recounts the whole state. */
-  async check(): Promise<void> {
-    assert(this.serving !== null, "the server is up");
-    const { shards } = this.serving;
-    while (shards.some(({ state }) => hasTransactions(state))) await new Promise<void>((resolve) => this.process.after(100_000, resolve));
-    const snapshots = await Promise.all(shards.map((shard) => shard.snapshot()));
-    const problems = await checkState(snapshots);
-    for (const snapshot of snapshots) await snapshot.close();
-    const [first] = problems;
-    if (first !== undefined)
-      throw new SafetyViolation("sound state", `${problems.length} problems: ${first.what} ${first.id}: ${first.message}`);
-  }
-}
-
-/** The last command of the client that any shard has. */
-function lastSeqOf(shards: readonly Shard[], clientId: ClientId): number {
-  return Math.max(...shards.map(({ state }) => state.session(clientId)?.seq ?? 0));
-}
-
-function hasTransactions(state: KvState): boolean {
-  const { prepared, decisions } = state.transactions();
-  return prepared.length + decisions.length > 0;
 }

@@ -7,13 +7,14 @@
  * on a new connection. What one life of a process opened never reaches the next one.
  */
 import { CfsError } from "@cfs/core";
-import type { Connection, Frame, ReceivedFrame } from "@cfs/rpc";
+import type { Connection, Frame, ReceivedFrame, StreamService } from "@cfs/rpc";
 
 import type { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
 
 const delayMinUs = 30;
+const connectTimeoutUs = 1_000_000;
 /** A side that closes waits so long for the other one's consent. */
 const closeTimeoutUs = 2_000_000;
 
@@ -23,7 +24,7 @@ export type Reorder = (frames: readonly ReceivedFrame[]) => readonly ReceivedFra
 interface Listening {
   readonly process: SimProcess;
   readonly life: number;
-  readonly accept: (connection: Connection) => void;
+  readonly accept: (connection: Connection, service: StreamService) => void;
 }
 
 export class SimWires {
@@ -34,7 +35,11 @@ export class SimWires {
   readonly reorder: Reorder | null;
   readonly #random: SimRandom;
   readonly #open: Set<SimEnd> = new Set();
-  #listening: Listening | null = null;
+  readonly #listening: Map<number, Listening> = new Map();
+  /** Whether nothing gets from one process to the other. */
+  areApart: (one: number, other: number) => boolean = () => false;
+  /** Is notified of each message that leaves. */
+  onMessage: (from: number, frames: readonly ReceivedFrame[]) => void = () => undefined;
 
   constructor(sim: Simulation, random: SimRandom, reorder: Reorder | null) {
     this.sim = sim;
@@ -47,24 +52,26 @@ export class SimWires {
   }
 
   /** From now on connections come to this life of the process. */
-  listen(process: SimProcess, accept: (connection: Connection) => void): void {
-    this.#listening = { process, life: process.life, accept };
+  listen(process: SimProcess, accept: Listening["accept"]): void {
+    this.#listening.set(process.id, { process, life: process.life, accept });
   }
 
-  connect(client: SimProcess, signal: AbortSignal): Promise<Connection> {
+  connect(client: SimProcess, server: number, service: StreamService, signal?: AbortSignal): Promise<Connection> {
     const { life } = client;
     return new Promise((resolve, reject) => {
       const answer = (run: () => void): void => void this.sim.queue.schedule(this.delayUs(), () => client.arriveIn(life, run));
       this.sim.queue.schedule(this.delayUs(), () => {
-        const listening = this.#listening;
+        const listening = this.#listening.get(server) ?? null;
+        if (this.areApart(client.id, server) || (listening?.process.state === "paused" && this.#listening.size > 1))
+          return void this.sim.queue.schedule(connectTimeoutUs, () => answer(() => reject(new CfsError("UNREACHABLE", "nobody answers"))));
         if (listening === null || listening.process.state === "down" || listening.process.life !== listening.life)
           return answer(() => reject(new CfsError("UNREACHABLE", "nobody listens there")));
         if (client.life !== life || client.state === "down") return;
-        const [own, other] = SimEnd.pair(this, client, listening.process);
+        const [own, other] = SimEnd.pair(this, client, listening.process, service);
         this.#open.add(own);
-        listening.process.arriveIn(listening.life, () => listening.accept(other));
+        listening.process.arriveIn(listening.life, () => listening.accept(other, service));
         answer(() => {
-          if (signal.aborted) reject(new CfsError("INTERRUPTED", "nobody wants the connection any more"));
+          if (signal?.aborted === true) reject(new CfsError("INTERRUPTED", "nobody wants the connection any more"));
           else resolve(own);
         });
       });
@@ -75,6 +82,12 @@ export class SimWires {
   break(of: SimProcess | null): void {
     for (const end of [...this.#open])
       if (of === null ? this.#random.chance(0.5) : end.joins(of)) this.#cut(end, this.#random.pick([1_000, 200_000, 2_000_000]));
+  }
+
+  /** Connections between processes that are apart go silent, and break later. */
+  partition(areApart: SimWires["areApart"]): void {
+    this.areApart = areApart;
+    for (const end of [...this.#open]) if (areApart(...end.ids)) this.#cut(end, 3_000_000);
   }
 
   /** The process has ended: whoever was connected to it hears that soon. */
@@ -130,12 +143,16 @@ class SimEnd implements Connection {
     this.peer = isClient ? "server" : "mount";
   }
 
-  static pair(wires: SimWires, client: SimProcess, server: SimProcess): readonly [SimEnd, SimEnd] {
-    const own = new SimEnd(wires, client, true);
+  static pair(wires: SimWires, client: SimProcess, server: SimProcess, service: StreamService): readonly [SimEnd, SimEnd] {
+    const own = new SimEnd(wires, client, service === "Session");
     const other = new SimEnd(wires, server, false);
     own.#other = other;
     other.#other = own;
     return [own, other];
+  }
+
+  get ids(): readonly [number, number] {
+    return [this.#process.id, this.#other.#process.id];
   }
 
   joins(process: SimProcess): boolean {
@@ -179,6 +196,7 @@ class SimEnd implements Connection {
       for (const { onSent } of parcels) onSent?.();
     });
     const frames = parcels.map(({ frame }) => frame);
+    this.#wires.onMessage(this.#process.id, frames);
     this.#carry(this.#isClient ? (this.#wires.reorder?.(frames) ?? frames) : frames);
   }
 

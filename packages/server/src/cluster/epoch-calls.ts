@@ -1,0 +1,73 @@
+/** What the coordinator says to the nodes, and what they answer (docs/internals/cluster.md). */
+import type { ClientId } from "@cfs/core";
+
+/** A replica as its node sees it. */
+export interface ReplicaView {
+  readonly voters: readonly number[];
+  readonly lastTerm: number;
+  readonly lastIndex: number;
+  readonly isLeader: boolean;
+}
+
+export interface Offer {
+  /** By shard. */
+  readonly replicas: readonly ReplicaView[];
+  readonly isResting: boolean;
+}
+
+/** The cluster as the coordinator sees it. */
+export interface Beat {
+  readonly up: readonly number[];
+  /** These nodes have been down for the whole grace time. */
+  readonly lost: readonly number[];
+  /** The nodes that should vote in the first shard. */
+  readonly voters: readonly number[];
+  /** By node, for `cfs admin node list`. */
+  readonly shares: Readonly<Record<number, { readonly replicas: number; readonly leads: number }>>;
+}
+
+/** A shard as its leader sees it. */
+export interface ShardReport {
+  readonly shard: number;
+  readonly voters: readonly number[];
+  readonly learners: readonly number[];
+  /** Voters that stay, and have caught up. */
+  readonly fit: readonly number[];
+  /** Its replicas change, and that does not wait for another leader. */
+  readonly isMoving: boolean;
+}
+
+export interface ReplicaReport {
+  /** Names the tables and the beat that the report is based on. */
+  readonly basis: string;
+  readonly shards: readonly ShardReport[];
+  /** Some payloads may have too few copies on the present voters. */
+  readonly hasExposedPayloads: boolean;
+}
+
+export interface Pulse {
+  /** The node does not take part in this epoch any more. */
+  readonly hasLeft: boolean;
+  /** It should serve nothing for now: it is slow, or about to stop. */
+  readonly isResting: boolean;
+  /** The nodes that it has not reached for a while. */
+  readonly unreached: readonly number[];
+  readonly replicas: ReplicaReport | null;
+}
+
+/** Any call of a newer epoch ends the older one on its node. */
+export interface EpochCalls {
+  offer(): Offer;
+  /**
+   * Resolves when the node leads its shards, and has applied what earlier epochs have committed.
+   */
+  lead(owners: readonly number[]): Promise<void>;
+  /** All nodes lead. Resolves when this one takes mounts. */
+  serve(clientIds: readonly ClientId[], mapEpoch: number): Promise<void>;
+  /** Null until all nodes serve. */
+  beat(beat: Beat | null): Pulse;
+}
+
+export function basisOf(mapEpoch: number, { up, lost, voters }: Omit<Beat, "shares">): string {
+  return [mapEpoch, up, lost, voters].join("/");
+}

@@ -1,0 +1,100 @@
+/** What the engine of one node reports to the coordinator about its shards. Plain data. */
+import type { Usage } from "@cfs/namespace";
+import type { Engine } from "./engine.ts";
+import type { CensusResult } from "./repair/census.ts";
+import type { HealingProgress } from "./repair/healer.ts";
+import type { RepairProblem } from "./repair/repairer.ts";
+
+export type SummaryParts = Pick<
+  Engine,
+  "shards" | "table" | "segments" | "healer" | "repairer" | "compactor" | "reclaimer" | "packer" | "packQueue" | "inspection" | "sessions"
+>;
+
+/** Counters begin with the epoch. */
+export type Counts = Readonly<
+  Record<
+    | "appliedIndex"
+    | "packBytes"
+    | "packWrites"
+    | "packed"
+    | "dead"
+    | "dropped"
+    | "compacted"
+    | "repairQueued"
+    | "repaired"
+    | "repairedBytes"
+    | "reencodeWaiting"
+    | "reencoded"
+    | "reencodedBytes"
+    | "bytesRead"
+    | "degradedReads"
+    | "checksumErrors"
+    | "recordsRead",
+    number
+  >
+>;
+
+export interface Summary {
+  /** Of the tables that the node has followed. */
+  readonly mapEpoch: number;
+  readonly usage: Usage;
+  readonly counts: Counts;
+  readonly census: CensusResult;
+  readonly isCurrent: boolean;
+  readonly isBalancing: boolean;
+  readonly hasSpace: boolean;
+  readonly healing: HealingProgress | null;
+  /** The node stores nothing more on these drives, and its shards have nothing there. */
+  readonly emptyDrives: readonly number[];
+  readonly slowDrives: readonly number[];
+  readonly problems: readonly RepairProblem[];
+  readonly contradictions: readonly string[];
+  /** The number of leases, by client. */
+  readonly leases: Readonly<Record<string, number>>;
+}
+
+const problemsMax = 1_000;
+
+export function summaryOf(parts: SummaryParts): Summary {
+  const { shards, table, segments, healer, repairer, compactor, sessions } = parts;
+  const drives = table.records.map(({ index }) => index);
+  return {
+    mapEpoch: table.plannedEpoch,
+    usage: shards.usage(),
+    counts: countsOf(parts),
+    census: healer.census.result,
+    isCurrent: healer.isCurrent,
+    isBalancing: repairer.isBalancing,
+    hasSpace: compactor.narrow.waiting === 0 || compactor.hasSpace,
+    healing: healer.progress,
+    emptyDrives: drives.filter((drive) => healer.isEmpty(drive)),
+    slowDrives: drives.filter((drive) => segments.slow.has(drive)),
+    problems: repairer.progress.problems.slice(0, problemsMax),
+    contradictions: shards.list.flatMap(({ state }) => [...state.damage]),
+    leases: Object.fromEntries(sessions.sessions.filter(({ leases }) => leases > 0).map(({ clientId, leases }) => [clientId, leases])),
+  };
+}
+
+function countsOf({ shards, segments, repairer, compactor, reclaimer, packer, packQueue, inspection }: SummaryParts): Counts {
+  const { bytesRead, degradedReads, checksumErrors } = segments.counts;
+  const { queued: repairQueued, repaired, repairedBytes } = repairer.progress;
+  return {
+    appliedIndex: shards.list.reduce((sum, shard) => sum + shard.appliedIndex, 0),
+    packBytes: packQueue.bytes,
+    packWrites: packQueue.length,
+    packed: packer.segmentsPacked,
+    dead: reclaimer.deadSegments,
+    dropped: reclaimer.segmentsDropped,
+    compacted: compactor.segmentsCompacted,
+    repairQueued,
+    repaired,
+    repairedBytes,
+    reencodeWaiting: compactor.narrow.waiting,
+    reencoded: compactor.narrow.reencoded,
+    reencodedBytes: compactor.bytesReencoded,
+    bytesRead,
+    degradedReads,
+    checksumErrors,
+    recordsRead: inspection.readCount,
+  };
+}

@@ -1,0 +1,140 @@
+/**
+ * The nodes that serve in one epoch, as one of them sees them (docs/internals/cluster.md).
+ *
+ * Invariant: a call reaches only a node that is in the same epoch. It fails when the epoch is over.
+ */
+import { assert, CfsError } from "@cfs/core";
+import type { Clock } from "@cfs/core";
+
+export interface Roster {
+  /** Rises with each roster. Drives take it as their term. */
+  readonly epoch: number;
+  /** The node of each shard. That of the first shard is the coordinator. */
+  readonly owners: readonly number[];
+}
+
+/**
+ * Rejects with AGAIN when the call was not carried out, and with TIMED_OUT when it may have been.
+ */
+export type SendCall = (node: number, name: string, args: readonly unknown[]) => Promise<unknown>;
+
+/** An object of methods, as another node calls them. */
+export type Called<Calls> = {
+  readonly [Name in keyof Calls]: Calls[Name] extends (...args: infer Args) => infer Result
+    ? (...args: Args) => Promise<Awaited<Result>>
+    : never;
+};
+
+type Handler = (...args: readonly unknown[]) => unknown;
+
+const retryMs = 20;
+const retryMaxMs = 500;
+/** No term of the first shard has more epochs. */
+export const epochsPerTerm: number = 2 ** 24;
+
+/** The errors of a call or a proposal whose node has gone, or does not lead any more. */
+export function isPassing(reason: unknown): boolean {
+  return reason instanceof CfsError && (reason.code === "AGAIN" || reason.code === "TIMED_OUT");
+}
+
+export class Team {
+  readonly epoch: number;
+  readonly owners: readonly number[];
+  readonly self: number;
+  readonly coordinator: number;
+  /** The coordinator is the first. */
+  readonly nodes: readonly number[];
+  readonly others: readonly number[];
+  isOver = false;
+  readonly #over: PromiseWithResolvers<void> = Promise.withResolvers();
+  readonly #send: SendCall;
+  readonly #clock: Pick<Clock, "after">;
+  readonly #handlers = new Map<string, Handler>();
+  readonly #waiting = new Set<(reason: CfsError) => void>();
+
+  constructor({ send, clock }: { readonly send: SendCall; readonly clock: Pick<Clock, "after"> }, self: number, { epoch, owners }: Roster) {
+    this.#send = send;
+    this.#clock = clock;
+    this.epoch = epoch;
+    this.owners = owners;
+    this.self = self;
+    this.coordinator = this.ownerOf(0);
+    this.nodes = [...new Set(owners)];
+    this.others = this.nodes.filter((node) => node !== self);
+  }
+
+  get isCoordinator(): boolean {
+    return this.self === this.coordinator;
+  }
+
+  /** Resolves when this node has left the epoch. */
+  get over(): Promise<void> {
+    return this.#over.promise;
+  }
+
+  ownerOf(shard: number): number {
+    const node = this.owners[shard];
+    assert(node !== undefined, "each shard has a node");
+    return node;
+  }
+
+  /**
+   * Answers these calls from now on, and returns the way to the same calls of any node. They are
+   * repeated until they get through, except those in `once`. Arguments and results are plain data.
+   */
+  offer<Calls extends object>(calls: Calls, once: readonly (keyof Calls)[] = []): (node: number) => Called<Calls> {
+    for (const [name, handler] of Object.entries(calls)) this.#handlers.set(name, handler as Handler);
+    const stubs = new Map<number, Called<Calls>>();
+    for (const node of this.nodes) {
+      const stubOf = (name: string): Handler =>
+        node === this.self || once.includes(name as keyof Calls)
+          ? (...args) => this.#call(node, name, args)
+          : (...args) => this.#insist(node, name, args);
+      stubs.set(node, Object.fromEntries(Object.keys(calls).map((name) => [name, stubOf(name)])) as Called<Calls>);
+    }
+    return (node) => stubs.get(node) as Called<Calls>;
+  }
+
+  async answer(name: string, args: readonly unknown[]): Promise<unknown> {
+    this.mustLast();
+    const handler = this.#handlers.get(name);
+    if (handler === undefined) throw new CfsError("AGAIN", `server ${this.self} does not answer ${name} yet`);
+    return await handler(...args);
+  }
+
+  #call(node: number, name: string, args: readonly unknown[]): Promise<unknown> {
+    if (node === this.self) return this.answer(name, args);
+    return new Promise((resolve, reject) => {
+      this.mustLast();
+      this.#waiting.add(reject);
+      this.#send(node, name, args)
+        .finally(() => this.#waiting.delete(reject))
+        .then(resolve, reject);
+    });
+  }
+
+  async #insist(node: number, name: string, args: readonly unknown[]): Promise<unknown> {
+    for (let pauseMs = retryMs; ; pauseMs = Math.min(2 * pauseMs, retryMaxMs)) {
+      try {
+        return await this.#call(node, name, args);
+      } catch (reason) {
+        this.mustLast();
+        if (!isPassing(reason)) throw reason;
+      }
+      await new Promise<void>((resolve) => void this.#clock.after(pauseMs, resolve));
+    }
+  }
+
+  mustLast(): void {
+    if (this.isOver)
+      throw new CfsError("AGAIN", "a server has come or gone, and the shards have other leaders now", { details: { next: "try again" } });
+  }
+
+  /** This node proposes nothing more in this epoch. */
+  end(): void {
+    this.isOver = true;
+    this.#over.resolve();
+    for (const reject of this.#waiting) reject(new CfsError("TIMED_OUT", "the epoch has ended during a call"));
+    this.#waiting.clear();
+  }
+}

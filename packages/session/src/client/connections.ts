@@ -1,0 +1,101 @@
+/**
+ * The connections of a session in one epoch: first to the coordinator, whose welcome has the shard
+ * map, and then to all other servers of that map.
+ *
+ * Invariant: they end together. So a mount never listens to servers of two epochs.
+ */
+import { CfsError } from "@cfs/core";
+import type { ReceivedFrame } from "@cfs/rpc";
+import { decodeServerMessage, encodeClientMessage } from "../format/session-format.ts";
+import type { ClientMessage, ServerMessage } from "../format/session-format.ts";
+import { Lane, Lanes } from "./lanes.ts";
+import type { SessionClientParts } from "./session-parts.ts";
+
+type Hello = Omit<ClientMessage & { readonly type: "hello" }, "epoch">;
+export type Welcome = ServerMessage & { readonly type: "welcome" };
+
+export interface ConnectionEvents {
+  onMessage(lane: Lane, message: Exclude<ServerMessage, Welcome>, payload: Uint8Array): void;
+  /** All servers have welcomed the mount. */
+  onOpen(lanes: Lanes, welcome: Welcome): void;
+  onEnded(reason: CfsError): void;
+}
+
+export class Connections {
+  readonly #parts: SessionClientParts;
+  readonly #hello: Hello;
+  readonly #events: ConnectionEvents;
+  readonly #lanes: Lane[] = [];
+  readonly #stop = new AbortController();
+  readonly #ended: PromiseWithResolvers<CfsError> = Promise.withResolvers();
+  #closing: Promise<unknown> = Promise.resolve();
+  /** The coordinator has welcomed the mount, or its epoch has ended before it could answer. */
+  mayHaveSession = false;
+
+  constructor(parts: SessionClientParts, hello: Hello, events: ConnectionEvents) {
+    this.#parts = parts;
+    this.#hello = hello;
+    this.#events = events;
+  }
+
+  /** Resolves after `onOpen`, or throws why the connections have ended. */
+  async open(): Promise<void> {
+    await Promise.race([this.#ended.promise, this.#greetAll().catch((reason: unknown) => this.end(CfsError.from(reason)))]);
+    this.#stop.signal.throwIfAborted();
+  }
+
+  async #greetAll(): Promise<void> {
+    const [first, welcome] = await this.#greet(0);
+    const { map } = welcome;
+    this.mayHaveSession = true;
+    const others = await Promise.all(map.others.map(async (address) => (await this.#greet(map.epoch, address))[0]));
+    if (!this.#stop.signal.aborted) this.#events.onOpen(new Lanes(first, others, map), welcome);
+  }
+
+  async #greet(epoch: number, address?: string): Promise<readonly [Lane, Welcome]> {
+    const { signal } = this.#stop;
+    const connection = await this.#parts.connect(AbortSignal.any([signal]), address);
+    const lane = new Lane(this.#parts, connection);
+    const { promise, resolve } = Promise.withResolvers<Welcome>();
+    connection.onClosed = (reason) => {
+      this.mayHaveSession ||= reason === null && !signal.aborted;
+      this.end(reason ?? new CfsError("UNREACHABLE", "the server closed the connection"));
+    };
+    connection.onFrames = (frames) => {
+      try {
+        for (const frame of frames) this.#receive(lane, frame, resolve);
+      } catch (reason) {
+        this.#parts.logger.error("the server sent an unknown message", { reason: CfsError.from(reason).message });
+        this.end(CfsError.from(reason));
+      }
+    };
+    if (signal.aborted) await connection.close();
+    signal.throwIfAborted();
+    this.#lanes.push(lane);
+    lane.frames.send({ head: encodeClientMessage({ ...this.#hello, epoch }), payload: [] });
+    return [lane, await promise];
+  }
+
+  #receive(lane: Lane, { head, payload }: ReceivedFrame, welcomed: (welcome: Welcome) => void): void {
+    if (this.#stop.signal.aborted) return payload.length > 0 ? this.#parts.give(payload) : undefined;
+    const message = decodeServerMessage(head);
+    if (message.type !== "welcome") return this.#events.onMessage(lane, message, payload);
+    lane.durableSeq = message.seq;
+    lane.answeredMs = this.#parts.machineClock.monotonicMs();
+    welcomed(message);
+  }
+
+  end(reason: CfsError): void {
+    if (this.#stop.signal.aborted) return;
+    for (const { frames } of this.#lanes) frames.end();
+    this.#stop.abort(reason);
+    this.#closing = Promise.allSettled(this.#lanes.map(({ connection }) => connection.close()));
+    this.#ended.resolve(reason);
+    this.#events.onEnded(reason);
+  }
+
+  async close(): Promise<void> {
+    this.end(new CfsError("INTERRUPTED", "the mount is closing"));
+    await this.#closing;
+  }
+}

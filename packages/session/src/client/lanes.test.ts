@@ -1,0 +1,51 @@
+/** What waits for what when a mount talks to two servers. */
+import { inodeNumber, silentLogger } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
+import type { Connection, Frame } from "@cfs/rpc";
+import { expect, test } from "vitest";
+import { decodeClientMessage } from "../format/session-format.ts";
+import { Lane, Lanes } from "./lanes.ts";
+
+function twoLanes() {
+  const sent: string[] = [];
+  const parts = { clock: new ManualClock(), logger: silentLogger };
+  const laneOf = (name: string): Lane => {
+    const send = ({ head }: Frame): void => void sent.push(`${name} ${head.length === 1 ? head[0] : decodeClientMessage(head).type}`);
+    return new Lane(parts, { send, flush: () => undefined, queuedBytes: 0 } as unknown as Connection);
+  };
+  const lanes = new Lanes(laneOf("a"), [laneOf("b")], { servers: [0, 1] });
+  return {
+    lanes,
+    command: (seq: number, slot: number, isCrossing = false) =>
+      lanes.command({ seq, slot, isCrossing, frame: { head: Uint8Array.of(seq), payload: [] }, kept: null, release: null, spaceBytes: 0 }),
+    /** Returns what has left since the last call. */
+    durable: (slot: number, seq: number): string[] => {
+      lanes.of(slot).durableSeq = seq;
+      lanes.advance();
+      lanes.hurry();
+      return sent.splice(0);
+    },
+  };
+}
+
+test("a command over several shards waits for the other server, and so does what comes behind it", () => {
+  const { lanes, command, durable } = twoLanes();
+  command(1, 0);
+  command(2, 1);
+  command(3, 0, true);
+  command(4, 0);
+  command(5, 1);
+  lanes.request(1, { kind: "inode", ino: inodeNumber(9, 1), withInline: false, lease: "read" });
+  expect(durable(0, 1)).toEqual(["a 1", "b 2"]);
+  expect(durable(1, 2)).toEqual(["a 3", "a 4"]);
+  expect(durable(0, 3)).toEqual(["b 5", "b request"]);
+});
+
+test("a claim waits for the commands on all servers, and a ping for nothing", () => {
+  const { lanes, command, durable } = twoLanes();
+  command(1, 1);
+  lanes.claim({ leases: [], openFiles: [] }, []);
+  lanes.send(lanes.first, { type: "ping", sentMs: 1 }, "none");
+  expect(durable(0, 0)).toEqual(["b 1", "a ping"]);
+  expect(durable(1, 1)).toEqual(["a claim", "b claim"]);
+});

@@ -1,0 +1,159 @@
+/**
+ * The order of a session over several servers. A lane is the connection to one of them.
+ *
+ * Each server keeps the order of what it receives. Between servers the mount keeps it: a frame
+ * waits here until the commands that it depends on are durable on the other lanes. Frames never
+ * overtake each other, except those of the order "none". With one lane nothing waits.
+ */
+import { Fifo, shardKeyCount } from "@cfs/core";
+import type { FileLock } from "@cfs/core";
+import type { Claim } from "@cfs/vfs";
+import type { Connection, Frame } from "@cfs/rpc";
+import type { LockMessage } from "../format/lease-format.ts";
+import type { ShardMap } from "../format/map-format.ts";
+import { encodeClientMessage } from "../format/session-format.ts";
+import type { ClientMessage, Request } from "../format/session-format.ts";
+import { OutgoingFrames } from "./outgoing-frames.ts";
+import type { OutgoingFramesParts } from "./outgoing-frames.ts";
+import type { UnsettledCommand } from "./unsettled-commands.ts";
+
+/** Which earlier commands of other lanes a frame waits for. */
+export type Order = "none" | "crossing" | "all";
+
+export class Lane {
+  readonly connection: Connection;
+  readonly frames: OutgoingFrames;
+  /** The last command that was sent here. */
+  sentSeq = 0;
+  /** The commands of this lane up to this one are durable. */
+  durableSeq = 0;
+  /** The server has answered what was sent at this time; null before its welcome. */
+  answeredMs: number | null = null;
+  /**
+   * Claims that the server has not answered. It takes back all leases that a claim does not name,
+   * so the leases in replies are void until then.
+   */
+  openClaims = 0;
+
+  constructor(parts: OutgoingFramesParts, connection: Connection) {
+    this.connection = connection;
+    this.frames = new OutgoingFrames(parts, connection);
+  }
+}
+
+interface Held {
+  readonly lane: Lane;
+  readonly frame: Frame;
+  readonly order: Order;
+  /** 0 for a frame that is no command. */
+  readonly seq: number;
+}
+
+export class Lanes {
+  /** The lane of the coordinator is the first. */
+  readonly list: readonly Lane[];
+  readonly first: Lane;
+  readonly #byShard: readonly Lane[];
+  readonly #held: Fifo<Held> = new Fifo();
+  /** The last command that may change shards of other lanes. */
+  #crossing: { readonly lane: Lane; readonly seq: number };
+
+  constructor(first: Lane, others: readonly Lane[], { servers }: Pick<ShardMap, "servers">) {
+    this.first = first;
+    this.list = [first, ...others];
+    this.#byShard = others.length === 0 ? [first] : servers.map((server) => this.list[server] as Lane);
+    this.#crossing = { lane: first, seq: 0 };
+  }
+
+  /** `place`: an inode, a slot or a shard. */
+  of(place: number): Lane {
+    return this.#byShard[(place % shardKeyCount) % this.#byShard.length] as Lane;
+  }
+
+  /** The coordinator has all fcntl locks, because it must see every wait to find a deadlock. */
+  ofLock({ kind, ino }: Pick<FileLock, "kind" | "ino">): Lane {
+    return kind === "range" ? this.first : this.of(ino);
+  }
+
+  ofRequest(request: Request): Lane {
+    switch (request.kind) {
+      case "statistics":
+        return this.first;
+      case "lock":
+        return this.ofLock(request.lock);
+      case "grant":
+        return this.of(request.shard);
+      case "lease":
+        return this.of(request.leases[0]?.slot ?? 0);
+      default:
+        return this.of("parent" in request ? request.parent : request.ino);
+    }
+  }
+
+  request(id: number, request: Request): void {
+    this.send(this.ofRequest(request), { type: "request", id, request }, orderOf(request));
+  }
+
+  /** Tells each server what the mount has there. Others get the rest, and must see all changes. */
+  claim({ leases, openFiles }: Claim, locks: readonly LockMessage[]): void {
+    for (const lane of this.list) {
+      lane.openClaims++;
+      const own = {
+        leases: leases.filter(({ slot }) => this.of(slot) === lane),
+        openFiles: openFiles.filter((ino) => this.of(ino) === lane),
+        locks: locks.filter((lock) => this.ofLock(lock) === lane),
+      };
+      this.send(lane, { type: "claim", ...own }, "all");
+    }
+  }
+
+  send(lane: Lane, message: ClientMessage, order: Order): void {
+    const frame = { head: encodeClientMessage(message), payload: [] };
+    if (order === "none" || (this.#held.length === 0 && this.#mayGo(lane, order))) lane.frames.send(frame);
+    else this.#hold({ lane, frame, order, seq: 0 });
+  }
+
+  command({ seq, frame, slot, isCrossing }: UnsettledCommand): void {
+    const lane = this.of(slot);
+    if (seq <= lane.durableSeq) return;
+    const order = isCrossing ? "all" : "crossing";
+    if (this.#held.length === 0 && this.#mayGo(lane, order)) this.#sendCommand(lane, frame, order, seq);
+    else this.#hold({ lane, frame, order, seq });
+  }
+
+  #sendCommand(lane: Lane, frame: Frame, order: Order, seq: number): void {
+    lane.sentSeq = seq;
+    if (order === "all") this.#crossing = { lane, seq };
+    lane.frames.sendLazily(frame);
+  }
+
+  #mayGo(lane: Lane, order: Order): boolean {
+    if (order === "all") return this.list.every((other) => other === lane || other.durableSeq >= other.sentSeq);
+    return this.#crossing.lane === lane || this.#crossing.lane.durableSeq >= this.#crossing.seq;
+  }
+
+  #hold(held: Held): void {
+    this.#held.push(held);
+    if (this.#held.length === 1) this.hurry();
+  }
+
+  /** A lane has made progress: sends what has waited for that. */
+  advance(): void {
+    if (this.#held.length === 0) return;
+    for (let next = this.#held.first; next !== undefined && this.#mayGo(next.lane, next.order); next = this.#held.first) {
+      this.#held.shift();
+      if (next.seq === 0) next.lane.frames.send(next.frame);
+      else this.#sendCommand(next.lane, next.frame, next.order, next.seq);
+    }
+    this.hurry();
+  }
+
+  hurry(): void {
+    for (const { frames } of this.list) frames.hurry();
+  }
+}
+
+function orderOf(request: Request): Order {
+  if (request.kind === "lock" || request.kind === "statistics") return "all";
+  return request.kind === "names" || request.kind === "grant" || ("lease" in request && request.lease === "held") ? "none" : "crossing";
+}

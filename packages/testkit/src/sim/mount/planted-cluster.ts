@@ -1,0 +1,32 @@
+/** Bugs to plant between the servers of a cluster: proof that the simulator notices them. */
+import type { MountRules } from "./mount-rules.ts";
+
+export const plantedClusterBugs: Readonly<Record<string, Partial<MountRules>>> = {
+  /** A mount sends a transaction without waiting for its commands on other servers. */
+  crossWithoutOrder: {
+    session: (session) => {
+      const submit = session.submit.bind(session);
+      session.submit = (seq, command, payload, release) => submit(seq, command, payload, release, false);
+    },
+  },
+  /** The sweeper counts only the shards of the coordinator. */
+  sweepOwnShardsOnly: answering("usedRanges", {}),
+  /** The other servers keep the leases of a session that has ended. */
+  endSessionsOnOneNode: answering("forgetSession", undefined),
+  /** Only the coordinator waits for the claims of the mounts. */
+  othersExpectNobody: {
+    shards: ({ team }, sharing) => {
+      if (!team.isCoordinator) sharing.expect = () => undefined;
+    },
+  },
+};
+
+/** All nodes but the coordinator give this answer to a call. */
+function answering(call: string, wrong: unknown): Partial<MountRules> {
+  return {
+    shards: ({ team }) => {
+      const answer = team.answer.bind(team);
+      if (!team.isCoordinator) team.answer = (name, args) => (name === call ? Promise.resolve(wrong) : answer(name, args));
+    },
+  };
+}

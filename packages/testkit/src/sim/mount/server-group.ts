@@ -1,0 +1,71 @@
+/** All servers of a run: what an operator does to them, and what must hold of them at the end. */
+import { assert } from "@cfs/core";
+import { checkShards } from "@cfs/namespace";
+import type { Simulation } from "../engine/simulation.ts";
+import { SafetyViolation } from "../violation.ts";
+import { ServerNode } from "./server-node.ts";
+import type { ServerNodeParts } from "./server-node.ts";
+
+export class ServerGroup {
+  readonly list: readonly ServerNode[];
+  readonly #sim: Simulation;
+
+  constructor(parts: Omit<ServerNodeParts, "servers" | "random">) {
+    const { sim, plan } = parts;
+    const servers: ServerNode[] = [];
+    for (let number = 1; number <= plan.serverCount; number++)
+      servers.push(new ServerNode({ ...parts, servers, random: sim.random.fork(`server ${number}`) }, number));
+    this.list = servers;
+    this.#sim = sim;
+  }
+
+  get #coordinator(): ServerNode | undefined {
+    return this.list.find(({ process, service }) => process.isUp && service?.book);
+  }
+
+  /** Drains a server, or ends the drain that is under way. */
+  toggleDrain(number: number): void {
+    const { book, engine } = this.#coordinator?.service ?? {};
+    const nodes = engine?.table.nodes ?? [];
+    if (nodes.length < Math.max(4, number)) return;
+    const draining = nodes.find(({ state }) => state === "draining");
+    book
+      ?.setNodeState(draining?.number ?? number, draining === undefined ? "draining" : "ok")
+      .catch((reason: unknown) => this.#sim.note(0, "no drain", String(reason)));
+  }
+
+  /** Null when replicas and leaders are where they belong, and all file data is in its segments. */
+  get unsettled(): string | null {
+    const { engine } = this.#coordinator?.service ?? {};
+    const overview = this.#coordinator?.serving?.coordinator.overview;
+    if (engine === undefined || !overview) return "no server coordinates";
+    if (this.list.length === 1) return null;
+    const { nodes } = engine.table;
+    if (nodes.length < this.list.length || overview.areOthersMoving || overview.shards[0]?.isMoving === true) return "replicas move";
+    const fitCount = nodes.filter(({ state }) => state === "ok").length;
+    const { owners } = engine.shards.team;
+    const loadOf = (node: number | undefined): number => owners.filter((owner) => owner === node).length;
+    for (const { shard, voters } of overview.shards) {
+      if (voters.length !== (fitCount < 5 ? 3 : 5) || voters.some((node) => nodes[node - 1]?.state !== "ok"))
+        return `shard ${shard} has the voters ${voters.join()}`;
+      if (shard > 0 && voters.some((node) => loadOf(node) + 1 < loadOf(owners[shard]))) return `the leaders are ${owners.join()}`;
+    }
+    return engine.overview.usage.journalLiveBytes > 0 ? "file data is not packed" : null;
+  }
+
+  /** Recounts the whole state, and reads every fragment that a file needs. */
+  async check(): Promise<void> {
+    const { engine } = this.#coordinator?.service ?? {};
+    assert(engine !== undefined, "a server coordinates");
+    const [problem] = await engine.inspection.with(new AbortController().signal, checkShards);
+    if (problem !== undefined) throw new SafetyViolation("sound state", `${problem.what} ${problem.id}: ${problem.message}`);
+    for await (const segment of engine.allShards.segments()) {
+      for (const [fragment, { container }] of segment.liveBytes > 0 ? segment.places.entries() : []) {
+        if (container === 0) continue;
+        await engine.segments.checkFragment(segment, fragment).catch((reason: unknown) => {
+          throw new SafetyViolation("live data stays", `fragment ${fragment} of segment ${segment.id}: ${String(reason)}`);
+        });
+      }
+    }
+  }
+}
