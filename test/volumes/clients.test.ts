@@ -1,6 +1,6 @@
 /** The NBD clients of libnbd, qemu and fio on every back end; import and export. */
 import { randomBytes } from "node:crypto";
-import { existsSync, statSync, truncateSync, writeFileSync } from "node:fs";
+import { existsSync, readFileSync, statSync, symlinkSync, truncateSync, writeFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { MiB, Site } from "./site.ts";
 
@@ -65,4 +65,21 @@ test("import and export keep holes, and go on after kill -9", async () => {
   expect(await site.api("describe", { name: "db" })).toMatchObject({ snapshots: [] });
   await site.must("qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", "/etc/passwd", "thief.img");
   await expect(site.volume("import", "thief.img", "thief")).rejects.toThrow("takes data from /etc/passwd");
+});
+
+test("an export overwrites no other file, and an import mixes no two images", async () => {
+  await using site = await Site.open("file");
+  await site.volume("create", "db", "--size", "1M");
+  writeFileSync(site.path("one.partial"), "precious");
+  symlinkSync("one.partial", site.path("two.partial.progress"));
+  for (const file of ["one", "two"]) await expect.soft(site.volume("export", "db", file)).rejects.toThrow("exists already");
+  expect.soft(existsSync(site.path("one.partial")) && readFileSync(site.path("one.partial"), "utf8")).toBe("precious");
+
+  await site.must("sh", "-c", "truncate -s 1M old new; touch -r old new");
+  const failing = `#!/bin/sh\n[ "$1" != convert ] && PATH=\${PATH#*:} exec qemu-img "$@"\n`;
+  writeFileSync(site.path("qemu-img"), failing, { mode: 0o755 });
+  site.env["PATH"] = `${site.base}:${site.env["PATH"]}`;
+  await expect(site.volume("import", "old", "copy")).rejects.toThrow("qemu-img ended with 1");
+  await site.must("mv", "new", "old");
+  await expect(site.volume("import", "old", "copy")).rejects.toThrow("a part of another image");
 });

@@ -5,8 +5,8 @@
  * interruption. An import notes it in the volume, which nobody can use before it is complete. An
  * export reads a snapshot, writes FILE.partial, and notes it in FILE.partial.progress.
  */
-import { hash } from "node:crypto";
-import { existsSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { hash, randomUUID } from "node:crypto";
+import { existsSync, lstatSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { hostname } from "node:os";
 import { basename, dirname } from "node:path";
@@ -95,9 +95,11 @@ async function inspect({ path, format, signal }: TransferOptions): Promise<Image
 export async function importVolume(call: CallVerb, name: string, options: TransferOptions): Promise<VolumeInfo> {
   const { path } = options;
   const { format, "virtual-size": end } = await inspect(options);
+  // Nothing shows whether a block device has changed, so no later run may go on with its import.
+  const run = statSync(path).isBlockDevice() ? randomUUID() : "";
   const identify = (): string => {
-    const { size, mtimeMs } = statSync(path);
-    return `${basename(path)} (${format}, ${hash("sha256", `${hostname()} ${path} ${size} ${mtimeMs}`).slice(0, 12)})`;
+    const { ino, size, mtimeMs } = statSync(path);
+    return `${basename(path)} (${format}, ${hash("sha256", `${hostname()} ${path} ${ino} ${size} ${mtimeMs} ${run}`).slice(0, 12)})`;
   };
   const source = identify();
   const sizeBytes = Math.ceil(end / blockBytes) * blockBytes;
@@ -120,6 +122,20 @@ function notedBytes(partial: string, content: string): number {
   return noted === content ? Number(offset) : 0;
 }
 
+function mustBeNew(path: string): void {
+  if (lstatSync(path, { throwIfNoEntry: false }) === undefined) return;
+  throw new CfsError("EXISTS", `${path} exists already`, { details: { next: "remove it, or name another file" } });
+}
+
+/** Only an earlier export may have left these files. It makes the note first. */
+function checkLeftovers(partial: string): void {
+  if (!existsSync(`${partial}.progress`)) mustBeNew(partial);
+  for (const path of [partial, `${partial}.progress`]) {
+    const status = lstatSync(path, { throwIfNoEntry: false });
+    if (status?.isFile() !== true || status.nlink > 1) mustBeNew(path);
+  }
+}
+
 /** `source` is VOLUME or VOLUME@SNAPSHOT. */
 export async function exportVolume(
   call: CallVerb,
@@ -128,8 +144,9 @@ export async function exportVolume(
 ): Promise<{ format: ImageFormat; sizeBytes: number; asOf: string }> {
   const { path, signal } = options;
   const format = options.format ?? (path.endsWith(".qcow2") ? "qcow2" : "raw");
-  if (existsSync(path)) throw new CfsError("EXISTS", `${path} exists already`, { details: { next: "remove it, or name another file" } });
   const partial = `${path}.partial`;
+  mustBeNew(path);
+  checkLeftovers(partial);
   const { name, snapshot: named } = splitName(source);
   const snapshot = named ?? `export-${hash("sha256", `${hostname()} ${path}`).slice(0, 12)}`;
   const exportName = `${name}@${snapshot}`;
@@ -152,6 +169,7 @@ export async function exportVolume(
   const { sizeBytes, createdAt } = content as NonNullable<typeof content>;
   await copyPieces({ source: image, target: fileImage(partial, format), begin, end: sizeBytes, note }, options);
   await sync(partial);
+  mustBeNew(path);
   renameSync(partial, path);
   rmSync(`${partial}.progress`);
   await sync(dirname(path));
