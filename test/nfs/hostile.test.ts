@@ -140,6 +140,27 @@ describe.skipIf(whySkipped("NFS") !== null)("a gateway", () => {
     await expect(guest.mount("guests")).rejects.toThrow();
   });
 
+  test("allows no escape through a setuid file from an unprivileged port", async () => {
+    using liar = await RawClient.connect(gateway, 1000);
+    for (const share of ["directory", "memory"]) {
+      const top = await liar.mkdir(await liar.mount(share), "set-id");
+      const file = await liar.create(top, "shell", 0o6755);
+      expect((await liar.stat(file)).mode).toBe(0o755);
+      for (const handle of [file, top]) await liar.call("SETATTR", handle, ...withMode(0o6711), 0);
+      expect([(await liar.stat(file)).mode, (await liar.stat(top)).mode]).toEqual([0o711, 0o6711]);
+    }
+  });
+
+  test("allows no escape through /proc below a share", async () => {
+    const before = ["unshare", "--mount", "sh", "-c", 'mount --rbind /proc "$0" && exec "$@"', site.directory("chroot/proc")];
+    using other = await RawClient.connect(await site.gateway({ shares: [{ name: "chroot", directory: "chroot" }] }, before));
+    expect(await other.status("LOOKUP", await other.mount("chroot"), "proc")).toBe("ACCES");
+  });
+
+  test("allows no escape through the key of its handles", async () => {
+    await expect(site.gateway({ shares: [{ name: "home", directory: "." }] })).rejects.toThrow("keep the state outside");
+  });
+
   test("changes nothing in a read-only share", async () => {
     await client.create(await client.mount("directory"), "file");
     const top = await client.mount("sealed");

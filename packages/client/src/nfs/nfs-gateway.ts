@@ -1,8 +1,8 @@
 /** Builds an NFS gateway from its parts, in start order. It stops in the reverse order. */
 import { createHmac } from "node:crypto";
-import { accessSync, constants, readFileSync, statSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { hostname } from "node:os";
-import { join } from "node:path";
+import { dirname, join } from "node:path";
 import { CfsError, shellWord, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { BufferPool, canActAsOthers, mayExecute, mayRead, mayWrite, NfsServer, Share } from "@cfs/gateways/nfs";
@@ -33,7 +33,7 @@ export interface NfsGateway extends AsyncDisposable {
 const nobody = 65_534;
 
 /** Throws what is wrong with the directories of a configuration. It changes nothing. */
-export function checkPlaces({ stores, shares }: GatewayConfig): void {
+export function checkPlaces({ stores, shares, stateDirectory }: GatewayConfig): void {
   for (const store of stores.values()) if (store.type === "disk") checkStoreDirectory(store.path);
   for (const { source } of shares) {
     if (!("directory" in source)) continue;
@@ -43,7 +43,19 @@ export function checkPlaces({ stores, shares }: GatewayConfig): void {
       throw new CfsError("NOT_FOUND", `${path} does not exist`, { details: { next: `make it first: mkdir -p ${shellWord(path)}` } });
     if (!found.isDirectory()) throw new CfsError("NOT_DIRECTORY", `${path} is not a directory`);
     accessSync(path, constants.R_OK | constants.X_OK);
+    // Only for root does the kernel open a forged handle outside of the share.
+    if (canActAsOthers && realpathSync(path) !== "/" && leadsThrough(stateDirectory, realpathSync(path))) {
+      throw new CfsError("INVALID", `${path} contains ${stateDirectory}, whose key would let clients reach files outside of the share`, {
+        details: { next: "keep the state outside of the share: --state DIRECTORY" },
+      });
+    }
   }
+}
+
+/** `path` need not exist. `directory` has no symlinks. */
+function leadsThrough(path: string, directory: string): boolean {
+  if (existsSync(path) && `${realpathSync(path)}/`.startsWith(`${directory}/`)) return true;
+  return path !== dirname(path) && leadsThrough(dirname(path), directory);
 }
 
 export async function startNfsGateway(config: GatewayConfig, logger: Logger, home: string): Promise<NfsGateway> {

@@ -73,7 +73,7 @@ export class DirectoryTree implements FileTree {
   }
 
   #sweepIdle(): void {
-    this.#finder.nfsMounts.forget();
+    this.#finder.hiddenMounts.forget();
     this.#sweep(true);
     this.#cancelSweep = this.#files.size === 0 ? null : this.#parts.clock.after(idleMs, () => this.#sweepIdle());
   }

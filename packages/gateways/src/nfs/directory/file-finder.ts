@@ -16,7 +16,7 @@ import { XdrWriter } from "../rpc/xdr-format.ts";
 import type { FileId, Found } from "../shares/file-tree.ts";
 import { isDots } from "../shares/shared-file.ts";
 import { refusal, statusOf } from "../status.ts";
-import { NfsMounts } from "./nfs-mounts.ts";
+import { HiddenMounts } from "./hidden-mounts.ts";
 import { calls, checked, entriesAfter, identityOf, openName, reopen } from "./system-calls.ts";
 
 interface Place {
@@ -34,7 +34,7 @@ const absences = new Set([-2, -13, -20, -116]);
 
 export class FileFinder {
   readonly root: FileId;
-  readonly nfsMounts: NfsMounts;
+  readonly hiddenMounts: HiddenMounts;
   /** The kernel finds the files of the directory's own mount. */
   readonly #usesKernel: boolean;
   readonly #fd: number;
@@ -53,7 +53,7 @@ export class FileFinder {
   /** Takes a descriptor of the directory that is open for reading. */
   constructor(fd: number) {
     const { device, mount, generation } = identityOf(fd);
-    this.nfsMounts = new NfsMounts(fd);
+    this.hiddenMounts = new HiddenMounts(fd);
     this.#fd = fd;
     this.#device = device;
     this.#mount = mount;
@@ -64,7 +64,7 @@ export class FileFinder {
   }
 
   identify(fd: number): Found {
-    if (this.nfsMounts.has(fd)) throw refusal("ACCES");
+    if (this.hiddenMounts.has(fd)) throw refusal("ACCES");
     const { status, ino, device, mount, generation } = identityOf(fd);
     return { id: keyOf(ino, device === this.#device && mount === this.#mount ? 0 : device) + generation, status };
   }
@@ -133,7 +133,7 @@ export class FileFinder {
       if (fd !== null) closeSync(fd);
       fd = present(next);
       if (fd === null) break;
-      if (this.nfsMounts.has(fd)) {
+      if (this.hiddenMounts.has(fd)) {
         closeSync(fd);
         return null;
       }

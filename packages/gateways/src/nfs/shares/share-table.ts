@@ -52,7 +52,7 @@ export class ShareTable {
 
   open(handle: string, call: Call): Awaitable<SharedFile> {
     const { share, id } = this.locate(handle, call);
-    return andThen(share.tree.status(id), (status) => new SharedFile(share, { id, status }, share.callerOf(call.credentials)));
+    return andThen(share.tree.status(id), (status) => new SharedFile(share, { id, status }, share.callerOf(call.credentials, call.peer)));
   }
 
   openRoot(share: Share, call: Call): Awaitable<SharedFile> {

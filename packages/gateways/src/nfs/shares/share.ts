@@ -39,6 +39,15 @@ export interface ShareParts {
   readonly random: Random;
 }
 
+export interface ShareCaller extends Caller {
+  /**
+   * Whether files keep the setuid and setgid bits that this caller gives them. Any user can claim
+   * any id from an unprivileged port, and could use such a file to become that user outside of the
+   * share.
+   */
+  readonly maySetId: boolean;
+}
+
 export const tagBytes = 8;
 const headBytes = 16;
 /** To the kernel, this id means "no change". */
@@ -98,12 +107,13 @@ export class Share {
     return isAllowed && (port < 1024 || !this.options.needsPrivilegedPort);
   }
 
-  callerOf(credentials: Credentials | null): Caller {
+  callerOf(credentials: Credentials | null, peer?: Peer): ShareCaller {
     const { squash, anonymousUid, anonymousGid } = this.options;
-    if (credentials === null || squash === "all") return { uid: anonymousUid, gid: anonymousGid, pid: 0, groups: [] };
+    const maySetId = squash === "none" || (peer !== undefined && peer.port < 1024);
+    if (credentials === null || squash === "all") return { uid: anonymousUid, gid: anonymousGid, pid: 0, groups: [], maySetId };
     const mapped = (id: number, anonymous: number): number => (id === noId || (id === 0 && squash === "root") ? anonymous : id);
     const groups = credentials.groups.map((gid) => mapped(gid, anonymousGid));
-    return { uid: mapped(credentials.uid, anonymousUid), gid: mapped(credentials.gid, anonymousGid), pid: 0, groups };
+    return { uid: mapped(credentials.uid, anonymousUid), gid: mapped(credentials.gid, anonymousGid), pid: 0, groups, maySetId };
   }
 
   handleOf(id: FileId): string {

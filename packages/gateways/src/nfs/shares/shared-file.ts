@@ -3,14 +3,14 @@
  * names, permissions, the borders of the share, and when a change must be durable.
  */
 import type { Name } from "@cfs/core";
-import type { Awaitable, Caller, NewNode, ReadResult } from "@cfs/vfs";
+import type { Awaitable, FileKind, NewNode, ReadResult } from "@cfs/vfs";
 import { fileBytesMax, nameBytesMax, transferBytesMax } from "../limits.ts";
 import { refusal, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
 import { andThen, mayExecute, mayRead, mayWrite, superuser } from "./file-tree.ts";
 import type { FileId, FileStatus, FileTree, Found, Listed, StatusChange } from "./file-tree.ts";
 import { noId } from "./share.ts";
-import type { Share } from "./share.ts";
+import type { Share, ShareCaller } from "./share.ts";
 
 /** The bits of the ACCESS call, by the permissions that they need. */
 const fileRights = [
@@ -29,7 +29,7 @@ const setIdBits = 0o6000;
 export class SharedFile {
   readonly share: Share;
   readonly id: FileId;
-  readonly caller: Caller;
+  readonly caller: ShareCaller;
   /** The newest status that this call has seen. */
   status: FileStatus;
   /** The status before this call's change. It is null if somebody else may have come in between. */
@@ -37,7 +37,7 @@ export class SharedFile {
   readonly #tree: FileTree;
   readonly #lossCount: number;
 
-  constructor(share: Share, { id, status }: Found, caller: Caller) {
+  constructor(share: Share, { id, status }: Found, caller: ShareCaller) {
     this.share = share;
     this.id = id;
     this.status = status;
@@ -157,7 +157,7 @@ export class SharedFile {
 
   /** `isOpenForWriting`: the permission to change the size was checked before. */
   async change(wanted: StatusChange, isOpenForWriting = false): Promise<void> {
-    const change = this.#checked(wanted);
+    const change = this.#checked(wanted, this.status.kind);
     const { uid, mode, kind } = this.status;
     const isOwner = this.caller.uid === 0 || this.caller.uid === uid;
     const isTouched = change.mtime === "now" && change.atime === undefined;
@@ -174,12 +174,13 @@ export class SharedFile {
     await this.#settle();
   }
 
-  #checked(wanted: StatusChange): StatusChange {
+  #checked(wanted: StatusChange, kind: FileKind): StatusChange {
     const change = { ...wanted };
     if ((change.sizeBytes ?? 0) > fileBytesMax) throw refusal("FBIG");
     if (change.uid === noId) delete change.uid;
     if (change.gid === noId) delete change.gid;
     if (this.status.kind === "symlink") delete change.mode;
+    if (change.mode !== undefined && kind === "file" && !this.caller.maySetId) change.mode &= ~setIdBits;
     return change;
   }
 
@@ -187,7 +188,7 @@ export class SharedFile {
     const name = this.#name(text, "EXIST");
     const { kind, rdev = 0, target = null } = node;
     if (target !== null && (target.length === 0 || target.includes(0))) throw refusal("INVAL");
-    const { mode = kind === "directory" ? 0o700 : 0o600, ...rest } = this.#checked(wanted);
+    const { mode = kind === "directory" ? 0o700 : 0o600, ...rest } = this.#checked(wanted, kind);
     if (kind !== "file" || rest.sizeBytes === 0) delete rest.sizeBytes;
     // Some clients name their own ids, which a squashed user cannot have.
     if (this.caller.uid !== 0) delete rest.uid;
