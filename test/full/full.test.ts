@@ -7,19 +7,20 @@ import { join } from "node:path";
 import { type Cluster, type ClusterMount, whyNoDrives, withCluster } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
 import { expectCleanFsck } from "../crash/workload.ts";
-import { replayCommand, seed, whySkipped } from "../settings.ts";
+import { isLong, replayCommand, seed, whySkipped } from "../settings.ts";
 import { availableBytes, expectFiles, fileBytes, fill, untilFreed } from "./fill.ts";
 
 const reason = whySkipped("full drives");
 const driveKind = (await whyNoDrives("loop")) === null ? "loop" : "tmpfs";
 const replay = replayCommand("test/full/full.test.ts");
-const driveBytes = 512 << 20;
+const driveBytes = (isLong ? 512 : 300) << 20;
+
 async function remount(cluster: Cluster, mount: ClusterMount): Promise<ClusterMount> {
   await mount.umount();
   return cluster.mount();
 }
 
-describe.skipIf(reason !== null)(`six ${driveKind} drives of 512 MiB`, () => {
+describe.skipIf(reason !== null)(`six ${driveKind} drives of ${driveBytes >> 20} MiB`, () => {
   test("are filled, restarted while full, emptied, and filled again", { timeout: 600_000 }, async () => {
     await withCluster({ driveKind, driveBytes, replay }, async (cluster) => {
       let mount = await cluster.mount();
@@ -27,8 +28,8 @@ describe.skipIf(reason !== null)(`six ${driveKind} drives of 512 MiB`, () => {
       await mkdir(directory);
       const { files, error } = await fill(directory, seed * 8);
       expect(error).toBe("ENOSPC");
-      // Six drives of 512 MiB are 2 GiB of user data in 4+2, less journal, state, containers and reserve.
-      expect(files.size * fileBytes).toBeGreaterThan(512 << 20);
+      // In 4+2 four drives hold user data, less journal, state, containers and reserve.
+      expect(files.size * fileBytes).toBeGreaterThan(driveBytes);
       await expectFiles(files);
 
       await cluster.kill9Server();

@@ -9,9 +9,13 @@
  * when it was needed. A flag on the command line goes before the file.
  */
 import { readFileSync } from "node:fs";
-import { isMap, isScalar, isSeq, LineCounter, type Pair, parseDocument } from "yaml";
+import { createRequire } from "node:module";
+import type * as Yaml from "yaml";
 import { fromNodeError } from "./node-error.ts";
 import { UsageError } from "./parse.ts";
+
+/** The library has 72 modules. Commands without a configuration file start faster without them. */
+const yaml = (): typeof Yaml => createRequire(import.meta.url)("yaml") as typeof Yaml;
 
 /** How one key is read. `parse` takes the text as written and throws UsageError. */
 export interface ConfigKey<T> {
@@ -42,9 +46,9 @@ export function list<T>(parse: (text: string) => T): { readonly isList: true; re
 
 class ConfigReader {
   readonly #file: string;
-  readonly #lines: LineCounter;
+  readonly #lines: Yaml.LineCounter;
 
-  constructor(file: string, lines: LineCounter) {
+  constructor(file: string, lines: Yaml.LineCounter) {
     this.#file = file;
     this.#lines = lines;
   }
@@ -57,7 +61,7 @@ class ConfigReader {
   }
 
   #scalar(name: string, node: unknown, parse: (text: string) => unknown): unknown {
-    if (!isScalar(node) || node.value === null) throw this.error(node, `"${name}" needs a value`);
+    if (!yaml().isScalar(node) || node.value === null) throw this.error(node, `"${name}" needs a value`);
     try {
       // As written, so that 0644 and 1e3 reach the parser unchanged.
       return parse(node.source ?? JSON.stringify(node.value));
@@ -67,31 +71,31 @@ class ConfigReader {
     }
   }
 
-  value(name: string, key: ConfigKey<unknown>, pair: Pair): unknown {
+  value(name: string, key: ConfigKey<unknown>, pair: Yaml.Pair): unknown {
     const node = pair.value;
     if (!key.isList) {
-      if (isSeq(node)) throw this.error(node, `"${name}" needs one value, not a list`);
+      if (yaml().isSeq(node)) throw this.error(node, `"${name}" needs one value, not a list`);
       return this.#scalar(name, node ?? pair.key, key.parse);
     }
-    if (isSeq(node)) return node.items.map((item) => this.#scalar(name, item, key.parse));
+    if (yaml().isSeq(node)) return node.items.map((item) => this.#scalar(name, item, key.parse));
     return [this.#scalar(name, node ?? pair.key, key.parse)];
   }
 }
 
 /** `file` is used in messages only. */
 export function parseConfig<Schema extends ConfigSchema>(text: string, file: string, schema: Schema): ConfigOf<Schema> {
-  const lines = new LineCounter();
-  const document = parseDocument(text, { lineCounter: lines, uniqueKeys: true, prettyErrors: false });
+  const lines = new (yaml().LineCounter)();
+  const document = yaml().parseDocument(text, { lineCounter: lines, uniqueKeys: true, prettyErrors: false });
   const reader = new ConfigReader(file, lines);
   const [problem] = document.errors;
   if (problem !== undefined) throw reader.error({ range: [problem.pos[0]] }, problem.message);
   const { contents } = document;
   if (contents === null) return {};
-  if (!isMap(contents)) throw reader.error(contents, "expected lines of the form KEY: VALUE");
+  if (!yaml().isMap(contents)) throw reader.error(contents, "expected lines of the form KEY: VALUE");
   const known = Object.keys(schema);
   const values: Record<string, unknown> = {};
   for (const pair of contents.items) {
-    const name = isScalar(pair.key) ? String(pair.key.value) : "";
+    const name = yaml().isScalar(pair.key) ? String(pair.key.value) : "";
     const key = Object.hasOwn(schema, name) ? schema[name] : undefined;
     if (key === undefined) throw reader.error(pair.key, `unknown key "${name}"; known are ${known.join(", ")}`);
     values[name] = reader.value(name, key, pair);
