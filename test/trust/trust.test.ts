@@ -2,10 +2,12 @@
  * A cluster from the outside: needs root, /dev/fuse and network namespaces. One machine has the
  * server, the other one mounts it with nothing but a token.
  */
+import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
-import { chmod, mkdir, readFile, stat, writeFile } from "node:fs/promises";
+import { chmod, chown, mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { whySkipped } from "../settings.ts";
 import { serverHost, TwoMachines, whyNoNamespaces } from "./two-machines.ts";
@@ -81,6 +83,21 @@ describe.skipIf(reason !== null)("a cluster and another machine", () => {
     expect((await stat(join(seen, "shared", "of-bob"))).uid).toBe(65_534);
     const denied = await machines.there("bob", "admin", "drive", "add", "/srv/new", "--server", server);
     expect(denied.err).toContain("NOT_PERMITTED");
+  });
+
+  test("a machine with a range of ids cannot act as other users", async () => {
+    for (const id of [1_000, 2_000]) {
+      const path = join(machines.folder, "ada-mount", "shared", `of-${id}`);
+      await writeFile(path, "private", { mode: 0o600 });
+      await chown(path, id, id);
+    }
+    expect(await machines.mount("cem", "cem-mount", "--token", await newToken("--grant", "ids:2000-2999"), "--allow-other")).toMatchObject({
+      code: 0,
+    });
+    const cwd = join(machines.folder, "cem-mount", "shared");
+    const read = (id: number): Promise<unknown> => promisify(execFile)("cat", [`of-${id}`], { cwd, uid: id, gid: id });
+    expect(await read(2_000)).toMatchObject({ stdout: "private" });
+    await expect(read(1_000)).rejects.toThrow(/Permission denied/);
   });
 
   test("a token of another cluster goes nowhere", async () => {

@@ -3,7 +3,7 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError, SteadyClock, systemClock } from "@cfs/core";
-import type { ClientId, Clock, Logger } from "@cfs/core";
+import type { ClientId, Clock, IdRange, Logger } from "@cfs/core";
 import { addressOf, NetworkTransport, serverText } from "@cfs/rpc";
 import type { Address, Connection, ServerAddress } from "@cfs/rpc";
 import { ServerAddresses, SessionClient } from "@cfs/session/client";
@@ -36,6 +36,8 @@ export interface ConnectedVfs {
   readonly reader: DirectReads;
   /** False when the certificate of this machine does not allow it to act as root. */
   readonly mayBeRoot: boolean;
+  /** The users and groups that it may act as. Null: all. */
+  readonly ids: IdRange | null;
   /** The server is away, and the next client on this machine will send what it lacks. */
   readonly isLeftToNext: boolean;
   /** Waits until everything is durable, and ends the session. */
@@ -107,7 +109,8 @@ export async function connectVfs(
     vfs,
     remote,
     reader,
-    mayBeRoot: certificate?.mayBeRoot !== false,
+    mayBeRoot: certificate === null || certificate.ids === null,
+    ids: certificate?.ids ?? null,
     get isLeftToNext() {
       return remote.state.kind === "connecting" && (remote.undurableCount === 0 || keeping?.kept.isComplete === true);
     },

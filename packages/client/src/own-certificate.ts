@@ -5,8 +5,8 @@
  * change. Each process takes what another one of this user has renewed meanwhile from the file that
  * they share.
  */
-import { CfsError, Periodic } from "@cfs/core";
-import type { Clock, Logger } from "@cfs/core";
+import { CfsError, idsOfGrants, Periodic } from "@cfs/core";
+import type { Clock, IdRange, Logger } from "@cfs/core";
 import { addressOf, addressText, clusterSecurity, datesOf, renew, trustService, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity, EnrolOptions, ServerAddress } from "@cfs/rpc";
 import { CredentialStore, isGrant, keyringLabel } from "@cfs/trust";
@@ -72,9 +72,9 @@ export class OwnCertificate {
     return this.#security;
   }
 
-  /** Root of this machine is root in the file system. */
-  get mayBeRoot(): boolean {
-    return this.#credentials.grants.includes("root");
+  /** The users and groups that this machine may act as. Null: all, also root. */
+  get ids(): IdRange | null {
+    return idsOfGrants(this.#credentials.grants);
   }
 
   /** As `open`, and renews it from then on, until `close`. */

@@ -75,7 +75,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     { vfs, device, clock, logger },
     {
       ...fuseOptions(config),
-      squashesRoot: !connected.mayBeRoot,
+      allowedIds: connected.ids,
       isOutOfReach: () => isOutOfReach(remote, clock),
       beforeRequests: () => remote.checkLeases(),
     },

@@ -14,6 +14,8 @@ export { shellWord, shownText } from "./shown-text.ts";
 export { silentLogger } from "./ports.ts";
 export type { Clock, LogFields, Logger, Random } from "./ports.ts";
 export { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "./format.ts";
+export { allButRoot, idsOfGrants, mayActAs, nobodyId, parseIdsGrant } from "./id-range.ts";
+export type { IdRange } from "./id-range.ts";
 export { Fifo } from "./fifo.ts";
 export { Periodic } from "./periodic.ts";
 export type { PeriodicWork } from "./periodic.ts";

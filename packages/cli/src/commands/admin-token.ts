@@ -18,7 +18,7 @@ interface CreateFlags extends ServerFlags {
 
 function parseGrant(text: string): Grant {
   if (isGrant(text)) return text;
-  throw new UsageError(`"${text}" is not a grant; expected ${grantNames.join(" or ")}`);
+  throw new UsageError(`"${text}" is not a grant; expected ${grantNames.join(", ")} or ids:FIRST-LAST (from 1 on)`);
 }
 
 export async function runTokenCreate({ server, client, node, ttl, grant }: CreateFlags, ui: Ui): Promise<void> {
@@ -56,6 +56,7 @@ function createCommand(ui: Ui): Command {
       ["cfs admin token create --client", "for a mount whose root user is nobody in the file system"],
       ["cfs admin token create --client --grant root --ttl 10m", "its root user is root there, too"],
       ["cfs admin token create --client --grant admin", "for a machine from which the cluster is managed"],
+      ["cfs admin token create --client --grant ids:1000-1999", "all its other users and groups are nobody"],
       ["cfs admin token create --node", "for a server that joins"],
     ],
   })
@@ -63,7 +64,11 @@ function createCommand(ui: Ui): Command {
     .option("--client", "for a machine that mounts the file system")
     .option("--node", "for a server that joins the cluster")
     .option("--ttl <duration>", "for how long it can be used, up to 7d", flag(parseDuration), lifetimes.token * 1000)
-    .option("--grant <name>", "root: its root user is root in the file system; admin: it may manage the cluster", repeatedFlag(parseGrant))
+    .option(
+      "--grant <name>",
+      "root: its root user is root in the file system; admin: it may manage the cluster; ids:FIRST-LAST: it has only these users and groups",
+      repeatedFlag(parseGrant),
+    )
     .action(async (flags: CreateFlags) => runTokenCreate(flags, ui));
 }
 

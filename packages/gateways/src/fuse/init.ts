@@ -7,7 +7,7 @@
  * Invariant: a flag is answered only if the kernel offered it. Locks are the kernel's own where
  * it caches writes: such a mount has the file system to itself.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, type IdRange } from "@cfs/core";
 import { initFlag, initInBytesMin, protocolMajor, protocolMinor, protocolMinorMin, type InitFlagName } from "./protocol.ts";
 import type { Request } from "./request.ts";
 
@@ -33,7 +33,7 @@ export interface InitWish {
   /** The kernel judges access: only then it offers id-mapped mounts. */
   readonly defaultPermissions: boolean;
   /** The session has to know who asks, which the kernel does not say with id-mapped mounts. */
-  readonly squashesRoot: boolean;
+  readonly allowedIds: IdRange | null;
   /** Cached pages go only when told to (Vfs.onInvalidate), not whenever mtime looks new. */
   readonly explicitInvalidation: boolean;
   /** The Vfs may name a backing file when it opens one (Linux 6.9). */
@@ -105,7 +105,7 @@ function wishedFlags(wish: InitWish): InitFlagName[] {
   // Under a default ACL the umask does not count, so the kernel must leave it to us (DONT_MASK).
   if (wish.posixAcl) flags.push("posixAcl");
   flags.push("dontMask");
-  if (wish.defaultPermissions && !wish.squashesRoot) flags.push("allowIdmap");
+  if (wish.defaultPermissions && wish.allowedIds === null) flags.push("allowIdmap");
   if (wish.passthrough === true) flags.push("passthrough");
   if (wish.cacheSymlinks) flags.push("cacheSymlinks");
   flags.push(wish.explicitInvalidation ? "explicitInvalidateData" : "autoInvalidateData");

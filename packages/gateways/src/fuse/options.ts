@@ -1,5 +1,5 @@
 /** Options of a session: what each means, its unit, default and range. */
-import { CfsError } from "@cfs/core";
+import { CfsError, type IdRange } from "@cfs/core";
 import type { Awaited } from "./awaited-change.ts";
 import { isDying } from "./callers.ts";
 import type { DeviceLayout } from "./device.ts";
@@ -48,10 +48,10 @@ export interface SessionOptions {
   /** Default null: owners as stored. */
   readonly presented?: Presented | null;
   /**
-   * User and group 0 of this machine are nobody in the file system, and the Vfs judges what they
-   * may do. Default false.
+   * All other users and groups of this machine are nobody in the file system, and the Vfs judges
+   * what they may do. Default null: all are allowed.
    */
-  readonly squashesRoot?: boolean;
+  readonly allowedIds?: IdRange | null;
   /** Requests with a promised answer before the device is paused. Default 16384. */
   readonly pendingMax?: number;
   /**
@@ -106,7 +106,7 @@ export function completeOptions(options: SessionOptions, layout: DeviceLayout): 
     awaited: options.awaited ?? "none",
     defaultPermissions: options.defaultPermissions ?? true,
     presented: options.presented ?? null,
-    squashesRoot: options.squashesRoot ?? false,
+    allowedIds: options.allowedIds ?? null,
     pendingMax,
     isDying: options.isDying ?? isDying,
     isOutOfReach: options.isOutOfReach ?? (() => false),

@@ -9,7 +9,7 @@
  * flush at the end of the turn in which they settle.
  * Source: Documentation/filesystems/fuse of the kernel, and its fs/fuse/dev.c for INTERRUPT.
  */
-import { CfsError, ChurnMap, type Clock, type InodeNumber, type Logger } from "@cfs/core";
+import { CfsError, ChurnMap, type Clock, type IdRange, type InodeNumber, type Logger, mayActAs, nobodyId } from "@cfs/core";
 import type { Awaitable, Caller, Invalidation, Vfs } from "@cfs/vfs";
 import { waitOfChange } from "./awaited-change.ts";
 import { idsOf, unnamedId } from "./callers.ts";
@@ -80,11 +80,9 @@ function keyOf(low: number, upper: number): number {
   return (upper & 0x7fff_ffff) * 0x1_0000_0000 + low;
 }
 
-const nobodyId = 65_534;
-
-/** Root of a machine that has no grant for it. No kernel has judged what nobody may do. */
-function squashed(uid: number, gid: number, pid: number): Caller {
-  return { uid: uid === 0 ? nobodyId : uid, gid: gid === 0 ? nobodyId : gid, pid, groups: [] };
+/** A user or group that the machine has no grant for. No kernel has judged what nobody may do. */
+function squashed(ids: IdRange, uid: number, gid: number, pid: number): Caller {
+  return { uid: mayActAs(ids, uid) ? uid : nobodyId, gid: mayActAs(ids, gid) ? gid : nobodyId, pid, groups: [] };
 }
 
 export class FuseSession {
@@ -372,7 +370,8 @@ export class FuseSession {
     const last = this.#caller;
     const storedUid = this.#context.storedUid(uid);
     const storedGid = this.#context.storedGid(gid);
-    if (this.#options.squashesRoot && (storedUid === 0 || storedGid === 0)) return squashed(storedUid, storedGid, pid);
+    const ids = this.#options.allowedIds;
+    if (ids !== null && !(mayActAs(ids, storedUid) && mayActAs(ids, storedGid))) return squashed(ids, storedUid, storedGid, pid);
     if (last.uid === storedUid && last.gid === storedGid && last.pid === pid) return last;
     this.#caller = { uid: storedUid, gid: storedGid, pid, groups: null };
     return this.#caller;

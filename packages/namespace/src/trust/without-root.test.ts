@@ -1,5 +1,5 @@
 /** What machines without a grant for root may do with files of root and of others. */
-import { rootInode } from "@cfs/core";
+import { allButRoot, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { beforeEach, expect, test } from "vitest";
 import type { ClientCommand, SetAttributes } from "../commands.ts";
@@ -19,8 +19,8 @@ function make(name: string, kind: "file" | "directory", mode: number, parent: In
   return ino;
 }
 
-function judge(command: ClientCommand): string | null {
-  return needsRoot({ stateOf: () => world.server, orphan: (ino) => world.server.orphan(ino), clientId }, command);
+function judge(command: ClientCommand, ids = allButRoot): string | null {
+  return needsRoot({ stateOf: () => world.server, orphan: (ino) => world.server.orphan(ino), clientId, ids }, command);
 }
 
 function write(ino: InodeNumber, caller = kernelAda): ClientCommand {
@@ -50,21 +50,21 @@ function attributes(ino: InodeNumber, change: Partial<SetAttributes>): ClientCom
 }
 
 test("files of root that others may not write are safe", () => {
-  expect(judge(write(make("private", "file", 0o644)))).toMatch(/of root/);
+  expect(judge(write(make("private", "file", 0o644)))).toMatch(/of another user/);
   expect(judge(write(make("open", "file", 0o666)))).toBeNull();
-  expect(judge(newFile(rootInode))).toMatch(/of root/);
+  expect(judge(newFile(rootInode))).toMatch(/of another user/);
   expect(judge(newFile(make("shared", "directory", 0o777)))).toBeNull();
 });
 
 test("nobody becomes root, and nothing becomes root's", () => {
   const shared = make("shared", "directory", 0o777);
   const own = make("own", "file", 0o644, shared, ada);
-  expect(judge(newFile(shared, { uid: 0, gid: 0, groups: null }))).toMatch(/new file of root/);
-  expect(judge(write(own, { uid: 0, gid: 0, groups: null }))).toMatch(/as root/);
+  expect(judge(newFile(shared, { uid: 0, gid: 0, groups: null }))).toMatch(/new file of another user/);
+  expect(judge(write(own, { uid: 0, gid: 0, groups: null }))).toMatch(/as another user/);
   expect(judge(attributes(own, { uid: 0 }))).toMatch(/owner/);
-  expect(judge(attributes(own, { gid: 0 }))).toMatch(/group of root/);
+  expect(judge(attributes(own, { gid: 0 }))).toMatch(/another group/);
   expect(judge(attributes(own, { mode: 0o600 }))).toBeNull();
-  expect(judge(attributes(make("roots", "file", 0o666), { mode: 0o777 }))).toMatch(/of root/);
+  expect(judge(attributes(make("roots", "file", 0o666), { mode: 0o777 }))).toMatch(/of another user/);
 });
 
 test("in a sticky directory of root each may take what is its own", () => {
@@ -102,4 +102,22 @@ test("the mount itself keeps access times", () => {
   const file = make("readable", "file", 0o644);
   const time = { sec: 1, nsec: 0 };
   expect(judge(attributes(file, { atime: time, ctime: time, caller: { uid: 0, gid: 0, groups: null } }))).toBeNull();
+});
+
+test("a file that is still on its way into the log cannot become a program of root", () => {
+  const coming = world.newInode();
+  expect(judge(attributes(coming, { uid: 0, mode: 0o4755 }))).toMatch(/another owner/);
+  expect(judge(attributes(coming, { gid: 0, mode: 0o2755 }))).toMatch(/another group/);
+  expect(judge(attributes(coming, { uid: kernelAda.uid, mode: 0o600 }))).toBeNull();
+  expect(judge(newFile(coming, { ...kernelAda, gid: 0 }))).toMatch(/or group/);
+});
+
+test("a range of ids keeps a machine away from all other users", () => {
+  const shared = make("shared", "directory", 0o777);
+  const ids = { first: 5_000, last: 5_999 };
+  const inside = { uid: 5_000, gid: 5_999, groups: null };
+  expect(judge(newFile(shared, inside), ids)).toBeNull();
+  expect(judge(newFile(shared), ids)).toMatch(/another user/);
+  expect(judge(write(make("private", "file", 0o660, shared, ada), inside), ids)).toMatch(/another user/);
+  expect(judge(write(make("open", "file", 0o666, shared, ada), inside), ids)).toBeNull();
 });

@@ -2,13 +2,14 @@
  * What a machine may do that has no grant for root: whatever some other user could do.
  *
  * The kernel of that machine has judged its own users, and the server cannot see who they are. It
- * takes their word for any user and group but 0. So files of root that others may not use are safe
- * from the whole machine, and all others are as safe as that machine is.
+ * takes their word for the users and groups that its certificate allows, which never include 0. So
+ * the files of all other users are as safe from the whole machine as their modes say.
  * These rules are stricter than the state machine, and are asked before a command gets into the
- * log. Nothing that such a machine sends can change what they look at in files of root, so commands
+ * log. Nothing that such a machine sends can change what they look at in those files, so commands
  * that are still under way make no difference.
  */
-import type { ClientId, InodeNumber, Name } from "@cfs/core";
+import { mayActAs } from "@cfs/core";
+import type { ClientId, IdRange, InodeNumber, Name } from "@cfs/core";
 import { accessAclName, defaultAclName, parseAcl } from "../acl.ts";
 import type { ClientCommand, SetAttributes, SetFlags, SetXattr } from "../commands.ts";
 import { mayExecute, mayRead, mayWrite, sticky } from "../permission.ts";
@@ -23,6 +24,7 @@ export interface WithoutRootParts {
   /** The session that keeps an inode without a name. */
   readonly orphan: (ino: InodeNumber) => ClientId | null;
   readonly clientId: ClientId;
+  readonly ids: IdRange;
 }
 
 const sealing: number = inodeFlag.immutable | inodeFlag.appendOnly;
@@ -32,17 +34,17 @@ const tagGroup = 0x08;
 const tagMask = 0x10;
 const tagOther = 0x20;
 
-/** Some user but root, in any group but that of root, has all rights of `mask`. */
-export function isOpenToOthers(state: State, inode: Inode, mask: number): boolean {
-  if (inode.uid !== 0) return true;
+/** Some user of `ids`, in any of these groups, has all rights of `mask`. */
+export function isOpenToOthers(state: State, inode: Inode, mask: number, ids: IdRange): boolean {
+  if (mayActAs(ids, inode.uid)) return true;
   const has = (permissions: number): boolean => (permissions & mask) === mask;
   const acl = inode.xattrNames.includes(accessAclName) ? state.xattr(inode.ino, accessAclName) : null;
   const entries = acl === null ? "INVALID" : parseAcl(acl);
-  if (typeof entries === "string") return has(inode.mode) || (inode.gid !== 0 && has(inode.mode >> 3));
+  if (typeof entries === "string") return has(inode.mode) || (mayActAs(ids, inode.gid) && has(inode.mode >> 3));
   const limit = entries.find(({ tag }) => tag === tagMask)?.permissions ?? 7;
   return entries.some(({ tag, permissions, id }) => {
     if (tag === tagOther) return has(permissions);
-    const isForOthers = tag === tagGroupOwner ? inode.gid !== 0 : (tag === tagUser || tag === tagGroup) && id !== 0;
+    const isForOthers = tag === tagGroupOwner ? mayActAs(ids, inode.gid) : (tag === tagUser || tag === tagGroup) && mayActAs(ids, id);
     return isForOthers && has(permissions & limit);
   });
 }
@@ -52,7 +54,7 @@ export function needsRoot(parts: WithoutRootParts, command: ClientCommand): stri
   const judge = new Judge(parts);
   switch (command.type) {
     case "makeNode":
-      if (command.caller.uid === 0) return "a new file of root";
+      if (judge.isOther(command.caller.uid) || judge.isOther(command.caller.gid)) return "a new file of another user or group";
       if (command.kind === "character" || command.kind === "block") return "a device file";
       return judge.use(command.parent, mayWrite | mayExecute);
     case "link":
@@ -69,9 +71,11 @@ export function needsRoot(parts: WithoutRootParts, command: ClientCommand): stri
       return judge.xattr(command);
     case "write":
     case "allocate":
-      return command.caller.uid === 0 ? "a write as root" : judge.use(command.ino, mayWrite);
+      return judge.isOther(command.caller.uid) ? "a write as another user" : judge.use(command.ino, mayWrite);
     case "copyRange":
-      return command.caller.uid === 0 ? "a write as root" : (judge.use(command.source, mayRead) ?? judge.use(command.target, mayWrite));
+      return judge.isOther(command.caller.uid)
+        ? "a write as another user"
+        : (judge.use(command.source, mayRead) ?? judge.use(command.target, mayWrite));
     case "reap":
       return judge.reap(command.ino);
   }
@@ -84,6 +88,11 @@ class Judge {
     this.#parts = parts;
   }
 
+  /** The machine may not act as this user or group. */
+  isOther(id: number | null | undefined): boolean {
+    return typeof id === "number" && !mayActAs(this.#parts.ids, id);
+  }
+
   #inode(ino: InodeNumber): Inode | null {
     return this.#parts.stateOf(ino).inode(ino);
   }
@@ -91,40 +100,41 @@ class Judge {
   /** An inode that is not there yet is one of the same client, which has just made it. */
   use(ino: InodeNumber, mask: number): string | null {
     const inode = this.#inode(ino);
-    return inode === null || isOpenToOthers(this.#parts.stateOf(ino), inode, mask) ? null : `inode ${ino} of root`;
+    return inode === null || isOpenToOthers(this.#parts.stateOf(ino), inode, mask, this.#parts.ids) ? null : `inode ${ino} of another user`;
   }
 
-  /** A name goes: in a sticky directory of root, only from files of others. */
+  /** A name goes: in a sticky directory of another user, only from own files. */
   take(parent: InodeNumber, name: Name): string | null {
     const directory = this.#inode(parent);
     const refusal = this.use(parent, mayWrite | mayExecute);
-    if (refusal !== null || directory === null || directory.uid !== 0 || (directory.mode & sticky) === 0) return refusal;
+    if (refusal !== null || directory === null || !this.isOther(directory.uid) || (directory.mode & sticky) === 0) return refusal;
     const dirent = this.#parts.stateOf(parent).dirent(parent, name);
-    return dirent !== null && this.#inode(dirent.ino)?.uid === 0 ? `inode ${dirent.ino} of root in a sticky directory` : null;
+    return dirent !== null && this.isOther(this.#inode(dirent.ino)?.uid)
+      ? `inode ${dirent.ino} of another user in a sticky directory`
+      : null;
   }
 
   attributes({ ino, caller, ...change }: SetAttributes): string | null {
     const inode = this.#inode(ino);
-    if (inode === null) return null;
     const { mode, uid, gid, sizeBytes, mtime, isTouch } = change;
     // Access times: the mount keeps them by itself.
     if (mode === null && uid === null && gid === null && sizeBytes === null && mtime === null) return null;
-    if (caller.uid === 0) return "a change as root";
-    if (uid !== null && uid !== inode.uid) return "another owner";
-    if (gid === 0 && inode.gid !== 0) return "the group of root";
+    if (this.isOther(caller.uid)) return "a change as another user";
+    if (uid !== null && uid !== (inode?.uid ?? caller.uid)) return "another owner";
+    if (this.isOther(gid) && gid !== inode?.gid) return "another group";
     const isOwners = mode !== null || uid !== null || gid !== null || (mtime !== null && !isTouch);
-    return isOwners && inode.uid === 0 ? `inode ${ino} of root` : this.use(ino, mayWrite);
+    return isOwners && this.isOther(inode?.uid) ? `inode ${ino} of another user` : this.use(ino, mayWrite);
   }
 
   flags({ ino, flags }: SetFlags): string | null {
     const inode = this.#inode(ino);
-    if (inode === null) return null;
-    if (((flags ^ inode.flags) & sealing) !== 0) return "the flags i and a of chattr";
-    return inode.uid === 0 ? `inode ${ino} of root` : null;
+    if (((flags ^ (inode?.flags ?? 0)) & sealing) !== 0) return "the flags i and a of chattr";
+    return this.isOther(inode?.uid) ? `inode ${ino} of another user` : null;
   }
 
   xattr({ ino, name, value }: SetXattr): string | null {
-    if (name === accessAclName || name === defaultAclName) return this.#inode(ino)?.uid === 0 ? `inode ${ino} of root` : null;
+    if (name === accessAclName || name === defaultAclName)
+      return this.isOther(this.#inode(ino)?.uid) ? `inode ${ino} of another user` : null;
     // A write takes the capabilities of a program away.
     if (!name.startsWith("user.") && !(name === capabilityName && value === null)) return `the attribute ${name}`;
     return this.use(ino, mayWrite);

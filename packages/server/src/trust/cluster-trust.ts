@@ -126,6 +126,8 @@ export class ClusterTrust {
     if (ttlSec < 1 || ttlSec > lifetimes.tokenMax)
       throw new CfsError("INVALID", `a token is good for 1 second to ${lifetimes.tokenMax / 86_400} days`);
     if (role === "node" && grants.length > 0) throw new CfsError("INVALID", "grants are for clients; a node has all that it needs");
+    if (grants.length > 1 && grants.some((grant) => grant.startsWith("ids:")))
+      throw new CfsError("INVALID", "a range of ids must be the only grant, because any other one would lift its limit");
     const secret = newSecret(this.#parts.random);
     const createdSec = this.#nowSec;
     const token: TokenRecord = {

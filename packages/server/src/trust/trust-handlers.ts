@@ -136,7 +136,8 @@ export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<Tr
       return replyOf(cluster, await audited(trust, context, { did: "renew", object: peerName(identity), run, nameOf: ofIssued }));
     },
     tokenCreate: async ({ role, grants, ttlSeconds }, context) => {
-      if (!grants.every(isGrant)) throw new CfsError("INVALID", `unknown grant in ${grants.join(", ")}; there are admin and root`);
+      if (!grants.every(isGrant))
+        throw new CfsError("INVALID", `unknown grant in ${grants.join(", ")}; there are admin, root and ids:FIRST-LAST`);
       const run = (): ReturnType<ClusterTrust["createToken"]> =>
         cluster.createToken(roleOf(role), grants, ttlSeconds === 0 ? lifetimes.token : ttlSeconds);
       const nameOf = (made: { readonly token: TokenRecord }): string => ofToken(made.token);

@@ -1,14 +1,14 @@
 /**
  * What a machine without a grant for root is answered, also one that does not keep to the rules.
  */
-import { rootInode } from "@cfs/core";
+import { allButRoot, rootInode } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import { applyCommand, KvState, MemoryKv } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import { beforeEach, expect, test } from "vitest";
 import type { Request } from "../format/session-format.ts";
 import type { ShardLogs } from "./ports.ts";
-import { isSquashed, RootSquash } from "./root-squash.ts";
+import { squashedTo, RootSquash } from "./root-squash.ts";
 
 const clientId = "a".repeat(32) as ClientId;
 const time = { sec: 1, nsec: 0 };
@@ -24,15 +24,19 @@ beforeEach(() => {
     const caller = { uid: 0, gid: 0, groups: null };
     applyCommand(state, { type: "makeNode", parent: rootInode, name: `f${ino}` as Name, ino, mode, ...node, caller, time }, context);
   }
-  squash = new RootSquash({ placement: { shardCount: 1, isScattered: false }, list: [{ state }] } as unknown as ShardLogs, {
-    read: () => expect.unreachable("there is one node"),
-  });
+  squash = new RootSquash(
+    { placement: { shardCount: 1, isScattered: false }, list: [{ state }] } as unknown as ShardLogs,
+    {
+      read: () => expect.unreachable("there is one node"),
+    },
+    allButRoot,
+  );
 });
 
 test("root is squashed unless the certificate grants it, and never on the machine of the server", () => {
-  expect(isSquashed(null)).toBe(false);
-  expect(isSquashed({ role: "client", id: "", grants: ["root"] })).toBe(false);
-  expect(isSquashed({ role: "client", id: "", grants: ["admin"] })).toBe(true);
+  expect(squashedTo(null)).toBeNull();
+  expect(squashedTo({ role: "client", id: "", grants: ["root"] })).toBeNull();
+  expect(squashedTo({ role: "client", id: "", grants: ["admin"] })).toBe(allButRoot);
 });
 
 test("content that only root may read is not sent, neither alone nor with an inode", () => {
@@ -56,5 +60,5 @@ test("a command that needs root is refused with the reason", async () => {
     caller: { uid: 1000, gid: 1000, groups: null },
     time,
   };
-  expect((await squash.refusalOf(unlink, clientId))?.message).toMatch(/^NOT_PERMITTED: unlink: inode \d+ of root/);
+  expect((await squash.refusalOf(unlink, clientId))?.message).toMatch(/^NOT_PERMITTED: unlink: inode \d+ of another user/);
 });

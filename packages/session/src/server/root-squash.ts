@@ -4,8 +4,8 @@
  *
  * The mount itself treats its root user as nobody, so an ordinary one never meets a rejection here.
  */
-import { CfsError } from "@cfs/core";
-import type { ClientId, InodeNumber } from "@cfs/core";
+import { CfsError, idsOfGrants } from "@cfs/core";
+import type { ClientId, IdRange, InodeNumber } from "@cfs/core";
 import { CopiedRecords, isOpenToOthers, mayExecute, mayRead, mayWrite, needsRoot, NotCached, ScratchState } from "@cfs/namespace";
 import type { ClientCommand, RecordCopy, State } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
@@ -14,16 +14,17 @@ import type { OtherServers, ShardLogs } from "./ports.ts";
 import { findLog, logOf } from "./shard-logs.ts";
 
 /** `identity` null: a connection of this machine, which may do everything. */
-export function isSquashed(identity: PeerIdentity | null): boolean {
-  return identity !== null && !identity.grants.includes("root");
+export function squashedTo(identity: PeerIdentity | null): IdRange | null {
+  return identity === null ? null : idsOfGrants(identity.grants);
 }
 
 export class RootSquash {
   readonly #shards: ShardLogs;
-
+  readonly #ids: IdRange;
   readonly #others: Pick<OtherServers, "read">;
 
-  constructor(shards: ShardLogs, others: Pick<OtherServers, "read">) {
+  constructor(shards: ShardLogs, others: Pick<OtherServers, "read">, ids: IdRange) {
+    this.#ids = ids;
     this.#shards = shards;
     this.#others = others;
   }
@@ -32,10 +33,10 @@ export class RootSquash {
   refusalOf(command: ClientCommand, clientId: ClientId, copies: readonly RecordCopy[] = []): Promise<CfsError | null> | null {
     const stateOf = (ino: InodeNumber): State => findLog(this.#shards, ino)?.state ?? new ScratchState(new CopiedRecords(copies).source);
     try {
-      const why = needsRoot({ stateOf, orphan: (ino) => logOf(this.#shards, ino).state.orphan(ino), clientId }, command);
+      const why = needsRoot({ stateOf, orphan: (ino) => logOf(this.#shards, ino).state.orphan(ino), clientId, ids: this.#ids }, command);
       if (why === null) return null;
       return Promise.resolve(
-        new CfsError("NOT_PERMITTED", `${command.type}: ${why}; the certificate of this machine has no grant for root`),
+        new CfsError("NOT_PERMITTED", `${command.type}: ${why}; the certificate of this machine has no grant for that`),
       );
     } catch (reason) {
       if (!(reason instanceof NotCached)) throw reason;
@@ -81,7 +82,7 @@ export class RootSquash {
   #mustBeOpen(ino: InodeNumber, ...rights: readonly number[]): void {
     const { state } = logOf(this.#shards, ino);
     const inode = state.inode(ino);
-    if (inode === null || rights.some((right) => isOpenToOthers(state, inode, right))) return;
-    throw new CfsError("ACCESS_DENIED", `inode ${ino}: only root may read it`);
+    if (inode === null || rights.some((right) => isOpenToOthers(state, inode, right, this.#ids))) return;
+    throw new CfsError("ACCESS_DENIED", `inode ${ino}: no user of this machine may read it`);
   }
 }

@@ -16,7 +16,7 @@ import { CommandQueue } from "./command-queue.ts";
 import type { CommandQueueParts } from "./command-queue.ts";
 import type { OtherServers, SessionFigures } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
-import { isSquashed, RootSquash } from "./root-squash.ts";
+import { RootSquash, squashedTo } from "./root-squash.ts";
 import { logAt } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
 
@@ -104,7 +104,8 @@ export class SessionLink {
     this.#parts = parts;
     this.#connection = connection;
     this.#owner = owner;
-    this.#squash = isSquashed(connection.identity) ? new RootSquash(parts.shards, parts.others) : null;
+    const ids = squashedTo(connection.identity);
+    this.#squash = ids === null ? null : new RootSquash(parts.shards, parts.others, ids);
     this.heardMs = parts.clock.monotonicMs();
     connection.onFrames = (frames) => this.#receive(frames);
     connection.onClosed = () => this.#end(false);
