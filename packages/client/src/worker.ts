@@ -11,6 +11,7 @@ import { serverText } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
 import type { SessionClient } from "@cfs/session/client";
 import type { CachedVfs, CachedVfsSettings } from "@cfs/vfs";
+import { startAbortGuard } from "./abort-guard.ts";
 import { connectVfs } from "./connected-vfs.ts";
 import { serveControl, startingStatus } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
@@ -80,12 +81,14 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
       beforeRequests: () => remote.checkLeases(),
     },
   );
+  const guard = startAbortGuard(config.mountpoint, logger);
   session.start();
   await session.ready;
   await setReadAhead(config.mountpoint, readAheadBytes, logger);
   status = () => mountStatus(config, { remote, reader, vfs, clock, isShutDown: session.isShutDown });
   logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
   const ended = session.ended.then(async () => {
+    guard.close();
     logger.info("unmounted", { mountpoint: config.mountpoint });
     await connected.close();
     for (const part of [device, control, clock]) part.close();

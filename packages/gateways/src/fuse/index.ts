@@ -9,6 +9,6 @@ export type { Presented } from "./encode.ts";
 export type { SessionOptions } from "./options.ts";
 export { FuseSession } from "./session.ts";
 export type { SessionParts, SessionStatistics } from "./session.ts";
-export { setReadAhead } from "./readahead.ts";
+export { deviceOfMount, setReadAhead } from "./readahead.ts";
 export { notifyThreadsMax } from "./invalidate.ts";
 export { minorThatForgetsNames } from "./protocol.ts";
