@@ -143,10 +143,11 @@ export class PoolActions {
       const text = shownText(`${report.path}${report.drive === null ? "" : ` (${report.drive})`}: ${report.problem}`);
       ui.print(`${report.isResolved ? ui.paint("green", "resolved") : ui.paint("red", "!")} ${text}`);
     };
+    const isForced = this.#flags.force === true;
     const listener = { signal: ui.signal, onReport };
     const answer =
       this.#flags.reset === true
-        ? (await startWorker(config, { request, logPath: defaultLogPath(config), isReset: true }, listener)).answer
+        ? (await startWorker(config, { request, logPath: defaultLogPath(config), isReset: true, isForced }, listener)).answer
         : await ask(config, request, listener);
     progress.end();
     assert(answer.type === "done" && answer.result !== null, "a job has a result");

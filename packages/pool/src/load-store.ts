@@ -7,7 +7,7 @@
 import { randomBytes } from "node:crypto";
 import { statSync } from "node:fs";
 import { type Clock, type Logger, rootInode } from "@cfs/core";
-import { Catalog } from "./catalog/catalog.ts";
+import { Catalog, type DriveRecord } from "./catalog/catalog.ts";
 import { ContentFile } from "./catalog/content-file.ts";
 import { ContentFiles } from "./catalog/content-files.ts";
 import { RecordReader } from "./catalog/records.ts";
@@ -39,6 +39,11 @@ export async function configuredDrives(config: Config): Promise<Configured[]> {
   const drives = [...config.data, ...config.parity.map((path, level) => [parityName(level), path] as const)];
   const labels = await readLabels(drives.map(([name, path]) => labelPathOf(name, path)));
   return drives.map(([name, path], index) => ({ name, path, label: labels[index] as Label }));
+}
+
+/** The names of the drives that are empty, unreadable or not mounted. */
+export function withoutLabel(drives: readonly Configured[]): string {
+  return drives.flatMap(({ name, label }) => (label.kind === "label" ? [] : [name])).join(", ");
 }
 
 /** The root is like that of the first drive. */
@@ -73,7 +78,12 @@ async function loadCatalog(config: Config, files: readonly ContentFile[], drives
   const witness = drives.find(({ label }) => label.kind === "label" && (newest.seq === 0 || label.stamp > newest.seq));
   if (witness !== undefined) {
     const states = files.map(({ path, problem }) => `${path}: ${problem ?? "it is old or damaged"}`).join("; ");
-    throw refusal("CORRUPT", `no content file is as new as the drive ${witness.name} (${states})`, withoutContent);
+    const missing = withoutLabel(drives);
+    throw refusal(
+      "CORRUPT",
+      `no content file is as new as the drive ${witness.name} (${states})`,
+      missing === "" ? withoutContent : `mount ${missing}; or ${withoutContent}`,
+    );
   }
   if (newest.seq === 0) return null;
   const catalog = new Catalog(newest.poolId as string, config.blockBytes);
@@ -99,6 +109,16 @@ export function mustNotBeSwapped(drives: Drives, { name, path, label }: Configur
     );
 }
 
+/** If two parts of a pool ran without each other, the higher commit number proves nothing. */
+function mustNotHaveRunApart({ role, leftSeq, startSeq = 0 }: DriveRecord, { name, label }: Configured): void {
+  if (role === "data" && label.kind === "label" && leftSeq !== null && label.stamp > Math.max(leftSeq, startSeq))
+    throw refusal(
+      "INVALID",
+      `${name} and other drives of the pool were used without each other`,
+      "mount the pool with only the drives that have your latest changes; then connect each other one and run: cfs pool rebuild DRIVE",
+    );
+}
+
 export async function loadStore(config: Config, clock: Clock, logger: Logger): Promise<Store> {
   const configured = await configuredDrives(config);
   const files = contentPaths(config).map((path) => new ContentFile(path));
@@ -112,6 +132,7 @@ export async function loadStore(config: Config, clock: Clock, logger: Logger): P
     drive.setPath(one.path);
     if (one.label.kind !== "label") drive.problem = one.label.problem;
     else drive.problem = one.label.id === drive.record.id ? null : "it was replaced by another drive";
+    if (drive.isOnline) mustNotHaveRunApart(drive.record, one);
   }
   const space = new Space(catalog, drives, config);
   await space.measure();

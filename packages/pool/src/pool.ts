@@ -20,7 +20,7 @@ import type { Store } from "./store.ts";
 export interface Pool extends Store {
   readonly commits: Commits;
   readonly files: FileData;
-  /** An import has changed this directory. */
+  /** An import has changed this inode. */
   onImported: (ino: InodeNumber) => void;
 }
 
@@ -45,6 +45,7 @@ async function recover(store: Store): Promise<void> {
   }
   for (const { record, isOnline, problem } of drives.all) {
     record.leftSeq ??= catalog.seq;
+    if (isOnline) record.startSeq = catalog.seq + 2;
     record.mustCheckNames ||= record.role === "data" && (hasCrashed || !isOnline);
     if (!isOnline) logger.error("a drive is offline", { drive: record.name, reason: problem });
   }

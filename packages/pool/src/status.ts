@@ -84,6 +84,9 @@ async function notesOf(store: Store): Promise<string[]> {
   const names = (group: readonly Drive[]): string => group.map(({ record }) => record.name).join(", ");
   const shared = [...Map.groupBy(drives.online, ({ device }) => device).values()].filter((group) => group.length > 1);
   const notes = shared.map((group) => `${names(group)} are on one file system, so they would fail together`);
+  for (const { record } of drives.online)
+    if (!record.hasOwnDisk)
+      notes.push(`${record.name} is on the system disk. If you forgot to mount its disk: cfs pool replace ${record.name} DIR`);
   const largestBytes = Math.max(...drives.data.map(({ totalBytes }) => totalBytes));
   const small = drives.parity.filter(({ isOnline, totalBytes }) => isOnline && totalBytes < largestBytes * 0.9);
   if (small.length > 0) notes.push(`no data drive can hold more than fits on ${names(small)}; use the largest drives for parity`);

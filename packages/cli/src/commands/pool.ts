@@ -54,7 +54,9 @@ function defineUse(define: Define): void {
     "adopt the files that are on the drives already, and compute their parity",
     [["cfs pool import", "the files stay where they are"]],
     (actions) => actions.import(),
-  ).option("--reset", "after the loss of all content files: make a new pool of the files on the drives");
+  )
+    .option("--reset", "after the loss of all content files: make a new pool of the files on the drives")
+    .option("--force", "with --reset: give up the drives that are missing");
 }
 
 function defineCare(define: Define): void {

@@ -18,6 +18,8 @@ export interface DriveRecord {
   id: string;
   /** The last commit before the drive went offline. Null while it takes part. */
   leftSeq: number | null;
+  /** The commit of the last start of the pool that found the drive. */
+  startSeq?: number;
   /** The names on the drive may differ from the tree. */
   mustCheckNames: boolean;
   isDraining: boolean;

@@ -88,7 +88,7 @@ async function run(order: Order, logger: Logger): Promise<Answer> {
   const { request } = order;
   const config = readConfig(order.configPath);
   if (request.command === "status") return whenUnlocked(() => inspect(config));
-  if (order.isReset === true) await resetPool(config, clock, logger);
+  if (order.isReset === true) await resetPool(config, clock, logger, order.isForced === true);
   const service = new Service(await whenUnlocked(() => openPool(config, clock, logger, order.isForced === true)));
   try {
     await service.sockets.update();

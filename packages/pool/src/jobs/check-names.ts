@@ -7,6 +7,7 @@
 import type { BigIntStats } from "node:fs";
 import { lstat, readdir } from "node:fs/promises";
 import { bodiesDirectory, type Body, ownDirectory } from "../catalog/body.ts";
+import type { Item } from "../catalog/tree.ts";
 import { contentPaths } from "../config.ts";
 import type { Drive } from "../drives/drive.ts";
 import { inParallel } from "../in-parallel.ts";
@@ -23,6 +24,11 @@ export function statusOf({ root }: Drive, path: string): Promise<BigIntStats | n
   return lstat(pathBelow(root, path), { bigint: true }).catch(() => null);
 }
 
+/** `cp -p` can set an older time. Some file systems round a time down to whole seconds. */
+export function hasOtherTime(status: BigIntStats, { mtimeNs }: Item): boolean {
+  return status.mtimeNs > mtimeNs || status.mtimeNs <= mtimeNs - 1_000_000_000n;
+}
+
 /** Whether a path of a drive belongs to cfs or to the file system, and never to the tree. */
 export function reservedPaths({ config }: Store, { root }: Drive): (path: string) => boolean {
   const own = [config.path, ...contentPaths(config)].flatMap((path) =>
@@ -36,8 +42,12 @@ export class NameCheck {
   readonly foreign: { readonly path: string; readonly isDirectory: boolean; readonly ino: bigint; readonly sizeBytes: number }[] = [];
   /** Bodies whose file is missing or has another size. They may be in a commit at the moment. */
   readonly suspects: Body[] = [];
-  /** Bodies that were written after their last change in the pool. The same applies. */
+  /** Bodies whose time differs from that in the pool. The same applies. */
   readonly touched: Body[] = [];
+  /** Further names that somebody gave to files of the pool. A rename may be under way, too. */
+  readonly links: { readonly path: string; readonly ino: bigint; readonly body: Body }[] = [];
+  /** Whether such names stay. After a crash they look like old names of the pool, and go. */
+  keepsLinks = false;
   readonly #pool: Pool;
   readonly #drive: Drive;
   readonly #job: Job;
@@ -115,7 +125,7 @@ export class NameCheck {
       if (status !== null) this.#bodies.set(status.ino, body);
       const inode = tree.find(body.ino)?.inode;
       if (inode === undefined || body.isAbsent) return;
-      if (status?.isFile() === true && status.mtimeNs > tree.item(body.ino).mtimeNs) this.touched.push(body);
+      if (status?.isFile() === true && hasOtherTime(status, tree.item(body.ino))) this.touched.push(body);
       if (status === null || Number(status.size) !== inode.sizeBytes) this.suspects.push(body);
       else if (
         this.#drive.record.mustCheckNames &&
@@ -160,6 +170,7 @@ export class NameCheck {
       else if (body === undefined || !this.#pool.catalog.bodies.has(body.id))
         this.foreign.push({ path, isDirectory, ino: status.ino, sizeBytes: Number(status.size) });
       else if (item?.body === body) this.#nameCounts.set(body, (this.#nameCounts.get(body) ?? 0) + 1);
+      else if (this.keepsLinks && body.ino !== 0 && !drive.record.mustCheckNames) this.links.push({ path, ino: status.ino, body });
       else if (this.#mayCorrect) {
         drive.names.removeLink(drive.root, path, body.path);
         hadOldNames = true;

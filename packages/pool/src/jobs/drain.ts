@@ -3,13 +3,15 @@
  */
 import { rm } from "node:fs/promises";
 import { CfsError, formatBytes } from "@cfs/core";
-import { type Body, ownDirectory } from "../catalog/body.ts";
+import type { Body } from "../catalog/body.ts";
 import { changeDrive, type ConfigChange, contentPaths } from "../config.ts";
 import type { Drive } from "../drives/drive.ts";
+import { removeOwnFiles } from "../drives/own-files.ts";
 import { inParallel } from "../in-parallel.ts";
 import type { Pool } from "../pool.ts";
 import { refusal } from "../refusal.ts";
 import type { Job } from "./job.ts";
+import { reportLeftBehind } from "./leave.ts";
 
 export async function moveAway({ catalog: { tree }, files, drives, commits }: Pool, body: Body, job: Job): Promise<boolean> {
   await commits.whenNotFull();
@@ -73,7 +75,7 @@ function removeDirectories({ catalog: { tree }, space, mirror }: Pool, drive: Dr
   }
 }
 
-async function remove(pool: Pool, drive: Drive): Promise<void> {
+async function remove(pool: Pool, drive: Drive, job: Job): Promise<void> {
   const { catalog, commits, drives, config, content } = pool;
   const { name, role, index } = drive.record;
   if (role === "data") removeDirectories(pool, drive);
@@ -89,7 +91,9 @@ async function remove(pool: Pool, drive: Drive): Promise<void> {
   });
   await commits.commit();
   drive.unlock();
-  if (drive.isOnline) await rm(role === "data" ? `${drive.path}/${ownDirectory}` : drive.path, { recursive: true, force: true });
+  if (drive.isOnline && role === "parity") await rm(drive.path, { force: true });
+  else if (drive.isOnline)
+    for (const path of await removeOwnFiles(drive.path)) job.report(path, name, "this version of a file stays on the disk", false);
   for (const path of oldContent) if (!contentPaths(config).includes(path)) await rm(path, { force: true });
 }
 
@@ -122,7 +126,8 @@ export async function drain(pool: Pool, drive: Drive, job: Job): Promise<void> {
   pool.commits.mustBeWritable();
   mustBeSpare(pool, drive);
   drive.record.isDraining = true;
-  if (drive.record.role === "parity" || (await moveAll(pool, drive, job))) return remove(pool, drive);
+  await reportLeftBehind(pool, drive, job);
+  if (drive.record.role === "parity" || (await moveAll(pool, drive, job))) return remove(pool, drive, job);
   drive.record.isDraining = false;
   await pool.commits.commit();
 }

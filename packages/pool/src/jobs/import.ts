@@ -51,7 +51,7 @@ class Import {
     this.#job = job;
   }
 
-  async run({ foreign }: NameCheck): Promise<void> {
+  async run({ foreign, links }: NameCheck): Promise<void> {
     for (const { path, isDirectory } of foreign) if (isDirectory) await this.#attempt(path, () => this.#addDirectory(path));
     try {
       for (const [ino, names] of Map.groupBy(
@@ -65,6 +65,24 @@ class Import {
     } finally {
       await this.#publish();
     }
+    for (const { path, ino, body } of links) await this.#attempt(path, () => this.#addLink(path, ino, body));
+  }
+
+  async #addLink(path: string, ino: bigint, body: Body): Promise<void> {
+    const [{ commits }, { tree }] = [this.#pool, this.#pool.catalog];
+    if (this.#drive.names.resultCount > 0) await commits.commit();
+    await commits.exclusive(async () => {
+      const link = this.#linkOf(path);
+      if (link === null || (await statusOf(this.#drive, tree.pathOf(link)))?.ino !== ino) return;
+      // With pending changes the drive is behind the tree.
+      if (this.#drive.names.resultCount > 0) throw new CfsError("AGAIN", "the drive changed during the import; import again");
+      const item = tree.find(body.ino);
+      if (item === undefined || item.inode.nlink === 0 || tree.at(tree.pathOf(link)) === item) return;
+      this.#name(item, link);
+      tree.changed.add(item);
+      this.#pool.onImported(item.inode.ino);
+      this.#job.files++;
+    });
   }
 
   async #attempt(path: string, work: () => Promise<void>): Promise<void> {
@@ -256,6 +274,7 @@ export async function importFiles(pool: Pool, job: Job): Promise<void> {
   // All drives at once, so that their blocks meet in a stripe before its parity is written.
   await inParallel(drives, drives.length, async (drive) => {
     const check = new NameCheck(pool, drive, job, true);
+    check.keepsLinks = true;
     await check.run();
     await check.dropNewBodies();
     for (const { isDirectory, sizeBytes } of new Map(check.foreign.map((entry) => [entry.ino, entry])).values())

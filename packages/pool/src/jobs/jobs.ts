@@ -6,6 +6,7 @@ import { fromSystem, refusal } from "../refusal.ts";
 import { drain } from "./drain.ts";
 import { importFiles } from "./import.ts";
 import { Job, type JobProgress, type JobResult } from "./job.ts";
+import { reportLeftBehind } from "./leave.ts";
 import { add, connect, heal } from "./rebuild.ts";
 import { scrub } from "./scrub.ts";
 
@@ -38,6 +39,7 @@ async function work(pool: Pool, request: JobRequest, job: Job): Promise<void> {
     role === "data" ? pool.catalog.bodiesOn(index).some(({ isAbsent }) => isAbsent) : pool.catalog.stripes.staleCount(index) > 0;
   // If the pool knows of no loss, only a scrub can find what the operator has seen.
   const seemsComplete = request.command === "rebuild" && drive.isOnline && !isBehind;
+  if ("path" in request && request.path !== drive.path) await reportLeftBehind(pool, drive, job);
   await connect(pool, drive, "path" in request ? request.path : null);
   await (seemsComplete || drive.record.isDamaged ? scrub(pool, true, job) : heal(pool, job));
 }

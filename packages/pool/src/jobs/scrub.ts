@@ -4,13 +4,15 @@
  * Each block of data and of parity has its own checksum, so a scrub knows which side is wrong. What
  * looks wrong is checked again between two commits before it counts.
  */
-import { constants, copyFile, rm } from "node:fs/promises";
+import { constants, copyFile, open, rm } from "node:fs/promises";
+import { dirname } from "node:path";
 import { CfsError } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
-import { type Body, ownDirectory } from "../catalog/body.ts";
+import type { Body } from "../catalog/body.ts";
 import type { Piece, Stripe } from "../catalog/stripe-format.ts";
 import type { Drive } from "../drives/drive.ts";
 import { readLabel } from "../drives/label.ts";
+import { keptPath } from "../drives/own-files.ts";
 import { inParallel } from "../in-parallel.ts";
 import { syncBodies } from "../parity/data-writer.ts";
 import { weighted } from "../parity/parity-writer.ts";
@@ -21,6 +23,9 @@ import type { Job } from "./job.ts";
 import { connect, heal } from "./rebuild.ts";
 import { unrecoverable } from "./restore.ts";
 
+/** An edit that keeps time and size looks like damage. Up to this size a copy is cheap. */
+const alwaysKeptBytes = 64 << 20;
+
 const blocks = (count: number): string => (count === 1 ? "1 block is" : `${count} blocks are`);
 
 class Scrub {
@@ -30,8 +35,10 @@ class Scrub {
   readonly #files = new Map<Body, { count: number; failure: string | null }>();
   readonly #parity = new Map<Drive, number[]>();
   readonly #misfits = new Map<Body, string>();
-  /** Files whose time shows that a program has written them on their drive. */
+  /** Files whose time or size shows that a program has written them on their drive. */
   readonly #touched = new Set<Body>();
+  /** Those of them that cannot be copied, and so are not repaired. */
+  readonly #spared = new Set<Body>();
   readonly #copies = new Map<Body, string>();
 
   constructor(pool: Pool, job: Job, mayRepair: boolean) {
@@ -51,25 +58,33 @@ class Scrub {
         if (body.isNew || catalog.tree.find(body.ino)?.inode.kind !== "file" || Number(status?.size) === body.storedBytes) return;
         this.#misfits.set(body, status === null ? "its data is missing on the drive" : "it has a wrong size on the drive");
         catalog.setDamaged(body, true);
-        await this.#keepCopy(body);
-        if (this.#mayRepair) catalog.setAbsent(body, true);
+        if (status !== null) this.#touched.add(body);
+        if (await this.#keepCopy(body)) catalog.setAbsent(body, true);
       });
     }
     for (const body of check.unnamed) await commits.exclusive(() => this.#checkName(drive, body));
   }
 
-  /** The change may be somebody's work, which the repair would destroy. */
-  async #keepCopy(body: Body): Promise<void> {
-    if (!this.#mayRepair || !this.#touched.delete(body)) return;
+  /** The change may be somebody's work. Returns whether a repair may overwrite the file. */
+  async #keepCopy(body: Body): Promise<boolean> {
+    if (!this.#mayRepair || this.#spared.has(body)) return false;
+    if (this.#copies.has(body) || (!this.#touched.has(body) && body.storedBytes > alwaysKeptBytes)) return true;
     const { path } = this.#pool.drives.of(body);
-    const copy = `${path}/${ownDirectory}/changed-${body.id}-${this.#pool.catalog.seq}`;
+    const copy = keptPath(path, body);
     try {
       await copyFile(`${path}/${body.path}`, copy, constants.COPYFILE_FICLONE);
-      this.#copies.set(body, `; a program changed it on the drive, and ${copy} has that version`);
+      for (const made of [copy, dirname(copy)]) {
+        await using file = await open(made);
+        await file.sync();
+      }
+      this.#copies.set(body, `; ${copy} has the version that was on the drive`);
     } catch (reason) {
       await rm(copy, { force: true });
-      this.#copies.set(body, `; a program changed it on the drive, and that version cannot be kept: ${CfsError.from(reason).text}`);
+      if (this.#touched.has(body)) this.#spared.add(body);
+      const why = `; a program changed it on the drive, and a repair needs a copy of that version: ${CfsError.from(reason).text}`;
+      this.#copies.set(body, this.#spared.has(body) ? why : "");
     }
+    return !this.#spared.has(body);
   }
 
   async #checkName(drive: Drive, body: Body): Promise<void> {
@@ -113,7 +128,8 @@ class Scrub {
       );
     for (const [body, { count, failure }] of this.#files) {
       if (body.ino === 0) continue;
-      const isRepaired = this.#mayRepair && failure === null && (await syncBodies(drives.of(body), [body], [])) === 0;
+      const isRepaired =
+        this.#mayRepair && !this.#spared.has(body) && failure === null && (await syncBodies(drives.of(body), [body], [])) === 0;
       this.#job.report(
         catalog.tree.nameOf(body),
         drives.of(body).record.name,
@@ -176,9 +192,9 @@ class Scrub {
     const found = this.#files.get(body) ?? { count: 0, failure: null };
     this.#files.set(body, found);
     found.count++;
-    await this.#keepCopy(body);
+    const mayWrite = await this.#keepCopy(body);
     try {
-      const target = this.#mayRepair ? drives.of(body).pathOf(body) : new Uint8Array(piece.lengthBytes);
+      const target = mayWrite ? drives.of(body).pathOf(body) : new Uint8Array(piece.lengthBytes);
       if (!(await recovery.fetch(catalog.stripes.get(index) as Stripe, piece, target))) found.failure = unrecoverable;
     } catch (reason) {
       found.failure = CfsError.from(reason).text;
