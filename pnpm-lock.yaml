@@ -50,6 +50,9 @@ importers:
       '@cfs/testkit':
         specifier: workspace:*
         version: link:packages/testkit
+      '@cfs/tier':
+        specifier: workspace:*
+        version: link:packages/tier
       '@cfs/trust':
         specifier: workspace:*
         version: link:packages/trust
@@ -276,6 +279,9 @@ importers:
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
+      '@cfs/object-store':
+        specifier: workspace:*
+        version: link:../object-store
       '@cfs/replication':
         specifier: workspace:*
         version: link:../replication
@@ -288,6 +294,9 @@ importers:
       '@cfs/storage':
         specifier: workspace:*
         version: link:../storage
+      '@cfs/tier':
+        specifier: workspace:*
+        version: link:../tier
       '@cfs/trust':
         specifier: workspace:*
         version: link:../trust
@@ -372,6 +381,18 @@ importers:
       raft-ts:
         specifier: workspace:*
         version: link:../raft-ts
+
+  packages/tier:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/namespace':
+        specifier: workspace:*
+        version: link:../namespace
+      '@cfs/object-store':
+        specifier: workspace:*
+        version: link:../object-store
 
   packages/trust:
     dependencies:

@@ -14,6 +14,7 @@ import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { installPackages } from "./setup/packages.mjs";
+import { installMoto } from "./setup/moto.mjs";
 import { buildNative } from "./setup/native.mjs";
 import { checkSystem } from "./setup/system.mjs";
 import { installToolchain } from "./setup/toolchain.mjs";
@@ -33,6 +34,7 @@ async function setUp() {
     await checkSystem(task === "test" ? "test" : "run");
     await installToolchain();
     await installPackages();
+    if (task === "test") await installMoto();
     await buildNative();
   } finally {
     unlock();

@@ -49,6 +49,7 @@ const needs = [
   { apt: "git", for: "test", found: () => onPath("git") },
   { apt: "rsync", for: "test", found: () => onPath("rsync") },
   { apt: "openssl", for: "test", found: () => onPath("openssl") },
+  { apt: "python3-venv", for: "test", found: () => probe("python3", ["-c", "import ensurepip; print(1)"])?.trim() === "1" },
   { apt: "sqlite3", for: "test", found: () => onPath("sqlite3") },
   { apt: "qemu-utils", for: "test", found: () => onPath("qemu-img") },
   { apt: "libnbd-bin", for: "test", found: () => onPath("nbdinfo") },

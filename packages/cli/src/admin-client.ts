@@ -14,8 +14,8 @@ import type {
   AuthorityRotateRequest,
   ClientEvictReply,
   ClientListReply,
-  DriveReply,
   DriveListReply,
+  DriveReply,
   EnrolmentRecord,
   FsckProgress,
   FsckRequest,
@@ -25,6 +25,9 @@ import type {
   ServerStreamMethod,
   ShutdownReply,
   StatusReply,
+  TierProgress,
+  TierReply,
+  TierSetRequest,
   Token,
   TokenCreateReply,
   TokenCreateRequest,
@@ -121,6 +124,30 @@ export class AdminClient {
   /** Resolves with the bytes that still have to move. */
   async rebalance(): Promise<number> {
     return (await this.#call(adminService.rebalance, {}, driveTimeoutMs)).remainingBytes;
+  }
+
+  tierStatus(): Promise<TierReply> {
+    return this.#call(adminService.tierStatus, {}, callTimeoutMs);
+  }
+
+  tierSet(request: TierSetRequest): Promise<TierReply> {
+    return this.#call(adminService.tierSet, request, driveTimeoutMs);
+  }
+
+  tierFlush(): AsyncIterable<TierProgress> {
+    return this.#stream(adminService.tierFlush, {});
+  }
+
+  tierRemove(): AsyncIterable<TierProgress> {
+    return this.#stream(adminService.tierRemove, {});
+  }
+
+  warmup(path: string): AsyncIterable<TierProgress> {
+    return this.#stream(adminService.warmup, { path });
+  }
+
+  drill(sampleCount: number): AsyncIterable<TierProgress> {
+    return this.#stream(adminService.drill, { sampleCount });
   }
 
   shutdown(graceMs: number): Promise<ShutdownReply> {

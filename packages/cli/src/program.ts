@@ -22,6 +22,8 @@ import { volumeCommand } from "./commands/volume.ts";
 import { describeFailure, exitCodes, type ExitCode, type Failure } from "./exit.ts";
 import { Ui, type UiParts } from "./output.ts";
 import { UsageError } from "./parse.ts";
+import { repairCommand } from "./commands/repair.ts";
+import { warmupCommand } from "./commands/warmup.ts";
 
 /** Makes a command; its action leaves the exit code in `ended`. */
 export type CommandFactory = (ui: Ui, ended: Ended) => Command;
@@ -41,6 +43,8 @@ const commands: readonly CommandFactory[] = [
   volumeCommand,
   poolCommand,
   fsckCommand,
+  warmupCommand,
+  repairCommand,
   benchCommand,
   versionCommand,
   mountHelperCommand,

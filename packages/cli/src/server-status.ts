@@ -6,6 +6,7 @@ import { formatBytes, formatCount, formatDuration, shownText } from "@cfs/core";
 import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/rpc";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
 import type { Style, Ui } from "./output.ts";
+import { lagText } from "./tier-status.ts";
 
 /** The server's own record behind the JSON tree; both ends are of one release. */
 export function detailsOf(status: StatusReply): NodeDetails {
@@ -190,7 +191,10 @@ export function printStatus(address: string, status: StatusReply, ui: Ui): void 
   printWarnings(status, ui);
   for (const note of details.health.notes) ui.print(`  ${note}`);
   ui.print();
-  ui.table([{ title: "" }, { title: "" }], rows(status, details));
+  ui.table(
+    [{ title: "" }, { title: "" }],
+    [...rows(status, details), ...(details.tier ? [["S3 tier", `${details.tier.url}: ${lagText(details.tier)}`]] : [])],
+  );
   ui.print();
   if (details.nodes.length > 1) {
     printNodes(details.nodes, ui);

@@ -8,7 +8,7 @@
 import { unreachable } from "@cfs/core";
 import { allocate } from "./allocate.ts";
 import { setAttributes } from "./attributes.ts";
-import type { Command } from "./commands.ts";
+import type { ClientCommand, Command } from "./commands.ts";
 import { dropSegment, publish, relocate } from "./content/segments.ts";
 import { copyRange } from "./copy-range.ts";
 import { dropContent } from "./drop-content.ts";
@@ -26,6 +26,7 @@ import { changeTrust } from "./trust/apply-trust.ts";
 import { writeSegment } from "./write-segment.ts";
 import { write } from "./write.ts";
 import { setXattr } from "./xattr.ts";
+import { changeTier } from "./tier/change-tier.ts";
 
 export function applyCommand(state: State, command: Command, context: ApplyContext): Outcome {
   switch (command.type) {
@@ -51,6 +52,13 @@ export function applyCommand(state: State, command: Command, context: ApplyConte
       return copyRange(state, command);
     case "reap":
       return reap(state, command);
+    default:
+      return applyServerCommand(state, command, context);
+  }
+}
+
+function applyServerCommand(state: State, command: Exclude<Command, ClientCommand>, context: ApplyContext): Outcome {
+  switch (command.type) {
     case "openSession":
       return openSession(state, command.clientId);
     case "closeSession":
@@ -77,6 +85,8 @@ export function applyCommand(state: State, command: Command, context: ApplyConte
       return setNode(state, command);
     case "changeTrust":
       return changeTrust(state, command);
+    case "changeTier":
+      return changeTier(state, command);
     case "format":
       return format(state, command);
     case "mend":

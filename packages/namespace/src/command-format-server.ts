@@ -28,6 +28,7 @@ import {
   writeTransactionId,
 } from "./transaction/transaction-format.ts";
 import { readChangeTrust, writeChangeTrust } from "./trust/trust-format.ts";
+import { readChangeTier, writeChangeTier } from "./tier/tier-format.ts";
 
 export type ServerCommand = Exclude<Command, ClientCommand>;
 
@@ -54,6 +55,7 @@ const typeNumbers = {
   format: 53,
   changeTrust: 60,
   raiseRules: 61,
+  changeTier: 62,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
 const setDriveOfOneNode = 40;
@@ -180,6 +182,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeNode(writer, command.node);
     case "changeTrust":
       return writeChangeTrust(writer, command);
+    case "changeTier":
+      return writeChangeTier(writer, command);
     case "format":
       return writeFormat(writer, command);
     case "mend":
@@ -237,6 +241,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return { type: "setNode", node: readNode(reader) };
     case typeNumbers.changeTrust:
       return readChangeTrust(reader);
+    case typeNumbers.changeTier:
+      return readChangeTier(reader);
     case formatOfOneShard:
     case formatOfOneNode:
     case typeNumbers.format:

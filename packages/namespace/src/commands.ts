@@ -10,6 +10,7 @@ import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord } from "./records.ts";
 import type { Crossing, TransactionId } from "./transaction/transactions.ts";
 import type { ChangeTrust } from "./trust/trust-records.ts";
+import type { ChangeTier } from "./tier/change-tier.ts";
 
 export interface Caller {
   readonly uid: number;
@@ -321,6 +322,7 @@ export type Command =
   | IntendTruncate
   | SetDrive
   | SetNode
+  | ChangeTier
   | RaiseRules
   | ChangeTrust
   | Format

@@ -1,7 +1,7 @@
 /**
  * Binary form of what says where bytes are: the values of keys E, M, S and J.
  *
- * Every record begins with its version: 1, a segment 3. v = varint.
+ * Every record begins with its version: 1, a segment 3, or 4 with a tier. v = varint.
  *
  *     source   | 0 | entryIndex v | payloadOffset v |      the payload of a log entry
  *              | 1 | segment v | chunkIndex v | rawOffset v |           chunk
@@ -10,6 +10,8 @@
  *     runs     | count v | gap to the run before v, length v | …
  *     segment  | id v | generation v | k 1 | m 1 | fragmentBytes v | segmentBytes v | k+m places | chunk count v | chunks | liveBytes v |
  *              | isShared 1, from version 3 on |
+ *              version 4 has | isEvicted 1 | before the places, and | hasCopy 1 | copy | at its end
+ *     copy     | blob | offset v | tableBytes v |
  *     place    | drive v | container v | offset/4096 v |
  *     chunk    | storedOffset v | storedBytes v | rawBytes v | codec 1 | refs v | extentBytes v, not in version 1 |
  *     log run  | run v | liveExtents v | liveBytes v |
@@ -22,10 +24,22 @@ import { ByteReader, ByteWriter, assert } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { corrupt } from "./record-format.ts";
 import { regionBytes } from "./records.ts";
-import type { ChunkRecord, ChunkShape, Extent, ExtentSource, FragmentPlace, LogRunUse, Region, RegionRuns, Segment } from "./records.ts";
+import type {
+  BlobCopy,
+  ChunkRecord,
+  ChunkShape,
+  Extent,
+  ExtentSource,
+  FragmentPlace,
+  LogRunUse,
+  Region,
+  RegionRuns,
+  Segment,
+} from "./records.ts";
 
 const version = 1;
 const segmentVersion = 3;
+const tieredVersion = 4;
 const placeUnitBytes = 4096;
 const shared = new ByteWriter(8192);
 const reserved: ExtentSource = Object.freeze({ kind: "reserved" });
@@ -150,34 +164,51 @@ function readMark(reader: ByteReader): boolean {
   return mark > 1 ? corrupt("a mark of a segment is neither 0 nor 1") : mark === 1;
 }
 
+export function writeCopy(writer: ByteWriter, copy: BlobCopy | null): void {
+  writer.u8(Number(copy !== null));
+  if (copy !== null) writer.latin1(copy.blob).varint(copy.offsetBytes).varint(copy.tableBytes);
+}
+
+export function readCopy(reader: ByteReader): BlobCopy | null {
+  return readMark(reader) ? { blob: reader.latin1(), offsetBytes: reader.varint(), tableBytes: reader.varint() } : null;
+}
+
 export function encodeSegment(segment: Segment): Uint8Array {
-  shared.u8(segmentVersion).varint(segment.id).varint(segment.generation).u8(segment.k).u8(segment.m);
+  const isTiered = segment.copy !== undefined || segment.places.length === 0;
+  shared
+    .u8(isTiered ? tieredVersion : segmentVersion)
+    .varint(segment.id)
+    .varint(segment.generation)
+    .u8(segment.k)
+    .u8(segment.m);
   shared.varint(segment.fragmentBytes).varint(segment.segmentBytes);
+  if (isTiered) shared.u8(Number(segment.places.length === 0));
   for (const place of segment.places) writePlace(shared, place);
   shared.varint(segment.chunks.length);
   for (const chunk of segment.chunks) writeChunkShape(shared, chunk).varint(chunk.refs).varint(chunk.extentBytes);
-  return shared
-    .varint(segment.liveBytes)
-    .u8(segment.isShared ? 1 : 0)
-    .take();
+  shared.varint(segment.liveBytes).u8(segment.isShared ? 1 : 0);
+  if (isTiered) writeCopy(shared, segment.copy ?? null);
+  return shared.take();
 }
 
 export function decodeSegment(bytes: Uint8Array): Segment {
   const reader = new ByteReader(bytes, "a segment record");
   const found = reader.u8();
-  if (found < 1 || found > segmentVersion) corrupt("a segment record has an unknown version");
+  if (found < 1 || found > tieredVersion) corrupt("a segment record has an unknown version");
   const id = readSegmentId(reader);
   const generation = reader.varint();
   const k = reader.u8();
   const m = reader.u8();
   const fragmentBytes = reader.varint();
   const segmentBytes = reader.varint();
-  const places = readList(reader, k + m, readPlace);
+  const places = readList(reader, found === tieredVersion && readMark(reader) ? 0 : k + m, readPlace);
   const chunks = readList(reader, reader.varint(), () => readChunk(reader, found));
   const liveBytes = reader.varint();
   const isShared = found < 3 || readMark(reader);
+  const copy = found === tieredVersion ? readCopy(reader) : null;
   reader.end();
-  return { id, generation, k, m, fragmentBytes, segmentBytes, places, chunks, liveBytes, isShared };
+  const segment = { id, generation, k, m, fragmentBytes, segmentBytes, places, chunks, liveBytes, isShared };
+  return copy === null ? segment : { ...segment, copy };
 }
 
 /** The size that the file is to have in the end. */

@@ -65,3 +65,21 @@ export type { Crossing, Decision, Lock, Prepared, TransactionBook, TransactionId
 export { isAtimeUpdate } from "./attributes.ts";
 export { auditLinesMax } from "./trust/trust-records.ts";
 export { CopiedRecords, ScratchState } from "./transaction/scratch-state.ts";
+export { decodeRegion, decodeSegment, encodeSegment } from "./content-format.ts";
+export {
+  keyAfter,
+  kindRange,
+  logRunKey,
+  parseNumberKey,
+  parseRegionKey,
+  parseXattrKey,
+  payloadKey,
+  segmentKey,
+  tierKey,
+  usageKey,
+} from "./keys.ts";
+export { decodeUsage, encodeUsage } from "./system-format.ts";
+export type { TierChange } from "./tier/change-tier.ts";
+export { policyName, policyOf } from "./tier/policy.ts";
+export type { TierPolicy } from "./tier/policy.ts";
+export { grantAfter } from "./number-ranges.ts";

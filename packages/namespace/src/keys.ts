@@ -11,6 +11,7 @@
  *     T|ino8               a truncate that goes in steps   P              transactions over several shards
  *     F|ino8               inline data of a small file    K              who belongs to the cluster
  *                                                          V|node|seq8    a line of a node's audit log
+ *     L|index8             payload that a restore brought  Q              settings of the S3 tier
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
@@ -57,6 +58,7 @@ export function xattrNameBytes(name: string): string {
 export const usageKey: KvKey = "U";
 export const superblockKey: KvKey = "B";
 export const transactionsKey: KvKey = "P";
+export const tierKey: KvKey = "Q";
 export const trustKey: KvKey = "K";
 /** Reserved for the driver: how far the log is applied, written in the same batch as the records. */
 export const appliedKey: KvKey = "A";
@@ -134,6 +136,10 @@ export function logRunKey(run: number): KvKey {
 
 export function auditKey(node: string, seq: number): KvKey {
   return `V${node}${big8(seq)}`;
+}
+
+export function payloadKey(entryIndex: number): KvKey {
+  return `L${big8(entryIndex)}`;
 }
 
 export function sessionKey(clientId: ClientId): KvKey {

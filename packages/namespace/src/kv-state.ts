@@ -100,6 +100,7 @@ export class KvState implements State, ContentState {
   readonly #books: RecordCache<KvKey, TransactionBook>;
   readonly #trust: RecordCache<KvKey, TrustBook>;
   readonly #audit: RecordCache<KvKey, Uint8Array>;
+  readonly #tier: RecordCache<KvKey, Uint8Array>;
   #shard = 0;
   #shardCount = 1;
   readonly #caches: readonly Pick<DirentCache, "dirtyCount" | "cleanCount" | "drain">[];
@@ -141,7 +142,9 @@ export class KvState implements State, ContentState {
     this.#books = new RecordCache(kv, { keyOf: sameKey, encode: encodeBook, decode: decodeBook }, loneCapacity);
     this.#trust = new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity);
     this.#audit = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs);
+    this.#tier = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, loneCapacity);
     this.#caches = [
+      this.#tier,
       this.#inodes,
       this.#inlines,
       this.#dirents,
@@ -407,6 +410,14 @@ export class KvState implements State, ContentState {
 
   setAuditLine(node: string, seq: number, line: string | null): void {
     this.#audit.set(keys.auditKey(node, seq), line === null ? null : Buffer.from(line));
+  }
+
+  tierSettings(): Uint8Array | null {
+    return this.#tier.get(keys.tierKey);
+  }
+
+  setTierRecord(key: KvKey, value: Uint8Array | null): void {
+    this.#tier.set(key, value);
   }
 
   usage(): Usage {

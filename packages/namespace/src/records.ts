@@ -113,6 +113,15 @@ export interface ChunkRecord extends ChunkShape {
   extentBytes: number;
 }
 
+/** Where the bucket of the S3 tier has a segment. */
+export interface BlobCopy {
+  /** 32 hex digits. */
+  readonly blob: string;
+  readonly offsetBytes: number;
+  /** Of the chunk table at the end of the segment. */
+  readonly tableBytes: number;
+}
+
 export interface Segment {
   readonly id: SegmentId;
   generation: number;
@@ -122,13 +131,15 @@ export interface Segment {
   readonly fragmentBytes: number;
   /** Bytes of the coded payload that carry data: chunks and chunk table. */
   readonly segmentBytes: number;
-  /** k+m places in fragment order. */
+  /** k+m places in fragment order; none when the segment is evicted. */
   places: FragmentPlace[];
   chunks: ChunkRecord[];
   /** What chunks store of the bytes that extents point at: accounting.ts, liveBytesOf. 0 when and only when no extent points here. */
   liveBytes: number;
   /** Places in files that the segment's own table does not tell may point here: more than one did at some time, for all that is known. */
   isShared: boolean;
+  /** Present when the store has confirmed an upload. */
+  readonly copy?: BlobCopy;
 }
 
 /** Payloads of the log are counted by runs of this many entries: a payload stays as long as an extent points into its run. */

@@ -10,6 +10,7 @@ import type { Dirent, Inode, LogRunUse, Region, RegionRuns, Segment, Session, Su
 import type { RecordCopy } from "./transaction/record-copy.ts";
 import type { TransactionBook } from "./transaction/transactions.ts";
 import type { TrustBook } from "./trust/trust-records.ts";
+import type { KvKey } from "./kv/ordered-kv.ts";
 
 export type Missing =
   | { readonly kind: "inode"; readonly ino: InodeNumber; readonly withInline: boolean }
@@ -98,6 +99,8 @@ export interface ContentState {
   trust(): TrustBook;
   setTrust(book: TrustBook): void;
   setAuditLine(node: string, seq: number, line: string | null): void;
+  /** Sets or removes a record that only the tier reads: its settings, or a restored payload. */
+  setTierRecord(key: KvKey, value: Uint8Array | null): void;
   /** A record was found to contradict another. Told to people; no part of the state. */
   noteDamage(what: string): void;
 }

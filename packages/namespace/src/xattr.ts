@@ -14,6 +14,7 @@ import { done, fail } from "./outcome.ts";
 import { isInGroupOrRoot, isOwnerOrPrivileged, isPrivileged, mayAccess, mayWrite, setGid, sticky } from "./permission.ts";
 import type { Inode } from "./records.ts";
 import type { Outcome, State } from "./state.ts";
+import { policyName, policyOf } from "./tier/policy.ts";
 
 export const capabilityName = "security.capability";
 export const xattrNameBytesMax = 255;
@@ -66,6 +67,7 @@ function valueError(inode: Inode, command: SetXattr): ErrorCode | null {
   const exists = inode.xattrNames.includes(name);
   if (value === null) return exists ? null : "NO_DATA";
   if (value.length > xattrValueBytesMax) return "TOO_BIG";
+  if (name === policyName && policyOf(value) === null) return "INVALID";
   if (exists) return (flags & xattrCreate) === 0 ? null : "EXISTS";
   if ((flags & xattrReplace) !== 0) return "NO_DATA";
   let listBytes = nameBytes(name) + 1;

@@ -8,19 +8,21 @@ import { join } from "node:path";
 import { afterAll, describe, expect, onTestFinished, test } from "vitest";
 import { DirectoryStore, MemoryStore, S3Store } from "./index.ts";
 import type { ObjectStore } from "./index.ts";
-import { S3Server } from "./testing/index.ts";
+import { FaultyProxy, MotoServer, proxyFaults, S3Server } from "./testing/index.ts";
 
-const server = await S3Server.start();
+const [server, moto] = await Promise.all([S3Server.start(), MotoServer.start()]);
 const directory = mkdtempSync(join(tmpdir(), "cfs-objects-"));
 afterAll(async () => {
   await server[Symbol.asyncDispose]();
+  await moto[Symbol.asyncDispose]();
   rmSync(directory, { recursive: true });
 });
 
 const stores: Record<string, () => Promise<ObjectStore>> = {
   memory: async () => new MemoryStore(),
   directory: async () => new DirectoryStore(mkdtempSync(join(directory, "store-"))),
-  s3: () => S3Store.open(server.options(randomUUID())),
+  moto: () => S3Store.open({ ...server.options(randomUUID()), endpoint: moto.endpoint }),
+  s3rver: () => S3Store.open(server.options(randomUUID())),
 };
 
 async function listed(store: ObjectStore, prefix: string): Promise<string[]> {
@@ -84,4 +86,17 @@ test.each(["stalls", "breaks"])("a body that %s is an error", async (fault) => {
   await once(faulty, "listening");
   const endpoint = `http://127.0.0.1:${(faulty.address() as AddressInfo).port}`;
   await expect((await S3Store.open({ ...server.options("p"), endpoint, timeoutMs: 300 })).get("a")).rejects.toThrow("UNREACHABLE");
+});
+
+test.each(proxyFaults)("an upload that meets the fault %s counts only if the store has its bytes", async (fault) => {
+  for (const { endpoint } of [server, moto]) {
+    using proxy = await FaultyProxy.start(endpoint);
+    proxy.faultOf = (method) => (method === "PUT" ? fault : null);
+    const store = await S3Store.open({ ...server.options(randomUUID()), endpoint: proxy.endpoint });
+    onTestFinished(() => store.close());
+    await store.put("a", Buffer.from("bytes")).then(
+      async () => expect(Buffer.from((await store.get("a")) ?? []).toString()).toBe("bytes"),
+      (reason: unknown) => expect(reason).toMatchObject({ code: "UNREACHABLE" }),
+    );
+  }
 });

@@ -5,7 +5,8 @@
  * servers know this header, but many do not know the newer checksums of the SDK. The SDK is large,
  * so `open` loads it.
  */
-import { hash } from "node:crypto";
+import { createHash } from "node:crypto";
+import { setImmediate as nextTurn } from "node:timers/promises";
 import type * as Sdk from "@aws-sdk/client-s3";
 import { CfsError } from "@cfs/core";
 import { checkKey } from "./object-store.ts";
@@ -23,12 +24,27 @@ export interface S3StoreOptions {
   readonly timeoutMs?: number;
 }
 
+/** A large upload gets more time, so that it also ends on a slow line. */
+const uploadBytesPerMsMin = 16;
+const hashStepBytes = 1 << 20;
+
+/** Other work runs between the steps. */
+async function md5Of(bytes: Uint8Array): Promise<Buffer> {
+  const md5 = createHash("md5");
+  for (let at = 0; at < bytes.length; at += hashStepBytes) {
+    if (at > 0) await nextTurn();
+    md5.update(bytes.subarray(at, at + hashStepBytes));
+  }
+  return md5.digest();
+}
+
 export class S3Store implements ObjectStore {
   readonly location: string;
   readonly #client: Sdk.S3;
   readonly #bucket: string;
   readonly #prefix: string;
   readonly #timeoutMs: number;
+  readonly #closed = new AbortController();
 
   private constructor(client: Sdk.S3, bucket: string, prefix: string, { endpoint, timeoutMs = 60_000 }: S3StoreOptions) {
     this.location = `s3://${bucket}/${prefix}${endpoint === undefined ? "" : ` at ${new URL(endpoint).origin}`}`;
@@ -50,11 +66,23 @@ export class S3Store implements ObjectStore {
       // The SDK fails where nothing names a region, but most stores need none.
       region: await new S3().config.region().catch(() => "us-east-1"),
       followRegionRedirects: true,
+      // A process that runs already finds new credentials in ~/.aws.
+      ...{ ignoreCache: true },
+      requestHandler: { socketTimeout: 20_000 },
       requestChecksumCalculation: "WHEN_REQUIRED",
       responseChecksumValidation: "WHEN_REQUIRED",
       ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
       ...(credentials === undefined ? {} : { credentials: { ...credentials } }),
     });
+    // The signature covers Content-MD5. A second hash of the body would block the event loop.
+    client.middlewareStack.add(
+      (next) => (call) => {
+        const { method, headers } = call.request as { method: string; headers: Record<string, string> };
+        if (method === "PUT") headers["x-amz-content-sha256"] = "UNSIGNED-PAYLOAD";
+        return next(call);
+      },
+      { step: "build" },
+    );
     return new S3Store(client, bucket, prefix === "" ? "" : `${checkKey(prefix)}/`, options);
   }
 
@@ -73,8 +101,14 @@ export class S3Store implements ObjectStore {
   }
 
   async put(key: string, bytes: Uint8Array): Promise<void> {
-    const request = { ...this.#place(key), Body: bytes, ContentMD5: hash("md5", bytes, "base64") };
-    await this.#client.putObject(request, this.#limit()).catch(this.#fail);
+    const md5 = await md5Of(bytes);
+    const request = { ...this.#place(key), Body: bytes, ContentMD5: md5.toString("base64") };
+    const { ETag = "" } = await this.#client.putObject(request, this.#limit(bytes.length)).catch(this.#fail);
+    if (ETag.toLowerCase().includes(md5.toString("hex"))) return;
+    // A store that encrypts has other ETags, and a store may ignore Content-MD5.
+    const stored = await this.get(key);
+    if (stored === null || Buffer.compare(stored, bytes) !== 0)
+      throw new CfsError("UNREACHABLE", `${this.location} has stored other bytes than it got for ${key}`);
   }
 
   async delete(key: string): Promise<void> {
@@ -92,6 +126,7 @@ export class S3Store implements ObjectStore {
   }
 
   close(): void {
+    this.#closed.abort();
     this.#client.destroy();
   }
 
@@ -99,8 +134,9 @@ export class S3Store implements ObjectStore {
     return { Bucket: this.#bucket, Key: this.#prefix + checkKey(key) };
   }
 
-  #limit(): { abortSignal: AbortSignal } {
-    return { abortSignal: AbortSignal.timeout(this.#timeoutMs) };
+  #limit(uploadBytes = 0): { abortSignal: AbortSignal } {
+    const timeout = AbortSignal.timeout(this.#timeoutMs + (uploadBytes > hashStepBytes ? Math.ceil(uploadBytes / uploadBytesPerMsMin) : 0));
+    return { abortSignal: AbortSignal.any([timeout, this.#closed.signal]) };
   }
 
   readonly #fail = (reason: unknown): never => {

@@ -1,7 +1,7 @@
 /** Raft groups on one node: the driver, its log records and ports, and the shard of a namespace. */
 export { decodeEntry, encodeEntry } from "./entry-format.ts";
 export { NamespaceMachine } from "./namespace-machine.ts";
-export type { NamespaceMachineParts } from "./namespace-machine.ts";
+export type { NamespaceMachineParts, StateWatcher } from "./namespace-machine.ts";
 export { readStateHead, stateSpace } from "./shard-store.ts";
 export { Shard, shardDefaults } from "./shard.ts";
 export type { Committed, Proposal, ShardOptions, ShardParts } from "./shard.ts";

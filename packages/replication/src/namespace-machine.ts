@@ -8,7 +8,7 @@
  */
 import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import type { KeySpace, KvSnapshot, KvStateOptions, Outcome, SnapshotKv } from "@cfs/namespace";
+import type { KeySpace, KvSnapshot, KvStateOptions, KvWrite, Outcome, SnapshotKv } from "@cfs/namespace";
 import { appliedKey, applyEntry, KvState, mustKnowRules, runOf } from "@cfs/namespace";
 import { decodeEntry } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
@@ -32,6 +32,14 @@ export interface NamespaceMachineParts {
 const storeIntervalMs = 1_000;
 const storeRecordsMax = 1_024;
 
+/** Follows the state of a shard, to copy it elsewhere. */
+export interface StateWatcher {
+  /** Gets each batch that goes to the store. */
+  stored(batch: readonly KvWrite[]): void;
+  /** The log keeps a payload while this is true. */
+  needsPayload(index: number): boolean;
+}
+
 export class NamespaceMachine implements StateMachine<Outcome> {
   readonly #parts: NamespaceMachineParts;
   readonly #group: GroupId;
@@ -52,6 +60,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   #isClosed = false;
   /** Numbers the transactions that this process begins in the shard, over all epochs of a term. */
   transactionCount = 0;
+  watcher: StateWatcher | null = null;
 
   private constructor(parts: NamespaceMachineParts, group: GroupId, head: StateHead) {
     this.#parts = parts;
@@ -135,30 +144,43 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   }
 
   #scheduleStore(): void {
-    if (this.#state.dirtyCount >= storeRecordsMax) this.#store();
-    else this.#cancelStore ??= this.#parts.clock.after(storeIntervalMs, () => this.#store());
+    if (this.#state.dirtyCount >= storeRecordsMax) this.store();
+    else this.#cancelStore ??= this.#parts.clock.after(storeIntervalMs, () => this.store());
   }
 
-  #store(): void {
+  /** Hands the changed records to the store now. */
+  store(): void {
     this.#cancelStore?.();
     this.#cancelStore = null;
     if (this.#storedIndex === this.#appliedIndex || this.#opening.size > 0) return;
     const batch = this.#state.encodeDirty();
     batch.push({ key: appliedKey, value: this.#payloadTerms.write(new ByteWriter(32).varint(this.#appliedIndex)).take() });
     this.#space.write(batch);
+    this.watcher?.stored(batch);
     this.#storedIndex = this.#appliedIndex;
   }
 
   async checkpoint(): Promise<number> {
     while (this.#opening.size > 0) await Promise.allSettled(this.#opening);
-    this.#store();
+    this.store();
     const index = this.#storedIndex;
     await this.#space.flush({ sync: true });
     return index;
   }
 
   openSnapshot(): SnapshotReader {
-    this.#store();
+    const { index, snapshot } = this.cut();
+    return new StateReader(index, snapshot);
+  }
+
+  /** While this is true, `cut` gives an earlier moment. */
+  get isCutting(): boolean {
+    return this.#opening.size > 0;
+  }
+
+  /** The records at the moment of this call. */
+  cut(): { readonly index: number; readonly snapshot: Promise<KvSnapshot> } {
+    this.store();
     // One that is being opened still holds the store back: then this one is of the same moment.
     const index = this.#storedIndex;
     const snapshot = this.#space.snapshot().finally(() => {
@@ -166,7 +188,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
       if (!this.#isClosed) this.#scheduleStore();
     });
     this.#opening.add(snapshot);
-    return new StateReader(index, snapshot);
+    return { index, snapshot };
   }
 
   receiveSnapshot(index: number): SnapshotWriter {
@@ -218,14 +240,14 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   }
 
   isPayloadInUse(index: number): boolean {
-    return this.#state.logRun(runOf(index)) !== null;
+    return this.#state.logRun(runOf(index)) !== null || this.watcher?.needsPayload(index) === true;
   }
 
   /** The state goes to the store; the store is closed by its owner. */
   async close(): Promise<void> {
     if (this.#isClosed) return;
     while (this.#opening.size > 0) await Promise.allSettled(this.#opening);
-    this.#store();
+    this.store();
     this.#isClosed = true;
     this.wake();
     this.#cancelStore?.();

@@ -7,7 +7,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
-import { isLocked } from "@cfs/namespace";
+import { isLocked, payloadKey } from "@cfs/namespace";
 import type { Command, KvSnapshot, KvState, Outcome } from "@cfs/namespace";
 import { encodeEntry } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
@@ -182,6 +182,8 @@ export class Shard {
     try {
       return await this.#parts.driver.readPayload(this.id, entryIndex, term);
     } catch (reason) {
+      const restored = isMissing(reason) ? this.machine.space.get(payloadKey(entryIndex)) : null;
+      if (restored !== null) return restored;
       if (this.fetchPayload === null || !isMissing(reason)) throw reason;
       return this.fetchPayload(entryIndex, term);
     }

@@ -10,6 +10,7 @@ import type { MessageCodec } from "./schema.ts";
 import type { ServerStreamMethod, UnaryMethod } from "./service.ts";
 import { jsonOf, structOf } from "./struct-json.ts";
 import type { JsonObject, WireStruct } from "./struct-json.ts";
+import type { TierProgress, TierReply, TierSetRequest } from "./tier-messages.ts";
 
 export type DriveState =
   | "DRIVE_UNKNOWN"
@@ -233,6 +234,12 @@ export interface AdminService {
   readonly rebalance: UnaryMethod<Readonly<Record<never, never>>, { readonly remainingBytes: number }>;
   readonly nodeRemove: UnaryMethod<{ readonly number: number; readonly force?: boolean }, Readonly<Record<never, never>>>;
   readonly trustChange: UnaryMethod<{ readonly command: Uint8Array }, { readonly errno: number }>;
+  readonly tierStatus: UnaryMethod<Readonly<Record<never, never>>, TierReply>;
+  readonly tierSet: UnaryMethod<TierSetRequest, TierReply>;
+  readonly tierFlush: ServerStreamMethod<Readonly<Record<never, never>>, TierProgress>;
+  readonly tierRemove: ServerStreamMethod<Readonly<Record<never, never>>, TierProgress>;
+  readonly warmup: ServerStreamMethod<{ readonly path: string }, TierProgress>;
+  readonly drill: ServerStreamMethod<{ readonly sampleCount: number }, TierProgress>;
   readonly shutdown: UnaryMethod<ShutdownRequest, ShutdownReply>;
 }
 
@@ -277,5 +284,11 @@ export const adminService: AdminService = {
   rebalance: method("unary", "Rebalance", "RebalanceReply"),
   nodeRemove: method("unary", "NodeRemove", "NodeRemoveReply"),
   trustChange: method("unary", "TrustChange", "TrustChangeReply"),
+  tierStatus: method("unary", "TierStatus", "TierReply"),
+  tierSet: method("unary", "TierSet", "TierReply"),
+  tierFlush: method("serverStream", "TierFlush", "TierProgress"),
+  tierRemove: method("serverStream", "TierRemove", "TierProgress"),
+  warmup: method("serverStream", "Warmup", "TierProgress"),
+  drill: method("serverStream", "Drill", "TierProgress"),
   shutdown: method("unary", "Shutdown", "ShutdownReply"),
 };

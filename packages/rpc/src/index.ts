@@ -65,3 +65,4 @@ export type { CallContext, Handlers, ServerStreamMethod, UnaryMethod } from "./s
 export type { JsonObject } from "./struct-json.ts";
 export { UnaryClient } from "./unary-client.ts";
 export { serveUnary } from "./unary-server.ts";
+export type { TierProgress, TierReply, TierSetRequest, TierStatus } from "./tier-messages.ts";

@@ -17,8 +17,8 @@ export interface MessageCodec<T> {
 }
 
 /** The files themselves, for clients that want to load or serve them. */
-export const protoFiles: readonly string[] = ["session.proto", "admin.proto", "trust.proto", "maintenance.proto"].map((name) =>
-  fileURLToPath(new URL(`../proto/${name}`, import.meta.url)),
+export const protoFiles: readonly string[] = ["session.proto", "admin.proto", "tier.proto", "trust.proto", "maintenance.proto"].map(
+  (name) => fileURLToPath(new URL(`../proto/${name}`, import.meta.url)),
 );
 
 let loaded: protobuf.Root | null = null;

@@ -32,6 +32,7 @@ import { ownAddress } from "./trust/reachable.ts";
 import { trustHandlers } from "./trust/trust-handlers.ts";
 import { stopStep, waitAtMost } from "./wait-at-most.ts";
 import { stateDirectories } from "./maintenance/state-directories.ts";
+import type { StartTier } from "./tier/settings.ts";
 
 export interface ServerOptions
   extends Omit<NodeTrustOptions, "clusterId" | "nodeId">, Pick<NodeOptions, "nodeGraceMs" | "rebuildBytesPerSecond"> {
@@ -53,6 +54,7 @@ export interface ServerOptions
   readonly labels: readonly string[];
   /** New drives join this cluster; null: they make a new one. */
   readonly join: JoinOptions | null;
+  readonly tier?: StartTier;
 }
 
 export interface RunningServer {
@@ -65,6 +67,7 @@ export interface RunningServer {
   readonly drives: DrivePresence;
   /** Let the first other machines in; null unless the cluster was just made. */
   readonly tokens: FirstTokens | null;
+  readonly hasNewTier: boolean;
   /** Resolves when the server has stopped; rejects with what it could not go on from. */
   readonly ended: Promise<void>;
   close(): Promise<void>;
@@ -122,6 +125,7 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   onStateFailed = (directory) =>
     store.directories.length > 0 ? node.stateFailed(directory) : onFailed(new CfsError("IO", "no copy of the state is left"));
   times.done("engineMs");
+  const hasNewTier = options.tier !== undefined && (await node.startTier(options.tier));
   trust = await openTrust(node, parts, options);
   atStop("the audit log", () => trust?.close() ?? Promise.resolve());
   const http = options.http === null ? null : await serveFigures(node, logger, options.http);
@@ -142,18 +146,17 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
     if (node.fatal !== null) return;
     logger.error("the server cannot continue", { reason: error.message });
     node.fatal = error.message;
-    close(error).then(
-      () => ended.reject(error),
-      () => ended.reject(error),
-    );
+    const fail = (): void => ended.reject(error);
+    close(error).then(fail, fail);
   };
   onShutdown = () => void close().then(ended.resolve, ended.reject);
   return {
     address: rpc.address,
-    node: drives.node,
+    node: number,
     httpAddress: http?.address ?? null,
     drives: node.drives,
     tokens,
+    hasNewTier,
     ended: ended.promise,
     close: () => close().then(ended.resolve),
   };
@@ -231,7 +234,7 @@ function ownCpuMs(): number {
   return (user + system) / 1000;
 }
 
-async function openState(
+export async function openState(
   { clock, logger }: { clock: Clock; logger: Logger },
   drives: OpenDrives,
   onFailed: (directory: string) => void,

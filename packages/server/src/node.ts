@@ -42,6 +42,9 @@ import { auditedCalls } from "./trust/audited-calls.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import { stopStep } from "./wait-at-most.ts";
+import { decodeSettings, mustBeRestored } from "./tier/settings.ts";
+import type { StartTier } from "./tier/settings.ts";
+import { loadTierEarly } from "./tier/tier-host.ts";
 
 export interface NodeParts {
   readonly io: AbandonableIo;
@@ -156,6 +159,7 @@ export class Node {
   static async open(parts: NodeParts, options: NodeOptions, onFailed: (reason: CfsError) => void): Promise<Node> {
     const { io, store, drives, clock, machineClock, driveClock, random, logger } = parts;
     const { clusterId, nodeId, node: self, list } = drives;
+    mustBeRestored(store);
     await using stack = new AsyncDisposableStack();
     const failures = new Map<string, CfsError>();
     let onDriveFailed = (driveId: string, reason: CfsError): void => void failures.set(driveId, reason);
@@ -198,6 +202,7 @@ export class Node {
       onFailed,
     );
     stack.defer(() => replicas.close());
+    await loadTierEarly(parts, replicas.machine(firstGroup).state);
     const upkeep = await openUpkeep({
       ...parts,
       log: log.log,
@@ -311,6 +316,20 @@ export class Node {
         return calls.trustChange({ command: encodeCommand(command) }, context);
       },
     };
+  }
+
+  /** Gives the file system this tier, unless it has it already. Returns whether it is new. */
+  async startTier({ url, endpoint, key }: StartTier): Promise<boolean> {
+    const known = decodeSettings(this.#replicas.machine(firstGroup).state.tierSettings());
+    const calls = this.#serving.current?.admin?.calls;
+    if (known?.url === url) return false;
+    if (calls === undefined) {
+      this.#parts.logger.warn("--s3 has no effect on a cluster of several servers; use: cfs admin tier set");
+      return false;
+    }
+    const context = { signal: new AbortController().signal, peer: "this node", isForwarded: false, identity: null };
+    await calls.tierSet({ url, endpoint, key: known === null ? await key() : undefined }, context);
+    return true;
   }
 
   /** The mounts that have a session with this node. */

@@ -8,6 +8,7 @@ import { hostname } from "node:os";
 import { CfsError } from "@cfs/core";
 import { clusterSecurity } from "@cfs/rpc";
 import type { NodeSecrets } from "@cfs/trust";
+import { existsSync } from "node:fs";
 import { enter } from "./cluster/enrolment.ts";
 import type { Enrolment, JoinOptions } from "./cluster/enrolment.ts";
 import { newId, openDrives } from "./drives.ts";
@@ -22,8 +23,11 @@ const enrolTimeoutMs = 15_000;
 /** The drives of this node. New ones join the cluster that `options` names, or make a new one. */
 export async function openOrJoin(
   parts: Parameters<typeof openDrives>[0],
-  { data, degraded: isDegraded, join, listen, advertise, labels, shardCount }: ServerOptions,
+  { data, degraded: isDegraded, join, listen, advertise, labels, shardCount, tier }: ServerOptions,
 ): Promise<{ readonly drives: OpenDrives; readonly shardCount: number | null }> {
+  // A wrong bucket must leave new drives empty.
+  if (tier !== undefined && !data.some((path) => existsSync(`${path}/identity.json`)))
+    await (await import("./tier/open-bucket.ts")).checkBucket(parts, tier, null);
   if (join === null) return { drives: await openDrives(parts, data, { isDegraded }), shardCount };
   let secrets: NodeSecrets | null = null;
   let enrolment: Enrolment | null = null;

@@ -30,6 +30,7 @@ import type { NodeCallsParts } from "./nodes/node-calls.ts";
 import type { OwnDrives } from "./nodes/own-drives.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import { stopStep } from "./wait-at-most.ts";
+import { TierHost } from "./tier/tier-host.ts";
 
 export interface ServiceParts {
   readonly io: AbandonableIo;
@@ -92,6 +93,9 @@ export async function openService(
   );
   atStop("the engine", () => engine.close());
   stack.defer(followOwnDrives(engine, parts));
+  const tier = new TierHost({ ...parts, engine, clusterId, pool: parts.io.pool, drivePath: () => open[0]?.path ?? "" });
+  atStop("the S3 tier", () => tier.close());
+  await tier.start();
   const built = (admin: Service["admin"], metrics: Metrics): Service => {
     // They end first, because the other parts wait for them.
     atStop("calls to other nodes", () => nodeCalls.close());
@@ -118,10 +122,10 @@ export async function openService(
   const nodes = new ClusterNodes({ ...parts, engine, keeper, reports, book, turns, revoke: (id) => revoke(parts.trust(), id) });
   atStop("work on nodes", () => nodes.close());
   const status = new NodeStatus(
-    { ...parts, engine, drives, nodes, reports, keeper, open },
+    { ...parts, engine, tier, drives, nodes, reports, keeper, open },
     { clusterId, nodeId, version: ownVersion(), startedMs },
   );
-  const calls = adminHandlers({ engine, drives, nodes, status, book, clock, logger });
+  const calls = adminHandlers({ engine, tier, drives, nodes, status, book, clock, logger });
   return built({ status, calls }, new Metrics(engine, { drives, status }));
 }
 

@@ -40,3 +40,4 @@ export type { DriveIdentity } from "./device/identity.ts";
 export { FileGroupLog } from "./group-log/group-log.ts";
 export type { GroupLogOptions } from "./group-log/group-log-options.ts";
 export type { Damage } from "./segment/segment-store.ts";
+export type { StoredRange } from "./segment/stored-range.ts";

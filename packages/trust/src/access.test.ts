@@ -21,8 +21,10 @@ const ofClients = [
   "Admin/Status",
   "Admin/DriveList",
   "Admin/NodeList",
+  "Admin/TierStatus",
 ];
 const ofAdministrators = [
+  ..."TierSet TierFlush TierRemove Warmup Drill".split(" ").map((name) => `Admin/${name}`),
   ..."AuthorityList AuthorityRotate TokenCreate TokenList TokenRevoke EnrolmentList EnrolmentRevoke Audit"
     .split(" ")
     .map((name) => `Trust/${name}`),

@@ -16,6 +16,7 @@ import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminTokenCommand } from "./admin-token.ts";
 import { newCommand } from "./command.ts";
+import { adminDrillCommand, adminTierCommand } from "./admin-tier.ts";
 
 /** True when the server is healthy. */
 export async function runAdminStatus({ server }: ServerFlags, ui: Ui): Promise<boolean> {
@@ -86,6 +87,8 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminDriveCommand(ui, ended))
     .addCommand(adminRebalanceCommand(ui, ended))
     .addCommand(adminScrubCommand(ui, ended))
+    .addCommand(adminTierCommand(ui, ended))
+    .addCommand(adminDrillCommand(ui, ended))
     .addCommand(adminClientCommand(ui))
     .addCommand(adminTokenCommand(ui))
     .addCommand(adminAuthorityCommand(ui))

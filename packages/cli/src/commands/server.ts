@@ -32,6 +32,8 @@ import {
 } from "../parse.ts";
 import { StartLog } from "../start-log.ts";
 import { newCommand } from "./command.ts";
+import { keyAdvice, keyFileOf, keyForNewTier, parseBucket, withBucketFlags } from "../tier-key.ts";
+import type { BucketFlags } from "../tier-key.ts";
 
 export function parseLogLevel(text: string): LogLevel {
   const level = logLevels.find((name) => name === text);
@@ -96,7 +98,8 @@ const configSchema = {
   rebuildRate: single(parseRate),
 } satisfies ConfigSchema;
 
-export interface ServerStartFlags {
+export interface ServerStartFlags extends BucketFlags {
+  readonly s3?: string;
   readonly data?: readonly string[];
   readonly listen?: Address;
   readonly http?: Address;
@@ -200,7 +203,7 @@ export function startError(reason: unknown, { degraded }: Pick<ServerOptions, "d
   return new CfsError(reason.code, message, { cause: reason, details: { ...reason.details, next } });
 }
 
-export async function runServerStart(options: ServerOptions, ui: Ui): Promise<void> {
+export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = ""): Promise<void> {
   // A request to a drive that hangs holds a thread of the pool until the drive answers, and the
   // other drives need some as well. Read at its first use.
   process.env["UV_THREADPOOL_SIZE"] ??= poolThreads;
@@ -209,6 +212,8 @@ export async function runServerStart(options: ServerOptions, ui: Ui): Promise<vo
   const log = new StartLog((line) => ui.stderr.write(line));
   let server: RunningServer;
   try {
+    // Timers of a server do not keep the process alive, and a start may wait for one.
+    using _alive = setInterval(() => undefined, 60_000);
     server = await startServer(options, { writeLog: (line) => log.write(line), onStopping: endAnyway });
   } catch (reason) {
     log.fail();
@@ -223,11 +228,12 @@ export async function runServerStart(options: ServerOptions, ui: Ui): Promise<vo
   const { count: driveCount, missing: missingDrives } = server.drives;
   const { node, tokens } = server;
   const shown = { address, http, pid: process.pid, node, data: options.data, driveCount, missingDrives };
-  ui.result({ ...shown, ...tokens }, () => {
+  ui.result({ ...shown, ...tokens, ...(server.hasNewTier ? { keyFile } : {}) }, () => {
     const missing = missingDrives.length === 0 ? "" : `, ${missingDrives.length} missing (${missingDrives.join(", ")})`;
     const metrics = http === null ? "" : `; metrics on http://${http}/metrics`;
     const what = node === 1 ? "cfs serves" : `node ${node} of a cluster runs`;
     ui.print(`${what} on ${address} with ${driveCount} drive${driveCount === 1 ? "" : "s"}${missing}${metrics}`);
+    if (server.hasNewTier) ui.print(keyAdvice(keyFile));
     if (tokens === null) return;
     ui.print("it is a cluster now; within an hour, mount it on another machine:");
     ui.print(`  cfs mount --token ${tokens.clientToken} DIR`);
@@ -283,16 +289,32 @@ function withShards(command: Command): Command {
   );
 }
 
+function withTier(command: Command): Command {
+  return withBucketFlags(
+    command.option("--s3 <url>", "give the file system an S3 tier, if it has none: s3://BUCKET/PREFIX", flag(parseBucket)),
+  );
+}
+
+function runWithTier(flags: ServerStartFlags, kind: "init" | "start", ui: Ui): Promise<void> {
+  const { s3: url, s3Endpoint: endpoint = "" } = flags;
+  if (url === undefined && (flags.s3Endpoint ?? flags.keyFile) !== undefined)
+    throw new UsageError("--s3-endpoint and --key-file need --s3");
+  if (url === undefined) return runServerStart(serverOptions(flags, kind), ui);
+  const keyFile = keyFileOf(url, flags);
+  return runServerStart({ ...serverOptions(flags, kind), tier: { url, endpoint, key: () => keyForNewTier(keyFile) } }, ui, keyFile);
+}
+
 function initCommand(ui: Ui): Command {
   const command = newCommand({
     name: "init",
     description: "make a cluster, which other machines can use, and run its first server in the foreground",
     examples: [
       ["cfs server init --data /srv/d1 --data /srv/d2", "new drives, or those of a server that ran alone: the data stays"],
+      ["cfs server init --data /srv/d1 --s3 s3://backup/cfs", "everything also goes to this bucket"],
       ["cfs server init --data /srv/d1 --advertise nas.example.org:9400", "the name by which other machines know this one"],
     ],
   });
-  return withShards(withServerFlags(command)).action(async (flags: ServerStartFlags) => runServerStart(serverOptions(flags, "init"), ui));
+  return withTier(withShards(withServerFlags(command))).action(async (flags: ServerStartFlags) => runWithTier(flags, "init", ui));
 }
 
 function joinCommand(ui: Ui): Command {
@@ -324,9 +346,9 @@ function startCommand(ui: Ui): Command {
       ["cfs server start --data /srv/d1 --http 127.0.0.1:9401", "also serves /metrics and /healthz"],
     ],
   });
-  return withShards(withServerFlags(command))
+  return withTier(withShards(withServerFlags(command)))
     .option("--degraded", "start without drives that are missing or damaged")
-    .action(async (flags: ServerStartFlags) => runServerStart(serverOptions(flags), ui));
+    .action(async (flags: ServerStartFlags) => runWithTier(flags, "start", ui));
 }
 
 export function serverCommand(ui: Ui): Command {

@@ -108,7 +108,7 @@ function compare(run: CheckRun, { segment, refs, extentBytes, shared }: Counted)
   run.usage.segments += 1;
   run.usage.segmentLiveBytes += live;
   run.usage.segmentStoredBytes += stored;
-  run.usage.fragmentBytes += (segment.k + segment.m) * (segment.fragmentBytes + fragmentHeaderBytes);
+  run.usage.fragmentBytes += segment.places.length * (segment.fragmentBytes + fragmentHeaderBytes);
 }
 
 async function finishBatch(run: CheckRun, batch: Batch): Promise<void> {

@@ -2,7 +2,7 @@
 import { describe, expect, test } from "vitest";
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
-import { encodeCommand } from "../command-format.ts";
+import { decodeCommand, encodeCommand } from "../command-format.ts";
 import type { NewSegment, Write } from "../commands.ts";
 import { locate } from "../queries.ts";
 import type { ExtentSource } from "../records.ts";
@@ -10,6 +10,7 @@ import { listCandidates } from "../state-scans.ts";
 import { Shell } from "../testing/shell.ts";
 import { root } from "../testing/world.ts";
 import { isSourceAt } from "./extents.ts";
+import type { TierChange } from "../tier/change-tier.ts";
 
 const id = 1 as SegmentId;
 const chunk = { storedOffsetBytes: 0, storedBytes: 50, rawBytes: 100, codec: 1 };
@@ -166,4 +167,25 @@ test("a segment without references is a candidate, and goes once it has none", a
   // Its number is never given out again.
   expect(shell.world.server.superblock()?.nextSegment).toBe(2);
   await shell.world.check();
+});
+
+test("no change of the tier takes the last home of a segment", async () => {
+  const { shell, ino } = written();
+  const { world } = shell;
+  world.must({ type: "publish", segment, swaps: [{ ino, offsetBytes: 0, lengthBytes: 100, from: record, to: inChunk(0) }] });
+  const homesAfter = async (change: TierChange): Promise<unknown> => {
+    world.must(decodeCommand(encodeCommand({ type: "changeTier", changes: [change] })));
+    world.restart();
+    await world.check();
+    return [world.server.segment(id)?.places.length, world.server.segment(id)?.copy?.blob];
+  };
+  const fragments = { generation: 2, k: 1, m: 1, fragmentBytes: 4096, places: places.slice(1) };
+  expect(await homesAfter({ kind: "evict", segment: id, blob: "b" })).toEqual([3, undefined]);
+  expect(await homesAfter({ kind: "copy", segment: id, copy: { blob: "b", offsetBytes: 12, tableBytes: 9 } })).toEqual([3, "b"]);
+  expect(await homesAfter({ kind: "evict", segment: id, blob: "other" })).toEqual([3, "b"]);
+  expect(await homesAfter({ kind: "evict", segment: id, blob: "b" })).toEqual([0, "b"]);
+  expect(await homesAfter({ kind: "copy", segment: id, copy: null })).toEqual([0, "b"]);
+  expect(await homesAfter({ kind: "recall", segment: id, fragments: { ...fragments, generation: 1 } })).toEqual([0, "b"]);
+  expect(await homesAfter({ kind: "recall", segment: id, fragments })).toEqual([2, "b"]);
+  expect(await homesAfter({ kind: "copy", segment: id, copy: null })).toEqual([2, undefined]);
 });

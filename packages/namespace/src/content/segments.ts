@@ -96,7 +96,7 @@ export function addSegment(content: ContentState, added: NewSegment, references:
   }
 }
 
-function countSegment(content: ContentState, segment: Segment, sign: 1 | -1): void {
+export function countSegment(content: ContentState, segment: Segment, sign: 1 | -1): void {
   const usage = content.usage();
   content.setUsage(usage);
   const add = (name: keyof Usage, count: number): void => {
@@ -104,7 +104,7 @@ function countSegment(content: ContentState, segment: Segment, sign: 1 | -1): vo
   };
   add("segments", 1);
   add("segmentStoredBytes", storedBytesOf(segment));
-  add("fragmentBytes", (segment.k + segment.m) * (segment.fragmentBytes + fragmentHeaderBytes));
+  add("fragmentBytes", segment.places.length * (segment.fragmentBytes + fragmentHeaderBytes));
 }
 
 function swapError(content: ContentState, swap: Swap, added: NewSegment): ErrorCode | null {

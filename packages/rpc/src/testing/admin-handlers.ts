@@ -2,6 +2,7 @@
 import { CfsError } from "@cfs/core";
 import type { AdminService, Client, Drive, FsckProgress, Node, ScrubProgress, StatusReply } from "../admin-service.ts";
 import type { Handlers } from "../service.ts";
+import type { TierProgress, TierReply } from "../tier-messages.ts";
 
 export const drive: Drive = {
   driveId: "00112233445566778899aabbccddeeff",
@@ -100,6 +101,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
       observed.requests.push({ number });
       return {};
     },
+    ...tierHandlers,
     nodeDrain: async () => ({}),
     rebalance: async () => ({ remainingBytes: 0 }),
     async trustChange() {
@@ -136,6 +138,13 @@ const client: Client = {
   certificate: "",
   leases: 12,
 };
+
+async function* tierWork(): AsyncGenerator<TierProgress> {
+  yield { phase: "", doneBytes: 0, totalBytes: 0, fileCount: 0, findings: [] };
+}
+
+const noTier = async (): Promise<TierReply> => ({ tier: null });
+const tierHandlers = { tierStatus: noTier, tierSet: noTier, tierFlush: tierWork, tierRemove: tierWork, warmup: tierWork, drill: tierWork };
 
 function scrubProgress(at: number, isDone: boolean): ScrubProgress {
   const findings = at === 1 ? ["fragment 3 of segment 7: bad checksum"] : [];

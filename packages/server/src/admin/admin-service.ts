@@ -19,12 +19,15 @@ import { fsck } from "../maintenance/fsck.ts";
 import { scrub } from "../maintenance/scrub.ts";
 import { clientNamed } from "./client-named.ts";
 import type { NodeStatus } from "./node-status.ts";
+import { tierHandlers } from "../tier/tier-host.ts";
+import type { TierHost } from "../tier/tier-host.ts";
 
 export interface AdminParts {
   readonly engine: Engine;
   readonly drives: ClusterDrives;
   readonly nodes: ClusterNodes;
   readonly status: NodeStatus;
+  readonly tier: TierHost;
   readonly book: NodeBook;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -35,6 +38,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
   const scrubs = new Exclusive("a scrub");
   const checks = new Exclusive("a check of the file system");
   return {
+    ...tierHandlers(parts.tier),
     status: () => status.report(),
     driveList: async () => {
       await status.askNodes();

@@ -5,7 +5,7 @@
  * Carried as a JSON tree; fields are added, never renamed. Sizes are bytes, times are milliseconds
  * unless the name says otherwise.
  */
-import type { Client, Node } from "@cfs/rpc";
+import type { Client, Node, TierStatus } from "@cfs/rpc";
 import type { HealingProgress } from "../engine/repair/healer.ts";
 import type { HealthLevel } from "./health.ts";
 import type { SpaceReport } from "./space.ts";
@@ -49,6 +49,8 @@ export interface ProtectionDetails {
 }
 
 export interface NodeDetails {
+  /** Absent without an S3 tier. */
+  readonly tier?: TierStatus;
   readonly nodes: readonly Node[];
   readonly protection: ProtectionDetails;
   /** Data that is being rebuilt, moved or re-encoded; null when there is none. */

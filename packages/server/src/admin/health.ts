@@ -26,6 +26,7 @@ export interface HealthFacts extends ClusterFacts {
   }[];
   /** Fragments of a segment that new data gets, and how many of them may be lost. */
   readonly layout: { readonly k: number; readonly m: number } | null;
+  readonly tierWarnings?: readonly string[];
   readonly repairQueued: number;
   /** Segments that were written to fewer drives and wait to be re-encoded. */
   readonly reencodeWaiting: number;
@@ -171,7 +172,7 @@ function notesOf(facts: HealthFacts): string[] {
 
 export function judgeHealth(facts: HealthFacts): Health {
   const critical = criticalOf(facts);
-  const warnings = warningsOf(facts);
+  const warnings = [...warningsOf(facts), ...(facts.tierWarnings ?? [])];
   const level = critical.length > 0 ? "critical" : warnings.length > 0 ? "warning" : "ok";
   return { level, warnings: [...critical, ...warnings], notes: notesOf(facts) };
 }

@@ -3,7 +3,7 @@
  * figures of drives and nodes, and otherwise answers with the last ones.
  */
 import type { Clock } from "@cfs/core";
-import type { Client, JsonObject, StatusReply } from "@cfs/rpc";
+import type { Client, JsonObject, StatusReply, TierStatus } from "@cfs/rpc";
 import type { Drive, Io } from "@cfs/storage";
 import type { Beat } from "../cluster/epoch-calls.ts";
 import type { ReplicaOverview } from "../cluster/replica-overview.ts";
@@ -21,9 +21,11 @@ import type { Health } from "./health.ts";
 import type { Replicas } from "../engine/replicas.ts";
 import { explainSpace } from "./space.ts";
 import type { MeasuredSpace } from "./space.ts";
+import type { TierHost } from "../tier/tier-host.ts";
 
 export interface NodeStatusParts {
   readonly engine: Engine;
+  readonly tier: Pick<TierHost, "lead">;
   readonly drives: ClusterDrives;
   readonly nodes: ClusterNodes;
   readonly reports: NodeReports;
@@ -107,6 +109,7 @@ export class NodeStatus {
         return reply === null ? [] : [{ ...reply, node }];
       }),
       layout: engine.segments.layout,
+      tierWarnings: this.tier?.warnings ?? [],
       repairQueued: counts.repairQueued,
       reencodeWaiting: counts.reencodeWaiting,
       unplacedFragments: engine.overview.census.unplacedFragments,
@@ -153,6 +156,10 @@ export class NodeStatus {
     };
   }
 
+  get tier(): TierStatus | null {
+    return this.#parts.tier.lead?.status ?? null;
+  }
+
   get nodes(): NodeDetails["nodes"] {
     return nodesOf(this.#parts);
   }
@@ -186,6 +193,7 @@ export class NodeStatus {
     const problems = summaries.flatMap((summary) => summary.problems);
     const memory = process.memoryUsage();
     return {
+      ...(this.tier === null ? {} : { tier: this.tier }),
       nodes: this.nodes,
       protection: this.protection,
       healing: engine.overview.progress,

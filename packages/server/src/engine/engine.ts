@@ -49,6 +49,8 @@ import { Sweeper } from "./reclaim/sweeper.ts";
 import { endTruncations } from "./reclaim/truncations.ts";
 import { UnnamedSegments } from "./unnamed-segments.ts";
 import { stopStep } from "../wait-at-most.ts";
+import { SessionSpace } from "./tier-hooks.ts";
+import type { TierHooks } from "./tier-hooks.ts";
 
 /** A drive that is open: its identity was checked and it is locked by this process. */
 export interface EngineDrive {
@@ -129,6 +131,8 @@ export class Engine {
   readonly inspection: Inspection;
   readonly allShards: AllShards;
   readonly overview: Overview;
+  /** Null without an S3 tier. */
+  tier: TierHooks | null = null;
   readonly #background: Serial = new Serial();
   #isClosed = false;
   #closing: Promise<void> | null = null;
@@ -175,6 +179,7 @@ export class Engine {
       proof: new SegmentProof({ shards, store, walk, clock, logger }),
       clock,
       logger,
+      isHeld: (segment) => this.tier?.needs(segment) === true,
       onDropped: (id) => this.sweeper.dropped(id),
       compact: (segments) => this.compactor.compact(segments),
     });
@@ -200,9 +205,13 @@ export class Engine {
       shards: shards.logs,
       sharing,
       planner: new ReadPlanner({ shards, store, ...directReads }),
-      reader: new PatientReader({ reader: this.reads, isNodeAway: () => !this.#isClosed && others.isAnyAway, clock }),
+      reader: new PatientReader({
+        reader: { read: (ino, offsetBytes, lengthBytes) => (this.tier ?? this.reads).read(ino, offsetBytes, lengthBytes) },
+        isNodeAway: () => !this.#isClosed && others.isAnyAway,
+        clock,
+      }),
       writer: this.writer,
-      space: capacity,
+      space: new SessionSpace(capacity, this),
       pool: payloadPool(io.pool),
       clock,
       logger,

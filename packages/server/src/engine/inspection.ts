@@ -64,7 +64,7 @@ export class Inspection {
     const aborted = Promise.withResolvers<never>();
     const abort = (): void => aborted.reject(signal.reason);
     try {
-      await this.#turns.run(() => this.#takeAll(id));
+      await this.whileQuiet(() => this.#everywhere((calls) => calls.takeSnapshots(id)));
       signal.throwIfAborted();
       signal.addEventListener("abort", abort);
       return await Promise.race([aborted.promise, work(this.#shards.team.owners.map((node, shard) => this.#remote(id, node, shard)))]);
@@ -88,10 +88,15 @@ export class Inspection {
     return Promise.all(this.#shards.team.nodes.map((node) => call(this.#callsOf(node))));
   }
 
-  async #takeAll(id: number): Promise<void> {
+  /** Runs `work` while no shard has a transaction. */
+  whileQuiet(work: () => Promise<unknown>): Promise<void> {
+    return this.#turns.run(() => this.#whileQuiet(work));
+  }
+
+  async #whileQuiet(work: () => Promise<unknown>): Promise<void> {
     try {
       for (let round = 0; round < quietRounds; round++) await this.#everywhere((calls) => calls.quiet());
-      await this.#everywhere((calls) => calls.takeSnapshots(id));
+      await work();
     } finally {
       await this.#everywhere((calls) => calls.openGate());
     }

@@ -11,6 +11,7 @@ import { locate } from "@cfs/namespace";
 import type { ChunkRecord, ExtentSource, Segment } from "@cfs/namespace";
 import { cutViews } from "@cfs/storage";
 import type { BufferPool, SegmentPacker, SegmentStore } from "@cfs/storage";
+import type { Shard } from "@cfs/replication";
 import type { Shards } from "./shards.ts";
 
 export interface FileRange {
@@ -20,8 +21,8 @@ export interface FileRange {
 }
 
 export interface ReadPathParts {
-  readonly shards: Pick<Shards, "ofInode" | "segment">;
-  readonly store: SegmentStore;
+  readonly shards: Pick<Shards, "segment"> & { ofInode(ino: InodeNumber): Pick<Shard, "state" | "readPayload"> };
+  readonly store: Pick<SegmentStore, "read">;
   readonly packer: SegmentPacker;
   readonly pool: BufferPool;
 }

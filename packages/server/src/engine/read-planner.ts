@@ -72,7 +72,7 @@ export class ReadPlanner {
   ): PlanPiece | null {
     const record = this.#parts.shards.segment(source.segment);
     const chunk = record?.chunks[source.chunkIndex];
-    const segment = record === null ? null : open(record);
+    const segment = record === null || record.places.length === 0 ? null : open(record);
     if (segment === null || chunk === undefined) return null;
     const { storedOffsetBytes, storedBytes, rawBytes, codec } = chunk;
     const { rawOffsetBytes } = source;

@@ -8,6 +8,7 @@
 import type { Usage } from "@cfs/namespace";
 import { Counter, Gauge, Registry } from "prom-client";
 import type { JournalStatistics } from "@cfs/storage";
+import type { TierStatus } from "@cfs/rpc";
 import type { NodeStatus } from "../admin/node-status.ts";
 import type { Engine } from "../engine/engine.ts";
 import type { ClusterDrives } from "../maintenance/cluster-drives.ts";
@@ -35,6 +36,7 @@ export class Metrics {
     this.#addDrives(cluster);
     this.#addHealth(cluster);
     this.#addCluster(cluster);
+    this.#addTier(cluster);
   }
 
   text(): Promise<string> {
@@ -193,6 +195,23 @@ export class Metrics {
     this.#gauge("cfs_degraded_bytes", "File data that lacks a fragment", () => overview.census.degradedBytes);
     this.#gauge("cfs_unreadable_bytes", "File data with too few fragments", () => overview.census.unreadableBytes);
     this.#gauge("cfs_rebuild_remaining_bytes", "Data that has to be rebuilt or moved", () => overview.progress?.remainingBytes ?? 0);
+  }
+
+  #addTier({ status }: ClusterParts): void {
+    const of =
+      (name: keyof TierStatus, scale = 1): Read =>
+      () =>
+        Number(status.tier?.[name] ?? 0) / scale;
+    this.#gauge("cfs_tier_up", "1 if there is an S3 tier and its store works", of("isStoreUp"));
+    this.#gauge("cfs_tier_lag_seconds", "How far the bucket is behind: the loss window", of("lagMs", 1000));
+    this.#gauge("cfs_tier_at_risk_bytes", "File data that the bucket does not have yet", of("atRiskBytes"));
+    this.#gauge("cfs_tier_evicted_bytes", "File data that only the bucket has", of("bucketOnlyBytes"));
+    this.#gauge("cfs_tier_bucket_bytes", "All objects, at the last count", of("bucketBytes"));
+    this.#gauge("cfs_tier_lost_bytes", "Evicted data that the bucket has lost", of("lostBytes"));
+    this.#gauge("cfs_tier_drill_problems_count", "Problems that the last drill has found", of("drillProblems"));
+    this.#counter("cfs_tier_uploaded_bytes_total", "Bytes that the store has confirmed", of("uploadedBytes"));
+    this.#counter("cfs_tier_downloaded_bytes_total", "Bytes that the store has sent", of("downloadedBytes"));
+    this.#counter("cfs_tier_failed_requests_total", "Requests that failed or returned wrong bytes", of("failedRequests"));
   }
 
   #addHealth({ status }: ClusterParts): void {

@@ -162,7 +162,7 @@ class ScrubRun {
         return null;
       } catch (reason) {
         const now = await allShards.segment(at.id);
-        if (now === null || now.liveBytes === 0) return null;
+        if (now === null || now.liveBytes === 0 || fragment >= now.places.length) return null;
         const isMoved = JSON.stringify(now.places[fragment]) !== JSON.stringify(at.places[fragment]);
         if (!isMoved || attempt > 2) return CfsError.from(reason);
         at = now;

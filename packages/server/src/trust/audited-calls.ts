@@ -10,11 +10,12 @@ import type { AuditLog } from "./audit-log.ts";
 import { peerName } from "./cluster-trust.ts";
 
 const objectCharsMax = 500;
+const withoutKey = (name: string, value: unknown): unknown => (name === "key" ? "[redacted]" : value);
 
 export function auditedCalls(calls: Handlers<AdminService>, audit: Pick<AuditLog, "write">): Handlers<AdminService> {
   const writerOf = (did: string, request: unknown, { identity, peer }: CallContext) => {
     const who = identity === null ? peer : `${peerName(identity)} at ${peer}`;
-    return (result: string) => audit.write({ who, did, object: JSON.stringify(request).slice(0, objectCharsMax), result });
+    return (result: string) => audit.write({ who, did, object: JSON.stringify(request, withoutKey).slice(0, objectCharsMax), result });
   };
   const unary = <Request, Reply>(did: string, call: (request: Request, context: CallContext) => Promise<Reply>) =>
     async function (request: Request, context: CallContext): Promise<Reply> {
@@ -52,6 +53,8 @@ export function auditedCalls(calls: Handlers<AdminService>, audit: Pick<AuditLog
     rebalance: unary("rebalance", calls.rebalance),
     // The server stops a moment after this call, so nothing may delay its answer.
     shutdown: (request, context) => writerOf("shut down", request, context)("begun").then(() => calls.shutdown(request, context)),
+    tierSet: unary("set tier", calls.tierSet),
+    tierRemove: stream("remove tier", calls.tierRemove),
     scrub: stream("scrub", calls.scrub),
     fsck: stream("fsck", calls.fsck),
   };

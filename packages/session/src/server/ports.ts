@@ -90,6 +90,10 @@ export interface Space {
   refresh(): Promise<void>;
   /** User data is being written. */
   spend(bytes: number): void;
+  /** What one mount may send without an acknowledgement. Default: `availableBytes`. */
+  readonly windowBytes?: number;
+  /** Null, or what an acknowledgement has to wait for. It never rejects. */
+  whenAcknowledgeable?(): Promise<void> | null;
 }
 
 /** A range of a file that goes into a segment. */

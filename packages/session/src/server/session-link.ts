@@ -91,6 +91,7 @@ export class SessionLink {
   isEnded = false;
   /** All commands up to this one are applied. */
   durableSeq = 0;
+  #acknowledgedSeq = 0;
   /** When the client said something last, on the monotonic clock. */
   heardMs: number;
   #ending: Promise<void> = Promise.resolve();
@@ -249,7 +250,7 @@ export class SessionLink {
       version: sessionVersion,
       clusterId,
       seq,
-      availableBytes: space.availableBytes,
+      availableBytes: space.windowBytes ?? space.availableBytes,
       placement,
       map: this.#parts.others.map,
     });
@@ -319,7 +320,17 @@ export class SessionLink {
       figures.commit.observeMs(clock.monotonicMs() - this.#timedMs);
       this.#timedSeq = 0;
     }
-    this.#send({ type: "progress", durableSeq: seq, availableBytes: space.availableBytes });
+    const held = space.whenAcknowledgeable?.() ?? null;
+    if (held === null) return this.#acknowledge(seq);
+    const acknowledge = (): void => this.#acknowledge(seq);
+    held.then(acknowledge, acknowledge);
+  }
+
+  #acknowledge(seq: number): void {
+    if (seq < this.#acknowledgedSeq) return;
+    this.#acknowledgedSeq = seq;
+    const { space } = this.#parts;
+    this.#send({ type: "progress", durableSeq: seq, availableBytes: space.windowBytes ?? space.availableBytes });
   }
 
   tellServers(all: readonly string[], coordinator: string): void {

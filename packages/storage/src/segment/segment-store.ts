@@ -59,6 +59,8 @@ export class SegmentStore extends StoreDrives {
     fragmentsRepaired: 0,
     checksumErrors: 0,
   };
+  /** Reads segments that the drives do not have. */
+  readCopy: SegmentStore["read"] | null = null;
   onDamage: ((damage: Damage) => void) | null = null;
   /** A write to the drive failed: it is not to be trusted with new data. */
   onDriveFailed: ((drive: number, reason: CfsError) => void) | null = null;
@@ -105,14 +107,21 @@ export class SegmentStore extends StoreDrives {
    * write fails: NO_SPACE when full drives are among them, otherwise IO.
    * With `mayGiveUp` it fails with AGAIN when drives are slow, and the next write avoids them.
    */
-  async write(id: number, k: number, m: number, fragmentBytes: number, fragments: Uint8Array, mayGiveUp = false): Promise<FragmentPlace[]> {
+  async write(
+    id: number,
+    k: number,
+    m: number,
+    fragmentBytes: number,
+    fragments: Uint8Array | Uint8Array[],
+    mayGiveUp = false,
+  ): Promise<FragmentPlace[]> {
     const sizeBytes = fragmentBytes + blockBytes;
-    assert(fragments.length >= (k + m) * sizeBytes, "all fragments are there");
+    assert(fragments.length >= (k + m) * (Array.isArray(fragments) ? 1 : sizeBytes), "all fragments are there");
     const chosen = this.planner.choose({ k, m }, id);
     if (!chosen) throw new CfsError("IO", `${k}+${m} needs ${k + m} drives, ${this.driveIndexes.length} are healthy`);
     const tried = new Set(chosen);
     const writes = chosen.map((drive, index): FragmentWrite => ({
-      bytes: fragments.subarray(index * sizeBytes, (index + 1) * sizeBytes),
+      bytes: Array.isArray(fragments) ? (fragments[index] as Uint8Array) : fragments.subarray(index * sizeBytes, (index + 1) * sizeBytes),
       target: this.drive(drive),
       isGivenUp: false,
     }));
@@ -172,7 +181,14 @@ export class SegmentStore extends StoreDrives {
   /** Reads [offset, offset+length) of the segment's payload. */
   read(segment: Segment, offsetBytes: number, lengthBytes: number): Promise<StoredRange> {
     this.counts.bytesRead += lengthBytes;
-    return this.#reader.read(segment, offsetBytes, lengthBytes);
+    const readCopy = segment.copy === undefined ? null : this.readCopy;
+    if (segment.places.length === 0)
+      return (
+        readCopy?.(segment, offsetBytes, lengthBytes) ??
+        Promise.reject(new CfsError("IO", `segment ${segment.id} is neither on the drives nor in S3`))
+      );
+    const reading = this.#reader.read(segment, offsetBytes, lengthBytes);
+    return readCopy === null ? reading : reading.catch(() => readCopy(segment, offsetBytes, lengthBytes));
   }
 
   async #fetch(place: FragmentPlace, offsetBytes: number, lengthBytes: number): Promise<Uint8Array> {
@@ -243,6 +259,7 @@ export class SegmentStore extends StoreDrives {
 
   /** Bytes of the segment's chunk table: any of its headers says so. */
   async tableBytes(segment: Segment): Promise<number> {
+    if (segment.copy !== undefined) return segment.copy.tableBytes;
     let last: unknown = null;
     for (const [index, place] of segment.places.entries()) {
       const drive = this.drive(place.drive);

@@ -28,6 +28,8 @@ export interface ReclaimerParts {
   readonly heirOf: (ino: InodeNumber, clientId: ClientId) => ClientId | null;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** A segment without users has to stay for now. */
+  readonly isHeld?: (segment: Segment) => boolean;
   /** Hears that the record of a segment went. */
   readonly onDropped: (id: SegmentId) => void;
   /** Moves what lives of thin segments of one shard elsewhere, a few at a time. */
@@ -171,7 +173,7 @@ export class Reclaimer {
       if (!segment) continue;
       if (segment.liveBytes > 0) {
         this.#deadSince.delete(id);
-        thin.push(segment);
+        if (segment.places.length > 0) thin.push(segment);
         continue;
       }
       const since = this.#deadSince.get(id);
@@ -188,6 +190,7 @@ export class Reclaimer {
   async #dropSegment(shard: Shard, segment: Segment): Promise<void> {
     const { proof, store, onDropped } = this.#parts;
     const { id } = segment;
+    if (this.#parts.isHeld?.(segment) === true) return;
     const isAway = segment.places.some(({ drive }) => store.isAway(drive));
     if ((isAway && this.#halfFreed.has(id)) || !(await proof.isUnneeded(segment))) return;
     const now = shard.state.segment(id);

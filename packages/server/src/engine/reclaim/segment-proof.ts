@@ -47,7 +47,7 @@ export class SegmentProof {
     const { id } = segment;
     const { state } = shards.ofSegment(id);
     if (this.#resting.has(id)) return false;
-    const table = segment.isShared ? null : await this.#table(segment);
+    const table = segment.isShared || segment.places.length === 0 ? null : await this.#table(segment);
     if (table === null ? walk.takeUnneeded(id) : !isAtOrigins(state, id, table)) return true;
     if (table === null) walk.suspect(id);
     else this.#needed(id);

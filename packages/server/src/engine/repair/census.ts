@@ -81,6 +81,10 @@ export class Census {
   add(segment: Segment): boolean {
     const { places, fragmentBytes, liveBytes } = segment;
     this.segmentCount++;
+    if (places.length === 0) {
+      if (segment.copy === undefined) this.unreadableBytes += liveBytes;
+      return false;
+    }
     for (const { drive } of places) {
       const { fragments, bytes } = this.loadOf(drive);
       this.#loads.set(drive, { fragments: fragments + 1, bytes: bytes + fragmentBytes });

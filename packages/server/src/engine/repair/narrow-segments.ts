@@ -64,6 +64,6 @@ export class NarrowSegments {
   #due(id: SegmentId): Segment | null {
     const { shards, store } = this.#parts;
     const segment = shards.ofSegment(id).state.segment(id);
-    return segment !== null && segment.liveBytes > 0 && store.planner.mustReencode(segment) ? segment : null;
+    return segment !== null && segment.liveBytes > 0 && segment.places.length > 0 && store.planner.mustReencode(segment) ? segment : null;
   }
 }

@@ -137,7 +137,7 @@ export class Repairer {
   /** Returns how many were queued. The compactor takes the segments that no move can help. */
   #addMisplaced(segment: Segment): number {
     const { planner } = this.#parts.store;
-    if (segment.liveBytes === 0 || planner.isUnfit(segment)) return 0;
+    if (segment.liveBytes === 0 || segment.places.length === 0 || planner.isUnfit(segment)) return 0;
     const moves = planner.moves(segment, this.isBalancing).filter(({ to }) => to !== null);
     if (moves.length === 0 || planner.tolerance(segment).drives < 0) return 0;
     for (const { fragment } of moves) this.add(segment.id, fragment, false);
@@ -223,7 +223,7 @@ export class Repairer {
   /** The segment as it is now; null when the task is not needed any more. */
   #due({ segment: id, fragment, isDamaged }: Task): Segment | null {
     const segment = this.#parts.shards.segment(id);
-    if (this.#isClosed || segment === null || segment.liveBytes === 0) return null;
+    if (this.#isClosed || segment === null || segment.liveBytes === 0 || fragment >= segment.places.length) return null;
     return isDamaged || !this.#parts.store.planner.stays(segment, fragment, this.isBalancing) ? segment : null;
   }
 

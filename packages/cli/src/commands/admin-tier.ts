@@ -1,0 +1,181 @@
+/** `cfs admin tier` and `cfs admin drill`: the S3 tier of a file system. */
+import { CfsError, formatCount } from "@cfs/core";
+import type { TierProgress, TierReply, TierSetRequest } from "@cfs/rpc";
+import { Option } from "commander";
+import type { Command } from "commander";
+import { serverOption, withAdmin } from "../admin-client.ts";
+import type { AdminClient, ServerFlags } from "../admin-client.ts";
+import { exitCodes } from "../exit.ts";
+import type { Ui } from "../output.ts";
+import { countBetween, flag, parseDuration, parseSize, UsageError } from "../parse.ts";
+import type { Ended } from "../program.ts";
+import { addKey, keyAdvice, keyFileOf, keyFileOption, keyForNewTier, parseBucket, withBucketFlags } from "../tier-key.ts";
+import type { BucketFlags } from "../tier-key.ts";
+import { runTierWork } from "../tier-progress.ts";
+import type { TierWork } from "../tier-progress.ts";
+import { printTier } from "../tier-status.ts";
+import { newCommand } from "./command.ts";
+import type { CommandText } from "./command.ts";
+
+interface SetFlags extends ServerFlags, BucketFlags {
+  readonly s3?: string;
+  readonly mode?: "cache" | "tiered";
+  readonly age?: number;
+  readonly interval?: number;
+  readonly retention?: number;
+  readonly uploadRate?: number;
+  readonly downloadRate?: number;
+  readonly drillEvery?: number;
+}
+
+function tierCommand(name: string, description: string, ...examples: CommandText["examples"]): Command {
+  return newCommand({ name, description, examples }).addOption(serverOption());
+}
+
+/** A change of leaders interrupts the call, and it may be repeated. */
+async function insist(admin: AdminClient, request: TierSetRequest): Promise<TierReply> {
+  for (let attempt = 1; ; attempt++) {
+    try {
+      return await admin.tierSet(request);
+    } catch (reason) {
+      if (attempt === 4 || CfsError.from(reason).code !== "AGAIN") throw reason;
+    }
+  }
+}
+
+async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
+  const { s3: url, s3Endpoint: endpoint, mode, age: ageMs, interval: intervalMs, retention: retentionMs, drillEvery: drillEveryMs } = flags;
+  const all = {
+    mode,
+    ageMs,
+    intervalMs,
+    retentionMs,
+    drillEveryMs,
+    uploadBytesPerSecond: flags.uploadRate,
+    downloadBytesPerSecond: flags.downloadRate,
+  };
+  const options = Object.fromEntries(Object.entries(all).filter(([, value]) => value !== undefined));
+  await withAdmin(flags.server, ui, async (admin) => {
+    const keyFile = url !== undefined && (await admin.tierStatus()).tier === null ? keyFileOf(url, flags) : null;
+    if (keyFile === null && flags.keyFile !== undefined)
+      ui.note("--key-file counts only for a new tier; see: cfs admin tier rotate-key --help");
+    const { tier } = await insist(admin, { url, endpoint, options, key: keyFile === null ? undefined : await keyForNewTier(keyFile) });
+    ui.result({ tier, keyFile }, () => printTier(tier, ui));
+    if (keyFile !== null) ui.print(keyAdvice(keyFile));
+  });
+}
+
+function setCommand(ui: Ui): Command {
+  const command = tierCommand(
+    "set",
+    "give the file system an S3 tier, or change its options; the servers need the AWS credentials",
+    ["cfs admin tier set --s3 s3://backup/cfs", "the bucket must exist, and the prefix must be empty"],
+    ["cfs admin tier set --upload-rate 20M --drill-every 1d", "the other options stay"],
+  ).option("--s3 <url>", "s3://BUCKET/PREFIX", flag(parseBucket));
+  return withBucketFlags(command)
+    .addOption(new Option("--mode <mode>", "cache uploads all data, tiered only old data (at first: cache)").choices(["cache", "tiered"]))
+    .option("--age <duration>", "in tiered mode, a file is old after this time without use (at first: 7d)", flag(parseDuration))
+    .option("--interval <duration>", "the time from one consistent set to the next (at first: 5s)", flag(parseDuration))
+    .option("--retention <duration>", "how long older sets and their data stay (at first: 7d)", flag(parseDuration))
+    .option("--upload-rate <size>", "bytes per second for each server; 0 is no limit", flag(parseSize))
+    .option("--download-rate <size>", "bytes per second for each server; 0 is no limit", flag(parseSize))
+    .option(
+      "--drill-every <duration>",
+      "run a drill by itself; 0 is never",
+      flag((text) => (text === "0" ? 0 : parseDuration(text))),
+    )
+    .action((flags: SetFlags) => runSet(flags, ui));
+}
+
+function rotateCommand(ui: Ui): Command {
+  return tierCommand("rotate-key", "replace the key of the bucket; no data is rewritten", [
+    "cfs admin tier rotate-key",
+    "adds the new key to the key file",
+  ])
+    .addOption(keyFileOption())
+    .action((flags: ServerFlags & BucketFlags) =>
+      withAdmin(flags.server, ui, async (admin) => {
+        const { tier } = await admin.tierStatus();
+        if (tier === null) throw new UsageError("this file system has no S3 tier");
+        const keyFile = keyFileOf(tier.url, flags);
+        await insist(admin, { isNewKey: true, key: await addKey(keyFile) });
+        ui.result({ keyFile }, () => ui.print(`older copies of the key file do not open the bucket any more\n${keyAdvice(keyFile)}`));
+      }),
+    );
+}
+
+export function adminTierCommand(ui: Ui, ended: Ended): Command {
+  const status = async ({ server }: ServerFlags): Promise<void> => {
+    const { tier } = await withAdmin(server, ui, (admin) => admin.tierStatus());
+    ui.result({ tier }, () => printTier(tier, ui));
+    if (tier !== null && tier.warnings.length > 0) ended.exitCode = exitCodes.unhealthy;
+  };
+  const pause =
+    (isPaused: boolean) =>
+    async ({ server }: ServerFlags) => {
+      const reply = await withAdmin(server, ui, (admin) => admin.tierSet({ isPaused }));
+      ui.result(reply, () => ui.print(isPaused ? "uploads, eviction and deletion are paused" : "the tier works again"));
+    };
+  const work =
+    (steps: TierWork["steps"], summary: TierWork["summary"]) =>
+    ({ server }: ServerFlags) =>
+      runTierWork(server, { steps, summary }, ui, ended);
+  const flush = work(
+    (admin) => admin.tierFlush(),
+    ({ findings }) =>
+      findings.length === 0
+        ? "the bucket has everything that was acknowledged before this command"
+        : "the bucket has a new set, without this data",
+  );
+  const remove = work(
+    (admin) => admin.tierRemove(),
+    ({ findings }) =>
+      findings.length === 0
+        ? "all data is on the drives, and the tier is removed; its objects stay in the bucket"
+        : "the tier stays, and uploads nothing; delete these files and try again",
+  );
+  return newCommand({
+    name: "tier",
+    description: "manage the S3 tier below the drives",
+    examples: [["cfs admin tier status", "how far the bucket is behind"]],
+  })
+    .addCommand(
+      tierCommand("status", "show the lag, the bytes at risk, and where the data is", [
+        "cfs admin tier status",
+        "the exit code is 3 if there is a warning",
+      ]).action(status),
+    )
+    .addCommand(setCommand(ui))
+    .addCommand(
+      tierCommand("flush", "upload everything now, and wait for it", ["sync && cfs admin tier flush", "also in tiered mode"]).action(flush),
+    )
+    .addCommand(
+      tierCommand("pause", "stop uploads, eviction and deletion", ["cfs admin tier pause", "evicted files stay readable"]).action(
+        pause(true),
+      ),
+    )
+    .addCommand(tierCommand("resume", "end a pause", ["cfs admin tier resume", "the bucket catches up"]).action(pause(false)))
+    .addCommand(rotateCommand(ui))
+    .addCommand(
+      tierCommand("remove", "fetch all data, and stop using the bucket", ["cfs admin tier remove", "deletes nothing in the bucket"]).action(
+        remove,
+      ),
+    );
+}
+
+export function adminDrillCommand(ui: Ui, ended: Ended): Command {
+  const summary = ({ fileCount, findings }: TierProgress): string =>
+    findings.length === 0
+      ? `the drill has passed: the newest set is sound, and ${formatCount(fileCount)} compared files are equal`
+      : "the drill has failed; cfs uploads again what the drives still have, so repeat the drill after: cfs admin tier flush";
+  return tierCommand(
+    "drill",
+    "restore the newest set of the bucket into a scratch directory, check it, and compare files",
+    ["cfs admin drill", "the exit code is 3 if a restore would lack something"],
+    ["cfs admin tier set --drill-every 1d", "a drill each day"],
+  )
+    .option("--sample <count>", "how many files to compare", flag(countBetween(0, 100_000)), 100)
+    .action(({ server, sample }: ServerFlags & { readonly sample: number }) =>
+      runTierWork(server, { steps: (admin) => admin.drill(sample), summary }, ui, ended),
+    );
+}

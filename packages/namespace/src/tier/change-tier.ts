@@ -1,0 +1,66 @@
+/**
+ * The changes that the S3 tier makes to the state. A change that is out of date has no effect, so
+ * the sender looks at the record afterwards.
+ *
+ * Invariant: no change takes the last of a segment's two homes, its fragments and its copy.
+ * A changed segment is a new record, so a read that is under way keeps the old places.
+ */
+import type { SegmentId } from "@cfs/core";
+import { countSegment } from "../content/segments.ts";
+import { payloadKey, tierKey } from "../keys.ts";
+import { done, fail } from "../outcome.ts";
+import { runOf } from "../records.ts";
+import type { BlobCopy, Segment } from "../records.ts";
+import type { ContentState, Outcome, State } from "../state.ts";
+
+export type TierChange =
+  | { readonly kind: "settings"; readonly settings: Uint8Array | null }
+  | { readonly kind: "dropPayload"; readonly entryIndex: number }
+  | { readonly kind: "copy"; readonly segment: SegmentId; readonly copy: BlobCopy | null }
+  /** `blob` is the one that the sender has found in the bucket. */
+  | { readonly kind: "evict"; readonly segment: SegmentId; readonly blob: string }
+  | {
+      readonly kind: "recall";
+      readonly segment: SegmentId;
+      readonly fragments: Pick<Segment, "generation" | "k" | "m" | "fragmentBytes" | "places">;
+    };
+
+export interface ChangeTier {
+  readonly type: "changeTier";
+  readonly changes: readonly TierChange[];
+}
+
+export function changeTier({ content }: State, { changes }: ChangeTier): Outcome {
+  if (content === null) return fail("INVALID");
+  for (const change of changes) {
+    if (change.kind === "settings") content.setTierRecord(tierKey, change.settings && Uint8Array.from(change.settings));
+    else if (change.kind !== "dropPayload") changeSegment(content, change);
+    else if (content.logRun(runOf(change.entryIndex)) === null) content.setTierRecord(payloadKey(change.entryIndex), null);
+  }
+  return done;
+}
+
+type SegmentChange = Extract<TierChange, { readonly segment: SegmentId }>;
+
+function changeSegment(content: ContentState, change: SegmentChange): void {
+  const before = content.segment(change.segment);
+  const after = before && changed(before, change);
+  if (before === null || after === null) return;
+  countSegment(content, before, -1);
+  countSegment(content, after, 1);
+  content.setSegment(after.id, after);
+}
+
+function changed(segment: Segment, change: SegmentChange): Segment | null {
+  const { copy, ...withoutCopy } = segment;
+  const isEvicted = segment.places.length === 0;
+  if (change.kind === "evict") return copy?.blob === change.blob ? { ...segment, places: [] } : null;
+  if (change.kind === "copy") {
+    if (change.copy !== null) return { ...segment, copy: change.copy };
+    return isEvicted && segment.liveBytes > 0 ? null : withoutCopy;
+  }
+  const { generation, k, m, fragmentBytes, places } = change.fragments;
+  const isWhole = places.length === k + m && k * fragmentBytes >= segment.segmentBytes;
+  const isDue = isEvicted && segment.liveBytes > 0 && generation === segment.generation + 1;
+  return isWhole && isDue ? { ...segment, ...change.fragments, places: [...places] } : null;
+}

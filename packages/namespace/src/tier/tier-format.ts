@@ -1,0 +1,60 @@
+/**
+ * Binary form of the command `changeTier`: | count v | changes |. v = varint.
+ *
+ *     | 0 | settings, empty for none |      | 2 | segment v | hasCopy 1 | copy |
+ *     | 1 | entryIndex v |                  | 3 | segment v | blob |
+ *     | 4 | segment v | generation v | k 1 | m 1 | fragmentBytes v | count v | places |
+ */
+import type { ByteReader, ByteWriter } from "@cfs/core";
+import { readCopy, readList, readPlace, readSegmentId, writeCopy, writePlace } from "../content-format.ts";
+import { corrupt } from "../record-format.ts";
+import type { ChangeTier, TierChange } from "./change-tier.ts";
+
+export function writeChangeTier(writer: ByteWriter, { changes }: ChangeTier): void {
+  writer.varint(changes.length);
+  for (const change of changes) writeChange(writer, change);
+}
+
+function writeChange(writer: ByteWriter, change: TierChange): void {
+  switch (change.kind) {
+    case "settings":
+      return void writer.u8(0).bytes(change.settings ?? new Uint8Array(0));
+    case "dropPayload":
+      return void writer.u8(1).varint(change.entryIndex);
+    case "copy":
+      return writeCopy(writer.u8(2).varint(change.segment), change.copy);
+    case "evict":
+      return void writer.u8(3).varint(change.segment).latin1(change.blob);
+    case "recall": {
+      const { generation, k, m, fragmentBytes, places } = change.fragments;
+      writer.u8(4).varint(change.segment).varint(generation).u8(k).u8(m).varint(fragmentBytes).varint(places.length);
+      return places.forEach((place) => writePlace(writer, place));
+    }
+  }
+}
+
+export function readChangeTier(reader: ByteReader): ChangeTier {
+  return { type: "changeTier", changes: readList(reader, reader.varint(), readChange) };
+}
+
+function readChange(reader: ByteReader): TierChange {
+  switch (reader.u8()) {
+    case 0: {
+      const settings = reader.bytes();
+      return { kind: "settings", settings: settings.length === 0 ? null : settings };
+    }
+    case 1:
+      return { kind: "dropPayload", entryIndex: reader.varint() };
+    case 2:
+      return { kind: "copy", segment: readSegmentId(reader), copy: readCopy(reader) };
+    case 3:
+      return { kind: "evict", segment: readSegmentId(reader), blob: reader.latin1() };
+    case 4: {
+      const segment = readSegmentId(reader);
+      const shape = { generation: reader.varint(), k: reader.u8(), m: reader.u8(), fragmentBytes: reader.varint() };
+      return { kind: "recall", segment, fragments: { ...shape, places: readList(reader, reader.varint(), readPlace) } };
+    }
+    default:
+      return corrupt("a change of the tier is of unknown kind");
+  }
+}

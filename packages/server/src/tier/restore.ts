@@ -1,0 +1,147 @@
+/**
+ * The composition root of `cfs repair --from-s3`: makes the first node of a new cluster from a
+ * bucket. File data stays in the bucket until somebody reads it.
+ *
+ * Invariants: a wrong address or key changes nothing. The bucket gets its new owner only when the
+ * drives are complete. Each step can be repeated, so the same command goes on after a kill.
+ */
+import { CfsError, systemClock, systemRandom } from "@cfs/core";
+import { KvState } from "@cfs/namespace";
+import { isAnybodyThere, Keyring, readOwner, setAt, unlock, writeOwner } from "@cfs/tier";
+import type { Bucket, Head } from "@cfs/tier";
+import { sumOf } from "../engine/shards.ts";
+import type { Job } from "./job.ts";
+import { loadSet, partKeysOf, shardSpaces } from "./load-set.ts";
+import { filesWithGaps, findGaps } from "./missing-files.ts";
+import type { MissingFile } from "./missing-files.ts";
+import { openBucket } from "./open-bucket.ts";
+import { RestoredDrives } from "./restored-drives.ts";
+import type { RestoreMark } from "./restored-drives.ts";
+import type { BucketAddress } from "./settings.ts";
+export { newProgress } from "./job.ts";
+
+export interface RestoreSource extends BucketAddress {
+  /** Is called when the bucket has a file system. One of the keys must fit. */
+  readonly keys: () => Promise<readonly string[]>;
+}
+
+export interface RestoreOptions extends RestoreSource {
+  readonly data: readonly string[];
+  /** Since 1970; null for the newest set. */
+  readonly atMs: number | null;
+  /** The new cluster only reads the bucket, and its owner stays. */
+  readonly isCopy: boolean;
+  /** Does not ask whether the owner still runs. */
+  readonly isForced: boolean;
+  /** Fetches and verifies all file data. */
+  readonly isThorough: boolean;
+}
+
+export interface RestoreReport {
+  readonly clusterId: string;
+  /** Of the set, since 1970. */
+  readonly timeMs: number;
+  readonly inodeCount: number;
+  readonly dataBytes: number;
+  readonly isCopy: boolean;
+  readonly isResumed: boolean;
+  readonly missing: readonly MissingFile[];
+}
+
+interface Opened {
+  readonly owner: string;
+  readonly head: Head;
+  readonly key: string;
+  readonly dataKeys: readonly string[];
+}
+
+async function openSource(bucket: Bucket, source: RestoreSource): Promise<Opened> {
+  const { location } = bucket.store;
+  await bucket.greet();
+  const owner = await readOwner(bucket);
+  if (owner === null) throw new CfsError("NOT_FOUND", `${location} has no cfs file system`, { details: { next: "check the prefix" } });
+  const { key, dataKeys } = unlock(bucket, owner, await source.keys());
+  bucket.keyring = new Keyring(dataKeys, bucket.random);
+  const head = await bucket.readHead(owner.clusterId);
+  if (head === null || head.sets.length === 0)
+    throw new CfsError("NO_DATA", `${location} has no complete set: its first upload has not ended`, {
+      details: { next: "if the cluster still runs: cfs admin tier flush" },
+    });
+  return { owner: owner.clusterId, head, key, dataKeys };
+}
+
+/** The times of all sets, since 1970. */
+export async function listSets(source: RestoreSource): Promise<number[]> {
+  using bucket = await openBucket({ clock: systemClock(), random: systemRandom() }, source);
+  return (await openSource(bucket, source)).head.sets.map(({ timeMs }) => timeMs);
+}
+
+export async function restore(options: RestoreOptions, job: Job): Promise<RestoreReport> {
+  const { url, endpoint, data, atMs, isCopy } = options;
+  const parts = { clock: systemClock(), random: systemRandom() };
+  using bucket = await openBucket(parts, options);
+  job.signal.addEventListener("abort", () => bucket.close(), { once: true });
+  const source = await openSource(bucket, options);
+  const wanted = setAt(source.head.sets, atMs ?? Number.POSITIVE_INFINITY);
+  if (!isCopy && !options.isForced && (await isAnybodyThere(bucket, source.owner))) throw stillRuns(bucket);
+  await using target = await RestoredDrives.open(parts, data);
+  const { clusterId } = target.drives;
+  const isResumed = target.mark !== null;
+  const mark = target.mark ?? { source: source.owner, head: source.head, set: wanted, loadedCount: 0 };
+  const { set, head } = mark;
+  // The newest set of a cluster that runs is another one at each attempt.
+  const isSame = mark.source === source.owner && (set.number === wanted.number || (isCopy && atMs === null));
+  if (!isSame && source.owner !== clusterId)
+    throw new CfsError("NOT_EMPTY", `${data[0]} holds a part of another restore, of ${new Date(set.timeMs).toISOString()}`, {
+      details: { next: "repeat that command, or empty the directories" },
+    });
+  target.setMark(mark);
+  const onLoaded = (loadedCount: number): void => target.setMark({ ...mark, loadedCount });
+  await loadSet(bucket, target.kv, { ...mark, shardCount: head.shardCount, onLoaded }, job).catch((cause: unknown) => {
+    const { code, text } = CfsError.from(cause);
+    throw code === "CORRUPT" ? new CfsError(code, text, { cause, details: { next: earlierSetHint(head, text) } }) : cause;
+  });
+  const shards = shardSpaces(target.kv, head.shardCount);
+  const missing = await filesWithGaps(shards, await findGaps(bucket, shards, options.isThorough, job), job.signal);
+  await target.adopt(shards, {
+    url,
+    endpoint,
+    revision: 0,
+    dataKeys: source.dataKeys,
+    options: head.options,
+    state: isCopy ? "reading" : "active",
+  });
+  if (!isCopy) await takeOver(bucket, { ...source, clusterId, isForced: options.isForced }, mark);
+  target.setMark(null);
+  await target.kv.flush({ sync: true });
+  const { inodes: inodeCount, allocatedBytes: dataBytes } = sumOf(shards.map((space) => new KvState(space).usage()));
+  return { clusterId, timeMs: set.timeMs, inodeCount, dataBytes, isCopy, isResumed, missing };
+}
+
+/** `failure` begins with the key of a damaged part. */
+function earlierSetHint({ sets }: Head, failure: string): string {
+  const [key = ""] = failure.split(" ");
+  const sound = sets.findLast(({ streams }) => !partKeysOf(streams).includes(key));
+  if (sound === undefined) return "all sets need this object; look for it in a version or a copy of the bucket";
+  return `empty the directories, and restore the newest set without it: --at ${new Date(sound.timeMs).toISOString()} --take-over`;
+}
+
+function stillRuns({ store }: Bucket): CfsError {
+  return new CfsError("BUSY", `the cluster that owns ${store.location} still runs`, {
+    details: { next: "stop it first, or restore beside it: --copy" },
+  });
+}
+
+async function takeOver(
+  bucket: Bucket,
+  { owner, clusterId, key, dataKeys, isForced }: Opened & { readonly clusterId: string; readonly isForced: boolean },
+  { source, head, set }: RestoreMark,
+): Promise<void> {
+  const newest = head.sets.at(-1)?.number ?? 0;
+  if ((await readOwner(bucket))?.clusterId !== owner) throw stillRuns(bucket);
+  if (!isForced && owner === source && (await bucket.readHead(source))?.sets.at(-1)?.number !== newest) throw stillRuns(bucket);
+  // An earlier set becomes the newest one, and the sets between them stay for their time.
+  const again = set.number === newest ? [] : [{ ...set, number: newest + 1, timeMs: bucket.clock.wallTime().sec * 1000 }];
+  await bucket.writeHead(clusterId, { ...head, epoch: 0, sets: [...head.sets, ...again] });
+  await writeOwner(bucket, clusterId, key, dataKeys);
+}

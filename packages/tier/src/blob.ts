@@ -1,0 +1,73 @@
+/**
+ * A blob: whole segments in one object. The chunks of a segment are compressed already.
+ *
+ *     blob    | "CFSB" | version u32 | offset of the index u32 | sealed segments | sealed index |
+ *     index   | segment v | offset v | segmentBytes v | tableBytes v | …            v = varint
+ *
+ * Each segment is sealed by itself, so one ranged GET fetches and verifies it. The state names its
+ * offset. The index makes a blob readable without the state; its tag covers the header too.
+ */
+import { assert, ByteWriter } from "@cfs/core";
+import type { Random } from "@cfs/core";
+import type { BlobCopy, Segment } from "@cfs/namespace";
+import { randomHex, sealOverheadBytes } from "./keyring.ts";
+import type { Keyring } from "./keyring.ts";
+
+export const blobBytesMax: number = 64 << 20;
+const magic = 0x4253_4643;
+const version = 1;
+const headerBytes = 12;
+const indexEntryBytesMax = 24;
+
+type SegmentSize = Pick<Segment, "id" | "segmentBytes">;
+
+export function blobKey(blob: string): string {
+  return `blobs/${blob}`;
+}
+
+export function segmentName(blob: string, id: number): string {
+  return `segment ${id} of ${blobKey(blob)}`;
+}
+
+export function sealedBytesOf({ segmentBytes }: Pick<Segment, "segmentBytes">): number {
+  return segmentBytes + sealOverheadBytes;
+}
+
+export class BlobBuilder {
+  /** Random, so no blob ever replaces another one. */
+  readonly id: string;
+  readonly #keyring: Keyring;
+  readonly #bytes: Buffer;
+  readonly #index = new ByteWriter();
+  #lengthBytes = headerBytes;
+
+  /** The blob has space for `segments`. */
+  constructor({ keyring, random }: { readonly keyring: Keyring; readonly random: Random }, segments: readonly SegmentSize[]) {
+    this.id = randomHex(random, 16);
+    this.#keyring = keyring;
+    this.#bytes = Buffer.allocUnsafeSlow(
+      segments.reduce((sum, one) => sum + sealedBytesOf(one) + indexEntryBytesMax, headerBytes + sealOverheadBytes),
+    );
+  }
+
+  add({ id, segmentBytes }: SegmentSize, tableBytes: number, parts: readonly Uint8Array[]): BlobCopy {
+    const offsetBytes = this.#lengthBytes;
+    this.#append(segmentName(this.id, id), parts);
+    assert(this.#lengthBytes - offsetBytes === sealedBytesOf({ segmentBytes }), "a blob gets whole segments");
+    this.#index.varint(id).varint(offsetBytes).varint(segmentBytes).varint(tableBytes);
+    return { blob: this.id, offsetBytes, tableBytes };
+  }
+
+  finish(): Uint8Array {
+    this.#bytes.set(new ByteWriter().u32(magic).u32(version).u32(this.#lengthBytes).take());
+    this.#append(`index ${this.#bytes.toString("hex", 0, headerBytes)} of ${blobKey(this.id)}`, [this.#index.take()]);
+    return this.#bytes.subarray(0, this.#lengthBytes);
+  }
+
+  #append(name: string, parts: readonly Uint8Array[]): void {
+    for (const piece of this.#keyring.seal(name, parts)) {
+      this.#bytes.set(piece, this.#lengthBytes);
+      this.#lengthBytes += piece.length;
+    }
+  }
+}

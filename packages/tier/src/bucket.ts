@@ -1,0 +1,166 @@
+/**
+ * The objects of a tier, read and written through circuit breakers.
+ *
+ * Invariant: no read returns bytes that it has not verified. Bytes can change on their way, so an
+ * object counts as damaged only after several attempts.
+ */
+import { promisify } from "node:util";
+import { zstdCompress, zstdDecompress } from "node:zlib";
+import { CfsError } from "@cfs/core";
+import type { Clock, Random } from "@cfs/core";
+import type { BlobCopy, Segment } from "@cfs/namespace";
+import type { ByteRange, ObjectStore } from "@cfs/object-store";
+import { blobKey, sealedBytesOf, segmentName } from "./blob.ts";
+import { Breaker } from "./breaker.ts";
+import type { Head } from "./catalog.ts";
+import { Keyring } from "./keyring.ts";
+
+const [compress, decompress] = [promisify(zstdCompress), promisify(zstdDecompress)];
+const verifyAttemptsMax = 8;
+const briefMs = 10_000;
+
+export interface BucketParts {
+  readonly store: ObjectStore;
+  readonly clock: Clock;
+  readonly random: Random;
+}
+
+export class Bucket {
+  readonly store: ObjectStore;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Apart, because a store that is full or read-only still answers reads. */
+  readonly reads: Breaker;
+  readonly writes: Breaker;
+  readonly #deletes: Breaker;
+  keyring: Keyring;
+  uploadedBytes = 0;
+  downloadedBytes = 0;
+
+  constructor({ store, clock, random }: BucketParts, dataKeys: readonly string[] = []) {
+    this.store = store;
+    this.clock = clock;
+    this.random = random;
+    this.reads = new Breaker(clock);
+    this.writes = new Breaker(clock);
+    this.#deletes = new Breaker(clock);
+    this.keyring = new Keyring(dataKeys, random);
+  }
+
+  /** Null if the object does not exist. `verify` throws CORRUPT for wrong bytes. */
+  async get<Result>(key: string, verify: (bytes: Uint8Array) => Result, range?: ByteRange): Promise<Result | null> {
+    for (let attempt = 1; ; attempt++) {
+      const bytes = await this.reads.run(() => this.store.get(key, range));
+      if (bytes === null) return null;
+      this.downloadedBytes += bytes.length;
+      try {
+        return verify(bytes);
+      } catch (reason) {
+        this.reads.failureCount++;
+        if (attempt === verifyAttemptsMax || CfsError.from(reason).code !== "CORRUPT") throw reason;
+      }
+    }
+  }
+
+  async put(key: string, bytes: Uint8Array): Promise<void> {
+    await this.writes.run(() => this.store.put(key, bytes));
+    this.uploadedBytes += bytes.length;
+  }
+
+  delete(key: string): Promise<void> {
+    return this.#deletes.run(() => this.store.delete(key));
+  }
+
+  /** Whether the object exists, and has at least this size. */
+  async has(key: string, sizeBytes = 1): Promise<boolean> {
+    return (await this.get(key, (bytes) => bytes.length > 0, { offsetBytes: sizeBytes - 1, lengthBytes: 1 })) === true;
+  }
+
+  /** Sizes by key. A listing proves nothing: it may lack objects. */
+  async list(prefix: string): Promise<Map<string, number>> {
+    return this.#briefly(async () => {
+      const sizes = new Map<string, number>();
+      for await (const { key, sizeBytes } of this.store.list(prefix)) sizes.set(key, sizeBytes);
+      return sizes;
+    });
+  }
+
+  /** The first request, for which a person waits: a wrong address fails soon. */
+  async greet(): Promise<void> {
+    await this.#briefly(() => this.store.get("owner"));
+  }
+
+  async #briefly<Result>(request: () => Promise<Result>): Promise<Result> {
+    const untilMs = this.clock.monotonicMs() + briefMs;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return await request();
+      } catch (reason) {
+        if (attempt === 3 || this.clock.monotonicMs() > untilMs || CfsError.from(reason).code !== "UNREACHABLE") throw reason;
+      }
+    }
+  }
+
+  async readSegment(segment: Pick<Segment, "id" | "segmentBytes">, { blob, offsetBytes }: BlobCopy): Promise<Uint8Array> {
+    const range = { offsetBytes, lengthBytes: sealedBytesOf(segment) };
+    const bytes = await this.get(blobKey(blob), (sealed) => this.keyring.open(segmentName(blob, segment.id), sealed), range);
+    if (bytes === null) throw new CfsError("CORRUPT", `${blobKey(blob)} is missing in the bucket`);
+    return bytes;
+  }
+
+  /** Compresses and seals. Returns the size of the object. */
+  async putSealed(key: string, bytes: Uint8Array): Promise<number> {
+    const sealed = Buffer.concat(this.keyring.seal(key, [await compress(bytes)]));
+    await this.put(key, sealed);
+    return sealed.length;
+  }
+
+  async getSealed(key: string): Promise<Buffer | null> {
+    const packed = await this.get(key, (sealed) => this.keyring.open(key, sealed));
+    return packed && decompress(packed);
+  }
+
+  async putJson(key: string, value: object): Promise<void> {
+    await this.putSealed(key, Buffer.from(JSON.stringify(value)));
+  }
+
+  /** The seal shows that a cluster wrote the value, and the key says of which type it is. */
+  async getJson<Value>(key: string): Promise<Value | null> {
+    const bytes = await this.getSealed(key);
+    return bytes && (JSON.parse(bytes.toString()) as Value);
+  }
+
+  /** Everything depends on the head, so it has a second copy. */
+  async writeHead(clusterId: string, head: Head): Promise<void> {
+    for (const key of twinsOf(`clusters/${clusterId}/head`)) await this.putJson(key, head);
+  }
+
+  async readHead(clusterId: string): Promise<Head | null> {
+    const heads = await readTwins(`clusters/${clusterId}/head`, (key) => this.getJson<Head>(key));
+    return heads.toSorted((one, other) => other.epoch - one.epoch || other.revision - one.revision)[0] ?? null;
+  }
+
+  /** Requests that are under way fail. */
+  close(): void {
+    for (const breaker of [this.reads, this.writes, this.#deletes]) breaker.close();
+    this.store.close();
+  }
+
+  [Symbol.dispose](): void {
+    this.close();
+  }
+}
+
+/** The keys of an object that is replaced in place. A writer writes one after the other. */
+export function twinsOf(key: string): readonly string[] {
+  return [key, `${key}.copy`];
+}
+
+/** Returns the copies that exist. One of them may be damaged. */
+export async function readTwins<Value>(key: string, read: (key: string) => Promise<Value | null>): Promise<Value[]> {
+  const results = await Promise.allSettled(twinsOf(key).map(read));
+  const found = results.flatMap((result) => (result.status === "fulfilled" && result.value !== null ? [result.value] : []));
+  for (const result of results)
+    if (result.status === "rejected" && (found.length === 0 || CfsError.from(result.reason).code !== "CORRUPT")) throw result.reason;
+  return found;
+}

@@ -1,0 +1,78 @@
+/** The head of a cluster in its bucket: the consistent sets, and which of them stay. Pure. */
+import { CfsError } from "@cfs/core";
+
+/** What the operator chooses. A restored cluster has the same options. */
+export interface TierOptions {
+  readonly mode: "cache" | "tiered";
+  /** In tiered mode, data goes to the bucket when its file has not been used for so long. */
+  readonly ageMs: number;
+  /** From one set to the next, while something changes. */
+  readonly intervalMs: number;
+  readonly retentionMs: number;
+  /** For each node; 0 is no limit. */
+  readonly uploadBytesPerSecond: number;
+  readonly downloadBytesPerSecond: number;
+  /** 0: never. */
+  readonly drillEveryMs: number;
+}
+
+/** The first parts of a stream. */
+export interface StreamEnd {
+  readonly id: string;
+  readonly partCount: number;
+  readonly sizeBytes: number;
+}
+
+/** The state of all shards at one moment. */
+export interface ConsistentSet {
+  /** Rises with each set. */
+  readonly number: number;
+  /** Since 1970. The set has everything that was acknowledged before. */
+  readonly timeMs: number;
+  /** One of each node that served. */
+  readonly streams: readonly StreamEnd[];
+}
+
+export interface DrillResult {
+  readonly timeMs: number;
+  readonly problemCount: number;
+}
+
+export interface Head {
+  /** Of the coordinator that wrote it. With the revision it orders two heads. */
+  readonly epoch: number;
+  readonly revision: number;
+  readonly shardCount: number;
+  readonly options: TierOptions;
+  /** The newest is the last. */
+  readonly sets: readonly ConsistentSet[];
+  readonly drill: DrillResult | null;
+}
+
+/** The gap between two sets that stay is at most about this share of their age. */
+const gapShare = 1 / 32;
+
+/**
+ * The sets that stay: the newest one, and those that were the newest one within the retention time.
+ * Of old sets that are close to each other, only the last one stays.
+ */
+export function retained(sets: readonly ConsistentSet[], nowMs: number, retentionMs: number): ConsistentSet[] {
+  return sets.filter(({ timeMs }, at) => {
+    const next = sets[at + 1];
+    if (next === undefined) return true;
+    const ageMs = Math.max(1, nowMs - next.timeMs);
+    // Powers of two nest, so a set that stays for a wide slot has stayed for the narrower ones.
+    const slotMs = 2 ** Math.floor(Math.log2(ageMs * gapShare));
+    return ageMs <= retentionMs && Math.floor(timeMs / slotMs) !== Math.floor(next.timeMs / slotMs);
+  });
+}
+
+/** The newest set that is not later than `timeMs`. */
+export function setAt(sets: readonly ConsistentSet[], timeMs: number): ConsistentSet {
+  const set = sets.findLast((one) => one.timeMs <= timeMs);
+  if (set !== undefined) return set;
+  const oldest = new Date(sets[0]?.timeMs ?? 0).toISOString();
+  throw new CfsError("NOT_FOUND", `the bucket has no set of that time; the oldest one is of ${oldest}`, {
+    details: { next: "--list shows all sets" },
+  });
+}

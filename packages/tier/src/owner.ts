@@ -1,0 +1,109 @@
+/**
+ * The object `owner`: the format of the bucket, the cluster that may write, and its data keys.
+ *
+ *     | JSON of Owner | "\n" | SHA-256 of the JSON in hex |
+ *
+ * The data keys are sealed with the operator's key, so a new key rewrites only this object. A
+ * cluster reads it before each set, eviction and deletion, and stops when it names another cluster.
+ */
+import { hash } from "node:crypto";
+import { CfsError } from "@cfs/core";
+import { pause } from "./breaker.ts";
+import { readTwins, twinsOf } from "./bucket.ts";
+import type { Bucket } from "./bucket.ts";
+import { Keyring, newDataKey } from "./keyring.ts";
+
+export interface Owner {
+  readonly format: number;
+  readonly clusterId: string;
+  readonly sealedKeys: string;
+}
+
+const format = 1;
+/** Of two clusters that claim a prefix at once, the later write wins within this time. */
+const claimWaitMs = 500;
+/** A coordinator looks for a knock every two seconds. */
+const knockWaitMs = 6_000;
+
+function decodeOwner(bytes: Uint8Array, location: string): Owner {
+  const [text = "", sum] = Buffer.from(bytes).toString().split("\n");
+  if (sum !== hash("sha256", text))
+    throw new CfsError("CORRUPT", `the object "owner" in ${location} is damaged, or cfs has not written it`, {
+      details: { next: "check the prefix" },
+    });
+  const owner = JSON.parse(text) as Owner;
+  if (owner.format === format) return owner;
+  throw new CfsError("NOT_SUPPORTED", `${location} has format ${owner.format}, and this release knows only ${format}`, {
+    details: { next: "install a newer release of cfs" },
+  });
+}
+
+export async function readOwner(bucket: Bucket): Promise<Owner | null> {
+  return (await readTwins("owner", (key) => bucket.get(key, (bytes) => decodeOwner(bytes, bucket.store.location))))[0] ?? null;
+}
+
+export async function writeOwner(bucket: Bucket, clusterId: string, key: string, dataKeys: readonly string[]): Promise<void> {
+  const sealed = new Keyring([key], bucket.random).seal(clusterId, [Buffer.from(dataKeys.join())]);
+  const text = JSON.stringify({ format, clusterId, sealedKeys: Buffer.concat(sealed).toString("base64") } satisfies Owner);
+  for (const twin of twinsOf("owner")) await bucket.put(twin, Buffer.from(`${text}\n${hash("sha256", text)}`));
+}
+
+/** Finds the one of `keys` that opens the data keys. */
+export function unlock(
+  bucket: Bucket,
+  { clusterId, sealedKeys }: Owner,
+  keys: readonly string[],
+): { readonly key: string; readonly dataKeys: string[] } {
+  let cause: unknown;
+  for (const key of keys) {
+    try {
+      return { key, dataKeys: new Keyring([key], bucket.random).open(clusterId, Buffer.from(sealedKeys, "base64")).toString().split(",") };
+    } catch (reason) {
+      cause = reason;
+    }
+  }
+  throw new CfsError("KEY_REJECTED", `the key does not open ${bucket.store.location}`, {
+    cause,
+    details: { next: "name the newest key file of this tier: --key-file FILE" },
+  });
+}
+
+/** Changes nothing. Returns the owner if it is this cluster, and null for an empty prefix. */
+export async function mustBeFree(bucket: Bucket, clusterId: string | null): Promise<Owner | null> {
+  const { location } = bucket.store;
+  const owner = await readOwner(bucket);
+  if (owner !== null && owner.clusterId === clusterId) return owner;
+  if (owner !== null)
+    throw new CfsError("EXISTS", `${location} belongs to another cluster (${owner.clusterId})`, {
+      details: { next: "choose another prefix, or restore that cluster: cfs repair --help" },
+    });
+  for await (const { key } of bucket.store.list(""))
+    throw new CfsError("NOT_EMPTY", `${location} has other objects, such as ${JSON.stringify(key)}`, {
+      details: { next: "choose an empty prefix" },
+    });
+  return null;
+}
+
+/** Makes the cluster the owner of an empty prefix, and returns the data keys. */
+export async function claim(bucket: Bucket, clusterId: string, key: string): Promise<string[]> {
+  for (;;) {
+    const owner = await mustBeFree(bucket, clusterId);
+    if (owner !== null) return unlock(bucket, owner, [key]).dataKeys;
+    await writeOwner(bucket, clusterId, key, [newDataKey(bucket.random)]);
+    await pause(bucket.clock, claimWaitMs);
+    if ((await readOwner(bucket)) === null) throw new CfsError("IO", `${bucket.store.location} does not return what it has stored`);
+  }
+}
+
+/** Whether the cluster still runs. It shows that by deleting an object. */
+export async function isAnybodyThere(bucket: Bucket, clusterId: string): Promise<boolean> {
+  const key = `clusters/${clusterId}/knock`;
+  await bucket.put(key, Buffer.from("knock"));
+  await pause(bucket.clock, knockWaitMs);
+  return !(await bucket.has(key));
+}
+
+export async function answerKnock(bucket: Bucket, clusterId: string): Promise<void> {
+  const key = `clusters/${clusterId}/knock`;
+  if (await bucket.has(key)) await bucket.delete(key);
+}
