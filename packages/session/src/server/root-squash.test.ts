@@ -3,7 +3,7 @@
  */
 import { allButRoot, rootInode } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
-import { applyCommand, KvState, MemoryKv } from "@cfs/namespace";
+import { applyCommand, copyRecord, KvState, MemoryKv } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import { beforeEach, expect, test } from "vitest";
 import type { Request } from "../format/session-format.ts";
@@ -14,9 +14,10 @@ const clientId = "a".repeat(32) as ClientId;
 const time = { sec: 1, nsec: 0 };
 const [secret, open] = [2, 3].map((count) => (count * 65_536) as InodeNumber) as [InodeNumber, InodeNumber];
 let squash: RootSquash;
+let state: KvState;
 
 beforeEach(() => {
-  const state = new KvState(new MemoryKv());
+  state = new KvState(new MemoryKv());
   const context = { clientId: null, payloadIndex: null, areNumbersJudged: true } as const;
   applyCommand(state, { type: "format", clusterId: "", shard: 0, shardCount: 1, drives: [], uid: 0, gid: 0, time }, context);
   for (const [ino, mode] of [[secret, 0o600] as const, [open, 0o644] as const]) {
@@ -61,4 +62,11 @@ test("a command that needs root is refused with the reason", async () => {
     time,
   };
   expect((await squash.refusalOf(unlink, clientId))?.message).toMatch(/^NOT_PERMITTED: unlink: inode \d+ of another user/);
+});
+
+test("a directory of root on another node is judged too", async () => {
+  const shards = { list: [null, { state: new KvState(new MemoryKv()) }] } as unknown as ShardLogs;
+  const spread = new RootSquash(shards, { read: async (wanted) => copyRecord(state, wanted) }, allButRoot);
+  const rename = { type: "rename", parent: open + 1, name: "a", newParent: rootInode, newName: "b" } as ClientCommand;
+  expect((await spread.refusalOf(rename, clientId))?.code).toBe("NOT_PERMITTED");
 });

@@ -191,9 +191,8 @@ export class SessionServer {
     // No mount can reach this node before the coordinator takes mounts.
     if (!others.isCoordinator && !this.#hasAdmitted) this.expectReturn([...this.#returning.keys()]);
     this.#hasAdmitted = true;
-    this.#returning.delete(clientId);
-    // It has nothing, so nobody must wait for its claim.
-    if (!hello.isReturning) sharing.drop(clientId);
+    // A client that was never welcomed has nothing, so nobody must wait for its claim.
+    if (this.#returning.delete(clientId) && !hello.isReturning) sharing.drop(clientId);
     this.#reported.clear();
     const rejections = (before?.rejections ?? []).filter(({ seq }) => seq > hello.durableSeq);
     const sinceMs = before?.sinceMs ?? clock.monotonicMs();
