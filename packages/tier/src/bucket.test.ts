@@ -10,7 +10,7 @@ import { Bucket } from "./bucket.ts";
 import { retained, setAt } from "./catalog.ts";
 import type { ConsistentSet, TierOptions } from "./catalog.ts";
 import { dueForDeletion, unitOf } from "./garbage.ts";
-import { Keyring } from "./keyring.ts";
+import { Keyring, rotatedKeys } from "./keyring.ts";
 import { claim } from "./owner.ts";
 
 const random = systemRandom();
@@ -45,6 +45,12 @@ test("a segment in a blob is secret, and no changed, short or other one is accep
       await expect(bucket.readSegment(one, copy)).rejects.toThrow("CORRUPT");
     }
   }
+});
+
+test("all attempts of one rotation give the same data keys", () => {
+  const keys = rotatedKeys(["first"], "key");
+  expect([rotatedKeys(["first"], "key"), rotatedKeys(keys, "key")]).toEqual([keys, keys]);
+  expect(new Set(rotatedKeys(keys, "next key")).size).toBe(3);
 });
 
 test("of two clusters that claim a prefix at once, one gets it", async () => {

@@ -6,7 +6,7 @@ export { retained, setAt } from "./catalog.ts";
 export type { ConsistentSet, DrillResult, Head, StreamEnd, TierOptions } from "./catalog.ts";
 export { dueForDeletion, unitOf } from "./garbage.ts";
 export type { Condemned } from "./garbage.ts";
-export { Keyring, newDataKey } from "./keyring.ts";
+export { Keyring, rotatedKeys } from "./keyring.ts";
 export { answerKnock, claim, isAnybodyThere, mustBeFree, readOwner, unlock, writeOwner } from "./owner.ts";
 export type { Owner } from "./owner.ts";
 export { partKey, readPart, StreamWriter } from "./stream.ts";

@@ -25,6 +25,15 @@ export function newDataKey(random: Random): string {
   return randomHex(random, 32);
 }
 
+/**
+ * The data keys after the operator's key has become `key`. All attempts of one rotation get the
+ * same result, so a late write of an earlier attempt cannot take a data key out of the bucket.
+ */
+export function rotatedKeys(dataKeys: readonly string[], key: string): readonly string[] {
+  const added = createHmac("sha256", key).update(`data key after ${dataKeys[0]}`).digest("hex");
+  return dataKeys.includes(added) ? dataKeys : [...dataKeys, added];
+}
+
 export class Keyring {
   readonly #keys: readonly string[];
   readonly #random: Random;

@@ -101,13 +101,9 @@ export class Evictor {
     await this.#evict(damaged, ({ copy, places }) => copy !== undefined && places.length > 0);
     if (census.unreadableBytes === 0 || census === this.#lastCensus || others.isAnyAway) return;
     const ids: SegmentId[] = [];
-    for await (const segment of shards.segments()) if (this.#isBroken(segment)) ids.push(segment.id);
-    for (const slice of slicesOf(ids, 2_048)) await this.#evict(slice, (segment) => this.#isBroken(segment));
+    for await (const segment of shards.segments()) if (isBroken(this.#tier, segment)) ids.push(segment.id);
+    for (const slice of slicesOf(ids, 2_048)) await this.#evict(slice, (segment) => isBroken(this.#tier, segment));
     this.#lastCensus = census;
-  }
-
-  #isBroken(segment: Segment): boolean {
-    return segment.copy !== undefined && segment.places.length > 0 && this.#tier.engine.segments.planner.tolerance(segment).drives < 0;
   }
 
   #mayEvict({ id, places, liveBytes, copy }: Segment): boolean {
@@ -148,10 +144,15 @@ export class Evictor {
     const due = (): Segment[] => ids.flatMap((id) => shards.segment(id) ?? []).filter(isDue);
     if (due().length === 0) return;
     await this.#upload(due().flatMap(({ id, copy }) => (copy === undefined ? id : [])));
-    const lost = await absentCopies(tier.bucket, due());
+    const checked = due();
+    const lost = await absentCopies(tier.bucket, checked);
+    // The upload may have waited for hours, and a new owner deletes the blobs of this cluster.
+    await mustOwn(tier.bucket, tier.host.clusterId);
     await forgetCopies(tier, lost);
     tier.mustBeActive();
-    const leaving = due().filter(({ id }) => !lost.some((one) => one.id === id));
+    const found = new Set(checked.map(({ id }) => id));
+    for (const { id } of lost) found.delete(id);
+    const leaving = due().filter(({ id }) => found.has(id));
     await tier.commit(
       leaving.flatMap(({ id, copy }) => (copy === undefined ? [] : { kind: "evict" as const, segment: id, blob: copy.blob })),
     );
@@ -166,6 +167,7 @@ export class Evictor {
   }
 
   async #upload(ids: readonly SegmentId[]): Promise<void> {
+    if (ids.length === 0) return;
     await mustOwn(this.#tier.bucket, this.#tier.host.clusterId);
     await this.#uploader.upload(ids, { check: () => this.#tier.mustBeActive() });
   }
@@ -184,6 +186,11 @@ export class Evictor {
       if (this.#tier.fullness > fullness.evictionBegins) return;
     }
   }
+}
+
+/** The segment has a copy, and too few of its fragments are on drives that answer. */
+export function isBroken({ engine }: TierContext, segment: Segment): boolean {
+  return segment.copy !== undefined && segment.places.length > 0 && engine.segments.planner.tolerance(segment).drives < 0;
 }
 
 /** The segments whose blobs are missing, or end too early. */

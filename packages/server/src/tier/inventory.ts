@@ -5,7 +5,7 @@ import type { KvState, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { sealedBytesOf } from "@cfs/tier";
 import { sumOf } from "../engine/shards.ts";
-import { endOfCopy } from "./evictor.ts";
+import { endOfCopy, forgetCopies, isBroken } from "./evictor.ts";
 import { recordPages } from "./record-pages.ts";
 import type { TierContext } from "./tier-context.ts";
 
@@ -87,6 +87,20 @@ export class Inventory {
         throw new CfsError("CORRUPT", `shard ${shard.id - 1} shows ${count} of its ${expected} segments; run cfs fsck`);
     }
     return [...uses.values()];
+  }
+
+  /** Forgets the copies in these blobs, or in all. Returns the segments that have nothing else. */
+  async forget(blobs: readonly string[] | null): Promise<Pick<Segment, "id" | "segmentBytes">[]> {
+    const wanted = blobs && new Set(blobs);
+    const isWanted = ({ copy }: Segment): boolean => copy !== undefined && (wanted?.has(copy.blob) ?? true);
+    // The state protects only evicted segments, because it does not know which drives answer.
+    const needsCopy = (segment: Segment): boolean => segment.liveBytes > 0 && isBroken(this.#tier, segment);
+    if (blobs === null && (await this.find(needsCopy)).length > 0)
+      throw new CfsError("BUSY", "too many drives are missing, so only the bucket has some data", {
+        details: { next: "bring the drives back, or run cfs admin tier resume and wait until cfs admin status shows no unreadable data" },
+      });
+    await forgetCopies(this.#tier, await this.find((segment) => isWanted(segment) && !needsCopy(segment)));
+    return this.find(isWanted);
   }
 
   async find(isWanted: (segment: Segment) => boolean): Promise<Pick<Segment, "id" | "segmentBytes">[]> {

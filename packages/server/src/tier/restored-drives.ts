@@ -2,6 +2,7 @@
  * The drives of the first node of a restored cluster. Until the restore is complete, a record in
  * their state store says how far it is, and no server starts on them.
  */
+import { readdir } from "node:fs/promises";
 import { ByteReader, ByteWriter, CfsError, silentLogger } from "@cfs/core";
 import { appliedKey, entriesPerRun, grantAfter, KvState, mustKnowRules, runOf, tierKey } from "@cfs/namespace";
 import type { DriveRecord, KeySpace } from "@cfs/namespace";
@@ -33,6 +34,12 @@ export interface RestoreMark {
 /** Inode numbers of each shard that the new cluster leaves out. */
 const skipped = { grantCount: 4, inodesEach: 65_536 };
 
+function inUse(path: string): CfsError {
+  return new CfsError("NOT_EMPTY", `${path} holds a file system already`, {
+    details: { next: "name empty directories, or run it: cfs server start --data DIR" },
+  });
+}
+
 export class RestoredDrives {
   readonly drives: OpenDrives;
   readonly kv: MirroredKv;
@@ -48,6 +55,8 @@ export class RestoredDrives {
 
   /** The drives must be empty, or those of a restore that was interrupted. */
   static async open({ clock, random }: MachineParts, data: readonly string[]): Promise<RestoredDrives> {
+    // A drive can have fragments without a state or a log. A restore itself writes no fragments.
+    for (const path of data) if ((await readdir(`${path}/segments`).catch(() => [])).length > 0) throw inUse(path);
     await using stack = new AsyncDisposableStack();
     const io = new AbandonableIo(await RingIo.open({ poolBytes: 64 << 20, threadCount: 8 }));
     stack.defer(() => io.shutDown());
@@ -56,11 +65,8 @@ export class RestoredDrives {
     stack.defer(() => drives.close());
     const kv = await openState(parts, drives, () => undefined);
     stack.defer(() => kv.close());
-    const inUse = new CfsError("NOT_EMPTY", `${data[0]} holds a file system already`, {
-      details: { next: "name empty directories, or run it: cfs server start --data DIR" },
-    });
     const isBegun = kv.get(restoreKey) !== null;
-    if (!isBegun && (drives.node !== 1 || new KvState(stateSpace(kv, firstGroup, 0)).superblock() !== null)) throw inUse;
+    if (!isBegun && (drives.node !== 1 || new KvState(stateSpace(kv, firstGroup, 0)).superblock() !== null)) throw inUse(data.join(", "));
     if (drives.isNew) kv.write([{ key: restoreKey, value: Buffer.from("null") }]);
     await kv.flush({ sync: true });
     const { clusterId, nodeId, list } = drives;
@@ -68,7 +74,7 @@ export class RestoredDrives {
     const options = { clusterId, nodeId, fileBytes, cacheBytes: 1 << 20, driveName: (id: string) => drives.nameOf(id), isDegraded: false };
     const { log } = await openNodeLog({ ...parts, drives: list, driveClock: clock }, options, () => undefined);
     stack.defer(() => log.close());
-    if (!isBegun && log.groups.size > 0) throw inUse;
+    if (!isBegun && log.groups.size > 0) throw inUse(data.join(", "));
     return new RestoredDrives(drives, kv, log, stack.move());
   }
 

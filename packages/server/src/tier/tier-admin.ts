@@ -3,7 +3,7 @@ import { CfsError, formatBytes, rootInode } from "@cfs/core";
 import type { Name, SegmentId } from "@cfs/core";
 import type { Segment } from "@cfs/namespace";
 import type { TierSetRequest } from "@cfs/rpc";
-import { claim, newDataKey, pause, writeOwner } from "@cfs/tier";
+import { claim, pause, rotatedKeys, writeOwner } from "@cfs/tier";
 import type { TierOptions } from "@cfs/tier";
 import { filesIn, heldFiles } from "../maintenance/damaged-files.ts";
 import { beginPhase, eachAtOnce } from "./job.ts";
@@ -59,7 +59,7 @@ export class TierAdmin {
     }
     if (isPaused !== undefined) next.state = isPaused ? "paused" : "active";
     if (isNewKey === true) {
-      next.dataKeys = [...settings.dataKeys, newDataKey(bucket.random)];
+      next.dataKeys = rotatedKeys(settings.dataKeys, checkedKey(key));
       await mustOwn(bucket, host.parts.clusterId);
       // The bucket must have a data key before anything is sealed with it.
       await writeOwner(bucket, host.parts.clusterId, checkedKey(key), next.dataKeys);

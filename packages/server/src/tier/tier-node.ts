@@ -15,7 +15,7 @@ import { Admission } from "./admission.ts";
 import { ColdReader } from "./cold-reader.ts";
 import { digestOf } from "./drill.ts";
 import type { Sample } from "./drill.ts";
-import { Evictor, forgetCopies } from "./evictor.ts";
+import { Evictor } from "./evictor.ts";
 import { Inventory } from "./inventory.ts";
 import type { BlobUse, Holdings } from "./inventory.ts";
 import { eachAtOnce, slicesOf } from "./job.ts";
@@ -179,12 +179,7 @@ export class TierNode {
         return { open, blobs: await this.#inventory.blobUses() };
       },
       tierCompact: (blobs) => this.#compact(new Set(blobs)),
-      tierForget: async (blobs) => {
-        const wanted = blobs && new Set(blobs);
-        const isWanted = ({ copy }: Segment): boolean => copy !== undefined && (wanted?.has(copy.blob) ?? true);
-        await forgetCopies(tier, await this.#inventory.find(isWanted));
-        return this.#inventory.find(isWanted);
-      },
+      tierForget: (blobs) => this.#inventory.forget(blobs),
       tierUploadAll: async () =>
         this.#uploader.upload(
           (await this.#inventory.find(lacksCopy)).map(({ id }) => id),

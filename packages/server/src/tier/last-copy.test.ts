@@ -1,0 +1,82 @@
+/** The tier and the restore do not give up the last copy of any data. */
+import { mkdtempDisposable, readdir, rm, writeFile } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { silentLogger, systemClock, systemRandom } from "@cfs/core";
+import type { Segment } from "@cfs/namespace";
+import { MemoryStore } from "@cfs/object-store";
+import { RingIo } from "@cfs/storage";
+import { Bucket, writeOwner } from "@cfs/tier";
+import { expect, test, vi } from "vitest";
+import { openDrives } from "../drives.ts";
+import { EngineBed } from "../engine/testing/engine-bed.ts";
+import { Evictor } from "./evictor.ts";
+import { Inventory } from "./inventory.ts";
+import { RestoredDrives } from "./restored-drives.ts";
+import { TierContext } from "./tier-context.ts";
+import { Uploader } from "./uploader.ts";
+
+const parts = { clock: systemClock(), random: systemRandom(), logger: silentLogger };
+const rates = { uploadBytesPerSecond: 0, downloadBytesPerSecond: 0 };
+const options = { mode: "tiered", ageMs: 0, intervalMs: 0, retentionMs: 0, drillEveryMs: 0, ...rates } as const;
+const dataKeys = ["data key"];
+
+async function tierWithSegment(bed: EngineBed): Promise<[TierContext, Segment]> {
+  const bucket = new Bucket({ ...parts, store: new MemoryStore() }, dataKeys);
+  await writeOwner(bucket, "own", "key", dataKeys);
+  await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 1 << 20 });
+  const host = { ...parts, engine: bed.engine, clusterId: "own", pool: bed.io.pool, drivePath: () => "" };
+  const tier = new TierContext(host, bucket, { url: "", endpoint: "", revision: 0, dataKeys, options, state: "active" });
+  return [tier, (await bed.segments())[0] as Segment];
+}
+
+test("a segment stays on the drives when the bucket is taken over during its upload", async () => {
+  await using bed = await EngineBed.start();
+  const [tier, { id }] = await tierWithSegment(bed);
+  const { bucket } = tier;
+  vi.spyOn(bucket, "put").mockImplementationOnce(async (key, bytes) => {
+    await bucket.store.put(key, bytes);
+    await writeOwner(bucket, "other", "key", dataKeys);
+  });
+  const evictor = new Evictor(tier, new Uploader(tier));
+  evictor.follow({ pinned: new Set(), forced: new Set([id]), firstNew: new Map([[bed.engine.shards.first, id + 1]]), atMs: 0 });
+  await expect(evictor.round()).rejects.toThrow("was taken over");
+  expect(await bed.check()).toEqual([]);
+
+  await writeOwner(bucket, "own", "key", dataKeys);
+  await evictor.round();
+  expect(bed.engine.shards.segment(id)?.places).toEqual([]);
+});
+
+test("a segment keeps its copy while too many of its fragments are missing", async () => {
+  await using bed = await EngineBed.start();
+  const [tier, { id, places }] = await tierWithSegment(bed);
+  const inventory = new Inventory(tier);
+  const upload = (): Promise<void> => new Uploader(tier).upload([id], { check: () => undefined });
+  await upload();
+  expect(await inventory.forget(null)).toEqual([]);
+  await upload();
+  await Promise.all(
+    places.map((from, fragment) => bed.run({ type: "relocate", segment: id, fragment, from, to: { ...from, container: 0 } })),
+  );
+  await expect(inventory.forget(null)).rejects.toThrow("only the bucket has");
+  expect(await inventory.forget([bed.engine.shards.segment(id)?.copy?.blob ?? ""])).toMatchObject([{ id }]);
+});
+
+test("a restore refuses a used drive that has no state and no log", async () => {
+  await using directory = await mkdtempDisposable(join(tmpdir(), "cfs-restore-"));
+  const { path } = directory;
+  const io = await RingIo.open({ poolBytes: 8 << 20, threadCount: 1 });
+  const drives = await openDrives({ ...parts, io }, [path], { isDegraded: false });
+  drives.close();
+  await io.shutDown();
+  await writeFile(join(path, "segments", "1"), "fragments");
+  const open = async (): Promise<void> => (await RestoredDrives.open(parts, [path]))[Symbol.asyncDispose]();
+  await expect(open()).rejects.toThrow("holds a file system already");
+  expect(await readdir(join(path, "state"))).toEqual([]);
+
+  // Without fragments it is the drive of an interrupted restore.
+  await rm(join(path, "segments", "1"));
+  await open();
+  await open();
+});
