@@ -1,5 +1,5 @@
 /** A command that one shard did not take is never acknowledged or rejected: it is sent again. */
-import { CfsError, inodeNumber, rootInode } from "@cfs/core";
+import { CfsError, errnoByCode, inodeNumber, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { ClientCommand, Command } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
@@ -76,4 +76,18 @@ test("a session writes only to the shards that it uses", async () => {
   await client.close();
   await vi.waitFor(() => expect(known()).not.toContain(true), soon);
   expect(await bed.check()).toEqual([]);
+});
+
+test.each([8 << 10, 256 << 10])("a write of %i bytes that has failed is rejected again, also beside another one", async (lengthBytes) => {
+  await using bed = await EngineBed.start({ driveCount: 1, shardCount: 2 });
+  const [ino, client] = [await bed.create(), await bed.connect()];
+  const options = { source: { kind: "payload" }, setTimes: true, killSetId: false, spill: false, ...change } as const;
+  const write = (seq: number): ClientCommand => ({ type: "write", ino, offsetBytes: seq * lengthBytes, lengthBytes, ...options });
+  // An earlier epoch has logged both, and has ended before it could answer.
+  const [{ first }, entry] = [bed.engine.shards, { clientId: client.clientId, seqCount: 1 }];
+  await first.propose({ ...entry, seq: 1, command: { type: "refuse", errno: errnoByCode.NO_SPACE }, payload: null });
+  await first.propose({ ...entry, seq: 2, command: write(2), payload: Buffer.alloc(lengthBytes, 1) });
+  for (const seq of [1, 2]) client.submit(seq, write(seq), [Buffer.alloc(lengthBytes, 1)], null);
+  await vi.waitFor(() => expect(client.durableSeq).toBe(2), soon);
+  expect(bed.rejections).toHaveLength(1);
 });

@@ -117,7 +117,18 @@ export class CommandQueue {
       this.#runs.end();
       this.#addWrite({ seq, command, payload });
     }
+    if (payload !== null) this.#endAtFailure(seq, command);
     this.#work();
+  }
+
+  /**
+   * Joined writes get the outcome of their last number. So nothing may join a write that has failed
+   * and is sent again, or it would be acknowledged. An empty request keeps later writes apart.
+   */
+  #endAtFailure(seq: number, command: ClientCommand): void {
+    const session = this.#homeOf(command).state.session(this.#clientId);
+    if (session === null || seq > session.seq || !session.failures.some((failure) => failure.seq === seq)) return;
+    this.#add({ kind: "request", answer: () => undefined, passesAtimes: true });
   }
 
   #add(item: Item): void {
