@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { silentLogger, systemClock } from "@cfs/core";
 import { afterAll, beforeAll, beforeEach, expect, test } from "vitest";
 import { MirroredKv } from "./mirrored-kv.ts";
+import { encodeBatch, RocksEngine } from "./rocks-engine.ts";
 
 let root = "";
 const expected = new Map<string, string | null>();
@@ -94,4 +95,50 @@ test("a lone copy reports damage instead of an old or missing value", async () =
   await flip("a", /\.sst$/, 0.3);
   await using kv = await openOn("a");
   expect(() => wrongKeys(kv)).toThrow(/CORRUPT/);
+});
+
+test("a copy that is behind stays while the newest one is damaged", async () => {
+  const ahead = await openOn("a");
+  ahead.write([{ key: "last", value: null }]);
+  await ahead.close();
+  await flip("a", /\.sst$/, 0.3);
+  await using kv = await openOn("a", "b");
+  await kv.resynced();
+  await kv.close();
+  await using alone = await openOn("a");
+  await alone.addMember(join(root, "b"));
+  await alone.close();
+  await using behind = await openOn("b");
+  expect(wrongKeys(behind)).toEqual([]);
+});
+
+test("a lone copy without its file CURRENT stays as it is", async () => {
+  await rm(join(root, "a", "CURRENT"));
+  for (let start = 0; start < 2; start++) await expect(openOn("a").then((kv) => kv.close())).rejects.toThrow(/CORRUPT/);
+  await cp(join(root, "b", "CURRENT"), join(root, "a", "CURRENT"));
+  await using kv = await openOn("a");
+  expect(wrongKeys(kv)).toEqual([]);
+});
+
+test("a flipped bit in the length of a MANIFEST record hides no table", async () => {
+  const [source, copy] = [join(root, "flushed"), join(root, "a")];
+  const engine = await RocksEngine.open(source, { writeBufferBytes: 64 << 10 });
+  for (let batchNumber = 1; batchNumber <= 23; batchNumber++) {
+    const batch = encodeBatch(new Map([[`key ${batchNumber}`, Buffer.alloc(10_000)]]));
+    await engine.write(batch, { storeId: "node", batchNumber, isComplete: true });
+  }
+  await engine.close();
+  const name = (await readFile(join(source, "CURRENT"), "utf8")).trim();
+  const manifest = await readFile(join(source, name));
+  // A record is | checksum 4 | length 2 | type 1 | content |.
+  for (let at = 0; at < manifest.length; at += 7 + manifest.readUInt16LE(at + 4)) {
+    await rm(copy, { recursive: true });
+    await cp(source, copy, { recursive: true });
+    await writeFile(join(copy, name), manifest.with(at + 5, manifest.readUInt8(at + 5) ^ 16));
+    const countKeys = async (): Promise<string> => {
+      await using kv = await openOn("a");
+      return `${(await kv.scan({ begin: "", end: "z", limit: 100 })).length} keys`;
+    };
+    expect(await countKeys().catch(String)).toMatch(/^23 keys|CORRUPT/);
+  }
 });

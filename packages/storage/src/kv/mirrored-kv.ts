@@ -376,7 +376,15 @@ export class MirroredKv implements SnapshotKv {
   }
 
   #startRefill(directory: string, old: Engine | null): Promise<void> {
-    return this.#track(directory, this.#refill(directory, old));
+    return this.#track(directory, this.#refillIfSpare(directory, old));
+  }
+
+  /** A copy that is behind may have the only intact version of a block. */
+  async #refillIfSpare(directory: string, old: Engine | null): Promise<void> {
+    await old?.close();
+    if (!(await (await this.#snapshotOf(() => true)).isReadable(() => this.#isClosing)))
+      throw new CfsError("CORRUPT", `${directory} stays as it is, because the other copies of the state store cannot replace it`);
+    await this.#refill(directory, null);
   }
 
   #track(directory: string, work: Promise<void>): Promise<void> {

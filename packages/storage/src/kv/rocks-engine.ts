@@ -3,8 +3,12 @@
  *
  * Invariant: every batch is synced and carries the marker. Recovery stops at the first damaged
  * record of the write-ahead log. So a directory that opens holds the state of one exact batch.
+ *
+ * RocksDB takes some damage in its MANIFEST for the end of that file. It then forgets tables, but
+ * replays the log with the newest marker. So each write adds a numbered stamp and deletes the one
+ * before it, and stamp 0 stays. After a gap, stamp 0 is missing or a third stamp is left.
  */
-import { mkdir } from "node:fs/promises";
+import { mkdir, readdir } from "node:fs/promises";
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { KvEntry, KvKey } from "@cfs/namespace";
 import { encodeRocksWrites, Rocks } from "@cfs/native";
@@ -32,7 +36,9 @@ export type EngineSnapshot = ReturnType<Rocks["snapshot"]>;
 /** All keys of entries are below this one. */
 export const keyEnd: KvKey = "\xff".repeat(32);
 const markerKey = `${keyEnd}marker`;
+const stampPrefix = `${keyEnd}stamp`;
 const markerVersion = 3;
+const nothing = new Uint8Array(0);
 const mebibyte = 1024 * 1024;
 
 /** Source: include/rocksdb/options.h, advanced_options.h and table.h. */
@@ -53,19 +59,43 @@ function optionString({ cacheBytes = 8 * mebibyte, writeBufferBytes = 2 * mebiby
   ].join(";");
 }
 
+function stampKey(number: number): KvKey {
+  return stampPrefix + String(number).padStart(16, "0");
+}
+
+/** Returns 0 before the first write. Throws CORRUPT when earlier writes are missing. */
+async function lastStamp(directory: string, db: Rocks): Promise<number> {
+  const stamps = await db.scan(stampPrefix, `${stampPrefix}\xff`, 3);
+  const [first = 0, last = 0] = stamps.map(({ key }) => Number(key.slice(stampPrefix.length)));
+  if (first !== 0 || stamps.length > 2) throw new CfsError("CORRUPT", `the database ${directory} has lost some of its earlier writes`);
+  return last;
+}
+
 export class RocksEngine {
   readonly directory: string;
   readonly #db: Rocks;
+  #stamp: number;
 
-  private constructor(directory: string, db: Rocks) {
+  private constructor(directory: string, db: Rocks, stamp: number) {
     this.directory = directory;
     this.#db = db;
+    this.#stamp = stamp;
   }
 
   /** Makes the directory if it is missing. BUSY when it is in use, CORRUPT when it is damaged. */
   static async open(directory: string, options: EngineOptions = {}): Promise<RocksEngine> {
     await mkdir(directory, { recursive: true });
-    return new RocksEngine(directory, await Rocks.open(directory, optionString(options)));
+    const names = await readdir(directory);
+    // RocksDB would begin a new database there, and delete the tables.
+    if (!names.includes("CURRENT") && names.some((name) => name.endsWith(".sst")))
+      throw new CfsError("CORRUPT", `the database ${directory} has tables, but its file CURRENT is missing`);
+    const db = await Rocks.open(directory, optionString(options));
+    try {
+      return new RocksEngine(directory, db, await lastStamp(directory, db));
+    } catch (reason) {
+      await db.close();
+      throw reason;
+    }
   }
 
   static destroy(directory: string): Promise<void> {
@@ -89,7 +119,10 @@ export class RocksEngine {
   /** All of it or nothing, on stable storage when it resolves. */
   write(batch: StoredBatch, { storeId, batchNumber, isComplete }: Marker): Promise<void> {
     const marker = new ByteWriter().u8(markerVersion).latin1(storeId).i64(batchNumber).u8(Number(isComplete)).take();
-    return this.#db.write([...batch, encodeRocksWrites(new Map([[markerKey, marker]]))]);
+    const own = new Map<KvKey, Uint8Array | null>([[markerKey, marker]]);
+    own.set(stampKey(this.#stamp), this.#stamp === 0 ? nothing : null);
+    own.set(stampKey(++this.#stamp), nothing);
+    return this.#db.write([...batch, encodeRocksWrites(own)]);
   }
 
   /** Null in a directory that was never written to. */
