@@ -15,6 +15,7 @@ import type { Command } from "./commands.ts";
 import type { KvState } from "./kv-state.ts";
 import { fail, postponed } from "./outcome.ts";
 import { failuresMax } from "./records.ts";
+import type { Session } from "./records.ts";
 import { NotCached } from "./state.ts";
 import type { ApplyContext, Outcome } from "./state.ts";
 import { isInTheWay } from "./transaction/in-the-way.ts";
@@ -45,7 +46,7 @@ export function applyEntry(state: KvState, entry: Entry, { index, term }: EntryP
   if (clientId === null) return applyHere(state, command, context);
   const session = state.session(clientId);
   if (session === null) return fail("STALE_HANDLE");
-  if (seq <= session.seq) return { errno: session.failures.find((failure) => failure.seq === seq)?.errno ?? 0 };
+  if (seq <= session.seq) return formerOutcome(session, seq);
   if (seq - entry.seqCount !== session.seq) return fail("AGAIN");
   const outcome = applyHere(state, command, context);
   if (outcome.postponed !== undefined) return outcome;
@@ -53,6 +54,15 @@ export function applyEntry(state: KvState, entry: Entry, { index, term }: EntryP
   session.seq = seq;
   if (outcome.errno !== 0) session.failures = [...session.failures.slice(1 - failuresMax), { seq, errno: outcome.errno }];
   return outcome;
+}
+
+/**
+ * A command before all failures that a full list remembers may have failed too. It must not count
+ * as done.
+ */
+function formerOutcome({ failures }: Session, seq: number): Outcome {
+  if (failures.length === failuresMax && seq < (failures[0]?.seq ?? 0)) return fail("IO");
+  return { errno: failures.find((failure) => failure.seq === seq)?.errno ?? 0 };
 }
 
 function applyHere(state: KvState, command: Command, context: ApplyContext): Outcome {

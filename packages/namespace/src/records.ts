@@ -166,7 +166,7 @@ export interface Session {
   failures: { readonly seq: number; readonly errno: number }[];
 }
 
-/** Of one session. A client that waits for answers never has so many commands without one. */
+/** So many failures of one session are remembered, for commands that come again. */
 export const failuresMax = 64;
 
 export type DriveState = "ok" | "failed" | "draining" | "removed";
