@@ -14,7 +14,7 @@ import { decodeServerMessage, encodeClientMessage, sessionVersion } from "@cfs/s
 import type { ClientMessage } from "@cfs/session";
 import { withNodes } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
-import { whySkipped } from "../settings.ts";
+import { isLong, whySkipped } from "../settings.ts";
 
 const reason = whySkipped("a cluster of several servers");
 
@@ -124,7 +124,8 @@ class Reader implements AsyncDisposable {
 }
 
 describe.skipIf(reason !== null)("three servers", () => {
-  test("any one can be killed while a program writes and syncs, and all together", { timeout: 120_000 }, async () => {
+  // The short run leaves this to troubles/kills.test.ts.
+  test.runIf(isLong)("any one can be killed while a program writes and syncs, and all together", { timeout: 120_000 }, async () => {
     await withNodes({}, async (cluster) => {
       const mount = await cluster.mount();
       const directory = join(mount.path, "d");

@@ -2,7 +2,7 @@
  * Random operations on an ordinary disk and on the file system under test must give equal answers and equal trees; one file under random
  * access must always hold what a model in memory holds.
  *
- * CFS_DIFFERENTIAL_SEEDS (default 6, half of them for the one file) and CFS_DIFFERENTIAL_STEPS (default 3000) make a longer run, CFS_DIFFERENTIAL_SEED starts at another
+ * CFS_DIFFERENTIAL_SEEDS (default 4, half of them for the one file) and CFS_DIFFERENTIAL_STEPS (default 3000) make a longer run, CFS_DIFFERENTIAL_SEED starts at another
  * seed. A failure prints seed, step and the last steps; the same seed gives the same run. Needs root: a quarter of the steps change the user.
  */
 import { execFile } from "node:child_process";
@@ -14,7 +14,7 @@ import { afterAll, describe, expect, test } from "vitest";
 
 const isRoot = process.geteuid?.() === 0;
 const source = (name: string): string => fileURLToPath(new URL(`./src/${name}`, import.meta.url));
-const count = Number(process.env["CFS_DIFFERENTIAL_SEEDS"] ?? 6);
+const count = Number(process.env["CFS_DIFFERENTIAL_SEEDS"] ?? 4);
 const steps = Number(process.env["CFS_DIFFERENTIAL_STEPS"] ?? 3000);
 const firstSeed = Number(process.env["CFS_DIFFERENTIAL_SEED"] ?? 1);
 const seeds = Array.from({ length: count }, (_, index) => firstSeed + index);

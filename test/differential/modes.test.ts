@@ -49,9 +49,13 @@ describe.skipIf(reason !== null)("one file", () => {
       const path = join(mount.path, "read");
       await writeFile(path, randomBytes(fileBytes));
       await readFile(path);
-      const before = await bytesRead(cluster);
-      await readFile(path);
-      expect(Math.floor(((await bytesRead(cluster)) - before) / fileBytes)).toBe(timesReadAgain);
+      const readAgain = async (): Promise<number> => {
+        const before = await bytesRead(cluster);
+        await readFile(path);
+        return Math.floor(((await bytesRead(cluster)) - before) / fileBytes);
+      };
+      // Tests beside this one drop the page cache of the machine.
+      await expect.poll(readAgain, { timeout: 60_000 }).toBe(timesReadAgain);
       const results = await runCases(posix, mount.path, ["set-id/"]);
       expect([...results.values()].filter(({ status }) => status !== "pass")).toEqual([]);
       expect(results.size).toBeGreaterThan(0);

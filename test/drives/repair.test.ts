@@ -57,7 +57,8 @@ async function scrubAll(run: DrivesRun): Promise<ScrubReport> {
 }
 
 describe.skipIf(reason !== null)("a replaced drive", () => {
-  test("carries its share: afterwards two others may go", { timeout }, async () => {
+  // The short run leaves this to cli/drives.test.ts.
+  test.runIf(isLong)("carries its share: afterwards two others may go", { timeout }, async () => {
     await DrivesRun.with({ replay }, async (run) => {
       const [one, two] = run.pickTwo();
       await run.work(100, "with six drives");

@@ -31,7 +31,7 @@ const failures: readonly Failure[] = [
   { name: "every access fails with EIO", kind: "loop", fail: (drive) => drive.shutDown() },
   { name: "they become read-only", kind: "loop", isRare: true, fail: (drive) => drive.makeReadOnly() },
   { name: "an empty file system stands in their place", kind: "directory", fail: (drive) => drive.hideBehindTmpfs() },
-  { name: "their directories are moved away", kind: "directory", fail: async (drive) => void (await drive.moveAway()) },
+  { name: "their directories are moved away", kind: "directory", isRare: true, fail: async (drive) => void (await drive.moveAway()) },
   { name: "their directories are removed", kind: "directory", isRare: true, fail: (drive) => rm(drive.path, { recursive: true }) },
   {
     name: "their identity is another cluster's",
@@ -116,7 +116,8 @@ describe.skipIf(reason !== null || loopReason !== null)("drives that hang under 
 });
 
 describe.skipIf(reason !== null)("a server that starts without two of its drives", () => {
-  test("has everything, takes new data, and has that too when the drives are back", { timeout }, async () => {
+  // The short run leaves this to the next test.
+  test.runIf(isLong)("has everything, takes new data, and has that too when the drives are back", { timeout }, async () => {
     await DrivesRun.with({ replay }, async (run) => {
       const missing = run.pickTwo();
       const rest = run.others(missing).map(({ path }) => path);

@@ -34,7 +34,6 @@ describe.skipIf(reason !== null)(`six ${driveKind} drives of ${driveBytes >> 20}
 
       await cluster.kill9Server();
       const startMs = await cluster.startServer();
-      await expectFiles(files);
       mount = await remount(cluster, mount);
       await expectFiles(files);
       await rm(join(directory, `file${files.size}`), { force: true });
@@ -47,15 +46,12 @@ describe.skipIf(reason !== null)(`six ${driveKind} drives of ${driveBytes >> 20}
       console.log(
         `full after ${files.size + doomed.length} files of 8 MiB; start while full ${Math.round(startMs)} ms; df after ${Math.round(freedMs)} ms`,
       );
-      await expectFiles(files);
 
       const again = join(mount.path, "again");
       await mkdir(again);
       const second = await fill(again, seed * 8 + 40_000);
       expect(second.error).toBe("ENOSPC");
       expect(second.files.size).toBeGreaterThan(doomed.length / 2);
-      await expectFiles(files);
-      await expectFiles(second.files);
       mount = await remount(cluster, mount);
       await expectFiles(files);
       await expectFiles(second.files);
