@@ -1,6 +1,6 @@
 //! Gives freed memory back to the kernel.
 //!
-//! glibc keeps what is freed in the middle of its arenas: after bursts of small buffers (state, RocksDB's batches) a hundred MiB, for ever.
+//! glibc keeps what is freed in the middle of its arenas: after bursts of small buffers (state, RocksDB's batches) a hundred MiB, forever.
 
 use napi::bindgen_prelude::AsyncTask;
 use napi::{Env, Result, Task};

@@ -20,7 +20,7 @@ export interface Extent {
 
 /**
  * An open image. Ranges are not empty, and need no alignment. Buffers are borrowed
- * until the call settles. After STALE_HANDLE the disk is useless for ever.
+ * until the call settles. After STALE_HANDLE the disk is useless forever.
  */
 export interface Disk {
   read(offsetBytes: number, target: Uint8Array): Awaitable<void>;

@@ -70,7 +70,7 @@ export async function serve(config: GatewayConfig, flags: NfsFlags, ui: Ui): Pro
   ui.result({ pid: process.pid, host: config.host, port: config.port, shares, unannounced, graceSeconds }, () => {
     for (const line of greeting(config, gateway, flags.config !== undefined)) ui.print(line);
   });
-  // An orderly stop would wait for ever for such a store. Clients keep what they have not
+  // An orderly stop would wait forever for such a store. Clients keep what they have not
   // committed.
   const abandon = (message: string, reason: unknown): never => {
     logger.error(message, { reason: CfsError.from(reason).text });

@@ -48,7 +48,7 @@ export interface ReplicaReport {
 export interface Pulse {
   /** The node does not take part in this epoch any more. */
   readonly hasLeft: boolean;
-  /** It should serve nothing for now: it is slow, or about to stop. */
+  /** It should serve no shard: it is slow, or about to stop. */
   readonly isResting: boolean;
   /** The nodes that it has not reached for a while. */
   readonly unreached: readonly number[];

@@ -63,7 +63,7 @@ async function targetOf(
     const own = serving();
     if (own !== null) return { own };
     const { leader } = replicas;
-    // Whoever passed the call on took this node for the coordinator.
+    // The sender took this node for the coordinator.
     const address = leader === 0 || leader === replicas.self || isForwarded ? null : find(leader);
     try {
       if (address !== null)

@@ -7,7 +7,7 @@
  * 3. The writer sees the mark. Before it first changes a piece, it shares that piece with a third
  *    file, and makes an empty file whose name has the number of the piece.
  * 4. The copier removes the mark, and puts the saved pieces over its copy.
- * No step copies data. Whoever removes the mark before step 4 makes the copy fail.
+ * No step copies data. The copy fails if the mark is removed before step 4.
  */
 import { CfsError } from "@cfs/core";
 import { directoryOf, gone, nameOf, punchHole, root, unless } from "./volume-files.ts";

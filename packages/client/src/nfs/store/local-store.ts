@@ -26,7 +26,7 @@ const metadataName = "cfs-metadata";
 /** Deleting needs space too, for the metadata and for packs that shrink. */
 const reserveBytes = 64 << 20;
 
-/** Whoever names a directory with files expects to see them. A store would not show them. */
+/** A user who names a directory with files expects to see them. A store would not show them. */
 export function checkStoreDirectory(path: string): void {
   const names = existsSync(path) ? readdirSync(path).filter((name) => name !== "lost+found") : [];
   if (names.length === 0 || names.includes(contentName) || names.includes(metadataName)) return;

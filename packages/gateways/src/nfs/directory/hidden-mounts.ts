@@ -2,7 +2,7 @@
  * Recognises the mounts below a shared directory that clients must not enter, without a call to
  * them.
  *
- * The server of an NFS mount can be this gateway, which would wait for itself for ever. The
+ * The server of an NFS mount can be this gateway, which would wait for itself forever. The
  * kernel's own file systems control this machine: a write to /proc/PID/mem changes a running
  * program.
  */

@@ -8,7 +8,7 @@ import type { Name } from "@cfs/core";
 import type { AttributeChange, Attributes, Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult } from "@cfs/vfs";
 
 /**
- * Names one file for ever, in 8 to 48 bytes. The first 8 are the inode number that clients see.
+ * Names one file forever, in 8 to 48 bytes. The first 8 are the inode number that clients see.
  */
 export type FileId = string;
 

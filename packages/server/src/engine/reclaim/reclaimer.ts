@@ -28,7 +28,7 @@ export interface ReclaimerParts {
   readonly heirOf: (ino: InodeNumber, clientId: ClientId) => ClientId | null;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** A segment without users has to stay for now. */
+  /** A segment without users stays as long as this is true. */
   readonly isHeld?: (segment: Segment) => boolean;
   /** Hears that the record of a segment went. */
   readonly onDropped: (id: SegmentId) => void;
