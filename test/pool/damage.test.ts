@@ -46,6 +46,14 @@ test("a scrub names the side that is wrong, and repairs it", async () => {
   await expectWithout(bed, ["d1", "d4"], files);
 });
 
+test("repairs of a file that cannot be recovered keep one copy of it", async () => {
+  const bed = await PoolBed.mounted({ lines: ["placement roundrobin"] });
+  for (const name of "abc") bed.put(`m/${name}`, 1 << 18);
+  for (const path of ["d1/a", "d2/b", "d3/c"]) flipBit(bed.path(path), 5);
+  for (let round = 0; round < 2; round++) expect(bed.cli("scrub", "--repair").out).toContain("cannot be recovered");
+  expect(bed.shell("ls d1/.cfs-pool/changed-* | wc -l")).toBe("1");
+});
+
 test("a rebuild uses the files of a drive that lost only its own directory", async () => {
   const bed = await PoolBed.mounted();
   bed.populate();

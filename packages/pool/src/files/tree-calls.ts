@@ -122,7 +122,7 @@ export class TreeCalls {
 
   openDirectory(ino: InodeNumber): OpenFile {
     const item = this.tree.item(ino);
-    return { handle: this.#directories.open((handle) => ({ handle, item, names: null })).handle, keepCache: false, direct: false };
+    return { handle: this.#directories.open((handle) => ({ handle, item, names: null })).handle, keepCache: false, direct: true };
   }
 
   readDirectory(handle: number, cookie: number, withAttributes: boolean, take: (entry: DirectoryEntry) => boolean): void {

@@ -19,7 +19,6 @@ import { moveAway } from "./drain.ts";
 import type { Job } from "./job.ts";
 
 const checkpointBytes = 256 << 20;
-const writeBackBytes = 16 << 20;
 const checkpointFiles = 4096;
 
 export const unrecoverable = "it cannot be recovered, because too many drives are missing or damaged";
@@ -115,7 +114,12 @@ class Restore {
     }
     punchUpTo(isLast ? body.storedBytes : Math.ceil(atBytes / config.blockBytes) * config.blockBytes);
     body.reservedBytes = 0;
-    mustSucceed((await batch.run()).subarray(first), "it cannot be written");
+    const end = batch.resultCount;
+    // Direct writes into allocated space run in parallel. They report a full drive themselves.
+    const beginBytes = (blocks[0] ?? 0) * config.blockBytes;
+    const isDense = blocks.length > 1 && atBytes - beginBytes <= blocks.length * config.blockBytes;
+    if (isDense && body.usedBytes >= body.storedBytes) batch.reserve(path, beginBytes, atBytes - beginBytes);
+    mustSucceed((await batch.run()).subarray(first, end), "it cannot be written");
   }
 
   /** Somebody may have copied the files to this drive, or have deleted only .cfs-pool. */
@@ -136,11 +140,6 @@ class Restore {
     };
     if (!(await attempt()) && !(await commits.exclusive(attempt))) throw new CfsError("IO", unrecoverable);
     this.#job.doneBytes += files.reader.lengthOf(body, block);
-    if (((block + 1) * this.#pool.config.blockBytes) % writeBackBytes !== 0) return;
-    // The drive writes while the next blocks are computed. The checkpoint reports errors.
-    const batch = new FileBatch();
-    batch.startWriteBack(this.#drive.pathOf(body));
-    await batch.run();
   }
 }
 

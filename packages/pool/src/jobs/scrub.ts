@@ -4,15 +4,13 @@
  * Each block of data and of parity has its own checksum, so a scrub knows which side is wrong. What
  * looks wrong is checked again between two commits before it counts.
  */
-import { constants, copyFile, open, rm } from "node:fs/promises";
-import { dirname } from "node:path";
 import { CfsError } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
 import type { Body } from "../catalog/body.ts";
 import type { Piece, Stripe } from "../catalog/stripe-format.ts";
 import type { Drive } from "../drives/drive.ts";
 import { readLabel } from "../drives/label.ts";
-import { keptPath } from "../drives/own-files.ts";
+import { keepCopy } from "../drives/own-files.ts";
 import { inParallel } from "../in-parallel.ts";
 import { syncBodies } from "../parity/data-writer.ts";
 import { weighted } from "../parity/parity-writer.ts";
@@ -69,17 +67,10 @@ class Scrub {
   async #keepCopy(body: Body): Promise<boolean> {
     if (!this.#mayRepair || this.#spared.has(body)) return false;
     if (this.#copies.has(body) || (!this.#touched.has(body) && body.storedBytes > alwaysKeptBytes)) return true;
-    const { path } = this.#pool.drives.of(body);
-    const copy = keptPath(path, body);
     try {
-      await copyFile(`${path}/${body.path}`, copy, constants.COPYFILE_FICLONE);
-      for (const made of [copy, dirname(copy)]) {
-        await using file = await open(made);
-        await file.sync();
-      }
+      const copy = await keepCopy(this.#pool.drives.of(body).path, body);
       this.#copies.set(body, `; ${copy} has the version that was on the drive`);
     } catch (reason) {
-      await rm(copy, { force: true });
       if (this.#touched.has(body)) this.#spared.add(body);
       const why = `; a program changed it on the drive, and a repair needs a copy of that version: ${CfsError.from(reason).text}`;
       this.#copies.set(body, this.#spared.has(body) ? why : "");

@@ -14,6 +14,8 @@ import { overwritten, writeIntents } from "./intent-log.ts";
 
 /** With more files, one syncfs(2) is faster than an fsync(2) of each. */
 const syncsMax = 16;
+/** A file that grows by this much in one commit is being copied in. */
+const streamBytes = 8 << 20;
 
 /** Returns 0 or -errno. `made`: those whose names are new. */
 export async function syncBodies(drive: Drive, bodies: readonly Body[], made: readonly Body[]): Promise<number> {
@@ -87,6 +89,17 @@ export class DataWriter {
         bodies.filter((body) => body.isNew || !body.ownsNames),
       ),
     );
+    await this.#dropStreams(bodies);
+  }
+
+  /** Their pages would push all others out of the cache, and fresh memory is slow. */
+  async #dropStreams(bodies: readonly Body[]): Promise<void> {
+    const batch = new FileBatch();
+    for (const body of bodies) {
+      const grownBytes = (this.#sizes.get(body) as number) - body.storedBytes;
+      if (grownBytes >= streamBytes) batch.dropCache(this.#drive.pathOf(body), body.storedBytes, grownBytes);
+    }
+    await batch.run();
   }
 
   #write(batch: FileBatch, path: string, block: number, { bytes, sameBytes, lengthBytes }: DirtyBlock): void {

@@ -60,7 +60,7 @@ export class Recovery {
     const range = this.sourceOf(piece, isLastResort);
     if (range === null) return false;
     const batch = new FileBatch();
-    batch.combine([{ range, weights: [1] }], [this.rangeIn(target, piece)]);
+    batch.combine([{ range, weights: [1] }], [{ ...this.rangeIn(target, piece), isDirect: true }]);
     const results = await batch.run();
     if (firstError(results, 0, 1) < 0) return false;
     mustSucceed(results, "a block cannot be written");
@@ -113,7 +113,7 @@ export class Recovery {
       const sources = [...others.filter(({ column }) => !bad.has(column)), ...levels];
       const batch = new FileBatch();
       const inputs = sources.map(({ column, range }) => ({ range: range as CodedRange, weights: [weights[column] as number] }));
-      batch.combine(inputs, [this.rangeIn(target, piece)]);
+      batch.combine(inputs, [{ ...this.rangeIn(target, piece), isDirect: true }]);
       const results = await batch.run();
       const failed = sources.filter((_, index) => (results[index] as number) < 0);
       for (const { column } of failed) bad.add(column);
