@@ -8,7 +8,8 @@ import type { Request } from "../request.ts";
 import { replyEmpty } from "./namespace.ts";
 
 const replyOpened: ReplyWith<OpenFile> = (replies, low, upper, file) => {
-  replies.file(low, upper, file, file.keepCache ? openReply.keepCache | openReply.cacheDirectory : 0, "directory");
+  const flags = (file.keepCache ? openReply.keepCache : 0) | (file.direct ? 0 : openReply.cacheDirectory);
+  replies.file(low, upper, file, flags, "directory");
 };
 
 const undoOpen: Undo<OpenFile> = (vfs, file) => giveBack(vfs, { kind: "directory", handle: file.handle });
