@@ -11,6 +11,12 @@ import type { ClientMessage, ServerMessage } from "../format/session-format.ts";
 import { Lane, Lanes } from "./lanes.ts";
 import type { SessionClientParts } from "./session-parts.ts";
 
+/**
+ * Leases count for so long after a question that the server answered; it keeps them for half a
+ * second longer.
+ */
+export const leaseMs = 2_500;
+
 type Hello = Omit<ClientMessage & { readonly type: "hello" }, "epoch">;
 export type Welcome = ServerMessage & { readonly type: "welcome" };
 
@@ -29,6 +35,7 @@ export class Connections {
   readonly #stop = new AbortController();
   readonly #ended: PromiseWithResolvers<CfsError> = Promise.withResolvers();
   #closing: Promise<unknown> = Promise.resolve();
+  #onPong: (() => void) | null = null;
   /** The coordinator has welcomed the mount, or its epoch has ended before it could answer. */
   mayHaveSession = false;
 
@@ -49,7 +56,24 @@ export class Connections {
     const { map } = welcome;
     this.mayHaveSession = true;
     const others = await Promise.all(map.others.map(async (address) => (await this.#greet(map.epoch, address))[0]));
+    while (this.#lanes.some((lane) => this.#isOld(lane))) await this.#pingAll();
     if (!this.#stop.signal.aborted) this.#events.onOpen(new Lanes(first, others, map), welcome);
+  }
+
+  /**
+   * A welcome may have been on its way for long, and the server may have ended the leases since.
+   */
+  #isOld({ answeredMs }: Lane): boolean {
+    return this.#parts.machineClock.monotonicMs() - (answeredMs ?? 0) > leaseMs / 2;
+  }
+
+  #pingAll(): Promise<void> {
+    this.#stop.signal.throwIfAborted();
+    const sentMs = Math.floor(this.#parts.machineClock.monotonicMs());
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#onPong = () => (this.#lanes.every(({ answeredMs }) => (answeredMs ?? 0) >= sentMs) ? resolve() : undefined);
+    for (const { frames } of this.#lanes) frames.send({ head: encodeClientMessage({ type: "ping", sentMs }), payload: [] });
+    return promise.finally(() => (this.#onPong = null));
   }
 
   async #greet(epoch: number, address?: string): Promise<readonly [Lane, Welcome]> {
@@ -57,13 +81,19 @@ export class Connections {
     const connection = await this.#parts.connect(AbortSignal.any([signal]), address);
     const lane = new Lane(this.#parts, connection);
     const { promise, resolve } = Promise.withResolvers<Welcome>();
+    const helloMs = this.#parts.machineClock.monotonicMs();
+    const welcomed = (welcome: Welcome): void => {
+      lane.durableSeq = welcome.seq;
+      lane.answeredMs = helloMs;
+      resolve(welcome);
+    };
     connection.onClosed = (reason) => {
       this.mayHaveSession ||= reason === null && !signal.aborted;
       this.end(reason ?? new CfsError("UNREACHABLE", "the server closed the connection"));
     };
     connection.onFrames = (frames) => {
       try {
-        for (const frame of frames) this.#receive(lane, frame, resolve);
+        for (const frame of frames) this.#receive(lane, frame, welcomed);
       } catch (reason) {
         this.#parts.logger.error("the server sent an unknown message", { reason: CfsError.from(reason).message });
         this.end(CfsError.from(reason));
@@ -79,10 +109,12 @@ export class Connections {
   #receive(lane: Lane, { head, payload }: ReceivedFrame, welcomed: (welcome: Welcome) => void): void {
     if (this.#stop.signal.aborted) return payload.length > 0 ? this.#parts.give(payload) : undefined;
     const message = decodeServerMessage(head);
-    if (message.type !== "welcome") return this.#events.onMessage(lane, message, payload);
-    lane.durableSeq = message.seq;
-    lane.answeredMs = this.#parts.machineClock.monotonicMs();
-    welcomed(message);
+    if (message.type === "welcome") return welcomed(message);
+    if (message.type === "pong") {
+      lane.answeredMs = Math.max(lane.answeredMs ?? 0, message.sentMs);
+      this.#onPong?.();
+    }
+    this.#events.onMessage(lane, message, payload);
   }
 
   end(reason: CfsError): void {

@@ -21,6 +21,7 @@ async function connected(kept: KeptChanges | null = null) {
   const clock = new ManualClock();
   const heard: ClientMessage[] = [];
   const leased: GrantedLease[] = [];
+  const delays = { welcomeMs: 0 };
   let server: Connection | null = null;
   const say = (...messages: readonly ServerMessage[]): void => {
     for (const message of messages) server?.send({ head: encodeServerMessage(message), payload: [] });
@@ -32,6 +33,7 @@ async function connected(kept: KeptChanges | null = null) {
       for (const { head } of frames) {
         const message = decodeClientMessage(head);
         heard.push(message);
+        if (message.type === "hello") clock.advance(delays.welcomeMs);
         if (message.type === "hello")
           say({
             type: "welcome",
@@ -65,7 +67,7 @@ async function connected(kept: KeptChanges | null = null) {
     onRejected: () => undefined,
     onSessionLost: () => undefined,
   };
-  return { transport, clock, heard, leased, say, client, listener, parts, options };
+  return { transport, clock, heard, leased, say, client, listener, parts, options, delays };
 }
 
 test("commands that are sent again come before the claim, which gives slots to others", async () => {
@@ -76,6 +78,18 @@ test("commands that are sent again come before the claim, which gives slots to o
   heard.length = 0;
   await clock.run(500);
   expect(heard.map(({ type }) => type).slice(0, 3)).toEqual(["hello", "command", "claim"]);
+  await listener.close();
+});
+
+test("a late welcome renews no lease, until the server answers a ping", async () => {
+  const { transport, clock, heard, say, client, listener, delays } = await connected();
+  delays.welcomeMs = 4_000;
+  transport.cut(address);
+  transport.heal(address);
+  await clock.run(500);
+  expect([client.state.kind, heard.at(-1)?.type]).toEqual(["connecting", "ping"]);
+  say({ type: "pong", sentMs: clock.monotonicMs() });
+  await expect.poll(() => client.state.kind).toBe("connected");
   await listener.close();
 });
 

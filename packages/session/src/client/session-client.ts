@@ -18,7 +18,7 @@ import type { LockRequest } from "../locks/lock-table.ts";
 import type { Request, ServerMessage } from "../format/session-format.ts";
 import type { Frame } from "@cfs/rpc";
 import type { Remote, RemoteListener, VfsWait } from "@cfs/vfs";
-import { Connections } from "./connections.ts";
+import { Connections, leaseMs } from "./connections.ts";
 import type { Welcome } from "./connections.ts";
 import { FreeSpace } from "./free-space.ts";
 import type { KeptChange } from "./kept-changes.ts";
@@ -39,11 +39,6 @@ interface Waiting {
 const pingMs = 1_000;
 /** The server does not know this machine any more: to ask again would not change that. */
 const finalCodes: ReadonlySet<ErrorCode> = new Set(["KEY_EXPIRED", "KEY_REVOKED", "KEY_REJECTED"]);
-/**
- * Leases count for so long after a question that the server answered; it keeps them for half a
- * second longer.
- */
-const leaseMs = 2_500;
 const nothing: Uint8Array = new Uint8Array(0);
 /** There is one session in the table of locks of a mount. */
 const ownSession = "0".repeat(32) as ClientId;
@@ -207,7 +202,6 @@ export class SessionClient extends SessionQueries implements Remote {
         this.#parts.onServers?.(message.serving, message.all);
         return lane.answeredMs === null ? this.#connections?.end(servedElsewhere(message.serving)) : undefined;
       case "pong":
-        lane.answeredMs = Math.max(lane.answeredMs ?? 0, message.sentMs);
         return this.#lanes !== null && this.#renew(this.#lanes) ? this.#claim() : undefined;
       default:
         return this.#rejected(message);
