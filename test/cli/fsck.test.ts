@@ -1,6 +1,6 @@
 /** `cfs fsck` on a state that was broken on purpose behind the server's back: told, mended with --repair, and clean afterwards. Needs root and /dev/fuse. */
 import { readFileSync } from "node:fs";
-import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { silentLogger, systemClock } from "@cfs/core";
 import { decodeInode, encodeInode } from "@cfs/namespace";
@@ -94,3 +94,20 @@ test.skipIf(reason !== null)(
     await again.umount();
   },
 );
+
+test.skipIf(reason !== null)("starts that fail on a damaged state keep all its files", async () => {
+  await using cluster = await Cluster.start({ drives: 1 });
+  const drive = cluster.drives[0]?.path ?? "";
+  const [state, kept] = [join(drive, "state/kv"), join(drive, "state/kv-before-start")];
+  await cluster.stopServer();
+  await cluster.startServer();
+  await cluster.stopServer();
+  expect(await readdir(join(drive, "state"))).toEqual(["kv"]);
+  const names = await readdir(state);
+  await writeFile(join(state, "CURRENT"), "MANIFEST-0");
+  for (const name of names.filter((one) => /^MANIFEST|\.log$/.test(one))) {
+    const { code } = await cluster.cfs(["server", "start", "--data", drive, "--listen", cluster.address]);
+    expect([code, await readdir(kept)]).toEqual([1, names]);
+    await rm(join(state, name));
+  }
+});

@@ -31,6 +31,7 @@ import type { FirstTokens, NodeTrustOptions } from "./trust/node-trust.ts";
 import { ownAddress } from "./trust/reachable.ts";
 import { trustHandlers } from "./trust/trust-handlers.ts";
 import { stopStep, waitAtMost } from "./wait-at-most.ts";
+import { keepStateFiles } from "./maintenance/state-before-start.ts";
 import { stateDirectories } from "./maintenance/state-directories.ts";
 import type { StartTier } from "./tier/settings.ts";
 
@@ -114,6 +115,7 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   stack.defer(() => drives.close());
   times.done("drivesMs");
   let onStateFailed = (_directory: string): void => undefined;
+  const freeOldState = await keepStateFiles(logger, await stateDirectories(drives.list));
   const store = await openState({ clock: driveClock, logger }, drives, (directory) => onStateFailed(directory));
   atStop("the state", keepScrubbed({ clock, logger }, store));
   times.done("stateMs");
@@ -124,12 +126,12 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   atStop("this node", () => node.close());
   onStateFailed = (directory) =>
     store.directories.length > 0 ? node.stateFailed(directory) : onFailed(new CfsError("IO", "no copy of the state is left"));
+  await freeOldState();
   times.done("engineMs");
   const hasNewTier = options.tier !== undefined && (await node.startTier(options.tier));
   trust = await openTrust(node, parts, options);
   atStop("the audit log", () => trust?.close() ?? Promise.resolve());
-  const http = options.http === null ? null : await serveFigures(node, logger, options.http);
-  stack.defer(() => http?.close());
+  const http = options.http === null ? null : stack.adopt(await serveFigures(node, logger, options.http), (server) => server.close());
   let onShutdown = (): void => undefined;
   const rpc = await listen(node, parts, { ...options, connectionsMax, onShutdown: () => onShutdown() });
   atStop("connections", () => rpc.close());
@@ -140,8 +142,7 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   const { clusterId, node: number, list } = drives;
   logger.info(node.isServing ? "serving" : "running", { ...rpc.address, node: number, drives: list.length, clusterId, ...times.fields });
 
-  const farewell = (): Promise<void> => (node.fatal === null ? node.farewell() : Promise.resolve());
-  const close = stopOnce(stack.move(), { logger, farewell, onStopping });
+  const close = stopOnce(stack.move(), { logger, node, onStopping });
   onFailed = (error) => {
     if (node.fatal !== null) return;
     logger.error("the server cannot continue", { reason: error.message });
@@ -255,8 +256,7 @@ export async function openState(
 
 interface StopParts {
   readonly logger: Logger;
-  /** Clients send what they have before; nothing where the server cannot continue. */
-  readonly farewell: () => Promise<void>;
+  readonly node: Node;
   readonly onStopping: ServerEvents["onStopping"];
 }
 
@@ -270,9 +270,10 @@ function stopOnce(stack: AsyncDisposableStack, { onStopping, ...parts }: StopPar
   };
 }
 
-async function stop(stack: AsyncDisposableStack, { logger, farewell }: Omit<StopParts, "onStopping">): Promise<void> {
+async function stop(stack: AsyncDisposableStack, { logger, node }: Omit<StopParts, "onStopping">): Promise<void> {
   try {
-    await farewell();
+    // Mounts first send what they have.
+    if (node.fatal === null) await node.farewell();
     await stack.disposeAsync();
     logger.info("stopped");
   } catch (reason) {

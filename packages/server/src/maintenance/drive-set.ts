@@ -37,7 +37,10 @@ export interface DriveSetParts {
   /** Copies the secrets and the audit log of this node to drives that lack them. */
   readonly spreadTrust: () => Promise<void>;
   readonly hasSecrets: () => boolean;
-  readonly store: Pick<MirroredKv, "directories" | "resynced" | "addMember" | "dropMember" | "released" | "isWriting" | "batchNumber">;
+  readonly store: Pick<
+    MirroredKv,
+    "directories" | "resynced" | "addMember" | "dropMember" | "canSpare" | "released" | "isWriting" | "batchNumber"
+  >;
   /** Drives that fail are given up there. */
   readonly io: AbandonableIo;
   readonly containers: NodeContainers;
@@ -366,7 +369,7 @@ export class DriveSet {
       await spreadTrust();
       await this.#protect();
       const isOnlyCopy = log.files().some(({ driveIds }) => driveIds.length === 1 && driveIds[0] === driveId);
-      if (isOnlyCopy || store.directories.every((directory) => directory === drive.statePath)) return;
+      if (isOnlyCopy || !(await store.canSpare(drive.statePath))) return;
       const reason = new CfsError("NO_DEVICE", `drive ${driveId} is being removed`);
       log.dropDrive(driveId, reason);
       store.dropMember(drive.statePath, reason);

@@ -86,6 +86,7 @@ test("no copy is emptied while it has the only intact version of a block", async
   await flip("b", /\.sst$/, 0.7);
   await using kv = await openOn("a", "b");
   expect(await kv.scrub()).toEqual({ damagedCount: 2, leftCount: 2 });
+  expect(await kv.canSpare(join(root, "a"))).toBe(false);
   expect(wrongKeys(kv)).toEqual([]);
   await using snapshot = await kv.snapshot();
   expect(wrongKeys(snapshot)).toEqual([]);

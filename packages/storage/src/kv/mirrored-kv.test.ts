@@ -1,4 +1,4 @@
-import { mkdtemp, rm } from "node:fs/promises";
+import { mkdtemp, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -53,6 +53,7 @@ class Saboteur implements EngineMaker {
   readonly broken: Set<string> = new Set();
   readonly hanging: Set<string> = new Set();
   hangCount = 0;
+  areScansDamaged = false;
 
   async open(...parts: Parameters<EngineMaker["open"]>): Promise<Engine> {
     const engine = await RocksEngine.open(...parts);
@@ -63,7 +64,11 @@ class Saboteur implements EngineMaker {
       directory: engine.directory,
       get: (key) => (check(), engine.get(key)),
       marker: () => engine.marker(),
-      scan: async (...range) => (check(), engine.scan(...range)),
+      scan: async (...range) => {
+        check();
+        if (this.areScansDamaged) throw new CfsError("CORRUPT", "a block is damaged");
+        return engine.scan(...range);
+      },
       write: async (...batch) => {
         check();
         if ([...this.hanging].some((name) => engine.directory.endsWith(name))) {
@@ -208,6 +213,23 @@ describe("members", () => {
     await kv.addMember(join(root, "c"));
     expect(kv.directories).toEqual(directories("a", "b", "c"));
     await kv.close();
+  });
+
+  it("whose source fails during the fill can be added again", async () => {
+    const engines = new Saboteur();
+    await using kv = await openOn(["a"], {}, engines);
+    engines.areScansDamaged = true;
+    await kv.addMember(join(root, "b"));
+    expect(failed).toEqual(directories("b"));
+    engines.areScansDamaged = false;
+    await kv.released(join(root, "b"));
+    await kv.addMember(join(root, "b"));
+    expect(kv.directories).toContain(join(root, "b"));
+  });
+
+  it("that cannot be read keep the store from starting empty", async () => {
+    await writeFile(join(root, "a"), "");
+    await expect(openOn(["a", "b"])).rejects.toThrow(join(root, "a"));
   });
 
   it("of another node, of a newer cfs, in use, or all half filled are refused", async () => {

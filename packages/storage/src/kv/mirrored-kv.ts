@@ -199,12 +199,17 @@ export class MirroredKv implements SnapshotKv {
 
   async #replace(member: Member): Promise<void> {
     const { directory } = member.engine;
-    const isSpare = await (await this.#snapshotOf((one) => one !== member)).isReadable(() => this.#isClosing);
+    const isSpare = await this.canSpare(directory);
     if (this.#isClosing || !this.#members.includes(member)) return;
     if (!isSpare || this.#complete().every((one) => one === member))
       return this.#parts.log.error("a damaged copy of the state store stays, because the others cannot replace it", { directory });
     this.#members.splice(this.#members.indexOf(member), 1);
     await this.#refill(directory, member.engine);
+  }
+
+  /** Reads everything from the copies in other directories, and says whether that worked. */
+  async canSpare(directory: string): Promise<boolean> {
+    return (await this.#snapshotOf(({ engine }) => engine.directory !== directory)).isReadable(() => this.#isClosing);
   }
 
   /** Reads all copies and replaces the damaged ones. Resolves with how many were, and still are. */
@@ -382,7 +387,7 @@ export class MirroredKv implements SnapshotKv {
   /** A copy that is behind may have the only intact version of a block. */
   async #refillIfSpare(directory: string, old: Engine | null): Promise<void> {
     await old?.close();
-    if (!(await (await this.#snapshotOf(() => true)).isReadable(() => this.#isClosing)))
+    if (!(await this.canSpare(directory)))
       throw new CfsError("CORRUPT", `${directory} stays as it is, because the other copies of the state store cannot replace it`);
     await this.#refill(directory, null);
   }
@@ -402,7 +407,8 @@ export class MirroredKv implements SnapshotKv {
     await this.#engines.destroy(directory);
     const engine = await this.#engines.open(directory, this.#options);
     const member: Member = { engine, isComplete: false };
-    if (await this.#join(member)) await this.#fill(member);
+    if (!(await this.#join(member))) return;
+    await this.#fill(member).catch((reason: unknown) => this.#drop(member, CfsError.from(reason)));
   }
 
   /**
@@ -451,10 +457,7 @@ export class MirroredKv implements SnapshotKv {
     const isComplete = entries.length < resyncEntries;
     const marker = { storeId: this.#options.storeId, batchNumber: this.#batchNumber, isComplete };
     const batch = encodeBatch(new Map(entries.map(({ key, value }) => [key, value])));
-    await member.engine.write(batch, marker).catch((reason: unknown) => {
-      this.#drop(member, CfsError.from(reason));
-      throw reason;
-    });
+    await member.engine.write(batch, marker);
     member.isComplete = isComplete;
     return entries;
   }

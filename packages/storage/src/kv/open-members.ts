@@ -32,7 +32,9 @@ export async function openAll(
     last = error ?? last;
   }
   const refused = opened.find(({ error }) => error?.code === "NOT_SUPPORTED" || error?.code === "BUSY")?.error;
-  if (refused || found.every((one) => one.engine === null)) {
+  // A directory that does not answer may have the only copy.
+  const mayMissCopy = found.length < opened.length && found.every((one) => one.marker === null);
+  if (refused || mayMissCopy || found.every((one) => one.engine === null)) {
     for (const one of found) await one.engine?.close();
     throw refused ?? last ?? new CfsError("IO", "no directory of the state store could be opened");
   }
