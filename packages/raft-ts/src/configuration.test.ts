@@ -47,7 +47,7 @@ describe("applyChange", () => {
     ["takes no node twice", voters(1), [add(2), remove(2)], null],
     ["takes no node 0", voters(1), [add(0)], null],
     ["takes no fraction", voters(1), [add(1.5)], null],
-    ["takes no more than 64 members", voters(1), Array.from({ length: 64 }, (_unused, at) => learn(at + 2)), null],
+    ["takes no more than 1,024 members", voters(1), Array.from({ length: 1_024 }, (_unused, at) => learn(at + 2)), null],
     ["is refused while joint", { ...voters(1), votersOutgoing: [1, 2] }, [add(3)], null],
   ])("%s", (_name, from, steps, to) => {
     expect(change(from, ...steps)).toEqual(to);

@@ -39,10 +39,10 @@ export type ConfigurationChange =
 export const emptyConfiguration: Configuration = { voters: [], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
 
 /**
- * Members of one group, voters and learners together. Raft is for small groups: each message goes
- * to each of them.
+ * Members of one group, voters and learners together. Each entry goes to each of them, so a large
+ * group should have few voters and little work.
  */
-export const membersMax = 64;
+export const membersMax = 1_024;
 
 export function isJoint(configuration: Configuration): boolean {
   return configuration.votersOutgoing.length > 0;

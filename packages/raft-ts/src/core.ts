@@ -13,6 +13,7 @@ import type { Configuration } from "./configuration.ts";
 import { isSound, isVoter, membersOf } from "./configuration.ts";
 import { ConfigurationHistory } from "./configuration-history.ts";
 import { type HardState, type NodeId, nobody } from "./entry.ts";
+import { isOlder } from "./floor.ts";
 import { Inflights } from "./inflights.ts";
 import { Log } from "./log.ts";
 import type { Message } from "./message.ts";
@@ -161,7 +162,8 @@ export class Core {
    * It may be the only one that has the entry, and then nobody else can win.
    */
   get mayCampaign(): boolean {
-    return this.history.isVoterFrom(this.log.commit, this.id);
+    const { commit, lastIndex: index, lastTerm: term } = this.log;
+    return this.history.isVoterFrom(commit, this.id) && !isOlder({ index, term }, this.options.floor);
   }
 
   /**

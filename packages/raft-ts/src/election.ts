@@ -12,6 +12,7 @@
 import { assert } from "@cfs/core";
 import type { Core } from "./core.ts";
 import { entryBytes, entryKinds, type NodeId, nobody } from "./entry.ts";
+import { isOlder } from "./floor.ts";
 import type { VoteMessage, VoteReplyMessage } from "./message.ts";
 import { appendOwn, maybeCommit } from "./replication.ts";
 
@@ -109,6 +110,8 @@ function inheritedBytes({ log }: Core): number {
 /** Somebody asks for this replica's vote; the envelope's term was looked at before. */
 export function handleVote(core: Core, message: VoteMessage): void {
   const { id, log, term, vote, leader } = core;
+  const own = { index: log.lastIndex, term: log.lastTerm };
+  const last = isOlder(own, core.options.floor) ? core.options.floor : own;
   const isGranted = core.rules.grantVote({
     preVote: message.preVote,
     candidate: message.from,
@@ -118,8 +121,8 @@ export function handleVote(core: Core, message: VoteMessage): void {
     term,
     vote,
     leader,
-    lastTerm: log.lastTerm,
-    lastIndex: log.lastIndex,
+    lastTerm: last.term,
+    lastIndex: last.index,
   });
   // A pre-vote that is granted answers in the term that it was asked for: the asker is not there
   // yet.

@@ -4,6 +4,7 @@
  */
 import { assert } from "@cfs/core";
 import type { NodeId } from "./entry.ts";
+import { type LogPosition, noFloor } from "./floor.ts";
 
 export interface RaftOptions {
   /** This replica; from 1. */
@@ -13,6 +14,8 @@ export interface RaftOptions {
    * the storage.
    */
   readonly applied: number;
+  /** Of a replica that has dropped its log (floor.ts). Default: none. */
+  readonly floor: LogPosition;
   /**
    * A follower that hears nothing for this many ticks (to twice as many, drawn) begins an election.
    * 2 × heartbeatTicks to 10,000. Default 10.
@@ -20,6 +23,8 @@ export interface RaftOptions {
   readonly electionTicks: number;
   /** A leader sends a heartbeat each so many ticks. Default 1. */
   readonly heartbeatTicks: number;
+  /** A learner that lacks no entry gets only one in so many of them. Default 1. */
+  readonly learnerHeartbeatStride: number;
   /**
    * Ask whether an election could be won before beginning it (thesis, section 9.6). Default true.
    */
@@ -76,6 +81,8 @@ export interface RaftOptions {
 export const defaultOptions: Omit<RaftOptions, "id" | "applied"> = {
   electionTicks: 10,
   heartbeatTicks: 1,
+  learnerHeartbeatStride: 1,
+  floor: noFloor,
   preVote: true,
   checkQuorum: true,
   readMode: "quorum",
@@ -104,6 +111,7 @@ export function completeOptions(given: Partial<RaftOptions> & { readonly id: Nod
   assert(inRange(options.applied, 0, Number.MAX_SAFE_INTEGER), "applied is an index");
   assert(inRange(options.heartbeatTicks, 1, 5_000), "heartbeatTicks is in range");
   assert(inRange(options.electionTicks, 2 * options.heartbeatTicks, 10_000), "electionTicks is in range");
+  assert(inRange(options.learnerHeartbeatStride, 1, options.electionTicks / options.heartbeatTicks), "learnerHeartbeatStride is in range");
   assert(options.readMode !== "lease" || options.checkQuorum, "leases need checkQuorum");
   assert(inRange(options.clockDriftTicks, 0, Math.max(0, options.electionTicks - 3)), "clockDriftTicks is in range");
   assert(inRange(options.messageBytesMax, 1, 1 << 30), "messageBytesMax is in range");

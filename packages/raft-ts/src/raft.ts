@@ -276,7 +276,7 @@ function tickLeader(core: Core): void {
   core.heartbeatElapsed++;
   if (core.heartbeatElapsed < core.options.heartbeatTicks) return;
   core.heartbeatElapsed = 0;
-  broadcastHeartbeat(core, false);
+  broadcastHeartbeat(core, false, core.options.learnerHeartbeatStride);
 }
 
 /**

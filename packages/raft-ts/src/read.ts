@@ -8,6 +8,7 @@
  * quorum's index over answered rounds.
  */
 import { assert } from "@cfs/core";
+import { isVoter } from "./configuration.ts";
 import type { Core, PendingRead } from "./core.ts";
 import { type NodeId, nobody } from "./entry.ts";
 import type { HeartbeatReplyMessage, ReadIndexMessage, ReadIndexReplyMessage } from "./message.ts";
@@ -83,7 +84,7 @@ export function readsAfterCommit(core: Core): void {
 }
 
 /** One heartbeat to everybody: keeps faith, carries the commit index, confirms reads. */
-export function broadcastHeartbeat(core: Core, isQuiesce: boolean): void {
+export function broadcastHeartbeat(core: Core, isQuiesce: boolean, learnerStride = 1): void {
   assert(core.isLeader, "only a leader sends heartbeats");
   core.round++;
   if (core.roundTicks[core.roundTicks.length - 1]?.tick !== core.tickCount) {
@@ -92,7 +93,9 @@ export function broadcastHeartbeat(core: Core, isQuiesce: boolean): void {
     core.roundTicks.push({ tick: core.tickCount, round: core.round });
   }
   const { id, term, round } = core;
+  const beat = Math.floor(core.tickCount / core.options.heartbeatTicks);
   for (const { node, match } of core.progress.values()) {
+    if ((beat + node) % learnerStride !== 0 && match === core.log.lastIndex && !isVoter(core.configuration, node)) continue;
     const commit = core.rules.heartbeatCommit(match, core.log.commit);
     core.send({ type: "heartbeat", from: id, to: node, term, commit, round, quiesce: isQuiesce });
   }

@@ -6,7 +6,8 @@
  * append that waits for a delayed one, so this cannot affect safety.
  *
  * Followers use the state of the wakeful group: it has the tables of the cluster. So in that group
- * nothing waits until they know that every entry without a payload is committed.
+ * nothing waits until they know that every entry without a payload is committed. Only a crowd of
+ * learners waits there too, or each command would cost hundreds of messages.
  */
 import { hasPayload } from "./envelope-format.ts";
 import type { PeerItem } from "./peers.ts";
@@ -16,14 +17,23 @@ export interface AppendFacts {
   readonly isWakeful: boolean;
 }
 
+const promptLearnersMax = 32;
+
 export class AppendUrgency {
   /** By replica of the wakeful group: the commit index that it must learn without delay. */
   readonly #awaited: Map<number, number> = new Map();
+
+  /** The first learners of the wakeful group that got an append. */
+  readonly #prompt: Set<number> = new Set();
 
   /** To be called for every item, in their order. */
   mayWait(item: PeerItem, { voters, isWakeful }: AppendFacts): boolean {
     if (item.type !== "raft" || item.message.type !== "append") return false;
     const { to, entries, commit } = item.message;
+    if (isWakeful && !voters.includes(to)) {
+      if (this.#prompt.size < promptLearnersMax) this.#prompt.add(to);
+      if (!this.#prompt.has(to)) return true;
+    }
     const awaited = isWakeful ? (entries.findLast((entry) => !hasPayload(entry))?.index ?? this.#awaited.get(to)) : undefined;
     if (awaited === undefined) return !voters.includes(to) || entries.every((entry) => entry.index <= item.gate && hasPayload(entry));
     if (commit < awaited) this.#awaited.set(to, awaited);

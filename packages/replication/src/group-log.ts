@@ -28,7 +28,7 @@ export interface Payload {
  */
 export interface GroupUpdate {
   readonly group: GroupId;
-  /** The group is not here any more; nothing else counts. */
+  /** All that the log has of the group goes. With a snapshot, the group begins anew in the same atomic step. */
   readonly isRemoved: boolean;
   readonly hardState: HardState | null;
   /**

@@ -6,8 +6,8 @@
  * the log decides which state counts, so a crash at any point leaves the old state or the new one.
  */
 import { assert, CfsError } from "@cfs/core";
-import { entryKinds } from "raft-ts";
-import type { Entry, HardState, LogStorage, Raft, Ready, SnapshotMeta, SnapshotSource, SoftState } from "raft-ts";
+import { emptyConfiguration, entryKinds, isOlder, noFloor } from "raft-ts";
+import type { Entry, HardState, LogPosition, LogStorage, Raft, Ready, SnapshotMeta, SnapshotSource, SoftState } from "raft-ts";
 import { decodeEnvelope } from "./envelope-format.ts";
 import type { DriverRules } from "./driver-rules.ts";
 import type { GroupEntries } from "./group-entries.ts";
@@ -118,7 +118,8 @@ export class GroupReplica<Result> {
     const { wakefulGroup, raft } = parts.options;
     // The leader of that group appoints the other leaders at any moment, so they have no leases.
     const patience = wakefulGroup !== null && this.group !== wakefulGroup ? { rank: othersRank, readMode: "quorum" as const } : {};
-    const options = { ...raft, ...patience, entryBytesMax, id: this.self, applied: machine.appliedIndex, commitGate: true };
+    const { appliedIndex: applied, floor = noFloor } = machine;
+    const options = { ...raft, ...patience, entryBytesMax, id: this.self, applied, floor, commitGate: true };
     this.raft = parts.makeRaft({ storage: this.#storage(), random: parts.driver.random }, options);
     this.desk.advance(this.#appliedIndex);
   }
@@ -173,7 +174,7 @@ export class GroupReplica<Result> {
   }
 
   isPayloadInUse(index: number): boolean {
-    return this.#machine.isPayloadInUse(index);
+    return this.isClosed || this.#machine.isPayloadInUse(index);
   }
 
   #openSnapshot(): SnapshotSource | null {
@@ -445,7 +446,18 @@ export class GroupReplica<Result> {
   /** What is not durable yet but would spare the next start some work. */
   lastUpdate(): GroupUpdate | null {
     const hardState = this.#lazyHardState;
-    return hardState === null ? null : { ...noUpdate, group: this.group, hardState };
+    return hardState === null || this.isClosed ? null : { ...noUpdate, group: this.group, hardState };
+  }
+
+  /** Returns what empties the log, or null while the replica works or knows something newer than the floor. */
+  releaseUpdate(floor: LogPosition): GroupUpdate | null {
+    const { lastIndex: index, hardState: held } = this.#entries;
+    const isBusy = this.isClosed || this.raft.isLeader || this.underWay.length > 0;
+    const known = [{ index, term: this.#entries.term(index) ?? 0 }, this.#machine.floor ?? noFloor];
+    if (isBusy || index === 0 || known.some((position) => isOlder(floor, position))) return null;
+    const hardState = held.term < floor.term ? { term: floor.term, vote: 0, commit: 0 } : { ...held, commit: 0 };
+    const meta = { index: 0, term: 0, configuration: emptyConfiguration };
+    return { ...noUpdate, group: this.group, isRemoved: true, hardState, snapshot: { how: "installed", meta } };
   }
 
   async close(reason: CfsError): Promise<void> {

@@ -36,3 +36,4 @@ export { decodePeerBatch, encodePeerBatch, peerBatchVersion } from "./peer-batch
 export { Transactions, transactionsDefaults } from "./transactions.ts";
 export type { Configuration, ConfigurationStep, SoftState } from "raft-ts";
 export type { ShardAccess, TransactCall, TransactionsOptions, TransactionsParts } from "./transactions.ts";
+export type { LogPosition } from "raft-ts";

@@ -10,7 +10,7 @@
  */
 import { assert, CfsError, SteadyClock } from "@cfs/core";
 import { defaultOptions, isSound, Raft } from "raft-ts";
-import type { Configuration, ConfigurationChange, HeartbeatMessage, Message, ProposeResult } from "raft-ts";
+import type { Configuration, ConfigurationChange, HeartbeatMessage, LogPosition, Message } from "raft-ts";
 import { AppendUrgency } from "./append-urgency.ts";
 import { encodeEnvelope } from "./envelope-format.ts";
 import { compactLongest } from "./compact-longest.ts";
@@ -26,7 +26,7 @@ import { multiRaftDefaults } from "./shard-options.ts";
 import type { GroupStatus, MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";
 import { SnapshotBudget } from "./snapshot-stream.ts";
 import { Turns } from "./turns.ts";
-import { interruptible } from "./waiters.ts";
+import { interruptible, taken } from "./waiters.ts";
 import type { Applied, CallOptions } from "./waiters.ts";
 
 export class MultiRaft<Result> {
@@ -142,15 +142,24 @@ export class MultiRaft<Result> {
     }
   }
 
-  /** The replica and its log go; its state is its owner's to remove. */
-  async removeGroup(group: GroupId): Promise<void> {
+  /**
+   * Empties a replica that has left its group. Returns false when that is not possible now.
+   * `stage` makes the floor and an empty snapshot of index 0 durable. Then the log decides, as for any snapshot.
+   */
+  async release(group: GroupId, floor: LogPosition, stage: () => Promise<void>): Promise<boolean> {
     const replica = this.#group(group);
-    this.#groups.delete(group);
+    const update = replica.releaseUpdate(floor);
+    if (update === null || this.#state !== "open") return false;
     this.#awake.delete(replica);
-    const written = this.#parts.log.append([{ ...noUpdate, group, isRemoved: true }]);
-    await replica.close(new CfsError("NOT_FOUND", `group ${group} was removed from this node`));
-    await written;
-    this.#startReclaim();
+    const work = replica.close(new CfsError("AGAIN", `this node has left group ${group}`)).then(async () => {
+      await stage();
+      await this.#turns.writeAside(update);
+      await this.#openGroup(group);
+      this.#startReclaim();
+    });
+    this.#turns.runAside(work);
+    await work;
+    return true;
   }
 
   async #openGroup(group: GroupId): Promise<void> {
@@ -173,7 +182,7 @@ export class MultiRaft<Result> {
       if (payload !== null && !replica.desk.hasRoom(sizeBytes))
         throw new CfsError("AGAIN", `group ${group} has too many payloads on their way`);
       const head = payload === null ? null : { sizeBytes, crc: this.#parts.crc32c(payload) };
-      const result = this.#taken(group, replica.raft.propose(encodeEnvelope({ command, payload: head })));
+      const result = taken(group, replica.raft.propose(encodeEnvelope({ command, payload: head })));
       if (payload !== null) replica.desk.propose({ index: result.index, term: result.term, bytes: payload });
       return this.#proposed(replica, result);
     });
@@ -194,7 +203,7 @@ export class MultiRaft<Result> {
   changeConfiguration(group: GroupId, change: ConfigurationChange, options: CallOptions = {}): Promise<Applied<Result>> {
     return interruptible(options, () => {
       const replica = this.#ready(group);
-      return this.#proposed(replica, this.#taken(group, replica.raft.proposeConfiguration(change)));
+      return this.#proposed(replica, taken(group, replica.raft.proposeConfiguration(change)));
     });
   }
 
@@ -287,7 +296,7 @@ export class MultiRaft<Result> {
     for (const item of batch) {
       const replica = this.#groups.get(item.group);
       if (replica === undefined) this.#listener.onUnknownGroup?.(item.group, from);
-      else this.#takeOrDrop(replica, from, item);
+      else if (!replica.isClosed) this.#takeOrDrop(replica, from, item);
     }
     // What waited for this (appends whose payloads enough nodes have now) need not wait for a slow drive here.
     this.#outbox.flush();
@@ -367,13 +376,6 @@ export class MultiRaft<Result> {
     if (this.#parts.log.room !== "enough") throw new CfsError("AGAIN", "the drive of the group log has no free space");
     if (this.#parts.log.isFull) throw new CfsError("AGAIN", "the group log is full: it waits for states to become durable");
     return this.#group(group);
-  }
-
-  #taken(group: GroupId, result: ProposeResult): { index: number; term: number } {
-    if (result.ok) return result;
-    const { reason, leader } = result;
-    const code = reason === "tooLarge" ? "TOO_BIG" : reason === "invalidChange" ? "INVALID" : "AGAIN";
-    throw new CfsError(code, `group ${group} did not take a proposal: ${reason}`, { details: { reason, leader } });
   }
 
   #checkOpen(): void {

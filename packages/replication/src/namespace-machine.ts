@@ -10,10 +10,11 @@ import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { KeySpace, KvSnapshot, KvStateOptions, KvWrite, Outcome, SnapshotKv } from "@cfs/namespace";
 import { appliedKey, applyEntry, KvState, mustKnowRules, runOf } from "@cfs/namespace";
+import type { LogPosition } from "raft-ts";
 import { decodeEntry } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
 import { PayloadTerms } from "./payload-terms.ts";
-import { clearSpace, generationAfter, readStateHead, stateHeadWrite, stateSpace } from "./shard-store.ts";
+import { clearSpace, floorWrite, generationAfter, readFloor, readStateHead, stateHeadWrite, stateSpace } from "./shard-store.ts";
 import type { StateHead } from "./shard-store.ts";
 import type { AppliedCommand, SnapshotReader, SnapshotWriter, StateMachine } from "./state-machine.ts";
 import { StateReader, StateRecords } from "./state-stream.ts";
@@ -82,10 +83,12 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     const head = readStateHead(kv, group);
     const { staged } = head;
     if (staged === null) return new NamespaceMachine(parts, group, head);
-    const isNewer = staged.index === snapshotIndex && readIndex(stateSpace(kv, group, head.generation)) < snapshotIndex;
+    const isNewer =
+      staged.index === snapshotIndex && (snapshotIndex === 0 || readIndex(stateSpace(kv, group, head.generation)) < snapshotIndex);
     const now = { generation: isNewer ? staged.generation : head.generation, staged: null };
-    kv.write([stateHeadWrite(group, now)]);
     await clearSpace(stateSpace(kv, group, isNewer ? head.generation : staged.generation));
+    // The head comes last, so the next start goes on after a crash.
+    kv.write([stateHeadWrite(group, now)]);
     return new NamespaceMachine(parts, group, now);
   }
 
@@ -214,6 +217,16 @@ export class NamespaceMachine implements StateMachine<Outcome> {
       activate: () => this.#activate({ generation, staged: null }, space, index),
       abort: () => undefined,
     };
+  }
+
+  get floor(): LogPosition {
+    return readFloor(this.#parts.kv, this.#group);
+  }
+
+  /** For a closed machine: the next one is empty if the log begins with the first entry then. */
+  stageEmpty(floor: LogPosition): Promise<void> {
+    this.#parts.kv.write([floorWrite(this.#group, floor)]);
+    return this.receiveSnapshot(0).finish();
   }
 
   async #activate(head: StateHead, space: KeySpace, index: number): Promise<void> {

@@ -3,6 +3,7 @@
  *
  * | "s" | shard u16 | generation u8 | key of a record |        a state; a snapshot from another replica comes in beside the state in force
  * | "m" | shard u16 |  →  | version u8 | generation u8 | isStaged u8 | stagedGeneration u8 | stagedIndex varint |
+ * | "f" | shard u16 |  →  | version u8 | index varint | term varint |        the floor of a replica that was released
  *
  * Invariant: the record "m" names the one generation that counts; what lies in others is garbage,
  * and is removed.
@@ -10,6 +11,8 @@
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import { KeySpace } from "@cfs/namespace";
 import type { KvKey, KvWrite, SnapshotKv } from "@cfs/namespace";
+import { noFloor } from "raft-ts";
+import type { LogPosition } from "raft-ts";
 import type { GroupId } from "./group-log.ts";
 
 const version = 1;
@@ -63,15 +66,30 @@ export function stateHeadWrite(group: GroupId, { generation, staged }: StateHead
   };
 }
 
+export function readFloor(kv: SnapshotKv, group: GroupId): LogPosition {
+  const bytes = kv.get(shardKey("f", group));
+  if (bytes === null) return noFloor;
+  const reader = new ByteReader(bytes, `floor of shard ${group}`);
+  if (reader.u8() !== version) throw new CfsError("CORRUPT", `the floor of shard ${group} has an unknown version`);
+  return { index: reader.varint(), term: reader.varint() };
+}
+
+export function floorWrite(group: GroupId, { index, term }: LogPosition): KvWrite {
+  return { key: shardKey("f", group), value: new ByteWriter(24).u8(version).varint(index).varint(term).take() };
+}
+
 export function generationAfter(generation: number): number {
   return (generation + 1) % generations;
 }
 
 /** Removes every record of a key space, some at a time. */
 export async function clearSpace(space: KeySpace): Promise<void> {
-  for (;;) {
-    const entries = await space.scan({ begin: "", end: keyEnd, limit: entriesPerScan });
-    if (entries.length === 0) return;
+  // A scan from the first key would walk over all tombstones again.
+  for (let begin: KvKey = ""; ;) {
+    const entries = await space.scan({ begin, end: keyEnd, limit: entriesPerScan });
+    const last = entries.at(-1);
+    if (last === undefined) return;
+    begin = last.key;
     space.write(entries.map(({ key }) => ({ key, value: null })));
     await space.flush({ sync: false });
   }

@@ -4,6 +4,7 @@
  * Invariants that the machine keeps: `apply` is deterministic and does not wait; the durable state is the state at some applied index, whole;
  * and a snapshot that was staged becomes the state by `activate` or by the next `openMachine` that names its index, never by itself.
  */
+import type { LogPosition } from "raft-ts";
 import type { GroupId } from "./group-log.ts";
 
 export interface AppliedCommand {
@@ -38,6 +39,8 @@ export interface SnapshotWriter {
 export interface StateMachine<Result> {
   /** The last index whose effects the state has. */
   readonly appliedIndex: number;
+  /** Of a replica that was released. It outlasts snapshots. */
+  readonly floor?: LogPosition;
   /** The state after them is the state at `appliedIndex`, which counts entries that are no commands too. One result for each. */
   apply(commands: readonly AppliedCommand[], appliedIndex: number): readonly Result[];
   /** Makes the state durable; resolves with the index it has then, at least the one it had at the call. */

@@ -74,6 +74,11 @@ export class Turns<Result> {
     this.#aside.add(owned);
   }
 
+  /** Writes for a group that has no part in turns. */
+  writeAside(update: GroupUpdate): Promise<void> {
+    return this.#parts.log.append([update], { signal: this.#patience.signal });
+  }
+
   /** No turn begins any more. */
   stop(): void {
     this.#isStopped = true;

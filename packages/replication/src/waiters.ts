@@ -5,7 +5,7 @@
  * it is rejected, and the error says whether the command may still take effect.
  */
 import { CfsError, ChurnMap } from "@cfs/core";
-import type { Entry } from "raft-ts";
+import type { Entry, ProposeResult } from "raft-ts";
 import type { DriverRules } from "./driver-rules.ts";
 
 export interface Applied<Result> {
@@ -151,4 +151,12 @@ async function orInterrupted<T>(signal: AbortSignal, begin: () => Promise<T>): P
   } finally {
     signal.removeEventListener("abort", leave);
   }
+}
+
+/** Throws why Raft has refused a proposal. */
+export function taken(group: number, result: ProposeResult): { index: number; term: number } {
+  if (result.ok) return result;
+  const { reason, leader } = result;
+  const code = reason === "tooLarge" ? "TOO_BIG" : reason === "invalidChange" ? "INVALID" : "AGAIN";
+  throw new CfsError(code, `group ${group} did not take a proposal: ${reason}`, { details: { reason, leader } });
 }

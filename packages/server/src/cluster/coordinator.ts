@@ -23,7 +23,7 @@ import type { Beat, EpochCalls, Offer, Pulse, ReplicaView } from "./epoch-calls.
 import { prefer, replaceLeaders, spreadLeaders } from "./leader-plan.ts";
 import type { ShardChoice } from "./leader-plan.ts";
 import { ReplicaOverview } from "./replica-overview.ts";
-import { chooseVoters } from "./replica-plan.ts";
+import { chooseVoters, metadataNodesMax } from "./replica-plan.ts";
 import { Rest } from "./rest.ts";
 
 export interface CoordinatorParts {
@@ -40,6 +40,8 @@ export interface CoordinatorParts {
 }
 
 const beatMs = 250;
+/** In a large cluster, a node that has only the first shard gets one in so many beats. */
+const storageBeatStride = 4;
 /** A node that does not answer a beat in this time loses its shards. */
 const silenceMs = 1_500;
 /** The offers of the last nodes may come so much later than those of most. */
@@ -57,6 +59,8 @@ interface Round extends Roster {
   /** The last answer of each node that answers. */
   readonly pulses: Map<number, Pulse>;
   readonly asking: Set<number>;
+  /** The last beat that each node has answered, as text. A beat grows with the cluster. */
+  readonly told: Map<number, string>;
   readonly ended: PromiseWithResolvers<string>;
   isServing: boolean;
   /** What the coordinator has found at its last looks, and since when. */
@@ -73,6 +77,7 @@ export class Coordinator {
   /** The leaders that the next epoch should have. */
   #wanted: readonly number[] = [];
   #failureCount = 0;
+  #beatCount = 0;
   #isClosed = false;
   /** Why the last epoch did not begin; empty when it did. */
   problem = "";
@@ -134,6 +139,7 @@ export class Coordinator {
       found,
       pulses: new Map(),
       asking: new Set(),
+      told: new Map(),
       ended: Promise.withResolvers(),
       isServing: false,
     };
@@ -200,11 +206,12 @@ export class Coordinator {
   #choiceFor(shard: number, offers: ReadonlyMap<number, Offer>): ShardChoice {
     const { replicas, isUp } = this.#parts;
     if (shard === 0) return { leader: replicas.self, fit: [replicas.self] };
-    const viewOf = (node: number): ReplicaView | undefined => offers.get(node)?.replicas[shard];
+    const viewOf = (node: number): ReplicaView | undefined => offers.get(node)?.replicas[shard] ?? undefined;
     const [best] = [...offers.keys()]
       .flatMap((node) => viewOf(node) ?? [])
       .toSorted((one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex);
-    const { voters = [] } = best ?? {};
+    if (best === undefined) throw new CfsError("UNREACHABLE", `no server that has shard ${shard} can be reached`);
+    const { voters } = best;
     const able = voters.filter((node) => viewOf(node)?.voters.includes(node) === true);
     if (able.length === 0 || 2 * voters.filter(isUp).length < voters.length) {
       const missing = voters.filter((node) => !offers.has(node)).join(", ");
@@ -217,9 +224,9 @@ export class Coordinator {
       able,
       (node) => offers.get(node)?.isResting === false && !this.#restOf(node).isOn,
       (node) => node === this.#wanted[shard],
-      (node) => viewOf(node)?.lastTerm === best?.lastTerm,
+      (node) => viewOf(node)?.lastTerm === best.lastTerm,
       (node) => viewOf(node)?.isLeader === true,
-      (node) => viewOf(node)?.lastIndex === best?.lastIndex,
+      (node) => viewOf(node)?.lastIndex === best.lastIndex,
       (node) => replicas.map?.nodes[node - 1]?.state === "ok",
     );
     return { leader: fit.length === 1 ? (fit[0] as number) : 0, fit };
@@ -255,6 +262,7 @@ export class Coordinator {
 
   #blame(round: Round, node: number, what: string): void {
     round.pulses.delete(node);
+    round.told.delete(node);
     if (round !== this.#round || !round.owners.includes(node)) return;
     if (node !== this.#parts.replicas.self) this.#restOf(node).begin();
     round.ended.resolve(`server ${node} ${what}`);
@@ -283,20 +291,27 @@ export class Coordinator {
     // A node that is alone has nothing to change.
     if ((this.#parts.replicas.map?.nodes.length ?? 0) < 2) return;
     const beat = round.isServing ? { ...this.#view(), shares: round.overview.shares } : null;
-    for (const node of new Set([...this.#up, ...round.owners])) {
-      if (!round.asking.has(node)) this.#ask(round, node, beat).catch(() => this.#blame(round, node, "does not answer"));
+    const text = JSON.stringify(beat);
+    const nodes = new Set([...this.#up, ...round.owners]);
+    this.#beatCount++;
+    for (const node of nodes) {
+      const onlyStores = nodes.size > metadataNodesMax && (beat?.shares[node]?.replicas ?? 0) <= 1 && !round.owners.includes(node);
+      if (round.asking.has(node) || (onlyStores && (this.#beatCount + node) % storageBeatStride !== 0)) continue;
+      this.#ask(round, node, beat, text).catch(() => this.#blame(round, node, "does not answer"));
     }
     if (beat !== null) this.#review(round, beat);
   }
 
-  async #ask(round: Round, node: number, beat: Beat | null): Promise<void> {
+  async #ask(round: Round, node: number, beat: Beat | null, text: string): Promise<void> {
     const { clock, streams } = this.#parts;
     const cancel = clock.after(silenceMs * Math.max(1, this.#failureCount), () => {
       if (round === this.#round) streams.reset(node);
     });
     round.asking.add(node);
     try {
-      const pulse = await this.#call(node, round.epoch, "beat", beat);
+      const releases = round.overview.releasesOf(node, round.pulses.get(node)?.held ?? []);
+      const pulse = await this.#call(node, round.epoch, "beat", round.told.get(node) === text ? null : beat, releases);
+      round.told.set(node, text);
       round.pulses.set(node, pulse);
       if (pulse.replicas !== null) round.overview.note(node, pulse.replicas);
       if (pulse.hasLeft && round.owners.includes(node)) round.ended.resolve(`server ${node} has left`);
@@ -307,12 +322,15 @@ export class Coordinator {
   }
 
   /** The nodes that should serve. Of two that cannot reach each other, only one can. */
-  #healthy({ pulses, owners }: Round): ReadonlySet<number> {
+  #healthy({ pulses, owners, overview }: Round): ReadonlySet<number> {
     const { self } = this.#parts.replicas;
     const unreached = (node: number): readonly number[] => pulses.get(node)?.unreached ?? [];
     // A node that has just come back is not reached by all yet, and must not displace them.
     const costOf = (node: number): number => unreached(node).length + (owners.includes(node) ? 0 : pulses.size);
-    const others = [...pulses.keys()].toSorted((one, other) => costOf(one) - costOf(other) || one - other);
+    const voters = new Set(overview.shards.flatMap((shard) => shard.voters));
+    const others = [...pulses.keys()]
+      .filter((node) => voters.has(node))
+      .toSorted((one, other) => costOf(one) - costOf(other) || one - other);
     const healthy = new Set<number>();
     for (const node of others) {
       if (pulses.get(node)?.isResting === true) continue;

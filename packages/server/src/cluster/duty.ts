@@ -59,7 +59,7 @@ export class Duty<Service extends Served> {
   }
 
   get report(): ReplicaReport | null {
-    return this.#keeper?.report ?? null;
+    return this.team.isOver ? null : (this.#keeper?.report ?? null);
   }
 
   async serve(clientIds: readonly ClientId[], mapEpoch: number): Promise<void> {

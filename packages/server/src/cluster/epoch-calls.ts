@@ -1,5 +1,6 @@
 /** What the coordinator says to the nodes, and what they answer (docs/internals/cluster.md). */
 import type { ClientId } from "@cfs/core";
+import type { LogPosition } from "@cfs/replication";
 
 /** A replica as its node sees it. */
 export interface ReplicaView {
@@ -10,8 +11,8 @@ export interface ReplicaView {
 }
 
 export interface Offer {
-  /** By shard. */
-  readonly replicas: readonly ReplicaView[];
+  /** By shard; null for an empty replica. */
+  readonly replicas: readonly (ReplicaView | null)[];
   readonly isResting: boolean;
 }
 
@@ -35,6 +36,14 @@ export interface ShardReport {
   readonly fit: readonly number[];
   /** Its replicas change, and that does not wait for another leader. */
   readonly isMoving: boolean;
+  /** A committed entry that has these members. All payloads up to it are packed. */
+  readonly floor: LogPosition | null;
+}
+
+/** The node may free its replica of the shard. */
+export interface Release {
+  readonly shard: number;
+  readonly floor: LogPosition;
 }
 
 export interface ReplicaReport {
@@ -53,6 +62,8 @@ export interface Pulse {
   /** The nodes that it has not reached for a while. */
   readonly unreached: readonly number[];
   readonly replicas: ReplicaReport | null;
+  /** The shards of all its replicas, if it has too many. */
+  readonly held: readonly number[];
 }
 
 /** Any call of a newer epoch ends the older one on its node. */
@@ -64,8 +75,8 @@ export interface EpochCalls {
   lead(owners: readonly number[]): Promise<void>;
   /** All nodes lead. Resolves when this one takes mounts. */
   serve(clientIds: readonly ClientId[], mapEpoch: number): Promise<void>;
-  /** Null until all nodes serve. */
-  beat(beat: Beat | null): Pulse;
+  /** Null until all nodes serve, and when the node has this beat already. */
+  beat(beat: Beat | null, releases: readonly Release[]): Pulse;
 }
 
 export function basisOf(mapEpoch: number, { up, lost, voters }: Omit<Beat, "shares">): string {

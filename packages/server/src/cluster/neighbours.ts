@@ -1,5 +1,5 @@
 /**
- * This node among the others: it keeps a stream to each of them, and sees to it that the tables of
+ * This node among the others: it keeps streams to them, and sees to it that the tables of
  * the cluster say who and where it is.
  *
  * A node that nobody reaches counts as down for the Raft groups: those that sleep wake up, and
@@ -13,9 +13,10 @@ import type { Members } from "./members.ts";
 import { isEntered } from "./node-book.ts";
 import type { NodeCard } from "./node-book.ts";
 import type { PeerLinks } from "./peer-links.ts";
+import { metadataNodes, metadataNodesMax } from "./replica-plan.ts";
 
 export interface NeighboursParts {
-  readonly replicas: Pick<Replicas, "driver" | "leader" | "map" | "self" | "succeed" | "voters">;
+  readonly replicas: Pick<Replicas, "driver" | "heldGroups" | "leader" | "map" | "self" | "succeed" | "voters">;
   readonly links: PeerLinks;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -40,8 +41,12 @@ export class Neighbours {
   /** Why a node counts as down: one reason is enough. */
   readonly #down: Map<PeerId, Set<string>> = new Map();
   readonly #downSinceMs: Map<PeerId, number> = new Map();
+  /** By id. Membership may know a node before the tables do. */
+  readonly #alive: Map<string, boolean> = new Map();
   #members: Pick<Members, "close"> | null = null;
   #hasOpened = false;
+  /** Names the facts for which the streams were opened. */
+  #connectedFor = "";
   #problem = "";
 
   constructor(parts: NeighboursParts) {
@@ -113,16 +118,26 @@ export class Neighbours {
 
   #connect(): void {
     const { replicas, links, onAddresses } = this.#parts;
+    const { map, voters, heldGroups, self } = replicas;
+    const { nodes = [], mapEpoch = -1 } = map ?? {};
+    const needsAll = nodes.length <= metadataNodesMax || heldGroups.length > 1 || voters.includes(self);
+    const facts = [mapEpoch, needsAll, voters].join();
+    if (facts === this.#connectedFor) return;
+    this.#connectedFor = facts;
+    // Two nodes that only store fragments have nothing to say to each other.
+    const needed = new Set([...voters, ...metadataNodes(nodes, () => false)]);
     let hasChanged = false;
-    for (const { number, address, state } of replicas.map?.nodes ?? []) {
+    for (const { id, number, address, state } of nodes) {
       const now = state !== "removed" ? address : "";
+      if (now !== "" && links.addressOf(number) === null && (needsAll || needed.has(number))) links.connect(number, now);
       if ((this.#addresses.get(number) ?? "") === now) continue;
       hasChanged = true;
       if (now === "") this.#addresses.delete(number);
       else this.#addresses.set(number, now);
       if (number === replicas.self) continue;
+      if (this.#alive.get(id) === true) this.note(number, "membership", true);
       if (now === "") links.disconnect(number);
-      else links.connect(number, now);
+      else if (links.addressOf(number) !== null) links.connect(number, now);
     }
     if (hasChanged) onAddresses([...this.#addresses.values()]);
   }
@@ -130,10 +145,12 @@ export class Neighbours {
   /** Where there are several nodes, membership says who is alive. */
   async #openMembers(): Promise<void> {
     const { replicas, openMembers, logger } = this.#parts;
+    if (this.#hasOpened) return;
     const seeds = [...this.#addresses].flatMap(([node, address]) => (node === replicas.self ? [] : [address]));
-    if (this.#hasOpened || seeds.length === 0) return;
+    if (seeds.length === 0) return;
     this.#hasOpened = true;
     const onMember = (nodeId: string, isAlive: boolean): void => {
+      this.#alive.set(nodeId, isAlive);
       const node = replicas.map?.nodes.find(({ id }) => id === nodeId);
       if (node !== undefined && node.number !== replicas.self) this.note(node.number, "membership", isAlive);
     };

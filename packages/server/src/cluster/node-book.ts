@@ -19,8 +19,8 @@ export interface NodeCard {
   readonly driveIds: readonly string[];
 }
 
-/** Each of them has a replica of the first shard, and a Raft group has so many members at most. */
-const nodesMax = 64;
+/** The coordinator sends the first shard to each of them, and asks each for its drives. */
+const nodesMax = 512;
 
 /** Whether the tables say the same as the node. */
 export function isEntered(map: Superblock, { id, address, labels, driveIds }: NodeCard): boolean {

@@ -8,12 +8,12 @@ import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { listLogRuns, runOf } from "@cfs/namespace";
 import type { NodeRecord } from "@cfs/namespace";
-import type { GroupId, GroupStatus } from "@cfs/replication";
+import type { GroupId, GroupStatus, LogPosition } from "@cfs/replication";
 import { firstGroup } from "../engine/replicas.ts";
 import type { Replicas } from "../engine/replicas.ts";
 import { basisOf } from "./epoch-calls.ts";
 import type { Beat, ReplicaReport, ShardReport } from "./epoch-calls.ts";
-import { areVotersSpread, chooseVoters, nextSteps } from "./replica-plan.ts";
+import { areVotersSpread, chooseVoters, metadataNodes, nextSteps } from "./replica-plan.ts";
 import type { GroupGoal } from "./replica-plan.ts";
 
 export interface ReplicaKeeperParts {
@@ -42,8 +42,10 @@ function votersOf({ configuration }: GroupStatus): readonly number[] {
 export class ReplicaKeeper {
   readonly #parts: ReplicaKeeperParts;
   readonly #looks: Periodic;
-  /** The voters of each shard that were up at the last look. */
-  readonly #holders: Map<GroupId, readonly number[]> = new Map();
+  /**
+   * The members of each shard and its voters that were up at the last look, and since which entry.
+   */
+  readonly #holders: Map<GroupId, { readonly text: string; readonly since: LogPosition }> = new Map();
   /** Payloads up to this entry may have too few copies on the present voters. */
   readonly #exposed: Map<GroupId, number> = new Map();
   /** Describes the cluster for which all shards were at their goal. */
@@ -61,7 +63,9 @@ export class ReplicaKeeper {
 
   /** Null before the first look. */
   get report(): ReplicaReport | null {
-    return this.#report && { ...this.#report, hasExposedPayloads: this.#exposed.size > 0 };
+    if (this.#report === null) return null;
+    const shards = this.#report.shards.map((one) => (this.#exposed.has(one.shard + 1) ? { ...one, floor: null } : one));
+    return { ...this.#report, shards, hasExposedPayloads: this.#exposed.size > 0 };
   }
 
   readonly #isUp = (node: number): boolean => this.#parts.beat()?.up.includes(node) === true;
@@ -80,14 +84,15 @@ export class ReplicaKeeper {
     const { driver, self } = replicas;
     const everybody = nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
     const view = { nodes, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
+    const wanted = metadataNodes(nodes, view.isLost);
     const changes: (readonly [GroupId, GroupGoal])[] = [];
     let isBehind = false;
     const shards = groups.map((group): ShardReport => {
-      this.#noteHolders(group);
+      const since = this.#noteHolders(group);
       const status = driver.status(group);
       const { voters, learners } = status.configuration;
       const isFirst = group === firstGroup;
-      const chosen = isFirst || !areVotersSpread(nodes) ? beat.voters : chooseVoters({ ...view, voters }, group - 1);
+      const chosen = isFirst || !areVotersSpread(nodes) ? beat.voters : chooseVoters({ ...view, voters, wanted }, group - 1);
       // The next leader takes the vote of this node away. The second node is on its way to vote.
       const goal = { voters: [...new Set([...chosen, self])], learners: isFirst || chosen.length < 3 ? everybody : [] };
       const isMoving = !this.#isAt(group, goal);
@@ -95,7 +100,7 @@ export class ReplicaKeeper {
       if (isMoving) changes.push([group, isFirst && areOthersMoving() ? { ...goal, voters } : goal]);
       const fit = this.#caughtUp(status).filter((node) => chosen.includes(node) && voters.includes(node));
       isBehind ||= fit.length < chosen.filter(this.#isUp).length;
-      return { shard: group - 1, voters: votersOf(status), learners, fit, isMoving };
+      return { shard: group - 1, voters: votersOf(status), learners, fit, isMoving, floor: isMoving ? null : since };
     });
     this.#report = { basis, shards };
     const mustLeave = groups[0] === firstGroup && !this.#isOk(self);
@@ -146,11 +151,16 @@ export class ReplicaKeeper {
   }
 
   /** More voters promise more copies, so every change exposes the payloads from before it. */
-  #noteHolders(group: GroupId): void {
+  #noteHolders(group: GroupId): LogPosition {
     const status = this.#parts.replicas.driver.status(group);
-    const holders = votersOf(status).filter(this.#isUp);
-    if (this.#holders.get(group)?.join() !== holders.join()) this.#exposed.set(group, status.lastIndex);
-    this.#holders.set(group, holders);
+    const text = [votersOf(status).filter(this.#isUp), votersOf(status), status.configuration.learners].join("/");
+    const known = this.#holders.get(group);
+    if (known?.text === text) return known.since;
+    // The last entry of a leader is of its own term, and the epoch ends with that term.
+    const since = { index: status.lastIndex, term: status.term };
+    this.#exposed.set(group, since.index);
+    this.#holders.set(group, { text, since });
+    return since;
   }
 
   async #packExposed(): Promise<void> {

@@ -1,7 +1,7 @@
 /**
  * The replicas of all shards in one epoch, as their leaders have reported them to the coordinator.
  */
-import type { Beat, ReplicaReport, ShardReport } from "./epoch-calls.ts";
+import type { Beat, Release, ReplicaReport, ShardReport } from "./epoch-calls.ts";
 
 /** What the shards still need from a node. */
 export interface NodeDuties {
@@ -50,6 +50,15 @@ export class ReplicaOverview {
   dutiesOf(node: number): NodeDuties {
     const votes = this.shards.filter(({ voters }) => voters.includes(node)).length;
     return { votes, holdsPayloads: votes > 0 || this.hasExposedPayloads };
+  }
+
+  /** Returns which of these replicas the node may free. The first shard stays on every node. */
+  releasesOf(node: number, held: readonly number[]): readonly Release[] {
+    return held.flatMap((shard) => {
+      const report = this.#reports.get(this.#owners[shard] ?? 0)?.shards.find((one) => one.shard === shard);
+      if (shard === 0 || !report?.floor || report.voters.includes(node) || report.learners.includes(node)) return [];
+      return [{ shard, floor: report.floor }];
+    });
   }
 
   /** Empty until all nodes have reported. */

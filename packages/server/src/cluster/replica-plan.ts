@@ -1,8 +1,9 @@
 /**
- * Decides which nodes vote, and how a group gets there (docs/adr/0012-five-voters.md). Pure.
- * Up to six nodes, all shards have the voters of the first shard. So one half of four or six nodes
- * has the majority in every shard. In larger clusters, rendezvous hashing gives each shard its own
- * voters. Every node has a replica of the first shard, which has the cluster map.
+ * Decides which nodes vote, and how a group gets there (docs/adr/0012-five-voters.md). Pure. Up to
+ * six nodes, all shards have the voters of the first shard. So one half of four or six nodes has
+ * the majority in every shard. In larger clusters, rendezvous hashing gives each shard its own
+ * voters among the metadata nodes. Every node has a replica of the first shard, which has the
+ * cluster map.
  */
 import type { NodeRecord } from "@cfs/namespace";
 import type { Configuration, ConfigurationStep } from "@cfs/replication";
@@ -16,6 +17,24 @@ export interface ClusterView {
   readonly isUp: (node: number) => boolean;
   /** The node has been down for the whole grace time. */
   readonly isLost: (node: number) => boolean;
+  /** Only these nodes get new votes. Default: all. */
+  readonly wanted?: ReadonlySet<number>;
+}
+
+/** Each mount connects to so many nodes, and the loss of each one ends an epoch. */
+export const metadataNodesMax = 32;
+
+/**
+ * Returns the nodes that should have the shards (docs/adr/0014-metadata-nodes.md): the oldest ones
+ * of each failure domain in turn. All others only store fragments.
+ */
+export function metadataNodes(nodes: readonly NodeRecord[], isLost: (node: number) => boolean): ReadonlySet<number> {
+  const domains = failureDomains(nodes);
+  const fit = nodes.filter(({ number, state }) => state === "ok" && !isLost(number)).map(({ number }) => number);
+  const ranked = [...Map.groupBy(fit, (node) => domains.get(node) ?? node).values()]
+    .flatMap((members) => members.map((node, rank) => ({ node, rank })))
+    .toSorted((one, other) => one.rank - other.rank || one.node - other.node);
+  return new Set(ranked.slice(0, metadataNodesMax).map(({ node }) => node));
 }
 
 /** Whether each shard has voters of its own. */
@@ -31,8 +50,8 @@ function rankOf(shard: number, node: number): number {
 }
 
 /** Returns the nodes that should vote. A voter stays as long as no other node can replace it. */
-export function chooseVoters({ nodes, voters, leader, isUp, isLost }: ClusterView, shard = 0): readonly number[] {
-  const isFit = ({ number, state }: NodeRecord): boolean => state === "ok" && !isLost(number);
+export function chooseVoters({ nodes, voters, leader, isUp, isLost, wanted }: ClusterView, shard = 0): readonly number[] {
+  const isFit = ({ number, state }: NodeRecord): boolean => state === "ok" && !isLost(number) && wanted?.has(number) !== false;
   const candidates = new Set(nodes.filter((node) => voters.includes(node.number) || (isFit(node) && isUp(node.number))));
   // Two voters are worse than one, because each needs the other.
   if (candidates.size < 3) return voters;

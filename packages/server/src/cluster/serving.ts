@@ -19,9 +19,10 @@ import type { Certainty } from "./confirmed-connection.ts";
 import { Coordinator } from "./coordinator.ts";
 import { Duty } from "./duty.ts";
 import type { DutyParts, Served } from "./duty.ts";
-import type { Beat, EpochCalls, Offer, Pulse } from "./epoch-calls.ts";
+import type { Beat, EpochCalls, Offer, Pulse, Release } from "./epoch-calls.ts";
 import type { ReplicaOverview } from "./replica-overview.ts";
 import { Rest } from "./rest.ts";
+import { SpareReplicas } from "./spare-replicas.ts";
 
 export interface ServingParts<Service extends Served>
   extends Omit<DutyParts<Service>, "team" | "areOthersMoving" | "onSlow" | "open">, Pick<CallStreamsParts, "clusterId" | "connect"> {
@@ -43,12 +44,15 @@ const slowRestMs = 30_000;
 export class Serving<Service extends Served> {
   readonly #parts: ServingParts<Service>;
   readonly #rest: Rest;
+  readonly #spares: SpareReplicas;
   readonly #calls: EpochCalls;
   /** Engines of earlier epochs close beside the new one. They can change nothing any more. */
   readonly #closing = new Set<Promise<void>>();
   readonly streams: CallStreams;
   readonly coordinator: Coordinator;
   #epoch = 0;
+  /** The newest of this epoch. */
+  #lastBeat: Beat | null = null;
   #duty: Duty<Service> | null = null;
   /** No proposal of an earlier epoch is under way after this. */
   #settled: Promise<unknown> = Promise.resolve();
@@ -62,11 +66,12 @@ export class Serving<Service extends Served> {
   constructor(parts: ServingParts<Service>) {
     this.#parts = parts;
     this.#rest = new Rest(parts.clock, slowRestMs);
+    this.#spares = new SpareReplicas(parts);
     this.#calls = {
       offer: () => this.#offer(),
       lead: (owners) => this.#lead(owners),
       serve: (clientIds, mapEpoch) => this.#serve(clientIds, mapEpoch),
-      beat: (beat) => this.#beat(beat),
+      beat: (beat, releases) => this.#beat(beat, releases),
     };
     this.streams = new CallStreams({ ...parts, self: parts.replicas.self, answer: (...call) => this.#answer(...call) });
     this.coordinator = new Coordinator({
@@ -107,7 +112,10 @@ export class Serving<Service extends Served> {
 
   async #answer(epoch: number, name: string, args: readonly unknown[]): Promise<unknown> {
     if (this.#isClosed || epoch < this.#epoch) throw new CfsError("AGAIN", `server ${this.#parts.replicas.self} has left epoch ${epoch}`);
-    if (epoch > this.#epoch) this.#leave();
+    if (epoch > this.#epoch) {
+      this.#leave();
+      this.#lastBeat = null;
+    }
     this.#epoch = epoch;
     if (Object.hasOwn(this.#calls, name))
       return await (this.#calls[name as keyof EpochCalls] as (...all: readonly unknown[]) => unknown)(...args);
@@ -123,6 +131,7 @@ export class Serving<Service extends Served> {
     const { groups, driver } = this.#parts.replicas;
     const replicas = groups.map((group) => {
       const { configuration, lastTerm, stableIndex, role } = driver.status(group);
+      if (stableIndex === 0 && configuration.voters.length === 0) return null;
       return {
         voters: [...new Set([...configuration.voters, ...configuration.votersOutgoing])],
         lastTerm,
@@ -180,15 +189,19 @@ export class Serving<Service extends Served> {
     this.#parts.logger.info("this node serves", { node: self, epoch, shards: owners.filter((node) => node === self).length });
   }
 
-  #beat(beat: Beat | null): Pulse {
-    const { clock, downMs } = this.#parts;
+  #beat(news: Beat | null, releases: readonly Release[]): Pulse {
+    const beat = (this.#lastBeat = news ?? this.#lastBeat);
+    const { clock, downMs, replicas } = this.#parts;
     const duty = this.#duty;
     this.#cancelForsaken();
     if (duty !== null) duty.beat = beat;
     if (duty?.team.isCoordinator === false) this.#cancelForsaken = clock.after(forsakenMs, () => duty.team.end());
-    if (beat !== null && Object.keys(beat.shares).length > 0) this.shares = beat.shares;
+    if (news !== null && Object.keys(news.shares).length > 0) this.shares = news.shares;
+    // An engine that closes may still read its shards.
+    if (this.#closing.size === 0) this.#spares.release(releases);
+    const held = this.#spares.question(beat?.shares[replicas.self]?.replicas ?? Number.POSITIVE_INFINITY);
     const unreached = beat?.up.filter((node) => downMs(node) > unreachedMs) ?? [];
-    return { hasLeft: duty === null, isResting: this.#rest.isOn, unreached, replicas: duty?.report ?? null };
+    return { hasLeft: duty === null, isResting: this.#rest.isOn, unreached, held, replicas: duty?.report ?? null };
   }
 
   #leave(): void {

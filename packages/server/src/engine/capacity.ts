@@ -191,9 +191,15 @@ export interface CapacityParts {
    * for others.
    */
   readonly promisedBytes: () => number;
+  /** While space is plenty and little is written, only one in so many measurements is made. */
+  readonly idleStride?: () => number;
   readonly clock: Clock;
   readonly logger: Logger;
 }
+
+/** A drive has plenty of space while so many reserves are free. */
+const plentyReserves = 4;
+const littleBytes = 16 << 20;
 
 export class Capacity {
   readonly #parts: CapacityParts;
@@ -201,12 +207,20 @@ export class Capacity {
   #report: CapacityReport;
   /** User bytes written since the report. */
   #spentBytes = 0;
+  #skippedCount = 0;
   #refreshing: Promise<void> | null = null;
 
   private constructor(parts: CapacityParts, report: CapacityReport, intervalMs: number) {
     this.#parts = parts;
     this.#report = report;
-    this.#measurements = new Periodic(parts, { intervalMs, failure: "measuring the drives failed" }, () => this.refresh());
+    this.#measurements = new Periodic(parts, { intervalMs, failure: "measuring the drives failed" }, () => this.#look());
+  }
+
+  async #look(): Promise<void> {
+    const isCalm = this.#spentBytes < littleBytes && this.#report.drives.every((one) => one.freeBytes > plentyReserves * one.reserveBytes);
+    if (isCalm && ++this.#skippedCount < (this.#parts.idleStride?.() ?? 1)) return;
+    this.#skippedCount = 0;
+    await this.refresh();
   }
 
   static async open(parts: CapacityParts, intervalMs = 1_000): Promise<Capacity> {

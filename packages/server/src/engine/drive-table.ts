@@ -27,6 +27,10 @@ export interface DriveTableOptions extends Pick<EngineOptions, "clusterId" | "no
 /** Some file systems change their size a little all the time: weights go in steps of 9 %. */
 const weightStepsPerDoubling = 8;
 
+/** An idle node asks about so many others in a second, but each one at least every ten seconds. */
+const askedPerSecond = 16;
+const idleStrideMax = 10;
+
 export class DriveTable {
   readonly #parts: DriveTableParts;
   readonly #term: number;
@@ -53,9 +57,25 @@ export class DriveTable {
     this.segments.onSpent = (drive, bytes) => this.#spend(drive, bytes);
     const { release } = payloadPool(io.pool);
     this.others = new OtherNodes(
-      { connect: parts.connectDrives, downMs: parts.downMs, segments: this.segments, pool: io.pool, release, crc32c, clock, logger },
+      {
+        connect: parts.connectDrives,
+        downMs: parts.downMs,
+        segments: this.segments,
+        pool: io.pool,
+        release,
+        crc32c,
+        clock,
+        logger,
+        idleStride: () => this.idleStride,
+      },
       { node: parts.replicas.self, clusterId, term, ...(nodeGraceMs === undefined ? {} : { graceMs: nodeGraceMs }) },
     );
+  }
+
+  /** How many times less often an idle node asks the others. The status needs fresh answers. */
+  get idleStride(): number {
+    const { leader, self } = this.#parts.replicas;
+    return leader === self ? 1 : Math.min(idleStrideMax, Math.ceil(this.nodes.length / askedPerSecond));
   }
 
   /** By number: the first is number 1. */
@@ -145,8 +165,9 @@ export class DriveTable {
     const [own, remote] = await Promise.all([this.#parts.own.space.measure(), this.others.measure()]);
     const { self: node } = this.#parts.replicas;
     const measured = [...own.map(({ driveId, ...room }) => ({ drive: this.#own.get(driveId)?.index ?? -1, node, ...room })), ...remote];
+    const byDrive = new Map(measured.map((room) => [room.drive, room]));
     const rooms = this.segments.table.flatMap(({ index, domain, isLeaving }) => {
-      const room = measured.find(({ drive }) => drive === index);
+      const room = byDrive.get(index);
       return room === undefined ? [] : [{ ...room, domain, isLeaving }];
     });
     for (const space of computeCapacity(rooms).drives) this.#spaces.set(space.drive, space);

@@ -236,7 +236,13 @@ export class Engine {
     // The engine of the next epoch may be open already, and watches the same states.
     shards.team.mustLast();
     const reserved = new ReservedSpace(shards.list.map((shard) => shard.state));
-    const capacity = await Capacity.open({ measure: () => table.measure(), promisedBytes: () => reserved.bytes, clock, logger });
+    const capacity = await Capacity.open({
+      measure: () => table.measure(),
+      promisedBytes: () => reserved.bytes,
+      idleStride: () => table.idleStride,
+      clock,
+      logger,
+    });
     const engine = new Engine(parts, { reserved, table, capacity }, options);
     stack.move();
     try {

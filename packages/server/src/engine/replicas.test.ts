@@ -21,6 +21,8 @@ class Net {
   /** Nobody hears them, and they hear nobody. */
   readonly cut: Set<number> = new Set();
 
+  readonly stores: readonly MemoryKv[] = [new MemoryKv(), new MemoryKv(), new MemoryKv()];
+
   async add(self: number): Promise<Replicas> {
     const io = new MemoryIo({ random: seededRandom(self) }, { poolBytes: 64 << 20 });
     await io.makeDirectory("/drive");
@@ -36,7 +38,7 @@ class Net {
     );
     const peers = { send: (to: number, batch: readonly PeerItem[]) => this.#carry(self, to, batch) };
     const options = { shardCount, self, caches: { inodes: 10, dirents: 10 }, compactBytes: 1 << 20 };
-    const replicas = await Replicas.open({ log, kv: new MemoryKv(), peers, ...parts }, options, (reason) => {
+    const replicas = await Replicas.open({ log, kv: this.stores[self - 1] as MemoryKv, peers, ...parts }, options, (reason) => {
       throw reason;
     });
     const close = async (): Promise<void> => {
@@ -148,4 +150,31 @@ test("a new leader gets a shard in which it is behind, and only the payload that
   expect(Buffer.from(await shard.readPayload(index)).toString()).toBe("bytes");
   expect(shard.machine.payloadTerm(index)).toBe(term);
   await Promise.all([before.close(), after.close()]);
+}, 60_000);
+
+test("a former voter frees its records and payloads, and can vote again", async () => {
+  const [first, second] = await threeNodes();
+  const shards = await openShards(first);
+  const shard = shards.list[1] ?? expect.unreachable("there are three shards");
+  const change = (type: "remove" | "addVoter"): Promise<unknown> =>
+    first.driver.changeConfiguration(2, { type: "change", steps: [{ type, node: 2 }], transition: "auto" });
+  const records = async (): Promise<unknown> => net.stores[1]?.scan({ begin: "s\0\x02", end: "s\0\x03", limit: 10 });
+  net.cut.add(3);
+  const { index } = await shard.propose({ clientId: null, seq: 0, seqCount: 0, command, payload: Buffer.from("bytes") });
+  net.cut.delete(3);
+  await change("remove");
+  await second.machine(2).checkpoint();
+  const floor = { index: shard.appliedIndex, term: shard.term };
+  expect(await second.release(2, { ...floor, index: index - 1 })).toBe(false);
+  expect(await records()).not.toEqual([]);
+  await second.driver.readPayload(2, index);
+
+  await expect.poll(() => second.release(2, floor), patience).toBe(true);
+  expect([await records(), second.heldGroups, second.driver.status(2).term]).toEqual([[], [1, 3], floor.term]);
+  await expect(second.driver.readPayload(2, index)).rejects.toThrow("NOT_FOUND");
+
+  await change("addVoter");
+  await expect.poll(() => second.machine(2).appliedIndex, patience).toBe(shard.appliedIndex);
+  expect([second.machine(2).floor, shards.team.isOver]).toEqual([floor, false]);
+  await shards.close();
 }, 60_000);

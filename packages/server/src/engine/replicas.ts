@@ -8,7 +8,7 @@ import { CfsError } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { crc32c } from "@cfs/native";
 import { MultiRaft, NamespaceMachine } from "@cfs/replication";
-import type { DriverRules, GroupId, GroupLog, MultiRaftListener, Peers, SoftState } from "@cfs/replication";
+import type { DriverRules, GroupId, GroupLog, LogPosition, MultiRaftListener, Peers, SoftState } from "@cfs/replication";
 import type { KvStateOptions, Outcome, SnapshotKv, Superblock } from "@cfs/namespace";
 import { TakeOver } from "./take-over.ts";
 import { epochsPerTerm } from "./team.ts";
@@ -27,6 +27,8 @@ export interface ReplicasParts {
   readonly schedule?: (run: () => void) => void;
   /** Default: standardRules. Tests plant bugs here. */
   readonly rules?: DriverRules;
+  /** The simulator watches each state from its beginning. */
+  readonly onMachine?: (group: GroupId, machine: NamespaceMachine) => void;
 }
 
 export interface ReplicasOptions {
@@ -147,6 +149,16 @@ export class Replicas {
     const machine = this.#machines.get(group);
     if (machine === undefined) throw new CfsError("CORRUPT", `shard ${group} has no state`);
     return machine;
+  }
+
+  /** The replicas of all other groups are empty. */
+  get heldGroups(): readonly GroupId[] {
+    return this.groups.filter((group) => this.#log.groups.get(group)?.lastIndex !== 0);
+  }
+
+  /** Frees state, entries and payloads of a shard that has not needed this node since the floor. */
+  release(group: GroupId, floor: LogPosition): Promise<boolean> {
+    return this.driver.release(group, floor, () => this.machine(group).stageEmpty(floor));
   }
 
   /** The tables of nodes and drives, as far as this node knows them; null before it knows any. */
@@ -288,7 +300,7 @@ export class Replicas {
 }
 
 function openDriver(
-  { log, kv, clock, random, logger, peers, schedule, rules }: ReplicasParts,
+  { log, kv, clock, random, logger, peers, schedule, rules, onMachine }: ReplicasParts,
   { self = 1, caches, compactBytes }: ReplicasOptions,
   machines: Map<GroupId, NamespaceMachine>,
   events: MultiRaftListener,
@@ -306,6 +318,7 @@ function openDriver(
       openMachine: async (group, snapshotIndex) => {
         const machine = await NamespaceMachine.open({ kv, clock, logger, caches }, group, snapshotIndex);
         machines.set(group, machine);
+        onMachine?.(group, machine);
         return machine;
       },
       schedule: schedule ?? ((run) => void setImmediate(run)),
@@ -319,7 +332,7 @@ function openDriver(
       payloadBytesMax,
       nodePayloadBytesMax: payloadBytesMax,
       wakefulGroup: firstGroup,
-      raft: { readMode: "lease" },
+      raft: { readMode: "lease", learnerHeartbeatStride: 5 },
     },
     events,
   );

@@ -58,6 +58,7 @@ const problemsMax = 1_000;
 export function summaryOf(parts: SummaryParts): Summary {
   const { shards, table, segments, healer, repairer, compactor, sessions } = parts;
   const drives = table.records.map(({ index }) => index);
+  const writable = new Set(segments.planner.writable.map(({ index }) => index));
   return {
     mapEpoch: table.plannedEpoch,
     usage: shards.usage(),
@@ -67,7 +68,7 @@ export function summaryOf(parts: SummaryParts): Summary {
     isBalancing: repairer.isBalancing,
     hasSpace: compactor.narrow.waiting === 0 || compactor.hasSpace,
     healing: healer.progress,
-    emptyDrives: drives.filter((drive) => healer.isEmpty(drive)),
+    emptyDrives: drives.filter((drive) => !writable.has(drive) && healer.isEmpty(drive)),
     slowDrives: drives.filter((drive) => segments.slow.has(drive)),
     problems: repairer.progress.problems.slice(0, problemsMax),
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),

@@ -18,6 +18,8 @@ export interface NodeLinkParts {
   /** Takes back the memory of a received payload. */
   readonly release: (payload: Uint8Array) => void;
   readonly crc32c: Checksum;
+  /** A link without requests asks so many times less often. Default: 1. */
+  readonly idleStride?: () => number;
   /** Stands still while this process does. */
   readonly clock: Clock;
   readonly logger: Logger;
@@ -85,6 +87,7 @@ export class NodeLink {
   #bytesUnderWay = 0;
   #silentTicks = 0;
   #tickCount = 0;
+  #skippedTicks = 0;
   #lastError = "";
   /** The node has answered, or the first attempt has failed. */
   readonly #tried: PromiseWithResolvers<void> = Promise.withResolvers();
@@ -109,6 +112,8 @@ export class NodeLink {
 
   async #tick(): Promise<void> {
     if (this.#connection === null) return this.#connect();
+    if (this.#isOpen && this.#pending.size === 0 && ++this.#skippedTicks < (this.#parts.idleStride?.() ?? 1)) return;
+    this.#skippedTicks = 0;
     for (const pending of this.#pending.values()) {
       if (--pending.ticksLeft > 0) continue;
       this.#giveUp(pending, this.#unreachable("did not answer a request in time"));

@@ -41,6 +41,10 @@ function step(random: Random, models: Map<number, Model>, group: number): GroupU
     models.delete(group);
     return { ...noUpdate, group, isRemoved: true };
   }
+  if (dice < 0.08) {
+    models.set(group, { firstIndex: 1, terms: [], term: model.term, commit: 0, payloads: new Map() });
+    return { ...created(group), isRemoved: true, hardState: { term: model.term, vote: 0, commit: 0 } };
+  }
   if (dice < 0.2 && last >= model.firstIndex) {
     const index = model.firstIndex + Math.floor(random.next() * (last - model.firstIndex + 1));
     const term = model.terms[index - model.firstIndex] as number;
@@ -148,7 +152,8 @@ async function life(io: MemoryIo, random: Random, updates: GroupUpdate[], budget
 
 function replayModel(models: Map<number, Model>, update: GroupUpdate): void {
   const { group, snapshot } = update;
-  if (update.isRemoved) return void models.delete(group);
+  if (update.isRemoved) models.delete(group);
+  if (update.isRemoved && snapshot === null) return;
   const model = models.get(group) ?? { firstIndex: 1, terms: [], term: 0, commit: 0, payloads: new Map<number, number>() };
   models.set(group, model);
   if (update.hardState !== null) model.term = update.hardState.term;
@@ -199,7 +204,7 @@ function* prefixes(updates: readonly GroupUpdate[], from: number): Generator<Gro
     const whole = updates.slice(0, count);
     yield whole;
     const next = updates[count];
-    if (next === undefined || next.hardState === null) continue;
+    if (next === undefined || next.isRemoved || next.hardState === null) continue;
     const { hardState, snapshot } = next;
     const sure = (commit: number): GroupUpdate["hardState"] => ({ ...hardState, commit: Math.min(hardState.commit, commit) });
     if (snapshot !== null) yield [...whole, { ...next, snapshot: null, hardState: sure(commitOf(whole, next.group)) }];

@@ -267,10 +267,10 @@ export class FileGroupLog implements GroupLog {
 
   #takeUpdate(update: GroupUpdate, fileId: number): void {
     const { group, snapshot, hardState } = update;
+    if (update.isRemoved) this.groups.delete(group);
+    if (update.isRemoved && snapshot === null) return;
     const entries = this.groups.get(group);
-    if (update.isRemoved) {
-      this.groups.delete(group);
-    } else if (entries === undefined) {
+    if (entries === undefined) {
       if (snapshot?.how !== "installed") throw new CfsError("INVALID", `group ${group} does not begin with its first configuration`);
       const begun = new GroupEntries(snapshot.meta, fileId);
       if (hardState !== null) begun.setHardState(hardState, fileId);

@@ -93,8 +93,10 @@ export class RecordSink {
   put(update: GroupUpdate, held: GroupEntries | undefined, written: Written): void {
     const { group, snapshot, hardState } = update;
     if (update.isRemoved) {
-      this.reserve(recordOverheadBytes, written);
-      return writeRemoved(this.writer, group);
+      // One record of the journal takes the removal and the new beginning.
+      this.reserve(appendBytesMax([update]) - appendBytesMax([]), written);
+      writeRemoved(this.writer, group);
+      if (snapshot === null) return;
     }
     const commit = hardState === null ? 0 : Math.min(hardState.commit, commitBefore(update, held));
     this.reserve(2 * recordOverheadBytes, written);

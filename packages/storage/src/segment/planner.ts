@@ -43,6 +43,8 @@ export class Planner {
   readonly #byIndex: ReadonlyMap<number, PlannedDrive>;
   readonly #expected: readonly PlannedDrive[];
   readonly #isAnyAway: boolean;
+  /** Of the writable drives. */
+  readonly #domains: readonly (string | number)[];
   readonly #verdicts: Map<string, Verdict> = new Map();
   readonly writable: readonly PlannedDrive[];
   /** New segments go to these drives: to full and suspect ones only if safety needs them. */
@@ -56,6 +58,7 @@ export class Planner {
     this.#expected = drives.filter(({ isExpected, isLeaving }) => isExpected && !isLeaving);
     this.#isAnyAway = this.#expected.some(({ presence }) => presence === "away");
     this.writable = drives.filter(({ presence, isLeaving }) => presence === "here" && !isLeaving);
+    this.#domains = [...new Set(this.writable.map(domainOf))];
     const good = this.writable.filter(({ isAvoided }) => isAvoided !== true);
     this.preferred = isAsSafe(good, this.writable, memberCount) ? good : this.writable;
     this.layout = layoutOver(this.preferred, memberCount);
@@ -140,8 +143,17 @@ export class Planner {
   #move(segment: PlannedSegment, fragment: number, isBalancing: boolean): number | null | "stays" {
     if (this.#mustGo(segment, fragment)) return this.target(segment, fragment);
     const own = this.#byIndex.get(segment.places[fragment]?.drive ?? -1);
+    if (own !== undefined && !isBalancing && this.#isCheapest(own, segment)) return "stays";
     const to = own?.presence === "here" ? this.target(segment, fragment, isBalancing) : null;
     return to === null || to === own?.index ? "stays" : to;
+  }
+
+  /** Spares a census the search through all drives: none costs less than the load of its domain. */
+  #isCheapest(own: PlannedDrive, { places, m }: PlannedSegment): boolean {
+    const others = places.flatMap(({ drive }) => this.#byIndex.get(drive) ?? []);
+    const staying = others.filter((one) => one !== own && one.presence !== "lost" && !one.isLeaving);
+    const cost = costOf({ ...own, isAvoided: false }, staying, m);
+    return cost === 0 || this.#domains.every((domain) => staying.filter((one) => domainOf(one) === domain).length >= cost);
   }
 
   #mustGo({ places }: PlannedSegment, fragment: number): boolean {

@@ -243,9 +243,7 @@ test("a node joins a group that others began, and leaves it", async () => {
   const left = leader.up.changeConfiguration(1, { type: "change", steps: [{ type: "remove", node: 4 }], transition: "auto" });
   await bed.ticks(5);
   await left;
-  await bed.node(4).up.removeGroup(1);
-  expect(bed.node(4).up.groups).toEqual([]);
-  expect(() => bed.node(4).up.status(1)).toThrow("NOT_FOUND");
+  expect(leader.up.status(1).configuration.voters).toEqual([1, 2, 3]);
   await bed.closeAll();
 });
 

@@ -18,7 +18,6 @@ import { ServerGroup } from "./server-group.ts";
 import { SimWires } from "./sim-connection.ts";
 
 const [serverCount = 6, mountCount = 100, filesPerSecond = 500] = process.argv.slice(2).map(Number);
-const measuredSec = 3;
 const sim = new Simulation({ seed: 1 });
 const wires = new SimWires(sim, sim.random.fork("wires"), null);
 const plan = {
@@ -68,7 +67,7 @@ async function until(missing: () => string | null): Promise<void> {
   }
 }
 
-async function measure(name: string): Promise<void> {
+async function measure(name: string, measuredSec: number): Promise<void> {
   const costs = processes.map(() => ({ cpuMs: 0, messages: 0, KiB: 0 }));
   let [running, sinceUs] = [-1, 0];
   for (const one of processes)
@@ -86,11 +85,16 @@ async function measure(name: string): Promise<void> {
   };
   fileCount = 0;
   await sim.run(sim.nowUs + measuredSec * 1e6);
-  const cells = (["KiB", "messages", "cpuMs"] as const).map((unit) => {
-    const [first = 0, ...others] = costs.slice(0, serverCount).map((cost) => Math.round(cost[unit] / measuredSec));
-    return `${unit}/s ${Math.round(others.reduce((sum, one) => sum + one) / others.length)}, ${Math.max(...others)}, ${first}`;
-  });
-  console.log(`${name}, ${Math.round(fileCount / measuredSec)} files/s (mean, most, coordinator): ${cells.join("; ")}`);
+  for (const one of processes) one.onRun = nothing;
+  console.log(`${name}, ${Math.round(fileCount / measuredSec)} files/s`);
+  const roles = Map.groupBy(servers.list, ({ service }) => (service === null ? "storage" : service.book ? "coordinator" : "metadata"));
+  for (const [role, nodes] of roles) {
+    const cells = (["KiB", "messages", "cpuMs"] as const).map((unit) => {
+      const total = nodes.reduce((sum, node) => sum + (costs[node.process.id - 1]?.[unit] ?? 0), 0);
+      return `${(total / nodes.length / measuredSec).toFixed(1)} ${unit}/s`;
+    });
+    console.log(`  ${role} (${nodes.length}): ${cells.join(", ")}`);
+  }
 }
 
 for (const server of servers.list) server.start();
@@ -107,6 +111,14 @@ mount(async ({ vfs }) => {
 await until(() => (readyCount < mountCount ? "mounts wait" : servers.unsettled));
 // Groups fall quiet after two seconds.
 await sim.run(sim.nowUs + 2.5e6);
-await measure(`${mountCount} idle mounts`);
+// Idle nodes ask each other at least every ten seconds.
+await measure(`${mountCount} idle mounts`, 10);
 work.resolve();
-await measure(`${mountCount} working mounts`);
+await measure(`${mountCount} working mounts`, 3);
+
+servers.list[0]?.crash("kill");
+const killedUs = sim.nowUs;
+await sim.run(killedUs + 200_000);
+fileCount = 0;
+await until(() => (fileCount < mountCount ? "mounts wait" : null));
+console.log(`the mounts have synced ${fileCount} files ${(sim.nowUs - killedUs) / 1e6} s after a kill of the coordinator`);

@@ -50,7 +50,10 @@ export class ServerGroup {
         return `shard ${shard} has the voters ${voters.join()}`;
       if (shard > 0 && voters.some((node) => loadOf(node) + 1 < loadOf(owners[shard]))) return `the leaders are ${owners.join()}`;
     }
-    return engine.overview.usage.journalLiveBytes > 0 ? "file data is not packed" : null;
+    if (engine.overview.usage.journalLiveBytes > 0) return "file data is not packed";
+    const { shares } = overview;
+    const hoarder = this.list.find(({ process, replicas }) => replicas?.heldGroups.length !== shares[process.id]?.replicas);
+    return hoarder === undefined ? null : `server ${hoarder.process.id} keeps former replicas`;
   }
 
   /** Recounts the whole state, and reads every fragment that a file needs. */

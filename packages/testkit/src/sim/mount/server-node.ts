@@ -63,6 +63,7 @@ export class ServerNode {
   readonly process: SimProcess;
   readonly disk: SimDisk;
   serving: Serving<SimService> | null = null;
+  replicas: Replicas | null = null;
   #rebuilder: Rebuilder | null = null;
   readonly #parts: ServerNodeParts;
   readonly #store: SimStore;
@@ -130,12 +131,13 @@ export class ServerNode {
     const measure = async () => [{ driveId: id, device: 0, totalBytes: driveBytes, freeBytes: driveBytes }];
     const own = await OwnDrives.open({ io, log, drives, measure, logger }, clusterId, (_drive, reason) => sim.fail(reason));
     const driving = { schedule: (run: () => void) => process.after(0, run), ...(rules.driver === null ? {} : { rules: rules.driver }) };
+    const onMachine = (group: number, machine: NamespaceMachine): void => this.#watch(machine, group - 1);
     const replicas = await Replicas.open(
-      { log: groupLog, kv: this.#store.open(process), clock: machineClock, random, logger, peers: links, ...driving },
+      { log: groupLog, kv: this.#store.open(process), clock: machineClock, random, logger, peers: links, onMachine, ...driving },
       { self, shardCount: plan.placement.shardCount, caches, compactBytes: plan.compactBytes },
       (reason) => sim.fail(reason.cause ?? reason),
     );
-    for (const group of replicas.groups) this.#watch(replicas.machine(group), group - 1);
+    this.replicas = replicas;
     const parts: NodeParts = {
       ...{ io, log, replicas, drives, own, clock, random, logger },
       packer: new NativePacker(io.pool, clusterId, async (...what) => packSegmentSync(...what)),
@@ -230,8 +232,13 @@ export class ServerNode {
 
   #members(parts: NodeParts, onMember: (nodeId: string, isAlive: boolean) => void): Periodic {
     const { servers, wires } = this.#parts;
+    const known = new Map<ServerNode, boolean>();
     const looks = new Periodic(parts, { intervalMs: membershipMs, failure: "membership failed" }, () => {
-      for (const other of servers) onMember(other.#card.id, other.process.isUp && !wires.areApart(this.process.id, other.process.id));
+      for (const other of servers.slice(0, parts.replicas.map?.nodes.length)) {
+        const isAlive = other.process.isUp && !wires.areApart(this.process.id, other.process.id);
+        if (known.get(other) !== isAlive) onMember(other.#card.id, isAlive);
+        known.set(other, isAlive);
+      }
     });
     looks.start();
     return looks;
