@@ -16,6 +16,7 @@ import { resolve } from "node:path";
 import type { Command } from "commander";
 import { type ConfigSchema, list, readConfig, single } from "../config-file.ts";
 import type { Ui } from "../output.ts";
+import { notifyReady } from "../service-manager.ts";
 import {
   type Address,
   defaultPort,
@@ -241,6 +242,7 @@ export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = "
     ui.print(`  cfs server join --token ${tokens.nodeToken} --data DIR`);
     ui.print("tokens for more machines: cfs admin token create --help");
   });
+  notifyReady(ui);
   await untilEnded(server, ui.signal);
   endStopped();
 }
