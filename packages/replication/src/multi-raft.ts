@@ -241,7 +241,10 @@ export class MultiRaft<Result> {
   }
 
   /** Changes who leads the group. */
-  steer<T>(group: GroupId, act: (raft: Pick<Raft, "campaign" | "nominate" | "resign" | "status" | "transferLeadership">) => T): T {
+  steer<T>(
+    group: GroupId,
+    act: (raft: Pick<Raft, "campaign" | "nominate" | "resign" | "setRank" | "status" | "transferLeadership">) => T,
+  ): T {
     const replica = this.#group(group);
     const result = act(replica.raft);
     this.#wake(replica);
@@ -255,11 +258,6 @@ export class MultiRaft<Result> {
   /** Leadership goes to that replica as soon as it has everything; false when that cannot be. */
   transferLeadership(group: GroupId, to: number): boolean {
     return this.steer(group, (raft) => raft.transferLeadership(to));
-  }
-
-  /** 0 is preferred as leader; others wait longer before they try. */
-  setRank(group: GroupId, rank: number): void {
-    this.#group(group).raft.setRank(rank);
   }
 
   readPayload(group: GroupId, index: number, term = 0): Promise<Uint8Array> {

@@ -57,7 +57,7 @@ test("a leader that stood still does not answer a follower's read by a lease tha
   expect(before.value).not.toBeNull();
   // A follower is cut off with it, and still takes it for the leader when the three others have another one.
   const follower = old === 1 ? 2 : 1;
-  bed.node(follower).up.setRank(1, 8);
+  bed.node(follower).up.steer(1, (raft) => raft.setRank(8));
   const pair = [old, follower];
   bed.holdTimers(old);
   bed.isCut = (from, to) => pair.includes(from) || pair.includes(to);

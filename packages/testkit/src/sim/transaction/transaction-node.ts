@@ -154,7 +154,7 @@ export class TransactionNode implements Machine {
     for (let group = 1; group <= shardCount; group++) {
       if (!driver.groups.includes(group)) await driver.createGroup(group, configuration);
       // Each node leads some, if it can.
-      driver.setRank(group, (this.id + group) % nodeCount);
+      driver.steer(group, (raft) => raft.setRank((this.id + group) % nodeCount));
     }
     this.#driver = driver;
     sim.note(this.id, "is up");
