@@ -1,11 +1,11 @@
 /** `--server` and `--token`, as `cfs mount` and the gateways take them. */
-import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { enrolMachine } from "@cfs/client";
 import { parseToken } from "@cfs/trust";
 import { type Command, Option } from "commander";
 import type { Ui } from "./output.ts";
 import { formatAddress, parseAddress, type ServerAddress } from "./parse.ts";
+import { tokenText } from "./token-input.ts";
 
 export function tokenOption(): Option {
   return new Option("--token <token>", "get a certificate for this machine first; - reads the token from stdin");
@@ -15,8 +15,7 @@ export function tokenOption(): Option {
 export async function chosenServer(command: Command, ui: Ui): Promise<ServerAddress> {
   const { server: named, token: text } = command.opts<{ server: ServerAddress; token?: string }>();
   if (text === undefined) return named;
-  // A token from stdin is in no list of processes.
-  const token = parseToken(text === "-" ? readFileSync(0, "utf8") : text);
+  const token = parseToken(await tokenText(text, ui.signal));
   const isNamed = command.getOptionValueSource("server") !== "default";
   const servers = isNamed ? [named, ...(named.others ?? [])] : token.addresses.map(parseAddress);
   const server = await enrolMachine({ token, servers, home: homedir(), signal: ui.signal });

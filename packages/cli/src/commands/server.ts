@@ -9,7 +9,6 @@
 import { CfsError, type ErrorCode, logLevels, type LogLevel } from "@cfs/core";
 import type { RunningServer, ServerOptions } from "@cfs/server";
 import { belongToCluster, parseToken } from "@cfs/trust";
-import { readFileSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
@@ -17,6 +16,7 @@ import type { Command } from "commander";
 import { type ConfigSchema, list, readConfig, single } from "../config-file.ts";
 import type { Ui } from "../output.ts";
 import { notifyReady } from "../service-manager.ts";
+import { tokenText } from "../token-input.ts";
 import {
   type Address,
   defaultPort,
@@ -123,7 +123,7 @@ export interface ServerJoinFlags extends ServerStartFlags {
 
 /** Without a token a server joins others of this machine only. */
 export function joinOptions({ seed, token: text, ...flags }: ServerJoinFlags): ServerOptions {
-  const token = text === undefined ? null : parseToken((text === "-" ? readFileSync(0, "utf8") : text).trim());
+  const token = text === undefined ? null : parseToken(text);
   const named = seed === undefined ? (token?.addresses ?? []).map(parseAddress) : [seed, ...(seed.others ?? [])];
   const seeds = named.map(({ host, port }) => ({ host, port }));
   if (seeds.length === 0) throw new UsageError("no server of the cluster is named; use --token TOKEN, or --seed HOST:PORT on one machine");
@@ -335,7 +335,10 @@ function joinCommand(ui: Ui): Command {
       "servers of the cluster, HOST:PORT[,HOST:PORT…] (default: those that the token names)",
       flag(parseServers),
     )
-    .action(async (flags: ServerJoinFlags) => runServerStart(joinOptions(flags), ui));
+    .action(async (flags: ServerJoinFlags) => {
+      const read = flags.token === undefined ? {} : { token: await tokenText(flags.token, ui.signal) };
+      await runServerStart(joinOptions({ ...flags, ...read }), ui);
+    });
 }
 
 function startCommand(ui: Ui): Command {
