@@ -24,8 +24,9 @@ async function killOne(site: Site, mount: Mount): Promise<void> {
   const stallsMs: [number[], number[]] = [[], []];
   for (let round = 0; round < rounds;) {
     const load = new Load(site, mount);
+    await load.goesOn();
     do {
-      await load.goesOn();
+      await load.goesOn(10, ["small"]);
       const others = site.servers.filter((server) => server !== site.serving);
       const victims = round % 2 === 0 ? [site.serving] : others.splice(round % others.length, 1);
       stallsMs[round % 2]?.push(await load.stallMs(() => kill(victims)));
@@ -33,6 +34,7 @@ async function killOne(site: Site, mount: Mount): Promise<void> {
     } while (++round % roundsPerLoad !== 0 && round < rounds);
     await load.verify();
     await site.must("find", mount.path, "-mindepth", "1", "-delete");
+    if (isLong) console.info(`${round} of ${rounds} rounds have passed`);
   }
   report("stall when the coordinator is killed", ...stallsMs[0]);
   report("stall when another node is killed", ...stallsMs[1]);

@@ -42,8 +42,8 @@ export class Load {
   }
 
   /** Waits until each program has begun and finished a step, and so many small files are synced. */
-  async goesOn(smallFiles = 10): Promise<void> {
-    const goals = this.#kinds.map((kind) => ({ kind, count: this.#durationsMs(kind).length + (kind === "small" ? smallFiles : 2) }));
+  async goesOn(smallFiles = 10, kinds: readonly Kind[] = this.#kinds): Promise<void> {
+    const goals = kinds.map((kind) => ({ kind, count: this.#durationsMs(kind).length + (kind === "small" ? smallFiles : 2) }));
     await this.#site.until("the programs go on", () => goals.every(({ kind, count }) => this.#durationsMs(kind).length >= count));
   }
 
