@@ -129,7 +129,7 @@ export class CachedVfs implements GuardedVfs {
     const reader: DataReader = parts.reader ?? { read: ({ ino }, ...range) => remote.read(ino, ...range) };
     const locks = new FileLocks(remote);
     const content = new FileContent({ reader, state, commands, attempts, pool, space, leases, locks, seals, lazyAtimes }, options);
-    const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals });
+    const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, locks });
     references.onClosed = (ino) => remote.closed(ino);
     this.#leases = leases;
     this.#locks = locks;
@@ -159,7 +159,7 @@ export class CachedVfs implements GuardedVfs {
       { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks },
       options,
     );
-    this.#ranges = new FileRanges({ remote, state, commands, attempts, space, content, seals });
+    this.#ranges = new FileRanges({ remote, state, commands, attempts, space, content, seals, locks });
     const walk = new WalkAhead({ fetcher, state, leases, clock }, Math.min(options.cache.inodes, options.cache.names) / 8);
     this.#listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk });
     fetcher.namePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, namePrefetchOptions(options));

@@ -66,7 +66,7 @@ export class FileLocks {
   }
 
   /** A program that trusts a lost lock must not overwrite what the next holder wrote. */
-  refuseIfLost({ ino, handle }: FileHandle): void {
+  refuseIfLost({ ino, handle }: Pick<FileHandle, "ino" | "handle">): void {
     if (this.#owners.get(ino)?.some(({ state, handles }) => state === "lost" && handles.has(handle)))
       throw new CfsError("IO", `the lock on inode ${ino} ended with the session; close the file and open it again`);
   }

@@ -11,6 +11,7 @@ import type { Attempts } from "./attempts.ts";
 import { setAttributesOf } from "./attributes.ts";
 import type { CommandRunner } from "./command-runner.ts";
 import type { FileContent } from "./file-content.ts";
+import type { FileLocks } from "./file-locks.ts";
 import { canWrite, openAccessMask, openAppend, openWriteOnly } from "./handles.ts";
 import type { FileHandle } from "./handles.ts";
 import type { PartialState } from "./partial-state.ts";
@@ -29,6 +30,7 @@ export interface FileRangesParts {
   readonly space: SpaceGate;
   readonly content: FileContent;
   readonly seals: Seals;
+  readonly locks: FileLocks;
 }
 
 const keepSizeBit = 1;
@@ -51,6 +53,7 @@ export class FileRanges {
   readonly #space: SpaceGate;
   readonly #content: FileContent;
   readonly #seals: Seals;
+  readonly #locks: FileLocks;
 
   constructor(parts: FileRangesParts) {
     this.#remote = parts.remote;
@@ -60,6 +63,7 @@ export class FileRanges {
     this.#space = parts.space;
     this.#content = parts.content;
     this.#seals = parts.seals;
+    this.#locks = parts.locks;
   }
 
   allocate(file: FileHandle, mode: number, offsetBytes: number, lengthBytes: number, caller: Caller): Awaitable<void> {
@@ -70,6 +74,7 @@ export class FileRanges {
     return this.#commands.change(() => {
       const inode = this.#content.inodeOf(file.ino);
       file.guard?.(inode.xattrNames, offsetBytes);
+      this.#locks.refuseIfLost(file);
       this.#seals.judgeAllocate(inode, action);
       if (offsetBytes + lengthBytes > fileSizeMax)
         throw quickError("FILE_TOO_LARGE", `fallocate of ${lengthBytes} bytes at ${offsetBytes}`);
@@ -119,6 +124,7 @@ export class FileRanges {
     return this.#commands.change(() => {
       const source = this.#content.inodeOf(from.ino);
       const target = this.#content.inodeOf(to.ino);
+      this.#locks.refuseIfLost(to);
       this.#seals.judgeCopyTo(target);
       const length = Math.min(lengthBytes, source.sizeBytes - fromOffsetBytes);
       if (length <= 0) return 0;

@@ -25,6 +25,7 @@ import type { CommandRunner } from "./command-runner.ts";
 import type { Durability } from "./durability.ts";
 import type { Entries } from "./entries.ts";
 import type { FileContent } from "./file-content.ts";
+import type { FileLocks } from "./file-locks.ts";
 import type { PartialState } from "./partial-state.ts";
 import { quickError } from "./quick-error.ts";
 import type { References } from "./references.ts";
@@ -40,6 +41,7 @@ export interface TreeParts {
   readonly content: FileContent;
   readonly entries: Entries;
   readonly seals: Seals;
+  readonly locks: FileLocks;
 }
 
 const renameWhiteout = 4;
@@ -57,6 +59,7 @@ export class Tree {
   readonly #content: FileContent;
   readonly #entries: Entries;
   readonly #seals: Seals;
+  readonly #locks: FileLocks;
   /**
    * This mount has seen a file with a label of SELinux. Until then it answers that there are none:
    * `ls -l` asks for each file, and remembers that answer for the whole file system.
@@ -72,6 +75,7 @@ export class Tree {
     this.#content = parts.content;
     this.#entries = parts.entries;
     this.#seals = parts.seals;
+    this.#locks = parts.locks;
   }
 
   /** Any inode, inside a step. */
@@ -142,6 +146,7 @@ export class Tree {
     if (change.ctime !== undefined) this.#commands.changedByKernel(change.ctime);
     return this.#commands.change(() => {
       const inode = this.inodeOf(ino);
+      if (change.handle !== undefined) this.#locks.refuseIfLost({ ino, handle: change.handle });
       this.#seals.judgeChange(inode, change);
       const judged = withSetIdJudged(inode, change, caller);
       this.#content.sendAtime(inode);

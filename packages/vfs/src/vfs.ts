@@ -65,6 +65,8 @@ export interface AttributeChange {
   readonly uid?: number;
   readonly gid?: number;
   readonly sizeBytes?: number;
+  /** The open file of an ftruncate(2). */
+  readonly handle?: number;
   readonly atime?: Time | "now";
   readonly mtime?: Time | "now";
   /** Only from a kernel with writeback cache, which owns the times of files it writes. */

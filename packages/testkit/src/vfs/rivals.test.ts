@@ -47,6 +47,13 @@ test("a program that lost its lock with the session cannot write until it unlock
   await at.server.loseSession(at.remote, "evicted");
   await expect(at.write(one, 0, "x")).rejects.toMatchObject({ code: "IO" });
   expect(await at.write(other, 0, "x")).toBe(1);
+  const ino = at.vfs.openForWriting[0] ?? expect.unreachable();
+  for (const change of [
+    async () => at.vfs.setAttributes(ino, { sizeBytes: 0, handle: one }, ada),
+    async () => at.vfs.allocate(one, 3, 0, 1, ada),
+    async () => at.vfs.copyRange(other, 0, one, 1, 1, ada),
+  ])
+    await expect(change()).rejects.toMatchObject({ code: "IO" });
   await at.vfs.unlock(one, lockOf("a", "whole"));
   expect(await at.write(one, 0, "x")).toBe(1);
 });

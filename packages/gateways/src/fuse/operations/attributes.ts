@@ -57,6 +57,7 @@ function setAttributes(context: Context, request: Request): void {
   let change = withSetIdRules(context, request, decodeSetattr(request), caller);
   if (change.uid !== undefined) change = { ...change, uid: context.storedUid(change.uid) };
   if (change.gid !== undefined) change = { ...change, gid: context.storedGid(change.gid) };
+  if (change.sizeBytes !== undefined && request.u32(0) & setattrValid.handle) change = { ...change, handle: request.u64(8) };
   context.answer(request, context.vfs.setAttributes(request.ino, change, caller), replyAttributes, null);
 }
 
