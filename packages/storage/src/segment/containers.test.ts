@@ -121,3 +121,21 @@ test("a torn record of the term leaves the one before", async () => {
   await expect(containers.beginTerm(2)).rejects.toMatchObject({ code: "STALE_HANDLE" });
   await containers.beginTerm(3);
 });
+
+test.each([[[1]], [[0, 1]]])("damage in the blocks %j of the term makes nothing of that term old", async (blocks) => {
+  const restart = async (): Promise<void> => {
+    await containers.close();
+    containers = await Containers.open(io, "/d");
+  };
+  for (const term of [2, 4]) await containers.beginTerm(term);
+  const own = await storeIn(4);
+  const file = await io.open("/d/segments/term", openPlain);
+  for (const block of blocks) await io.write(file, [Buffer.alloc(20)], block * 4096);
+  await io.close(file);
+  await restart();
+  for (const term of [3, 4]) await containers.beginTerm(term);
+  expect(await containers.listOld()).toEqual([]);
+  await restart();
+  await containers.beginTerm(5);
+  expect(await containers.listOld()).toEqual([own]);
+});

@@ -60,6 +60,11 @@ export class Containers {
   #unsynced = new Set<number>();
   /** As it is on the drive. */
   #served: ServingTerm;
+  /**
+   * The record of the term was damaged. A term that seems new may have writes under way in the
+   * containers that exist, so none of them becomes old before the next start.
+   */
+  readonly #isTermInDoubt: boolean;
   /** The highest that was asked for. */
   #term: number;
   #beginning: Promise<void> | null = null;
@@ -70,7 +75,8 @@ export class Containers {
    */
   onFull: (() => Promise<boolean>) | null = null;
 
-  private constructor(io: Io, directory: string, nextNumber: number, served: ServingTerm) {
+  private constructor(io: Io, directory: string, nextNumber: number, served: ServingTerm, isTermInDoubt: boolean) {
+    this.#isTermInDoubt = isTermInDoubt;
     this.#io = io;
     this.#directory = directory;
     this.#nextNumber = nextNumber;
@@ -86,7 +92,7 @@ export class Containers {
     // The containers of the term may be gone: their numbers are not used for newer ones that would
     // then seem to be old.
     const next = Math.max(served.firstContainer, 0, ...(await listContainers(io, directory)).map((number) => number + 1), 1);
-    return new Containers(io, directory, next, served);
+    return new Containers(io, directory, next, served, !served.isWhole && next > 1);
   }
 
   /**
@@ -114,8 +120,9 @@ export class Containers {
     await Promise.allSettled(this.#changes);
     const last = this.#current;
     this.#current = null;
-    const served: ServingTerm = { term, firstContainer: this.#nextNumber, block: this.#served.block === 0 ? 1 : 0 };
-    await writeServingTerm(this.#io, this.#directory, served);
+    const firstContainer = this.#isTermInDoubt ? this.#served.firstContainer : this.#nextNumber;
+    const served: ServingTerm = { term, firstContainer, block: this.#served.block === 0 ? 1 : 0 };
+    await writeServingTerm(this.#io, this.#directory, served, this.#served.term === 0);
     this.#served = served;
     if (last) await this.#giveBackTail(last);
   }

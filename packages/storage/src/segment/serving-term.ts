@@ -7,8 +7,8 @@
  * the number of the first container of that term tells what is older. A restart of the node that
  * has the drive changes neither.
  * The blocks are written in turns and in place: a torn write leaves the other one, and a full drive
- * needs no space for it. A damaged file counts as term 0 whose first container is 0: then nothing
- * is old until the next term begins.
+ * needs no space for it. The first term is written to both. So a block that is wrong or missing
+ * may have had a later term than the other one.
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
 import { openPlain } from "../device/io.ts";
@@ -28,12 +28,13 @@ const recordBytes = 20;
 const fieldBytes = 16;
 const noTerm: ServingTerm = { term: 0, firstContainer: 0, block: 1 };
 
-export async function readServingTerm(io: Io, directory: string): Promise<ServingTerm> {
-  if (!(await io.list(directory)).includes("term")) return noTerm;
+/** The latest term that can be read; term 0 if there is none. */
+export async function readServingTerm(io: Io, directory: string): Promise<ServingTerm & { readonly isWhole: boolean }> {
+  if (!(await io.list(directory)).includes("term")) return { ...noTerm, isWhole: false };
   const file = await io.open(`${directory}/term`, openPlain);
   try {
     const [one, other] = [await readBlock(io, file, 0), await readBlock(io, file, 1)];
-    return one.term > other.term ? one : other;
+    return { ...(one.term > other.term ? one : other), isWhole: one !== noTerm && other !== noTerm };
   } finally {
     await io.close(file);
   }
@@ -48,12 +49,17 @@ async function readBlock(io: Io, file: IoFile, block: 0 | 1): Promise<ServingTer
 }
 
 /** Durable when it resolves. `block` is not the one of the term before. */
-export async function writeServingTerm(io: Io, directory: string, { term, firstContainer, block }: ServingTerm): Promise<void> {
+export async function writeServingTerm(
+  io: Io,
+  directory: string,
+  { term, firstContainer, block }: ServingTerm,
+  isFirst: boolean,
+): Promise<void> {
   const fields = new ByteWriter(recordBytes).i64(term).i64(firstContainer).take();
   const record = new ByteWriter(recordBytes).raw(fields).u32(crc32cTable(fields)).take();
   const file = await io.open(`${directory}/term`, { ...openPlain, create: true });
   try {
-    await io.write(file, [record], block * blockBytes);
+    for (const at of isFirst ? [0, 1] : [block]) await io.write(file, [record], at * blockBytes);
     await io.syncData(file);
   } finally {
     await io.close(file);
