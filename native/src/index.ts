@@ -41,6 +41,7 @@ export {
   fragmentCrcs,
   fragmentCrcsOffset,
   fragmentHeaderBytes,
+  fragmentSignature,
   packedChunkAt,
   packedChunkCount,
   packOutputBytes,

@@ -169,6 +169,7 @@ interface PackAddon {
   decodeFragmentHeader(page: Uint8Array): NativeFragmentHeader;
   sealFragment(header: NativeFragmentHeader, payload: Uint8Array, page: Uint8Array): void;
   verifyBlocks(bytes: Uint8Array, crcs: Uint8Array, first: number, count: number): number;
+  fragmentSignature(payload: Uint8Array, seed: Uint8Array, out: Uint8Array): void;
   verifyJobs(slab: Uint8Array, crcs: Uint8Array, jobs: Uint32Array, results: Int32Array): number;
   crc32c(bytes: Uint8Array): number;
   crc32cBatch(bytes: Uint8Array, ranges: Uint32Array, out: Uint32Array): void;
@@ -362,6 +363,19 @@ export function verifyBlocks(bytes: Uint8Array, crcs: Uint8Array, first: number,
     return addon().verifyBlocks(bytes, crcs, first, count);
   } catch (reason) {
     throw nativeError(reason, "verifying blocks");
+  }
+}
+
+const signatureBytes = 1024;
+
+/** With one seed, the signatures of the fragments of a segment form a code word (signature.rs). */
+export function fragmentSignature(payload: Uint8Array, seed: Uint8Array): Uint8Array {
+  const signature = Buffer.allocUnsafe(signatureBytes);
+  try {
+    addon().fragmentSignature(payload, seed, signature);
+    return signature;
+  } catch (reason) {
+    throw nativeError(reason, "computing the signature of a fragment");
   }
 }
 

@@ -1,6 +1,6 @@
 /**
- * A mount reads from the nodes that store the data. It gets the right bytes after changes, from
- * damaged places, and while a node is frozen. Needs root and /dev/fuse.
+ * A mount writes to and reads from the nodes that store the data. It gets the right bytes after
+ * changes, from damaged places, and while a node is frozen. Needs root and /dev/fuse.
  */
 import { randomBytes, randomInt } from "node:crypto";
 import { constants, open, readdir, stat, writeFile } from "node:fs/promises";
@@ -34,9 +34,9 @@ async function differences(file: FileHandle, expected: Buffer): Promise<number[]
   return wrong;
 }
 
-async function directBytes(mountpoint: string): Promise<number> {
+async function directBytes(mountpoint: string, kind: "directReadBytes" | "directWriteBytes"): Promise<number> {
   const answer = await queryMount({ mountpoint, options: "user_id=0" });
-  return "status" in answer ? answer.status.directReadBytes : 0;
+  return "status" in answer ? answer.status[kind] : 0;
 }
 
 /** Its places read as zeros afterwards, as those of fragments that have moved do. */
@@ -54,7 +54,12 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
     await withNodes({ serverFlags: ["--shards", "4"] }, async (cluster) => {
       const [here, there] = [await cluster.mount("here"), await cluster.mount("there")];
       const expected = content(19 * mebi + 123);
-      await writeFile(join(here.path, "file"), expected, { flush: true });
+      // After a slow start the mount sends its writes to the serving node for a while.
+      const write = async (): Promise<number> => {
+        await writeFile(join(here.path, "file"), expected, { flush: true });
+        return directBytes(here.path, "directWriteBytes");
+      };
+      await expect.poll(write, { timeout: 60_000, interval: 1_000 }).toBeGreaterThan(expected.length / 2);
       await using file = await open(join(here.path, "file"), constants.O_RDWR | constants.O_DIRECT);
       await using other = await open(join(there.path, "file"), "r+");
       const change = async (by: FileHandle, offset: number, length: number): Promise<void> => {
@@ -62,7 +67,7 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
         await by.write(expected, offset, length, offset);
       };
       expect(await differences(file, expected)).toEqual([]);
-      expect(await directBytes(here.path)).toBeGreaterThan(expected.length / 2);
+      expect(await directBytes(here.path, "directReadBytes")).toBeGreaterThan(expected.length / 2);
 
       for (const [round, by] of [file, file, other, other].entries()) {
         await change(by, (1 + 3 * round) * mebi + 17, round % 2 === 0 ? 2 * mebi : 100);

@@ -379,6 +379,17 @@ pub fn verify_blocks(bytes: &[u8], crcs: &[u8], first: u32, count: u32) -> Resul
     Ok(bad.map_or(cfs_store::ALL_GOOD, |block| block as i32))
 }
 
+/// The algebraic signature of the payload of a fragment.
+#[napi(catch_unwind)]
+pub fn fragment_signature(payload: &[u8], seed: &[u8], out: Target<'_, u8>) -> Result<()> {
+    let out = out.beside([payload.into(), seed.into()])?;
+    if out.len() != cfs_store::SIGNATURE_BYTES {
+        return Err(invalid(format!("{} bytes for a signature", out.len())));
+    }
+    out.copy_from_slice(&cfs_store::signature(payload, seed));
+    Ok(())
+}
+
 /// Jobs of three words (byte offset in the slab, CRC index, block count); one result each. Returns how many are bad.
 #[napi(catch_unwind)]
 pub fn verify_jobs(slab: &[u8], crcs: &[u8], jobs: &[u32], results: Target<'_, i32>) -> Result<u32> {

@@ -11,6 +11,7 @@ import type { SessionClientOptions, SessionClientParts } from "@cfs/session/clie
 import { CachedVfs } from "@cfs/vfs";
 import type { CachedVfsSettings } from "@cfs/vfs";
 import { DirectReads } from "./direct/direct-reads.ts";
+import { DirectWrites } from "./direct/direct-writes.ts";
 import { keepChanges, replayLeft } from "./kept-files.ts";
 import { OwnCertificate } from "./own-certificate.ts";
 import { PayloadMemory } from "./payload-memory.ts";
@@ -34,6 +35,7 @@ export interface ConnectedVfs {
    */
   readonly remote: SessionClient;
   readonly reader: DirectReads;
+  readonly writer: DirectWrites;
   /** False when the certificate of this machine does not allow it to act as root. */
   readonly mayBeRoot: boolean;
   /** The users and groups that it may act as. Null: all. */
@@ -104,18 +106,21 @@ export async function connectVfs(
   });
   const payloadMemory = (lengthBytes: number): Uint8Array | null => keeping?.kept.allocate(lengthBytes) ?? null;
   const reader = new DirectReads({ remote, memory, clock, logger, connect: blocksBy(transport) });
+  const writer = new DirectWrites({ remote, memory, clock, logger, connect: blocksBy(transport) });
+  remote.sender = writer;
   const vfs = new CachedVfs({ remote, reader, clock, logger, payloadMemory }, options.settings);
   return {
     vfs,
     remote,
     reader,
+    writer,
     mayBeRoot: certificate === null || certificate.ids === null,
     ids: certificate?.ids ?? null,
     get isLeftToNext() {
       return remote.state.kind === "connecting" && (remote.undurableCount === 0 || keeping?.kept.isComplete === true);
     },
     async close() {
-      for (const part of [vfs, remote, reader, certificate]) await part?.close();
+      for (const part of [vfs, remote, reader, writer, certificate]) await part?.close();
       keeping?.end();
     },
   };

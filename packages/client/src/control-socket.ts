@@ -31,6 +31,8 @@ export interface MountStatus {
   readonly undurableBytes: number;
   /** File data that the mount has read from the nodes that store it. */
   readonly directReadBytes: number;
+  /** File data that the mount has packed and sent to the nodes itself. */
+  readonly directWriteBytes: number;
   readonly cacheMode: string;
   readonly readOnly: boolean;
   /** Flags of mount(8) that the mount began with. */
@@ -100,6 +102,7 @@ export function startingStatus(mount: Pick<MountStatus, "mountpoint" | "server" 
     undurableCommands: 0,
     undurableBytes: 0,
     directReadBytes: 0,
+    directWriteBytes: 0,
     cacheMode,
     readOnly,
     flags,

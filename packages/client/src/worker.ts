@@ -16,6 +16,7 @@ import { connectVfs } from "./connected-vfs.ts";
 import { serveControl, startingStatus } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
 import type { DirectReads } from "./direct/direct-reads.ts";
+import type { DirectWrites } from "./direct/direct-writes.ts";
 import type { CacheMode } from "./mount.ts";
 import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
 import type { MountFlag } from "./mount-flags.ts";
@@ -70,7 +71,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     { clock, machineClock, logger },
     { ...config, name: config.mountpoint, isAlone: config.cacheMode === "writeback", settings: { ...vfsSettings(config), mayCacheNames } },
   );
-  const { vfs, remote, reader } = connected;
+  const { vfs, remote, reader, writer } = connected;
   const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
   const session = new FuseSession(
     { vfs, device, clock, logger },
@@ -85,7 +86,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   session.start();
   await session.ready;
   await setReadAhead(config.mountpoint, readAheadBytes, logger);
-  status = () => mountStatus(config, { remote, reader, vfs, clock, isShutDown: session.isShutDown });
+  status = () => mountStatus(config, { remote, reader, writer, vfs, clock, isShutDown: session.isShutDown });
   logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
   const ended = session.ended.then(async () => {
     guard.close();
@@ -139,10 +140,11 @@ function mountStatus(
   {
     remote,
     reader,
+    writer,
     vfs,
     clock,
     isShutDown,
-  }: { remote: SessionClient; reader: DirectReads; vfs: CachedVfs; clock: Clock; isShutDown: boolean },
+  }: { remote: SessionClient; reader: DirectReads; writer: DirectWrites; vfs: CachedVfs; clock: Clock; isShutDown: boolean },
 ): MountStatus {
   const { state } = remote;
   const waitingSeconds = state.kind === "connecting" ? (clock.monotonicMs() - state.sinceMs) / 1000 : 0;
@@ -154,6 +156,7 @@ function mountStatus(
     undurableCommands: remote.undurableCount,
     undurableBytes: vfs.holdings.undurableBytes,
     directReadBytes: reader.readBytes,
+    directWriteBytes: writer.writtenBytes,
     clientId: remote.clientId,
   };
 }

@@ -125,7 +125,7 @@ export class Node {
       clusterText: async () => this.#serving.current?.metrics.text() ?? "",
     });
     this.#tickets = new Tickets({ clock, secret: () => parts.trust()?.gossipKeys[0] ?? null });
-    this.#blocks = new BlockService({ containers: own.containers, tickets: this.#tickets, pool: parts.io.pool, logger });
+    this.#blocks = new BlockService({ containers: own.containers, inbox: own.inbox, tickets: this.#tickets, pool: parts.io.pool, logger });
     this.#transport = transport;
     this.#links = links;
     this.#replicas = replicas;
@@ -181,8 +181,10 @@ export class Node {
       throw new CfsError("INVALID", `node ${self} has not joined its cluster to the end`, {
         details: { next: "join again with the same drives: cfs server join --seed HOST:PORT --data DIR" },
       });
-    const own = await OwnDrives.open({ io, log, drives: list, measure: () => measureDrives(list), logger }, clusterId, (driveId, reason) =>
-      onDriveFailed(driveId, reason),
+    const own = await OwnDrives.open(
+      { io, log, drives: list, measure: () => measureDrives(list), clock, logger },
+      clusterId,
+      (driveId, reason) => onDriveFailed(driveId, reason),
     );
     stack.defer(() => own.close());
     const pool = payloadPool(io.pool);

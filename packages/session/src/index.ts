@@ -12,9 +12,11 @@ export {
   blockRequestsMax,
   decodeBlocksReply,
   decodeBlocksRequest,
+  decodePushedName,
   encodeBlocksReply,
   encodeBlocksRequest,
+  encodePushedName,
 } from "./format/blocks-format.ts";
-export type { BlocksRequest } from "./format/blocks-format.ts";
+export type { BlocksRequest, PushedName } from "./format/blocks-format.ts";
 export type { PackedPiece, PlannedPlace, PlannedSegment, PlanPiece, StoredPiece } from "./format/plan-format.ts";
 export type { ShardMap } from "./format/map-format.ts";

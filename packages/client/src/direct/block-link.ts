@@ -1,13 +1,14 @@
 /**
- * The "Blocks" stream of a mount to one node. It opens with the first read, and closes when idle.
+ * The "Blocks" stream of a mount to one node. It opens with its first use, and closes when idle.
  *
  * Invariant: a read ends within seconds, with bytes or with an error. After a failure reads fail at
  * once, until a connection has succeeded again in the background.
  */
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
-import type { Connection, ReceivedFrame } from "@cfs/rpc";
-import { blockRequestsMax, decodeBlocksReply, encodeBlocksRequest } from "@cfs/session";
+import type { Connection, Frame, ReceivedFrame } from "@cfs/rpc";
+import { blockRequestsMax, decodeBlocksReply, encodeBlocksRequest, encodePushedName } from "@cfs/session";
+import type { PushedName } from "@cfs/session";
 
 export interface BlockLinkParts {
   /** Ends within seconds. */
@@ -25,6 +26,12 @@ interface Pending {
   reject(reason: CfsError): void;
 }
 
+interface Push {
+  readonly frame: Frame;
+  readonly tick: number;
+  readonly onSent: () => void;
+}
+
 export const linkTickMs = 1_000;
 const requestTicks = 3;
 const idleTicks = 60;
@@ -35,6 +42,8 @@ export class BlockLink {
   readonly #stop = new AbortController();
   /** The oldest comes first. */
   readonly #pending = new Map<number, Pending>();
+  /** Fragments that have not left yet. The oldest comes first. */
+  readonly #pushes = new Set<Push>();
   #connection: Connection | null = null;
   /** Settles when the connection has ended or the attempt has failed; null after that. */
   #running: Promise<void> | null;
@@ -70,9 +79,31 @@ export class BlockLink {
     });
   }
 
+  /** Borrows the fragment until `onSent`. The serving node reports whether it has arrived. */
+  push(name: PushedName, fragment: Uint8Array, onSent: () => void): void {
+    this.#usedTick = this.#tick;
+    if (this.#failure !== null) return onSent();
+    const push = { frame: { head: encodePushedName(name), payload: [fragment] }, tick: this.#tick, onSent };
+    this.#pushes.add(push);
+    this.#transmit(push);
+  }
+
+  #transmit(push: Push): void {
+    const sent = (): void => {
+      this.#pushes.delete(push);
+      push.onSent();
+    };
+    try {
+      this.#connection?.send(push.frame, sent);
+    } catch (reason) {
+      sent();
+      this.#fail(CfsError.from(reason).text);
+    }
+  }
+
   tick(): void {
     this.#tick++;
-    const [oldest] = this.#pending.values();
+    const oldest = this.#pending.values().next().value ?? this.#pushes.values().next().value;
     if (oldest !== undefined && this.#tick - oldest.tick >= requestTicks) this.#fail("it did not answer in time");
     this.#running ??= this.#run();
   }
@@ -85,6 +116,7 @@ export class BlockLink {
       this.#failure = null;
       connection.onFrames = (frames) => frames.forEach((frame) => this.#receive(frame));
       for (const { head } of this.#pending.values()) connection.send({ head, payload: [] });
+      for (const push of this.#pushes) this.#transmit(push);
       const reason = await new Promise<CfsError | null>((resolve) => (connection.onClosed = resolve));
       this.#fail(reason?.text ?? "it closed the connection");
     } catch (reason) {
@@ -111,10 +143,14 @@ export class BlockLink {
 
   #fail(reason: string): void {
     const { logger } = this.#parts;
-    if (this.#failure === null && !this.#stop.signal.aborted) logger.warn("reads go around a node", { address: this.#address, reason });
+    if (this.#failure === null && !this.#stop.signal.aborted)
+      logger.warn("the mount does not reach a node directly", { address: this.#address, reason });
     this.#failure = new CfsError("UNREACHABLE", `cannot read from ${this.#address}: ${reason}`);
     for (const pending of this.#pending.values()) pending.reject(this.#failure);
     this.#pending.clear();
+    // A connection releases what it has got.
+    if (this.#connection === null) for (const { onSent } of this.#pushes) onSent();
+    this.#pushes.clear();
     this.#connection?.close().catch((failure: unknown) => logger.warn("closing a connection failed", { reason: String(failure) }));
     this.#connection = null;
   }

@@ -11,14 +11,14 @@ import type { PlannedSegment, PlanPiece } from "@cfs/session";
 import type { SessionClient } from "@cfs/session/client";
 import { FragmentReader, nativeCodec, ReadPace } from "@cfs/storage/reading";
 import type { DataReader, FileVersion, ReadResult, VfsWait } from "@cfs/vfs";
+import type { BlockLinksParts } from "./block-links.ts";
 import { NodeFragments } from "./node-fragments.ts";
-import type { NodeFragmentsParts } from "./node-fragments.ts";
 import { PlanCache } from "./plan-cache.ts";
 import type { PlanWindow } from "./plan-cache.ts";
 import { readRuns, runsOf } from "./planned-read.ts";
 import type { PlannedReadParts } from "./planned-read.ts";
 
-export interface DirectReadsParts extends NodeFragmentsParts {
+export interface DirectReadsParts extends BlockLinksParts {
   readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers">;
 }
 

@@ -29,6 +29,7 @@ import { PackQueue } from "./pack/pack-queue.ts";
 import { payloadPool } from "./payload-pool.ts";
 import { Packer } from "./pack/packer.ts";
 import { PatientReader } from "./patient-reader.ts";
+import { PushedSegments } from "./pushed-segments.ts";
 import { ReadPath } from "./read-path.ts";
 import { ReadPlanner } from "./read-planner.ts";
 import type { ReadPlannerParts } from "./read-planner.ts";
@@ -74,7 +75,7 @@ export interface EngineParts {
   /** Drives come and go while the engine runs. */
   readonly drives: readonly EngineDrive[];
   /** What is on the drives, and their space. */
-  readonly own: Pick<OwnDrives, "containers" | "space">;
+  readonly own: Pick<OwnDrives, "containers" | "space" | "inbox">;
   /** How mounts get to the fragments of all nodes. */
   readonly directReads: Pick<ReadPlannerParts, "tickets" | "addressOf">;
   /** Opens a "Drives" stream to another node. */
@@ -117,6 +118,7 @@ export class Engine {
   readonly capacity: Capacity;
   readonly reads: ReadPath;
   readonly writer: SegmentWriter;
+  readonly pushed: PushedSegments;
   readonly figures: OperationFigures;
   readonly packQueue: PackQueue;
   readonly packer: Packer;
@@ -164,7 +166,9 @@ export class Engine {
     this.reads = new ReadPath({ shards, store, packer: packerOfBytes, pool });
     const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
     const unnamed = new UnnamedSegments(shards, clock);
-    this.writer = new SegmentWriter({ packer: packerOfBytes, store, pool, unnamed, nextSegment: segmentNumbers(shards), isNodeAway });
+    const writing = { store, unnamed, nextSegment: segmentNumbers(shards) };
+    this.writer = new SegmentWriter({ ...writing, packer: packerOfBytes, pool, isNodeAway });
+    this.pushed = new PushedSegments({ ...parts, ...parts.directReads, ...writing, inbox: parts.own.inbox });
     const availableBytes = (): number => capacity.availableBytes;
     const logBytes = (): number => log.totalBytes;
     this.packer = new Packer({ shards, logBytes, queue: this.packQueue, writer: this.writer, availableBytes, clock, logger });
@@ -211,6 +215,7 @@ export class Engine {
         clock,
       }),
       writer: this.writer,
+      mountSegments: this.pushed,
       space: new SessionSpace(capacity, this),
       pool: payloadPool(io.pool),
       clock,

@@ -5,6 +5,7 @@ export type { NodeCard } from "../cluster/node-book.ts";
 export { PeerLinks } from "../cluster/peer-links.ts";
 export type { Served } from "../cluster/duty.ts";
 export { Serving } from "../cluster/serving.ts";
+export { BlockService } from "../nodes/block-service.ts";
 export { OwnDrives } from "../nodes/own-drives.ts";
 export { Rebuilder } from "../nodes/rebuilder.ts";
 export { Engine } from "./engine.ts";

@@ -9,7 +9,7 @@
 import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import type { ExtentSource, NewSegment } from "@cfs/namespace";
-import type { BufferPool, SegmentPacker, SegmentStore } from "@cfs/storage";
+import type { BufferPool, PackedChunk, SegmentPacker, SegmentStore } from "@cfs/storage";
 import type { UnnamedSegments } from "./unnamed-segments.ts";
 
 /** Raw bytes that go into one segment at most; its chunk table comes on top. */
@@ -102,23 +102,8 @@ export class SegmentWriter {
     this.#parts.unnamed.add(id);
     try {
       const places = await store.write(id, layout.k, layout.m, packed.fragmentBytes, packed.fragments, mayGiveUp);
-      const chunks = packed.chunks.map(({ storedOffsetBytes, storedBytes, rawBytes, codec }) => ({
-        storedOffsetBytes,
-        storedBytes,
-        rawBytes,
-        codec,
-      }));
-      const extents: PieceExtent[][] = pieces.map(() => []);
-      packed.chunks.forEach((chunk, chunkIndex) => {
-        (extents[chunk.piece] as PieceExtent[]).push({
-          lengthBytes: chunk.rawBytes,
-          source: { kind: "chunk", segment: id, chunkIndex, rawOffsetBytes: 0 },
-        });
-      });
-      return {
-        segment: { id, ...layout, fragmentBytes: packed.fragmentBytes, segmentBytes: packed.segmentBytes, places, chunks },
-        extents,
-      };
+      const { fragmentBytes, segmentBytes, chunks } = packed;
+      return describeSegment({ id, ...layout, fragmentBytes, segmentBytes, places }, chunks, pieces.length);
     } catch (reason) {
       this.#parts.unnamed.delete(id);
       throw reason;
@@ -126,6 +111,17 @@ export class SegmentWriter {
       pool.give(packed.fragments);
     }
   }
+}
+
+/** Describes a stored segment for the log. */
+export function describeSegment(segment: Omit<NewSegment, "chunks">, packed: readonly PackedChunk[], pieceCount: number): StoredSegment {
+  const chunks = packed.map(({ storedOffsetBytes, storedBytes, rawBytes, codec }) => ({ storedOffsetBytes, storedBytes, rawBytes, codec }));
+  const extents = Array.from({ length: pieceCount }, (): PieceExtent[] => []);
+  packed.forEach(({ piece, rawBytes }, chunkIndex) => {
+    const source = { kind: "chunk", segment: segment.id, chunkIndex, rawOffsetBytes: 0 } as const;
+    (extents[piece] as PieceExtent[]).push({ lengthBytes: rawBytes, source });
+  });
+  return { segment: { ...segment, chunks }, extents };
 }
 
 function tooFewNodes(): CfsError {

@@ -24,7 +24,13 @@ test("a ticket opens its own fragment, and nothing else does", async () => {
   const place = { ...(await drive.store(fragment.fill(1), 1)), driveId: "d", sizeBytes: 8192 };
   await drive.store(fragment.fill(2), 1);
   io.pool.give(fragment);
-  const service = new BlockService({ containers, tickets: ticketsAt(10_000), pool: io.pool, logger: silentLogger });
+  const service = new BlockService({
+    containers,
+    inbox: { put: () => undefined },
+    tickets: ticketsAt(10_000),
+    pool: io.pool,
+    logger: silentLogger,
+  });
   const transport = new MemoryTransport();
   const listener = await transport.listen({ host: "node", port: 1 }, (accepted) => service.accept(accepted));
   const connection = await transport.connect(listener.address, { timeoutMs: 10_000 });

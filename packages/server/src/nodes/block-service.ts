@@ -1,5 +1,6 @@
 /**
- * The service "Blocks" of a node: mounts read fragments from its drives, with tickets.
+ * The service "Blocks" of a node: mounts read fragments from its drives, with tickets. They also
+ * push new fragments to its inbox.
  *
  * Invariants: no byte outside the place of a valid ticket leaves. Replies hold a bounded part of
  * the pool, so mounts that do not read them cannot stop the writes of this node.
@@ -7,16 +8,18 @@
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
-import { blockRequestsMax, decodeBlocksRequest, encodeBlocksReply } from "@cfs/session";
-import type { BlocksRequest } from "@cfs/session";
+import { blockRequestsMax, decodeBlocksRequest, decodePushedName, encodeBlocksReply } from "@cfs/session";
+import type { BlocksRequest, PushedName } from "@cfs/session";
 import { ByteBudget, fragmentBlockBytes as blockBytes } from "@cfs/storage";
 import type { BufferPool, NodeContainers } from "@cfs/storage";
 import { payloadPool } from "../engine/payload-pool.ts";
+import type { FragmentInbox } from "./fragment-inbox.ts";
 import type { Tickets } from "./tickets.ts";
 
 export interface BlockServiceParts {
   readonly containers: Pick<NodeContainers, "get">;
   readonly tickets: Pick<Tickets, "check">;
+  readonly inbox: Pick<FragmentInbox, "put">;
   readonly pool: BufferPool;
   readonly logger: Logger;
 }
@@ -51,10 +54,21 @@ export class BlockService {
     connection.onClosed = () => (mount.isClosed = true);
     connection.onFrames = (frames) => {
       for (const { head, payload } of frames) {
-        if (payload.length > 0) payloadPool(this.#parts.pool).release(payload);
-        this.#answer(mount, head).catch(drop);
+        if (payload.length > 0) this.#push(mount, head, payload).catch(drop);
+        else this.#answer(mount, head).catch(drop);
       }
     };
+  }
+
+  async #push({ connection }: Mount, head: Uint8Array, payload: Uint8Array): Promise<void> {
+    let name: PushedName;
+    try {
+      name = decodePushedName(head);
+    } catch (reason) {
+      payloadPool(this.#parts.pool).release(payload);
+      throw reason;
+    }
+    this.#parts.inbox.put(name, payload, connection);
   }
 
   async #answer(mount: Mount, head: Uint8Array): Promise<void> {

@@ -6,7 +6,7 @@ import { fragmentBlockBytes as blockBytes } from "@cfs/storage";
 import type { Containers } from "@cfs/storage";
 import type { DriveServiceParts } from "./drive-service.ts";
 import { decodeRequest, drivesVersion, encodeReply } from "./drives-format.ts";
-import type { DriveReply, DriveRequest } from "./drives-format.ts";
+import type { DriveReply, DriveRequest, StoredPlace } from "./drives-format.ts";
 
 /** Payload and replies of requests that run at once. */
 const busyBytesMax = 16 << 20;
@@ -20,9 +20,11 @@ const logPayloadBytes = 1 << 20;
 /** These say that the request was wrong, or the moment: nothing about the drive. */
 const notTheDrive: ReadonlySet<string> = new Set(["NO_SPACE", "QUOTA", "STALE_HANDLE", "INVALID", "AGAIN", "NO_MEMORY", "CORRUPT"]);
 
+type QueuedRequest = Exclude<DriveRequest, { readonly kind: "storePushed" }>;
+
 interface Task {
   readonly id: number;
-  readonly request: DriveRequest;
+  readonly request: QueuedRequest;
   readonly payload: Uint8Array;
   readonly costBytes: number;
 }
@@ -69,6 +71,11 @@ export class DriveServiceLink {
         if (this.#isEnded) throw new CfsError("UNREACHABLE", "the connection has ended");
         const { id, request } = decodeRequest(head, this.#parts.crc32c);
         if (this.term === null && request.kind !== "hello") throw new CfsError("INVALID", "the first request is not a hello");
+        if (request.kind === "storePushed") {
+          this.#release(payload);
+          this.#storePushed(id, request);
+          continue;
+        }
         this.#heldBytes += payload.length;
         this.#waiting.push({ id, request, payload, costBytes: requestBytes + payload.length + replyBytesOf(request) });
       } catch (reason) {
@@ -102,8 +109,7 @@ export class DriveServiceLink {
     try {
       answer = await this.#answer(task.request, task.payload);
     } catch (reason) {
-      const { errno, text } = CfsError.from(reason);
-      answer = { reply: { kind: "failed", errno, text } };
+      answer = failed(reason);
     } finally {
       this.#release(task.payload);
       this.#heldBytes -= task.payload.length;
@@ -131,7 +137,7 @@ export class DriveServiceLink {
     }
   }
 
-  async #answer(request: DriveRequest, payload: Uint8Array): Promise<Answer> {
+  async #answer(request: QueuedRequest, payload: Uint8Array): Promise<Answer> {
     switch (request.kind) {
       case "hello":
         return this.#greet(request);
@@ -193,23 +199,39 @@ export class DriveServiceLink {
   }
 
   async #store({ driveId, crc }: DriveRequest & { readonly kind: "store" }, payload: Uint8Array): Promise<Answer> {
-    const { crc32c, pool, onDriveFailed } = this.#parts;
+    const { crc32c, pool } = this.#parts;
     mustBeBlocks(0, payload.length);
     if (crc32c(payload) !== crc) throw new CfsError("CORRUPT", "a fragment was changed on its way");
-    const containers = await this.#containers(driveId);
     // Received into plain memory while the pool was used up: drives take only what lies in the
     // pool.
     const copy = payload.buffer === pool.memory ? null : await pool.takeOrWait(payload.length);
     copy?.set(payload);
     try {
-      const { container, offsetBytes } = await containers.store(copy ?? payload, this.#servedTerm);
-      return { reply: { kind: "stored", container, offsetBytes, unusedBytes: containers.unusedBytes } };
-    } catch (reason) {
-      const error = CfsError.from(reason);
-      if (!notTheDrive.has(error.code)) onDriveFailed(driveId, error);
-      throw error;
+      return { reply: { kind: "stored", ...(await this.#write(driveId, copy ?? payload)) } };
     } finally {
       if (copy !== null) pool.give(copy);
+    }
+  }
+
+  /** It waits for a mount, so it must not hold up the other requests. The inbox bounds these. */
+  #storePushed(id: number, order: DriveRequest & { readonly kind: "storePushed" }): void {
+    const send = (answer: Answer): void => this.#send(id, answer, () => undefined);
+    this.#parts.inbox
+      .store(order, (fragment) => this.#write(order.driveId, fragment))
+      .then(
+        ({ place, digest }) => send({ reply: { kind: "receipt", ...place, digest } }),
+        (reason: unknown) => send(failed(reason)),
+      );
+  }
+
+  async #write(driveId: string, fragment: Uint8Array): Promise<StoredPlace> {
+    const containers = await this.#containers(driveId);
+    try {
+      return { ...(await containers.store(fragment, this.#servedTerm)), unusedBytes: containers.unusedBytes };
+    } catch (reason) {
+      const error = CfsError.from(reason);
+      if (!notTheDrive.has(error.code)) this.#parts.onDriveFailed(driveId, error);
+      throw error;
     }
   }
 
@@ -248,6 +270,11 @@ export class DriveServiceLink {
     this.#isEnded = true;
     return this.#connection.close();
   }
+}
+
+function failed(reason: unknown): Answer {
+  const { errno, text } = CfsError.from(reason);
+  return { reply: { kind: "failed", errno, text } };
 }
 
 function replyBytesOf(request: DriveRequest): number {

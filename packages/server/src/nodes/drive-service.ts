@@ -14,11 +14,13 @@ import type { BufferPool, NodeContainers } from "@cfs/storage";
 import type { NodeSpace } from "../engine/node-space.ts";
 import { DriveServiceLink } from "./drive-service-link.ts";
 import type { Checksum } from "./drives-format.ts";
+import type { FragmentInbox } from "./fragment-inbox.ts";
 
 export interface DriveServiceParts {
   readonly clusterId: string;
   readonly containers: Pick<NodeContainers, "get" | "driveIds">;
   readonly space: Pick<NodeSpace, "measure">;
+  readonly inbox: Pick<FragmentInbox, "store">;
   /** Of the log; NOT_FOUND when this node does not have it. */
   readonly readPayload: (group: number, index: number, term: number) => Promise<Uint8Array>;
   readonly pool: BufferPool;

@@ -9,8 +9,9 @@
  * The first request is `hello`. A reply has the id of its request; replies come in any order.
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import type { Receipt, StoreOrder } from "./fragment-inbox.ts";
 
-export const drivesVersion = 2;
+export const drivesVersion = 3;
 
 export type DriveRequest =
   | { readonly kind: "hello"; readonly version: number; readonly clusterId: string; readonly term: number }
@@ -30,6 +31,8 @@ export type DriveRequest =
       readonly offsetBytes: number;
       readonly sizeBytes: number;
     }
+  /** Stores a fragment that a mount pushes to the node. */
+  | ({ readonly kind: "storePushed"; readonly driveId: string } & StoreOrder)
   | { readonly kind: "listOld"; readonly driveId: string }
   | { readonly kind: "trim"; readonly driveId: string; readonly container: number; readonly usedBytes: number }
   | { readonly kind: "space" }
@@ -43,10 +46,19 @@ export interface ReportedDrive {
   readonly preparedBytes: number;
 }
 
+type FragmentDigest = Receipt<StoredPlace>["digest"];
+
+export interface StoredPlace {
+  readonly container: number;
+  readonly offsetBytes: number;
+  readonly unusedBytes: number;
+}
+
 export type DriveReply =
   | { readonly kind: "failed"; readonly errno: number; readonly text: string }
   | { readonly kind: "done" }
-  | { readonly kind: "stored"; readonly container: number; readonly offsetBytes: number; readonly unusedBytes: number }
+  | ({ readonly kind: "stored" } & StoredPlace)
+  | ({ readonly kind: "receipt"; readonly digest: FragmentDigest } & StoredPlace)
   /** In ascending order. */
   | { readonly kind: "containers"; readonly numbers: readonly number[] }
   /** The drives that are in service there: the answer to `hello` and `ping`. */
@@ -56,8 +68,19 @@ export type DriveReply =
   | { readonly kind: "bytes"; readonly crc: number };
 
 /** Their numbers are their places here: never changed. */
-const requestKinds: readonly DriveRequest["kind"][] = ["hello", "ping", "store", "read", "free", "listOld", "trim", "space", "payload"];
-const replyKinds: readonly DriveReply["kind"][] = ["failed", "done", "stored", "containers", "serving", "spaces", "bytes"];
+const requestKinds: readonly DriveRequest["kind"][] = [
+  "hello",
+  "ping",
+  "store",
+  "read",
+  "free",
+  "listOld",
+  "trim",
+  "space",
+  "payload",
+  "storePushed",
+];
+const replyKinds: readonly DriveReply["kind"][] = ["failed", "done", "stored", "containers", "serving", "spaces", "bytes", "receipt"];
 
 /** CRC32C of all bytes. */
 export type Checksum = (bytes: Uint8Array) => number;
@@ -104,6 +127,10 @@ export function encodeRequest(id: number, request: DriveRequest, checksum: Check
     case "free":
       writer.latin1(request.driveId).varint(request.container).varint(request.offsetBytes).varint(request.sizeBytes);
       break;
+    case "storePushed":
+      writer.latin1(request.driveId).latin1(request.token).u8(request.index).varint(request.segment).u8(request.k).u8(request.m);
+      writer.varint(request.rawBytes).bytes(request.seed);
+      break;
     case "listOld":
       writer.latin1(request.driveId);
       break;
@@ -141,6 +168,10 @@ function readRequest(kind: DriveRequest["kind"], reader: ByteReader): DriveReque
       };
     case "free":
       return { kind, driveId: reader.latin1(), container: reader.varint(), offsetBytes: reader.varint(), sizeBytes: reader.varint() };
+    case "storePushed": {
+      const name = { driveId: reader.latin1(), token: reader.latin1(), index: reader.u8(), segment: reader.varint() };
+      return { kind, ...name, k: reader.u8(), m: reader.u8(), rawBytes: reader.varint(), seed: Buffer.from(reader.bytes()) };
+    }
     case "listOld":
       return { kind, driveId: reader.latin1() };
     case "trim":
@@ -159,7 +190,9 @@ export function encodeReply(id: number, reply: DriveReply, checksum: Checksum): 
       writer.varint(reply.errno).utf8(reply.text);
       break;
     case "stored":
+    case "receipt":
       writer.varint(reply.container).varint(reply.offsetBytes).varint(reply.unusedBytes);
+      if (reply.kind === "receipt") writeDigest(writer, reply.digest);
       break;
     case "containers":
       writer.varint(reply.numbers.length);
@@ -196,6 +229,8 @@ function readReply(kind: DriveReply["kind"], reader: ByteReader): DriveReply {
       return { kind, errno: reader.varint(), text: reader.utf8() };
     case "stored":
       return { kind, container: reader.varint(), offsetBytes: reader.varint(), unusedBytes: reader.varint() };
+    case "receipt":
+      return { kind, container: reader.varint(), offsetBytes: reader.varint(), unusedBytes: reader.varint(), digest: readDigest(reader) };
     case "containers": {
       let last = 0;
       return { kind, numbers: readList(reader, () => (last += reader.varint())) };
@@ -209,6 +244,17 @@ function readReply(kind: DriveReply["kind"], reader: ByteReader): DriveReply {
     default:
       return { kind };
   }
+}
+
+function writeDigest(writer: ByteWriter, digest: FragmentDigest): void {
+  writer.varint(digest.fragmentBytes).varint(digest.segmentBytes).varint(digest.tableBytes);
+  writer.bytes(digest.tableHash).bytes(digest.tablePart).bytes(digest.signature);
+}
+
+function readDigest(reader: ByteReader): FragmentDigest {
+  const sizes = { fragmentBytes: reader.varint(), segmentBytes: reader.varint(), tableBytes: reader.varint() };
+  const copy = (): Uint8Array => Buffer.from(reader.bytes());
+  return { ...sizes, tableHash: copy(), tablePart: copy(), signature: copy() };
 }
 
 function readDrive(reader: ByteReader): ReportedDrive {

@@ -5,62 +5,10 @@
 import type { FragmentPlace } from "@cfs/namespace";
 import type { MemoryTransport } from "@cfs/rpc";
 import { expect, test, vi } from "vitest";
-import { EngineBed } from "../engine/testing/engine-bed.ts";
-import { NodeBed } from "./testing/node-bed.ts";
+import type { EngineBed } from "../engine/testing/engine-bed.ts";
+import { ClusterBed } from "./testing/cluster-bed.ts";
 
 const soon = { timeout: 20_000, interval: 20 };
-
-class Cluster implements AsyncDisposable {
-  readonly bed: EngineBed;
-  /** Nodes 2, 3 … */
-  readonly others: readonly NodeBed[];
-
-  private constructor(bed: EngineBed, others: readonly NodeBed[]) {
-    this.bed = bed;
-    this.others = others;
-  }
-
-  /** Nodes with two drives each. */
-  static async start(nodeCount: number, graceMs: number): Promise<Cluster> {
-    const others: NodeBed[] = [];
-    for (let drive = 2; drive < 2 * nodeCount; drive += 2)
-      others.push(await NodeBed.start({ driveIds: [drive, drive + 1].map((index) => `${index}`.repeat(32)) }));
-    const bed = await EngineBed.start({
-      driveCount: 2,
-      graceMs,
-      connectDrives: (node, signal) => {
-        const { transport, address } = others[node - 2] ?? expect.unreachable("a node of the cluster");
-        return transport.connect(address, { timeoutMs: 1_000, signal });
-      },
-    });
-    const records = others.flatMap(({ driveIds }, at) =>
-      driveIds.map((id) => ({ index: Number(id[0]), id, node: at + 2, state: "ok" as const })),
-    );
-    for (const drive of records) await bed.run({ type: "setDrive", drive });
-    await bed.engine.capacity.refresh();
-    return new Cluster(bed, others);
-  }
-
-  async write(count: number): Promise<void> {
-    for (let file = 0; file < count; file++) await this.bed.write({ ino: await this.bed.create(), offsetBytes: 0, lengthBytes: 700_000 });
-  }
-
-  /** The nodes of each segment in use. */
-  async nodes(): Promise<string[]> {
-    const live = (await this.bed.segments()).filter(({ liveBytes }) => liveBytes > 0);
-    return live.map(({ places }) =>
-      places
-        .map(({ drive }) => 1 + Math.floor(drive / 2))
-        .toSorted((one, other) => one - other)
-        .join(""),
-    );
-  }
-
-  async [Symbol.asyncDispose](): Promise<void> {
-    await this.bed[Symbol.asyncDispose]();
-    for (const other of this.others) await other[Symbol.asyncDispose]();
-  }
-}
 
 async function isFreed({ engine, io }: EngineBed, place: FragmentPlace): Promise<boolean> {
   const target = io.pool.take(4096);
@@ -73,7 +21,7 @@ async function isFreed({ engine, io }: EngineBed, place: FragmentPlace): Promise
 }
 
 test("a node that reaches no other stores no segment, and its reads wait", async () => {
-  await using cluster = await Cluster.start(3, 600_000);
+  await using cluster = await ClusterBed.start(3, 600_000);
   const { bed, others } = cluster;
   vi.spyOn(bed.replicas, "voters", "get").mockReturnValue([1, 2, 3]);
   await cluster.write(1);
@@ -89,7 +37,7 @@ test("a node that reaches no other stores no segment, and its reads wait", async
 }, 60_000);
 
 test("any of three nodes can be lost, and what is written meanwhile is safe as well", async () => {
-  await using cluster = await Cluster.start(3, 600_000);
+  await using cluster = await ClusterBed.start(3, 600_000);
   const { bed, others } = cluster;
   await cluster.write(4);
   expect(await cluster.nodes()).toEqual(Array.from({ length: 4 }, () => "112233"));
@@ -109,7 +57,7 @@ test("any of three nodes can be lost, and what is written meanwhile is safe as w
 }, 60_000);
 
 test("what a node had that stays away is stored on the others, and the node is used again when it comes back", async () => {
-  await using cluster = await Cluster.start(4, 200);
+  await using cluster = await ClusterBed.start(4, 200);
   const { bed, others } = cluster;
   await cluster.write(6);
   const [lost] = others;
@@ -127,7 +75,7 @@ test("what a node had that stays away is stored on the others, and the node is u
 }, 60_000);
 
 test("the space of a deleted segment comes back when the node that was away does", async () => {
-  await using cluster = await Cluster.start(3, 600_000);
+  await using cluster = await ClusterBed.start(3, 600_000);
   const { bed, others } = cluster;
   await cluster.write(1);
   const [away] = others;

@@ -2,7 +2,7 @@
  * The drives of this node as segments use them, whoever serves: their fragments, their space, and
  * the service by which another node uses both.
  */
-import type { CfsError, Logger } from "@cfs/core";
+import type { CfsError, Clock, Logger } from "@cfs/core";
 import { crc32c } from "@cfs/native";
 import type { Connection } from "@cfs/rpc";
 import { NodeContainers } from "@cfs/storage";
@@ -14,6 +14,7 @@ import { payloadPool } from "../engine/payload-pool.ts";
 import { PreparedSpace } from "../engine/prepared-space.ts";
 import type { Io } from "@cfs/storage";
 import { DriveService } from "./drive-service.ts";
+import { FragmentInbox } from "./fragment-inbox.ts";
 
 export interface OwnDrivesParts {
   readonly io: Io;
@@ -21,16 +22,18 @@ export interface OwnDrivesParts {
   /** Drives come and go while the node runs. */
   readonly drives: readonly EngineDrive[];
   readonly measure: () => Promise<readonly MeasuredDrive[]>;
+  readonly clock: Clock;
   readonly logger: Logger;
 }
 
 export class OwnDrives {
   readonly containers: NodeContainers;
   readonly space: NodeSpace;
+  readonly inbox: FragmentInbox;
   readonly #service: DriveService;
 
   private constructor(
-    { io, log, drives, measure, logger }: OwnDrivesParts,
+    { io, log, drives, measure, clock, logger }: OwnDrivesParts,
     clusterId: string,
     onFailed: (id: string, reason: CfsError) => void,
   ) {
@@ -38,10 +41,12 @@ export class OwnDrives {
     const { containers } = this;
     const prepared = new PreparedSpace({ containers, log: log.log, drives, logFileBytes: log.fileBytes, logger });
     this.space = new NodeSpace({ measure, prepared });
+    this.inbox = new FragmentInbox({ pool: io.pool, clock, clusterId });
     this.#service = new DriveService({
       clusterId,
       containers,
       space: this.space,
+      inbox: this.inbox,
       readPayload: (group, index, term) => log.log.readPayload(group, index, term),
       pool: io.pool,
       release: payloadPool(io.pool).release,
@@ -64,6 +69,7 @@ export class OwnDrives {
   }
 
   async close(): Promise<void> {
+    this.inbox.close();
     await this.#service.close();
     await this.containers.close();
   }

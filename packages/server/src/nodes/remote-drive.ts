@@ -3,6 +3,7 @@ import { CfsError } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
 import type { DrivePresence, FragmentDrive } from "@cfs/storage";
 import type { Checksum, DriveReply } from "./drives-format.ts";
+import type { Receipt, StoreOrder } from "./fragment-inbox.ts";
 import type { NodeAnswer, NodeLink } from "./node-link.ts";
 
 export interface RemoteDriveParts {
@@ -48,6 +49,14 @@ export class RemoteDrive implements FragmentDrive {
     const reply = await link.request({ kind: "store", driveId, crc: crc32c(fragment) }, fragment, fragment.length, replyOf("stored"));
     this.unusedBytes = reply.unusedBytes;
     return { drive, container: reply.container, offsetBytes: reply.offsetBytes };
+  }
+
+  /** Stores a fragment that a mount pushes to the node. */
+  async storePushed(order: StoreOrder): Promise<Receipt> {
+    const { driveId, index: drive } = this;
+    const reply = await this.#parts.link.request({ kind: "storePushed", driveId, ...order }, null, 0, replyOf("receipt"));
+    this.unusedBytes = reply.unusedBytes;
+    return { place: { drive, container: reply.container, offsetBytes: reply.offsetBytes }, digest: reply.digest };
   }
 
   withdraw(fragment: Uint8Array): void {

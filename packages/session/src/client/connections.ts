@@ -119,7 +119,7 @@ export class Connections {
 
   end(reason: CfsError): void {
     if (this.#stop.signal.aborted) return;
-    for (const { frames } of this.#lanes) frames.end();
+    for (const lane of this.#lanes) lane.end();
     this.#stop.abort(reason);
     this.#closing = Promise.allSettled(this.#lanes.map(({ connection }) => connection.close()));
     this.#ended.resolve(reason);

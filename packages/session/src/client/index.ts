@@ -7,3 +7,5 @@ export type { Answer } from "./session-queries.ts";
 export { ServerAddresses } from "./server-addresses.ts";
 export { SessionClient } from "./session-client.ts";
 export type { SessionClientOptions, SessionClientParts } from "./session-parts.ts";
+export type { SegmentSender } from "./packed-writes.ts";
+export type { SegmentPiece } from "../server/ports.ts";

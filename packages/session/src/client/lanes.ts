@@ -15,6 +15,8 @@ import { encodeClientMessage } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import { OutgoingFrames } from "./outgoing-frames.ts";
 import type { OutgoingFramesParts } from "./outgoing-frames.ts";
+import { PackedWrites } from "./packed-writes.ts";
+import type { Packable } from "./packed-writes.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
 
 /** Which earlier commands of other lanes a frame waits for. */
@@ -23,6 +25,8 @@ export type Order = "none" | "crossing" | "all";
 export class Lane {
   readonly connection: Connection;
   readonly frames: OutgoingFrames;
+  /** Frames that keep their order pass it on their way to `frames`. */
+  readonly writes: PackedWrites;
   /** The last command that was sent here. */
   sentSeq = 0;
   /** The commands of this lane up to this one are durable. */
@@ -38,6 +42,12 @@ export class Lane {
   constructor(parts: OutgoingFramesParts, connection: Connection) {
     this.connection = connection;
     this.frames = new OutgoingFrames(parts, connection);
+    this.writes = new PackedWrites(parts, this.frames);
+  }
+
+  end(): void {
+    this.writes.end();
+    this.frames.end();
   }
 }
 
@@ -47,6 +57,7 @@ interface Held {
   readonly order: Order;
   /** 0 for a frame that is no command. */
   readonly seq: number;
+  readonly packable: Packable | null;
 }
 
 export class Lanes {
@@ -109,22 +120,24 @@ export class Lanes {
 
   send(lane: Lane, message: ClientMessage, order: Order): void {
     const frame = { head: encodeClientMessage(message), payload: [] };
-    if (order === "none" || (this.#held.length === 0 && this.#mayGo(lane, order))) lane.frames.send(frame);
-    else this.#hold({ lane, frame, order, seq: 0 });
+    if (order === "none") lane.frames.send(frame);
+    else if (this.#held.length === 0 && this.#mayGo(lane, order)) lane.writes.pass(frame, false);
+    else this.#hold({ lane, frame, order, seq: 0, packable: null });
   }
 
-  command({ seq, frame, slot, isCrossing }: UnsettledCommand): void {
+  command({ seq, frame, slot, isCrossing }: UnsettledCommand, packable: Packable | null = null): void {
     const lane = this.of(slot);
     if (seq <= lane.durableSeq) return;
     const order = isCrossing ? "all" : "crossing";
-    if (this.#held.length === 0 && this.#mayGo(lane, order)) this.#sendCommand(lane, frame, order, seq);
-    else this.#hold({ lane, frame, order, seq });
+    if (this.#held.length === 0 && this.#mayGo(lane, order)) this.#sendCommand({ lane, frame, order, seq, packable });
+    else this.#hold({ lane, frame, order, seq, packable });
   }
 
-  #sendCommand(lane: Lane, frame: Frame, order: Order, seq: number): void {
+  #sendCommand({ lane, frame, order, seq, packable }: Held): void {
     lane.sentSeq = seq;
     if (order === "all") this.#crossing = { lane, seq };
-    lane.frames.sendLazily(frame);
+    if (packable === null) lane.writes.pass(frame, true);
+    else lane.writes.add(seq, frame, packable);
   }
 
   #mayGo(lane: Lane, order: Order): boolean {
@@ -142,18 +155,22 @@ export class Lanes {
     if (this.#held.length === 0) return;
     for (let next = this.#held.first; next !== undefined && this.#mayGo(next.lane, next.order); next = this.#held.first) {
       this.#held.shift();
-      if (next.seq === 0) next.lane.frames.send(next.frame);
-      else this.#sendCommand(next.lane, next.frame, next.order, next.seq);
+      if (next.seq === 0) next.lane.writes.pass(next.frame, false);
+      else this.#sendCommand(next);
     }
     this.hurry();
   }
 
   hurry(): void {
-    for (const { frames } of this.list) frames.hurry();
+    for (const { writes, frames } of this.list) {
+      writes.hurry();
+      frames.hurry();
+    }
   }
 }
 
 function orderOf(request: Request): Order {
   if (request.kind === "lock" || request.kind === "statistics") return "all";
+  if (request.kind === "allot" || request.kind === "store") return "none";
   return request.kind === "names" || request.kind === "grant" || ("lease" in request && request.lease === "held") ? "none" : "crossing";
 }

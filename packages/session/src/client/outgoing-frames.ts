@@ -9,7 +9,7 @@ import type { Clock, Logger } from "@cfs/core";
 import type { Connection, Frame } from "@cfs/rpc";
 
 /** How long a frame waits for company, milliseconds; and how much company is enough. */
-const lazyMs = 15;
+export const lazyMs = 15;
 const lazyBytesMax = 1 << 20;
 const lazyFramesMax = 256;
 /** How long after somebody waited for durability writes go out at once, milliseconds. */

@@ -23,6 +23,7 @@ import type { Welcome } from "./connections.ts";
 import { FreeSpace } from "./free-space.ts";
 import type { KeptChange } from "./kept-changes.ts";
 import type { Lane, Lanes } from "./lanes.ts";
+import type { SegmentSender } from "./packed-writes.ts";
 import { servedElsewhere } from "./server-addresses.ts";
 import type { SessionClientOptions, SessionClientParts, SessionState } from "./session-parts.ts";
 import { SessionQueries } from "./session-queries.ts";
@@ -54,6 +55,8 @@ const admittedMs = 10_000;
 
 export class SessionClient extends SessionQueries implements Remote {
   listener: RemoteListener | null = null;
+  /** Stores large writes on the nodes. Writes that are sent again do not use it. */
+  sender: SegmentSender | null = null;
   /** As the server says when it welcomes this client. */
   placement: Placement = { shardCount: 1, isScattered: false };
   readonly #parts: SessionClientParts;
@@ -375,7 +378,9 @@ export class SessionClient extends SessionQueries implements Remote {
     const spaceBytes = command.type === "write" || command.type === "allocate" ? command.lengthBytes : 0;
     const unsettled = { seq, kept, frame, release, slot: homeShardOf(command, shardKeyCount), isCrossing, spaceBytes };
     this.#unsettled.add(unsettled);
-    this.#lanes?.command(unsettled);
+    const { sender, placement } = this;
+    const isPackable = command.type === "write" && command.source.kind === "payload" && sender?.takes(command.lengthBytes) === true;
+    this.#lanes?.command(unsettled, isPackable ? { sender, command, shardCount: placement.shardCount } : null);
   }
 
   protected ask(request: Request, wait?: VfsWait, isServers = false): Promise<Answer> {

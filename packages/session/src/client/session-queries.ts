@@ -1,6 +1,8 @@
 /** What a mount asks of its server, and how the answers are read. Each can be asked again. */
 import type { FileLock, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLease, SlotLease } from "@cfs/core";
 import type { Inode, NamedDirent } from "@cfs/namespace";
+import { decodeAllotment } from "../format/allotment-format.ts";
+import type { Allotment } from "../format/allotment-format.ts";
 import { decodePlan } from "../format/plan-format.ts";
 import type { PlanPiece } from "../format/plan-format.ts";
 import {
@@ -97,6 +99,14 @@ export abstract class SessionQueries {
 
   async fetchPlan(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<readonly PlanPiece[]> {
     return decodePlan((await this.ask({ kind: "plan", ino, offsetBytes, lengthBytes })).body);
+  }
+
+  async allot(ino: InodeNumber, lengthBytes: number): Promise<Allotment> {
+    return decodeAllotment((await this.ask({ kind: "allot", ino, lengthBytes })).body);
+  }
+
+  async storeAllotted(ino: InodeNumber, token: string): Promise<void> {
+    await this.ask({ kind: "store", ino, token });
   }
 
   async seek(ino: InodeNumber, offsetBytes: number, whence: number): Promise<number> {

@@ -1,12 +1,13 @@
 /**
- * The messages of a "Blocks" stream, on which a mount reads fragments from any node.
+ * The messages of a "Blocks" stream, on which a mount reads and pushes fragments.
  *
  *   request   | id v | ticket | offset in the fragment v | length v |              v = varint
  *   reply     | id v | errno v | text |        the bytes are the payload of the frame
+ *   push      | token | index 1 |              a fragment is the payload; there is no reply
  *
  * Replies come in any order. The mount verifies the bytes with the header of the fragment.
  */
-import { ByteReader, ByteWriter } from "@cfs/core";
+import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 
 /** Requests of a mount that have no reply yet. A node closes the stream at twice as many. */
 export const blockRequestsMax = 1024;
@@ -25,6 +26,13 @@ export interface BlocksReply {
   readonly text: string;
 }
 
+/** Names a fragment of an allotment. */
+export interface PushedName {
+  readonly token: string;
+  readonly index: number;
+}
+
+const pushBytesMax = 64;
 const shared = new ByteWriter(4096);
 
 export function encodeBlocksRequest({ id, ticket, offsetBytes, lengthBytes }: BlocksRequest): Uint8Array {
@@ -37,6 +45,18 @@ export function decodeBlocksRequest(head: Uint8Array): BlocksRequest {
   const request = { id: reader.varint(), ticket: reader.bytes(), offsetBytes: reader.varint(), lengthBytes: reader.varint() };
   reader.end();
   return request;
+}
+
+export function encodePushedName({ token, index }: PushedName): Uint8Array {
+  return shared.begin().latin1(token).u8(index).take();
+}
+
+export function decodePushedName(head: Uint8Array): PushedName {
+  if (head.length > pushBytesMax) throw new CfsError("CORRUPT", `the name of a pushed fragment has ${head.length} bytes`);
+  const reader = new ByteReader(head, "name of a pushed fragment");
+  const name = { token: reader.latin1(), index: reader.u8() };
+  reader.end();
+  return name;
 }
 
 export function encodeBlocksReply({ id, errno, text }: BlocksReply): Uint8Array {

@@ -1,7 +1,7 @@
 /**
  * The messages of a client session: what stands in the head of each frame of the hot stream.
  *
- * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled
+ * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed
  * Server to client:  | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers
  * Leases and locks have formats of their own (lease-format.ts); docs/internals/leases.md says what
  * they are for. A command's payload (the bytes of a write) and the bytes of a read travel as the
@@ -13,17 +13,20 @@ import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, Name, NamesMark, RecordLease, SlotLease } from "@cfs/core";
 import { decodeCommand, writeCommand, readList } from "@cfs/namespace";
 import type { Command, Placement } from "@cfs/namespace";
+import { readPacked, writePacked } from "./allotment-format.ts";
+import type { AllotmentRequest, PackedMessage } from "./allotment-format.ts";
 import { readInodes, readLease, readLeases, readLock, writeInodes, writeLease, writeLeases, writeLock } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
 import { readMap, writeMap } from "./map-format.ts";
 import type { ShardMap } from "./map-format.ts";
 
-export const sessionVersion = 9;
+export const sessionVersion = 10;
 
 /** The most entries that one directory page may ask for. */
 export const pageEntriesMax = 4096;
 
 export type Request =
+  | AllotmentRequest
   | { readonly kind: "inode"; readonly ino: InodeNumber; readonly withInline: boolean; readonly lease: RecordLease }
   | {
       readonly kind: "dirent";
@@ -81,6 +84,7 @@ export type ClientMessage =
       readonly epoch: number;
     }
   | { readonly type: "command"; readonly seq: number; readonly command: Command }
+  | PackedMessage
   | { readonly type: "request"; readonly id: number; readonly request: Request }
   | { readonly type: "goodbye" }
   /**
@@ -160,6 +164,8 @@ const requestKinds = [
   "lock",
   "names",
   "plan",
+  "allot",
+  "store",
 ] as const;
 
 export function encodeClientMessage(message: ClientMessage): Uint8Array {
@@ -200,6 +206,8 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       return writer.u8(9).varint(message.sentMs).take();
     case "settled":
       return writer.u8(10).take();
+    case "packed":
+      return writePacked(writer.u8(11), message).take();
     default:
       return unreachable(message, "client message");
   }
@@ -252,6 +260,12 @@ function encodeRequest(writer: ByteWriter, request: Request): void {
       break;
     case "seek":
       writer.varint(request.ino).varint(request.offsetBytes).u8(request.whence);
+      break;
+    case "allot":
+      writer.varint(request.ino).varint(request.lengthBytes);
+      break;
+    case "store":
+      writer.varint(request.ino).latin1(request.token);
       break;
     case "statistics":
       break;
@@ -327,6 +341,8 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       return { type: "closed", ino: reader.varint() as InodeNumber };
     case 8:
       return { type: "cancel", id: reader.varint() };
+    case 11:
+      return readPacked(reader);
     case 10:
       return { type: "settled" };
     case 9:
@@ -365,6 +381,10 @@ function decodeRequest(reader: ByteReader): Request {
       return { kind, ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), lengthBytes: reader.varint() };
     case "seek":
       return { kind, ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), whence: reader.u8() };
+    case "allot":
+      return { kind, ino: reader.varint() as InodeNumber, lengthBytes: reader.varint() };
+    case "store":
+      return { kind, ino: reader.varint() as InodeNumber, token: reader.latin1() };
     case "statistics":
       return { kind };
     case "grant":

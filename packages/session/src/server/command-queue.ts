@@ -14,7 +14,8 @@ import type { ClientId } from "@cfs/core";
 import { homeShardOf, isAtimeUpdate, isDivisible, mayNeedOthers } from "@cfs/namespace";
 import type { ClientCommand, Command, Write } from "@cfs/namespace";
 import type { PayloadPool } from "@cfs/rpc";
-import type { Committed, OnApplied, SegmentWriter, ShardLog, ShardLogs, Space, StoredSegment } from "./ports.ts";
+import type { NumberedWrite } from "../format/allotment-format.ts";
+import type { Committed, OnApplied, PushedSegment, SegmentWriter, ShardLog, ShardLogs, Space, StoredSegment } from "./ports.ts";
 import { logAt, openSessionIn } from "./shard-logs.ts";
 import { runSteps } from "./stepped-command.ts";
 import type { UnlinkedFiles } from "./unlinked-files.ts";
@@ -24,6 +25,7 @@ import { WriteRuns } from "./write-runs.ts";
 import { fullError, WriteSpace } from "./write-space.ts";
 
 type Item =
+  | { readonly kind: "packed"; readonly writes: readonly NumberedWrite[]; readonly take: () => PushedSegment }
   | { readonly kind: "group"; readonly group: WriteGroup }
   | { readonly kind: "command"; readonly seq: number; readonly command: ClientCommand; readonly payload: Uint8Array | null }
   | {
@@ -66,6 +68,7 @@ interface Barrier {
 }
 
 function commandOf(item: Exclude<Item, { readonly kind: "request" }>): ClientCommand {
+  if (item.kind === "packed") return (item.writes[0] as NumberedWrite).command;
   return item.kind === "group" ? (item.group.writes[0] as PayloadWrite).command : item.command;
 }
 
@@ -118,6 +121,13 @@ export class CommandQueue {
       this.#addWrite({ seq, command, payload });
     }
     if (payload !== null) this.#endAtFailure(seq, command);
+    this.#work();
+  }
+
+  /** Writes that the mount has stored. `take` gives their segment when their turn has come. */
+  packed(writes: readonly NumberedWrite[], take: () => PushedSegment): void {
+    if (writes.some((write) => this.#isApplied(write))) throw new CfsError("AGAIN", "a write that is sent again needs its payload");
+    this.#add({ kind: "packed", writes, take });
     this.#work();
   }
 
@@ -217,6 +227,10 @@ export class CommandQueue {
         this.#items.shift();
         if (why === null) this.#items.unshift({ ...item, kind: "command" });
         else this.#reject(item.seq, item.command, item.payload, why);
+      } else if (item.kind === "packed") {
+        const pushed = item.take();
+        this.#items.shift();
+        this.#proposeSegment(item.writes, pushed, () => pushed.free());
       } else if (item.kind === "group") {
         this.#items.shift();
         await this.#proposeGroup(item.group);
@@ -251,7 +265,7 @@ export class CommandQueue {
   }
 
   /** The steps of a command that is sent again would destroy what was written behind it. */
-  #isApplied({ seq, command }: Item & { readonly kind: "command" }): boolean {
+  #isApplied({ seq, command }: { readonly seq: number; readonly command: ClientCommand }): boolean {
     return seq <= (this.#homeOf(command).state.session(this.#clientId)?.seq ?? 0);
   }
 
@@ -277,23 +291,26 @@ export class CommandQueue {
   }
 
   #proposePlaced({ writes, stored }: PlacedWrites): void {
-    if (stored !== null && !(stored instanceof CfsError)) return this.#proposeSegment(writes, stored);
+    if (stored !== null && !(stored instanceof CfsError)) {
+      this.#giveBackAll(writes);
+      return this.#proposeSegment(writes, stored);
+    }
     for (const { seq, command, payload } of writes) {
       if (stored === null) this.#propose(seq, command, payload);
       else this.#reject(seq, command, payload, stored);
     }
   }
 
-  #proposeSegment(writes: readonly PayloadWrite[], { segment, extents }: StoredSegment): void {
+  #proposeSegment(writes: readonly NumberedWrite[], { segment, extents }: StoredSegment, onRejected?: () => void): void {
     const placed = writes.map(({ command }, index): Write => ({
       ...command,
       source: { kind: "extents", extents: extents[index] ?? [] },
     }));
-    const { seq, command } = writes.at(-1) as PayloadWrite;
-    this.#giveBackAll(writes);
+    const { seq, command } = writes.at(-1) as NumberedWrite;
     const log = this.#homeOf(command);
     this.#send(log, { seq, command: { type: "writeSegment", segment, writes: placed } }, null, (errno) => {
       const error = CfsError.fromErrno(errno, `the state rejected segment ${segment.id}`);
+      if (log.state.segment(segment.id) === null) onRejected?.();
       for (const write of writes) this.#events.onRejected(write.seq, write.command, error);
     });
   }
@@ -402,7 +419,7 @@ export class CommandQueue {
       if (item.kind === "group") {
         await item.group.stored?.catch(() => undefined);
         this.#giveBackAll(item.group.writes);
-      } else if (item.kind !== "request" && item.payload) this.#giveBack(item.payload);
+      } else if ("payload" in item && item.payload) this.#giveBack(item.payload);
     }
     await this.#allApplied();
     this.#report();

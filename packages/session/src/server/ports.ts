@@ -15,6 +15,7 @@ import type {
   RecordCopy,
   Usage,
 } from "@cfs/namespace";
+import type { Allotment } from "../format/allotment-format.ts";
 import type { ShardMap } from "../format/map-format.ts";
 import type { PlanPiece } from "../format/plan-format.ts";
 
@@ -116,6 +117,26 @@ export interface SegmentWriter {
   /** Bytes that fit into one segment. */
   readonly rawBytesMax: number;
   write(pieces: readonly SegmentPiece[]): Promise<StoredSegment>;
+}
+
+/**
+ * A segment that a mount has packed. It is stored and checked, and the log does not name it yet.
+ */
+export interface PushedSegment extends StoredSegment {
+  /** The ranges of files that its chunk table names. */
+  readonly origins: readonly { readonly ino: number; readonly offsetBytes: number; readonly lengthBytes: number }[];
+  /** Frees its fragments. The log must never name it. */
+  free(): void;
+}
+
+export interface AllottedSegment extends Allotment {
+  /** Stores what the mount has pushed. Rejects with CORRUPT if that is not a right segment. */
+  store(): Promise<PushedSegment>;
+}
+
+export interface MountSegments {
+  /** Throws if the mount should send its writes to this node. */
+  allot(ino: InodeNumber, rawBytes: number): AllottedSegment;
 }
 
 export interface FileRange {

@@ -122,6 +122,9 @@ export class RequestHandler {
       case "plan":
         send({ errno: 0, body: encodePlan(this.#parts.planner?.plan(request) ?? []) }, [], null);
         break;
+      case "allot":
+      case "store":
+        throw new CfsError("NOT_SUPPORTED", "only a connection to a node has allotments");
       case "seek":
         sendNumbers(send, [this.#seek(request)]);
         break;

@@ -12,9 +12,11 @@ import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import { decodeClientMessage, encodeServerMessage, sessionVersion } from "../format/session-format.ts";
 import type { ClientMessage, Request, ServerMessage } from "../format/session-format.ts";
+import type { AllotmentRequest, PackedMessage } from "../format/allotment-format.ts";
+import { Allotments } from "./allotments.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { CommandQueueParts } from "./command-queue.ts";
-import type { OtherServers, SessionFigures } from "./ports.ts";
+import type { MountSegments, OtherServers, SessionFigures } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
 import { RootSquash, squashedTo } from "./root-squash.ts";
 import { logAt } from "./shard-logs.ts";
@@ -47,6 +49,7 @@ const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OU
 export interface SessionLinkParts extends CommandQueueParts {
   readonly sharing: Sharing;
   readonly others: OtherServers;
+  readonly mountSegments: MountSegments;
   readonly handler: RequestHandler;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -78,6 +81,7 @@ export class SessionLink {
   readonly #owner: LinkOwner;
   /** Null for a client that may act as root. */
   readonly #squash: RootSquash | null;
+  readonly #allotments: Allotments;
   /** Its hello has come. */
   #isGreeted = false;
   /** The client had a connection before, and has not yet named what it has. */
@@ -105,6 +109,7 @@ export class SessionLink {
     this.#parts = parts;
     this.#connection = connection;
     this.#owner = owner;
+    this.#allotments = new Allotments(parts, connection.peer);
     const ids = squashedTo(connection.identity);
     this.#squash = ids === null ? null : new RootSquash(parts.shards, parts.others, ids);
     this.heardMs = parts.clock.monotonicMs();
@@ -158,7 +163,10 @@ export class SessionLink {
     const [queue, clientId] = this.#greeted();
     const { sharing } = this.#parts;
     switch (message.type) {
+      case "packed":
+        return this.#packed(message);
       case "request":
+        if (message.request.kind === "allot" || message.request.kind === "store") return this.#allotment(message.id, message.request);
         if (this.#isHeld(message.request, clientId)) return this.#answer(message, clientId);
         return queue.request(() => this.#answer(message, clientId), passAtimes.has(message.request.kind));
       case "claim":
@@ -286,11 +294,7 @@ export class SessionLink {
       if (payload) this.#parts.pool.release(payload);
       return;
     }
-    const { shards, others } = this.#parts;
-    logAt(shards, homeShardOf(command, shards.list.length));
-    // The numbers in between may have gone to other servers.
-    if (seq !== this.#lastSeq + 1 && others.map.others.length === 0)
-      throw new CfsError("INVALID", `command ${seq} came after command ${this.#lastSeq}`);
+    this.#mustBeNext(seq, command);
     const wantsPayload = command.type === "write" && command.source.kind === "payload";
     if (
       wantsPayload !== (payload !== null) ||
@@ -301,6 +305,36 @@ export class SessionLink {
     this.#lastSeq = seq;
     this.#count(seq, command.type, payload?.length ?? 0);
     queue.command(seq, command, payload, this.#squash?.refusalOf(command, clientId) ?? null);
+  }
+
+  #mustBeNext(seq: number, command: ClientCommand): void {
+    const { shards, others } = this.#parts;
+    logAt(shards, homeShardOf(command, shards.list.length));
+    // The numbers in between may have gone to other servers.
+    if (seq <= this.#lastSeq || (seq !== this.#lastSeq + 1 && others.map.others.length === 0))
+      throw new CfsError("INVALID", `command ${seq} came after command ${this.#lastSeq}`);
+  }
+
+  #allotment(id: number, request: AllotmentRequest): void {
+    this.#allotments.answer(request).then(
+      (body) => this.#reply(id, { errno: 0, body }, [], null),
+      (reason: unknown) => {
+        const { errno, text } = CfsError.from(reason);
+        this.#reply(id, { errno, body: Buffer.from(text) }, [], null);
+      },
+    );
+  }
+
+  #packed({ token, writes }: PackedMessage): void {
+    const [queue, clientId] = this.#greeted();
+    for (const { seq, command } of writes) {
+      this.#mustBeNext(seq, command);
+      // The mount connects again and sends the payloads. Then each write gets its own answer.
+      if ((this.#squash?.refusalOf(command, clientId) ?? null) !== null) throw new CfsError("AGAIN", `write ${seq} is not permitted`);
+      this.#lastSeq = seq;
+      this.#count(seq, command.type, command.lengthBytes);
+    }
+    queue.packed(writes, () => this.#allotments.take(token, writes));
   }
 
   /** The time to durability is taken of one command at a time: a sample, for almost nothing. */
@@ -390,6 +424,7 @@ export class SessionLink {
   async #finish(isGoodbye: boolean): Promise<void> {
     for (const cancel of this.#cancels.values()) cancel();
     this.#cancels.clear();
+    this.#allotments.close();
     await this.#queue?.close();
     await this.#connection.close();
     this.#owner.onEnded(isGoodbye);

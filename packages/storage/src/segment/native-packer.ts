@@ -26,13 +26,13 @@ export function decodeOrigin(bytes: Uint8Array): { ino: number; offsetBytes: num
 }
 
 export class NativePacker implements SegmentPacker {
-  readonly #pool: BufferPool;
+  readonly #pool: Pick<BufferPool, "takeOrWait" | "give">;
   readonly #clusterId: string;
 
   readonly #pack: typeof packSegment;
 
   /** The simulator gives a `pack` that uses no other thread. */
-  constructor(pool: BufferPool, clusterId: string, pack: typeof packSegment = packSegment) {
+  constructor(pool: Pick<BufferPool, "takeOrWait" | "give">, clusterId: string, pack: typeof packSegment = packSegment) {
     this.#pack = pack;
     this.#pool = pool;
     this.#clusterId = clusterId;

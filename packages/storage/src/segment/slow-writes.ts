@@ -37,6 +37,11 @@ const patienceInMedians = 4;
 const fastProbesMin = 2;
 const fastProbeMs = 150;
 
+/** How long the last fragments of a segment may take, after most have taken `mostMs`. */
+export function stragglerPatienceMs(mostMs: number): number {
+  return Math.max(patienceMsMin, Math.ceil(patienceInMedians * mostMs));
+}
+
 export class SlowWrites {
   readonly #parts: SlowWritesParts;
   readonly #probing = new Set<number>();
@@ -65,8 +70,7 @@ export class SlowWrites {
       const place = await one;
       open.delete(writes[at] as FragmentWrite);
       if (open.size === 0) cancel?.();
-      else if (open.size < writes.length / 2)
-        cancel ??= clock.after(Math.max(patienceMsMin, Math.ceil(patienceInMedians * (clock.monotonicMs() - beganMs))), overdue);
+      else if (open.size < writes.length / 2) cancel ??= clock.after(stragglerPatienceMs(clock.monotonicMs() - beganMs), overdue);
       return place;
     });
     Promise.all(watched).then(resolve, reject);

@@ -204,7 +204,13 @@ export class Compactor {
   async #add(before: Load, references: readonly Reference[]): Promise<Load> {
     let load = before;
     const pieces = planPieces(references);
-    const chunk = await this.#readPieces(pieces);
+    const chunk = await this.#readPieces(pieces).catch((reason: unknown) => {
+      // A mount may have packed a chunk that does not unpack. It must not hold up other data.
+      if (CfsError.from(reason).code !== "CORRUPT") throw reason;
+      this.#parts.logger.warn("a damaged chunk stays in its segment", { ino: references[0]?.ino ?? 0, reason: String(reason) });
+      return null;
+    });
+    if (chunk === null) return load;
     for (const [index, piece] of pieces.entries()) {
       const sizeBytes = piece.lengthBytes + pieceOverheadBytes;
       const isFull =

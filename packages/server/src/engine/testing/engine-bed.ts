@@ -95,7 +95,7 @@ export class EngineBed implements AsyncDisposable {
     const replicas = await openReplicas({ log, store, machineClock: clock, random, logger }, { shardCount }, (reason) => {
       throw reason;
     });
-    const own = await OwnDrives.open({ io, log, drives, measure, logger }, clusterId, () => undefined);
+    const own = await OwnDrives.open({ io, log, drives, measure, clock, logger }, clusterId, () => undefined);
     const directReads = { tickets: new Tickets({ clock, secret: () => null }), addressOf: (node: number) => `node:${node}` };
     const { connectDrives = connectNowhere } = options;
     const rebuilder = new Rebuilder({ io, own, connectDrives, clock, logger, clusterId, self: 1 });
@@ -154,6 +154,10 @@ export class EngineBed implements AsyncDisposable {
 
   get replicas(): Replicas {
     return this.#node.replicas;
+  }
+
+  get inbox(): OwnDrives["inbox"] {
+    return this.#node.own.inbox;
   }
 
   /** All connections break, and there are no new ones until `heal`. */

@@ -10,6 +10,7 @@ import { NetworkTransport } from "@cfs/rpc";
 import { NodeContainers, RingIo } from "@cfs/storage";
 import { payloadPool } from "../../engine/payload-pool.ts";
 import { DriveService } from "../drive-service.ts";
+import { FragmentInbox } from "../fragment-inbox.ts";
 import { clusterId, driveIds } from "./node-bed.ts";
 
 const [, , directory = "", port = "0"] = process.argv;
@@ -21,6 +22,7 @@ const pool = payloadPool(io.pool);
 const service = new DriveService({
   clusterId,
   containers,
+  inbox: new FragmentInbox({ pool: io.pool, clock, clusterId }),
   space: { measure: async () => [] },
   readPayload: () => Promise.reject(new CfsError("NOT_FOUND", "there is no log")),
   pool: io.pool,

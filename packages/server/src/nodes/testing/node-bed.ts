@@ -10,6 +10,7 @@ import { FaultyIo, MemoryIo, NodeContainers, seededRandom } from "@cfs/storage";
 import type { DrivePresence } from "@cfs/storage";
 import { payloadPool } from "../../engine/payload-pool.ts";
 import { DriveService } from "../drive-service.ts";
+import { FragmentInbox } from "../fragment-inbox.ts";
 import type { RemoteDrive } from "../remote-drive.ts";
 import { RemoteNode } from "../remote-node.ts";
 import type { RemoteNodeOptions } from "../remote-node.ts";
@@ -31,6 +32,7 @@ export class NodeBed implements AsyncDisposable {
   );
   readonly io: FaultyIo = new FaultyIo({ io: this.memory, clock: systemClock() });
   containers: NodeContainers = new NodeContainers(this.io);
+  readonly inbox: FragmentInbox = new FragmentInbox({ pool: this.io.pool, clock: systemClock(), clusterId });
   readonly transport: Transport;
   readonly #wanted: Address;
   #listener: Listener | null = null;
@@ -70,6 +72,7 @@ export class NodeBed implements AsyncDisposable {
     const service = new DriveService({
       clusterId,
       containers,
+      inbox: this.inbox,
       space: {
         measure: async () =>
           containers.driveIds.map((driveId, device) => ({ driveId, device, totalBytes: 2 ** 28, freeBytes: 2 ** 27, preparedBytes: 4096 })),
@@ -120,6 +123,7 @@ export class NodeBed implements AsyncDisposable {
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    this.inbox.close();
     await Promise.all(this.#serving.map((node) => node.close()));
     await this.#service?.close();
     await this.#listener?.close();

@@ -22,6 +22,7 @@ import type { MountHistory } from "./mount-history.ts";
 import type { MountPlan } from "./mount-plan.ts";
 import type { MountRules } from "./mount-rules.ts";
 import type { SimWires } from "./sim-connection.ts";
+import { simSender } from "./sim-sender.ts";
 
 const retryMs = 200;
 
@@ -31,7 +32,7 @@ export interface MountNodeParts {
   readonly random: SimRandom;
   readonly rules: MountRules;
   readonly logger: (who: number) => Logger;
-  readonly plan: Pick<MountPlan, "serverCount" | "keepsSessions">;
+  readonly plan: MountPlan;
   readonly history: Pick<MountHistory, "submitted" | "promised">;
   /** Once for each life. */
   readonly onMounted: (mount: Mounted) => void;
@@ -85,6 +86,7 @@ export class MountNode {
     const clock = new SteadyClock(machineClock);
     const logger = this.#parts.logger(process.id);
     const session = await this.#open(clock, machineClock, logger);
+    session.sender = simSender({ ...this.#parts, process, session, clock, logger });
     rules.session(session);
     const vfs = new CachedVfs({ remote: session, clock, logger });
     const mounted: Mounted = {

@@ -25,6 +25,10 @@ export interface MountPlan {
   readonly fileCount: number;
   /** What is written at once: small files lie in their inode, others in the log. */
   readonly recordBytes: number;
+  /** Mounts pack groups of at least so many records themselves; 0: none. */
+  readonly packedRecordsMin: number;
+  /** 0 to 1: segments of mounts that have a wrong byte, with right checksums. */
+  readonly wrongSegmentRate: number;
   readonly thinkMeanUs: number;
   /** 0 to 1: operations that follow the last one at once. */
   readonly burstRate: number;
@@ -68,6 +72,8 @@ export function drawMountPlan(random: SimRandom): MountPlan {
     graceMs: 600_000,
     victim: null,
     keepsSessions: false,
+    packedRecordsMin: 0,
+    wrongSegmentRate: 0,
     burstRate: 0,
     mountCount: random.pick([2, 2, 3]),
     fileCount: random.between(1, 3),
@@ -120,5 +126,7 @@ export function drawClusterPlan(random: SimRandom): MountPlan {
       2e6 * 4 ** own.next(),
     ),
     calmUs: 90e6,
+    packedRecordsMin: own.pick([0, 1, 1, 1, 2]),
+    wrongSegmentRate: own.pick([0, 0, 0.1]),
   };
 }

@@ -3,7 +3,7 @@
  * nothing.
  */
 import type { DriverRules, Shard } from "@cfs/replication";
-import type { Shards } from "@cfs/server/engine";
+import type { Engine, Shards } from "@cfs/server/engine";
 import type { SessionClient } from "@cfs/session/client";
 import type { Sharing } from "@cfs/session/server";
 
@@ -16,6 +16,8 @@ export interface MountRules {
   readonly shard: (shard: Shard) => void;
   /** The shards of a node in each epoch, before its engine opens. */
   readonly shards: (shards: Shards, sharing: Sharing) => void;
+  /** The engine of a node in each epoch, before it serves. */
+  readonly engine: (engine: Engine) => void;
   /** The frames that a client sends together. */
   readonly reorder: Reorder | null;
   /** What the server of each life shares out. */
@@ -28,6 +30,7 @@ export const standardMountRules: MountRules = {
   driver: null,
   shard: () => undefined,
   shards: () => undefined,
+  engine: () => undefined,
   reorder: null,
   sharing: () => undefined,
   session: () => undefined,

@@ -1,4 +1,5 @@
 /** Bugs to plant between the servers of a cluster: proof that the simulator notices them. */
+import type { PushedSegment } from "@cfs/session/server";
 import type { MountRules } from "./mount-rules.ts";
 
 export const plantedClusterBugs: Readonly<Record<string, Partial<MountRules>>> = {
@@ -17,6 +18,31 @@ export const plantedClusterBugs: Readonly<Record<string, Partial<MountRules>>> =
   othersExpectNobody: {
     shards: ({ team }, sharing) => {
       if (!team.isCoordinator) sharing.expect = () => undefined;
+    },
+  },
+  /** The serving node believes the parity of a mount. */
+  trustParity: { engine: ({ pushed }) => void (pushed.checkParity = () => undefined) },
+  /** A segment of a mount is freed when the next one is stored, although the log may name it. */
+  freeNamedSegments: {
+    engine: ({ pushed }) => {
+      const allot = pushed.allot.bind(pushed);
+      let last: PushedSegment | null = null;
+      pushed.allot = (...what) => {
+        const allotted = allot(...what);
+        last?.free();
+        return { ...allotted, store: async () => (last = await allotted.store()) };
+      };
+    },
+  },
+  /** A mount packs the memory of a write after it has given it back. */
+  packReleasedMemory: {
+    session: (session) => {
+      const submit = session.submit.bind(session);
+      session.submit = (seq, command, payload, release, isCrossing) => {
+        const isPacked = command.type === "write" && session.sender?.takes(command.lengthBytes) === true;
+        submit(seq, command, payload, isPacked ? null : release, isCrossing);
+        if (isPacked) release?.();
+      };
     },
   },
 };

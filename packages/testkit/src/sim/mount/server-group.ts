@@ -1,6 +1,8 @@
 /** All servers of a run: what an operator does to them, and what must hold of them at the end. */
 import { assert } from "@cfs/core";
 import { checkShards } from "@cfs/namespace";
+import type { Segment } from "@cfs/namespace";
+import type { SegmentStore } from "@cfs/storage";
 import type { Simulation } from "../engine/simulation.ts";
 import { SafetyViolation } from "../violation.ts";
 import { ServerNode } from "./server-node.ts";
@@ -69,6 +71,21 @@ export class ServerGroup {
           throw new SafetyViolation("live data stays", `fragment ${fragment} of segment ${segment.id}: ${String(reason)}`);
         });
       }
+      if (segment.liveBytes > 0 && segment.places.every(({ container }) => container !== 0)) await checkParity(engine.segments, segment);
     }
   }
+}
+
+/** The data must come out the same without its first m fragments. */
+async function checkParity(store: SegmentStore, segment: Segment): Promise<void> {
+  const read = async (places: Segment["places"]): Promise<Buffer> => {
+    const range = await store.read({ ...segment, places }, 0, segment.segmentBytes);
+    const bytes = Buffer.concat(range.parts);
+    range.release();
+    return bytes;
+  };
+  store.onDamage = null;
+  const fewer = segment.places.map((place, index) => (index < segment.m ? { ...place, drive: -1 } : place));
+  if (!(await read(segment.places)).equals(await read(fewer)))
+    throw new SafetyViolation("parity is right", `segment ${segment.id} is rebuilt to other bytes`);
 }

@@ -5,6 +5,7 @@
  *
  * Each start is a new incarnation over the same disk and store.
  */
+import assert from "node:assert";
 import { CfsError, Periodic, SteadyClock } from "@cfs/core";
 import type { ClientId, Logger } from "@cfs/core";
 import type { Entry, Outcome } from "@cfs/namespace";
@@ -12,7 +13,18 @@ import { crc32c, packSegmentSync } from "@cfs/native";
 import { decodeEntry } from "@cfs/replication";
 import type { NamespaceMachine } from "@cfs/replication";
 import type { Address } from "@cfs/rpc";
-import { Engine, Neighbours, NodeBook, OperationFigures, OwnDrives, PeerLinks, Rebuilder, Replicas, Serving } from "@cfs/server/engine";
+import {
+  BlockService,
+  Engine,
+  Neighbours,
+  NodeBook,
+  OperationFigures,
+  OwnDrives,
+  PeerLinks,
+  Rebuilder,
+  Replicas,
+  Serving,
+} from "@cfs/server/engine";
 import type { EngineParts, NodeCard, Served, Shards } from "@cfs/server/engine";
 import { Sharing } from "@cfs/session/server";
 import { FileGroupLog, NativePacker } from "@cfs/storage";
@@ -129,7 +141,7 @@ export class ServerNode {
       rulesVersion: 1,
     }));
     const measure = async () => [{ driveId: id, device: 0, totalBytes: driveBytes, freeBytes: driveBytes }];
-    const own = await OwnDrives.open({ io, log, drives, measure, logger }, clusterId, (_drive, reason) => sim.fail(reason));
+    const own = await OwnDrives.open({ io, log, drives, measure, clock, logger }, clusterId, (_drive, reason) => sim.fail(reason));
     const driving = { schedule: (run: () => void) => process.after(0, run), ...(rules.driver === null ? {} : { rules: rules.driver }) };
     const onMachine = (group: number, machine: NamespaceMachine): void => this.#watch(machine, group - 1);
     const replicas = await Replicas.open(
@@ -147,7 +159,14 @@ export class ServerNode {
     };
     this.#rebuilder = new Rebuilder({ ...parts, clusterId, self });
     const serving = await this.#takePart(parts, links);
-    const services = { Session: serving, Raft: links, Drives: own, Shards: serving.streams, Blocks: null };
+    const blocks = new BlockService({
+      containers: own.containers,
+      inbox: own.inbox,
+      tickets: { check: () => assert.fail("simulated mounts have no read plans") },
+      pool: io.pool,
+      logger,
+    });
+    const services = { Session: serving, Raft: links, Drives: own, Shards: serving.streams, Blocks: blocks };
     wires.listen(process, (connection, service) => services[service]?.accept(connection));
   }
 
@@ -200,6 +219,7 @@ export class ServerNode {
     rules.sharing(sharing);
     observe(shards, sharing);
     const engine = await Engine.open({ ...parts, sharing }, { clusterId, rootUid: 0, rootGid: 0, clientIds, nodeGraceMs: plan.graceMs });
+    rules.engine(engine);
     return { engine, book: shards.team.isCoordinator ? new NodeBook(shards.first) : null, isBusy: false, close: () => engine.close() };
   }
 

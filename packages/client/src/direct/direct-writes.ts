@@ -1,0 +1,118 @@
+/**
+ * Packs large writes into segments and pushes the fragments to their nodes, so that the data does
+ * not pass the serving node (docs/internals/direct-writes.md).
+ *
+ * Invariant: this is only a shortcut. The session keeps each write until it is durable, and sends
+ * it to the serving node if anything fails here.
+ */
+import { CfsError } from "@cfs/core";
+import type { packSegment } from "@cfs/native";
+import type { SegmentPiece, SegmentSender, SessionClient } from "@cfs/session/client";
+import { ByteBudget, fragmentBlockBytes, NativePacker } from "@cfs/storage/reading";
+import { BlockLinks } from "./block-links.ts";
+import type { BlockLinksParts } from "./block-links.ts";
+
+export interface DirectWritesParts extends BlockLinksParts {
+  readonly remote: Pick<SessionClient, "allot" | "storeAllotted" | "clusterId" | "hasOthers">;
+  /** Default: packs on another thread. */
+  readonly pack?: typeof packSegment;
+}
+
+export interface DirectWritesOptions {
+  readonly writeBytesMin: number;
+  readonly groupBytesMin: number;
+}
+
+/** The serving node lets the same writes skip its log. */
+const defaults: DirectWritesOptions = { writeBytesMin: 64 << 10, groupBytesMin: 512 << 10 };
+/** File data that is being packed and stored, for all serving nodes together. */
+const busyBytesMax = 16 << 20;
+/** After a failure, writes go through the serving node. The time doubles if it is soon repeated. */
+const restMsMin = 1_000;
+const restMsMax = 64_000;
+const calmMs = 10_000;
+
+export class DirectWrites implements SegmentSender {
+  readonly groupBytesMin: number;
+  readonly #writeBytesMin: number;
+  readonly #parts: DirectWritesParts;
+  /** Reads have streams of their own, because a node may pause these. */
+  readonly #links: BlockLinks;
+  readonly #packer: NativePacker;
+  readonly #budget = new ByteBudget(busyBytesMax);
+  #restMs = restMsMin;
+  #restEndsMs = Number.NEGATIVE_INFINITY;
+  #lastReason = "";
+  /** Since the start of the mount. */
+  writtenBytes = 0;
+
+  constructor(parts: DirectWritesParts, options: DirectWritesOptions = defaults) {
+    const { memory, remote, pack } = parts;
+    this.#parts = parts;
+    this.groupBytesMin = options.groupBytesMin;
+    this.#writeBytesMin = options.writeBytesMin;
+    this.#links = new BlockLinks(parts);
+    this.#packer = new NativePacker(
+      { takeOrWait: async (lengthBytes) => memory.allocate(lengthBytes), give: (buffer) => memory.release(buffer) },
+      remote.clusterId,
+      pack,
+    );
+  }
+
+  get #isResting(): boolean {
+    return this.#parts.clock.monotonicMs() < this.#restEndsMs;
+  }
+
+  takes(lengthBytes: number): boolean {
+    return lengthBytes >= this.#writeBytesMin && this.#parts.remote.hasOthers && !this.#isResting;
+  }
+
+  send(pieces: readonly SegmentPiece[], signal: AbortSignal): Promise<string> {
+    const rawBytes = pieces.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
+    return this.#budget.run(rawBytes, async () => {
+      if (signal.aborted || this.#isResting) throw new CfsError("AGAIN", "an earlier direct write has failed");
+      try {
+        const token = await this.#send(pieces, rawBytes, signal);
+        this.writtenBytes += rawBytes;
+        return token;
+      } catch (reason) {
+        if (!signal.aborted) this.#rest(CfsError.from(reason));
+        throw reason;
+      }
+    });
+  }
+
+  async #send(pieces: readonly SegmentPiece[], rawBytes: number, signal: AbortSignal): Promise<string> {
+    const { remote, memory } = this.#parts;
+    const { ino } = pieces[0] as SegmentPiece;
+    const { token, segment, k, m, addresses } = await remote.allot(ino, rawBytes);
+    signal.throwIfAborted();
+    const links = addresses.map((address) => this.#links.to(address));
+    const away = links.findIndex((link) => !link.isHere);
+    if (away >= 0) throw new CfsError("UNREACHABLE", `the mount does not reach ${addresses[away]}`);
+    const { fragments, fragmentBytes } = await this.#packer.pack(pieces, { id: segment, generation: 1, k, m });
+    // After the end of the session the memory of the pieces can hold other data.
+    if (signal.aborted) memory.release(fragments);
+    signal.throwIfAborted();
+    const sizeBytes = fragmentBlockBytes + fragmentBytes;
+    let unsentCount = links.length;
+    const sent = (): void => (--unsentCount === 0 ? memory.release(fragments) : undefined);
+    links.forEach((link, index) => link.push({ token, index }, fragments.subarray(index * sizeBytes, (index + 1) * sizeBytes), sent));
+    await remote.storeAllotted(ino, token);
+    return token;
+  }
+
+  #rest({ message: reason }: CfsError): void {
+    const { clock, logger } = this.#parts;
+    if (this.#isResting) return;
+    const isAgain = clock.monotonicMs() < this.#restEndsMs + calmMs;
+    this.#restMs = isAgain ? Math.min(2 * this.#restMs, restMsMax) : restMsMin;
+    this.#restEndsMs = clock.monotonicMs() + this.#restMs;
+    if (reason !== this.#lastReason) logger.info("large writes go through the serving node for a while", { reason });
+    this.#lastReason = reason;
+  }
+
+  close(): Promise<void> {
+    return this.#links.close();
+  }
+}

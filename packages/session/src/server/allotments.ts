@@ -1,0 +1,123 @@
+/**
+ * The segments that one connection of a mount packs itself, until a command names them.
+ *
+ * Invariant: a stored segment is either taken once for the log, or freed. It is freed when the
+ * connection ends or its time is over, so a mount that is dead or fenced leaves nothing behind.
+ */
+import { CfsError } from "@cfs/core";
+import type { Clock, InodeNumber, Logger } from "@cfs/core";
+import { allottedBytesMax, encodeAllotment } from "../format/allotment-format.ts";
+import type { AllotmentRequest, NumberedWrite } from "../format/allotment-format.ts";
+import type { AllottedSegment, MountSegments, PushedSegment } from "./ports.ts";
+import { logOf } from "./shard-logs.ts";
+import { WriteSpace } from "./write-space.ts";
+import type { WriteSpaceParts } from "./write-space.ts";
+
+export interface AllotmentsParts extends WriteSpaceParts {
+  readonly mountSegments: MountSegments;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Entry {
+  readonly ino: InodeNumber;
+  readonly rawBytes: number;
+  readonly allotted: AllottedSegment;
+  readonly cancelExpiry: () => void;
+  state: "allotted" | "storing" | PushedSegment;
+}
+
+/** A mount has at most 64 MiB under way, in segments of at least 512 KiB. */
+const entriesMax = 160;
+/** A drain waits for a minute for segments without a record. */
+const lifeMs = 30_000;
+
+export class Allotments {
+  readonly #parts: AllotmentsParts;
+  readonly #peer: string;
+  readonly #space: WriteSpace;
+  readonly #entries = new Map<string, Entry>();
+  /** The mount has packed a wrong segment. */
+  #fault: CfsError | null = null;
+
+  constructor(parts: AllotmentsParts, peer: string) {
+    this.#parts = parts;
+    this.#peer = peer;
+    this.#space = new WriteSpace(parts);
+  }
+
+  /** Resolves with the body of the reply. */
+  async answer(request: AllotmentRequest): Promise<Uint8Array> {
+    if (this.#fault !== null) throw this.#fault;
+    // Each write needs its own answer then, because fallocate may have reserved space for it.
+    if (this.#space.isShort) throw new CfsError("NO_SPACE", "the drives are nearly full");
+    if (request.kind === "allot") return this.#allot(request.ino, request.lengthBytes);
+    await this.#store(request.token);
+    return new Uint8Array(0);
+  }
+
+  #allot(ino: InodeNumber, rawBytes: number): Uint8Array {
+    const { shards, mountSegments, clock } = this.#parts;
+    logOf(shards, ino);
+    if (rawBytes > allottedBytesMax) throw new CfsError("INVALID", `${rawBytes} bytes do not fit a segment`);
+    if (this.#entries.size >= entriesMax) throw new CfsError("AGAIN", "the mount has too many segments that no command names");
+    const allotted = mountSegments.allot(ino, rawBytes);
+    const cancelExpiry = clock.after(lifeMs, () => this.#discard(allotted.token));
+    this.#entries.set(allotted.token, { ino, rawBytes, allotted, cancelExpiry, state: "allotted" });
+    return encodeAllotment(allotted);
+  }
+
+  async #store(token: string): Promise<void> {
+    const entry = this.#entries.get(token);
+    if (entry?.state !== "allotted") throw new CfsError("AGAIN", "the allotment is used, or has ended");
+    entry.state = "storing";
+    this.#parts.space.spend(entry.rawBytes);
+    entry.state = await entry.allotted.store().catch((reason: unknown) => {
+      this.#noteFailure(CfsError.from(reason));
+      throw reason;
+    });
+    if (this.#entries.has(token)) return;
+    entry.state.free();
+    throw new CfsError("AGAIN", "the allotment has ended");
+  }
+
+  #noteFailure(error: CfsError): void {
+    if (error.code !== "CORRUPT" || this.#fault !== null) return;
+    this.#fault = error;
+    this.#parts.logger.error("a mount has packed a wrong segment; check the memory of its machine", {
+      peer: this.#peer,
+      reason: error.message,
+    });
+  }
+
+  /**
+   * Takes the segment for the log. Throws AGAIN unless it holds exactly these writes: the mount
+   * then connects again, and sends their payloads.
+   */
+  take(token: string, writes: readonly NumberedWrite[]): PushedSegment {
+    const { shards } = this.#parts;
+    const entry = this.#entries.get(token);
+    if (entry === undefined || typeof entry.state === "string") throw new CfsError("AGAIN", "the segment of the writes is not stored");
+    const { origins } = entry.state;
+    const isAt = ({ command: { ino, offsetBytes, lengthBytes } }: NumberedWrite, at: number): boolean =>
+      origins[at]?.ino === ino &&
+      origins[at].offsetBytes === offsetBytes &&
+      origins[at].lengthBytes === lengthBytes &&
+      logOf(shards, ino) === logOf(shards, entry.ino);
+    if (writes.length !== origins.length || !writes.every(isAt)) throw new CfsError("AGAIN", "the segment holds other writes");
+    entry.cancelExpiry();
+    this.#entries.delete(token);
+    return entry.state;
+  }
+
+  #discard(token: string): void {
+    const entry = this.#entries.get(token);
+    this.#entries.delete(token);
+    entry?.cancelExpiry();
+    if (typeof entry?.state === "object") entry.state.free();
+  }
+
+  close(): void {
+    for (const token of this.#entries.keys()) this.#discard(token);
+  }
+}
