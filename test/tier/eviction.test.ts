@@ -1,6 +1,6 @@
 /** Needs root and FUSE. Small drives over a bucket: eviction, policies, outages, garbage. */
 import { randomBytes } from "node:crypto";
-import { rm } from "node:fs/promises";
+import { appendFile, rm, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { whyNoMounts } from "@cfs/testkit";
 import { expect, test, vi } from "vitest";
@@ -41,7 +41,7 @@ test.skipIf(why !== null)("drives are a cache, and ENOSPC comes only while the s
     bed.proxy.misbehave(9);
     expect(await bed.unreadable()).toEqual([]);
     expect(await bed.must("admin", "scrub")).toContain("all are correct");
-    await bed.must("fsck");
+    await bed.fsck();
   }),
 );
 
@@ -67,6 +67,48 @@ test.skipIf(why !== null)("garbage leaves the bucket, thin blobs shrink, and los
     await bed.flush();
     await bed.loseEverything();
     expect(await bed.repair("--verify")).toEqual({});
+    expect(await bed.unreadable()).toEqual([]);
+  }),
+);
+
+test.skipIf(why !== null)("three servers evict, continue their set after a fail-over, and write through when nearly full", () =>
+  withTierBed({ nodes: 3, drives: 1, shards: 6, driveMiB: 128 }, async (bed) => {
+    const { cluster } = bed;
+    await cluster.until((nodes) => nodes.every(({ leads }) => leads > 0));
+    await vi.waitFor(() => bed.setTier(), patiently);
+    for (let at = 0; at < 100; at++) await bed.write(`d${at % 12}/inline${at}`, randomBytes(4_000));
+    const large = randomBytes(8 * MiB);
+    for (let at = 0; (await bed.status()).bucketOnlyBytes === 0; at++) await bed.write(`d${at % 12}/f${at}`, large.fill(at, 0, 100));
+    await bed.until(({ fullness, atRiskBytes }) => fullness <= 0.6 && atRiskBytes === 0);
+    await bed.remount();
+    await bed.flush();
+    const [before, coordinator] = [await bed.objects("meta/"), await cluster.serving()];
+    await coordinator.end("SIGKILL");
+    await bed.flush();
+    expect(await bed.bytesSince(before, "meta/")).toBeLessThan(100_000);
+    expect(await bed.unreadable()).toEqual([]);
+
+    // Nothing can leave the drives, other programs fill them, and no set comes by itself.
+    await bed.setPolicy(".", "s3");
+    await bed.until(({ bothBytes, fullness }) => bothBytes === 0 && fullness < 0.4);
+    await bed.must("admin", "tier", "set", "--interval", "1h");
+    for (const path of cluster.nodes.flatMap(({ data }) => data)) {
+      const { bavail, bsize } = await statfs(path);
+      await writeFile(join(path, "other"), Buffer.alloc(bavail * bsize - 16 * MiB));
+    }
+    bed.proxy.latencyMs = 100;
+    // The servers can still free some space, and then the writes prove nothing.
+    do {
+      while ((await bed.status()).fullness < 0.96) {
+        for (const path of cluster.nodes.flatMap(({ data }) => data)) await appendFile(join(path, "other"), Buffer.alloc(MiB / 2));
+        await statfs(bed.mnt);
+      }
+      await Promise.all([0, 1, 2, 3].map((at) => bed.write(`d${at}/through`, randomBytes(20_000))));
+    } while ((await bed.status()).fullness < 0.96);
+    await bed.loseEverything();
+    bed.proxy.latencyMs = 0;
+    expect(await bed.repair()).toEqual({});
+    for (const name of bed.files.keys()) if (name.includes("/f")) bed.files.delete(name);
     expect(await bed.unreadable()).toEqual([]);
   }),
 );

@@ -27,7 +27,7 @@ test.skipIf(why !== null)("a mistake gives a clear error and changes nothing", (
     await bed.must("admin", "tier", "rotate-key", "--key-file", bed.keyFile);
     await bed.flush();
     await bed.must("admin", "tier", "pause");
-    const newer = JSON.stringify({ format: 2 });
+    const newer = JSON.stringify({ format: 3 });
     await bed.store.put("newer/owner", Buffer.from(`${newer}\n${hash("sha256", newer)}`));
     // A set that was under way at the pause can still add a part.
     const lasting = async (): Promise<unknown> => [
@@ -80,6 +80,16 @@ test.skipIf(why !== null)("an earlier set becomes a copy, and a cluster stops wr
     await bed.write("late", randomBytes(MiB));
     expect((await bed.cfs("admin", "tier", "flush")).stderr).toContain("was taken over");
     expect(await bed.objects("blobs/")).toEqual(before);
+
+    // The other cluster goes on from the same set, so this one cannot continue its sets.
+    await cluster.restart(spare);
+    await cluster.cfsMust(["admin", "tier", "flush", "--server", spare.address]);
+    const takeBack = ["admin", "tier", "take-back", "--key-file", bed.keyFile];
+    expect((await bed.cfs(...takeBack)).stderr).toContain("still runs");
+    await spare.end("SIGKILL");
+    await bed.must(...takeBack);
+    await bed.flush();
+    expect(await bed.must("admin", "drill")).toContain("1 compared files are equal");
   }),
 );
 
@@ -107,6 +117,7 @@ test.skipIf(why !== null)("each file is right, or is named with the reason", () 
     });
     await bed.loseEverything();
     await bed.store.put("owner", Buffer.from("torn"));
+    expect((await bed.cluster.cfs([...bed.repairArguments(await spareNode(bed)), "--copy"])).code).toBe(3);
     expect(await bed.repair("--verify")).toEqual({
       "b/missing": expect.stringContaining("is missing") as unknown,
       "c/damaged": expect.stringContaining("is damaged") as unknown,

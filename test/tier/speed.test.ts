@@ -3,15 +3,15 @@
  * a faster server than s3rver; it needs a bucket "bucket", and the credentials in the environment.
  */
 import { randomBytes } from "node:crypto";
-import { readdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { assert, inodeNumber, rootInode, systemClock, systemRandom } from "@cfs/core";
+import { assert, inodeNumber, shardKeyOf, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
-import { appliedKey, applyCommand, KvState, MemoryKv } from "@cfs/namespace";
-import type { Command, FileKind } from "@cfs/namespace";
+import { applyCommand, KvState, MemoryKv, shardOf } from "@cfs/namespace";
+import type { Command, Outcome } from "@cfs/namespace";
 import { run, whyNoMounts } from "@cfs/testkit";
-import { Bucket, Keyring, readOwner, StreamWriter, unlock } from "@cfs/tier";
-import type { Head, Owner, StreamEnd } from "@cfs/tier";
+import { Bucket, Keyring, partKey, readChains, readOwner, readPart, recordsOf, sectionsOf, StreamWriter, unlock } from "@cfs/tier";
+import type { ConsistentSet, Head, Owner } from "@cfs/tier";
 import { expect, test } from "vitest";
 import { withTierBed } from "./tier-bed.ts";
 
@@ -34,9 +34,11 @@ test.skipIf(isSkipped)("foreground", () =>
   withTierBed(bedOptions, async (bed) => {
     await bed.setTier("--interval", "1s");
     await writeLarge(join(bed.mnt, "warm"), 256);
-    for (const [at, verb] of ["pause", "resume", "resume", "pause", "pause", "resume"].entries()) {
+    for (const [at, verb] of ["pause", "resume", "resume", "pause", "resume", "pause", "pause", "resume"].entries()) {
       await bed.must("admin", "tier", verb);
-      console.log(`W1 after ${verb}: ${await writeLarge(join(bed.mnt, `f${at}`), 1024)} MB/s`);
+      const before = bed.proxy.passedBytes;
+      const rate = await writeLarge(join(bed.mnt, `f${at}`), 512);
+      console.log(`W1 after ${verb}: ${rate} MB/s, with ${Math.round((bed.proxy.passedBytes - before) / 1e6)} MB uploaded`);
     }
     expect((await bed.status()).bothBytes).toBeGreaterThan(0);
   }),
@@ -62,49 +64,67 @@ test.skipIf(isSkipped)("bandwidth", () =>
   }),
 );
 
-/** The state machine makes the records itself, because a mount would need many minutes. */
-async function uploadMillionFiles(bucket: Bucket): Promise<StreamEnd> {
-  const stream = new StreamWriter(bucket);
-  const state = new KvState(new MemoryKv());
-  const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
-  const clientId = "0".repeat(32) as ClientId;
-  const must = (command: Command): void =>
-    assert(applyCommand(state, command, { clientId: null, payloadIndex: null }).errno === 0, command.type);
-  must({ type: "format", clusterId: clientId, shard: 0, shardCount: 1, drives: [], uid: 0, gid: 0, time: change.time });
-  must({ type: "openSession", clientId });
-  for (const count of [1_000_000, 1_000]) must({ type: "grantInodes", clientId, count });
-  let count = 2;
-  const make = (parent: InodeNumber, name: string, kind: FileKind): InodeNumber => {
-    const ino = inodeNumber(count++, 0);
-    must({ type: "makeNode", parent, name: name as Name, ino, kind, mode: 0o755, umask: 0, rdev: 0, target: null, ...change });
-    return ino;
+const million = { shardCount: 256, directoryCount: 1_000, fileCount: 1_000 };
+const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
+
+/** The state machine makes the files itself, because a mount would need many minutes. */
+function addFiles(state: KvState, parent: InodeNumber): void {
+  const must = (command: Command): Outcome => {
+    const outcome = applyCommand(state, command, { clientId: null, payloadIndex: null });
+    assert(outcome.errno === 0, command.type);
+    return outcome;
   };
-  for (let directory = 0; directory < 1_000; directory++) {
-    const parent = make(rootInode, `d${directory}`, "directory");
-    for (let file = 0; file < 1_000; file++) make(parent, `file-${count}`, "file");
-    for (const { key, value } of state.encodeDirty()) stream.add(0, key, value);
+  const clientId = "0".repeat(32) as ClientId;
+  must({ type: "openSession", clientId });
+  const { begin = 0 } = must({ type: "grantInodes", clientId, count: million.fileCount }).granted ?? {};
+  for (let count = begin; count < begin + million.fileCount; count++) {
+    const [name, ino] = [`file-${count}` as Name, inodeNumber(count, shardKeyOf(parent))];
+    must({ type: "makeNode", parent, name, ino, kind: "file", mode: 0o644, umask: 0, rdev: 0, target: null, ...change });
+  }
+  must({ type: "closeSession", clientId });
+}
+
+/** Fills the directories of a set that is one part. */
+async function withFiles(bucket: Bucket, set: ConsistentSet, directories: readonly InodeNumber[]): Promise<ConsistentSet> {
+  const sections = sectionsOf(await readPart(bucket, partKey(set.streams[0]?.id ?? "", 0)));
+  const stream = new StreamWriter(bucket);
+  for (const { shard, index } of await readChains(bucket, set)) {
+    const [kv, records] = [new MemoryKv(), [...recordsOf(sections.get(shard) as Uint8Array)]];
+    kv.write(records);
+    const state = new KvState(kv);
+    for (const ino of directories) if (shardOf(ino, million.shardCount) === shard) addFiles(state, ino);
+    stream.beginShard(shard, true);
+    for (const { key, value } of [...records, ...state.encodeDirty()]) stream.add(key, value);
+    stream.endShard(index);
     if (stream.isFull) await stream.flush();
   }
-  stream.add(0, appliedKey, Uint8Array.of(1));
-  await stream.flush();
-  return stream.end;
+  await stream.endCut();
+  return { ...set, streams: [stream.end], snapshot: stream.end };
 }
 
 test.skipIf(isSkipped)("million", () =>
-  withTierBed({ ...bedOptions, shards: 1 }, async (bed) => {
-    await bed.setTier();
-    await bed.flush();
+  withTierBed(bedOptions, async (bed) => {
+    const paths = Array.from({ length: million.directoryCount }, (_, at) => join(bed.mnt, `d${at}`));
+    const directories = await Promise.all(paths.map((path) => mkdir(path).then(async () => (await stat(path)).ino as InodeNumber)));
+    await bed.cluster.mounts.shift()?.umount();
+    await bed.setTier("--interval", "1h");
+    await bed.until(({ setCount }) => setCount > 0);
     await bed.loseEverything();
     const bucket = new Bucket({ store: bed.store, clock: systemClock(), random: systemRandom() });
     const owner = (await readOwner(bucket)) as Owner;
     bucket.keyring = new Keyring(unlock(bucket, owner, [(await readFile(bed.keyFile, "utf8")).trim()]).dataKeys, bucket.random);
-    const sets = [{ number: 1, timeMs: Date.now(), streams: [await uploadMillionFiles(bucket)] }];
-    await bucket.writeHead(owner.clusterId, { ...((await bucket.readHead(owner.clusterId)) as Head), sets });
+    const head = (await bucket.readHead(owner.clusterId)) as Head;
+    await bucket.writeHead(owner.clusterId, { ...head, sets: [await withFiles(bucket, head.sets[0] as ConsistentSet, directories)] });
     Object.assign(bed.proxy, { latencyMs: 50, bytesPerSecond: 100e6 });
-    const seconds = await secondsOf(async () => {
-      await bed.repair();
-      expect(await readdir(join(bed.mnt, "d999"))).toHaveLength(1_000);
-    });
-    console.log(`1,000,000 files are restored and mounted after ${seconds.toFixed(1)} s`);
+    const beganMs = performance.now();
+    const show = (what: string): void =>
+      console.log(`1,000,000 files: ${what} after ${((performance.now() - beganMs) / 1000).toFixed(1)} s`);
+    await bed.beginRepair("--start");
+    await bed.cluster.mount();
+    for (const path of paths.slice(-10)) expect(await readdir(path)).toHaveLength(million.fileCount);
+    show("ten directories are listed");
+    await bed.whenRepaired();
+    await bed.write("d0/new", randomBytes(100));
+    show("a write is durable");
   }),
 );

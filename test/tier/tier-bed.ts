@@ -24,6 +24,11 @@ export interface TierBedOptions {
   readonly driveMiB?: number | null;
 }
 
+interface RepairReport {
+  readonly missing: readonly { readonly path: string; readonly reason: string }[];
+  readonly nodeToken?: string;
+}
+
 export const patiently = { timeout: 90_000, interval: 100 } as const;
 
 export class TierBed {
@@ -91,6 +96,13 @@ export class TierBed {
     }, patiently);
   }
 
+  async fsck(): Promise<void> {
+    await using client = await this.#connect();
+    const steps = [];
+    for await (const step of client.stream(adminService.fsck, { repair: false }, { timeoutMs: 90_000 })) steps.push(step);
+    deepEqual([steps.flatMap(({ findings }) => findings), steps.at(-1)?.isDone], [[], true]);
+  }
+
   until(isIt: (status: TierStatus) => boolean): Promise<TierStatus> {
     return vi.waitFor(async () => {
       const status = await this.status();
@@ -126,6 +138,11 @@ export class TierBed {
     return sizes;
   }
 
+  /** The size of the objects that `before` lacks. */
+  async bytesSince(before: ReadonlyMap<string, number>, prefix: string): Promise<number> {
+    return [...(await this.objects(prefix))].reduce((sum, [key, sizeBytes]) => sum + (before.has(key) ? 0 : sizeBytes), 0);
+  }
+
   /** So that the kernel has nothing in its cache. */
   async remount(): Promise<void> {
     await this.cluster.mounts.shift()?.umount();
@@ -144,13 +161,23 @@ export class TierBed {
     return ["repair", "--from-s3", ...this.bucketFlags, ...node.data.flatMap((path) => ["--data", path])];
   }
 
+  /** Resolves when mounts can read. */
+  beginRepair(...flags: string[]): Promise<void> {
+    return this.first.run(["repair", "--from-s3", ...this.bucketFlags, "--json", ...flags], this.cluster.environment);
+  }
+
+  /** Resolves with the report when the server runs. */
+  async whenRepaired(): Promise<RepairReport> {
+    const { first } = this;
+    await vi.waitUntil(() => first.output.includes('"pid"') || !first.isRunning, patiently);
+    ok(first.isRunning, first.output);
+    return JSON.parse(first.output.split(/^(?=\{)/m)[1] ?? "") as RepairReport;
+  }
+
   /** Restores, starts and mounts. Returns the reason for each file that lacks data. */
   async repair(...flags: string[]): Promise<Record<string, string>> {
-    const { code, stdout, stderr } = await this.cluster.cfs([...this.repairArguments(), "--json", "--force", ...flags]);
-    ok(code === 0 || code === 3, stdout + stderr);
-    const { missing } = JSON.parse(stdout) as { missing: { path: string; reason: string }[] };
-    equal(code, missing.length === 0 ? 0 : 3);
-    await this.cluster.restart(this.first);
+    await this.beginRepair("--start", "--force", ...flags);
+    const { missing } = await this.whenRepaired();
     await this.cluster.mount();
     return Object.fromEntries(missing.map(({ path, reason }) => [path.slice(1), reason]));
   }

@@ -17,6 +17,7 @@ const isLong = process.env["CFS_LONG"] === "1";
 const why = whyNoMounts();
 if (why !== null) console.warn(`skipped: ${why}`);
 const directoryCount = 6;
+let drillCount = 0;
 const sizes = [100, 9_000, 70_000, 700_000];
 
 /** Half of it can be compressed. */
@@ -58,16 +59,17 @@ async function round(bed: TierBed, doneMs: number[], meanwhile?: () => Promise<v
   expect(await Promise.race([working, sleep(0, "works")])).toBe("works");
   await bed.loseEverything();
   await working;
-  await killRepair(bed);
+  if (!isLong || randomInt(3) === 0) await killRepair(bed);
   expect(await bed.repair()).toEqual({});
   const count = Number((await readFile(join(bed.mnt, "counter"), "latin1")).slice(8_192));
   expect(count).toBeGreaterThanOrEqual(doneMs.filter((timeMs) => timeMs < askedMs - lagMs).length);
   for (let step = Math.max(0, count - keptCount); step < count; step++)
     expect((await readFile(join(bed.mnt, nameOf(step)))).equals(contentOf(step)), nameOf(step)).toBe(true);
   expect(await bed.unreadable()).toEqual([]);
-  await bed.must("fsck");
+  await bed.fsck();
   doneMs.length = count;
   doneMs.fill(0);
+  if (isLong) console.log(`drill ${++drillCount} has passed at step ${count}, with a lag of ${lagMs} ms`);
 }
 
 /** At one of its requests, at the latest at its last one. */
@@ -76,7 +78,7 @@ async function killRepair(bed: TierBed): Promise<void> {
     env: bed.cluster.environment,
     stdio: "ignore",
   });
-  let leftCount = randomInt(5, 20);
+  let leftCount = randomInt(5, 40);
   bed.proxy.faultOf = (method, url) => {
     if (--leftCount === 0 || (method === "PUT" && url.includes("owner.copy"))) child.kill("SIGKILL");
     return null;

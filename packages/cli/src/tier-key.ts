@@ -54,7 +54,7 @@ function keysIn(text: string, source: string): string[] {
   const keys = text.split(/\s+/).filter((word) => word !== "");
   if (keys.every((key) => keyPattern.test(key))) return keys;
   throw new CfsError("KEY_REJECTED", `${source} does not hold the key of a tier`, {
-    details: { next: "a key is cfs-tier- and 64 hex digits; cfs makes it when the key file does not exist" },
+    details: { next: "name the key file, whose lines are cfs-tier- and 64 hex digits; for a new key, name a file that does not exist" },
   });
 }
 

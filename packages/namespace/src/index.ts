@@ -13,7 +13,7 @@ export type * from "./commands.ts";
 export { readList, readSource, writeSource } from "./content-format.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";
 export { firstNameCookie, hashAfterCookie, nameCookie, nameHash, nameHashMax } from "./cookie.ts";
-export { mustKnowRules, rulesVersionMax } from "./rules-version.ts";
+export { mustKnowRules, rulesVersionMax, rulesWithTier } from "./rules-version.ts";
 export { appliedKey } from "./keys.ts";
 export { isAppendOnly, isImmutable, isSealed } from "./inode-flags.ts";
 export { Generations } from "./generations.ts";
@@ -76,6 +76,7 @@ export {
   payloadKey,
   segmentKey,
   tierKey,
+  tierStampsKey,
   usageKey,
 } from "./keys.ts";
 export { decodeUsage, encodeUsage } from "./system-format.ts";

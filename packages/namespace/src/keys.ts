@@ -11,7 +11,7 @@
  *     T|ino8               a truncate that goes in steps   P              transactions over several shards
  *     F|ino8               inline data of a small file    K              who belongs to the cluster
  *                                                          V|node|seq8    a line of a node's audit log
- *     L|index8             payload that a restore brought  Q              settings of the S3 tier
+ *     L|index8             payload that a restore brought  Q, Qs          S3 tier: settings, stamps
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
@@ -59,6 +59,7 @@ export const usageKey: KvKey = "U";
 export const superblockKey: KvKey = "B";
 export const transactionsKey: KvKey = "P";
 export const tierKey: KvKey = "Q";
+export const tierStampsKey: KvKey = "Qs";
 export const trustKey: KvKey = "K";
 /** Reserved for the driver: how far the log is applied, written in the same batch as the records. */
 export const appliedKey: KvKey = "A";

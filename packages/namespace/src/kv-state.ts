@@ -142,7 +142,7 @@ export class KvState implements State, ContentState {
     this.#books = new RecordCache(kv, { keyOf: sameKey, encode: encodeBook, decode: decodeBook }, loneCapacity);
     this.#trust = new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity);
     this.#audit = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs);
-    this.#tier = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, loneCapacity);
+    this.#tier = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, 2 * loneCapacity);
     this.#caches = [
       this.#tier,
       this.#inodes,
@@ -414,6 +414,10 @@ export class KvState implements State, ContentState {
 
   tierSettings(): Uint8Array | null {
     return this.#tier.get(keys.tierKey);
+  }
+
+  tierStamps(): Uint8Array | null {
+    return this.#tier.get(keys.tierStampsKey);
   }
 
   setTierRecord(key: KvKey, value: Uint8Array | null): void {

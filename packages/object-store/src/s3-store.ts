@@ -6,6 +6,8 @@
  * so `open` loads it.
  */
 import { createHash } from "node:crypto";
+import type { Readable } from "node:stream";
+import { finished } from "node:stream/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type * as Sdk from "@aws-sdk/client-s3";
 import { CfsError } from "@cfs/core";
@@ -36,6 +38,16 @@ async function md5Of(bytes: Uint8Array): Promise<Buffer> {
     md5.update(bytes.subarray(at, at + hashStepBytes));
   }
   return md5.digest();
+}
+
+/** The SDK would copy the bytes twice. */
+async function bodyOf(body: Readable, lengthBytes: number | undefined): Promise<Uint8Array> {
+  if (lengthBytes === undefined) return new Uint8Array(Buffer.concat(await body.toArray()));
+  const bytes = new Uint8Array(Buffer.allocUnsafeSlow(lengthBytes).buffer);
+  let at = 0;
+  await finished(body.on("data", (chunk: Buffer) => (at += chunk.copy(bytes, at))));
+  if (at !== lengthBytes) throw new Error(`it sent ${at} of ${lengthBytes} bytes`);
+  return bytes;
 }
 
 export class S3Store implements ObjectStore {
@@ -90,8 +102,7 @@ export class S3Store implements ObjectStore {
     const request = { ...this.#place(key), Range: range && `bytes=${range.offsetBytes}-${range.offsetBytes + range.lengthBytes - 1}` };
     try {
       const { Body, ContentLength, ContentRange } = await this.#client.getObject(request, this.#limit());
-      const bytes = (await Body?.transformToByteArray()) ?? new Uint8Array(0);
-      if (bytes.length !== (ContentLength ?? bytes.length)) throw new Error(`it sent ${bytes.length} of ${ContentLength} bytes`);
+      const bytes = await bodyOf(Body as Readable, ContentLength);
       // HTTP allows a server to ignore the range.
       return range && ContentRange === undefined ? bytes.slice(range.offsetBytes, range.offsetBytes + range.lengthBytes) : bytes;
     } catch (reason) {

@@ -1,4 +1,5 @@
 /** Raft groups on one node: the driver, its log records and ports, and the shard of a namespace. */
+export { ChangedKeys } from "./changed-keys.ts";
 export { decodeEntry, encodeEntry } from "./entry-format.ts";
 export { NamespaceMachine } from "./namespace-machine.ts";
 export type { NamespaceMachineParts, StateWatcher } from "./namespace-machine.ts";

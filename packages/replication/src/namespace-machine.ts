@@ -8,9 +8,10 @@
  */
 import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import type { KeySpace, KvSnapshot, KvStateOptions, KvWrite, Outcome, SnapshotKv } from "@cfs/namespace";
+import type { KeySpace, KvKey, KvSnapshot, KvStateOptions, KvWrite, Outcome, SnapshotKv } from "@cfs/namespace";
 import { appliedKey, applyEntry, KvState, mustKnowRules, runOf } from "@cfs/namespace";
 import type { LogPosition } from "raft-ts";
+import type { ChangedKeys } from "./changed-keys.ts";
 import { decodeEntry } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
 import { PayloadTerms } from "./payload-terms.ts";
@@ -25,6 +26,8 @@ export interface NamespaceMachineParts {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly caches: Partial<KvStateOptions>;
+  /** Returns null while nobody copies the state. */
+  readonly changedKeys?: () => ChangedKeys | null;
 }
 
 /**
@@ -158,6 +161,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     if (this.#storedIndex === this.#appliedIndex || this.#opening.size > 0) return;
     const batch = this.#state.encodeDirty();
     batch.push({ key: appliedKey, value: this.#payloadTerms.write(new ByteWriter(32).varint(this.#appliedIndex)).take() });
+    this.#parts.changedKeys?.()?.note({ group: this.#group, afterIndex: this.#storedIndex, index: this.#appliedIndex }, batch);
     this.#space.write(batch);
     this.watcher?.stored(batch);
     this.#storedIndex = this.#appliedIndex;
@@ -192,6 +196,11 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     });
     this.#opening.add(snapshot);
     return { index, snapshot };
+  }
+
+  /** The records that have changed up to the cut at `index`. Null when they are not known. */
+  async changedKeys(afterIndex: number, index: number): Promise<Set<KvKey> | null> {
+    return this.#parts.changedKeys?.()?.of({ group: this.#group, afterIndex, index }) ?? null;
   }
 
   receiveSnapshot(index: number): SnapshotWriter {

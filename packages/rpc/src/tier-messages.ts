@@ -15,6 +15,7 @@ export interface TierSetRequest {
   readonly endpoint?: string | undefined;
   readonly key?: string | undefined;
   readonly isNewKey?: boolean;
+  readonly isTakeBack?: boolean;
   readonly isPaused?: boolean;
   readonly options?: Partial<TierOptionsMessage> | null;
 }

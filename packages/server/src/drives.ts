@@ -97,7 +97,7 @@ async function look({ io }: DriveParts, path: string): Promise<Look> {
   }
 }
 
-function directoryError(path: string, reason: unknown): CfsError {
+export function directoryError(path: string, reason: unknown): CfsError {
   const code = (reason as NodeJS.ErrnoException).code;
   if (code === "ENOENT")
     return new CfsError("NOT_FOUND", `${path} does not exist`, {

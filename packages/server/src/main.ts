@@ -197,7 +197,7 @@ function serveFigures(node: Node, logger: Logger, address: Address): Promise<Htt
 }
 
 /** Before any drive is touched. Returns how many connections the server may take. */
-async function checkMachine({ data, listen, http, shardCount, isInit, join }: ServerOptions): Promise<number> {
+export async function checkMachine({ data, listen, http, shardCount, isInit, join }: ServerOptions): Promise<number> {
   mustBeOutsideCfs(data);
   if (isInit || (join?.token ?? null) !== null || belongToCluster(data)) await mustBePrivate(data);
   else if (!isLoopback(listen.host)) {

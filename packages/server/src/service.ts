@@ -93,7 +93,7 @@ export async function openService(
   );
   atStop("the engine", () => engine.close());
   stack.defer(followOwnDrives(engine, parts));
-  const tier = new TierHost({ ...parts, engine, clusterId, pool: parts.io.pool, drivePath: () => open[0]?.path ?? "" });
+  const tier = new TierHost({ ...parts, engine, clusterId, startedMs, pool: parts.io.pool, drivePath: () => open[0]?.path ?? "" });
   atStop("the S3 tier", () => tier.close());
   await tier.start();
   const built = (admin: Service["admin"], metrics: Metrics): Service => {

@@ -14,6 +14,8 @@ import { randomHex, sealOverheadBytes } from "./keyring.ts";
 import type { Keyring } from "./keyring.ts";
 
 export const blobBytesMax: number = 64 << 20;
+/** Large blobs get equal memory, so that the next one can use it. New pages are expensive. */
+const [largeBytes, memoryBytes] = [blobBytesMax / 8, blobBytesMax + (1 << 20)];
 const magic = 0x4253_4643;
 const version = 1;
 const headerBytes = 12;
@@ -33,6 +35,14 @@ export function sealedBytesOf({ segmentBytes }: Pick<Segment, "segmentBytes">): 
   return segmentBytes + sealOverheadBytes;
 }
 
+/**
+ * Frees large bytes that nobody else uses. Left to the garbage collector, each few dozen MiB of
+ * them make it mark the whole heap.
+ */
+export function freeBytes({ buffer, length }: Uint8Array): void {
+  if (length > Buffer.poolSize && length === buffer.byteLength && buffer instanceof ArrayBuffer) buffer.transfer(0);
+}
+
 export class BlobBuilder {
   /** Random, so no blob ever replaces another one. */
   readonly id: string;
@@ -41,13 +51,19 @@ export class BlobBuilder {
   readonly #index = new ByteWriter();
   #lengthBytes = headerBytes;
 
-  /** The blob has space for `segments`. */
-  constructor({ keyring, random }: { readonly keyring: Keyring; readonly random: Random }, segments: readonly SegmentSize[]) {
+  /** The blob has space for `segments`. It uses `memory` if that is large enough. */
+  constructor(
+    { keyring, random }: { readonly keyring: Keyring; readonly random: Random },
+    segments: readonly SegmentSize[],
+    memory?: ArrayBufferLike,
+  ) {
     this.id = randomHex(random, 16);
     this.#keyring = keyring;
-    this.#bytes = Buffer.allocUnsafeSlow(
-      segments.reduce((sum, one) => sum + sealedBytesOf(one) + indexEntryBytesMax, headerBytes + sealOverheadBytes),
-    );
+    const sizeBytes = segments.reduce((sum, one) => sum + sealedBytesOf(one) + indexEntryBytesMax, headerBytes + sealOverheadBytes);
+    const fits = memory !== undefined && memory.byteLength >= sizeBytes;
+    this.#bytes = fits
+      ? Buffer.from(memory)
+      : Buffer.allocUnsafeSlow(sizeBytes > largeBytes ? Math.max(sizeBytes, memoryBytes) : sizeBytes);
   }
 
   add({ id, segmentBytes }: SegmentSize, tableBytes: number, parts: readonly Uint8Array[]): BlobCopy {
@@ -68,6 +84,7 @@ export class BlobBuilder {
     for (const piece of this.#keyring.seal(name, parts)) {
       this.#bytes.set(piece, this.#lengthBytes);
       this.#lengthBytes += piece.length;
+      freeBytes(piece);
     }
   }
 }

@@ -14,6 +14,7 @@ import { Keyring, rotatedKeys } from "./keyring.ts";
 import { claim } from "./owner.ts";
 
 const random = systemRandom();
+const sizes = { nodeCount: 1, snapshot: { partCount: 1, sizeBytes: 1 } };
 const hourMs = 3_600_000;
 const options: TierOptions = {
   mode: "cache",
@@ -35,6 +36,8 @@ test("a segment in a blob is secret, and no changed, short or other one is accep
   const copy = blob.add(one, 1, [Buffer.from("sec"), Buffer.from("ret")]);
   const bytes = Buffer.from(blob.finish());
   expect(bytes.includes("secret")).toBe(false);
+  const index = bucket.keyring.open(`index ${bytes.toString("hex", 0, 12)} of ${blobKey(blob.id)}`, bytes.subarray(bytes.readUInt32LE(8)));
+  expect([...index]).toEqual([one.id, copy.offsetBytes, one.segmentBytes, copy.tableBytes]);
   await bucket.put(blobKey(blob.id), bytes);
   bucket.keyring = new Keyring(["old", "new"], random);
   expect(String(await bucket.readSegment(one, copy))).toBe("secret");
@@ -85,7 +88,7 @@ test("sets get sparse with their age, and cover the retention time", () => {
   const endMs = 48 * hourMs;
   let sets: ConsistentSet[] = [];
   for (let timeMs = 0; timeMs <= endMs; timeMs += 30_000)
-    sets = retained([...sets, { number: timeMs, timeMs, streams: [] }], timeMs, options.retentionMs);
+    sets = retained([...sets, { number: timeMs, timeMs, ...sizes, streams: [] }], timeMs, options.retentionMs);
   expect(sets.length).toBeLessThan(400);
   expect(sets[0]?.timeMs).toBeGreaterThan(22 * hourMs);
   for (let ageMs = 0; ageMs <= options.retentionMs; ageMs += 60_000)
@@ -94,7 +97,7 @@ test("sets get sparse with their age, and cover the retention time", () => {
 });
 
 test("an object stays during its quarantine, and while a set may use it", () => {
-  const sets = [5, 9].map((number) => ({ number, timeMs: 0, streams: [{ id: `s${number}`, partCount: 1, sizeBytes: 1 }] }));
+  const sets = [5, 9].map((number) => ({ number, timeMs: 0, ...sizes, streams: [{ id: `s${number}`, partCount: 1, sizeBytes: 1 }] }));
   const isDue = (unit: string, setNumber: number, nowMs = hourMs): boolean =>
     dueForDeletion({ unit, setNumber, timeMs: 0 }, { sets, options }, nowMs);
   expect([isDue("blobs/b", 5), isDue("meta/s1", 9)]).toEqual([true, true]);

@@ -10,7 +10,7 @@ import { CfsError } from "@cfs/core";
 import type { Clock, Random } from "@cfs/core";
 import type { BlobCopy, Segment } from "@cfs/namespace";
 import type { ByteRange, ObjectStore } from "@cfs/object-store";
-import { blobKey, sealedBytesOf, segmentName } from "./blob.ts";
+import { blobKey, freeBytes, sealedBytesOf, segmentName } from "./blob.ts";
 import { Breaker } from "./breaker.ts";
 import type { Head } from "./catalog.ts";
 import { Keyring } from "./keyring.ts";
@@ -34,6 +34,8 @@ export class Bucket {
   readonly writes: Breaker;
   readonly #deletes: Breaker;
   keyring: Keyring;
+  /** Is called before each attempt of a PUT or a DELETE, and throws to forbid it. */
+  mustOwn: () => Promise<void> = () => Promise.resolve();
   uploadedBytes = 0;
   downloadedBytes = 0;
 
@@ -63,12 +65,18 @@ export class Bucket {
   }
 
   async put(key: string, bytes: Uint8Array): Promise<void> {
-    await this.writes.run(() => this.store.put(key, bytes));
+    await this.#change(this.writes, () => this.store.put(key, bytes));
     this.uploadedBytes += bytes.length;
   }
 
   delete(key: string): Promise<void> {
-    return this.#deletes.run(() => this.store.delete(key));
+    return this.#change(this.#deletes, () => this.store.delete(key));
+  }
+
+  async #change(breaker: Breaker, request: () => Promise<void>): Promise<void> {
+    // The first call can send a knock, which must not wait for this request in the breaker.
+    await this.mustOwn();
+    await breaker.run(() => this.mustOwn().then(request));
   }
 
   /** Whether the object exists, and has at least this size. */
@@ -103,14 +111,19 @@ export class Bucket {
 
   async readSegment(segment: Pick<Segment, "id" | "segmentBytes">, { blob, offsetBytes }: BlobCopy): Promise<Uint8Array> {
     const range = { offsetBytes, lengthBytes: sealedBytesOf(segment) };
-    const bytes = await this.get(blobKey(blob), (sealed) => this.keyring.open(segmentName(blob, segment.id), sealed), range);
+    const open = (sealed: Uint8Array): Uint8Array => {
+      const opened = this.keyring.open(segmentName(blob, segment.id), sealed);
+      freeBytes(sealed);
+      return opened;
+    };
+    const bytes = await this.get(blobKey(blob), open, range);
     if (bytes === null) throw new CfsError("CORRUPT", `${blobKey(blob)} is missing in the bucket`);
     return bytes;
   }
 
   /** Compresses and seals. Returns the size of the object. */
   async putSealed(key: string, bytes: Uint8Array): Promise<number> {
-    const sealed = Buffer.concat(this.keyring.seal(key, [await compress(bytes)]));
+    const sealed = Buffer.concat([...this.keyring.seal(key, [await compress(bytes)])]);
     await this.put(key, sealed);
     return sealed.length;
   }

@@ -29,8 +29,12 @@ export interface ConsistentSet {
   readonly number: number;
   /** Since 1970. The set has everything that was acknowledged before. */
   readonly timeMs: number;
-  /** One of each node that served. */
+  /** The oldest come first. */
   readonly streams: readonly StreamEnd[];
+  /** So many streams at the end are those of the nodes that served. */
+  readonly nodeCount: number;
+  /** The size of the last set that was a snapshot of all shards. */
+  readonly snapshot: Omit<StreamEnd, "id">;
 }
 
 export interface DrillResult {
@@ -42,11 +46,28 @@ export interface Head {
   /** Of the coordinator that wrote it. With the revision it orders two heads. */
   readonly epoch: number;
   readonly revision: number;
+  /** Random for each coordinator. With the revision it is the stamp of the head. */
+  readonly writer: string;
+  /** The last set of a cluster from which this one took the bucket back; 0 for none. */
+  readonly foreignSet: number;
   readonly shardCount: number;
   readonly options: TierOptions;
   /** The newest is the last. */
   readonly sets: readonly ConsistentSet[];
   readonly drill: DrillResult | null;
+}
+
+/** What each node may add to a snapshot before the size of that counts. */
+const slack = { sizeBytes: 32 << 20, partCount: 1_000, streamCount: 32 };
+
+/** Whether a restore of the set would spend most of its time on changes. */
+export function isSnapshotDue({ streams, nodeCount, snapshot }: ConsistentSet): boolean {
+  const sum = (name: keyof typeof snapshot): number => streams.reduce((all, stream) => all + stream[name], 0);
+  return (
+    sum("sizeBytes") > 2 * snapshot.sizeBytes + nodeCount * slack.sizeBytes ||
+    sum("partCount") > 20 * snapshot.partCount + nodeCount * slack.partCount ||
+    streams.length > nodeCount * slack.streamCount
+  );
 }
 
 /** The gap between two sets that stay is at most about this share of their age. */

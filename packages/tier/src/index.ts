@@ -2,12 +2,12 @@
 export { BlobBuilder, blobBytesMax, blobKey, sealedBytesOf } from "./blob.ts";
 export { pause } from "./breaker.ts";
 export { Bucket } from "./bucket.ts";
-export { retained, setAt } from "./catalog.ts";
+export { isSnapshotDue, retained, setAt } from "./catalog.ts";
 export type { ConsistentSet, DrillResult, Head, StreamEnd, TierOptions } from "./catalog.ts";
 export { dueForDeletion, unitOf } from "./garbage.ts";
 export type { Condemned } from "./garbage.ts";
-export { Keyring, rotatedKeys } from "./keyring.ts";
-export { answerKnock, claim, isAnybodyThere, mustBeFree, readOwner, unlock, writeOwner } from "./owner.ts";
+export { Keyring, randomHex, rotatedKeys } from "./keyring.ts";
+export { claim, Knock, knockWaitMs, mustBeFree, readOwner, unlock, writeLeaseMs, writeOwner } from "./owner.ts";
 export type { Owner } from "./owner.ts";
-export { partKey, readPart, StreamWriter } from "./stream.ts";
-export type { ShardRecord } from "./stream.ts";
+export { partKey, readChains, readPart, recordsOf, sectionsOf, StreamWriter } from "./stream.ts";
+export type { Chain } from "./stream.ts";

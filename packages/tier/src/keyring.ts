@@ -14,6 +14,8 @@ const version = 1;
 const saltAt = 3;
 const headBytes = 19;
 const tagBytes = 16;
+/** The allocator takes larger pieces from the kernel each time. */
+const pieceBytes = 96 << 10;
 const nonce = new Uint8Array(12);
 export const sealOverheadBytes: number = headBytes + tagBytes;
 
@@ -45,12 +47,14 @@ export class Keyring {
   }
 
   /** Returns the sealed bytes in pieces. */
-  seal(name: string, parts: readonly Uint8Array[]): Uint8Array[] {
+  *seal(name: string, parts: readonly Uint8Array[]): Generator<Uint8Array> {
     const head = Buffer.alloc(headBytes, version);
     head.writeUInt16LE(this.#keys.length - 1, 1);
     this.#random.bytes(head.subarray(saltAt));
     const cipher = createCipheriv("aes-256-gcm", this.#keyOf(head), nonce).setAAD(Buffer.from(name));
-    return [head, ...parts.map((part) => cipher.update(part)), cipher.final(), cipher.getAuthTag()];
+    yield head;
+    for (const part of parts) for (let at = 0; at < part.length; at += pieceBytes) yield cipher.update(part.subarray(at, at + pieceBytes));
+    yield* [cipher.final(), cipher.getAuthTag()];
   }
 
   /** Throws CORRUPT unless these very bytes were sealed under this name. */

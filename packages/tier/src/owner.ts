@@ -19,11 +19,14 @@ export interface Owner {
   readonly sealedKeys: string;
 }
 
-const format = 1;
+const format = 2;
 /** Of two clusters that claim a prefix at once, the later write wins within this time. */
 const claimWaitMs = 500;
 /** A coordinator looks for a knock every two seconds. */
-const knockWaitMs = 6_000;
+export const knockWaitMs = 6_000;
+const knockLookMs = 500;
+/** A cluster begins writes only so long after it has read the owner. A new owner waits as long. */
+export const writeLeaseMs = 4_000;
 
 function decodeOwner(bytes: Uint8Array, location: string): Owner {
   const [text = "", sum] = Buffer.from(bytes).toString().split("\n");
@@ -34,7 +37,7 @@ function decodeOwner(bytes: Uint8Array, location: string): Owner {
   const owner = JSON.parse(text) as Owner;
   if (owner.format === format) return owner;
   throw new CfsError("NOT_SUPPORTED", `${location} has format ${owner.format}, and this release knows only ${format}`, {
-    details: { next: "install a newer release of cfs" },
+    details: { next: owner.format > format ? "install a newer release of cfs" : "use the release of cfs that wrote it" },
   });
 }
 
@@ -44,7 +47,7 @@ export async function readOwner(bucket: Bucket): Promise<Owner | null> {
 
 export async function writeOwner(bucket: Bucket, clusterId: string, key: string, dataKeys: readonly string[]): Promise<void> {
   const sealed = new Keyring([key], bucket.random).seal(clusterId, [Buffer.from(dataKeys.join())]);
-  const text = JSON.stringify({ format, clusterId, sealedKeys: Buffer.concat(sealed).toString("base64") } satisfies Owner);
+  const text = JSON.stringify({ format, clusterId, sealedKeys: Buffer.concat([...sealed]).toString("base64") } satisfies Owner);
   for (const twin of twinsOf("owner")) await bucket.put(twin, Buffer.from(`${text}\n${hash("sha256", text)}`));
 }
 
@@ -95,15 +98,39 @@ export async function claim(bucket: Bucket, clusterId: string, key: string): Pro
   }
 }
 
-/** Whether the cluster still runs. It shows that by deleting an object. */
-export async function isAnybodyThere(bucket: Bucket, clusterId: string): Promise<boolean> {
-  const key = `clusters/${clusterId}/knock`;
-  await bucket.put(key, Buffer.from("knock"));
-  await pause(bucket.clock, knockWaitMs);
-  return !(await bucket.has(key));
-}
+/** Asks whether a cluster runs. The cluster answers by deleting an object. */
+export class Knock {
+  readonly #bucket: Bucket;
+  readonly #key: string;
+  #sentMs = 0;
 
-export async function answerKnock(bucket: Bucket, clusterId: string): Promise<void> {
-  const key = `clusters/${clusterId}/knock`;
-  if (await bucket.has(key)) await bucket.delete(key);
+  constructor(bucket: Bucket, clusterId: string) {
+    this.#bucket = bucket;
+    this.#key = `clusters/${clusterId}/knock`;
+  }
+
+  /** This is the only write that needs no ownership. */
+  async send(): Promise<void> {
+    const { writes, store, clock } = this.#bucket;
+    await writes.run(() => store.put(this.#key, Buffer.from("knock")));
+    this.#sentMs = clock.monotonicMs();
+  }
+
+  get ageMs(): number {
+    return this.#bucket.clock.monotonicMs() - this.#sentMs;
+  }
+
+  isWaiting(): Promise<boolean> {
+    return this.#bucket.has(this.#key);
+  }
+
+  /** Waits for the answer until the knock is `waitMs` old. */
+  async isAnswered(waitMs: number): Promise<boolean> {
+    for (; this.ageMs < waitMs; await pause(this.#bucket.clock, knockLookMs)) if (!(await this.isWaiting())) return true;
+    return !(await this.isWaiting());
+  }
+
+  answer(): Promise<void> {
+    return this.#bucket.delete(this.#key);
+  }
 }

@@ -9,7 +9,7 @@ import { exitCodes } from "../exit.ts";
 import type { Ui } from "../output.ts";
 import { countBetween, flag, parseDuration, parseSize, UsageError } from "../parse.ts";
 import type { Ended } from "../program.ts";
-import { addKey, keyAdvice, keyFileOf, keyFileOption, keyForNewTier, parseBucket, withBucketFlags } from "../tier-key.ts";
+import { addKey, keyAdvice, keyFileOf, keyFileOption, keyForNewTier, keysForRestore, parseBucket, withBucketFlags } from "../tier-key.ts";
 import type { BucketFlags } from "../tier-key.ts";
 import { runTierWork } from "../tier-progress.ts";
 import type { TierWork } from "../tier-progress.ts";
@@ -104,6 +104,22 @@ function rotateCommand(ui: Ui): Command {
     );
 }
 
+function takeBackCommand(ui: Ui): Command {
+  return tierCommand("take-back", "get the bucket back after a restore or a clone has taken it; stop that cluster first", [
+    "cfs admin tier take-back --key-file cfs.key",
+    "the state of this cluster becomes the newest set",
+  ])
+    .addOption(keyFileOption())
+    .action((flags: ServerFlags & BucketFlags) =>
+      withAdmin(flags.server, ui, async (admin) => {
+        const { tier } = await admin.tierStatus();
+        if (tier === null) throw new UsageError("this file system has no S3 tier");
+        const reply = await insist(admin, { isTakeBack: true, key: (await keysForRestore(tier.url, flags, ui)).join("\n") });
+        ui.result(reply, () => ui.print("the bucket belongs to this cluster; to check that it has all data: cfs admin drill"));
+      }),
+    );
+}
+
 export function adminTierCommand(ui: Ui, ended: Ended): Command {
   const status = async ({ server }: ServerFlags): Promise<void> => {
     const { tier } = await withAdmin(server, ui, (admin) => admin.tierStatus());
@@ -156,6 +172,7 @@ export function adminTierCommand(ui: Ui, ended: Ended): Command {
     )
     .addCommand(tierCommand("resume", "end a pause", ["cfs admin tier resume", "the bucket catches up"]).action(pause(false)))
     .addCommand(rotateCommand(ui))
+    .addCommand(takeBackCommand(ui))
     .addCommand(
       tierCommand("remove", "fetch all data, and stop using the bucket", ["cfs admin tier remove", "deletes nothing in the bucket"]).action(
         remove,

@@ -1,21 +1,23 @@
 /** `cfs repair --from-s3`: makes a new cluster from the bucket of one that is lost. */
-import type { RestoreReport } from "@cfs/server/restore";
-import { resolve } from "node:path";
-import { formatBytes, formatCount, shellWord, shownText } from "@cfs/core";
+import type { RestoreOptions, RestoreReport } from "@cfs/server/restore";
+import { formatBytes, formatCount, formatDuration, shellWord, shownText } from "@cfs/core";
 import { Option } from "commander";
 import type { Command } from "commander";
 import { exitCodes } from "../exit.ts";
 import type { Ui } from "../output.ts";
-import { flag, parseDuration, parsePath, repeatedFlag, UsageError } from "../parse.ts";
+import { flag, formatAddress, parseDuration, UsageError } from "../parse.ts";
 import type { Ended } from "../program.ts";
 import { keysForRestore, parseBucket, withBucketFlags } from "../tier-key.ts";
-import type { BucketFlags } from "../tier-key.ts";
 import { PhaseBars } from "../tier-progress.ts";
 import { newCommand } from "./command.ts";
+import { runServerStart, serverOptions, sizeThreadPool, withServerFlags } from "./server.ts";
+import type { ServerStartFlags } from "./server.ts";
 
-interface RepairFlags extends BucketFlags {
+interface RepairFlags extends ServerStartFlags {
   readonly fromS3: string;
-  readonly data?: readonly string[];
+  readonly start?: true;
+  readonly init?: true;
+  readonly wait?: number;
   readonly at?: number;
   readonly list?: true;
   readonly copy?: true;
@@ -23,6 +25,9 @@ interface RepairFlags extends BucketFlags {
   readonly force?: true;
   readonly verify?: true;
 }
+
+/** A server needs less for a restart, or to give up a request that hangs. */
+const silenceMsDefault = 30_000;
 
 /** A date with a time, or a duration before now. Returns milliseconds since 1970. */
 function parseMoment(text: string): number {
@@ -32,7 +37,7 @@ function parseMoment(text: string): number {
   return timeMs;
 }
 
-function printReport({ timeMs, inodeCount, dataBytes, isCopy, missing }: RestoreReport, data: readonly string[], ui: Ui): void {
+function printReport({ timeMs, inodeCount, dataBytes, isCopy, missing }: RestoreReport, ui: Ui): void {
   for (const { path, missingBytes, reason } of missing)
     ui.print(`${ui.paint("yellow", "!")} ${shownText(path)} lacks ${formatBytes(missingBytes)}: ${reason}`);
   ui.print(
@@ -44,38 +49,63 @@ function printReport({ timeMs, inodeCount, dataBytes, isCopy, missing }: Restore
       : `files that lack data: ${formatCount(missing.length)}; reading these parts fails with EIO`,
   );
   ui.print(isCopy ? "this is a copy: it reads the bucket, and never changes it" : "the bucket belongs to the new cluster now");
+}
+
+function printNextSteps({ data, isCopy }: RestoreOptions, ui: Ui): void {
   const drives = data.map((path) => `--data ${shellWord(path)}`).join(" ");
   ui.print("start it with one of these; it fetches file data when programs read it:");
   ui.print(`  cfs server start ${drives}${isCopy ? " --listen 127.0.0.1:9410" : ""}    # for this machine`);
   ui.print(`  cfs server init ${drives}${isCopy ? " --listen 0.0.0.0:9410  " : ""}     # for other machines and more servers`);
 }
 
-async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void> {
-  const { fromS3: url, s3Endpoint: endpoint = "", data = [], at: atMs = null } = flags;
-  if (data.length === 0 && flags.list !== true)
-    throw new UsageError("no drive is given; use --data DIR for each empty drive of the first server");
-  const { listSets, newProgress, restore } = await import("@cfs/server/restore");
-  const source = { url, endpoint, keys: () => keysForRestore(url, flags, ui) };
+async function restoreWithProgress(options: RestoreOptions, ui: Ui): Promise<RestoreReport> {
+  const { newProgress, restore } = await import("@cfs/server/restore");
   const progress = newProgress();
-  using stack = new DisposableStack();
-  const bars = stack.use(new PhaseBars(ui));
-  // The timer also keeps the process alive between two attempts.
-  stack.adopt(
-    setInterval(() => bars.update(progress), 100),
-    clearInterval,
-  );
+  using bars = new PhaseBars(ui);
+  using _timer = setInterval(() => bars.update(progress), 100);
+  return await restore(options, { progress, signal: ui.signal });
+}
+
+async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void> {
+  const { fromS3: url, s3Endpoint: endpoint = "", at: atMs = null } = flags;
+  const source = { url, endpoint, keys: () => keysForRestore(url, flags, ui) };
+  // The pause between two attempts does not keep the process alive.
+  using _alive = setInterval(() => undefined, 60_000);
   if (flags.list === true) {
-    const sets = (await listSets(source)).map((timeMs) => new Date(timeMs).toISOString());
+    const sets = (await (await import("@cfs/server/restore")).listSets(source)).map((timeMs) => new Date(timeMs).toISOString());
     return ui.result({ sets }, () => ui.print(sets.join("\n")));
   }
-  const isCopy = flags.copy === true || (atMs !== null && flags.takeOver !== true);
-  const report = await restore(
-    { ...source, data, atMs, isCopy, isForced: flags.force === true, isThorough: flags.verify === true },
-    { progress, signal: ui.signal },
-  );
-  stack.dispose();
-  if (report.missing.length > 0) ended.exitCode = exitCodes.unhealthy;
-  return ui.result(report, () => printReport(report, data, ui));
+  sizeThreadPool();
+  const server = serverOptions(flags, flags.init === true ? "init" : "start");
+  let nodeToken: string | undefined;
+  const options: RestoreOptions = {
+    ...source,
+    data: server.data,
+    atMs,
+    isCopy: flags.copy === true || (atMs !== null && flags.takeOver !== true),
+    silenceMs: flags.force === true ? null : (flags.wait ?? silenceMsDefault),
+    isThorough: flags.verify === true,
+    server: (flags.start ?? flags.init) === true ? server : null,
+    onWaiting: (waitMs) =>
+      ui.note(`the old cluster has ${formatDuration(waitMs / 1000)} to show that it still runs; --force does not wait`),
+    onReadable: ({ address, tokens }) => {
+      nodeToken = tokens?.nodeToken;
+      ui.result({ isReadOnly: true, address: formatAddress(address), clientToken: tokens?.clientToken }, () => {
+        ui.print("you can read the files now, and change them when the restore has ended:");
+        ui.print(`  cfs mount ${tokens === null ? `--server ${formatAddress(address)}` : `--token ${tokens.clientToken}`} DIR`);
+      });
+    },
+  };
+  const report = await restoreWithProgress(options, ui);
+  ui.result({ ...report, nodeToken }, () => {
+    printReport(report, ui);
+    if (options.server === null) return printNextSteps(options, ui);
+    if (nodeToken !== undefined) ui.print(`add a server on another machine:\n  cfs server join --token ${nodeToken} --data DIR`);
+    if (server.isInit) ui.print("tokens for more machines: cfs admin token create --help");
+    return ui.print("the server starts now; the next time use: cfs server start");
+  });
+  if (options.server !== null) await runServerStart({ ...server, isInit: false }, ui);
+  else if (report.missing.length > 0) ended.exitCode = exitCodes.unhealthy;
 }
 
 export function repairCommand(ui: Ui, ended: Ended): Command {
@@ -84,20 +114,21 @@ export function repairCommand(ui: Ui, ended: Ended): Command {
     description: "restore a file system from its S3 tier onto empty drives; after a kill, the same command goes on",
     examples: [
       ["cfs repair --from-s3 s3://backup/cfs --key-file cfs.key --data /srv/d1", "the exit code is 3 if files lack data"],
+      ["cfs repair --from-s3 s3://backup/cfs --data /srv/d1 --start", "mounts can read while the restore runs"],
       ["cfs repair --from-s3 s3://backup/cfs --at 2h --data /tmp/earlier", "a copy of the state two hours ago"],
     ],
   }).requiredOption("--from-s3 <url>", "s3://BUCKET/PREFIX", flag(parseBucket));
-  return withBucketFlags(command)
-    .option(
-      "--data <dir>",
-      "the directory of one empty drive; repeat it for each",
-      repeatedFlag((text) => resolve(parsePath(text))),
+  withBucketFlags(command)
+    .option("--start", "serve this machine: read-only at once, then as cfs server start does")
+    .addOption(
+      new Option("--init", "serve other machines and more servers: read-only at once, then as cfs server init does").conflicts("start"),
     )
     .option("--list", "show the times of all sets, and restore nothing")
     .option("--at <time>", "restore a copy of the last set before this time: 2026-12-24T18:00:00Z, or 2h", flag(parseMoment))
     .option("--copy", "leave the bucket to its cluster; the new one only reads it")
     .addOption(new Option("--take-over", "with --at: the new cluster gets the bucket").conflicts("copy"))
+    .option("--wait <duration>", "how long the old cluster must be silent before it loses the bucket (default: 30s)", flag(parseDuration))
     .option("--force", "take the bucket without asking whether its cluster still runs")
-    .option("--verify", "also download and verify all file data")
-    .action((flags: RepairFlags) => runRepair(flags, ui, ended));
+    .option("--verify", "also download and verify all file data");
+  return withServerFlags(command).action((flags: RepairFlags) => runRepair(flags, ui, ended));
 }

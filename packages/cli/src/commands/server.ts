@@ -204,10 +204,14 @@ export function startError(reason: unknown, { degraded }: Pick<ServerOptions, "d
   return new CfsError(reason.code, message, { cause: reason, details: { ...reason.details, next } });
 }
 
-export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = ""): Promise<void> {
+export function sizeThreadPool(): void {
   // A request to a drive that hangs holds a thread of the pool until the drive answers, and the
   // other drives need some as well. Read at its first use.
   process.env["UV_THREADPOOL_SIZE"] ??= poolThreads;
+}
+
+export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = ""): Promise<void> {
+  sizeThreadPool();
   // Loaded here, because no other command needs a server's parts.
   const { endAnyway, endStopped, startServer } = await import("@cfs/server");
   const log = new StartLog((line) => ui.stderr.write(line));
@@ -248,7 +252,7 @@ export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = "
 }
 
 /** What `init`, `join` and `start` have in common. */
-function withServerFlags(command: Command): Command {
+export function withServerFlags(command: Command): Command {
   return command
     .option("--data <dir>", "the directory of one drive; repeat it for each", repeatedFlag(parseDirectory))
     .option(

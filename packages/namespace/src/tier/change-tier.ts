@@ -3,11 +3,12 @@
  * the sender looks at the record afterwards.
  *
  * Invariant: no change takes the last of a segment's two homes, its fragments and its copy.
+ * No server sends the command before the first shard has `rulesWithTier`.
  * A changed segment is a new record, so a read that is under way keeps the old places.
  */
 import type { SegmentId } from "@cfs/core";
 import { countSegment } from "../content/segments.ts";
-import { payloadKey, tierKey } from "../keys.ts";
+import { payloadKey, tierKey, tierStampsKey } from "../keys.ts";
 import { done, fail } from "../outcome.ts";
 import { runOf } from "../records.ts";
 import type { BlobCopy, Segment } from "../records.ts";
@@ -15,6 +16,7 @@ import type { ContentState, Outcome, State } from "../state.ts";
 
 export type TierChange =
   | { readonly kind: "settings"; readonly settings: Uint8Array | null }
+  | { readonly kind: "stamps"; readonly stamps: Uint8Array }
   | { readonly kind: "dropPayload"; readonly entryIndex: number }
   | { readonly kind: "copy"; readonly segment: SegmentId; readonly copy: BlobCopy | null }
   /** `blob` is the one that the sender has found in the bucket. */
@@ -34,6 +36,7 @@ export function changeTier({ content }: State, { changes }: ChangeTier): Outcome
   if (content === null) return fail("INVALID");
   for (const change of changes) {
     if (change.kind === "settings") content.setTierRecord(tierKey, change.settings && Uint8Array.from(change.settings));
+    else if (change.kind === "stamps") content.setTierRecord(tierStampsKey, Uint8Array.from(change.stamps));
     else if (change.kind !== "dropPayload") changeSegment(content, change);
     else if (content.logRun(runOf(change.entryIndex)) === null) content.setTierRecord(payloadKey(change.entryIndex), null);
   }

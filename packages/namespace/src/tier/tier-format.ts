@@ -4,6 +4,7 @@
  *     | 0 | settings, empty for none |      | 2 | segment v | hasCopy 1 | copy |
  *     | 1 | entryIndex v |                  | 3 | segment v | blob |
  *     | 4 | segment v | generation v | k 1 | m 1 | fragmentBytes v | count v | places |
+ *     | 5 | stamps |
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import { readCopy, readList, readPlace, readSegmentId, writeCopy, writePlace } from "../content-format.ts";
@@ -19,6 +20,8 @@ function writeChange(writer: ByteWriter, change: TierChange): void {
   switch (change.kind) {
     case "settings":
       return void writer.u8(0).bytes(change.settings ?? new Uint8Array(0));
+    case "stamps":
+      return void writer.u8(5).bytes(change.stamps);
     case "dropPayload":
       return void writer.u8(1).varint(change.entryIndex);
     case "copy":
@@ -54,6 +57,8 @@ function readChange(reader: ByteReader): TierChange {
       const shape = { generation: reader.varint(), k: reader.u8(), m: reader.u8(), fragmentBytes: reader.varint() };
       return { kind: "recall", segment, fragments: { ...shape, places: readList(reader, reader.varint(), readPlace) } };
     }
+    case 5:
+      return { kind: "stamps", stamps: reader.bytes() };
     default:
       return corrupt("a change of the tier is of unknown kind");
   }

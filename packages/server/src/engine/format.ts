@@ -8,6 +8,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
+import { rulesVersionMax } from "@cfs/namespace";
 import type { DriveRecord } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { firstGroup } from "./replicas.ts";
@@ -35,10 +36,12 @@ export async function formatOrCheck({ shards, drives, clock }: FormatParts, opti
     const superblock = one.state.superblock();
     if (superblock !== null) return mustBe(superblock.clusterId, clusterId);
     if (isMade) throw new CfsError("CORRUPT", `shard ${shard} of ${shardCount} has lost its state`);
-    await one.commit(
-      { type: "format", clusterId, shard, shardCount, drives: table, uid, gid, time },
-      "the new file system could not be created",
-    );
+    const refusal = "the new file system could not be created";
+    await Promise.all([
+      one.commit({ type: "format", clusterId, shard, shardCount, drives: table, uid, gid, time }, refusal),
+      // A new file system has no node of an older release.
+      one.commit({ type: "raiseRules", version: rulesVersionMax }, refusal),
+    ]);
   };
   await Promise.all(list.filter(({ id }) => id !== firstGroup).map((one) => format(one, one.id - 1, [])));
   if (list[0]?.id === firstGroup)

@@ -7,7 +7,7 @@
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { crc32c } from "@cfs/native";
-import { MultiRaft, NamespaceMachine } from "@cfs/replication";
+import { ChangedKeys, MultiRaft, NamespaceMachine } from "@cfs/replication";
 import type { DriverRules, GroupId, GroupLog, LogPosition, MultiRaftListener, Peers, SoftState } from "@cfs/replication";
 import type { KvStateOptions, Outcome, SnapshotKv, Superblock } from "@cfs/namespace";
 import { TakeOver } from "./take-over.ts";
@@ -305,6 +305,9 @@ function openDriver(
   machines: Map<GroupId, NamespaceMachine>,
   events: MultiRaftListener,
 ): Promise<MultiRaft<Outcome>> {
+  const changes = new ChangedKeys(kv);
+  const hasTier = (group: GroupId): boolean =>
+    machines.get(group)?.watcher !== null || machines.get(firstGroup)?.state.tierSettings() !== null;
   return MultiRaft.open<Outcome>(
     {
       log,
@@ -316,7 +319,8 @@ function openDriver(
       // A node has the same number in all groups.
       placement: { self: () => self, peerOf: (_group, replica) => replica },
       openMachine: async (group, snapshotIndex) => {
-        const machine = await NamespaceMachine.open({ kv, clock, logger, caches }, group, snapshotIndex);
+        const changedKeys = (): ChangedKeys | null => (hasTier(group) ? changes : null);
+        const machine = await NamespaceMachine.open({ kv, clock, logger, caches, changedKeys }, group, snapshotIndex);
         machines.set(group, machine);
         onMachine?.(group, machine);
         return machine;

@@ -15,6 +15,7 @@ const creditBytesMax = 32 << 20;
 const windowShare = 0.03;
 const windowBytesMin = 2 << 20;
 const lookMs = 20;
+const retryMs = 250;
 /** Drives that are still full so long after a set hold nothing that could leave. */
 const stuckMs = 10_000;
 
@@ -63,7 +64,8 @@ export class Admission {
 
   get #mustWriteThrough(): boolean {
     const { tier } = this.#parts;
-    return tier.fullness >= fullness.writeThrough && this.isStoreUp && tier.isActive;
+    // The end of an epoch releases nothing: the sessions end first, and the mounts send it again.
+    return tier.fullness >= fullness.writeThrough && this.isStoreUp && tier.settings.state === "active" && !tier.isClosed;
   }
 
   whenAcknowledgeable(): Promise<void> | null {
@@ -77,11 +79,16 @@ export class Admission {
     this.#next = null;
     this.isWritingThrough = true;
     let safeMs = Number.POSITIVE_INFINITY;
-    sync().then(
-      () => (safeMs = clock.monotonicMs()),
-      () => (safeMs = clock.monotonicMs()),
-    );
+    let askMs = clock.monotonicMs();
+    const ask = (): void => {
+      askMs = Number.POSITIVE_INFINITY;
+      sync().then(
+        () => (safeMs = clock.monotonicMs()),
+        () => (askMs = clock.monotonicMs() + retryMs),
+      );
+    };
     for (; this.#mustWriteThrough; await pause(clock, lookMs)) {
+      if (clock.monotonicMs() >= askMs) ask();
       const sinceMs = clock.monotonicMs() - safeMs;
       if (sinceMs >= 0 && (this.#isStuck || tier.fullness < 1 - windowShare)) break;
       this.#isStuck ||= sinceMs > (evictor.isExhausted ? stuckMs : 30 * stuckMs);

@@ -18,9 +18,11 @@ import type { TierContext } from "./tier-context.ts";
 /** In memory, also those on their way. */
 const cachedBytesMax = 80 << 20;
 const cachedMs = 10_000;
-const fetchBytesMax = 48 << 20;
-/** Of all files together. */
-const aheadBytesMax = 32 << 20;
+const fetchBytesMax = 32 << 20;
+/**
+ * Of all files together. It is more than is under way, so a slow moment of a reader costs nothing.
+ */
+const aheadBytesMax = 56 << 20;
 const aheadSegmentsMax = 32;
 /** The kernel sends the reads of a sequence a little out of order. */
 const disorderBytes = 8 << 20;
@@ -42,7 +44,7 @@ export class ColdReader {
   readonly #rate: RateLimit;
   readonly #fetches = new ByteBudget(fetchBytesMax);
   readonly #stores = new ByteBudget(storeBytesMax);
-  /** The one that was used last is the last. */
+  /** The oldest goes first. If a use counted, read segments would push out those ahead. */
   readonly #cached = new Map<SegmentId, { readonly bytes: Promise<Uint8Array>; readonly sizeBytes: number; atMs: number }>();
   readonly #storing = new Map<SegmentId, Promise<void>>();
   readonly #sequences = new Map<InodeNumber, Sequence>();
@@ -103,9 +105,8 @@ export class ColdReader {
   #load(segment: Segment): Promise<Uint8Array> {
     const { id, segmentBytes: sizeBytes } = segment;
     const bytes = this.#cached.get(id)?.bytes ?? this.#fetchAndKeep(segment);
-    this.#forget(id);
+    if (!this.#cached.has(id)) this.#cachedBytes += sizeBytes;
     this.#cached.set(id, { bytes, sizeBytes, atMs: this.#tier.clock.monotonicMs() });
-    this.#cachedBytes += sizeBytes;
     while (this.#cachedBytes > cachedBytesMax) this.#forget(this.#cached.keys().next().value as SegmentId);
     return bytes;
   }

@@ -5,19 +5,22 @@
  * The listing only names suspects. If it lacks an object, that object stays. It comes before the
  * count, so each listed object that is still needed is known to some node.
  */
-import { CfsError } from "@cfs/core";
 import type { TierStatus } from "@cfs/rpc";
 import { blobKey, dueForDeletion, unitOf } from "@cfs/tier";
 import type { Condemned } from "@cfs/tier";
 import type { BlobUse } from "./inventory.ts";
 import { eachAtOnce } from "./job.ts";
-import { partKeysOf } from "./load-set.ts";
-import { mustOwn } from "./open-bucket.ts";
+import { partKeysOf } from "./set-loader.ts";
+import { nullIfDamaged } from "./ownership.ts";
 import type { SetKeeper } from "./set-keeper.ts";
 import type { TierNode } from "./tier-node.ts";
 
 /** A blob with less waste is not worth its requests. */
 const wasteBytesMin = 1 << 20;
+
+export function garbageKey(clusterId: string): string {
+  return `clusters/${clusterId}/garbage`;
+}
 
 export class Collector {
   readonly #node: TierNode;
@@ -60,17 +63,15 @@ export class Collector {
     const newest = head?.sets.at(-1);
     if (head === null || newest === undefined) return 0;
     for (const { id } of newest.streams) used.add(`meta/${id}`);
-    const listKey = `clusters/${host.clusterId}/garbage`;
+    const listKey = garbageKey(host.clusterId);
     // Without the list each quarantine only begins again.
-    const stored = await bucket
-      .getJson<Condemned[]>(listKey)
-      .catch((reason: unknown) => (CfsError.from(reason).code === "CORRUPT" ? null : Promise.reject(reason)));
+    const stored = await bucket.getJson<Condemned[]>(listKey).catch(nullIfDamaged);
     const known = new Map(stored?.map((one) => [one.unit, one]));
     const units = Map.groupBy(sizes.keys(), unitOf);
     const condemned = [...units.keys()].flatMap((unit) =>
       unit === null || used.has(unit) ? [] : (known.get(unit) ?? { unit, timeMs: nowMs, setNumber: newest.number }),
     );
-    await mustOwn(bucket, host.clusterId);
+    await tier.mustOwn();
     await tier.engine.shards.first.confirm();
     if (JSON.stringify(condemned) !== JSON.stringify(stored ?? [])) await bucket.putJson(listKey, condemned);
     const keysOf = ({ unit }: Condemned): string[] => units.get(unit) ?? [];

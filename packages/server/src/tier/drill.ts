@@ -7,19 +7,19 @@ import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { CfsError, formatBytes } from "@cfs/core";
 import type { InodeNumber, Random, SegmentId } from "@cfs/core";
-import { checkState, decodeInode, KvState, payloadKey, shardOf } from "@cfs/namespace";
-import type { Inode, KeySpace, Segment } from "@cfs/namespace";
-import { MirroredKv, NativePacker } from "@cfs/storage";
-import type { SegmentStore } from "@cfs/storage";
-import { ReadPath } from "../engine/read-path.ts";
+import { checkState, decodeInode, KvState, shardOf } from "@cfs/namespace";
+import type { BlobCopy, Inode, KeySpace, Segment } from "@cfs/namespace";
+import { MirroredKv } from "@cfs/storage";
+import type { ReadPath } from "../engine/read-path.ts";
 import { findPaths } from "../maintenance/paths.ts";
+import { FetchCache } from "./fetch-cache.ts";
 import { beginPhase, eachAtOnce } from "./job.ts";
 import type { Job } from "./job.ts";
-import { loadSet, shardSpaces } from "./load-set.ts";
-import { filesWithGaps, findGaps, notUploaded } from "./missing-files.ts";
+import { filesWithGaps, findGaps } from "./missing-files.ts";
 import type { Gap } from "./missing-files.ts";
-import { mustOwn } from "./open-bucket.ts";
 import { recordPages } from "./record-pages.ts";
+import { SetLoader } from "./set-loader.ts";
+import { setReads } from "./set-reads.ts";
 import type { TierNode } from "./tier-node.ts";
 
 /** A window of a file in one of its versions. */
@@ -49,7 +49,7 @@ export async function digestOf(state: KvState, reads: ReadPath, { ino, version, 
 /** Returns the problems. */
 export async function runDrill(node: TierNode, job: Job, sampleCount: number): Promise<string[]> {
   const { bucket, host, clock, logger, settings } = node.tier;
-  await mustOwn(bucket, host.clusterId);
+  await node.tier.mustOwn();
   const head = await bucket.readHead(host.clusterId);
   const set = head?.sets.at(-1);
   if (head === null || set === undefined) throw new CfsError("CORRUPT", "the bucket has no set");
@@ -65,8 +65,9 @@ export async function runDrill(node: TierNode, job: Job, sampleCount: number): P
     { storeId: host.clusterId },
   );
   stack.defer(() => kv.close());
-  await loadSet(bucket, kv, { set, shardCount: head.shardCount, loadedCount: 0 }, job);
-  const shards = shardSpaces(kv, head.shardCount);
+  const loader = await SetLoader.open({ bucket, kv, job }, { set, shardCount: head.shardCount, loadedCount: 0 });
+  await loader.loadAll();
+  const shards = loader.spaces;
   const problems = (await checkState(shards)).map(({ what, id, message }) => `${what} ${id}: ${message}`);
   const gaps = await findGaps(bucket, shards, false, job);
   const different = await compare(
@@ -115,31 +116,24 @@ interface Restored {
 async function compare(node: TierNode, { shards, gaps, samples }: Restored, job: Job): Promise<Set<InodeNumber>> {
   const { bucket, host } = node.tier;
   const different = new Set<InodeNumber>();
+  const fetched = new FetchCache<SegmentId>(8 * windowBytes);
+  const fetch = (segment: Segment, copy: BlobCopy): Promise<Uint8Array> =>
+    fetched.get(segment.id, async () => {
+      if (gaps.has(segment.id)) throw new CfsError("NO_DATA", "the bucket lacks this data");
+      return bucket.readSegment(segment, copy).catch((cause: unknown) => {
+        const { code, text } = CfsError.from(cause);
+        if (code !== "CORRUPT") throw cause;
+        gaps.set(segment.id, { reason: text, blob: copy.blob });
+        throw new CfsError("NO_DATA", text, { cause });
+      });
+    });
   beginPhase(job, "compare", samples.length * windowBytes);
   await eachAtOnce(samples, 4, async (sample) => {
     job.signal.throwIfAborted();
     const kv = shards[shardOf(sample.ino, shards.length)] as KeySpace;
     const state = new KvState(kv);
-    const fetched = new Map<SegmentId, Promise<Uint8Array>>();
-    const fetch = async (segment: Segment): Promise<Uint8Array> => {
-      const { id, copy } = segment;
-      if (copy === undefined) throw new CfsError("CORRUPT", notUploaded);
-      return bucket.readSegment(segment, copy).catch((reason: unknown) => {
-        if (CfsError.from(reason).code === "CORRUPT") gaps.set(id, { reason: CfsError.from(reason).text, blob: copy.blob });
-        throw reason;
-      });
-    };
-    const read: SegmentStore["read"] = async (segment, offsetBytes, lengthBytes) => {
-      const bytes = fetched.get(segment.id) ?? fetch(segment);
-      fetched.set(segment.id, bytes);
-      return { parts: [(await bytes).subarray(offsetBytes, offsetBytes + lengthBytes)], release: () => undefined };
-    };
-    const readPayload = async (index: number): Promise<Uint8Array> =>
-      kv.get(payloadKey(index)) ?? Promise.reject(new CfsError("CORRUPT", `the set lacks payload ${index}`));
-    const own = { ofInode: () => ({ state, readPayload }), segment: (id: SegmentId) => state.segment(id) };
-    const reads = new ReadPath({ shards: own, store: { read }, packer: new NativePacker(host.pool, host.clusterId), pool: host.pool });
-    const restored = await digestOf(state, reads, sample).catch((reason: unknown) =>
-      [...fetched.keys()].some((id) => gaps.has(id)) ? null : Promise.reject(reason),
+    const restored = await digestOf(state, setReads({ ...host, kv, state, fetch }), sample).catch((reason: unknown) =>
+      CfsError.from(reason).code === "NO_DATA" ? null : Promise.reject(reason),
     );
     const live = restored === null ? null : await node.ofInode(sample.ino).tierDigest(sample);
     job.progress.doneBytes += windowBytes;

@@ -11,7 +11,6 @@ import type { Shard } from "@cfs/replication";
 import { blobKey, pause, sealedBytesOf } from "@cfs/tier";
 import type { Bucket } from "@cfs/tier";
 import { eachAtOnce, slicesOf } from "./job.ts";
-import { mustOwn } from "./open-bucket.ts";
 import { rankSegments } from "./segment-ages.ts";
 import type { AgedSegment } from "./segment-ages.ts";
 import { fullness } from "./tier-context.ts";
@@ -147,7 +146,7 @@ export class Evictor {
     const checked = due();
     const lost = await absentCopies(tier.bucket, checked);
     // The upload may have waited for hours, and a new owner deletes the blobs of this cluster.
-    await mustOwn(tier.bucket, tier.host.clusterId);
+    await tier.mustOwn();
     await forgetCopies(tier, lost);
     tier.mustBeActive();
     const found = new Set(checked.map(({ id }) => id));
@@ -167,8 +166,6 @@ export class Evictor {
   }
 
   async #upload(ids: readonly SegmentId[]): Promise<void> {
-    if (ids.length === 0) return;
-    await mustOwn(this.#tier.bucket, this.#tier.host.clusterId);
     await this.#uploader.upload(ids, { check: () => this.#tier.mustBeActive() });
   }
 

@@ -4,30 +4,22 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLogger, systemClock, systemRandom } from "@cfs/core";
 import type { Segment } from "@cfs/namespace";
-import { MemoryStore } from "@cfs/object-store";
 import { RingIo } from "@cfs/storage";
-import { Bucket, writeOwner } from "@cfs/tier";
 import { expect, test, vi } from "vitest";
 import { openDrives } from "../drives.ts";
 import { EngineBed } from "../engine/testing/engine-bed.ts";
 import { Evictor } from "./evictor.ts";
 import { Inventory } from "./inventory.ts";
 import { RestoredDrives } from "./restored-drives.ts";
-import { TierContext } from "./tier-context.ts";
+import { memoryTier, setOwner } from "./testing/memory-tier.ts";
+import type { TierContext } from "./tier-context.ts";
 import { Uploader } from "./uploader.ts";
 
 const parts = { clock: systemClock(), random: systemRandom(), logger: silentLogger };
-const rates = { uploadBytesPerSecond: 0, downloadBytesPerSecond: 0 };
-const options = { mode: "tiered", ageMs: 0, intervalMs: 0, retentionMs: 0, drillEveryMs: 0, ...rates } as const;
-const dataKeys = ["data key"];
 
 async function tierWithSegment(bed: EngineBed): Promise<[TierContext, Segment]> {
-  const bucket = new Bucket({ ...parts, store: new MemoryStore() }, dataKeys);
-  await writeOwner(bucket, "own", "key", dataKeys);
   await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 1 << 20 });
-  const host = { ...parts, engine: bed.engine, clusterId: "own", pool: bed.io.pool, drivePath: () => "" };
-  const tier = new TierContext(host, bucket, { url: "", endpoint: "", revision: 0, dataKeys, options, state: "active" });
-  return [tier, (await bed.segments())[0] as Segment];
+  return [await memoryTier(bed), (await bed.segments())[0] as Segment];
 }
 
 test("a segment stays on the drives when the bucket is taken over during its upload", async () => {
@@ -36,14 +28,14 @@ test("a segment stays on the drives when the bucket is taken over during its upl
   const { bucket } = tier;
   vi.spyOn(bucket, "put").mockImplementationOnce(async (key, bytes) => {
     await bucket.store.put(key, bytes);
-    await writeOwner(bucket, "other", "key", dataKeys);
+    await setOwner(tier, "other");
   });
   const evictor = new Evictor(tier, new Uploader(tier));
   evictor.follow({ pinned: new Set(), forced: new Set([id]), firstNew: new Map([[bed.engine.shards.first, id + 1]]), atMs: 0 });
   await expect(evictor.round()).rejects.toThrow("was taken over");
   expect(await bed.check()).toEqual([]);
 
-  await writeOwner(bucket, "own", "key", dataKeys);
+  await setOwner(tier, "own");
   await evictor.round();
   expect(bed.engine.shards.segment(id)?.places).toEqual([]);
 });

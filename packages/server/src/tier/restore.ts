@@ -7,16 +7,20 @@
  */
 import { CfsError, systemClock, systemRandom } from "@cfs/core";
 import { KvState } from "@cfs/namespace";
-import { isAnybodyThere, Keyring, readOwner, setAt, unlock, writeOwner } from "@cfs/tier";
-import type { Bucket, Head } from "@cfs/tier";
+import { Keyring, Knock, knockWaitMs, readOwner, setAt, unlock } from "@cfs/tier";
+import type { Bucket, ConsistentSet, Head } from "@cfs/tier";
 import { sumOf } from "../engine/shards.ts";
+import { checkMachine } from "../main.ts";
+import type { ServerOptions } from "../main.ts";
 import type { Job } from "./job.ts";
-import { loadSet, partKeysOf, shardSpaces } from "./load-set.ts";
 import { filesWithGaps, findGaps } from "./missing-files.ts";
 import type { MissingFile } from "./missing-files.ts";
-import { openBucket } from "./open-bucket.ts";
-import { RestoredDrives } from "./restored-drives.ts";
+import { becomeOwner, openBucket } from "./open-bucket.ts";
+import { serveReadOnly } from "./read-only-phase.ts";
+import type { ReadOnlyPhase } from "./read-only-phase.ts";
+import { checkDirectories, RestoredDrives } from "./restored-drives.ts";
 import type { RestoreMark } from "./restored-drives.ts";
+import { partKeysOf, SetLoader } from "./set-loader.ts";
 import type { BucketAddress } from "./settings.ts";
 export { newProgress } from "./job.ts";
 
@@ -31,10 +35,15 @@ export interface RestoreOptions extends RestoreSource {
   readonly atMs: number | null;
   /** The new cluster only reads the bucket, and its owner stays. */
   readonly isCopy: boolean;
-  /** Does not ask whether the owner still runs. */
-  readonly isForced: boolean;
+  /** The owner counts as lost when it is silent for so long. Null: the restore does not ask. */
+  readonly silenceMs: number | null;
   /** Fetches and verifies all file data. */
   readonly isThorough: boolean;
+  /** The server that will follow. Mounts can read at its address during the restore. */
+  readonly server: ServerOptions | null;
+  readonly onReadable: (phase: Pick<ReadOnlyPhase, "address" | "tokens">) => void;
+  /** The restore waits so long for an answer of the owner. */
+  readonly onWaiting: (waitMs: number) => void;
 }
 
 export interface RestoreReport {
@@ -77,45 +86,63 @@ export async function listSets(source: RestoreSource): Promise<number[]> {
 }
 
 export async function restore(options: RestoreOptions, job: Job): Promise<RestoreReport> {
-  const { url, endpoint, data, atMs, isCopy } = options;
+  const { url, endpoint, data, atMs, isCopy, server } = options;
   const parts = { clock: systemClock(), random: systemRandom() };
+  await checkDirectories(data);
+  if (server !== null) await checkMachine(server);
   using bucket = await openBucket(parts, options);
   job.signal.addEventListener("abort", () => bucket.close(), { once: true });
   const source = await openSource(bucket, options);
   const wanted = setAt(source.head.sets, atMs ?? Number.POSITIVE_INFINITY);
-  if (!isCopy && !options.isForced && (await isAnybodyThere(bucket, source.owner))) throw stillRuns(bucket);
+  const mustStaySilent = await askOwner(bucket, source, options);
   await using target = await RestoredDrives.open(parts, data);
-  const { clusterId } = target.drives;
   const isResumed = target.mark !== null;
-  const mark = target.mark ?? { source: source.owner, head: source.head, set: wanted, loadedCount: 0 };
+  const mark = markOf(target, source, wanted, options);
   const { set, head } = mark;
-  // The newest set of a cluster that runs is another one at each attempt.
-  const isSame = mark.source === source.owner && (set.number === wanted.number || (isCopy && atMs === null));
-  if (!isSame && source.owner !== clusterId)
-    throw new CfsError("NOT_EMPTY", `${data[0]} holds a part of another restore, of ${new Date(set.timeMs).toISOString()}`, {
-      details: { next: "repeat that command, or empty the directories" },
-    });
   target.setMark(mark);
-  const onLoaded = (loadedCount: number): void => target.setMark({ ...mark, loadedCount });
-  await loadSet(bucket, target.kv, { ...mark, shardCount: head.shardCount, onLoaded }, job).catch((cause: unknown) => {
+  const withHint = (cause: unknown): never => {
     const { code, text } = CfsError.from(cause);
     throw code === "CORRUPT" ? new CfsError(code, text, { cause, details: { next: earlierSetHint(head, text) } }) : cause;
-  });
-  const shards = shardSpaces(target.kv, head.shardCount);
+  };
+  const loader = await SetLoader.open({ bucket, kv: target.kv, job }, { ...mark, shardCount: head.shardCount }).catch(withHint);
+  await using phase = server && (await serveReadOnly({ bucket, target, loader }, server).catch(withHint));
+  if (phase !== null) options.onReadable(phase);
+  await loader.loadAll((loadedCount) => target.setMark({ ...mark, loadedCount })).catch(withHint);
+  const shards = loader.spaces;
   const missing = await filesWithGaps(shards, await findGaps(bucket, shards, options.isThorough, job), job.signal);
-  await target.adopt(shards, {
-    url,
-    endpoint,
-    revision: 0,
-    dataKeys: source.dataKeys,
-    options: head.options,
-    state: isCopy ? "reading" : "active",
-  });
-  if (!isCopy) await takeOver(bucket, { ...source, clusterId, isForced: options.isForced }, mark);
-  target.setMark(null);
-  await target.kv.flush({ sync: true });
+  const state = isCopy ? "reading" : "active";
+  await target.adopt(loader, { url, endpoint, revision: 0, dataKeys: source.dataKeys, options: head.options, state });
+  await mustStaySilent();
+  if (!isCopy) await takeOver(bucket, { ...source, isForced: options.silenceMs === null }, target, mark);
+  await target.complete((await phase?.end()) ?? []);
   const { inodes: inodeCount, allocatedBytes: dataBytes } = sumOf(shards.map((space) => new KvState(space).usage()));
-  return { clusterId, timeMs: set.timeMs, inodeCount, dataBytes, isCopy, isResumed, missing };
+  return { clusterId: target.drives.clusterId, timeMs: set.timeMs, inodeCount, dataBytes, isCopy, isResumed, missing };
+}
+
+/**
+ * An owner that runs answers before the restore touches a drive. The result waits for the rest of
+ * the time, which an owner needs that is restarting or has trouble with the store.
+ */
+async function askOwner(bucket: Bucket, { owner }: Opened, { isCopy, silenceMs, onWaiting }: RestoreOptions): Promise<() => Promise<void>> {
+  if (isCopy || silenceMs === null) return () => Promise.resolve();
+  const knock = new Knock(bucket, owner);
+  await knock.send();
+  onWaiting(silenceMs);
+  const mustStaySilent = async (waitMs = silenceMs): Promise<void> => {
+    if (await knock.isAnswered(waitMs)) throw stillRuns(bucket);
+  };
+  await mustStaySilent(knockWaitMs);
+  return mustStaySilent;
+}
+
+function markOf(target: RestoredDrives, source: Opened, wanted: ConsistentSet, { data, atMs, isCopy }: RestoreOptions): RestoreMark {
+  const mark = target.mark ?? { source: source.owner, head: source.head, set: wanted, loadedCount: 0 };
+  // The newest set of a cluster that runs is another one at each attempt.
+  const isSame = mark.source === source.owner && (mark.set.number === wanted.number || (isCopy && atMs === null));
+  if (isSame || source.owner === target.drives.clusterId) return mark;
+  throw new CfsError("NOT_EMPTY", `${data[0]} holds a part of another restore, of ${new Date(mark.set.timeMs).toISOString()}`, {
+    details: { next: "repeat that command, or empty the directories" },
+  });
 }
 
 /** `failure` begins with the key of a damaged part. */
@@ -134,7 +161,8 @@ function stillRuns({ store }: Bucket): CfsError {
 
 async function takeOver(
   bucket: Bucket,
-  { owner, clusterId, key, dataKeys, isForced }: Opened & { readonly clusterId: string; readonly isForced: boolean },
+  { owner, key, dataKeys, isForced }: Opened & { readonly isForced: boolean },
+  { drives: { clusterId }, stamp }: RestoredDrives,
   { source, head, set }: RestoreMark,
 ): Promise<void> {
   const newest = head.sets.at(-1)?.number ?? 0;
@@ -142,6 +170,6 @@ async function takeOver(
   if (!isForced && owner === source && (await bucket.readHead(source))?.sets.at(-1)?.number !== newest) throw stillRuns(bucket);
   // An earlier set becomes the newest one, and the sets between them stay for their time.
   const again = set.number === newest ? [] : [{ ...set, number: newest + 1, timeMs: bucket.clock.wallTime().sec * 1000 }];
-  await bucket.writeHead(clusterId, { ...head, epoch: 0, sets: [...head.sets, ...again] });
-  await writeOwner(bucket, clusterId, key, dataKeys);
+  await bucket.writeHead(clusterId, { ...head, ...stamp, epoch: 0, foreignSet: 0, sets: [...head.sets, ...again] });
+  await becomeOwner(bucket, { clusterId, key, dataKeys, isForced });
 }

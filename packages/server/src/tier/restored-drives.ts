@@ -3,15 +3,16 @@
  * their state store says how far it is, and no server starts on them.
  */
 import { readdir } from "node:fs/promises";
-import { ByteReader, ByteWriter, CfsError, silentLogger } from "@cfs/core";
-import { appliedKey, entriesPerRun, grantAfter, KvState, mustKnowRules, runOf, tierKey } from "@cfs/namespace";
+import { ByteWriter, CfsError, silentLogger } from "@cfs/core";
+import type { ClientId } from "@cfs/core";
+import { appliedKey, applyCommand, entriesPerRun, grantAfter, KvState, mustKnowRules, runOf, tierKey, tierStampsKey } from "@cfs/namespace";
 import type { DriveRecord, KeySpace } from "@cfs/namespace";
-import { noUpdate, stateSpace } from "@cfs/replication";
+import { ChangedKeys, noUpdate, stateSpace } from "@cfs/replication";
 import type { GroupUpdate } from "@cfs/replication";
 import { AbandonableIo, RingIo } from "@cfs/storage";
-import type { FileGroupLog, MirroredKv } from "@cfs/storage";
+import type { BufferPool, FileGroupLog, MirroredKv } from "@cfs/storage";
 import type { ConsistentSet, Head } from "@cfs/tier";
-import { openDrives } from "../drives.ts";
+import { directoryError, openDrives } from "../drives.ts";
 import type { OpenDrives } from "../drives.ts";
 import { logFileBytes } from "../engine/capacity.ts";
 import { openNodeLog } from "../engine/node-log.ts";
@@ -20,6 +21,9 @@ import { clientsOf } from "../engine/shards.ts";
 import { openState } from "../main.ts";
 import { measureDrives } from "../measure-drives.ts";
 import type { MachineParts } from "./open-bucket.ts";
+import { encodeStamps } from "./ownership.ts";
+import type { Stamp } from "./ownership.ts";
+import type { SetLoader } from "./set-loader.ts";
 import { encodeSettings, restoreKey } from "./settings.ts";
 import type { TierSettings } from "./settings.ts";
 
@@ -40,23 +44,37 @@ function inUse(path: string): CfsError {
   });
 }
 
+/** Finds most wrong directories, and changes nothing. */
+export async function checkDirectories(data: readonly string[]): Promise<void> {
+  for (const path of data) {
+    const names = await readdir(path).catch((reason: unknown) => Promise.reject(directoryError(path, reason)));
+    // A drive can have fragments without a state or a log. A restore itself writes no fragments.
+    if (names.includes("segments") && (await readdir(`${path}/segments`)).length > 0) throw inUse(path);
+  }
+}
+
 export class RestoredDrives {
   readonly drives: OpenDrives;
   readonly kv: MirroredKv;
+  readonly pool: BufferPool;
   readonly #log: FileGroupLog;
   readonly #stack: AsyncDisposableStack;
 
-  private constructor(drives: OpenDrives, kv: MirroredKv, log: FileGroupLog, stack: AsyncDisposableStack) {
+  private constructor(
+    { drives, kv, pool }: Pick<RestoredDrives, "drives" | "kv" | "pool">,
+    log: FileGroupLog,
+    stack: AsyncDisposableStack,
+  ) {
     this.drives = drives;
     this.kv = kv;
+    this.pool = pool;
     this.#log = log;
     this.#stack = stack;
   }
 
   /** The drives must be empty, or those of a restore that was interrupted. */
   static async open({ clock, random }: MachineParts, data: readonly string[]): Promise<RestoredDrives> {
-    // A drive can have fragments without a state or a log. A restore itself writes no fragments.
-    for (const path of data) if ((await readdir(`${path}/segments`).catch(() => [])).length > 0) throw inUse(path);
+    await checkDirectories(data);
     await using stack = new AsyncDisposableStack();
     const io = new AbandonableIo(await RingIo.open({ poolBytes: 64 << 20, threadCount: 8 }));
     stack.defer(() => io.shutDown());
@@ -75,7 +93,7 @@ export class RestoredDrives {
     const { log } = await openNodeLog({ ...parts, drives: list, driveClock: clock }, options, () => undefined);
     stack.defer(() => log.close());
     if (!isBegun && log.groups.size > 0) throw inUse(data.join(", "));
-    return new RestoredDrives(drives, kv, log, stack.move());
+    return new RestoredDrives({ drives, kv, pool: io.pool }, log, stack.move());
   }
 
   get mark(): RestoreMark | null {
@@ -83,20 +101,27 @@ export class RestoredDrives {
     return bytes && (JSON.parse(Buffer.from(bytes).toString()) as RestoreMark | null);
   }
 
-  /** Null completes the restore. A mark survives a crash only with all records before it. */
-  setMark(mark: RestoreMark | null): void {
-    this.kv.write([{ key: restoreKey, value: mark && Buffer.from(JSON.stringify(mark)) }]);
+  /** Of the head that the restore writes. */
+  get stamp(): Stamp {
+    return { writer: this.drives.clusterId, revision: 0 };
+  }
+
+  /** A mark survives a crash only with all records before it. */
+  setMark(mark: RestoreMark): void {
+    this.kv.write([{ key: restoreKey, value: Buffer.from(JSON.stringify(mark)) }]);
   }
 
   /** Makes the loaded shards those of this cluster, with this node as their only voter. */
-  async adopt(shards: readonly KeySpace[], settings: TierSettings): Promise<void> {
+  async adopt({ chains, spaces }: SetLoader, settings: TierSettings): Promise<void> {
     const { clusterId, list } = this.drives;
     const configuration = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
     const updates: GroupUpdate[] = [];
-    for (const [shard, space] of shards.entries()) {
+    const changes = new ChangedKeys(this.kv);
+    for (const { shard, index: afterIndex } of chains) {
+      const space = spaces[shard] as KeySpace;
       const state = new KvState(space);
-      const [superblock, applied] = [state.superblock(), space.get(appliedKey)];
-      if (superblock === null || applied === null) throw new CfsError("CORRUPT", `the set lacks shard ${shard}`);
+      const superblock = state.superblock();
+      if (superblock === null) throw new CfsError("CORRUPT", `the set lacks shard ${shard}`);
       mustKnowRules(superblock.rulesVersion);
       const drives = shard > 0 ? [] : list.map(({ driveId }, index): DriveRecord => ({ index, id: driveId, node: 1, state: "ok" }));
       // A mount of the lost cluster may still have files open that are newer than the set.
@@ -106,15 +131,29 @@ export class RestoredDrives {
         // The first start ends these sessions in the other shards.
         for (const clientId of await clientsOf(state)) state.setSession(clientId, null);
         state.setTierRecord(tierKey, encodeSettings(settings));
+        state.setTierRecord(tierStampsKey, encodeStamps({ known: [this.stamp], timeMs: null }));
       }
       // The new log begins behind the old one, because extents name payloads by their index.
-      const index = (runOf(new ByteReader(applied, "applied index").varint()) + 1) * entriesPerRun - 1;
-      space.write([...state.encodeDirty(), { key: appliedKey, value: new ByteWriter().varint(index).take() }]);
+      const index = (runOf(afterIndex + 1) + 1) * entriesPerRun - 1;
+      const batch = [...state.encodeDirty(), { key: appliedKey, value: new ByteWriter().varint(index).take() }];
+      // With this the first set of the new cluster continues the restored one.
+      changes.note({ group: shard + 1, afterIndex, index }, batch);
+      space.write(batch);
       const snapshot = { how: "installed", meta: { index, term: 1, configuration } } as const;
       if (!this.#log.groups.has(shard + 1)) updates.push({ ...noUpdate, group: shard + 1, snapshot });
     }
     await this.kv.flush({ sync: true });
     if (updates.length > 0) await this.#log.append(updates);
+  }
+
+  /** From now on a server starts on the drives, and expects these mounts. */
+  async complete(clientIds: readonly ClientId[]): Promise<void> {
+    const space = stateSpace(this.kv, firstGroup, 0);
+    const state = new KvState(space);
+    for (const clientId of clientIds) applyCommand(state, { type: "openSession", clientId }, { clientId: null, payloadIndex: null });
+    space.write(state.encodeDirty());
+    this.kv.write([{ key: restoreKey, value: null }]);
+    await this.kv.flush({ sync: true });
   }
 
   [Symbol.asyncDispose](): Promise<void> {

@@ -6,10 +6,11 @@
  * together with all changes that were acknowledged before it was sent.
  */
 import { CfsError, Serial } from "@cfs/core";
-import { retained } from "@cfs/tier";
-import type { ConsistentSet, DrillResult, Head, StreamEnd } from "@cfs/tier";
+import { isSnapshotDue, readChains, retained } from "@cfs/tier";
+import type { ConsistentSet, DrillResult, Head } from "@cfs/tier";
 import { sumOf } from "../engine/shards.ts";
-import { mustOwn } from "./open-bucket.ts";
+import { nullIfDamaged } from "./ownership.ts";
+import type { Shipped } from "./shipper.ts";
 import type { CutMark, TierNode } from "./tier-node.ts";
 
 /** A late request of an earlier coordinator can replace the head, so it is read back this often. */
@@ -21,6 +22,10 @@ export class SetKeeper {
   #next: Promise<void> | null = null;
   #checkedMs = 0;
   #revision = 0;
+  /** How the next set begins: in the streams of the nodes, behind the last set, or with nothing. */
+  #base: "streams" | "set" | "none" = "set";
+  /** Somebody has knocked. If that is a clone, a new stamp leaves it behind for good. */
+  isStampDue = false;
   /** As the store has confirmed it; null before it was read. */
   head: Head | null = null;
   /** Of the newest set of this epoch. */
@@ -65,9 +70,15 @@ export class SetKeeper {
 
   /** The next set does not depend on earlier ones. */
   startAnew(): Promise<void> {
-    return this.#turns.run(async () => {
-      this.mark = null;
-      await this.#node.everywhere((calls) => calls.tierDrop());
+    return this.#turns.run(() => {
+      [this.mark, this.#base] = [null, "none"];
+    });
+  }
+
+  /** The next round also takes the head from the bucket. */
+  forget(): Promise<void> {
+    return this.#turns.run(() => {
+      [this.head, this.mark, this.#base] = [null, null, "none"];
     });
   }
 
@@ -81,13 +92,14 @@ export class SetKeeper {
 
   async #round(): Promise<void> {
     const { tier } = this.#node;
-    const { bucket, host, clock } = tier;
+    const { clock } = tier;
     const isCurrent = await this.isCurrent();
     const isCheckDue = this.head === null || this.problem !== null || clock.monotonicMs() - this.#checkedMs > headCheckMs;
     const isHeadStale =
-      this.head !== null && (this.head.drill !== this.drill || this.#retained(this.head.sets).length < this.head.sets.length);
+      this.head !== null &&
+      (this.isStampDue || this.head.drill !== this.drill || this.#retained(this.head.sets).length < this.head.sets.length);
     if (isCurrent && !isCheckDue && !isHeadStale) return;
-    await mustOwn(bucket, host.clusterId);
+    await tier.mustOwn();
     if (isCheckDue) await this.#checkHead();
     if (!isCurrent) await this.#addSet();
     else if (isHeadStale) await this.#writeHead([]);
@@ -100,8 +112,10 @@ export class SetKeeper {
       logger.error("both copies of the head in the bucket are damaged; the server writes new ones");
       return null;
     });
-    if (this.head === null && found !== null)
-      [this.head, this.drill, this.safeMs, this.#revision] = [found, found.drill, found.sets.at(-1)?.timeMs ?? 0, found.revision];
+    if (this.head === null && found !== null) {
+      [this.head, this.drill, this.#revision] = [found, found.drill, found.revision];
+      this.safeMs = this.#lastSet?.timeMs ?? 0;
+    }
     // After a failure this small write finds out whether a cut is worth its cost.
     if (found === null || this.problem !== null || found.epoch !== this.head?.epoch || found.revision !== this.head.revision)
       await this.#writeHead([]);
@@ -109,9 +123,29 @@ export class SetKeeper {
     this.#checkedMs = clock.monotonicMs();
   }
 
+  /** The newest set, if it is an earlier state of this cluster. */
+  get #lastSet(): ConsistentSet | undefined {
+    const set = this.head?.sets.at(-1);
+    return set?.number === this.head?.foreignSet ? undefined : set;
+  }
+
+  async #beginStreams(): Promise<void> {
+    const { bucket, engine } = this.#node.tier;
+    const last = this.#lastSet;
+    if (last === undefined || isSnapshotDue(last)) this.#base = "none";
+    if (this.#base !== "streams") {
+      const chains = last === undefined || this.#base === "none" ? [] : await readChains(bucket, last).catch(nullIfDamaged);
+      const byNode = Map.groupBy(chains ?? [], ({ shard }) => engine.shards.team.ownerOf(shard));
+      await this.#node.everywhere((calls, node) => calls.tierBegin(byNode.get(node) ?? []));
+    }
+    // Only a set that succeeds leaves streams that can go on.
+    else this.#base = "set";
+  }
+
   async #addSet(): Promise<void> {
     const node = this.#node;
-    let [marks, streams, timeMs]: [CutMark[], StreamEnd[], number] = [[], [], 0];
+    let [marks, shipped, timeMs]: [CutMark[], Shipped[], number] = [[], [], 0];
+    await this.#beginStreams();
     try {
       await node.tier.engine.inspection.whileQuiet(async () => {
         try {
@@ -122,15 +156,13 @@ export class SetKeeper {
           await node.everywhere((calls) => calls.tierHold(false));
         }
       });
-      streams = await node.everywhere((calls) => calls.tierShip());
+      shipped = await node.everywhere((calls) => calls.tierShip());
     } catch (reason) {
       await node.everywhere((calls) => calls.tierDrop());
       throw reason;
     }
-    // The upload may have taken hours.
-    await mustOwn(node.tier.bucket, node.tier.host.clusterId);
-    await this.#writeHead([{ number: (this.head?.sets.at(-1)?.number ?? 0) + 1, timeMs, streams }]);
-    [this.mark, this.safeMs] = [sumOf(marks), timeMs];
+    await this.#writeHead([nextSet(this.head?.sets.at(-1), shipped, timeMs)]);
+    [this.mark, this.safeMs, this.#base] = [withStamp(sumOf(marks)), timeMs, "streams"];
   }
 
   #retained(sets: readonly ConsistentSet[]): ConsistentSet[] {
@@ -142,17 +174,41 @@ export class SetKeeper {
     const { tier } = this.#node;
     const { shards } = tier.engine;
     const sets = this.#retained([...(this.head?.sets ?? []), ...added]);
+    this.isStampDue = false;
+    const stamp = await tier.ownership.stamp(++this.#revision);
+    this.mark &&= withStamp(this.mark);
     const head = {
       epoch: shards.team.epoch,
-      revision: ++this.#revision,
+      ...stamp,
+      foreignSet: this.head?.foreignSet ?? 0,
       shardCount: shards.count,
       options: tier.settings.options,
       sets,
       drill: this.drill,
     };
+    // The upload may have taken hours.
+    await tier.mustOwn();
     await shards.first.confirm();
     tier.mustBeActive();
     await tier.bucket.writeHead(tier.host.clusterId, head);
     this.head = head;
   }
+}
+
+/** The entry of a stamp is no change that the bucket needs. */
+function withStamp(mark: CutMark): CutMark {
+  return { ...mark, changeCount: mark.changeCount + 1 };
+}
+
+export function nextSet(last: ConsistentSet | undefined, shipped: readonly Shipped[], timeMs: number): ConsistentSet {
+  const used = new Set(shipped.flatMap(({ usedStreams }) => usedStreams));
+  const ends = shipped.map(({ end }) => end);
+  const continued = last?.streams.filter(({ id }) => used.has(id)) ?? [];
+  return {
+    number: (last?.number ?? 0) + 1,
+    timeMs,
+    streams: [...continued.filter(({ id }) => !ends.some((end) => end.id === id)), ...ends],
+    nodeCount: ends.length,
+    snapshot: last !== undefined && continued.length > 0 ? last.snapshot : sumOf(ends.map(({ id: _, ...size }) => size)),
+  };
 }

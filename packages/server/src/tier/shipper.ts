@@ -3,7 +3,7 @@
  * then their records, with the payloads that are still in the log.
  *
  * Invariant: from a cut to the end of its upload, nothing that the cut uses is freed. After any
- * failure a new stream begins with a complete snapshot.
+ * failure a new stream continues the last set. A shard whose changes are not known gets a snapshot.
  */
 import { assert, CfsError, Serial } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
@@ -11,7 +11,7 @@ import { decodeRegion, decodeSegment, encodeSegment, logRunKey, payloadKey, runO
 import type { KvKey, KvSnapshot, KvWrite, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { pause, StreamWriter } from "@cfs/tier";
-import type { StreamEnd } from "@cfs/tier";
+import type { Chain, StreamEnd } from "@cfs/tier";
 import { slicesOf } from "./job.ts";
 import { recordPages } from "./record-pages.ts";
 import { fullness } from "./tier-context.ts";
@@ -24,19 +24,22 @@ interface ShardCut {
   readonly opening: Promise<KvSnapshot>;
   snapshot: KvSnapshot | null;
   /** Null: all records. */
-  readonly keys: readonly KvKey[] | null;
+  keys: Set<KvKey> | null;
 }
 
 interface Cut {
   readonly shards: ReadonlyMap<Shard, ShardCut>;
   readonly stream: StreamWriter;
   readonly atMs: number;
+  readonly isSearch: boolean;
 }
 
-/** With more changed records than this, the next cut is a snapshot. */
-const changedMax = 500_000;
-/** A stream ends when it is twice as long as its snapshot, and longer than this. */
-const streamSlack = { sizeBytes: 32 << 20, partCount: 1_000 };
+export interface Shipped {
+  readonly end: StreamEnd;
+  /** The streams that the shards of this node need. */
+  readonly usedStreams: readonly string[];
+}
+
 /** So long may fast writers delay an upload. */
 const politeMs = 30_000;
 /** So long may a cut keep deleted data on full drives. */
@@ -50,31 +53,30 @@ export class Shipper {
   readonly #tier: TierContext;
   readonly #uploader: Uploader;
   readonly #turns = new Serial();
-  readonly #changed = new Map<Shard, Set<KvKey>>();
-  readonly #shippedIndex = new Map<Shard, number>();
-  #changedCount = 0;
+  /** By shard: its index at the start of the epoch, or at its last cut. */
+  readonly #reached: Map<number, number>;
   #closing = Promise.resolve();
   #stream: StreamWriter | null = null;
-  #snapshotEnd: StreamEnd | null = null;
   #cut: Cut | null = null;
+  /** The next cut looks at all segments, because earlier sets may have left some out. */
+  isSearchDue = true;
 
   constructor(tier: TierContext, uploader: Uploader) {
     this.#tier = tier;
     this.#uploader = uploader;
+    this.#reached = new Map(tier.engine.shards.list.map(({ id, appliedIndex }) => [id - 1, appliedIndex]));
   }
 
   get streamIds(): string[] {
-    return [this.#stream, this.#cut?.stream].flatMap((stream) => stream?.end.id ?? []);
+    return this.#stream === null ? [] : [this.#stream.end.id];
   }
 
-  stored(shard: Shard, batch: readonly KvWrite[]): void {
-    if (this.#stream === null) return;
-    const keys = this.#changed.get(shard) ?? new Set();
-    this.#changed.set(shard, keys);
-    this.#changedCount -= keys.size;
-    for (const { key } of batch) keys.add(key);
-    this.#changedCount += keys.size;
-    if (this.#changedCount > changedMax) this.endStream();
+  begin(chains: readonly Chain[]): void {
+    this.drop();
+    this.isSearchDue = true;
+    // A chain that is ahead shows entries that a damaged journal has lost.
+    const own = chains.filter(({ shard, index }) => index <= (this.#reached.get(shard) ?? 0));
+    this.#stream = new StreamWriter(this.#tier.bucket, own);
   }
 
   needsPayload(shard: Shard, index: number): boolean {
@@ -96,39 +98,28 @@ export class Shipper {
     return this.#cut?.shards.get(shard);
   }
 
-  /** The next cut is a snapshot. */
-  endStream(): void {
-    this.#stream = null;
-    this.#changed.clear();
-    this.#changedCount = 0;
-  }
-
   /** Takes all shards of this node in one turn. Returns their `changeCount`. */
   async cut(): Promise<number> {
-    const { engine, clock, bucket } = this.#tier;
-    this.drop();
+    const { engine, clock } = this.#tier;
     while (engine.shards.list.some(({ machine }) => machine.isCutting)) await pause(clock, 2);
     this.#tier.mustBeActive();
-    const cutOf = (shard: Shard) => [shard, shard.machine.cut()] as const;
-    const taken = new Map(engine.shards.list.filter((shard) => shard.appliedIndex !== this.#shippedIndex.get(shard)).map(cutOf));
-    // Only now: a cut stores records, and that can end the stream.
-    const isSnapshot = this.#stream === null;
-    if (isSnapshot) this.#shippedIndex.clear();
+    const stream = this.#stream;
+    if (stream === null || this.#cut !== null) throw new CfsError("INTERRUPTED", "the upload of a set was given up");
+    const isSearch = this.isSearchDue && this.#tier.settings.options.mode === "cache";
     const shards = new Map<Shard, ShardCut>();
-    for (const shard of isSnapshot ? engine.shards.list : taken.keys()) {
-      const { index, snapshot: opening } = taken.get(shard) ?? shard.machine.cut();
+    for (const shard of engine.shards.list.filter(({ id, appliedIndex }) => isSearch || appliedIndex !== stream.indexOf(id - 1))) {
+      const { index, snapshot: opening } = shard.machine.cut();
       opening.catch(() => undefined); // `ship` reports it.
-      shards.set(shard, { shard, index, opening, snapshot: null, keys: isSnapshot ? null : [...(this.#changed.get(shard) ?? [])] });
+      shards.set(shard, { shard, index, opening, snapshot: null, keys: null });
+      this.#reached.set(shard.id - 1, index);
     }
-    const stream = this.#stream ?? new StreamWriter(bucket);
-    this.endStream();
-    this.#stream = stream;
-    this.#cut = { shards, stream, atMs: clock.monotonicMs() };
+    this.isSearchDue = false;
+    this.#cut = { shards, stream, isSearch, atMs: clock.monotonicMs() };
     return this.#tier.changeCount;
   }
 
   /** Resolves when the bucket has the cut. `isUrgent`: somebody waits for it. */
-  ship(withSegments: boolean, isUrgent: () => boolean): Promise<StreamEnd> {
+  ship(withSegments: boolean, isUrgent: () => boolean): Promise<Shipped> {
     const cut = this.#cut;
     const check = (): void => {
       this.#tier.mustBeActive();
@@ -138,33 +129,31 @@ export class Shipper {
       check();
       assert(cut !== null, "a cut comes before its upload");
       const order = { check, isPolite: () => !isUrgent() && this.#tier.clock.monotonicMs() - cut.atMs < politeMs };
-      const isSnapshot = cut.stream.end.partCount === 0;
-      for (const one of cut.shards.values()) one.snapshot = await one.opening;
+      const { shards, stream } = cut;
+      for (const one of shards.values()) {
+        const shippedIndex = stream.indexOf(one.shard.id - 1);
+        one.snapshot = await one.opening;
+        one.keys = shippedIndex === null ? null : await one.shard.machine.changedKeys(shippedIndex, one.index);
+      }
       if (withSegments) await this.#uploader.upload(await this.#lacking(cut, order), order);
-      for (const one of cut.shards.values()) await this.#shipShard(one, cut.stream, order);
-      await cut.stream.flush();
+      for (const one of shards.values()) await this.#shipShard(one, stream, order);
+      if (shards.size > 0 || stream.end.partCount === 0) await stream.endCut();
       check();
-      this.#shipped(cut, isSnapshot);
+      this.#cut = null;
       await closeSnapshots(cut);
-      return cut.stream.end;
+      return { end: stream.end, usedStreams: stream.usedStreams };
     });
   }
 
-  #shipped({ shards, stream: { end } }: Cut, isSnapshot: boolean): void {
-    this.#cut = null;
-    for (const { shard, index } of shards.values()) this.#shippedIndex.set(shard, index);
-    if (isSnapshot || this.#snapshotEnd === null) this.#snapshotEnd = end;
-    const { sizeBytes, partCount } = this.#snapshotEnd;
-    if (end.sizeBytes > 2 * sizeBytes + streamSlack.sizeBytes || end.partCount > 20 * partCount + streamSlack.partCount) this.endStream();
-  }
-
-  async #lacking({ shards }: Cut, { check }: UploadOrder): Promise<SegmentId[]> {
+  async #lacking({ shards, isSearch }: Cut, { check }: UploadOrder): Promise<SegmentId[]> {
     const ids = new Set(this.#uploader.unreadable);
     for (const cut of shards.values()) {
-      for await (const page of this.#records(cut, "S")) {
+      for await (const page of this.#records(isSearch ? { ...cut, keys: null } : cut, "S")) {
         check();
-        for (const segment of page.flatMap(({ value }) => (value === null ? [] : decodeSegment(value))))
-          if (lacksCopy(segment)) ids.add(segment.id);
+        for (const { id } of page.flatMap(({ value }) => (value === null ? [] : decodeSegment(value))).filter(lacksCopy)) {
+          ids.add(id);
+          cut.keys?.add(segmentKey(id));
+        }
       }
     }
     return [...ids];
@@ -174,7 +163,7 @@ export class Shipper {
     const snapshot = await opening;
     if (keys === null) return yield* recordPages(snapshot, letter, 500);
     for (const slice of slicesOf(
-      keys.filter((key) => key.startsWith(letter ?? "")),
+      [...keys].filter((key) => key.startsWith(letter ?? "")),
       500,
     )) {
       yield slice.map((key) => ({ key, value: snapshot.get(key) }));
@@ -185,13 +174,14 @@ export class Shipper {
   async #shipShard(cut: ShardCut, stream: StreamWriter, order: UploadOrder): Promise<void> {
     const { shard } = cut;
     const payloads = new Set<number>();
-    // An older payload that is in use now was in use at the last cut, so the stream has it.
-    const shippedIndex = this.#shippedIndex.get(shard) ?? 0;
+    stream.beginShard(shard.id - 1, cut.keys === null);
+    // An older payload that is in use now was in use at the last cut, so the chain has it.
+    const shippedIndex = stream.indexOf(shard.id - 1) ?? 0;
     const flush = async (): Promise<void> => (stream.isFull ? this.#uploader.pace(await stream.flush(), order) : order.check());
     for await (const page of this.#records(cut, null)) {
       for (const { key, value } of page) {
         const kind = key.charAt(0);
-        if (!unshippedKinds.includes(kind)) stream.add(shard.id - 1, key, kind === "S" && value !== null ? withCopy(shard, value) : value);
+        if (!unshippedKinds.includes(kind)) stream.add(key, kind === "S" && value !== null ? withCopy(shard, value) : value);
         if (kind !== "E" || value === null) continue;
         for (const { source } of decodeRegion(value).extents)
           if (source.kind === "log" && source.entryIndex > shippedIndex) payloads.add(source.entryIndex);
@@ -203,18 +193,17 @@ export class Shipper {
       16,
     )) {
       const bytes = await shard.readPayloads(indexes);
-      indexes.forEach((index, at) => stream.add(shard.id - 1, payloadKey(index), bytes[at] as Uint8Array));
+      indexes.forEach((index, at) => stream.add(payloadKey(index), bytes[at] as Uint8Array));
       await flush();
     }
+    stream.endShard(cut.index);
   }
 
-  /** Gives up the cut that is not in the bucket yet. */
+  /** Gives up the stream, and the cut that is not in the bucket yet. */
   drop(): void {
     const cut = this.#cut;
-    if (cut === null) return;
-    this.#cut = null;
-    this.endStream();
-    this.#closing = this.#turns.run(() => closeSnapshots(cut));
+    [this.#cut, this.#stream] = [null, null];
+    if (cut !== null) this.#closing = this.#turns.run(() => closeSnapshots(cut));
   }
 
   async close(): Promise<void> {

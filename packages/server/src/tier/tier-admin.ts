@@ -1,6 +1,7 @@
 /** What operators ask of the tier: `cfs admin tier`, `cfs admin drill` and `cfs warmup`. */
 import { CfsError, formatBytes, rootInode } from "@cfs/core";
 import type { Name, SegmentId } from "@cfs/core";
+import { rulesWithTier } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { TierSetRequest } from "@cfs/rpc";
 import { claim, pause, rotatedKeys, writeOwner } from "@cfs/tier";
@@ -10,6 +11,7 @@ import { beginPhase, eachAtOnce } from "./job.ts";
 import type { Job } from "./job.ts";
 import { mustOwn, openBucket } from "./open-bucket.ts";
 import type { BucketAddress } from "./settings.ts";
+import { takeBack } from "./take-back.ts";
 import { fullness } from "./tier-context.ts";
 import type { TierHost } from "./tier-host.ts";
 import type { TierLead } from "./tier-lead.ts";
@@ -40,7 +42,7 @@ export class TierAdmin {
     throw new CfsError("NOT_FOUND", "this file system has no S3 tier", { details: { next: "cfs admin tier set --s3 s3://BUCKET/PREFIX" } });
   }
 
-  async set({ url, endpoint, key, isPaused, isNewKey, options: changed }: TierSetRequest): Promise<void> {
+  async set({ url, endpoint, key, isPaused, isNewKey, isTakeBack, options: changed }: TierSetRequest): Promise<void> {
     const host = this.#host;
     const options = checked({ ...(host.settings?.options ?? defaults), ...changed });
     if (host.settings === null && url !== undefined) return this.#create({ url, endpoint: endpoint ?? "" }, checkedKey(key), options);
@@ -50,7 +52,8 @@ export class TierAdmin {
       throw new CfsError("EXISTS", `this file system has its tier in ${settings.url}`, {
         details: { next: "to leave it first: cfs admin tier remove" },
       });
-    if (settings.state === "reading" && (isPaused !== undefined || isNewKey === true)) tier.mustBeActive();
+    if (settings.state === "reading" && (isPaused !== undefined || isNewKey === true || isTakeBack === true)) tier.mustBeActive();
+    if (isTakeBack === true) return takeBack(host, this.#lead, checkedKey(key).split("\n"));
     const next = { ...settings, options, endpoint: endpoint ?? settings.endpoint };
     if (next.endpoint !== settings.endpoint) {
       using moved = await openBucket(host.parts, next);
@@ -60,7 +63,7 @@ export class TierAdmin {
     if (isPaused !== undefined) next.state = isPaused ? "paused" : "active";
     if (isNewKey === true) {
       next.dataKeys = rotatedKeys(settings.dataKeys, checkedKey(key));
-      await mustOwn(bucket, host.parts.clusterId);
+      await tier.mustOwn();
       // The bucket must have a data key before anything is sealed with it.
       await writeOwner(bucket, host.parts.clusterId, checkedKey(key), next.dataKeys);
     }
@@ -69,6 +72,10 @@ export class TierAdmin {
 
   async #create(address: BucketAddress, key: string, options: TierOptions): Promise<void> {
     const host = this.#host;
+    if ((host.parts.engine.shards.map?.rulesVersion ?? 0) < rulesWithTier)
+      throw new CfsError("NOT_SUPPORTED", "the file system still uses the rules of a release without an S3 tier", {
+        details: { next: "upgrade and start all servers, then run: cfs admin tier set" },
+      });
     await eachAtOnce(host.parts.engine.shards.team.nodes, 8, (node) =>
       host
         .callsOf(node)

@@ -7,6 +7,7 @@ import { computeCapacity } from "../engine/capacity.ts";
 import type { CapacityReport } from "../engine/capacity.ts";
 import type { Engine } from "../engine/engine.ts";
 import { eachAtOnce, slicesOf } from "./job.ts";
+import { leaseLeftMs, Ownership } from "./ownership.ts";
 import type { TierSettings } from "./settings.ts";
 import type { TierHostParts } from "./tier-host.ts";
 
@@ -20,6 +21,10 @@ export class TierContext {
   readonly clock: Clock;
   readonly logger: Logger;
   readonly bucket: Bucket;
+  /** For the coordinator. */
+  readonly ownership: Ownership;
+  /** Asks the bucket now, by way of the coordinator. */
+  readonly mustOwn: () => Promise<void>;
   settings: TierSettings;
   isClosed = false;
   #empty: { readonly of: CapacityReport; readonly bytes: number } | null = null;
@@ -31,6 +36,15 @@ export class TierContext {
     this.logger = host.logger;
     this.bucket = bucket;
     this.settings = settings;
+    this.ownership = new Ownership(this);
+    const { team } = host.engine.shards;
+    const coordinator = team.offer({ tierOwn: () => this.ownership.check(), tierLease: () => this.ownership.leaseMs() })(team.coordinator);
+    this.mustOwn = coordinator.tierOwn;
+    let leaseEndMs = Number.NEGATIVE_INFINITY;
+    bucket.mustOwn = async () => {
+      const askedMs = this.nowMs;
+      if (leaseLeftMs(leaseEndMs, askedMs) === 0) leaseEndMs = askedMs + (await coordinator.tierLease());
+    };
   }
 
   /** Since 1970. */

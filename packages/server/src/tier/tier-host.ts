@@ -24,6 +24,8 @@ import type { TierNode } from "./tier-node.ts";
 export interface TierHostParts {
   readonly engine: Engine;
   readonly clusterId: string;
+  /** When the process began, on `clock`. */
+  readonly startedMs: number;
   readonly pool: BufferPool;
   /** Where a drill may make its scratch directory. */
   readonly drivePath: () => string;

@@ -2,7 +2,6 @@
 import { CfsError, formatBytes, formatDuration, Periodic, Serial } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import type { TierStatus } from "@cfs/rpc";
-import { answerKnock } from "@cfs/tier";
 import { sumOf } from "../engine/shards.ts";
 import { waitAtMost } from "../wait-at-most.ts";
 import { Collector } from "./collector.ts";
@@ -61,9 +60,9 @@ export class TierLead {
     this.#rounds = [
       every(100, "the upload of a set", () => this.#makeSet()),
       every(1_000, "asking for the figures of the tier", () => this.#refresh(false)),
-      every(2_000, "a look at the bucket", async () =>
-        tier.settings.state === "reading" ? undefined : answerKnock(tier.bucket, tier.host.clusterId),
-      ),
+      every(2_000, "a look at the bucket", async () => {
+        if (tier.settings.state !== "reading" && (await tier.ownership.answerKnock())) this.sets.isStampDue = true;
+      }),
       every(1_000, "following user.cfs.tier", () => this.#walkPolicies()),
       every(1_000, "fetching pinned files", () =>
         eachAtOnce(this.#pinnedInBucket.splice(0), 16, (id) => this.recall(id, fullness.recallEnds)),
@@ -76,6 +75,12 @@ export class TierLead {
   /** All nodes have opened their tier. */
   start(): void {
     for (const rounds of this.#rounds) rounds.start(0);
+  }
+
+  /** Another cluster has had the bucket, and may have deleted objects. */
+  forgetBucket(): Promise<void> {
+    this.#lastMs.collect = Number.NEGATIVE_INFINITY;
+    return this.sets.forget();
   }
 
   get #problem(): CfsError | null {

@@ -8,7 +8,7 @@ import { parseNumberKey, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { Segment, TierPolicy } from "@cfs/namespace";
 import type { Shard, StateWatcher } from "@cfs/replication";
 import { blobKey, Keyring } from "@cfs/tier";
-import type { StreamEnd } from "@cfs/tier";
+import type { Chain } from "@cfs/tier";
 import type { Called } from "../engine/team.ts";
 import { waitAtMost } from "../wait-at-most.ts";
 import { Admission } from "./admission.ts";
@@ -23,6 +23,7 @@ import { openBucket } from "./open-bucket.ts";
 import { recordPages } from "./record-pages.ts";
 import type { TierSettings } from "./settings.ts";
 import { lacksCopy, Shipper } from "./shipper.ts";
+import type { Shipped } from "./shipper.ts";
 import { fullness, TierContext } from "./tier-context.ts";
 import type { TierHostParts } from "./tier-host.ts";
 import { PolicyRoots, visit } from "./tree-walk.ts";
@@ -47,8 +48,10 @@ export interface TierNodeCalls {
   tierMark(): CutMark;
   tierHold(isHeld: boolean): void;
   tierCut(): Promise<CutMark>;
-  tierShip(): Promise<StreamEnd>;
-  /** Gives up the cut. The next one is a snapshot. */
+  tierShip(): Promise<Shipped>;
+  /** Begins a stream. Shards without a chain get a snapshot. */
+  tierBegin(chains: readonly Chain[]): void;
+  /** Gives up the cut and its stream. */
   tierDrop(): void;
   tierPolicyRoots(): Promise<[InodeNumber, TierPolicy][]>;
   tierPolicies(pinned: readonly SegmentId[], forced: readonly SegmentId[]): void;
@@ -95,7 +98,7 @@ export class TierNode {
     this.#roots = new PolicyRoots(tier);
     this.cold = new ColdReader(tier, this.#evictor);
     this.#admission = new Admission({ tier, evictor: this.#evictor, sync: () => this.callsOf(shards.team.coordinator).tierSync() });
-    this.callsOf = shards.team.offer(this.#calls(sync), ["tierCut", "tierShip", "tierSync"]);
+    this.callsOf = shards.team.offer(this.#calls(sync), ["tierBegin", "tierCut", "tierShip", "tierSync"]);
     this.#rounds = [
       new Periodic(tier, { intervalMs: 250, failure: "eviction failed; the server tries again" }, async () => {
         this.cold.trim();
@@ -126,10 +129,7 @@ export class TierNode {
     };
     for (const shard of engine.shards.list) {
       const watcher: StateWatcher = {
-        stored: (batch) => {
-          this.#shipper.stored(shard, batch);
-          this.#roots.stored(batch);
-        },
+        stored: (batch) => this.#roots.stored(batch),
         needsPayload: (index) => this.#shipper.needsPayload(shard, index),
       };
       shard.machine.watcher = watcher;
@@ -153,7 +153,8 @@ export class TierNode {
         const withSegments = tier.settings.options.mode === "cache" || this.#admission.isWritingThrough || this.#isUrgent;
         return this.#shipper.ship(withSegments, () => this.#isUrgent || tier.fullness > fullness.evictionBegins);
       },
-      tierDrop: () => this.#drop(),
+      tierBegin: (chains) => this.#shipper.begin(chains),
+      tierDrop: () => this.#shipper.drop(),
       tierPolicyRoots: () => {
         this.#firstNew = new Map(shards.list.map((shard) => [shard, shard.state.superblock()?.nextSegment ?? 0]));
         return this.#roots.list();
@@ -215,16 +216,10 @@ export class TierNode {
     await eachAtOnce(thin.slice(0, thinSegmentsMax), 4, ({ id }) => this.cold.recall(id, fullness.evictionBegins));
   }
 
-  #drop(): void {
-    this.#shipper.drop();
-    this.#shipper.endStream();
-  }
-
   follow(settings: TierSettings): void {
     const { tier } = this;
     if (settings.revision < tier.settings.revision) return;
-    // Only a snapshot finds the segments that tiered mode has left out.
-    if (settings.options.mode !== tier.settings.options.mode) this.#shipper.endStream();
+    if (settings.options.mode !== tier.settings.options.mode) this.#shipper.isSearchDue = true;
     tier.settings = settings;
     tier.bucket.keyring = new Keyring(settings.dataKeys, tier.bucket.random);
   }

@@ -25,6 +25,17 @@ export interface UploadOrder {
   readonly isPolite?: () => boolean;
 }
 
+/** What the blobs of one upload share. */
+interface Line {
+  /** Of blobs that have arrived. */
+  readonly memory: ArrayBufferLike[];
+  travellingCount: number;
+  /** Of the blob that has arrived last. */
+  msPerByte: number;
+  /** The blob that has left last. */
+  last: { readonly atMs: number; readonly sizeBytes: number };
+}
+
 export class Uploader {
   readonly #tier: TierContext;
   readonly #turns = new Serial();
@@ -41,8 +52,9 @@ export class Uploader {
   }
 
   async upload(ids: readonly SegmentId[], order: UploadOrder): Promise<void> {
+    const line: Line = { memory: [], travellingCount: 0, msPerByte: 0, last: { atMs: 0, sizeBytes: 0 } };
     if (ids.length > 0)
-      await this.#turns.run(() => eachAtOnce(this.#batches(ids, order), blobsAtOnce, (batch) => this.#uploadBlob(batch, order)));
+      await this.#turns.run(() => eachAtOnce(this.#batches(ids, order), blobsAtOnce, (batch) => this.#uploadBlob(batch, order, line)));
   }
 
   *#batches(ids: readonly SegmentId[], { isDue = ({ copy }) => copy === undefined }: UploadOrder): Generator<Segment[]> {
@@ -51,9 +63,9 @@ export class Uploader {
       const segment = this.#tier.engine.shards.segment(id);
       this.unreadable.delete(id);
       if (segment === null || !isDue(segment)) continue;
-      // A blob travels at full speed, so a limit needs small ones. A small first one starts early.
+      // A blob travels at full speed, so a limit needs small ones. Small first ones start early.
       const bytesMax = Math.min(
-        count === 0 ? blobBytesMax / 4 : blobBytesMax,
+        blobBytesMax * Math.min(1, (count + 1) / (blobsAtOnce + 1)),
         this.#tier.settings.options.uploadBytesPerSecond || blobBytesMax,
       );
       if (batch.length > 0 && sizeBytes + segment.segmentBytes > bytesMax) {
@@ -66,9 +78,9 @@ export class Uploader {
     if (batch.length > 0) yield batch;
   }
 
-  async #uploadBlob(segments: readonly Segment[], order: UploadOrder): Promise<void> {
+  async #uploadBlob(segments: readonly Segment[], order: UploadOrder, line: Line): Promise<void> {
     const { bucket } = this.#tier;
-    const blob = new BlobBuilder(bucket, segments);
+    const blob = new BlobBuilder(bucket, segments, line.memory.pop());
     const changes: { kind: "copy"; segment: SegmentId; copy: BlobCopy }[] = [];
     await this.#fills.run(() =>
       eachAtOnce(segments, 2, async ({ id, segmentBytes }) => {
@@ -80,12 +92,29 @@ export class Uploader {
     if (changes.length === 0) return;
     this.unnamed.add(blob.id);
     try {
-      await bucket.put(blobKey(blob.id), blob.finish());
+      await this.#send(blob, line);
       this.#tier.mustBeActive();
       await this.#tier.commit(changes);
     } finally {
       this.unnamed.delete(blob.id);
     }
+  }
+
+  /**
+   * Blobs that leave together arrive together, and the line is idle until the next ones are filled.
+   * So they leave at even distances.
+   */
+  async #send(blob: BlobBuilder, line: Line): Promise<void> {
+    const { bucket, clock } = this.#tier;
+    const bytes = blob.finish();
+    const dueMs = (): number => line.last.atMs + (line.last.sizeBytes * line.msPerByte) / blobsAtOnce;
+    while (line.travellingCount > 0 && clock.monotonicMs() < dueMs()) await pause(clock, 10);
+    const atMs = clock.monotonicMs();
+    line.last = { atMs, sizeBytes: bytes.length };
+    line.travellingCount++;
+    await bucket.put(blobKey(blob.id), bytes).finally(() => line.travellingCount--);
+    line.msPerByte = (clock.monotonicMs() - atMs) / bytes.length;
+    line.memory.push(bytes.buffer);
   }
 
   async #add(blob: BlobBuilder, id: SegmentId): Promise<BlobCopy | null> {

@@ -33,6 +33,8 @@ export class LeaseTable {
   #lastNumber = 0;
   /** Where the next search for a slot that nobody uses begins. */
   #cursor = 0;
+  /** A reader that is alone in a slot does not get the lease to write. */
+  isReadOnly = false;
   /** The session is asked to give the lease back, but for what its mode says now. */
   onRecall: (session: ClientId, lease: GrantedLease) => void = () => undefined;
 
@@ -171,7 +173,7 @@ export class LeaseTable {
 
   #grant(slot: number, state: Slot, session: ClientId, wanted: HeldMode): GrantedLease {
     const isAlone = state.queue.length === 0 && [...state.holders.keys()].every((holder) => holder === session);
-    return this.#note(slot, state, session, isAlone ? "write" : wanted);
+    return this.#note(slot, state, session, isAlone && !this.isReadOnly ? "write" : wanted);
   }
 
   #note(slot: number, state: Slot, session: ClientId, mode: HeldMode): GrantedLease {

@@ -1,5 +1,7 @@
 /** The end of the sessions in the server. */
 export type * from "./ports.ts";
+export { ReadOnlySessions } from "./read-only-sessions.ts";
+export type { ReadableShard } from "./read-only-sessions.ts";
 export { RequestHandler } from "./request-handler.ts";
 export { SessionServer } from "./session-server.ts";
 export type { SessionInfo, SessionServerParts } from "./session-server.ts";

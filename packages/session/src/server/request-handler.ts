@@ -379,7 +379,7 @@ function later(reply: Promise<ReplyBody>, send: SendReply): void {
   );
 }
 
-function sendError(send: SendReply, reason: unknown, leases: Leases = noLeases): void {
+export function sendError(send: SendReply, reason: unknown, leases: Leases = noLeases): void {
   const error = CfsError.from(reason);
   send({ errno: error.errno, body: Buffer.from(error.text, "utf8"), leases }, [], null);
 }

@@ -251,17 +251,20 @@ export class SessionLink {
     this.#queue = this.#openQueue(message.clientId);
     const { placement, list } = shards;
     const clusterId = list[0]?.state.superblock()?.clusterId ?? "";
+    // The welcome acknowledges too. It cannot wait, so it leaves out what has to wait.
+    const isHeld = seq > message.durableSeq && (space.whenAcknowledgeable?.() ?? null) !== null;
     // Before the welcome, which says that everything up to `seq` is settled.
     for (const rejected of rejections) this.#send(rejected);
     this.#send({
       type: "welcome",
       version: sessionVersion,
       clusterId,
-      seq,
+      seq: isHeld ? message.durableSeq : seq,
       availableBytes: space.windowBytes ?? space.availableBytes,
       placement,
       map: this.#parts.others.map,
     });
+    if (isHeld) this.#durable(seq);
     if (servers.length > 1) this.tellServers(servers, coordinator);
   }
 

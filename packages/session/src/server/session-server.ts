@@ -34,7 +34,7 @@ const rejectionsMax = 4_096;
 /** Reasons that the log has already. */
 const reportedMax = 100;
 /** Each costs some MiB while it works. */
-const sessionsMax = 1_024;
+export const sessionsMax = 1_024;
 
 export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "unlinked"> {
   readonly random: Random;

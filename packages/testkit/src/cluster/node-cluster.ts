@@ -44,6 +44,8 @@ export class TestNode {
   readonly data: readonly string[];
   /** More flags for every start. */
   flags: readonly string[] = [];
+  /** What the process has printed. */
+  output = "";
   #child: ChildProcess | null = null;
 
   constructor(base: string, number: number, port: number, drives: number) {
@@ -62,22 +64,24 @@ export class TestNode {
   }
 
   /** Resolves when the server says that it runs. */
-  async start(command: readonly string[], environment: NodeJS.ProcessEnv): Promise<void> {
+  start(command: readonly string[], environment: NodeJS.ProcessEnv): Promise<void> {
+    return this.run(["server", ...command], environment);
+  }
+
+  /** For any command that takes the flags of a server. Resolves at its first output. */
+  async run(command: readonly string[], environment: NodeJS.ProcessEnv): Promise<void> {
     for (const path of this.data) await mkdir(path, { recursive: true });
     const data = this.data.flatMap((path) => ["--data", path]);
-    const child = startLogged(
-      programArguments(["server", ...command, ...this.flags, ...data, "--listen", this.address]),
-      environment,
-      this.logPath,
-    );
+    const child = startLogged(programArguments([...command, ...this.flags, ...data, "--listen", this.address]), environment, this.logPath);
     this.#child = child;
     const { stdout } = child;
     if (stdout === null) throw new Error("a server has no standard output");
+    this.output = "";
+    stdout.on("data", (chunk: Buffer) => (this.output += chunk.toString()));
     const runs = once(stdout, "data").then(() => true);
     const ended = once(child, "exit").then(() => false);
     const late = once(AbortSignal.timeout(startTimeoutMs), "abort").then(() => false);
     if (!(await Promise.race([runs, ended, late]))) throw new Error(`${this.address} did not start:\n${tail(this.logPath, reportLines)}`);
-    stdout.resume();
   }
 
   signal(name: NodeJS.Signals): void {

@@ -1,0 +1,73 @@
+/** A new stream continues the last set, and a restore gets the records that the shards have. */
+import { rootInode } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import { listDirectory, MemoryKv } from "@cfs/namespace";
+import type { KvReader } from "@cfs/namespace";
+import { readChains } from "@cfs/tier";
+import type { ConsistentSet } from "@cfs/tier";
+import { expect, test } from "vitest";
+import { EngineBed } from "../engine/testing/engine-bed.ts";
+import { newProgress } from "./job.ts";
+import { nextSet } from "./set-keeper.ts";
+import { SetLoader } from "./set-loader.ts";
+import { encodeSettings } from "./settings.ts";
+import { Shipper } from "./shipper.ts";
+import { memoryTier } from "./testing/memory-tier.ts";
+import type { TierContext } from "./tier-context.ts";
+import { Uploader } from "./uploader.ts";
+
+/** As the first set of an epoch. */
+async function ship(tier: TierContext, last?: ConsistentSet): Promise<ConsistentSet> {
+  const shipper = new Shipper(tier, new Uploader(tier));
+  shipper.begin(last === undefined ? [] : await readChains(tier.bucket, last));
+  await shipper.cut();
+  return nextSet(last, [await shipper.ship(true, () => true)], 0);
+}
+
+async function records(kv: KvReader | undefined): Promise<string[]> {
+  const all = (await kv?.scan({ begin: "", end: "Q", limit: 10_000 })) ?? [];
+  return all.map(({ key, value }) => `${key} ${Buffer.from(value).toString("hex")}`);
+}
+
+test("an epoch uploads only changes, and a snapshot of each shard whose changes are not known", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1, shardCount: 2 });
+  const tier = await memoryTier(bed);
+  const { first, list } = bed.engine.shards;
+  const unlinkOne = async (): Promise<void> => {
+    const name = (await listDirectory(first.state, rootInode, 0, 2)).find(({ kind }) => kind === "file")?.name as Name;
+    await bed.run({
+      type: "unlink",
+      parent: rootInode,
+      name,
+      directory: false,
+      caller: { uid: 0, gid: 0, groups: null },
+      time: { sec: 1, nsec: 0 },
+    });
+  };
+  const expectRestores = async (set: ConsistentSet): Promise<void> => {
+    const job = { progress: newProgress(), signal: new AbortController().signal };
+    const loader = await SetLoader.open({ bucket: tier.bucket, kv: new MemoryKv(), job }, { set, shardCount: 2, loadedCount: 0 });
+    const live = await Promise.all(list.map(({ machine }) => records(machine.space)));
+    await loader.loadShard(1);
+    expect(await Promise.all(loader.spaces.map(records))).toEqual([[], live[1]]);
+    await Promise.all([loader.loadAll(), loader.loadShard(0)]);
+    expect(await Promise.all(loader.spaces.map(records))).toEqual(live);
+  };
+  for (let count = 0; count < 400; count++) await bed.create(count % 2);
+  const snapshot = await ship(tier);
+  await unlinkOne();
+  await bed.create(1);
+  const continued = await ship(tier, snapshot);
+  expect(continued.streams.at(-1)?.sizeBytes).toBeLessThan(snapshot.snapshot.sizeBytes / 4);
+  await expectRestores(continued);
+
+  // Without a tier the node notes no changes.
+  await bed.run({ type: "changeTier", changes: [{ kind: "settings", settings: null }] });
+  await unlinkOne();
+  first.machine.store();
+  await bed.run({ type: "changeTier", changes: [{ kind: "settings", settings: encodeSettings(tier.settings) }] });
+  await bed.create(1);
+  const mixed = await ship(tier, continued);
+  expect((await readChains(tier.bucket, mixed)).map(({ ranges }) => ranges.length)).toEqual([1, 3]);
+  await expectRestores(mixed);
+});
