@@ -194,7 +194,7 @@ export class FileContent {
   #writeAt(file: FileHandle, offsetBytes: number, data: Uint8Array, options: WriteOptions, space: SpaceQuestion): number {
     const inode = this.inodeOf(file.ino);
     if (offsetBytes + data.length > fileSizeMax) throw quickError("FILE_TOO_LARGE", `write of ${data.length} bytes at ${offsetBytes}`);
-    file.guard?.(inode.xattrNames, offsetBytes);
+    file.guard?.(inode.xattrNames, offsetBytes, this.#state);
     this.#seals.judgeWrite(inode, file, offsetBytes, data.length, options.fromPageCache);
     this.#space.check(data.length, space, { ino: inode.ino, offsetBytes, lengthBytes: data.length });
     if (!options.fromPageCache) this.#dropCapability(inode);

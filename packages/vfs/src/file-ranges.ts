@@ -73,8 +73,8 @@ export class FileRanges {
     const space = newQuestion();
     return this.#commands.change(() => {
       const inode = this.#content.inodeOf(file.ino);
-      file.guard?.(inode.xattrNames, offsetBytes);
       this.#locks.refuseIfLost(file);
+      file.guard?.(inode.xattrNames, offsetBytes, this.#state);
       this.#seals.judgeAllocate(inode, action);
       if (offsetBytes + lengthBytes > fileSizeMax)
         throw quickError("FILE_TOO_LARGE", `fallocate of ${lengthBytes} bytes at ${offsetBytes}`);
@@ -125,6 +125,7 @@ export class FileRanges {
       const source = this.#content.inodeOf(from.ino);
       const target = this.#content.inodeOf(to.ino);
       this.#locks.refuseIfLost(to);
+      to.guard?.(target.xattrNames, toOffsetBytes, this.#state);
       this.#seals.judgeCopyTo(target);
       const length = Math.min(lengthBytes, source.sizeBytes - fromOffsetBytes);
       if (length <= 0) return 0;

@@ -272,13 +272,20 @@ export interface Vfs {
   onInvalidate: ((what: Invalidation, done?: () => void) => void) | null;
 }
 
-/** Throws to refuse a change that begins at the offset. */
-export type ChangeGuard = (xattrNames: readonly string[], offsetBytes: number) => void;
+/**
+ * Throws to refuse a change that begins at the offset. `names.dirent` is null for a missing name.
+ * The guard must not catch what that call throws: the vfs fetches the name and asks again.
+ */
+export type ChangeGuard = (
+  xattrNames: readonly string[],
+  offsetBytes: number,
+  names: { dirent(parent: InodeNumber, name: Name): object | null },
+) => void;
 
 export interface GuardedVfs extends Vfs {
   /**
-   * Calls `guard` with each `write` and `allocate` of the handle, in the same step. No other client
-   * can change the file between the two. Block volumes fence their writers with this.
+   * Calls `guard` with each `write`, `allocate` and `copyRange` to the handle, in the same step. No
+   * other client can change the file between the two. Block volumes fence their writers with this.
    */
   guardChanges(handle: number, guard: ChangeGuard): void;
   /** Returns the error of an earlier write that `flush` would report, without a wait. */

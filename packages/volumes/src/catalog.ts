@@ -78,7 +78,8 @@ export class Catalog {
   async erase(old: VolumeRecord): Promise<void> {
     const { backend } = this.parts;
     const record = await this.save(old, { phase: "deleting", attachments: [] });
-    for (const { image } of [record, ...record.snapshots]) await backend.removeImage(image);
+    // A snapshot that outlived its volume would get its extents first, which takes time.
+    for (const { image } of [...record.snapshots, record]) await backend.removeImage(image);
     await backend.erase(record.name);
     for (const listener of this.listeners) listener(record.name, null);
   }

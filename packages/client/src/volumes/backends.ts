@@ -31,7 +31,7 @@ async function openCluster(stack: AsyncDisposableStack, logger: Logger, choice: 
     });
   }
   const { vfs, remote } = connected;
-  const parts = { vfs, placement: remote.placement, checkLeases: () => remote.checkLeases(), random: systemRandom() };
+  const parts = { vfs, logger, placement: remote.placement, checkLeases: () => remote.checkLeases(), random: systemRandom() };
   return ClusterBackend.open(parts, `the cluster at ${serverText(choice.server)}`);
 }
 

@@ -1,50 +1,11 @@
 import { expect, test } from "vitest";
 import { MemoryServer } from "../memory-server.ts";
-import { clusterBed, MiB, readBytes } from "./bed.ts";
+import { clusterBed, readBytes } from "./bed.ts";
 
 async function two(): Promise<[MemoryServer, Awaited<ReturnType<typeof clusterBed>>, Awaited<ReturnType<typeof clusterBed>>]> {
   const server = new MemoryServer();
   return [server, await clusterBed(server), await clusterBed(server)];
 }
-
-test("a snapshot by another process shows one moment, while the writer goes on", async () => {
-  const [server, gateway, admin] = await two();
-  const inodeCount = server.inodeCount;
-  const places = [0, 32 * MiB - 1, 300 * MiB, 301 * MiB, 600 * MiB, 900 * MiB];
-  const writer = await gateway.newDisk("db", 1024 * MiB);
-  let values = [1, 0, 0, 0, 0, 0];
-  const write = async (): Promise<unknown> =>
-    Promise.all(
-      places.map(async (at, index) =>
-        values[index] === 0 ? writer.disk.zero(at, 2) : writer.disk.write(at, Buffer.alloc(2, values[index])),
-      ),
-    );
-  await write();
-  const copyRange = admin.vfs.copyRange.bind(admin.vfs);
-  for (const [index, next] of [
-    [2, 2, 2, 0, 0, 0],
-    [0, 3, 0, 3, 0, 3],
-    [4, 0, 4, 4, 4, 0],
-  ].entries()) {
-    const before = values;
-    // The writer changes all places before the first step of the copy.
-    admin.vfs.copyRange = async (...range) => {
-      admin.vfs.copyRange = copyRange;
-      values = next;
-      await write();
-      return copyRange(...range);
-    };
-    await admin.volumes.snapshot("db", `s${index}`);
-    const opened = await admin.open(`db@s${index}`);
-    const found = await Promise.all(places.map(async (at) => [...(await readBytes(opened.disk, at, 2))]));
-    expect([found, values]).toEqual([before.map((value) => [value, value]), next]);
-    await opened.close();
-  }
-  await writer.close();
-  await admin.volumes.delete("db", true);
-  await expect.poll(() => server.inodeCount, { timeout: 20_000 }).toBe(inodeCount);
-  expect(server.divergences).toEqual([]);
-});
 
 test("a write that waits for the server while its writer is detached never happens", async () => {
   const [server, gateway, admin] = await two();

@@ -11,7 +11,7 @@
  */
 import { hash } from "node:crypto";
 import { CfsError, lockEndMax, rootInode, Serial } from "@cfs/core";
-import type { InodeNumber, Name, Random } from "@cfs/core";
+import type { InodeNumber, Logger, Name, Random } from "@cfs/core";
 import { shardOf, shardOfNewDirectory } from "@cfs/namespace";
 import type { Placement } from "@cfs/namespace";
 import type { GuardedVfs, LockRange } from "@cfs/vfs";
@@ -19,7 +19,7 @@ import type { Backend, Claim, Disk } from "../backend.ts";
 import { randomId } from "../random-id.ts";
 import type { VolumeRecord } from "../volume-record.ts";
 import { ClusterDisk } from "./cluster-disk.ts";
-import { copyLive, endCopies } from "./live-copy.ts";
+import { LazyCopies } from "./lazy-copies.ts";
 import { ReplayingDisk } from "./replaying-disk.ts";
 import { directoryOf, gone, root, unless, VolumeFiles } from "./volume-files.ts";
 import type { VolumeFile } from "./volume-files.ts";
@@ -30,6 +30,7 @@ export interface ClusterParts {
   /** Drops the leases that have ended while the process was paused. */
   readonly checkLeases: () => void;
   readonly random: Random;
+  readonly logger: Logger;
 }
 
 const recordPrefix = "trusted.cfs.record.";
@@ -41,6 +42,7 @@ export class ClusterBackend implements Backend {
   readonly #parts: ClusterParts;
   readonly #vfs: GuardedVfs;
   readonly #files: VolumeFiles;
+  readonly #copies: LazyCopies;
   readonly #locks: VolumeFile;
 
   private constructor(parts: ClusterParts, location: string, files: VolumeFiles, locks: VolumeFile) {
@@ -48,22 +50,21 @@ export class ClusterBackend implements Backend {
     this.#parts = parts;
     this.#vfs = parts.vfs;
     this.#files = files;
+    this.#copies = new LazyCopies(files, parts.logger);
     this.#locks = locks;
   }
 
   static async open(parts: ClusterParts, location: string): Promise<ClusterBackend> {
-    const files = await VolumeFiles.open(parts.vfs);
+    const files = await VolumeFiles.open(parts.vfs, parts.checkLeases);
     await files.makeDirectory("records");
     return new ClusterBackend(parts, location, files, await files.open("records/.locks", "create"));
   }
 
   names(): Promise<string[]> {
-    this.#parts.checkLeases();
     return this.#files.list("records");
   }
 
   load(name: string): Promise<VolumeRecord | null> {
-    this.#parts.checkLeases();
     return unless(gone, async () => {
       const ino = await this.#files.find(`records/${name}`);
       for (;;) {
@@ -145,26 +146,25 @@ export class ClusterBackend implements Backend {
 
   async createImage(id: string, source: string | null): Promise<void> {
     await using file = await this.#files.open(id, "create");
-    if (source !== null) await copyLive(this.#files, source, file, randomId(this.#parts.random));
+    if (source !== null) await this.#copies.begin(source, id);
     await this.#vfs.sync(file.handle, false);
   }
 
   async removeImage(id: string): Promise<void> {
     await unless(gone, () => this.fence(id));
-    await this.#files.remove([id]);
+    await this.#copies.remove(id);
     await this.#files.removeIfEmpty(directoryOf(id));
   }
 
   async allocatedBytes(id: string): Promise<number> {
-    return (await unless(gone, async () => this.#vfs.getAttributes(await this.#files.find(id))))?.attributes.allocatedBytes ?? 0;
+    return (await unless(gone, () => this.#copies.allocatedBytes(id))) ?? 0;
   }
 
   async open(id: string, isWriter: boolean): Promise<Disk> {
-    const { checkLeases, random } = this.#parts;
-    const mark = isWriter ? writerMark + randomId(random) : null;
+    const mark = isWriter ? writerMark + randomId(this.#parts.random) : null;
     if (mark !== null) await this.#setWriter(id, mark);
     const file = await this.#files.open(id, isWriter ? "write" : "read");
-    return new ReplayingDisk(new ClusterDisk({ files: this.#files, file, checkLeases }, id, mark));
+    return new ReplayingDisk(new ClusterDisk({ files: this.#files, file, copies: this.#copies }, id, mark));
   }
 
   fence(id: string): Promise<void> {
@@ -172,13 +172,13 @@ export class ClusterBackend implements Backend {
   }
 
   async close(): Promise<void> {
+    await this.#copies.close();
     await this.#locks[Symbol.asyncDispose]();
   }
 
   async #setWriter(id: string, mark: string | null): Promise<void> {
     await using file = await this.#files.open(id, "write");
     await this.#files.removeXattrs(file.ino, await this.#files.xattrNames(file.ino, writerMark));
-    await endCopies(this.#files, id);
     if (mark !== null) await this.#files.mark(file.ino, mark);
     await this.#vfs.sync(file.handle, false);
   }

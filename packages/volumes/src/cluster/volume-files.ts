@@ -64,22 +64,25 @@ export function nameOf(path: string): string {
 export class VolumeFiles {
   readonly vfs: GuardedVfs;
   readonly top: InodeNumber;
+  readonly checkLeases: () => void;
 
-  private constructor(vfs: GuardedVfs, top: InodeNumber) {
+  private constructor(vfs: GuardedVfs, top: InodeNumber, checkLeases: () => void) {
+    this.checkLeases = checkLeases;
     this.vfs = vfs;
     this.top = top;
   }
 
-  static async open(vfs: GuardedVfs): Promise<VolumeFiles> {
+  static async open(vfs: GuardedVfs, checkLeases: () => void): Promise<VolumeFiles> {
     const top = await ensure(vfs, rootInode, topName, "directory");
     const { kind, uid } = (await vfs.getAttributes(top)).attributes;
-    if (kind === "directory" && uid === 0) return new VolumeFiles(vfs, top);
+    if (kind === "directory" && uid === 0) return new VolumeFiles(vfs, top, checkLeases);
     throw new CfsError("EXISTS", `/${topName} in the file system is not a directory of root`, {
       details: { next: "rename it in a mount" },
     });
   }
 
   directory(name: string): Promise<InodeNumber> {
+    this.checkLeases();
     return lookup(this.vfs, this.top, name);
   }
 
@@ -123,9 +126,9 @@ export class VolumeFiles {
     await this.vfs.whenDurable();
   }
 
-  /** A mark is an extended attribute without a value. */
-  async mark(ino: InodeNumber, name: string): Promise<void> {
-    await this.vfs.setXattr(ino, name, new Uint8Array(0), 0, false, root);
+  /** A mark is an extended attribute whose name says what it means. */
+  async mark(ino: InodeNumber, name: string, value = ""): Promise<void> {
+    await this.vfs.setXattr(ino, name, Buffer.from(value), 0, false, root);
   }
 
   async xattrNames(ino: InodeNumber, prefix: string): Promise<string[]> {
