@@ -70,6 +70,29 @@ test("a wrong or missing object is an error, and never zeros", async () => {
   await expect(s3Bed(await newDrive(), store)).rejects.toThrow("has lost the manifest");
 });
 
+test.each(["missing", "damaged"])("uploads go on while an object is %s, and its blocks come back with it", async (how) => {
+  const { store, bed, disk } = await uploaded();
+  const keys = await store.keys("volume-chunks/");
+  const objects = await Promise.all(keys.map(async (key) => [key, (await store.get(key)) as Uint8Array] as const));
+  for (const [key, bytes] of objects) await (how === "missing" ? store.delete(key) : store.put(key, bytes.toReversed()));
+  const model = Buffer.from(data);
+  for (const at of [4096, 3 * MiB]) {
+    await disk.write(at, model.subarray(at, at + 8192).fill(7));
+    await disk.zero(at + 8192, model.subarray(at + 8192, at + 12288).fill(0).length);
+    await bed.chunks.upload();
+  }
+  const second = await s3Bed(await newDrive(), store, { owner: "second", mayTakeOver: true });
+  const { disk: later } = await second.open("db");
+  expect(await readBytes(later, 4096, 8192)).toEqual(Buffer.alloc(8192, 7));
+  await expect(readBytes(later, 0, 8192)).rejects.toThrow(`is ${how}`);
+  for (const [key, bytes] of objects) await store.put(key, bytes);
+  await second.chunks.upload();
+  expect(model.equals(await second.content("db"))).toBe(true);
+  await later.write(0, model.subarray(0, 4096));
+  await second.chunks.upload();
+  expect([(await store.keys("volume-chunks/")).length, model.equals(await second.content("db"))]).toEqual([2, true]);
+});
+
 test("the bucket alone has the volumes, and the old directory changes nothing after a take-over", async () => {
   const { io, store, bed, disk } = await uploaded();
   await expect(s3Bed(await newDrive(), store, { owner: "second" })).rejects.toThrow("belong to first");

@@ -14,16 +14,19 @@ import { CfsError } from "@cfs/core";
 import type { ObjectStore } from "@cfs/object-store";
 import type { TableChange } from "../local/chunk-store.ts";
 
+type StoredGap = readonly [holderKey: string, holderBlocks: string, blocks: string];
+
 export interface Manifest {
   readonly format: number;
   readonly generation: number;
   readonly outline: readonly TableChange[];
-  readonly objects: readonly (readonly [key: string, blocks: string])[];
+  readonly objects: readonly (readonly [key: string, blocks: string, ...gaps: StoredGap[]])[];
   /** `object` is a position in `objects`. */
   readonly maps: Readonly<Record<string, readonly (readonly [index: number, object: number])[]>>;
 }
 
-export const manifestFormat = 1;
+/** Format 1 is the same without gaps. */
+export const manifestFormat = 2;
 const ownerKey = "volume-owner";
 const manifestPrefix = "volume-manifests/";
 const chunkPrefix = "volume-chunks/";
@@ -99,7 +102,10 @@ export class Bucket {
   /** Deletes the older manifests, and then the chunks that this published one does not need. */
   async sweep({ generation, objects }: Manifest): Promise<void> {
     const known = this.#known ?? [...(await this.#keys(manifestPrefix)), ...(await this.#keys(chunkPrefix))];
-    const needed = new Set([manifestPrefix + generation, ...objects.map(([key]) => key)]);
+    const needed = new Set([
+      manifestPrefix + generation,
+      ...objects.flatMap(([key, , ...gaps]) => [key, ...gaps.map(([holder]) => holder)]),
+    ]);
     this.#known = null;
     for (const key of known) if (!needed.has(key) && generationOf(key) <= generation) await this.#store.delete(key);
     this.#known = needed;
@@ -134,7 +140,7 @@ export class Bucket {
       const text = await promisify(gunzip)((await this.#store.get(key)) ?? "").then(String, () => "");
       if (text === "") continue;
       const manifest = JSON.parse(text) as Manifest;
-      if (manifest.format === manifestFormat) return manifest;
+      if (manifest.format <= manifestFormat) return manifest;
       throw new CfsError("NOT_SUPPORTED", `${this.#store.location} has format ${manifest.format}`, { details: { next: "upgrade cfs" } });
     }
     return null;

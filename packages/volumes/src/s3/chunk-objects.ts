@@ -16,6 +16,21 @@ import type { BlockSet } from "../local/block-set.ts";
 export interface ChunkObject {
   readonly key: string;
   readonly blocks: BlockSet;
+  /** The upload sets them, before anybody reads the object. */
+  gaps: readonly Gap[];
+}
+
+/**
+ * Blocks that the upload could not read from an older object. They stay there, so they come back
+ * when somebody restores it. The newer object only keeps their places.
+ */
+export interface Gap {
+  readonly blocks: BlockSet;
+  readonly holder: ChunkObject;
+}
+
+export function holderOf(object: ChunkObject, block: number): ChunkObject {
+  return object.gaps.find(({ blocks }) => blocks.has(block))?.holder ?? object;
 }
 
 const strideBytes = blockBytes + 4;
@@ -46,7 +61,7 @@ export class ChunkObjects {
     await this.#store.put(key, bytes);
   }
 
-  /** The object has all these blocks. */
+  /** The object is the holder of all these blocks. */
   async read(object: ChunkObject, block: number, target: Uint8Array): Promise<void> {
     let piece: Buffer | null = null;
     for (let at = 0, position = object.blocks.countBefore(block); at < target.length; at += blockBytes, position++) {
@@ -79,7 +94,7 @@ export class ChunkObjects {
 
   #lost(key: string, how: string): CfsError {
     return new CfsError("CORRUPT", `the object ${key} in ${this.#store.location} is ${how}`, {
-      details: { next: "restore the object; or delete the volumes that use it, and start the gateway again" },
+      details: { next: "restore the object, or overwrite its blocks" },
     });
   }
 }

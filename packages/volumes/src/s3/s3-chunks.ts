@@ -8,6 +8,7 @@
 import { CfsError, formatBytes, Periodic, Serial } from "@cfs/core";
 import type { ObjectStore } from "@cfs/object-store";
 import { blockBytes } from "../backend.ts";
+import { BlockSet } from "../local/block-set.ts";
 import type { ChunkStore, Image, TableChange } from "../local/chunk-store.ts";
 import type { DirectoryParts } from "../local/file-chunks.ts";
 import { FreeSpace } from "../local/free-space.ts";
@@ -17,8 +18,8 @@ import { WriteAheadLog } from "../local/write-ahead-log.ts";
 import { randomId } from "../random-id.ts";
 import { Bucket } from "./bucket.ts";
 import type { Manifest } from "./bucket.ts";
-import { ChunkObjects } from "./chunk-objects.ts";
-import type { ChunkObject } from "./chunk-objects.ts";
+import { ChunkObjects, holderOf } from "./chunk-objects.ts";
+import type { ChunkObject, Gap } from "./chunk-objects.ts";
 import { blocksPerObject, S3Table } from "./s3-table.ts";
 import type { Checkpoint, Log, LogEntry, S3Chunk } from "./s3-table.ts";
 
@@ -194,12 +195,14 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
     const work: Promise<void>[] = [];
     for (let done = 0, count = 1; done < total; done += count) {
       const place = logged.get(first + done);
+      const holder = object && holderOf(object, first + done);
       for (count = 1; done + count < total; count++) {
+        if (object !== null && holderOf(object, first + done + count) !== holder) break;
         const next = logged.get(first + done + count);
         if (next?.log !== place?.log || (place !== undefined && next?.position !== place.position + count * blockBytes)) break;
       }
       const part = blocksOf(target, done, count);
-      work.push(place === undefined ? this.#objects.read(object as ChunkObject, first + done, part) : place.log.read(place.position, part));
+      work.push(place === undefined ? this.#objects.read(holder as ChunkObject, first + done, part) : place.log.read(place.position, part));
     }
     return allEnded(work);
   }
@@ -212,15 +215,16 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
       await this.#beginLog();
       return this.table.beginCheckpoint(this.#generation - 1);
     });
-    const { manifest, uploads } = this.#checkpoint;
+    const { manifest: manifestOf, uploads } = this.#checkpoint;
     const queue = uploads.entries();
     const work = async (): Promise<void> => {
-      for (const [key, chunk] of queue) {
-        await this.#uploadChunk(key, chunk);
-        uploads.delete(key);
+      for (const [object, chunk] of queue) {
+        await this.#uploadChunk(object, chunk);
+        uploads.delete(object);
       }
     };
     await allEnded(Array.from({ length: uploadsAtOnce }, work));
+    const manifest = manifestOf();
     await this.#bucket.publish(manifest);
     this.table.endCheckpoint(this.#log);
     this.#checkpoint = null;
@@ -232,13 +236,34 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
     await this.#bucket.sweep(manifest);
   }
 
-  async #uploadChunk(key: string, chunk: S3Chunk): Promise<void> {
-    const data = Buffer.allocUnsafe(chunk.blocks.count * blockBytes);
-    let done = 0;
-    for (const [begin, end] of chunk.blocks.runs()) {
-      await this.#readOnce(chunk, begin, blocksOf(data, done, end - begin));
-      done += end - begin;
+  /** A lost object must not keep the new data of any volume out of the bucket. */
+  async #uploadChunk(object: ChunkObject, chunk: S3Chunk): Promise<void> {
+    const data = Buffer.alloc(chunk.blocks.count * blockBytes);
+    const gaps: Gap[] = [];
+    for (const [holder, blocks] of blocksByHolder(chunk)) {
+      try {
+        for (const [begin, end] of blocks.runs())
+          await this.#readOnce(chunk, begin, blocksOf(data, chunk.blocks.countBefore(begin), end - begin));
+      } catch (reason) {
+        const { code, text, details } = CfsError.from(reason);
+        if (holder === null || code !== "CORRUPT") throw reason;
+        this.#parts.logger.error("some blocks of a volume cannot be read", { reason: text, next: String(details["next"]) });
+        gaps.push({ holder, blocks });
+      }
     }
-    await this.#objects.write(key, data);
+    object.gaps = gaps;
+    await this.#objects.write(object.key, data);
   }
+}
+
+/** Null stands for the logs. */
+function blocksByHolder({ blocks, logged, object }: S3Chunk): Map<ChunkObject | null, BlockSet> {
+  const groups = new Map<ChunkObject | null, BlockSet>();
+  for (let block = 0; block < blocksPerObject; block++) {
+    if (!blocks.has(block)) continue;
+    const holder = logged.has(block) ? null : holderOf(object as ChunkObject, block);
+    if (!groups.has(holder)) groups.set(holder, new BlockSet(blocksPerObject));
+    groups.get(holder)?.set(block, block + 1, true);
+  }
+  return groups;
 }

@@ -27,9 +27,10 @@ export interface S3Chunk extends Chunk {
 
 /** The state at the end of one log. */
 export interface Checkpoint {
-  readonly manifest: Manifest;
-  /** The objects that the bucket still lacks, by key. */
-  readonly uploads: Map<string, S3Chunk>;
+  /** Is complete after the uploads. */
+  readonly manifest: () => Manifest;
+  /** The objects that the bucket still lacks. */
+  readonly uploads: Map<ChunkObject, S3Chunk>;
 }
 
 function copyOf(chunk: S3Chunk): S3Chunk {
@@ -40,11 +41,23 @@ function chunkOf(object: ChunkObject | null): S3Chunk {
   return { userCount: 0, blocks: object?.blocks.copy() ?? new BlockSet(blocksPerObject), object, logged: new Map(), nextObject: null };
 }
 
+function parseObject([key, text, ...stored]: Manifest["objects"][number]): ChunkObject {
+  const gaps = stored.map(([holder, held, blocks]) => ({
+    holder: parseObject([holder, held]),
+    blocks: BlockSet.parse(blocks, blocksPerObject),
+  }));
+  return { key, blocks: BlockSet.parse(text, blocksPerObject), gaps };
+}
+
+function storedObject({ key, blocks, gaps }: ChunkObject): Manifest["objects"][number] {
+  return [key, blocks.text, ...gaps.map((gap) => [gap.holder.key, gap.holder.blocks.text, gap.blocks.text] as const)];
+}
+
 export class S3Table extends ImageTable<S3Chunk> {
   constructor({ outline, objects, maps }: Manifest) {
     super((chunk) => void chunk.userCount--);
     for (const change of outline) this.apply(change);
-    const chunks = objects.map(([key, text]) => chunkOf({ key, blocks: BlockSet.parse(text, blocksPerObject) }));
+    const chunks = objects.map((stored) => chunkOf(parseObject(stored)));
     for (const [id, map] of Object.entries(maps))
       for (const [index, object] of map) this.put(this.image(id), index, chunks[object] as S3Chunk);
   }
@@ -64,23 +77,24 @@ export class S3Table extends ImageTable<S3Chunk> {
   }
 
   beginCheckpoint(generation: number): Checkpoint {
-    const uploads = new Map<string, S3Chunk>();
+    const uploads = new Map<ChunkObject, S3Chunk>();
     const positions = new Map<S3Chunk, number>();
-    const objects: [string, string][] = [];
+    const objects: ChunkObject[] = [];
     const add = (chunk: S3Chunk): number => {
       let { object } = chunk;
       if (object === null || chunk.logged.size > 0 || chunk.blocks.count !== object.blocks.count) {
-        object = { key: chunkKey(generation, uploads.size), blocks: chunk.blocks.copy() };
-        uploads.set(object.key, copyOf(chunk));
+        object = { key: chunkKey(generation, uploads.size), blocks: chunk.blocks.copy(), gaps: [] };
+        uploads.set(object, copyOf(chunk));
         chunk.nextObject = object;
       }
       positions.set(chunk, objects.length);
-      return objects.push([object.key, object.blocks.text]) - 1;
+      return objects.push(object) - 1;
     };
     const maps: Record<string, [number, number][]> = {};
     for (const { id, chunks } of this.images.values())
       maps[id] = [...chunks].map(([index, chunk]) => [index, positions.get(chunk) ?? add(chunk)]);
-    return { manifest: { format: manifestFormat, generation, outline: [...this.outline()], objects, maps }, uploads };
+    const outline = [...this.outline()];
+    return { manifest: () => ({ format: manifestFormat, generation, outline, objects: objects.map(storedObject), maps }), uploads };
   }
 
   /** From now on only `current` and the objects of the checkpoint are needed. */
