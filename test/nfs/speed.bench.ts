@@ -5,6 +5,7 @@
  *     cluster fuse
  *
  * "relaxed" is a directory with the durability level memory. "fuse" does the same steps in a mount.
+ * "threaded" is a directory beside another share, so its disk has a thread.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
@@ -53,13 +54,19 @@ async function start(name: string): Promise<{ readonly place: string; readonly p
     const place = site.directory("fuse");
     return { place, ...(JSON.parse(await site.must(cfs, "mount", place, "--cache-mode", "none", "--json")) as { pid: number }) };
   }
-  const source =
-    name === "directory" || name === "relaxed"
-      ? { directory: site.directory(name), durability: name === "relaxed" ? "memory" : "local" }
-      : { metadata: name };
+  const source = ["directory", "relaxed", "threaded"].includes(name)
+    ? { directory: site.directory(name), durability: name === "relaxed" ? "memory" : "local" }
+    : { metadata: name };
   const stores = { memory: { type: "memory" }, disk: { type: "disk", path: "store" }, cluster: { type: "cluster" } };
   const [file, port] = [join(site.base, "speed.yaml"), await freePort()];
-  writeFileSync(file, JSON.stringify({ listen: port, stores, shares: [{ name, squash: "none", ...source }] }));
+  writeFileSync(
+    file,
+    JSON.stringify({
+      listen: port,
+      stores,
+      shares: [{ name, squash: "none", ...source }, ...(name === "threaded" ? [{ name: "other", metadata: "memory" }] : [])],
+    }),
+  );
   const { pid } = await site.service([cfs, "gateway", "nfs", "--config", file], port);
   return { place: `nfs://127.0.0.1/${name}?nfsport=${port}&mountport=${port}`, pid };
 }

@@ -46,7 +46,7 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
 
   test("a power cut loses nothing that was acknowledged as stable", async () => {
     await using site = new Site();
-    const names = ["commit", "stable", "rename", "store"];
+    const names = ["commit", "early", "late", "stable", "rename", "store"];
     const onEach = (script: string): Promise<string> =>
       site.must("bash", "-ec", `cd ${site.base}; for d in ${names.join(" ")}; do ${script}; done`);
     await onEach("mkdir $d; truncate -s 200M $d.img; mkfs.ext4 -q $d.img; mount -o loop,commit=300 $d.img $d");
@@ -56,6 +56,9 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
     for (const name of names) {
       const top = await first.mount(name);
       const file = await first.create(top, name === "rename" ? "draft" : "file");
+      // After this, the gateway syncs a write before its COMMIT. That does not cover the next one.
+      if (name === "early" || name === "late") await first.write(file, 0, "x").then(() => first.commit(file));
+      if (name === "late") await first.write(file, 0, "y").then(() => site.must("sync", "-f", join(site.base, name)));
       await first.write(file, 0, mebibyte, name === "stable" ? 1 : 0);
       if (name !== "stable") await first.commit(file);
       if (name === "rename") await first.call("RENAME", top, "draft", top, "file");
@@ -68,6 +71,39 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
     using second = await RawClient.connect(await gateway.start());
     for (const name of names)
       expect((await second.read(await second.lookup(await second.mount(name), "file"))) === mebibyte, `${name}`).toBe(true);
+  });
+
+  test("a disk that hangs stops only its own share, also on the same connection", async () => {
+    await using site = new Site();
+    const sh = (script: string): Promise<string> => site.must("bash", "-ec", `cd ${site.base}; ${script}`);
+    // The shared disk is a file on another one. When that is frozen, its requests never end.
+    await sh(
+      "mkdir outer bad good; truncate -s 64M a; mkfs.ext4 -q a; mount a outer; truncate -s 32M outer/b; mkfs.ext4 -q outer/b; mount outer/b bad",
+    );
+    const gateway = await site.gateway({ shares: ["bad", "good"].map((name) => ({ name, directory: name, squash: "none" })) });
+    using client = await RawClient.connect(gateway);
+    const [bad, good] = [await client.mount("bad"), await client.mount("good")];
+    // First the syncs hang, and then the creates themselves.
+    for (const [frozen, count] of [
+      ["outer", 24],
+      ["bad", 40],
+    ] as const) {
+      await sh(`fsfreeze -f ${frozen}`);
+      const waiting = Array.from({ length: count }, (_, index) => client.status("CREATE", bad, frozen + index, 1, ...withMode(0o644)));
+      try {
+        let text = "";
+        const working = client.create(good, frozen).then(async (file) => {
+          await client.write(file, 0, "goes on", 2);
+          text = await client.read(file);
+        });
+        await Promise.all([expect.poll(() => text, { timeout: 40_000 }).toBe("goes on"), working]);
+      } finally {
+        await sh(`fsfreeze -u ${frozen}`);
+      }
+      expect(await Promise.all(waiting)).toEqual(waiting.map((_, index) => (index < 32 ? "OK" : "DELAY")));
+    }
+    expect(await gateway.stop()).toBe(0);
+    await sh("umount bad");
   });
 
   test("a store frees space, reports damage, and does not hide files", async () => {

@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { askGateway, checkPlaces, startNfsGateway } from "@cfs/client/nfs";
+import { askGateway, checkPlaces, exitAfter, startNfsGateway } from "@cfs/client/nfs";
 import type { GatewayConfig, GatewayReport, ShareConfig } from "@cfs/client/nfs";
 import { CfsError, formatBytes, formatCount, jsonLogger, shownText } from "@cfs/core";
 import type { LogLevel } from "@cfs/core";
@@ -74,6 +74,8 @@ export async function serve(config: GatewayConfig, flags: NfsFlags, ui: Ui): Pro
   // committed.
   const abandon = (message: string, reason: unknown): never => {
     logger.error(message, { reason: CfsError.from(reason).text });
+    // An exit waits for all threads, also for one that hangs with its disk.
+    exitAfter(1000, 1, "");
     process.exit(1);
   };
   const failed = gateway.failed.then((reason) => abandon("a store has failed; repair it and start the gateway again", reason));

@@ -4,3 +4,4 @@ export { askGateway } from "./gateway-control.ts";
 export type { GatewayReport } from "./gateway-control.ts";
 export { checkPlaces, startNfsGateway } from "./nfs-gateway.ts";
 export type { NfsGateway, ServedShare } from "./nfs-gateway.ts";
+export { exitAfter } from "@cfs/native";

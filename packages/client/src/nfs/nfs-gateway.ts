@@ -5,12 +5,12 @@ import { hostname } from "node:os";
 import { dirname, join } from "node:path";
 import { CfsError, shellWord, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { Logger } from "@cfs/core";
-import { BufferPool, canActAsOthers, mayExecute, mayRead, mayWrite, NfsServer, Share } from "@cfs/gateways/nfs";
+import { BufferPool, canActAsOthers, mayExecute, mayRead, mayWrite, NfsServer, poolThreadsPerDisk, Share } from "@cfs/gateways/nfs";
 import type { Time } from "@cfs/vfs";
 import type { GatewayConfig, ShareConfig } from "./gateway-config.ts";
 import { askGateway, serveControl } from "./gateway-control.ts";
 import { keyAt, makePrivateDirectory, openLockRecords } from "./gateway-state.ts";
-import { StoreRegistry } from "./store-registry.ts";
+import { storageOf, StoreRegistry } from "./store-registry.ts";
 import { checkStoreDirectory } from "./store/local-store.ts";
 
 export interface ServedShare {
@@ -61,6 +61,8 @@ function leadsThrough(path: string, directory: string): boolean {
 export async function startNfsGateway(config: GatewayConfig, logger: Logger, home: string): Promise<NfsGateway> {
   const { stateDirectory, port } = config;
   checkPlaces(config);
+  // libuv reads this when it first needs a thread. The gateway keeps four for its own files.
+  process.env["UV_THREADPOOL_SIZE"] ??= String(4 + poolThreadsPerDisk * new Set(config.shares.map(({ source }) => storageOf(source))).size);
   await makePrivateDirectory(stateDirectory);
   const other = await askGateway(config);
   if (other !== null) {

@@ -5,11 +5,11 @@
  * a cluster have the same key, and the handles of a tree in memory end with it.
  */
 import { randomBytes } from "node:crypto";
-import { existsSync } from "node:fs";
+import { existsSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { CfsError, rootInode } from "@cfs/core";
 import type { Clock, Logger, Name } from "@cfs/core";
-import { DirectoryTree, superuser, VfsTree } from "@cfs/gateways/nfs";
+import { DirectoryTree, DiskThread, superuser, ThreadedTree, VfsTree } from "@cfs/gateways/nfs";
 import type { BufferPool, FileId, FileTree } from "@cfs/gateways/nfs";
 import type { ServerAddress } from "@cfs/rpc";
 import { CachedVfs } from "@cfs/vfs";
@@ -49,6 +49,7 @@ export class StoreRegistry {
   readonly #config: GatewayConfig;
   readonly #stores = new Map<string, LocalStore>();
   readonly #trees = new Map<string, OpenedTree>();
+  readonly #threads = new Map<string, DiskThread>();
   readonly #vfsList: CachedVfs[] = [];
 
   constructor(parts: RegistryParts, config: GatewayConfig) {
@@ -70,7 +71,14 @@ export class StoreRegistry {
   }
 
   async #openDirectory(path: string): Promise<OpenedTree> {
-    const tree = this.#parts.owner.adopt(new DirectoryTree(this.#parts, path), (opened) => opened.close());
+    const { owner, pool } = this.#parts;
+    // A thread makes each call slower, so a disk gets one only if it could stop other storage.
+    const isAlone = new Set(this.#config.shares.map(({ source }) => storageOf(source))).size === 1;
+    const thread = isAlone
+      ? null
+      : await once(this.#threads, storageOf({ directory: path }), async () => owner.use(new DiskThread(this.#parts)));
+    const tree = thread === null ? new DirectoryTree(this.#parts, path) : await ThreadedTree.open(thread, pool, path);
+    owner.defer(() => tree.close());
     return { tree, root: tree.root, handleKey: await keyAt(join(this.#config.stateDirectory, "key")), mayBeRoot: true };
   }
 
@@ -138,6 +146,11 @@ export class StoreRegistry {
     };
     return tree;
   }
+}
+
+/** Is the same for shares that fail together. */
+export function storageOf(source: ShareConfig["source"]): string {
+  return "directory" in source ? `device ${statSync(source.directory).dev}` : `store ${source.metadata}`;
 }
 
 async function once<T>(known: Map<string, T>, key: string, open: () => Promise<T>): Promise<T> {

@@ -1,5 +1,8 @@
 /** The NFS gateway: versions 3 and 4.1, for a `Vfs` or an ordinary directory. */
 export { DirectoryTree } from "./directory/directory-tree.ts";
+export { DiskThread } from "./directory/disk-thread.ts";
+export { poolThreadsPerDisk } from "./directory/pool-share.ts";
+export { ThreadedTree } from "./directory/threaded-tree.ts";
 export { canActAsOthers } from "./directory/system-calls.ts";
 export type { LockRecords } from "./locks/grace.ts";
 export { NfsServer } from "./nfs-server.ts";

@@ -115,8 +115,9 @@ export class NfsServer {
     this.#rpc = new RpcServer({ dispatcher, pool, clock, logger, isKnown }, options.connectionsMax);
     const every = (intervalMs: number, work: PeriodicWork): Periodic =>
       new Periodic({ clock, logger }, { intervalMs, failure: "the upkeep of locks failed" }, work);
+    const hasSeveralTrees = new Set(parts.shares.map(({ tree }) => tree)).size > 1;
     this.#chores = [
-      every(1000, () => this.#rpc.tick()),
+      every(1000, () => this.#rpc.tick(hasSeveralTrees)),
       every(1000, () => clients.tick()),
       every(1000, () => locks.grace.tick()),
       every(1000, () => monitor.notifyClients()),

@@ -112,7 +112,7 @@ const statusByCode: Readonly<Record<ErrorCode, Status>> = {
 };
 
 /** An expected answer. Each status has one instance, because a new error costs more than a call. */
-class Refusal extends Error {
+export class Refusal extends Error {
   readonly status: Status;
 
   constructor(status: Status) {

@@ -10,7 +10,7 @@ import type { Clock, Logger, Name } from "@cfs/core";
 import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult, Time } from "@cfs/vfs";
 import { nameBytesMax } from "../limits.ts";
 import type { RecordMemory } from "../rpc/record-format.ts";
-import { superuser } from "../shares/file-tree.ts";
+import { andThen, superuser } from "../shares/file-tree.ts";
 import type { FileId, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange } from "../shares/file-tree.ts";
 import { isDots } from "../shares/shared-file.ts";
 import { refusal, statusOf } from "../status.ts";
@@ -39,6 +39,8 @@ export class DirectoryTree implements FileTree {
   readonly #parts: DirectoryTreeParts;
   readonly #finder: FileFinder;
   readonly #files = new Map<FileId, HostFile>();
+  /** The last file that clients have committed had a single write. */
+  #expectsCommit = false;
   #cancelSweep: (() => void) | null = null;
 
   constructor(parts: DirectoryTreeParts, path: string) {
@@ -96,6 +98,11 @@ export class DirectoryTree implements FileTree {
       : this.#statusOf(id, file);
   }
 
+  /** Fails if the file needs a search. */
+  statusNow(id: FileId): FileStatus {
+    return this.#statusOf(id, this.#file(id));
+  }
+
   #statusOf(id: FileId, { fd }: HostFile): FileStatus {
     const status = statusOfFd(fd);
     if (status.nlink > 0) return status;
@@ -145,6 +152,7 @@ export class DirectoryTree implements FileTree {
 
   change(id: FileId, { sizeBytes, uid = -1, gid = -1, mode, atime, mtime }: StatusChange, caller: Caller): void {
     const file = this.#file(id);
+    file.earlySync = null;
     const fd = sizeBytes === undefined ? file.fd : file.writer;
     actingAs(caller, () => {
       if (uid !== -1 || gid !== -1) fs.chownSync(pathOf(fd), uid, gid);
@@ -173,6 +181,7 @@ export class DirectoryTree implements FileTree {
 
   link(id: FileId, directory: FileId, name: Name, caller: Caller): void {
     const [source, target] = [this.#file(id).fd, this.#file(directory).fd];
+    this.#file(id).earlySync = null;
     checked(actingAs(caller, () => calls.fdLink(terminated(pathOf(source)), target, terminated(name))));
     this.#peek(directory, name);
   }
@@ -207,11 +216,18 @@ export class DirectoryTree implements FileTree {
   }
 
   read(id: FileId, offsetBytes: number, lengthBytes: number): Awaitable<ReadResult> {
-    const file = this.#file(id);
     const buffer = this.#parts.pool.take(lengthBytes);
     const release = (): void => this.#parts.pool.give(buffer);
-    if (calls.fdReadCached(file.reader, buffer, offsetBytes) === lengthBytes) return { lengthBytes, parts: [buffer], release };
-    return file.read(buffer, offsetBytes).then((count) => ({ lengthBytes: count, parts: [buffer.subarray(0, count)], release }));
+    return andThen(this.readInto(id, offsetBytes, buffer), (count) => ({
+      lengthBytes: count,
+      parts: [count === lengthBytes ? buffer : buffer.subarray(0, count)],
+      release,
+    }));
+  }
+
+  readInto(id: FileId, offsetBytes: number, target: Uint8Array): Awaitable<number> {
+    const file = this.#file(id);
+    return calls.fdReadCached(file.reader, target, offsetBytes) === target.length ? target.length : file.read(target, offsetBytes);
   }
 
   write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): number {
@@ -219,7 +235,10 @@ export class DirectoryTree implements FileTree {
     const { writer } = file;
     const count = actingAs(caller, () => fs.writeSync(writer, data, 0, data.length, offsetBytes));
     file.dirtyBytes += count;
-    if (file.dirtyBytes >= writeBehindBytes) this.#writeBehind(file);
+    // The disk works while the reply and the COMMIT cross the network.
+    const isLast = ++file.writeCount === 1 && this.#expectsCommit;
+    file.earlySync = null;
+    if (isLast || file.dirtyBytes >= writeBehindBytes) this.#writeBehind(file);
     return count;
   }
 
@@ -227,16 +246,20 @@ export class DirectoryTree implements FileTree {
 
   #writeBehind(file: HostFile): void {
     if (file.isBusy) return;
-    file
-      .sync(this.#onLoss)
-      .catch((reason: unknown) =>
-        this.#parts.logger.error("the disk has lost writes; clients will send them again", { reason: String(reason) }),
-      );
+    file.earlySync = file.sync(this.#onLoss);
+    file.earlySync.catch((reason: unknown) =>
+      this.#parts.logger.error("the disk has lost writes; clients will send them again", { reason: String(reason) }),
+    );
   }
 
   /** Only files and directories can be opened safely. Other kinds share the journal of the root. */
   sync(id: FileId): Promise<void> {
     const file = this.#file(id);
+    const { writeCount, earlySync } = file;
+    if (writeCount > 0) this.#expectsCommit = writeCount === 1;
+    file.writeCount = 0;
+    file.earlySync = null;
+    if (earlySync !== null) return earlySync;
     const { kind } = statusOfFd(file.fd);
     return (kind === "file" || kind === "directory" ? file : this.#file(this.root)).sync(this.#onLoss);
   }

@@ -7,9 +7,11 @@
 import { chmodSync, close, closeSync, constants, fsync, read } from "node:fs";
 import { constants as system } from "node:os";
 import { promisify } from "node:util";
+import { inPool } from "./pool-share.ts";
 import { checked, pathOf, reopen, rethrow, statusOfFd } from "./system-calls.ts";
 
 const readAsync = promisify(read);
+const closeAsync = promisify(close);
 const syncAsync = promisify(fsync);
 
 export class HostFile {
@@ -17,6 +19,10 @@ export class HostFile {
   readonly fd: number;
   /** Bytes that were written since the last sync began. */
   dirtyBytes = 0;
+  /** Since a client last asked for a sync. */
+  writeCount = 0;
+  /** A sync that began after the last change, before a client asked for it. */
+  earlySync: Promise<void> | null = null;
   wasUsed = true;
   #reader: number | null = null;
   #writer: number | null = null;
@@ -62,7 +68,7 @@ export class HostFile {
   }
 
   async read(target: Uint8Array, offsetBytes: number): Promise<number> {
-    return (await this.#use(readAsync(this.reader, target, 0, target.length, offsetBytes))).bytesRead;
+    return (await this.#use(inPool(() => readAsync(this.reader, target, 0, target.length, offsetBytes)))).bytesRead;
   }
 
   /** All callers that come during one sync share the next one. */
@@ -71,7 +77,7 @@ export class HostFile {
     const start = (): Promise<void> => {
       this.#nextSync = null;
       this.dirtyBytes = 0;
-      return (this.#runningSync = syncAsync(fd).then(
+      return (this.#runningSync = inPool(() => syncAsync(fd)).then(
         () => void (this.#runningSync = null),
         (reason: unknown) => {
           this.#runningSync = null;
@@ -104,7 +110,7 @@ export class HostFile {
     if (this.isBusy) return;
     for (const fd of new Set([this.#reader ?? this.fd, this.#writer ?? this.fd, this.fd])) {
       // A failed close loses nothing: a sync has reported every error that matters.
-      if (mayTakeLong) close(fd, () => undefined);
+      if (mayTakeLong) inPool(() => closeAsync(fd)).catch(() => undefined);
       else closeSync(fd);
     }
   }

@@ -8,7 +8,7 @@
 import { Fifo } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { LocalStream } from "@cfs/native";
-import type { Dispatcher, Peer } from "./dispatcher.ts";
+import type { Call, Dispatcher, Peer } from "./dispatcher.ts";
 import { RecordReader, sealRecord } from "./record-format.ts";
 import type { RecordMemory } from "./record-format.ts";
 import { XdrError } from "./xdr-format.ts";
@@ -28,6 +28,8 @@ export interface ConnectionOwner {
   onClosed(connection: Connection): void;
 }
 
+const stuckSeconds = 3;
+const stuckCallsMax = 96;
 const nothing: Buffer = Buffer.alloc(0);
 
 export class Connection {
@@ -45,6 +47,8 @@ export class Connection {
   #skipBytes = 0;
   #unsentBytes = 0;
   #runningCount = 0;
+  /** These running calls do not count against the limit. */
+  #stuck: Call[] = [];
   #runningBytes = 0;
   #reportedBytes = 0;
   /** Not null while reading is paused: what was received but not looked at. */
@@ -76,7 +80,21 @@ export class Connection {
   }
 
   get #mayStart(): boolean {
-    return this.#state === "open" && this.#unsentBytes === 0 && this.#runningCount < this.#owner.callsMax;
+    return this.#state === "open" && this.#unsentBytes === 0 && this.#runningCount - this.#stuck.length < this.#owner.callsMax;
+  }
+
+  /**
+   * Linux uses one connection for all shares. So if it is full of calls that do not end, it reads
+   * on. Further calls for the same storage are refused, and the client repeats them later.
+   */
+  passStuckCalls(): void {
+    const { callsMax, nowSeconds, dispatcher } = this.#owner;
+    const isStuck = this.#runningCount - this.#stuck.length >= callsMax && nowSeconds - this.activeSeconds >= stuckSeconds;
+    if (isStuck) this.#stuck = [...dispatcher.running].filter(({ peer }) => peer === this.peer).slice(0, stuckCallsMax);
+    if (this.#stuck.length === 0) return;
+    this.#stuck = this.#stuck.filter((call) => dispatcher.running.has(call));
+    this.peer.stuck = new Set(this.#stuck.map(({ storage }) => storage));
+    this.#resume();
   }
 
   #consume(bytes: Buffer, end: number): void {

@@ -17,6 +17,8 @@ export interface Peer {
   readonly port: number;
   /** The address that the peer has connected to; null for UDP. */
   readonly localAddress: string | null;
+  /** The storage whose calls have filled the connection, and do not end. */
+  stuck?: ReadonlySet<object | null>;
 }
 
 export interface Call {
@@ -25,6 +27,8 @@ export interface Call {
   /** Its memory is borrowed until the procedure has ended. */
   readonly args: XdrReader;
   readonly reply: XdrWriter;
+  /** What the call may wait for. */
+  storage: object | null;
 }
 
 export interface Procedure {
@@ -54,6 +58,7 @@ const keptRepliesMax = 16_384;
 const keptReplyMs = 300_000;
 
 export class Dispatcher {
+  readonly running: Set<Call> = new Set();
   readonly #parts: DispatcherParts;
   readonly #replies = new RecentMap<string, { readonly atMs: number; readonly text: Promise<string> }>(keptRepliesMax);
 
@@ -72,7 +77,7 @@ export class Dispatcher {
     if (peer.localAddress === null && !program.allowsUdp) return Promise.resolve(beginReply(xid, acceptStatus.noProgram));
     const procedure = header.procedure === 0 ? nullProcedure : program.procedures[header.procedure];
     if (procedure === undefined) return Promise.resolve(beginReply(xid, acceptStatus.noProcedure));
-    const call = { peer, credentials, args, reply: beginReply(xid, acceptStatus.success) };
+    const call = { peer, credentials, args, reply: beginReply(xid, acceptStatus.success), storage: null };
     if (procedure.mustRunOnce !== true) return this.#run(program, procedure, call);
     const key = `${peer.address} ${peer.port} ${xid} ${header.procedure} ${credentials?.uid} ${crc32(args.rest)}`;
     const atMs = this.#parts.clock.monotonicMs();
@@ -96,6 +101,7 @@ export class Dispatcher {
     const statusMark = call.reply.mark - 4;
     const beganMs = clock.monotonicMs();
     let status: string;
+    this.running.add(call);
     try {
       status = await procedure.run(call);
     } catch (reason) {
@@ -104,6 +110,7 @@ export class Dispatcher {
       call.reply.rewind(statusMark).u32(isGarbage ? acceptStatus.garbage : acceptStatus.systemError);
       status = isGarbage ? "GARBAGE_ARGS" : "SYSTEM_ERR";
     }
+    this.running.delete(call);
     counts.add(program.name, procedure.name, status, clock.monotonicMs() - beganMs);
     return call.reply;
   }

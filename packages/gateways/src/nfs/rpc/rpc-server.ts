@@ -137,8 +137,9 @@ export class RpcServer implements ConnectionOwner {
   }
 
   /** The owner calls this once a second. */
-  tick(): void {
+  tick(passesStuckCalls: boolean): void {
     this.nowSeconds++;
+    if (passesStuckCalls) for (const connection of this.connections) connection.passStuckCalls();
     if (this.heldBytes > heldBytesMax / 2) this.#evictStalled(this.heldBytes > heldBytesMax ? 2 : stallSecondsMax);
   }
 

@@ -58,6 +58,10 @@ export interface FileTree {
   readonly lockLossCount: number;
   /** `allocatedBytes` may be an estimate unless `isExact`. */
   status(id: FileId, isExact?: boolean): Awaitable<FileStatus>;
+  /**
+   * For a change that has waited and just ended: the status before it, if that is known exactly.
+   */
+  statusBefore?(id: FileId): FileStatus | null;
   allows(id: FileId, mask: number, caller: Caller): Awaitable<boolean>;
   lookup(directory: FileId, name: Name, caller: Caller): Awaitable<Found>;
   /** The right to change the size is not checked here. */

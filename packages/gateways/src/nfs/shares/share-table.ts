@@ -52,6 +52,15 @@ export class ShareTable {
 
   open(handle: string, call: Call): Awaitable<SharedFile> {
     const { share, id } = this.locate(handle, call);
+    // Only a call that has changed nothing yet can be repeated.
+    if (call.storage === null && call.peer.stuck?.has(share.tree) === true) {
+      this.#logger.warn("the storage of a share does not answer; its clients wait", {
+        share: share.options.name,
+        client: call.peer.address,
+      });
+      throw refusal("DELAY");
+    }
+    call.storage = share.tree;
     return andThen(share.tree.status(id), (status) => new SharedFile(share, { id, status }, share.callerOf(call.credentials, call.peer)));
   }
 

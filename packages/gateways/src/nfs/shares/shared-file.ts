@@ -234,7 +234,10 @@ export class SharedFile {
     const working = andThen(before, work);
     return andThen(working, (result) => {
       const after = this.#tree.status(this.id);
-      this.before = before instanceof Promise || working instanceof Promise || after instanceof Promise ? null : before;
+      this.before =
+        before instanceof Promise || working instanceof Promise || after instanceof Promise
+          ? (this.#tree.statusBefore?.(this.id) ?? null)
+          : before;
       return andThen(after, (status) => {
         this.status = status;
         return result;
