@@ -19,7 +19,8 @@ const kinds: readonly Kind[] = isLong ? ["file", "s3", "cluster"] : ["cluster"];
 let guest: Guest;
 
 const connect = (site: Site, name: string): string => `nbd-client $HOST ${site.port} /dev/nbd0 -N ${name} -C ${name.includes("/") ? 2 : 1}`;
-const disconnect = "nbd-client -d /dev/nbd0; while [ -e /sys/block/nbd0/pid ]; do sleep 0.05; done";
+const untilFree = "while [ -e /sys/block/nbd0/pid ]; do sleep 0.05; done";
+const disconnect = `nbd-client -d /dev/nbd0; ${untilFree}`;
 const files = (mode: string): string => `python3 -IS $SHARED/files.py ${mode} /mnt $SHARED/acks`;
 const check = `mount /dev/nbd0 /mnt; ${files("check")}; umount /mnt; e2fsck -fn /dev/nbd0`;
 
@@ -50,8 +51,10 @@ async function killAndCheck(site: Site, name: string, round: number): Promise<vo
   }
   await site.stop("SIGKILL");
   if (round % 2 === 1) await site.loseKeptChanges();
+  // Otherwise the kernel waits 30 s for the requests that were under way.
+  await guest.must("nbd-client -d /dev/nbd0");
   expect((await writer).stderr).toMatch(/Errno (5|30)/);
-  await Promise.all([guest.must(`umount /mnt; ${disconnect}`), site.start()]);
+  await Promise.all([guest.must(`umount /mnt; ${untilFree}`), site.start()]);
   await Promise.all([guest.must(`${connect(site, name)}; ${check}`), node && isLong ? cluster?.restart(node) : null]);
 }
 

@@ -1,11 +1,12 @@
 /**
  * Measures NBD servers with fio, one after the other for each step. It overwrites their first GiB.
+ * The first write runs once. The other figures are medians of three turns.
  *
  *     node test/volumes/speed.bench.ts URI [URI…]
  */
 import { execFileSync } from "node:child_process";
 
-const timed = "--time_based --runtime=2";
+const timed = "--time_based --runtime=1";
 const steps = [
   ["write 1 MiB, depth 8, then flush (MB/s)", "--rw=write --bs=1M --iodepth=8 --end_fsync=1 --refill_buffers"],
   ["read 1 MiB, depth 8 (MB/s)", "--rw=read --bs=1M --iodepth=8"],
@@ -18,13 +19,28 @@ interface Report {
   readonly jobs: readonly [Record<"read" | "write", { readonly total_ios: number }> & { readonly job_runtime: number }];
 }
 
-for (const [title, flags] of steps) {
-  const figures = process.argv.slice(2).map((uri) => {
-    const text = String(
-      execFileSync("fio", ["--name=step", "--ioengine=nbd", `--uri=${uri}`, "--size=1G", "--output-format=json", ...flags.split(" ")]),
-    );
-    const [{ read, write, job_runtime: runtimeMs }] = (JSON.parse(text.slice(text.indexOf("{"))) as Report).jobs;
-    return Math.round(((read.total_ios + write.total_ios) / runtimeMs) * (title.endsWith("(MB/s)") ? 2 ** 20 / 1000 : 1000));
+function measure(uri: string, title: string, flags: string): number {
+  const text = String(
+    execFileSync("fio", [
+      "--name=step",
+      "--ioengine=nbd",
+      `--uri=${uri}`,
+      "--size=1G",
+      "--randrepeat=0",
+      "--output-format=json",
+      ...flags.split(" "),
+    ]),
+  );
+  const [{ read, write, job_runtime: runtimeMs }] = (JSON.parse(text.slice(text.indexOf("{"))) as Report).jobs;
+  return Math.round(((read.total_ios + write.total_ios) / runtimeMs) * (title.endsWith("(MB/s)") ? 2 ** 20 / 1000 : 1000));
+}
+
+const uris = process.argv.slice(2);
+for (const [index, [title, flags]] of steps.entries()) {
+  const turns = Array.from({ length: index === 0 ? 1 : 3 }, () => uris.map((uri) => measure(uri, title, flags)));
+  const cells = uris.map((_, column) => {
+    const figures = turns.map((turn) => turn[column] ?? 0);
+    return `${figures.toSorted((a, b) => a - b)[turns.length >> 1]} (${figures.join(" ")})`;
   });
-  console.log(`| ${[title, ...figures].join(" | ")} |`);
+  console.log(`| ${[title, ...cells].join(" | ")} |`);
 }

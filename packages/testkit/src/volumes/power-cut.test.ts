@@ -45,7 +45,8 @@ async function change(bed: Bed, model: Model, name: string, seed: number): Promi
     const value = random.next() < 0.25 ? 0 : 1 + below(random, 255);
     values[index]?.push(value);
     await (value === 0 ? disk.zero(places[index] as number, 4096) : disk.write(places[index] as number, Buffer.alloc(4096, value)));
-    if (random.next() < 0.8) continue;
+    // Some writers flush each change, which the file store learns to expect.
+    if (seed % 3 !== 0 && random.next() < 0.8) continue;
     await disk.flush();
     for (const list of values) list.splice(0, list.length - 1);
     if (random.next() < 0.7) continue;

@@ -33,6 +33,9 @@ type MapChange = TableChange | Placed;
 
 const chunkBytes = 1 << 20;
 const changesPerEntry = 10_000;
+/** After so many flushes of a single write, the next write is expected to be one too. */
+const singleFlushesMin = 3;
+const smallBytes = 64 << 10;
 
 export class FileChunks implements ChunkStore<FileChunk> {
   readonly location: string;
@@ -49,6 +52,9 @@ export class FileChunks implements ChunkStore<FileChunk> {
   readonly #changes: MapChange[] = [];
   readonly #left: FileChunk[] = [];
   #isDirty = false;
+  /** Since a client last asked for a flush. */
+  #writeCount = 0;
+  #singleFlushCount = 0;
   #map!: WriteAheadLog<MapChange[]>;
   #loggedCount = 0;
   #placeCount = 0;
@@ -62,7 +68,7 @@ export class FileChunks implements ChunkStore<FileChunk> {
     this.#space = new FreeSpace(parts.io, directory);
     this.#slackChanges = slackChanges;
     this.#background = new Periodic(parts, { intervalMs: 5_000, failure: "the volumes were not flushed" }, async () => {
-      if (this.#changes.length > 0) await this.flush();
+      if (this.#changes.length > 0) await this.#commitSoon();
     });
   }
 
@@ -92,11 +98,15 @@ export class FileChunks implements ChunkStore<FileChunk> {
 
   async write(image: Image<FileChunk>, index: number, begin: number, data: Uint8Array): Promise<void> {
     const end = begin + data.length / blockBytes;
+    const isSingle = ++this.#writeCount === 1 && this.#singleFlushCount >= singleFlushesMin && data.length <= smallBytes;
     const old = image.chunks.get(index);
     if (old !== undefined && old.userCount > 1) return this.#unshare(image, index, begin, end, data);
     const chunk = old ?? this.#newChunk();
     this.table.put(image, index, chunk);
-    if (await this.#store(chunk, begin, data)) this.#place(image, index, chunk);
+    if (await this.#store(chunk, begin, data, isSingle)) this.#place(image, index, chunk);
+    // The disk works while the reply and the flush cross the network. The flush meets any error
+    // again.
+    if (isSingle) this.#commitSoon().catch(() => undefined);
   }
 
   async zero(image: Image<FileChunk>, index: number, begin: number, end: number): Promise<void> {
@@ -115,8 +125,14 @@ export class FileChunks implements ChunkStore<FileChunk> {
     this.#changes.push(change);
   }
 
-  /** All calls that arrive during one commit share the next one. */
   flush(): Promise<void> {
+    if (this.#writeCount > 0) this.#singleFlushCount = this.#writeCount === 1 ? this.#singleFlushCount + 1 : 0;
+    this.#writeCount = 0;
+    return this.#commitSoon();
+  }
+
+  /** All calls that arrive during one commit share the next one. */
+  #commitSoon(): Promise<void> {
     this.#nextCommit ??= this.#commits.run(() => {
       this.#nextCommit = null;
       return this.#commit();
@@ -145,10 +161,13 @@ export class FileChunks implements ChunkStore<FileChunk> {
   }
 
   /** Returns whether the chunk has new blocks. */
-  async #store({ place, blocks }: FileChunk, begin: number, data: Uint8Array): Promise<boolean> {
+  async #store({ place, blocks }: FileChunk, begin: number, data: Uint8Array, isSingle = false): Promise<boolean> {
     if (this.#failure !== null) throw this.#failure;
     const end = begin + data.length / blockBytes;
-    const write = (): Promise<void> => this.#parts.io.write(this.#data, [data], place * chunkBytes + begin * blockBytes);
+    const [{ io }, offsetBytes] = [this.#parts, place * chunkBytes + begin * blockBytes];
+    // The file has no other dirty pages before a single write, so the kernel hardly makes it wait.
+    const write = (): Promise<void> =>
+      isSingle && io.writeAtOnce?.(this.#data, data, offsetBytes) === true ? Promise.resolve() : io.write(this.#data, [data], offsetBytes);
     await (blocks.has(begin) && blocks.runEnd(begin, end) === end ? write() : this.#space.use(data.length, write));
     this.#isDirty = true;
     return blocks.set(begin, end, true);
