@@ -10,7 +10,10 @@
 #include <sys/prctl.h>
 #include <sys/resource.h>
 
-enum { CASES_MAX = 4096, CASE_SECONDS_MAX = 40, DETAIL_MAX = 1500 };
+#ifndef CASE_SECONDS_MAX
+#define CASE_SECONDS_MAX 40
+#endif
+enum { CASES_MAX = 4096, DETAIL_MAX = 1500 };
 enum { EXIT_PASSED = 0, EXIT_FAILED = 1, EXIT_SKIPPED = 2 };
 
 struct posix_case {
