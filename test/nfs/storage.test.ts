@@ -57,7 +57,7 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
       const top = await first.mount(name);
       const file = await first.create(top, name === "rename" ? "draft" : "file");
       // After this, the gateway syncs a write before its COMMIT. That does not cover the next one.
-      if (name === "early" || name === "late") await first.write(file, 0, "x").then(() => first.commit(file));
+      if (name === "early" || name === "late") for (const text of "abc") await first.write(file, 0, text).then(() => first.commit(file));
       if (name === "late") await first.write(file, 0, "y").then(() => site.must("sync", "-f", join(site.base, name)));
       await first.write(file, 0, mebibyte, name === "stable" ? 1 : 0);
       if (name !== "stable") await first.commit(file);

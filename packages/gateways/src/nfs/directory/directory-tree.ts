@@ -30,6 +30,8 @@ const openFilesMax = 128;
 const idleMs = 1000;
 /** After so many bytes the disk begins to write, while the client sends more. */
 const writeBehindBytes = 16 << 20;
+/** After so many commits of a single write, the next write is expected to be one too. */
+const singleCommitsMin = 3;
 const { O_CREAT, O_EXCL, O_RDWR, O_RDONLY, O_DIRECTORY } = fs.constants;
 
 export class DirectoryTree implements FileTree {
@@ -39,8 +41,8 @@ export class DirectoryTree implements FileTree {
   readonly #parts: DirectoryTreeParts;
   readonly #finder: FileFinder;
   readonly #files = new Map<FileId, HostFile>();
-  /** The last file that clients have committed had a single write. */
-  #expectsCommit = false;
+  /** How many commits in a row have followed a single write. */
+  #singleCommitCount = 0;
   #cancelSweep: (() => void) | null = null;
 
   constructor(parts: DirectoryTreeParts, path: string) {
@@ -236,7 +238,7 @@ export class DirectoryTree implements FileTree {
     const count = actingAs(caller, () => fs.writeSync(writer, data, 0, data.length, offsetBytes));
     file.dirtyBytes += count;
     // The disk works while the reply and the COMMIT cross the network.
-    const isLast = ++file.writeCount === 1 && this.#expectsCommit;
+    const isLast = ++file.writeCount === 1 && this.#singleCommitCount >= singleCommitsMin;
     file.earlySync = null;
     if (isLast || file.dirtyBytes >= writeBehindBytes) this.#writeBehind(file);
     return count;
@@ -256,7 +258,7 @@ export class DirectoryTree implements FileTree {
   sync(id: FileId): Promise<void> {
     const file = this.#file(id);
     const { writeCount, earlySync } = file;
-    if (writeCount > 0) this.#expectsCommit = writeCount === 1;
+    if (writeCount > 0) this.#singleCommitCount = writeCount === 1 ? this.#singleCommitCount + 1 : 0;
     file.writeCount = 0;
     file.earlySync = null;
     if (earlySync !== null) return earlySync;

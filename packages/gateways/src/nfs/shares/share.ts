@@ -68,6 +68,7 @@ export class Share {
   readonly #random: Random;
   readonly #networks = new BlockList();
   readonly #allowed = new RecentMap<string, boolean>(4096);
+  readonly #handles = new RecentMap<FileId, string>(1024);
   #verifier = { lossCount: -1, text: "" };
 
   constructor({ tree, root, handleKey, random }: ShareParts, options: ShareOptions) {
@@ -117,14 +118,10 @@ export class Share {
   }
 
   handleOf(id: FileId): string {
-    return (
-      this.tag +
-      createHmac("sha256", this.#key)
-        .update(id, "latin1")
-        .digest("binary")
-        .slice(0, headBytes - tagBytes) +
-      id
-    );
+    const known = this.#handles.get(id);
+    if (known !== undefined) return known;
+    const signature = createHmac("sha256", this.#key).update(id, "latin1").digest("binary");
+    return this.#handles.set(id, this.tag + signature.slice(0, headBytes - tagBytes) + id);
   }
 
   /** Null if this share did not make the handle. */
