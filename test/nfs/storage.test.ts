@@ -4,7 +4,7 @@
 import { chownSync, readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { freePort } from "@cfs/testkit";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { whySkipped } from "../settings.ts";
 import { RawClient, withMode, withSize } from "./raw-client.ts";
 import { patiently, Site } from "./site.ts";
@@ -96,7 +96,7 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
           await client.write(file, 0, "goes on", 2);
           text = await client.read(file);
         });
-        await Promise.all([expect.poll(() => text, { timeout: 40_000 }).toBe("goes on"), working]);
+        await Promise.all([vi.waitFor(() => expect(text).toBe("goes on"), 40_000), working]);
       } finally {
         await sh(`fsfreeze -u ${frozen}`);
       }

@@ -23,6 +23,8 @@ export interface ClusterDiskParts {
   readonly copies: LazyCopies;
 }
 
+type PieceState = Promise<void> | "free";
+
 const transferBytesMax = 1 << 20;
 /** Each extent costs a request to the server. */
 const extentsMax = 64;
@@ -31,7 +33,7 @@ export class ClusterDisk implements Disk {
   readonly #parts: ClusterDiskParts;
   readonly #image: string;
   /** By the marks that tie the file to other images: the pieces that are free of them, or soon. */
-  #ties = new Map<string, Map<number, Promise<void> | "free">>();
+  #ties = new Map<string, Map<number, PieceState>>();
   readonly #borrowed = new CfsError("AGAIN", "a copy borrows this piece");
   #isComplete = false;
 
@@ -44,7 +46,7 @@ export class ClusterDisk implements Disk {
       if (marks.length === 1) return;
       const ties = marks.filter((mark) => mark.startsWith(copyMark) || mark.startsWith(sourceMark));
       if (ties.every((mark) => this.#ties.get(mark)?.get(Math.floor(offsetBytes / pieceBytes)) === "free")) return;
-      this.#ties = new Map(ties.map((mark) => [mark, this.#ties.get(mark) ?? new Map()]));
+      this.#ties = new Map(ties.map((mark) => [mark, this.#ties.get(mark) ?? new Map<number, PieceState>()]));
       throw this.#borrowed;
     });
   }
@@ -133,7 +135,7 @@ export class ClusterDisk implements Disk {
     }
   }
 
-  async #free(mark: string, pieces: Map<number, Promise<void> | "free">, piece: number): Promise<void> {
+  async #free(mark: string, pieces: Map<number, PieceState>, piece: number): Promise<void> {
     if (pieces.has(piece)) return void (await pieces.get(piece));
     const { copies } = this.#parts;
     const [source, copy] = mark.startsWith(copyMark)
