@@ -56,7 +56,9 @@ export async function openPatiently(
     } catch (reason) {
       const { code, message } = CfsError.from(reason);
       if (!["UNREACHABLE", "AGAIN", "TIMED_OUT"].includes(code) || performance.now() > endMs) throw reason;
-      logger.warn("the gateway cannot reach its volumes, and tries again for a minute", { reason: message });
+      const next =
+        "server" in store ? "start the server, or name it with --server; without a cluster, use --dir DIRECTORY" : "check the S3 server";
+      logger.warn("the gateway cannot reach its volumes, and tries again for a minute", { reason: message, next });
     }
     await delay(2_000, undefined, { signal });
   }
