@@ -418,7 +418,8 @@ export class MultiRaft<Result> {
 
   /**
    * A lease is as good as the leader's ticks: before it answers by one it has had every tick that is due, also when the process stood still.
-   * Followers get one for each timer: fewer ticks only make them wait longer before an election.
+   * Followers get one for each timer: fewer ticks only make them wait longer before an election. So do leaders without a lease:
+   * after a pause they would resign before they have read an answer, and send all missed heartbeats at once.
    */
   #payTicks(): void {
     if (this.#options.raft.readMode !== "lease" || this.#awake.size === 0 || !this.#replicaParts.rules.paysTicks()) return;
@@ -438,7 +439,8 @@ export class MultiRaft<Result> {
   #tick(leaderTicks: number, otherTicks: number): void {
     const isFull = this.#parts.log.isFull;
     for (const replica of this.#awake) {
-      for (let count = replica.role === "leader" ? leaderTicks : otherTicks; count > 0; count--) replica.tick();
+      const hasLease = replica.role === "leader" && !this.#isSpare(replica);
+      for (let count = hasLease ? leaderTicks : otherTicks; count > 0; count--) replica.tick();
       if (isFull) replica.compact();
       if (replica.raft.hasReady) this.#turns.add(replica);
       else if (replica.raft.isQuiescent || (replica.isForsaken && this.#isSpare(replica))) this.#awake.delete(replica);

@@ -79,6 +79,19 @@ test("a leader that stood still does not answer a follower's read by a lease tha
   await bed.closeAll();
 });
 
+test("a leader without a lease stays leader over a pause of its process", async () => {
+  const bed = await ShardBed.start({ driver: { quiesceTicks: 0, wakefulGroup: 1, raft: { readMode: "lease" } } });
+  await bed.createGroup(2);
+  const leader = await bed.elect(2);
+  await bed.ticks(3);
+  bed.holdTimers(leader);
+  await bed.ticks(22);
+  bed.resumeTimers(leader);
+  await bed.ticks(2);
+  expect(bed.node(leader).up.status(2).role).toBe("leader");
+  await bed.closeAll();
+});
+
 test("groups with nothing to do have no timer and send nothing, and wake for work or a lost node", async () => {
   const bed = await ShardBed.start({ driver: { quiesceTicks: 5 } });
   await bed.createGroup(1);
