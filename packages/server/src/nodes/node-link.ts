@@ -80,6 +80,8 @@ export class NodeLink {
   #connection: Connection | null = null;
   /** It has answered the hello. */
   #isOpen = false;
+  /** The node will never take this term again, so the link does not connect again. */
+  #hasTermEnded = false;
   #nextId = 1;
   readonly #pending: Map<number, Pending> = new Map();
   /** Of them, those that were not sent yet. */
@@ -110,7 +112,8 @@ export class NodeLink {
     return this.#isOpen;
   }
 
-  async #tick(): Promise<void> {
+  async #tick(): Promise<void | "done"> {
+    if (this.#hasTermEnded) return "done";
     if (this.#connection === null) return this.#connect();
     if (this.#isOpen && this.#pending.size === 0 && ++this.#skippedTicks < (this.#parts.idleStride?.() ?? 1)) return;
     this.#skippedTicks = 0;
@@ -154,6 +157,7 @@ export class NodeLink {
         this.#lastError = "";
         this.#listener.onServing(reply.driveIds);
       } else if (connection !== null) {
+        this.#hasTermEnded = reply.kind === "failed" && errorOf(reply).code === "STALE_HANDLE";
         this.#lose(connection, reply.kind === "failed" ? errorOf(reply) : this.#unreachable("gave an unknown answer"));
       }
       this.#tried.resolve();
