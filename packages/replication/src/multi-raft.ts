@@ -230,10 +230,7 @@ export class MultiRaft<Result> {
     });
   }
 
-  /**
-   * True: nobody else can lead the group at this moment, so its state here is the newest. Needs lease
-   * mode.
-   */
+  /** True: nobody else can lead the group now, so this state is the newest. Needs lease mode. */
   holdsLease(group: GroupId): boolean {
     if (this.#state !== "open") return false;
     this.#payTicks();
