@@ -61,3 +61,13 @@ test("close waits for what runs, and nothing runs after it", async () => {
   await clock.run(500);
   expect(seen).toEqual(["begun", "ends", "closed"]);
 });
+
+test("work that fails after the close warns nobody", async () => {
+  const work = Promise.withResolvers<void>();
+  const { clock, said, periodic } = started(() => work.promise);
+  clock.advance(100);
+  const closed = periodic.close();
+  work.reject(new Error("the connection is closed"));
+  await closed;
+  expect(said).toEqual([]);
+});

@@ -46,7 +46,10 @@ export class Periodic {
 
   async #ended(work: Promise<void | "done">): Promise<void> {
     const { failure } = this.#options;
-    const result = await work.catch((reason: unknown) => this.#parts.logger.warn(failure, { reason: CfsError.from(reason).message }));
+    // Work that a stop cuts short is no reason for alarm.
+    const result = await work.catch((reason: unknown) =>
+      this.#isClosed ? undefined : this.#parts.logger.warn(failure, { reason: CfsError.from(reason).message }),
+    );
     this.#running = null;
     if (result !== "done") this.start();
   }

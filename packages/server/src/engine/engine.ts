@@ -317,7 +317,7 @@ export class Engine {
   #inBackground(work: () => Promise<void>): void {
     if (this.#isClosed) return;
     this.#background.run(work).catch((reason: unknown) => {
-      this.#parts.logger.error("background work failed", { reason: CfsError.from(reason).message });
+      this.#parts.logger[this.#isClosed ? "debug" : "error"]("background work failed", { reason: CfsError.from(reason).message });
     });
   }
 

@@ -254,10 +254,11 @@ export class NodeTrust {
    * Gives the user who runs this server an administrator's certificate, where that one is missing
    * or counts for nothing any more. `addresses`: where this machine reaches the server.
    */
-  async #admitOperator(addresses: readonly string[]): Promise<"done"> {
+  async #admitOperator(addresses: readonly string[]): Promise<"done" | undefined> {
     const { cluster } = this;
     const { clusterId, nodeId } = cluster.secrets;
-    if (!cluster.book.enrolments.has(nodeId)) throw new CfsError("AGAIN", "this node does not know yet who belongs to the cluster");
+    // A node that has just joined gets the trust record a moment later.
+    if (!cluster.book.enrolments.has(nodeId)) return undefined;
     const store = new CredentialStore(this.#options.home);
     const saved = store.load(clusterId);
     const known = saved !== null && cluster.standing({ role: "client", id: saved.id, grants: [] }) === null ? saved : null;

@@ -169,6 +169,8 @@ export class Compactor {
       const found = this.#atOrigins(segment.id, await readSegmentTable(store, segment));
       if (found) return found;
     } catch (reason) {
+      // An engine that closes has given up its connections to other nodes.
+      if (this.#parts.rate.isClosed) throw reason;
       logger.warn("a segment's table could not be read", { segment: segment.id, reason: CfsError.from(reason).message });
     }
     walk.want(segment.id);
