@@ -99,7 +99,8 @@ function scanWindow(
     take(scan, info, span, window.subarray(at + need, at + need + info.payloadBytes), indexMax, parts.crc32c);
     at += span;
   }
-  return begin + roundUp(at, blockBytes);
+  // The header of a record may begin in the last bytes of the window.
+  return begin + at;
 }
 
 function take(scan: CopyScan, info: RecordInfo, span: number, payload: Uint8Array, indexMax: number, crc32c: Crc32c): void {
