@@ -59,7 +59,7 @@ class Clones:
 
     def step(self, number):
         if number == 0:
-            subprocess.check_call(["cp", "-r", os.path.join(os.path.dirname(__file__), "../../../docs"), self.origin])
+            subprocess.check_call(["cp", "-r", os.path.join(os.path.dirname(__file__), "../../../docs/operating"), self.origin])
             for command in ("init -q", "add .", "-c user.name=test -c user.email=test@example.org commit -qm all"):
                 subprocess.check_call(["git", "-C", self.origin, *command.split()])
         subprocess.check_call(["git", "clone", "-q", f"file://{self.origin}", f"{place}-{number}"])
