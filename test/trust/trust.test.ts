@@ -82,7 +82,13 @@ describe.skipIf(reason !== null)("a cluster and another machine", () => {
     await writeFile(join(seen, "shared", "of-bob"), "x");
     expect((await stat(join(seen, "shared", "of-bob"))).uid).toBe(65_534);
     const denied = await machines.there("bob", "admin", "drive", "add", "/srv/new", "--server", server);
-    expect(denied.err).toContain("NOT_PERMITTED");
+    expect(denied.err).toMatch(/NOT_PERMITTED.*--grant admin/s);
+  });
+
+  test("the user of the server still manages the cluster after a mount with a token", async () => {
+    expect(await machines.mount(operator, "own-mount", "--token", await newToken())).toMatchObject({ code: 0 });
+    await machines.must(operator, "umount", join(machines.folder, "own-mount"));
+    await newToken();
   });
 
   test("a machine with a range of ids cannot act as other users", async () => {

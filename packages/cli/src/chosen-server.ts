@@ -1,7 +1,8 @@
 /** `--server` and `--token`, as `cfs mount` and the gateways take them. */
 import { homedir } from "node:os";
 import { enrolMachine } from "@cfs/client";
-import { parseToken } from "@cfs/trust";
+import { CfsError } from "@cfs/core";
+import { CredentialStore, parseToken } from "@cfs/trust";
 import { type Command, Option } from "commander";
 import type { Ui } from "./output.ts";
 import { formatAddress, parseAddress, type ServerAddress } from "./parse.ts";
@@ -18,6 +19,15 @@ export async function chosenServer(command: Command, ui: Ui): Promise<ServerAddr
   const token = parseToken(await tokenText(text, ui.signal));
   const isNamed = command.getOptionValueSource("server") !== "default";
   const servers = isNamed ? [named, ...(named.others ?? [])] : token.addresses.map(parseAddress);
+  // A user has one certificate for a cluster, and this may be the only one that can manage it.
+  const kept = token.role === "client" ? new CredentialStore(homedir()).administratorPath(token.authority) : null;
+  if (kept !== null) {
+    const [first = named, ...others] = servers;
+    const text = `the token stays unused, because it would replace the administrator's certificate in ${kept}`;
+    if (command.name() !== "mount") throw new CfsError("EXISTS", text, { details: { next: "use --server instead, or another HOME" } });
+    ui.note(`${text}; the mount has the rights of that certificate`);
+    return { ...first, others };
+  }
   const server = await enrolMachine({ token, servers, home: homedir(), signal: ui.signal });
   const option = `--server ${formatAddress(server)}`;
   const next = command.name() === "mount" ? `cfs mount ${option} DIR` : `${option} instead of --token`;

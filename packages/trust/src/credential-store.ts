@@ -5,6 +5,7 @@
 import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CfsError } from "@cfs/core";
+import { fingerprintOf } from "./certificates.ts";
 import { decodeCredentials, encodeCredentials } from "./client-credentials.ts";
 import type { ClientCredentials } from "./client-credentials.ts";
 
@@ -65,6 +66,14 @@ export class CredentialStore {
       throw new CfsError("ACCESS_DENIED", `${this.directory} cannot be read`, { cause });
     }
     return names.flatMap((name) => (/^[0-9a-f]{32}$/.test(name) ? (this.load(name) ?? []) : []));
+  }
+
+  /**
+   * The file that gives this user all rights in the cluster of this authority; null without one.
+   */
+  administratorPath(authority: string): string | null {
+    const own = this.all().find(({ authorities }) => authorities.some((one) => fingerprintOf(one) === authority));
+    return own !== undefined && own.grants.includes("admin") && own.grants.includes("root") ? this.pathOf(own.clusterId) : null;
   }
 
   /** Another server has these addresses now, and needs no certificate. */

@@ -93,7 +93,9 @@ export class PeerCheck implements ServerSecurity {
     const standing = this.#parts.trust.standing(identity);
     if (standing !== null) return standing;
     if (this.#parts.clock.wallTime().sec >= untilSec && accessOf(path) !== "renewal") return expired(untilSec);
-    return mayCall(identity, path) ? null : new CfsError("NOT_PERMITTED", `${peerName(identity)} may not call ${path}`);
+    if (mayCall(identity, path)) return null;
+    const details = accessOf(path) === "admin" ? { next: "run it as the user of a server, or get a token with --grant admin" } : {};
+    return new CfsError("NOT_PERMITTED", `${peerName(identity)} may not call ${path}`, { details });
   }
 
   /** A connection outlives the certificate that it began with, as long as its owner renews. */
