@@ -32,6 +32,8 @@ type Source = Pick<Connection, "pause" | "resume">;
 export const pushWaitMs = 3_000;
 /** Past this, streams that bring more are paused. */
 const pauseBytes = 16 << 20;
+/** Past this, fragments wait in plain memory. Logs and reads need the pool too. */
+const pooledBytesMax = 12 << 20;
 /** Past these, fragments are dropped and orders fail. */
 const heldBytesMax = 64 << 20;
 const waitingMax = 4_096;
@@ -58,11 +60,20 @@ export class FragmentInbox {
       order?.(null);
       return this.#release(bytes);
     }
-    if (order === undefined) this.#fragments.set(key, { bytes, cancel: this.#parts.clock.after(pushWaitMs, () => this.#forget(key)) });
+    if (order === undefined)
+      this.#fragments.set(key, { bytes: this.#toKeep(bytes), cancel: this.#parts.clock.after(pushWaitMs, () => this.#forget(key)) });
     else order(bytes);
     if (this.#heldBytes <= pauseBytes || this.#paused.has(source)) return;
     this.#paused.add(source);
     source.pause();
+  }
+
+  #toKeep(bytes: Uint8Array): Uint8Array {
+    const { pool } = this.#parts;
+    if (this.#heldBytes <= pooledBytesMax || bytes.buffer !== pool.memory) return bytes;
+    const copy = Buffer.from(bytes);
+    pool.give(bytes);
+    return copy;
   }
 
   /** Waits for the fragment, checks it, and lends it to `store` in memory of the pool. */
