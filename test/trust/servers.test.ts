@@ -26,6 +26,14 @@ async function gossipTo(address: string): Promise<Buffer> {
   return ((await once(socket, "message", { signal: AbortSignal.timeout(timeoutMs) })) as [Buffer])[0];
 }
 
+/** The token stays unused. */
+async function mustNotJoinWithData({ base }: { readonly base: string }, token: string, env: NodeJS.ProcessEnv): Promise<void> {
+  const alone = new TestNode(base, 3, await freePort(), 1);
+  await alone.start(["start", "--shards", "1"], env);
+  await alone.end("SIGTERM");
+  await expect(alone.start(["join", "--token", token], env)).rejects.toThrow("a file system of their own");
+}
+
 test("no port speaks plain text, admin commands are audited, and no secret is shown", async () => {
   await withNodes({ nodes: 0 }, async (cluster) => {
     const { base } = cluster;
@@ -42,7 +50,9 @@ test("no port speaks plain text, admin commands are audited, and no secret is sh
     cluster.nodes.push(first, second);
     await first.start(["init", "--shards", "1", "--log", "debug", "--http", http], env);
     const { token } = JSON.parse(await admin("token create --node --json")) as { token: string };
+    await mustNotJoinWithData(cluster, token, env);
     await second.start(["join", "--token", token, "--log", "debug"], { ...env, HOME: join(base, "other") });
+    await expect(new TestNode(base, 5, await freePort(), 1).start(["join", "--token", token], env)).rejects.toThrow("token create --node");
     await expect.poll(() => admin("drive list"), { timeout: timeoutMs }).toContain("n2d1");
     expect(await admin("node drain 1")).toContain("no other one can issue certificates");
 
@@ -66,7 +76,10 @@ test("no port speaks plain text, admin commands are audited, and no secret is sh
     await second.end("SIGKILL");
     const packet = await gossipTo(second.address);
     for (const form of ["utf8", "hex"] as const) expect(packet.includes(Buffer.from(secrets.nodeId, form))).toBe(false);
+    const twin = new TestNode(base, 4, await freePort(), 1);
+    await run("cp", ["-a", fresh, ...twin.data], { timeoutMs });
     await second.start(["start", "--data", fresh], env);
+    await expect(twin.start(["start"], env)).rejects.toThrow(`server 2 runs already at ${second.address}`);
     await expect.poll(() => admin("drive list"), { timeout: timeoutMs }).toMatch(/ ok .*fresh/);
 
     const files = [first.logPath, second.logPath, `/proc/${first.pid}/cmdline`, `/proc/${first.pid}/environ`];

@@ -22,6 +22,11 @@ test("it does not elect itself while its log ends at a time when it was the only
   expect(cluster.leader()).toBe(0);
 });
 
+test("a replica that has lost entries in another way stops, and names the likely cause", () => {
+  const { raft } = new Cluster().add(2, emptyConfiguration);
+  expect(() => raft.step({ type: "heartbeat", from: 1, to: 2, term: 1, commit: 3, round: 1, quiesce: false })).toThrow("old copy");
+});
+
 test("it ends the term of a leader that counts its dropped entries", () => {
   const { raft } = new Cluster().add(2, emptyConfiguration, { floor });
   raft.step({ type: "heartbeat", from: 1, to: 2, term: 1, commit: 3, round: 1, quiesce: false });

@@ -124,6 +124,7 @@ export function handleAppendReply(core: Core, message: AppendReplyMessage): void
 export function handleHeartbeat(core: Core, message: HeartbeatMessage): void {
   // The leader counts entries that this replica has dropped. The leader of a new term asks again.
   if (message.commit > core.log.lastIndex && core.options.floor.index > 0) return core.becomeFollower(core.term + 1, nobody);
+  assert(message.commit <= core.log.lastIndex, "the log has all that this replica has acknowledged; was it restored from an old copy?");
   core.heardFromLeader(message.from);
   core.roundSeen = Math.max(core.roundSeen, message.round);
   core.log.commitTo(message.commit);

@@ -181,7 +181,8 @@ interface ListenOptions {
 }
 
 /** The port for mounts, commands and other nodes. */
-function listen(node: Node, parts: NodeParts, { listen: address, connectionsMax, onShutdown }: ListenOptions): Promise<RpcServer> {
+async function listen(node: Node, parts: NodeParts, { listen: address, connectionsMax, onShutdown }: ListenOptions): Promise<RpcServer> {
+  await node.mustBeUnique();
   const { clock, io } = parts;
   const trust = parts.trust();
   const trusting = trust === null ? [] : serveUnary({ clock }, trustService, trustHandlers({ trust, mounts: () => node.clients }));

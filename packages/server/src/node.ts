@@ -18,6 +18,7 @@ import type { NodeCard } from "./cluster/node-book.ts";
 import { PeerLinks } from "./cluster/peer-links.ts";
 import type { ReplicaOverview } from "./cluster/replica-overview.ts";
 import { Serving } from "./cluster/serving.ts";
+import { mustHaveNoTwin } from "./cluster/twin-check.ts";
 import { callsOfNode, enterBy } from "./cluster/serving-calls.ts";
 import type { ServingCallsParts } from "./cluster/serving-calls.ts";
 import type { OpenDrives } from "./drives.ts";
@@ -254,6 +255,7 @@ export class Node {
   #connect(node: number, signal: AbortSignal, service: StreamService): Promise<Connection> {
     const address = this.#addressOf(node);
     if (address === null) return Promise.reject(new CfsError("UNREACHABLE", `the address of node ${node} is not known`));
+    if (this.#links.isDisplaced(node)) return Promise.reject(new CfsError("UNREACHABLE", `another node has the address of node ${node}`));
     return this.#transport.connect(addressOf(address), { timeoutMs: connectTimeoutMs, signal, service });
   }
 
@@ -358,6 +360,14 @@ export class Node {
       { ...this.#parts, onMember },
       { clusterId, nodeId, listen: this.#listen, address: this.#address, seeds, keys: () => this.#parts.trust()?.gossipKeys ?? null },
     );
+  }
+
+  /** Throws if another server runs on a copy of these drives. */
+  async mustBeUnique(): Promise<void> {
+    const security = this.#parts.trust()?.security ?? null;
+    const nodes = this.#replicas.map?.nodes ?? [];
+    const own = nodes.find(({ number }) => number === this.#replicas.self);
+    if (security !== null && own !== undefined && nodes.length > 1) await mustHaveNoTwin({ ...this.#parts, security }, own);
   }
 
   /** Others reach the node now: it takes part, and serves whenever it leads. */

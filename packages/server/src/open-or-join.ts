@@ -42,6 +42,12 @@ export async function openOrJoin(
   try {
     // Drives that have joined before go on; what they may lack is learned again.
     secrets ??= await files.read(drives);
+    // The cluster would use up the token, and wait for this node forever.
+    if (secrets === null && join.token !== null && drives.node === 1) {
+      throw new CfsError("INVALID", "these drives have a file system of their own, so they cannot join a cluster", {
+        details: { next: "join with empty drives; the token was not used" },
+      });
+    }
     const { clusterId, shardCount: shards } = enrolment ?? (await joinAs(drives.nodeId));
     if (clusterId !== drives.clusterId) {
       throw new CfsError("INVALID", `these drives belong to cluster ${drives.clusterId}, and the seeds to ${clusterId}`, {
@@ -72,5 +78,7 @@ async function enrolled(
       logger.warn("a seed did not let this machine in", { seed: `${seed.host}:${seed.port}`, reason: failure.message });
     }
   }
+  if (failure?.code.startsWith("KEY_") === true)
+    throw new CfsError(failure.code, failure.text, { details: { next: "get a new token: cfs admin token create --node" } });
   throw failure ?? new CfsError("INVALID", "no server of the cluster is named");
 }

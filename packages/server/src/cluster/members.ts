@@ -68,7 +68,9 @@ export class Members {
 
   static async open({ clock, random, logger, onMember }: MembersParts, options: MembersOptions): Promise<Members> {
     const { clusterId, nodeId, listen } = options;
-    const [address = "", ...seeds] = await Promise.all([options.address, ...options.seeds].map(numeric));
+    const address = await numeric(options.address);
+    // The name of a lost host may be gone. That node finds the others when it is back.
+    const seeds = (await Promise.allSettled(options.seeds.map(numeric))).flatMap((one) => (one.status === "fulfilled" ? one.value : []));
     const network = await UdpNetwork.open(listen, logger);
     const agent = new SwimAgent(
       { clock, random, network, aead: nodeAead, hash: nodeHash, logger },

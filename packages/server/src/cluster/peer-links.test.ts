@@ -20,13 +20,13 @@ interface Ends {
   readonly news: string[];
 }
 
-async function node(transport: MemoryTransport, number: number, cluster = clusterId): Promise<Ends> {
+async function node(transport: MemoryTransport, number: number, cluster = clusterId, advertised = number): Promise<Ends> {
   const address = { host: `n${number}`, port: 1 };
   const links = new PeerLinks({ transport, pool, clock: systemClock(), logger: silentLogger }, () => ({
     clusterId: cluster,
     rulesVersion: 1,
     number,
-    address: `n${number}:1`,
+    address: `n${advertised}:1`,
   }));
   const listener = await transport.listen(address, (connection) => links.accept(connection));
   open.push(() => listener.close());
@@ -83,4 +83,19 @@ test("a node of another cluster is not heard", async () => {
   await expect.poll(() => one.news.slice(0, 2)).toEqual(["2 up", "2 down"]);
   one.links.send(2, [{ type: "held", group: 1, replica: 1, term: 1, index: 1 }]);
   expect([two.received, two.links.peers]).toEqual([[], []]);
+});
+
+test("a node is down while another one has its address", async () => {
+  const transport = new MemoryTransport();
+  const [one] = [await node(transport, 1), await node(transport, 4)];
+  const lastOf = (peer: number): string | undefined => one.news.findLast((line) => line.startsWith(`${peer} `));
+  one.links.connect(3, "n4:1");
+  await expect.poll(() => [lastOf(3), lastOf(4)]).toEqual(["3 down", "4 up"]);
+  one.links.connect(2, "n1:1");
+  await expect.poll(() => lastOf(2)).toBe("2 down");
+  (await node(transport, 3)).links.connect(1, "n1:1");
+  await expect.poll(() => lastOf(3)).toBe("3 up");
+  (await node(transport, 5, clusterId, 3)).links.connect(1, "n1:1");
+  await expect.poll(() => lastOf(5)).toBeDefined();
+  expect(lastOf(3)).toBe("3 up");
 });

@@ -41,6 +41,10 @@ export class PeerLinks implements Peers {
   readonly #links: Map<PeerId, PeerLink> = new Map();
   /** The hello of each stream is null until it has come. */
   readonly #incoming: Map<Connection, PeerHello | null> = new Map();
+  /**
+   * The nodes at whose address another node has said hello, such as a host that has joined anew.
+   */
+  readonly #displaced: Set<PeerId> = new Set();
   events: PeerEvents = { onBatch: () => undefined, onLink: () => undefined };
 
   /** `self`: what this node says about itself. */
@@ -54,14 +58,34 @@ export class PeerLinks implements Peers {
     const before = this.#links.get(peer);
     if (before?.address === address || peer === this.#self().number) return;
     if (before !== undefined) this.#retire(before);
-    const link = new PeerLink(this.#parts, { address, hello: this.#self }, (isUp) => this.events.onLink(peer, isUp));
-    this.#links.set(peer, link);
+    const onLink = (isUp: boolean): void => this.events.onLink(peer, isUp && !this.isDisplaced(peer));
+    this.#links.set(peer, new PeerLink(this.#parts, { address, hello: this.#self }, onLink));
+    this.#findDisplaced();
+  }
+
+  /** A node with a stream of its own is never displaced, so a wrong --advertise harms no other. */
+  #findDisplaced(): void {
+    const hellos = [...this.#incoming.values(), this.#self()].filter((hello) => hello !== null);
+    const [heard, taken] = [new Set(hellos.map(({ number }) => number)), new Set(hellos.map(({ address }) => address))];
+    for (const [peer, link] of this.#links) {
+      const isDisplaced = !heard.has(peer) && taken.has(link.address);
+      if (isDisplaced === this.isDisplaced(peer)) continue;
+      if (isDisplaced) this.#displaced.add(peer);
+      else this.#displaced.delete(peer);
+      if (link.isOpen) this.events.onLink(peer, !isDisplaced);
+    }
+  }
+
+  /** A stream to such a node reaches another one. It counts as down until it says hello itself. */
+  isDisplaced(peer: PeerId): boolean {
+    return this.#displaced.has(peer);
   }
 
   /** The node is not part of the cluster any more. */
   disconnect(peer: PeerId): void {
     const link = this.#links.get(peer);
     this.#links.delete(peer);
+    this.#displaced.delete(peer);
     if (link !== undefined) this.#retire(link);
   }
 
@@ -84,7 +108,7 @@ export class PeerLinks implements Peers {
   }
 
   send(to: PeerId, batch: readonly PeerItem[]): void {
-    this.#links.get(to)?.send(batch);
+    if (!this.isDisplaced(to)) this.#links.get(to)?.send(batch);
   }
 
   /** A stream from another node. */
@@ -124,6 +148,7 @@ export class PeerLinks implements Peers {
     this.#incoming.set(connection, hello);
     this.connect(number, address);
     this.#links.get(number)?.retryNow();
+    this.#findDisplaced();
     return number;
   }
 
@@ -158,6 +183,10 @@ class PeerLink {
     this.#hello = hello;
     this.#onLink = onLink;
     this.#running = this.#run();
+  }
+
+  get isOpen(): boolean {
+    return this.#open !== null;
   }
 
   send(batch: readonly PeerItem[]): void {
