@@ -204,6 +204,12 @@ export class ClusterTrust {
     const all = [...this.book.enrolments.values()];
     const active = all.filter(({ revokedSec }) => revokedSec === null);
     const enrolment = oneOf(active, named, ({ id, name }) => id.startsWith(named) || name === named, "enrolled machine");
+    // Nothing undoes this, and the data or the majority may depend on that server.
+    if (enrolment.role === "node" && named !== enrolment.id) {
+      throw new CfsError("INVALID", `${named} is a server, and the cluster may need its data and its votes`, {
+        details: { next: `use: cfs admin node remove; to lock it out forever without any check, revoke ${enrolment.id}` },
+      });
+    }
     await this.change({ kind: "revoke", id: enrolment.id });
     return this.book.enrolments.get(enrolment.id) ?? enrolment;
   }

@@ -133,6 +133,8 @@ test("a second node gets what it needs for a token, over the network", async () 
   expect(decodeNodeSecrets(encodeNodeSecrets(secrets), "x")).toEqual(secrets);
   await expect(enrolNode(parts, rpc.address, { ...node, nodeId: "03".repeat(16) }, { timeoutMs: 10_000 })).rejects.toThrow(/used already/);
   expect(trust.check.rejections.certificate).toBe(1);
+  await expect(trust.cluster.revoke("second")).rejects.toThrow("is a server");
+  expect((await trust.cluster.revoke(node.nodeId)).revokedSec).not.toBeNull();
   await trust.audit.close();
   const log = readFileSync(join(drives[1] as string, "audit.log"), "utf8");
   expect(verifyAudit(log).brokenLine).toBeNull();
