@@ -20,8 +20,8 @@ export interface CProgram {
   readonly flags?: readonly string[];
 }
 
-function hashOf({ sources }: CProgram): string {
-  const hash = createHash("sha256").update(flags.join(" "));
+function hashOf({ sources, flags: own = [] }: CProgram): string {
+  const hash = createHash("sha256").update([...flags, ...own].join(" "));
   for (const source of sources) hash.update(`\0${basename(source)}\0`).update(readFileSync(source));
   return hash.digest("hex").slice(0, 16);
 }
