@@ -106,7 +106,7 @@ export async function connectVfs(
   });
   const payloadMemory = (lengthBytes: number): Uint8Array | null => keeping?.kept.allocate(lengthBytes) ?? null;
   const reader = new DirectReads({ remote, memory, clock, logger, connect: blocksBy(transport) });
-  const writer = new DirectWrites({ remote, memory, clock, logger, connect: blocksBy(transport) });
+  const writer = new DirectWrites({ remote, memory, packMemory: new PayloadMemory(), clock, logger, connect: blocksBy(transport) });
   remote.sender = writer;
   const vfs = new CachedVfs({ remote, reader, clock, logger, payloadMemory }, options.settings);
   return {

@@ -6,7 +6,10 @@
  * it to the serving node if anything fails here.
  */
 import { CfsError } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import type { packSegment } from "@cfs/native";
+import type { PayloadPool } from "@cfs/rpc";
+import type { Allotment } from "@cfs/session";
 import type { SegmentPiece, SegmentSender, SessionClient } from "@cfs/session/client";
 import { ByteBudget, fragmentBlockBytes, NativePacker } from "@cfs/storage/reading";
 import { BlockLinks } from "./block-links.ts";
@@ -14,6 +17,8 @@ import type { BlockLinksParts } from "./block-links.ts";
 
 export interface DirectWritesParts extends BlockLinksParts {
   readonly remote: Pick<SessionClient, "allot" | "storeAllotted" | "clusterId" | "hasOthers">;
+  /** For fragments. Reads would push these large buffers out of a shared pool. */
+  readonly packMemory: PayloadPool;
   /** Default: packs on another thread. */
   readonly pack?: typeof packSegment;
 }
@@ -23,10 +28,12 @@ export interface DirectWritesOptions {
   readonly groupBytesMin: number;
 }
 
+type Pieces = readonly SegmentPiece[];
+
 /** The serving node lets the same writes skip its log. */
 const defaults: DirectWritesOptions = { writeBytesMin: 64 << 10, groupBytesMin: 512 << 10 };
 /** File data that is being packed and stored, for all serving nodes together. */
-const busyBytesMax = 16 << 20;
+const busyBytesMax = 24 << 20;
 /** After a failure, writes go through the serving node. The time doubles if it is soon repeated. */
 const restMsMin = 1_000;
 const restMsMax = 64_000;
@@ -47,7 +54,7 @@ export class DirectWrites implements SegmentSender {
   writtenBytes = 0;
 
   constructor(parts: DirectWritesParts, options: DirectWritesOptions = defaults) {
-    const { memory, remote, pack } = parts;
+    const { packMemory: memory, remote, pack } = parts;
     this.#parts = parts;
     this.groupBytesMin = options.groupBytesMin;
     this.#writeBytesMin = options.writeBytesMin;
@@ -67,26 +74,28 @@ export class DirectWrites implements SegmentSender {
     return lengthBytes >= this.#writeBytesMin && this.#parts.remote.hasOthers && !this.#isResting;
   }
 
-  send(pieces: readonly SegmentPiece[], signal: AbortSignal): Promise<string> {
-    const rawBytes = pieces.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
-    return this.#budget.run(rawBytes, async () => {
-      if (signal.aborted || this.#isResting) throw new CfsError("AGAIN", "an earlier direct write has failed");
+  send(segments: readonly Pieces[], signal: AbortSignal): Promise<(string | null)[]> {
+    const { remote } = this.#parts;
+    const attempt = async <Result>(step: () => Promise<Result>): Promise<Result | null> => {
       try {
-        const token = await this.#send(pieces, rawBytes, signal);
-        this.writtenBytes += rawBytes;
-        return token;
+        return signal.aborted || this.#isResting ? null : await step();
       } catch (reason) {
         if (!signal.aborted) this.#rest(CfsError.from(reason));
-        throw reason;
+        return null;
       }
+    };
+    return this.#budget.run(bytesOf(segments.flat()), async () => {
+      const allotments = await Promise.all(segments.map((pieces) => attempt(() => remote.allot(inodeOf(pieces), bytesOf(pieces)))));
+      const pushed: (string | null)[] = [];
+      // One after the other, so that few buffers are in use and stay in the caches.
+      for (const [at, allotment] of allotments.entries())
+        pushed.push(allotment && (await attempt(() => this.#push(segments[at] as Pieces, allotment, signal))));
+      return Promise.all(pushed.map(async (token, at) => (token === null ? null : attempt(() => this.#store(segments[at] as Pieces, token)))));
     });
   }
 
-  async #send(pieces: readonly SegmentPiece[], rawBytes: number, signal: AbortSignal): Promise<string> {
-    const { remote, memory } = this.#parts;
-    const { ino } = pieces[0] as SegmentPiece;
-    const { token, segment, k, m, addresses } = await remote.allot(ino, rawBytes);
-    signal.throwIfAborted();
+  async #push(pieces: Pieces, { token, segment, k, m, addresses }: Allotment, signal: AbortSignal): Promise<string> {
+    const { packMemory: memory } = this.#parts;
     const links = addresses.map((address) => this.#links.to(address));
     const away = links.findIndex((link) => !link.isHere);
     if (away >= 0) throw new CfsError("UNREACHABLE", `the mount does not reach ${addresses[away]}`);
@@ -98,7 +107,12 @@ export class DirectWrites implements SegmentSender {
     let unsentCount = links.length;
     const sent = (): void => (--unsentCount === 0 ? memory.release(fragments) : undefined);
     links.forEach((link, index) => link.push({ token, index }, fragments.subarray(index * sizeBytes, (index + 1) * sizeBytes), sent));
-    await remote.storeAllotted(ino, token);
+    return token;
+  }
+
+  async #store(pieces: Pieces, token: string): Promise<string> {
+    await this.#parts.remote.storeAllotted(inodeOf(pieces), token);
+    this.writtenBytes += bytesOf(pieces);
     return token;
   }
 
@@ -115,4 +129,12 @@ export class DirectWrites implements SegmentSender {
   close(): Promise<void> {
     return this.#links.close();
   }
+}
+
+function bytesOf(pieces: Pieces): number {
+  return pieces.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
+}
+
+function inodeOf(pieces: Pieces): InodeNumber {
+  return (pieces[0] as SegmentPiece).ino;
 }

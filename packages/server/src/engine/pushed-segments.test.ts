@@ -44,7 +44,7 @@ async function push(
 /** Writes the piece, and claims that the segment of the token holds it. */
 async function write({ bed }: ClusterBed, client: SessionClient, { views, ...range }: SegmentPiece, token: string): Promise<void> {
   const seq = client.durableSeq + 1;
-  client.sender = { groupBytesMin: 1, takes: () => true, send: async () => token };
+  client.sender = { groupBytesMin: 1, takes: () => true, send: async () => [token] };
   client.submit(seq, { type: "write", ...range, source: { kind: "payload" }, ...flags }, views, null);
   bed.files.set(range.ino, Buffer.concat(views));
   await vi.waitFor(() => expect(client.durableSeq).toBe(seq), soon);

@@ -51,7 +51,7 @@ export class OutgoingFrames {
   send(frame: Frame): void {
     if (this.#connection === null) return;
     this.#frames.push(frame);
-    this.#pump();
+    this.pump();
     if (++this.#sentCount % framesPerMessage === 0) this.#connection.flush();
   }
 
@@ -63,21 +63,21 @@ export class OutgoingFrames {
     this.#lazyBytes += payloadBytes + frame.head.length;
     // Where somebody just waited for durability, the next write is likely to be waited for too.
     const isUrgent = payloadBytes > 0 && this.#parts.clock.monotonicMs() < this.#hurriedUntilMs;
-    if (isUrgent || this.#lazyBytes >= lazyBytesMax || this.#frames.length >= lazyFramesMax) this.#pump();
-    else this.#cancelLazy ??= this.#parts.clock.after(lazyMs, () => this.#pump());
+    if (isUrgent || this.#lazyBytes >= lazyBytesMax || this.#frames.length >= lazyFramesMax) this.pump();
+    else this.#cancelLazy ??= this.#parts.clock.after(lazyMs, () => this.pump());
   }
 
   /** Somebody waits for durability. */
   hurry(): void {
     this.#hurriedUntilMs = this.#parts.clock.monotonicMs() + hurryMs;
-    this.#pump();
+    this.pump();
   }
 
   /**
    * Gives frames to the connection as long as it keeps up, so that little is in flight twice when
    * it breaks.
    */
-  #pump(): void {
+  pump(): void {
     this.#cancelLazy?.();
     this.#cancelLazy = null;
     const connection = this.#connection;
@@ -97,6 +97,6 @@ export class OutgoingFrames {
   #drained(connection: Connection): void {
     if (this.#connection !== connection) return;
     this.#isDraining = false;
-    this.#pump();
+    this.pump();
   }
 }

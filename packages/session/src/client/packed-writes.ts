@@ -21,8 +21,11 @@ export interface SegmentSender {
   readonly groupBytesMin: number;
   /** Whether a write of this size should join a group now. */
   takes(lengthBytes: number): boolean;
-  /** Resolves with the token of the stored segment. `signal`: the connection has ended. */
-  send(pieces: readonly SegmentPiece[], signal: AbortSignal): Promise<string>;
+  /**
+   * Stores segments of one serving node. Resolves with the token of each, or null for one that has
+   * failed. `signal`: the connection has ended.
+   */
+  send(segments: readonly (readonly SegmentPiece[])[], signal: AbortSignal): Promise<readonly (string | null)[]>;
 }
 
 interface Group {
@@ -41,24 +44,25 @@ export interface Packable {
   readonly shardCount: number;
 }
 
-/** Groups that are being stored at once. */
-const runningMax = 8;
+/** The groups of a batch share their messages, the syncs of the drives and a round of Raft. */
+const batchGroups = 4;
+const batchesMax = 3;
 
 export class PackedWrites {
   readonly #parts: OutgoingFramesParts;
-  readonly #out: Pick<OutgoingFrames, "send" | "sendLazily">;
+  readonly #out: OutgoingFrames;
   readonly #stop = new AbortController();
   readonly #queue: Fifo<Pick<Group, "frames">> = new Fifo();
   /** Complete groups that wait for their start. */
-  readonly #ready: Fifo<Group> = new Fifo();
+  readonly #ready: Group[] = [];
   /** The last of the queue, while it can grow. */
   #open: Group | null = null;
-  /** The open group ends as soon as it can start. */
+  /** The last group and the last batch start as soon as they can, also if they are not full. */
   #isDue = false;
   #cancelWait: (() => void) | null = null;
   #runningCount = 0;
 
-  constructor(parts: OutgoingFramesParts, out: Pick<OutgoingFrames, "send" | "sendLazily">) {
+  constructor(parts: OutgoingFramesParts, out: OutgoingFrames) {
     this.#parts = parts;
     this.#out = out;
   }
@@ -81,7 +85,7 @@ export class PackedWrites {
     if (this.#open === null) {
       this.#open = { sender, shard, writes: [], bytes: 0, frames: null };
       this.#queue.push(this.#open);
-      this.#cancelWait = this.#parts.clock.after(lazyMs, () => this.hurry());
+      this.#cancelWait = this.#parts.clock.after(lazyMs, () => this.#endWait());
     }
     this.#open.writes.push({ seq, command, frame });
     this.#open.bytes += command.lengthBytes;
@@ -89,11 +93,17 @@ export class PackedWrites {
     this.#advance(true);
   }
 
-  /** The open group waits for no further writes. */
+  /** Nothing waits for further writes. */
   hurry(): void {
-    if (this.#open === null) return;
+    if (this.#queue.length === 0) return;
     this.#isDue = true;
     this.#advance(false);
+  }
+
+  /** While batches are under way, the group loses no time by waiting. */
+  #endWait(): void {
+    if (this.#runningCount === 0) this.hurry();
+    else this.#cancelWait = this.#parts.clock.after(lazyMs, () => this.#endWait());
   }
 
   #seal(): void {
@@ -101,41 +111,35 @@ export class PackedWrites {
     if (group === null) return;
     this.#cancelWait?.();
     this.#open = null;
-    this.#isDue = false;
     if (group.bytes >= group.sender.groupBytesMin) this.#ready.push(group);
     else group.frames = group.writes.map(({ frame }) => frame);
   }
 
   #advance(isLazy: boolean): void {
     if (this.#stop.signal.aborted) return;
-    if (this.#isDue && this.#runningCount + this.#ready.length < runningMax) this.#seal();
-    while (this.#runningCount < runningMax && this.#ready.length > 0) {
-      this.#store(this.#ready.shift() as Group).catch((reason: unknown) =>
+    while (this.#runningCount < batchesMax) {
+      if (this.#ready.length < batchGroups) {
+        if (!this.#isDue && this.#runningCount > 0) break;
+        if (this.#isDue) this.#seal();
+        this.#isDue = false;
+        if (this.#ready.length === 0) break;
+      }
+      this.#store(this.#ready.splice(0, batchGroups)).catch((reason: unknown) =>
         this.#parts.logger.error("sending stopped", { reason: CfsError.from(reason).message }),
       );
     }
-    for (let frames = this.#queue.first?.frames; frames; frames = this.#queue.first?.frames) {
-      this.#queue.shift();
-      for (const frame of frames) {
-        if (isLazy) this.#out.sendLazily(frame);
-        else this.#out.send(frame);
-      }
-    }
+    if (!this.#queue.first?.frames) return;
+    while (this.#queue.first?.frames) for (const frame of this.#queue.shift()?.frames ?? []) this.#out.sendLazily(frame);
+    if (!isLazy) this.#out.pump();
   }
 
-  async #store(group: Group): Promise<void> {
-    const { sender, writes } = group;
-    const pieces = writes.map(({ command: { ino, offsetBytes, lengthBytes }, frame }) => ({
-      views: frame.payload,
-      ino,
-      offsetBytes,
-      lengthBytes,
-    }));
+  async #store(batch: readonly Group[]): Promise<void> {
     this.#runningCount++;
-    group.frames = await sender.send(pieces, this.#stop.signal).then(
-      (token) => [{ head: encodeClientMessage({ type: "packed", token, writes }), payload: [] }],
-      () => writes.map(({ frame }) => frame),
-    );
+    const tokens = await (batch[0] as Group).sender.send(batch.map(piecesOf), this.#stop.signal);
+    for (const [at, group] of batch.entries()) {
+      const [{ writes }, token] = [group, tokens[at] ?? null];
+      group.frames = token === null ? writes.map(({ frame }) => frame) : [{ head: encodeClientMessage({ type: "packed", token, writes }), payload: [] }];
+    }
     this.#runningCount--;
     this.#advance(false);
   }
@@ -145,4 +149,8 @@ export class PackedWrites {
     this.#cancelWait?.();
     this.#stop.abort();
   }
+}
+
+function piecesOf({ writes }: Group): SegmentPiece[] {
+  return writes.map(({ command: { ino, offsetBytes, lengthBytes }, frame }) => ({ views: frame.payload, ino, offsetBytes, lengthBytes }));
 }
