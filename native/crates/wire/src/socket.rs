@@ -12,6 +12,9 @@ use std::ops::Range;
 
 /// One read takes at most this much. It fits into the second-level cache.
 const INPUT_BYTES: usize = 256 * 1024;
+/// Reads begin in the middle of a page. A large allocation begins 16 bytes into its page, and AMD
+/// processors copy from the start of a page to there at a quarter of their speed.
+const INPUT_BEGIN: usize = 2048 - 16;
 /// The content of one TLS record, at most.
 pub const RECORD_BYTES: usize = 16 * 1024;
 /// Reads before others of the event loop get their turn.
@@ -46,7 +49,15 @@ impl Socket {
         if let Some(tls) = &mut tls {
             tls.set_buffer_limit(None);
         }
-        Self { stream, tls, input: vec![0; INPUT_BYTES], unread: 0..0, reads_left: 0, output: VecDeque::new(), is_blocked: false }
+        Self {
+            stream,
+            tls,
+            input: vec![0; INPUT_BEGIN + INPUT_BYTES],
+            unread: 0..0,
+            reads_left: 0,
+            output: VecDeque::new(),
+            is_blocked: false,
+        }
     }
 
     pub fn is_handshaking(&self) -> bool {
@@ -134,12 +145,12 @@ impl Socket {
 
     fn fill(&mut self) -> Result<bool, Failure> {
         while self.reads_left > 0 {
-            match self.stream.read(&mut self.input) {
+            match self.stream.read(&mut self.input[INPUT_BEGIN..]) {
                 Ok(0) => return Err(Failure::Ended),
                 Ok(count) => {
                     // A read that does not fill the buffer has taken all there was.
                     self.reads_left = if count < INPUT_BYTES { 0 } else { self.reads_left - 1 };
-                    self.unread = 0..count;
+                    self.unread = INPUT_BEGIN..INPUT_BEGIN + count;
                     return Ok(true);
                 }
                 Err(error) if error.kind() == ErrorKind::Interrupted => {}
