@@ -25,6 +25,7 @@ export interface HelperRequest {
   readonly dev: boolean;
   readonly suid: boolean;
   readonly cacheMode: CacheMode;
+  readonly directWrites: boolean;
   readonly uid: number | null;
   readonly gid: number | null;
   readonly log: string | null;
@@ -81,6 +82,7 @@ interface Draft {
   dev: boolean;
   suid: boolean;
   cacheMode: CacheMode;
+  directWrites: boolean;
   uid: number | null;
   gid: number | null;
   log: string | null;
@@ -105,6 +107,7 @@ const wordEffects: Readonly<Record<string, (draft: Draft) => void>> = {
   dev: (draft) => void (draft.dev = true),
   nodev: (draft) => void (draft.dev = false),
   suid: (draft) => void (draft.suid = true),
+  nodirect_writes: (draft) => void (draft.directWrites = false),
   nosuid: (draft) => void (draft.suid = false),
 };
 
@@ -188,7 +191,7 @@ export function parseHelperArguments(args: readonly string[]): HelperRequest {
   }
   const draft: Draft = {
     isRemount: false, readOnly: false, allowOther: null, dev: true, suid: true, cacheMode: "writethrough",
-    uid: null, gid: null, log: null, logLevel: "info", flags: new FlagWords(),
+    directWrites: true, uid: null, gid: null, log: null, logLevel: "info", flags: new FlagWords(),
   }; // prettier-ignore
   draft.isRemount = options.includes("remount");
   for (const option of options) {

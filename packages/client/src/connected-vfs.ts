@@ -24,6 +24,8 @@ export interface ConnectOptions {
   readonly name: string;
   /** No other client may use the file system meanwhile. Default false. */
   readonly isAlone?: boolean;
+  /** This client packs and encodes large writes to a cluster itself. Default true. */
+  readonly hasDirectWrites?: boolean;
   readonly settings?: CachedVfsSettings;
 }
 
@@ -107,7 +109,7 @@ export async function connectVfs(
   const payloadMemory = (lengthBytes: number): Uint8Array | null => keeping?.kept.allocate(lengthBytes) ?? null;
   const reader = new DirectReads({ remote, memory, clock, logger, connect: blocksBy(transport) });
   const writer = new DirectWrites({ remote, memory, packMemory: new PayloadMemory(), clock, logger, connect: blocksBy(transport) });
-  remote.sender = writer;
+  if (options.hasDirectWrites !== false) remote.sender = writer;
   const vfs = new CachedVfs({ remote, reader, clock, logger, payloadMemory }, options.settings);
   return {
     vfs,

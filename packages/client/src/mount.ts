@@ -44,6 +44,8 @@ export interface MountOptions {
   /** Further flags of mount(8), each at most once. */
   readonly flags: readonly MountFlag[];
   readonly cacheMode: CacheMode;
+  /** The mount packs and encodes large writes to a cluster itself. */
+  readonly hasDirectWrites: boolean;
   /** Show and store all files as this user's; null shows owners as they are. */
   readonly uid: number | null;
   readonly gid: number | null;
@@ -267,8 +269,8 @@ async function startWorker(
 }
 
 async function whenServing(worker: ChildProcess, options: MountOptions, signal: AbortSignal): Promise<void> {
-  const { server, home, mountpoint, readOnly, cacheMode, flags, uid, gid, logLevel } = options;
-  const config: WorkerConfig = { server, home, mountpoint, readOnly, cacheMode, flags, uid, gid, logLevel, fuseFd: 3 };
+  const { server, home, mountpoint, readOnly, cacheMode, hasDirectWrites, flags, uid, gid, logLevel } = options;
+  const config: WorkerConfig = { server, home, mountpoint, readOnly, cacheMode, hasDirectWrites, flags, uid, gid, logLevel, fuseFd: 3 };
   using clock = new SteadyClock(systemClock());
   const failed = Promise.withResolvers<never>();
   const ready = Promise.withResolvers<void>();

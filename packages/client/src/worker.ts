@@ -29,6 +29,7 @@ export interface WorkerConfig {
   readonly mountpoint: string;
   readonly readOnly: boolean;
   readonly cacheMode: CacheMode;
+  readonly hasDirectWrites: boolean;
   readonly flags: readonly MountFlag[];
   readonly uid: number | null;
   readonly gid: number | null;

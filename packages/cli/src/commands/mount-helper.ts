@@ -58,13 +58,14 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
     await mustBePossible(request);
     return remount(request);
   }
-  const { server, mountpoint, dev, suid, cacheMode, logLevel } = request;
+  const { server, mountpoint, dev, suid, cacheMode, directWrites, logLevel } = request;
   const isRoot = process.getuid?.() === 0;
   const options = mountOptions(mountpoint, {
     server,
     dev: dev && isRoot,
     suid: suid && isRoot,
     cacheMode,
+    directWrites,
     logLevel,
     options: flagsAmong(request.flagWords),
     ...(request.readOnly ? { ro: true } : {}),

@@ -30,6 +30,7 @@ export interface MountFlags {
   readonly suid: boolean;
   readonly options?: readonly MountFlag[];
   readonly cacheMode: CacheMode;
+  readonly directWrites: boolean;
   readonly uid?: number;
   readonly gid?: number;
   readonly log?: string;
@@ -48,6 +49,7 @@ export function mountOptions(mountpoint: string, flags: Omit<MountFlags, "foregr
     allowSetId: flags.suid,
     flags: flags.options ?? [],
     cacheMode: flags.cacheMode,
+    hasDirectWrites: flags.directWrites,
     uid: flags.uid ?? null,
     gid: flags.gid ?? null,
     logFile: flags.log === undefined ? null : resolve(flags.log),
@@ -120,6 +122,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
         .choices(cacheModes)
         .default("writethrough"),
     )
+    .option("--no-direct-writes", "let the servers encode large writes; this machine then sends a third less")
     .option("--uid <number>", "show and store all files as owned by this user", flag(countBetween(0, idMax)))
     .option("--gid <number>", "show and store all files as owned by this group", flag(countBetween(0, idMax)))
     .option("--log <file>", "the log file (default: none, or this terminal with --foreground)", flag(parsePath))

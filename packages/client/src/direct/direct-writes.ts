@@ -90,7 +90,9 @@ export class DirectWrites implements SegmentSender {
       // One after the other, so that few buffers are in use and stay in the caches.
       for (const [at, allotment] of allotments.entries())
         pushed.push(allotment && (await attempt(() => this.#push(segments[at] as Pieces, allotment, signal))));
-      return Promise.all(pushed.map(async (token, at) => (token === null ? null : attempt(() => this.#store(segments[at] as Pieces, token)))));
+      return Promise.all(
+        pushed.map(async (token, at) => (token === null ? null : attempt(() => this.#store(segments[at] as Pieces, token)))),
+      );
     });
   }
 

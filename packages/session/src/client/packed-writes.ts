@@ -138,7 +138,8 @@ export class PackedWrites {
     const tokens = await (batch[0] as Group).sender.send(batch.map(piecesOf), this.#stop.signal);
     for (const [at, group] of batch.entries()) {
       const [{ writes }, token] = [group, tokens[at] ?? null];
-      group.frames = token === null ? writes.map(({ frame }) => frame) : [{ head: encodeClientMessage({ type: "packed", token, writes }), payload: [] }];
+      group.frames =
+        token === null ? writes.map(({ frame }) => frame) : [{ head: encodeClientMessage({ type: "packed", token, writes }), payload: [] }];
     }
     this.#runningCount--;
     this.#advance(false);

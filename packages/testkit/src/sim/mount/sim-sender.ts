@@ -6,7 +6,7 @@ import { DirectWrites } from "@cfs/client/direct-writes";
 import type { Clock, Logger } from "@cfs/core";
 import { packSegmentSync } from "@cfs/native";
 import type { packSegment } from "@cfs/native";
-import { addressOf, plainPayloadPool } from "@cfs/rpc";
+import { addressOf } from "@cfs/rpc";
 import type { SessionClient } from "@cfs/session/client";
 import { fragmentBlockBytes, nativeCodec } from "@cfs/storage";
 
@@ -47,7 +47,7 @@ export function simSender(parts: SimSenderParts): DirectWrites | null {
     {
       remote: session,
       connect: (address, signal) => wires.connect(process, addressOf(address).port, "Blocks", signal),
-      memory: plainPayloadPool,
+      memory: { allocate: (lengthBytes) => new Uint8Array(lengthBytes), release: () => undefined },
       packMemory: { allocate: (lengthBytes) => new Uint8Array(lengthBytes), release: (buffer) => buffer.fill(0xee) },
       pack,
       clock,
