@@ -155,6 +155,8 @@ function next(mountPoint: string, port: number): string {
 
 async function start(order: Start): Promise<State> {
   checkMountPoint(order.mountPoint);
+  // The servers and the mount inherit it.
+  if (order.transport !== undefined) process.env["CFS_TRANSPORT"] = order.transport;
   const { state: running, started } = await ensureServers(order);
   const state = { ...running, mountPoints: [...new Set([...running.mountPoints, order.mountPoint])] };
   const address = `127.0.0.1:${state.port}`;

@@ -58,3 +58,4 @@ export {
   verifyJobs,
 } from "./pack.ts";
 export type { CodecPreference, NativeFragmentHeader, PackedChunk, PackedSegment, PackOptions, Piece, RebuildRequest } from "./pack.ts";
+export { FabricEndpoint, loadFabric } from "./fabric.ts";

@@ -6,13 +6,20 @@ import { Problem } from "./problem.ts";
 import { defaultPort } from "./state.ts";
 
 export type Order =
-  | { readonly verb: "start" | "demo"; readonly mountPoint: string; readonly port: number | null; readonly nodes: number | null }
+  | {
+      readonly verb: "start" | "demo";
+      readonly mountPoint: string;
+      readonly port: number | null;
+      readonly nodes: number | null;
+      readonly transport: string | undefined;
+    }
   | { readonly verb: "stop" | "destroy" | "help" };
 
 export const usage: string = `Use: npm run quickstart                     start cfs and mount it at ./mnt
      npm run quickstart -- MOUNTPOINT       mount it there instead
      npm run quickstart -- --port N …       listen on 127.0.0.1:N (default ${defaultPort})
      npm run quickstart -- --nodes N …      start N servers, up to 6, as one file system
+     npm run quickstart -- --transport T …  auto, fabric or tcp, for what this run starts
      npm run quickstart -- demo             start 6 servers, kill one while a program writes, and watch the rebuild
      npm run quickstart -- stop             unmount and stop; the data stays
      npm run quickstart -- destroy          stop and delete the data`;
@@ -29,10 +36,16 @@ function parseNodes(text: string | undefined): number {
   throw new Problem(`--nodes needs a number from 1 to 6, not "${text ?? ""}"`, usage);
 }
 
+function parseTransport(text = ""): string {
+  if (["auto", "fabric", "tcp"].includes(text)) return text;
+  throw new Problem(`--transport needs auto, fabric or tcp, not "${text}"`, usage);
+}
+
 /** `from` is the folder that a relative mount point is meant from. */
 export function parseOrder(words: readonly string[], root: string, from: string): Order {
   let port: number | null = null;
   let nodes: number | null = null;
+  let transport: string | undefined;
   const names: string[] = [];
   for (let index = 0; index < words.length; index++) {
     const word = words[index] ?? "";
@@ -41,6 +54,8 @@ export function parseOrder(words: readonly string[], root: string, from: string)
     else if (word.startsWith("--port=")) port = parsePort(word.slice("--port=".length));
     else if (word === "--nodes") nodes = parseNodes(words[++index]);
     else if (word.startsWith("--nodes=")) nodes = parseNodes(word.slice("--nodes=".length));
+    else if (word === "--transport") transport = parseTransport(words[++index]);
+    else if (word.startsWith("--transport=")) transport = parseTransport(word.slice("--transport=".length));
     else if (word.startsWith("-")) throw new Problem(`unknown option ${word}`, usage);
     else names.push(word);
   }
@@ -52,5 +67,5 @@ export function parseOrder(words: readonly string[], root: string, from: string)
   const inside = relative(resolve(root, ".cfs-quickstart"), mountPoint);
   if (!inside.startsWith("..") && !isAbsolute(inside))
     throw new Problem(`${mountPoint} is where quickstart keeps the data`, "Choose another mount point.");
-  return { verb: name === "demo" ? "demo" : "start", mountPoint, port, nodes };
+  return { verb: name === "demo" ? "demo" : "start", mountPoint, port, nodes, transport };
 }

@@ -43,6 +43,7 @@ const needs = [
   { apt: "make", for: "run", found: () => onPath("make") },
   { apt: "librocksdb-dev", for: "run", found: () => hasLibrary("librocksdb.so") },
   { apt: "libisal-dev", for: "run", found: () => hasLibrary("libisal.so") },
+  { apt: "libfabric-dev", for: "run", found: () => hasLibrary("libfabric.so") },
   { apt: "fuse3", for: "run", found: () => onPath("fusermount3") },
   { apt: "attr", for: "test", found: () => onPath("setfattr") },
   { apt: "acl", for: "test", found: () => onPath("setfacl") },

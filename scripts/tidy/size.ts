@@ -57,7 +57,9 @@ function rustFunctions({ path, text }: Source): Oversize[] {
   for (const [index, line] of lines.entries()) {
     const head = /^(\s*)(?:pub(?:\([a-z]+\))? )?(?:const |async |unsafe |extern "C" )*fn (\w+)/.exec(line);
     if (head === null || line.endsWith(";")) continue;
-    const end = lines.findIndex((candidate, at) => at >= index && candidate === `${head[1] ?? ""}}`);
+    // A declaration of a foreign function ends with its parameters.
+    const last = new RegExp(`^${head[1] ?? ""}(}|\\).*;)$`);
+    const end = lines.findIndex((candidate, at) => at >= index && last.test(candidate));
     const count = end - index + 1;
     if (count > functionLinesMax)
       found.push({ key: `${path}#${head[2] ?? ""}`, path, line: index + 1, lines: count, linesMax: functionLinesMax });

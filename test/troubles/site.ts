@@ -155,6 +155,13 @@ function epochOf(server: Server, message = "this node coordinates"): number {
   return Number(server.logged(message).at(-1)?.["epoch"] ?? 0);
 }
 
+function reportLanes({ servers }: Site): void {
+  const count = (message: string): number => servers.flatMap((server) => server.logged(message)).length;
+  console.log(
+    `lanes of servers: ${count("payloads use the fabric")} opened, ${count("payloads use TCP until the fabric works again")} failed`,
+  );
+}
+
 function environmentOf(base: string): NodeJS.ProcessEnv {
   return { ...process.env, [testbedVariable]: base };
 }
@@ -172,6 +179,7 @@ export async function withSite(body: (site: Site) => Promise<void>): Promise<voi
     const site = new Site(base, await Network.start(environmentOf(base)));
     await body(site);
     site.checkServers();
+    if (process.env["CFS_TRANSPORT"] === "fabric") reportLanes(site);
   } catch (reason) {
     const ends = logs().map((name) => `--- ${name}\n${tail(join(base, name), 15)}`);
     throw new Error([String(reason), ...ends].join("\n"), { cause: reason });

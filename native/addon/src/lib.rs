@@ -7,6 +7,7 @@ mod clock;
 mod descriptor;
 #[cfg(not(test))]
 mod exit;
+mod fabric;
 #[cfg(not(test))]
 mod files;
 mod fuse;

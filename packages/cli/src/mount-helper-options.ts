@@ -12,8 +12,9 @@ import type { LogLevel } from "@cfs/core";
 import { countBetween, parseServers, type ServerAddress, UsageError } from "./parse.ts";
 import { FlagWords } from "./mount-flag-words.ts";
 import { parseLogLevel } from "./commands/server.ts";
+import { parseTransport, type TransportFlags } from "./transport-flags.ts";
 
-export interface HelperRequest {
+export interface HelperRequest extends TransportFlags {
   readonly server: ServerAddress;
   readonly mountpoint: string;
   readonly isRemount: boolean;
@@ -87,6 +88,8 @@ interface Draft {
   gid: number | null;
   log: string | null;
   logLevel: LogLevel;
+  transport?: TransportFlags["transport"];
+  privateNetwork?: true;
   readonly flags: FlagWords;
 }
 
@@ -105,6 +108,7 @@ const wordEffects: Readonly<Record<string, (draft: Draft) => void>> = {
   allow_other: (draft) => void (draft.allowOther = true),
   noallow_other: (draft) => void (draft.allowOther = false),
   dev: (draft) => void (draft.dev = true),
+  private_network: (draft) => void (draft.privateNetwork = true),
   nodev: (draft) => void (draft.dev = false),
   suid: (draft) => void (draft.suid = true),
   nodirect_writes: (draft) => void (draft.directWrites = false),
@@ -116,6 +120,7 @@ const valueEffects: Readonly<Record<string, (draft: Draft, value: string) => voi
   uid: (draft, value) => void (draft.uid = parseId(value)),
   gid: (draft, value) => void (draft.gid = parseId(value)),
   log: (draft, value) => void (draft.log = value),
+  transport: (draft, value) => void (draft.transport = parseTransport(value)),
   log_level: (draft, value) => void (draft.logLevel = parseLogLevel(value)),
 };
 

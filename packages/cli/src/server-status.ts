@@ -203,9 +203,37 @@ export function printStatus(address: string, status: StatusReply, ui: Ui): void 
   printDrives(status.drives, ui);
   ui.print();
   printSpace(details, ui);
+  printTransports(details, ui);
   if (details.sessions.length === 0) return;
   ui.print();
   printClients(details.sessions, ui);
+}
+
+/** Counts the connections that have the same transport for the same reason. */
+function printTransports({ connections }: NodeDetails, ui: Ui): void {
+  if (connections === undefined || connections.count === 0) return;
+  const groups = [...Map.groupBy(connections.list, ({ transport, why }) => `${transport} ${why}`).values()];
+  ui.print();
+  ui.table(
+    [{ title: "transport" }, { title: "connections", align: "right" }, { title: "by fabric", align: "right" }, { title: "why" }],
+    groups.map((group) => [
+      shownText(group[0]?.transport ?? ""),
+      `${formatCount(group.length)} of ${formatCount(connections.count)}`,
+      formatBytes(group.reduce((sum, { fabricBytes }) => sum + fabricBytes, 0)),
+      shownText(group[0]?.why ?? ""),
+    ]),
+  );
+}
+
+export function printConnections(status: StatusReply, ui: Ui): void {
+  const { count = 0, list = [] } = detailsOf(status).connections ?? {};
+  ui.table(
+    ["to node", "from", "stream", "transport", "by fabric", "why"].map((title) => ({ title })),
+    list.map(({ node, peer, service, transport, fabricBytes, why }) =>
+      [String(node), peer, service, transport, formatBytes(fabricBytes), why].map((text) => shownText(text)),
+    ),
+  );
+  if (count > list.length) ui.print(`and ${formatCount(count - list.length)} more`);
 }
 
 /** The mounts that have a session with a server. */

@@ -2,10 +2,10 @@
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
-import { CfsError, SteadyClock, systemClock } from "@cfs/core";
+import { CfsError, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, Clock, IdRange, Logger } from "@cfs/core";
-import { addressOf, NetworkTransport, serverText } from "@cfs/rpc";
-import type { Address, Connection, ServerAddress } from "@cfs/rpc";
+import { addressOf, NetworkTransport, serverText, TransportChoice } from "@cfs/rpc";
+import type { Address, Connection, ServerAddress, TransportOptions } from "@cfs/rpc";
 import { ServerAddresses, SessionClient } from "@cfs/session/client";
 import type { SessionClientOptions, SessionClientParts } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
@@ -16,7 +16,7 @@ import { keepChanges, replayLeft } from "./kept-files.ts";
 import { OwnCertificate } from "./own-certificate.ts";
 import { PayloadMemory } from "./payload-memory.ts";
 
-export interface ConnectOptions {
+export interface ConnectOptions extends TransportOptions {
   readonly server: ServerAddress;
   /** The directory that has the certificates of this machine. */
   readonly home: string;
@@ -76,8 +76,9 @@ export async function connectVfs(
   options: ConnectOptions,
 ): Promise<ConnectedVfs> {
   const memory = new PayloadMemory();
+  const choice = await TransportChoice.open({ clock, logger, random: systemRandom() }, options);
   const certificate = await OwnCertificate.keep({ clock, logger }, options.home, options.server, { timeoutMs: connectTimeoutMs });
-  const transport = new NetworkTransport({ clock, pool: memory, security: () => certificate?.security ?? null });
+  const transport = new NetworkTransport({ clock, pool: memory, choice, security: () => certificate?.security ?? null });
   const servers = new ServerAddresses([options.server, ...(options.server.others ?? [])], clock);
   const keeping = options.settings?.isReadOnly === true ? null : keepChanges(logger);
   const remote = await openSession(

@@ -17,7 +17,7 @@ import type { LogLevel, MountEntry } from "@cfs/core";
 import { fuseMount, fuseUnmount } from "@cfs/native";
 import { adminService, localConnectName, serverText, UnaryClient } from "@cfs/rpc";
 import { OwnCertificate } from "./own-certificate.ts";
-import type { ServerAddress } from "@cfs/rpc";
+import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import { holdMount, queryMount, serveControl, startingStatus } from "./control-socket.ts";
 import type { HeldMount } from "./control-socket.ts";
 import type { MountFlag } from "./mount-flags.ts";
@@ -31,7 +31,7 @@ export const cacheModes = ["writethrough", "writeback", "none"] as const;
  */
 export type CacheMode = (typeof cacheModes)[number];
 
-export interface MountOptions {
+export interface MountOptions extends TransportOptions {
   /** Any server of the cluster; the mount finds the coordinator. */
   readonly server: ServerAddress;
   /** Of the user who mounts: has the certificates of this machine. */
@@ -269,8 +269,23 @@ async function startWorker(
 }
 
 async function whenServing(worker: ChildProcess, options: MountOptions, signal: AbortSignal): Promise<void> {
-  const { server, home, mountpoint, readOnly, cacheMode, hasDirectWrites, flags, uid, gid, logLevel } = options;
-  const config: WorkerConfig = { server, home, mountpoint, readOnly, cacheMode, hasDirectWrites, flags, uid, gid, logLevel, fuseFd: 3 };
+  const { server, home, mountpoint, readOnly, cacheMode, hasDirectWrites, flags, uid, gid, logLevel, transport, isNetworkPrivate } =
+    options;
+  const config: WorkerConfig = {
+    server,
+    home,
+    mountpoint,
+    readOnly,
+    cacheMode,
+    hasDirectWrites,
+    flags,
+    uid,
+    gid,
+    logLevel,
+    transport,
+    isNetworkPrivate,
+    fuseFd: 3,
+  };
   using clock = new SteadyClock(systemClock());
   const failed = Promise.withResolvers<never>();
   const ready = Promise.withResolvers<void>();

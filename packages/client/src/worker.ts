@@ -8,7 +8,7 @@ import { FuseSession, setReadAhead, minorThatForgetsNames } from "@cfs/gateways/
 import type { SessionOptions } from "@cfs/gateways/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
-import type { ServerAddress } from "@cfs/rpc";
+import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { SessionClient } from "@cfs/session/client";
 import type { CachedVfs, CachedVfsSettings } from "@cfs/vfs";
 import { startAbortGuard } from "./abort-guard.ts";
@@ -22,7 +22,7 @@ import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
 import type { MountFlag } from "./mount-flags.ts";
 
 /** What the mounting process tells its worker. */
-export interface WorkerConfig {
+export interface WorkerConfig extends TransportOptions {
   readonly server: ServerAddress;
   /** Has the certificates of this machine. */
   readonly home: string;

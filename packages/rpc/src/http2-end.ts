@@ -88,12 +88,12 @@ export class ServerEnd extends Http2End {
 
 /** It owns its session. */
 export class ClientEnd extends Http2End {
-  readonly #onAnswer: (refusal: CfsError | null) => void;
+  readonly #onAnswer: (refusal: CfsError | null, headers: WireHeaders) => void;
   #hasResponse = false;
   #trailers: WireHeaders | null = null;
 
   /** `onAnswer` hears whether the server has accepted the call, if the server answers at all. */
-  constructor(stream: WireStream, session: NativeSession, onAnswer: (refusal: CfsError | null) => void) {
+  constructor(stream: WireStream, session: NativeSession, onAnswer: (refusal: CfsError | null, headers: WireHeaders) => void) {
     super(stream, session);
     this.#onAnswer = onAnswer;
   }
@@ -102,7 +102,7 @@ export class ClientEnd extends Http2End {
     super.start(handlers);
     this.stream.handlers.onHeaders = (headers) => {
       if (this.#hasResponse) this.#trailers = headers;
-      else this.#onAnswer(refusalOf(headers, this.session.peer));
+      else this.#onAnswer(refusalOf(headers, this.session.peer), headers);
       this.#hasResponse = true;
     };
   }

@@ -1,5 +1,7 @@
 /** @cfs/rpc: the hot stream, unary gRPC, and the transport that tests use. */
 export { NetworkTransport } from "./network-transport.ts";
+export { TransportChoice, transportModes } from "./transport-choice.ts";
+export type { ConnectionReport, TransportMode, TransportOptions, TransportUse } from "./transport-choice.ts";
 export { limits } from "./limits.ts";
 export { RpcServer } from "./rpc-server.ts";
 export type { Route } from "./rpc-server.ts";

@@ -51,6 +51,14 @@ export const limits = {
    * large one.
    */
   localReadBytes: 65_536,
+  /** A smaller payload takes the stream, because an offer and its answer would cost more. */
+  offerBytesMin: 65_536,
+  /** The registered memory of a sending lane. It holds the largest payload. */
+  laneWindowBytes: 4_194_304,
+  /** Lanes of one process. Their windows can lock 1 GiB. Further connections use TCP. */
+  lanesMax: 256,
+  /** Characters of a peer's reason that logs and reports repeat. */
+  reasonLengthMax: 200,
   /** Sockets of one server: every client and node of a large cluster. */
   connectionsMax: 4096,
   /** Streams at once on one session: one hot stream and admin calls. */

@@ -4,6 +4,7 @@
 import type { Drive, DriveAddRequest, DriveReply } from "./admin-service.ts";
 import { messageCodec } from "./schema.ts";
 import type { UnaryMethod } from "./service.ts";
+import type { ConnectionReport } from "./transport-choice.ts";
 
 export interface DriveErrors {
   readonly driveId: string;
@@ -16,6 +17,7 @@ export interface ReportRequest {
   readonly removedIds: readonly string[];
   readonly errors: readonly DriveErrors[];
   readonly mustMeasure: boolean;
+  readonly connectionsMax: number;
 }
 
 export interface ReportReply {
@@ -27,6 +29,8 @@ export interface ReportReply {
   readonly journalBytes: number;
   readonly stateBytes: number;
   readonly isAuthorityLocked: boolean;
+  readonly connections: readonly ConnectionReport[];
+  readonly connectionCount: number;
 }
 
 interface Place {

@@ -34,6 +34,8 @@ export interface NativeSessionParts {
 
 export class NativeSession {
   readonly peer: string;
+  /** The own IP address. */
+  readonly host: string;
   readonly #wire: WireSession;
   readonly #keepAlive: KeepAlive;
   readonly #closed: PromiseWithResolvers<void> = Promise.withResolvers();
@@ -42,6 +44,7 @@ export class NativeSession {
   constructor(parts: NativeSessionParts, options: { readonly keepAliveMs: number }) {
     const { clock, socket, peer } = parts;
     this.peer = peer;
+    this.host = socket.localAddress?.replace(/^::ffff:(?=\d+\.)/, "") ?? "";
     this.#keepAlive = new KeepAlive({ clock, peer, ping: () => this.#wire.ping(), onDead: (reason) => this.cut(reason) }, options);
     try {
       this.#wire = new WireSession(descriptorOf(socket), wireOptionsOf(parts), {

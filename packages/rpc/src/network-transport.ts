@@ -20,6 +20,7 @@ import { LocalEnd } from "./local-end.ts";
 import { isSameUser, localConnectName } from "./local-socket.ts";
 import { RpcServer } from "./rpc-server.ts";
 import { StreamConnection } from "./stream-connection.ts";
+import { helloHeader, TransportChoice } from "./transport-choice.ts";
 import { addressText, plainPayloadPool } from "./transport.ts";
 import type { Address, Connection, ConnectOptions, Listener, OnConnection, PayloadPool, StreamService, Transport } from "./transport.ts";
 
@@ -32,6 +33,8 @@ export interface NetworkTransportParts {
    * connection, for servers of this machine.
    */
   readonly security?: () => ClientSecurity | null;
+  /** Default: no libfabric. */
+  readonly choice?: TransportChoice;
 }
 
 export interface NetworkTransportOptions {
@@ -42,7 +45,7 @@ export interface NetworkTransportOptions {
   readonly keepAliveMs?: number;
   /** How long `close` waits for the peer before it cuts. Default 2000, range 1 to 60,000. */
   readonly closeTimeoutMs?: number;
-  /** Reach servers of this machine by their local stream. Default true. */
+  /** Reach servers of this machine by their local stream. Default: unless libfabric is forced. */
   readonly isLocalPreferred?: boolean;
 }
 
@@ -53,6 +56,7 @@ export class NetworkTransport implements Transport {
   readonly #clock: Clock;
   readonly #pool: PayloadPool;
   readonly #security: () => ClientSecurity | null;
+  readonly #choice: TransportChoice;
   readonly #keepAliveMs: number;
   readonly #closeTimeoutMs: number;
   readonly #isLocalPreferred: boolean;
@@ -61,9 +65,10 @@ export class NetworkTransport implements Transport {
     this.#clock = parts.clock;
     this.#pool = parts.pool ?? plainPayloadPool;
     this.#security = parts.security ?? (() => null);
+    this.#choice = parts.choice ?? new TransportChoice();
     this.#keepAliveMs = options.keepAliveMs ?? defaultKeepAliveMs;
     this.#closeTimeoutMs = options.closeTimeoutMs ?? defaultCloseTimeoutMs;
-    this.#isLocalPreferred = options.isLocalPreferred ?? true;
+    this.#isLocalPreferred = options.isLocalPreferred ?? !this.#choice.isForced;
   }
 
   async connect(address: Address, options: ConnectOptions): Promise<Connection> {
@@ -79,7 +84,7 @@ export class NetworkTransport implements Transport {
   }
 
   listen(address: Address, onConnection: OnConnection): Promise<Listener> {
-    return RpcServer.listen({ clock: this.#clock, pool: this.#pool }, address, {
+    return RpcServer.listen({ clock: this.#clock, pool: this.#pool, choice: this.#choice }, address, {
       onConnection,
       routes: [],
       keepAliveMs: this.#keepAliveMs,
@@ -126,9 +131,14 @@ export class NetworkTransport implements Transport {
         ":authority": peer,
         ":path": streamPath(service),
       };
-      const stream = session.request({ ...target, "content-type": grpcContentType, te: "trailers" });
-      const end = new ClientEnd(stream, session, (refusal) => (refusal === null ? resolve(connection) : session.cut(refusal)));
-      const connection: Connection = new StreamConnection(
+      const ownHello = this.#choice.hello();
+      const stream = session.request({ ...target, "content-type": grpcContentType, te: "trailers", [helloHeader]: ownHello });
+      const end = new ClientEnd(stream, session, (refusal, { [helloHeader]: peerHello }) => {
+        if (refusal !== null) return session.cut(refusal);
+        const meeting = { stream: connection, pool: this.#pool, isServer: false, host: session.host, ownHello, peerHello };
+        resolve(this.#choice.join(meeting).connection);
+      });
+      const connection: StreamConnection = new StreamConnection(
         { end, pool: this.#pool, peer, after: (delayMs, run) => this.#clock.after(delayMs, run) },
         { closeTimeoutMs: this.#closeTimeoutMs },
       );

@@ -24,6 +24,8 @@ import { NativeSession } from "./native-session.ts";
 import { fromNodeError } from "./node-error.ts";
 import type { KnownPeer, ServerSecurity } from "./security.ts";
 import { StreamConnection } from "./stream-connection.ts";
+import { helloHeader, TransportChoice } from "./transport-choice.ts";
+import type { TransportUse } from "./transport-choice.ts";
 import { addressText, plainPayloadPool, streamServices } from "./transport.ts";
 import type { Address, Listener, OnConnection, PayloadPool, StreamService } from "./transport.ts";
 
@@ -33,6 +35,8 @@ export interface RpcServerParts {
   readonly pool?: PayloadPool;
   /** Null or missing: plain connections, from this machine only. */
   readonly security?: ServerSecurity | null;
+  /** Default: no libfabric. */
+  readonly choice?: TransportChoice;
 }
 
 export interface IncomingCall {
@@ -68,6 +72,7 @@ export interface RpcServerOptions {
 const acceptAgainMs = 1_000;
 /** A peer that is slower holds a socket for nothing. */
 const handshakeMs = 10_000;
+const localUse: TransportUse = { transport: "local", why: "both ends are on one machine", fabricBytes: 0 };
 const serviceByPath: ReadonlyMap<string, StreamService> = new Map(streamServices.map((service) => [streamPath(service), service]));
 
 export class RpcServer implements Listener {
@@ -77,6 +82,7 @@ export class RpcServer implements Listener {
   #local: LocalListener | null = null;
   readonly #clock: Clock;
   readonly #pool: PayloadPool;
+  readonly #choice: TransportChoice;
   readonly #onConnection: OnConnection;
   readonly #routes: ReadonlyMap<string, Route>;
   readonly #keepAliveMs: number;
@@ -99,6 +105,7 @@ export class RpcServer implements Listener {
   private constructor(parts: RpcServerParts, options: RpcServerOptions) {
     this.#clock = parts.clock;
     this.#pool = parts.pool ?? plainPayloadPool;
+    this.#choice = parts.choice ?? new TransportChoice();
     this.#onConnection = options.onConnection;
     this.#routes = new Map(options.routes.map((route) => [route.path, route]));
     this.#keepAliveMs = options.keepAliveMs ?? 5000;
@@ -152,7 +159,7 @@ export class RpcServer implements Listener {
       for (const session of this.#sessions.keys()) session.cut();
     });
     this.#closing.abort(new CfsError("UNREACHABLE", `the server at ${addressText(this.#address)} is closing`));
-    await Promise.all([...this.#connections].map((connection) => connection.close()));
+    await Promise.all([...this.#connections].map((stream) => (this.#choice.accepted.get(stream)?.connection ?? stream).close()));
     await Promise.all(this.#calls);
     for (const session of this.#sessions.keys()) session.goAway();
     await Promise.all([stopped, ...[...this.#sessions.keys()].map((session) => session.closed)]);
@@ -211,7 +218,7 @@ export class RpcServer implements Listener {
     const peer = "local";
     const isWelcome = this.#security === null || isSameUser(fd);
     const after = (delayMs: number, call: () => void): (() => void) => this.#clock.after(delayMs, call);
-    const onReleased = (): void => void this.#connections.delete(connection);
+    const onReleased = (): void => this.#forget(connection);
     const end = new LocalEnd({ fd, peer, after, onReleased, service: null }, { keepAliveMs: this.#keepAliveMs });
     const connection: StreamConnection = new StreamConnection(
       { end, pool: this.#pool, peer, after },
@@ -228,10 +235,16 @@ export class RpcServer implements Listener {
     this.#connections.add(connection);
     end.opened.then(
       (service) => {
+        if (this.#connections.has(connection)) this.#choice.accepted.set(connection, { connection, service, use: () => localUse });
         if (!this.#closing.signal.aborted) this.#onConnection(connection, service);
       },
       () => undefined, // It has closed before it said what it is for.
     );
+  }
+
+  #forget(connection: StreamConnection): void {
+    this.#connections.delete(connection);
+    this.#choice.accepted.delete(connection);
   }
 
   #dispatch(session: NativeSession, stream: WireStream, headers: WireHeaders): void {
@@ -250,7 +263,7 @@ export class RpcServer implements Listener {
     if (refusal !== null) {
       refuse(stream, refusal);
     } else if (service !== undefined) {
-      this.#connect(session, stream, identity, service);
+      this.#connect(session, { stream, headers, peer: session.peer, identity }, service);
     } else if (route === undefined) {
       refuse(stream, new CfsError("NOT_IMPLEMENTED", `there is no method ${path}`));
     } else {
@@ -261,17 +274,19 @@ export class RpcServer implements Listener {
     }
   }
 
-  #connect(session: NativeSession, stream: WireStream, identity: PeerIdentity | null, service: StreamService): void {
-    const { peer } = session;
-    const end = new ServerEnd(stream, session, () => this.#connections.delete(connection));
+  #connect(session: NativeSession, { stream, headers, peer, identity }: IncomingCall, service: StreamService): void {
+    const end = new ServerEnd(stream, session, () => this.#forget(connection));
     const after = (delayMs: number, call: () => void): (() => void) => this.#clock.after(delayMs, call);
     const connection: StreamConnection = new StreamConnection(
       { end, pool: this.#pool, peer, identity, after },
       { closeTimeoutMs: this.#closeTimeoutMs },
     );
     this.#connections.add(connection);
-    stream.respond({ ":status": "200", "content-type": grpcContentType }, { hasBody: true });
-    this.#onConnection(connection, service);
+    const [ownHello, peerHello] = [this.#choice.hello(), headers[helloHeader]];
+    stream.respond({ ":status": "200", "content-type": grpcContentType, [helloHeader]: ownHello }, { hasBody: true });
+    const joined = this.#choice.join({ stream: connection, pool: this.#pool, isServer: true, host: session.host, ownHello, peerHello });
+    this.#choice.accepted.set(connection, { ...joined, service });
+    this.#onConnection(joined.connection, service);
   }
 }
 

@@ -171,6 +171,14 @@ export class StreamConnection implements Connection {
     this.#planFlush();
   }
 
+  /** Sends for a layer that cannot wait. It never throws: a full queue ends the connection. */
+  sendOrFail(frame: Frame, onSent?: () => void): void {
+    if (this.#state !== "open") return this.#dropped.push(frame, onSent);
+    this.#queue.push(frame, onSent);
+    this.#planFlush();
+    if (this.queuedBytes > limits.queuedBytesMax) queueMicrotask(() => this.fail(new CfsError("AGAIN", `${this.peer} does not read`)));
+  }
+
   flush(): void {
     this.#flush();
   }
@@ -196,7 +204,7 @@ export class StreamConnection implements Connection {
     this.#isClosedByOwner = true;
     if (this.#state !== "open") return this.#closed.promise;
     this.#state = "closing";
-    this.#cancelCut = this.#after(this.#closeTimeoutMs, () => this.#cut());
+    this.cutSoon();
     // A paused receiver would never see the peer's end; what arrives after close() is of no use.
     this.#stopDecoding();
     this.#isReading = true;
@@ -205,13 +213,18 @@ export class StreamConnection implements Connection {
     return this.#closed.promise;
   }
 
+  /** Cuts the connection unless it closes within `closeTimeoutMs`. */
+  cutSoon(): void {
+    this.#cancelCut ??= this.#after(this.#closeTimeoutMs, () => this.#cut());
+  }
+
   /** Ends the connection at once with a reason of this end. */
   fail(reason: CfsError): void {
     if (this.#state === "closed" || this.#failure !== null) return;
     this.#failure = reason;
     this.#stopDecoding();
     if (this.#state === "open") this.#state = "closing";
-    this.#cancelCut ??= this.#after(this.#closeTimeoutMs, () => this.#cut());
+    this.cutSoon();
     this.#queue.clear();
     if (this.#isFinished) this.#cut();
     else this.#finish();
@@ -298,7 +311,7 @@ export class StreamConnection implements Connection {
     if (this.#state === "open") {
       this.#received(() => this.#decoder.end());
       if (this.#state === "open") this.#state = "closing";
-      this.#cancelCut ??= this.#after(this.#closeTimeoutMs, () => this.#cut());
+      this.cutSoon();
     }
     this.#flush();
   }

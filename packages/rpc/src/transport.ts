@@ -8,8 +8,8 @@
  *
  * Invariants: frames arrive once and in order, or `onClosed` is called; `onClosed` is called
  * exactly once; nothing is delivered after it, nor between `pause()` and `resume()`.
- * Implementations: network-transport.ts (gRPC on the wire), memory-transport.ts. All pass testkit's
- * `transportSuite`.
+ * Implementations: network-transport.ts (gRPC on the wire), fabric/, memory-transport.ts. All pass
+ * testkit's `transportSuite`.
  */
 import { CfsError } from "@cfs/core";
 import type { PeerIdentity } from "@cfs/trust";

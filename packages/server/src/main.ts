@@ -7,8 +7,8 @@ import { CfsError, jsonLogger, SteadyClock, systemClock, systemRandom } from "@c
 import type { Clock, Logger, LogLevel } from "@cfs/core";
 import { fileTime, trimMemory } from "@cfs/native";
 import { shardCountMax } from "@cfs/namespace";
-import { RpcServer, serveUnary, trustService } from "@cfs/rpc";
-import type { Address } from "@cfs/rpc";
+import { RpcServer, serveUnary, TransportChoice, trustService } from "@cfs/rpc";
+import type { Address, TransportOptions } from "@cfs/rpc";
 import { belongToCluster, isLoopback } from "@cfs/trust";
 import { AbandonableIo, MirroredKv, RingIo } from "@cfs/storage";
 import type { JoinOptions } from "./cluster/enrolment.ts";
@@ -36,7 +36,7 @@ import { stateDirectories } from "./maintenance/state-directories.ts";
 import type { StartTier } from "./tier/settings.ts";
 
 export interface ServerOptions
-  extends Omit<NodeTrustOptions, "clusterId" | "nodeId">, Pick<NodeOptions, "nodeGraceMs" | "rebuildBytesPerSecond"> {
+  extends TransportOptions, Omit<NodeTrustOptions, "clusterId" | "nodeId">, Pick<NodeOptions, "nodeGraceMs" | "rebuildBytesPerSecond"> {
   /** One directory per drive. New and empty ones make a new cluster, when all of them are. */
   readonly data: readonly string[];
   readonly listen: Address;
@@ -104,7 +104,7 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   const driveClock = stack.use(new SteadyClock(machineClock));
   const startedMs = clock.monotonicMs();
 
-  const connectionsMax = await checkMachine(options);
+  const [connectionsMax, choice] = [await checkMachine(options), await TransportChoice.open({ clock, logger, random }, options)];
   const io = new AbandonableIo(await RingIo.open({ poolBytes, threadCount: ioThreads }));
   const atStop = (what: string, step: () => Promise<void>): void =>
     stack.defer(() => stopStep({ clock: machineClock, logger }, what, step()));
@@ -121,7 +121,7 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   times.done("stateMs");
   let onFailed = (_reason: CfsError): void => undefined;
   let trust: NodeTrust | null = null;
-  const parts = { io, store, drives, clock, machineClock, driveClock, random, logger, trust: () => trust };
+  const parts = { io, store, drives, clock, machineClock, driveClock, random, logger, choice, trust: () => trust };
   const node = await Node.open(parts, { ...options, shardCount, startedMs }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
   onStateFailed = (directory) =>
@@ -183,10 +183,10 @@ interface ListenOptions {
 /** The port for mounts, commands and other nodes. */
 async function listen(node: Node, parts: NodeParts, { listen: address, connectionsMax, onShutdown }: ListenOptions): Promise<RpcServer> {
   await node.mustBeUnique();
-  const { clock, io } = parts;
+  const { clock, io, choice } = parts;
   const trust = parts.trust();
   const trusting = trust === null ? [] : serveUnary({ clock }, trustService, trustHandlers({ trust, mounts: () => node.clients }));
-  return RpcServer.listen({ clock, pool: payloadPool(io.pool), security: trust?.check ?? null }, address, {
+  return RpcServer.listen({ clock, choice, pool: payloadPool(io.pool), security: trust?.check ?? null }, address, {
     onConnection: (connection, service) => node.accept(connection, service),
     routes: [...node.routes(onShutdown), ...trusting],
     connectionsMax,

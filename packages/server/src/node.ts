@@ -5,7 +5,7 @@
 import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SteadyClock } from "@cfs/core";
 import { addressOf, adminService, maintenanceService, NetworkTransport, serveUnary } from "@cfs/rpc";
-import type { Address, AdminService, Client, Connection, Handlers, Route, StreamService, Transport } from "@cfs/rpc";
+import type { Address, AdminService, Client, Connection, Handlers, Route, StreamService, TransportChoice, Transport } from "@cfs/rpc";
 import { encodeCommand, rulesVersionMax } from "@cfs/namespace";
 import type { AbandonableIo, MirroredKv } from "@cfs/storage";
 import { driveWarnings } from "./admin/health.ts";
@@ -58,6 +58,7 @@ export interface NodeParts {
   readonly driveClock: SteadyClock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly choice: TransportChoice;
   /** Null without certificates, and before they are opened. */
   readonly trust: () => NodeTrust | null;
 }
@@ -190,7 +191,7 @@ export class Node {
     stack.defer(() => own.close());
     const pool = payloadPool(io.pool);
     const transport = new NetworkTransport(
-      { clock, pool, security: () => parts.trust()?.security ?? null },
+      { clock, pool, choice: parts.choice, security: () => parts.trust()?.security ?? null },
       { closeTimeoutMs: linkCloseTimeoutMs },
     );
     const links = new PeerLinks({ transport, pool, clock, logger }, () => ({

@@ -36,7 +36,12 @@ const RUN_BYTES: usize = 1 << 30;
 
 /// CRC32C (Castagnoli, reflected, as in iSCSI and ext4) of all bytes.
 pub fn crc32c(bytes: &[u8]) -> u32 {
-    bytes.chunks(RUN_BYTES).fold(!0, |crc, run| {
+    crc32c_of_pieces(&[bytes])
+}
+
+/// CRC32C of the pieces, one after the other.
+pub fn crc32c_of_pieces(pieces: &[&[u8]]) -> u32 {
+    pieces.iter().flat_map(|piece| piece.chunks(RUN_BYTES)).fold(!0, |crc, run| {
         // SAFETY: the pointer and length come from a slice; a run fits an int.
         unsafe { crc32_iscsi(run.as_ptr(), run.len() as c_int, crc) }
     }) ^ !0

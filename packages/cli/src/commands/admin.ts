@@ -5,7 +5,7 @@ import { exitCodes } from "../exit.ts";
 import type { Ui } from "../output.ts";
 import { flag, formatAddress, parseDuration, UsageError } from "../parse.ts";
 import type { Ended } from "../program.ts";
-import { detailsOf, printStatus } from "../server-status.ts";
+import { detailsOf, printConnections, printStatus } from "../server-status.ts";
 import { untilServerEnded } from "../server-end.ts";
 import { adminClientCommand } from "./admin-client.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
@@ -18,10 +18,14 @@ import { adminTokenCommand } from "./admin-token.ts";
 import { newCommand } from "./command.ts";
 import { adminDrillCommand, adminTierCommand } from "./admin-tier.ts";
 
+interface StatusFlags extends ServerFlags {
+  readonly connections?: true;
+}
+
 /** True when the server is healthy. */
-export async function runAdminStatus({ server }: ServerFlags, ui: Ui): Promise<boolean> {
+export async function runAdminStatus({ server, connections }: StatusFlags, ui: Ui): Promise<boolean> {
   const status = await withAdmin(server, ui, (admin) => admin.status());
-  ui.result(status, () => printStatus(formatAddress(server), status, ui));
+  ui.result(status, () => (connections ? printConnections(status, ui) : printStatus(formatAddress(server), status, ui)));
   return detailsOf(status).health.level === "ok";
 }
 
@@ -32,10 +36,12 @@ function adminStatusCommand(ui: Ui, ended: Ended): Command {
     examples: [
       ["cfs admin status", "the exit code is 3 if something is not healthy"],
       ["cfs admin status --json | jq .details.space", "the exact capacity, for scripts"],
+      ["cfs admin status --connections", "which connections use RDMA, and why the others do not"],
     ],
   })
     .addOption(serverOption())
-    .action(async (flags: ServerFlags) => {
+    .option("--connections", "list each connection with its transport instead")
+    .action(async (flags: StatusFlags) => {
       if (!(await runAdminStatus(flags, ui))) ended.exitCode = exitCodes.unhealthy;
     });
 }

@@ -53,24 +53,30 @@ interface BenchFlags {
   readonly files: number;
   readonly threads: number;
   readonly seconds: number;
+  readonly transport?: true;
 }
 
 export function benchCommand(ui: Ui): Command {
   return newCommand({
     name: "bench",
-    description: "measure the speed of a mounted file system",
+    description: "measure the speed of a mounted file system, or of the transports",
     examples: [
       ["cfs bench ./mnt", "takes about 20 seconds and deletes its files"],
       ["cfs bench /tmp --size 1G --threads 16", "the local disk, for comparison"],
       ["cfs bench ./mnt --json > before.json", "the figures for a script"],
+      ["cfs bench --transport", "compares TCP with each provider of libfabric on this machine"],
     ],
   })
-    .argument("<path>", "a directory of the file system to measure", flag(parsePath))
+    .argument("[path]", "a directory of the file system to measure", flag(parsePath))
     .addOption(new Option("--size <size>", "the size of the large file").argParser(flag(parseFileSize)).default(defaults.sizeBytes, "256M"))
     .option("--files <count>", "the number of small files for each thread", flag(countBetween(1, 1_000_000)), defaults.fileCount)
     .option("--threads <count>", "the number of threads in parallel steps", flag(countBetween(1, 64)), defaults.threadCount)
     .option("--seconds <count>", "the length of each random step", flag(countBetween(1, 3600)), defaults.seconds)
-    .action(async (path: string, flags: BenchFlags) => {
+    .option("--transport", "compare the transports instead; it needs no path")
+    .action(async (path: string | undefined, flags: BenchFlags) => {
+      if (path === undefined && !flags.transport) throw new UsageError("missing required argument 'path'; see: cfs bench --help");
+      if (path !== undefined && flags.transport) throw new UsageError("--transport takes no path, because it uses no file system");
+      if (path === undefined) return (await import("../bench/transports.ts")).runTransportBench(flags.seconds, ui);
       await runBench({ path, sizeBytes: flags.size, fileCount: flags.files, threadCount: flags.threads, seconds: flags.seconds }, ui);
     });
 }

@@ -58,7 +58,7 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
     await mustBePossible(request);
     return remount(request);
   }
-  const { server, mountpoint, dev, suid, cacheMode, directWrites, logLevel } = request;
+  const { server, mountpoint, dev, suid, cacheMode, directWrites, logLevel, transport, privateNetwork } = request;
   const isRoot = process.getuid?.() === 0;
   const options = mountOptions(mountpoint, {
     server,
@@ -67,6 +67,8 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
     cacheMode,
     directWrites,
     logLevel,
+    transport,
+    privateNetwork,
     options: flagsAmong(request.flagWords),
     ...(request.readOnly ? { ro: true } : {}),
     ...(request.allowOther === null ? {} : { allowOther: request.allowOther }),

@@ -11,6 +11,7 @@ import { chosenServer, tokenOption } from "../chosen-server.ts";
 import type { Ui } from "../output.ts";
 import { countBetween, flag, parsePath, type ServerAddress } from "../parse.ts";
 import { parseFlagList } from "../mount-flag-words.ts";
+import { type TransportFlags, withTransportFlags } from "../transport-flags.ts";
 import { newCommand } from "./command.ts";
 import { parseLogLevel } from "./server.ts";
 import type { Ended } from "../program.ts";
@@ -19,7 +20,7 @@ import { exitCodes } from "../exit.ts";
 /** uid_t without the one that means "unchanged". */
 const idMax = 4_294_967_294;
 
-export interface MountFlags {
+export interface MountFlags extends TransportFlags {
   readonly server: ServerAddress;
   /** Lets this machine into the cluster, once. */
   readonly token?: string;
@@ -54,6 +55,8 @@ export function mountOptions(mountpoint: string, flags: Omit<MountFlags, "foregr
     gid: flags.gid ?? null,
     logFile: flags.log === undefined ? null : resolve(flags.log),
     logLevel: flags.logLevel,
+    transport: flags.transport,
+    isNetworkPrivate: flags.privateNetwork,
   };
 }
 
@@ -104,7 +107,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
       ["mount -t fuse.cfs 10.0.0.5:9400 /mnt/cfs -o ro", "the same with mount(8); see: cfs mount-helper --help"],
     ],
   });
-  return command
+  command
     .argument("<mountpoint>", "an existing directory", flag(parsePath))
     .addOption(serverOption())
     .addOption(tokenOption())
@@ -127,11 +130,11 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .option("--gid <number>", "show and store all files as owned by this group", flag(countBetween(0, idMax)))
     .option("--log <file>", "the log file (default: none, or this terminal with --foreground)", flag(parsePath))
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info")
-    .option("--foreground", "stay in the foreground; Ctrl-C unmounts")
-    .action(async (mountpoint: string, flags: MountFlags) => {
-      const server = await chosenServer(command, ui);
-      const options = mountOptions(mountpoint, { ...flags, server, dev: flags.dev && isRoot, suid: flags.suid && isRoot });
-      const code = await runMount(options, flags.foreground ?? false, ui);
-      if (code !== 0) ended.exitCode = exitCodes.failed;
-    });
+    .option("--foreground", "stay in the foreground; Ctrl-C unmounts");
+  return withTransportFlags(command).action(async (mountpoint: string, flags: MountFlags) => {
+    const server = await chosenServer(command, ui);
+    const options = mountOptions(mountpoint, { ...flags, server, dev: flags.dev && isRoot, suid: flags.suid && isRoot });
+    const code = await runMount(options, flags.foreground ?? false, ui);
+    if (code !== 0) ended.exitCode = exitCodes.failed;
+  });
 }

@@ -32,6 +32,7 @@ import {
   UsageError,
 } from "../parse.ts";
 import { StartLog } from "../start-log.ts";
+import { parseTransport, type TransportFlags, withTransportFlags } from "../transport-flags.ts";
 import { newCommand } from "./command.ts";
 import { keyAdvice, keyFileOf, keyForNewTier, parseBucket, withBucketFlags } from "../tier-key.ts";
 import type { BucketFlags } from "../tier-key.ts";
@@ -97,9 +98,11 @@ const configSchema = {
   strictAudit: single(parseSwitch),
   rebuildAfter: single(parseGrace),
   rebuildRate: single(parseRate),
+  transport: single(parseTransport),
+  privateNetwork: single(parseSwitch),
 } satisfies ConfigSchema;
 
-export interface ServerStartFlags extends BucketFlags {
+export interface ServerStartFlags extends BucketFlags, TransportFlags {
   readonly s3?: string;
   readonly data?: readonly string[];
   readonly listen?: Address;
@@ -162,6 +165,8 @@ export function serverOptions(flags: ServerStartFlags, kind: "init" | "join" | "
     isAuditStrict: flags.strictAudit ?? file.strictAudit,
     nodeGraceMs: flags.rebuildAfter ?? file.rebuildAfter,
     rebuildBytesPerSecond: flags.rebuildRate ?? file.rebuildRate,
+    transport: flags.transport ?? file.transport,
+    isNetworkPrivate: flags.privateNetwork ?? file.privateNetwork,
     join: null,
   };
 }
@@ -253,7 +258,7 @@ export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = "
 
 /** What `init`, `join` and `start` have in common. */
 export function withServerFlags(command: Command): Command {
-  return command
+  command
     .option("--data <dir>", "the directory of one drive; repeat it for each", repeatedFlag(parseDirectory))
     .option(
       "--listen <address>",
@@ -285,6 +290,7 @@ export function withServerFlags(command: Command): Command {
       "where the server stands, such as rack=r7; data is spread over the values of zone, rack or host",
       repeatedFlag(parseLabel),
     );
+  return withTransportFlags(command);
 }
 
 function withShards(command: Command): Command {

@@ -5,7 +5,7 @@
  * Carried as a JSON tree; fields are added, never renamed. Sizes are bytes, times are milliseconds
  * unless the name says otherwise.
  */
-import type { Client, Node, TierStatus } from "@cfs/rpc";
+import type { Client, ConnectionReport, Node, TierStatus } from "@cfs/rpc";
 import type { HealingProgress } from "../engine/repair/healer.ts";
 import type { HealthLevel } from "./health.ts";
 import type { SpaceReport } from "./space.ts";
@@ -18,6 +18,13 @@ export interface MoveDetails {
   /** Fragments that still lie on the drive, or lay there and are not yet elsewhere. */
   readonly remainingFragments: number;
   readonly totalFragments: number;
+}
+
+/** The hot streams of the cluster. Each stands once, with the node that has accepted it. */
+export interface ConnectionDetails {
+  readonly count: number;
+  /** In a large cluster it has fewer than `count`. */
+  readonly list: readonly (ConnectionReport & { readonly node: number })[];
 }
 
 export interface DrainDetails {
@@ -84,6 +91,8 @@ export interface NodeDetails {
   readonly reencode: { readonly waiting: number; readonly done: number; readonly bytes: number; readonly hasSpace: boolean };
   readonly reads: { readonly bytes: number; readonly degraded: number; readonly checksumErrors: number };
   readonly sessions: readonly Client[];
+  /** An older release does not report them. */
+  readonly connections?: ConnectionDetails;
   readonly inodes: number;
   /** Of the file system, fixed when it was created. */
   readonly shards: number;

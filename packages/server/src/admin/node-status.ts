@@ -225,6 +225,7 @@ export class NodeStatus {
       },
       reads: { bytes: counts.bytesRead, degraded: counts.degradedReads, checksumErrors: counts.checksumErrors },
       sessions: this.clients,
+      connections: this.#parts.reports.connections,
       inodes: usage.inodes,
       shards: shards.count,
       io: { kind: io.kind, description: io.description, silentMs: upkeep.driveSet.silentMs },

@@ -8,6 +8,7 @@ import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { maintenanceService } from "@cfs/rpc";
 import type { DriveErrors, ReportReply, ReportRequest } from "@cfs/rpc";
+import type { ConnectionDetails } from "../admin/details.ts";
 import type { DriveTable } from "../engine/drive-table.ts";
 import type { NodeCalls } from "../nodes/node-calls.ts";
 import type { OwnReport } from "./own-report.ts";
@@ -23,10 +24,14 @@ export interface NodeReportsParts {
 
 const intervalMs = 1_000;
 const timeoutMs = 5_000;
+/** Of all nodes together, so that a status fits into one message. */
+const listedConnectionsMax = 4_000;
 
 export class NodeReports {
   readonly #parts: NodeReportsParts;
   readonly #replies = new Map<number, ReportReply>();
+  /** By node: its last reply that lists connections. */
+  readonly #listings = new Map<number, ReportReply>();
   /** By drive: errors that its node does not know yet. */
   readonly #errors = new Map<string, DriveErrors>();
   readonly #asking = new Map<number, Promise<void>>();
@@ -54,6 +59,14 @@ export class NodeReports {
     return this.nodes.filter((node) => this.of(node)?.isAuthorityLocked !== true);
   }
 
+  /** What the nodes had accepted when they last measured. */
+  get connections(): ConnectionDetails {
+    return {
+      count: this.nodes.reduce((sum, node) => sum + (this.#listings.get(node)?.connectionCount ?? 0), 0),
+      list: this.nodes.flatMap((node) => this.#listings.get(node)?.connections.map((connection) => ({ node, ...connection })) ?? []),
+    };
+  }
+
   noteError(driveId: string, kind: "readErrors" | "checksumErrors"): void {
     const before = this.#errors.get(driveId) ?? { driveId, readErrors: 0, checksumErrors: 0 };
     this.#errors.set(driveId, { ...before, [kind]: before[kind] + 1 });
@@ -79,10 +92,12 @@ export class NodeReports {
     const idsOf = (state: string): string[] => records.filter((record) => record.state === state).map(({ id }) => id);
     const errors = records.flatMap(({ id }) => this.#errors.get(id) ?? []);
     for (const { driveId } of errors) this.#errors.delete(driveId);
-    const request: ReportRequest = { leavingIds: idsOf("draining"), removedIds: idsOf("removed"), errors, mustMeasure };
+    const connectionsMax = mustMeasure ? Math.ceil(listedConnectionsMax / this.nodes.length) : 0;
+    const request: ReportRequest = { leavingIds: idsOf("draining"), removedIds: idsOf("removed"), errors, mustMeasure, connectionsMax };
     try {
-      if (node === self) await ownReport.answer(request);
-      else this.#replies.set(node, await calls.call(node, maintenanceService.report, request, timeoutMs));
+      const reply = await (node === self ? ownReport.answer(request) : calls.call(node, maintenanceService.report, request, timeoutMs));
+      this.#replies.set(node, reply);
+      if (mustMeasure) this.#listings.set(node, reply);
     } catch (reason) {
       logger.debug("a node did not report its drives", { node, reason: CfsError.from(reason).message });
     }

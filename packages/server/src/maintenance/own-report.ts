@@ -5,7 +5,7 @@
  * seconds, and nobody waits long for them, because a drive may hang.
  */
 import type { Clock } from "@cfs/core";
-import type { ReportReply, ReportRequest } from "@cfs/rpc";
+import type { ReportReply, ReportRequest, TransportChoice } from "@cfs/rpc";
 import type { Drive, FileGroupLog, MirroredKv } from "@cfs/storage";
 import { directoryBytes } from "../admin/directory-size.ts";
 import type { MeasuredSpace } from "../admin/space.ts";
@@ -20,6 +20,7 @@ export interface OwnReportParts {
   readonly log: Pick<FileGroupLog, "spareBytes">;
   readonly store: Pick<MirroredKv, "directories">;
   readonly isAuthorityLocked: () => boolean;
+  readonly choice: TransportChoice;
   readonly clock: Clock;
 }
 
@@ -46,12 +47,14 @@ export class OwnReport {
       stateCopiesWanted: Math.min(stateCopies, drives.filter(takesData).length),
       silentMs: Math.round(driveSet.silentMs ?? 0),
       isAuthorityLocked: this.#parts.isAuthorityLocked(),
+      connections: [],
+      connectionCount: this.#parts.choice.accepted.size,
       ...this.#measured,
     };
   }
 
   async answer(request: ReportRequest): Promise<ReportReply> {
-    const { driveSet, clock } = this.#parts;
+    const { driveSet, clock, choice } = this.#parts;
     await driveSet.follow(request);
     if (request.mustMeasure && clock.monotonicMs() - this.#measuredMs >= measureEveryMs) {
       this.#measuring ??= this.#measure().finally(() => {
@@ -59,7 +62,9 @@ export class OwnReport {
       });
       await waitAtMost(clock, measureWaitMs, this.#measuring);
     }
-    return this.now;
+    if (request.connectionsMax === 0) return this.now;
+    const connections = choice.reports.toSorted((one, other) => Number(other.transport === "tcp") - Number(one.transport === "tcp"));
+    return { ...this.now, connections: connections.slice(0, request.connectionsMax) };
   }
 
   async #measure(): Promise<void> {

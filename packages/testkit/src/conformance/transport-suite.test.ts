@@ -1,5 +1,6 @@
 /** Every transport of @cfs/rpc against the suite. */
-import { NetworkTransport, MemoryTransport } from "@cfs/rpc";
+import { NetworkTransport, MemoryTransport, TransportChoice } from "@cfs/rpc";
+import { silentLogger, systemRandom } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { createServer } from "node:net";
 import { transportSuite } from "./transport-suite.ts";
@@ -29,6 +30,20 @@ for (const isLocalPreferred of [true, false]) {
       address: { host: "127.0.0.1", port: 0 },
       deadAddress: { host: "127.0.0.1", port: await freePort() },
     }),
+  });
+}
+
+for (const provider of ["shm", "tcp"] as const) {
+  transportSuite(`fabric ${provider}`, {
+    async factory(pool) {
+      const choice = await TransportChoice.open({ clock, logger: silentLogger, random: systemRandom() }, { transport: "fabric", provider });
+      return {
+        transport: new NetworkTransport({ clock, pool, choice }, { closeTimeoutMs: 1000 }),
+        address: { host: "127.0.0.1", port: 0 },
+        deadAddress: { host: "127.0.0.1", port: await freePort() },
+        fastBytes: () => choice.reports[0]?.fabricBytes ?? 0,
+      };
+    },
   });
 }
 

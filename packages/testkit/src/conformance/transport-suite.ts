@@ -14,6 +14,8 @@ export interface TransportUnderTest {
   readonly address: Address;
   /** An address on which nothing listens. */
   readonly deadAddress: Address;
+  /** The suite first sends bulk from each end until this has grown, so that a fast path is open. */
+  readonly fastBytes?: () => number;
 }
 
 export interface TransportSuiteOptions {
@@ -100,7 +102,21 @@ class Pair {
     const accepted = Promise.withResolvers<End>();
     const listener = await under.transport.listen(under.address, (connection) => accepted.resolve(new End(connection, pool)));
     const connection = await under.transport.connect(listener.address, { timeoutMs: 10_000 });
-    return new Pair(pool, under, listener, new End(connection, pool), await accepted.promise);
+    const pair = new Pair(pool, under, listener, new End(connection, pool), await accepted.promise);
+    await pair.#warmUp(pair.client, pair.server);
+    await pair.#warmUp(pair.server, pair.client);
+    return pair;
+  }
+
+  async #warmUp(near: End, far: End): Promise<void> {
+    const { fastBytes } = this.under;
+    if (fastBytes === undefined) return;
+    for (const before = fastBytes(); fastBytes() === before;) {
+      await new Promise<void>((resolve) => near.connection.send(frame("warm", Buffer.alloc(limits.offerBytesMin)), resolve));
+      await far.receive(1);
+      far.frames.length = 0;
+      far.batches.length = 0;
+    }
   }
 
   /** Closes both ends; throws when a payload leaked or an end heard of its close more or less than once. */
