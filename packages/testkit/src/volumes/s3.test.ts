@@ -2,7 +2,7 @@ import { randomBytes } from "node:crypto";
 import { CfsError } from "@cfs/core";
 import { MemoryStore } from "@cfs/object-store";
 import type { ByteRange } from "@cfs/object-store";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { MiB, newDrive, readBytes, s3Bed } from "./bed.ts";
 
 class WeakStore extends MemoryStore {
@@ -116,4 +116,20 @@ test("a directory without its log, and two copies of a directory, are noticed", 
   await s3Bed(io, store);
   await expect(bed.chunks.upload()).rejects.toThrow("a copy of first has taken over");
   await expect(s3Bed(await newDrive(), store)).rejects.toThrow("the log of first is missing");
+});
+
+test("an upload with a gap that arrives late does not turn data into zeros", async () => {
+  const { store, bed, disk } = await uploaded();
+  const model = Buffer.from(data);
+  await disk.write(0, model.subarray(0, 4096).fill(7));
+  const get = store.get.bind(store);
+  const gets = vi.spyOn(store, "get").mockImplementation(async (key, range) => (key.startsWith("volume-chunks/") ? null : get(key, range)));
+  const puts = vi.spyOn(store, "put").mockRejectedValue(new CfsError("UNREACHABLE", "the store does not answer"));
+  await expect(bed.chunks.upload()).rejects.toThrow("UNREACHABLE");
+  const late = [...puts.mock.calls];
+  gets.mockRestore();
+  puts.mockRestore();
+  await bed.chunks.upload();
+  for (const [key, bytes] of late) await store.put(key, bytes);
+  expect(model.equals(await bed.content("db"))).toBe(true);
 });

@@ -239,8 +239,10 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
   /** A lost object must not keep the new data of any volume out of the bucket. */
   async #uploadChunk(object: ChunkObject, chunk: S3Chunk): Promise<void> {
     const data = Buffer.alloc(chunk.blocks.count * blockBytes);
-    const gaps: Gap[] = [];
+    // An earlier attempt can still arrive, with zeros in its gaps. So they stay gaps.
+    const gaps: Gap[] = [...object.gaps];
     for (const [holder, blocks] of blocksByHolder(chunk)) {
+      if (gaps.some((gap) => gap.holder === holder)) continue;
       try {
         for (const [begin, end] of blocks.runs())
           await this.#readOnce(chunk, begin, blocksOf(data, chunk.blocks.countBefore(begin), end - begin));
