@@ -139,3 +139,10 @@ test.each([[[1]], [[0, 1]]])("damage in the blocks %j of the term makes nothing 
   await containers.beginTerm(5);
   expect(await containers.listOld()).toEqual([own]);
 });
+
+test("a drive with 20 TB of containers opens", async () => {
+  const names = Array.from({ length: 300_000 }, (_, at) => containerName(at + 1));
+  io.list = () => Promise.resolve(names);
+  const large = await Containers.open(io, "/d");
+  expect((await large.allocate(fragmentBytes)).container).toBe(300_001);
+}, 60_000);

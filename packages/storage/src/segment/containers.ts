@@ -91,7 +91,7 @@ export class Containers {
     const served = await readServingTerm(io, directory);
     // The containers of the term may be gone: their numbers are not used for newer ones that would
     // then seem to be old.
-    const next = Math.max(served.firstContainer, 0, ...(await listContainers(io, directory)).map((number) => number + 1), 1);
+    const next = Math.max(served.firstContainer, ((await listContainers(io, directory)).at(-1) ?? 0) + 1);
     return new Containers(io, directory, next, served, !served.isWhole && next > 1);
   }
 
