@@ -17,8 +17,8 @@ import { segmentRawBytesMax } from "../segment-writer.ts";
 import type { Shards } from "../shards.ts";
 import type { Piece, SegmentWriter } from "../segment-writer.ts";
 
-/** Items of one segment at most: a segment of 4 KiB writes has 480. */
-const itemsMax = 1024;
+/** Pieces of one segment at most: a segment of 4 KiB writes has 480. */
+const piecesMax = 1024;
 /** Table entry, origin and gap of a piece, at most on the average. */
 const itemOverheadBytes = 512;
 /** Segments packed at once. */
@@ -135,14 +135,16 @@ export class Packer {
 
   async #packOnce(): Promise<void> {
     const { queue, shards, writer } = this.#parts;
-    const items = queue.take(writer.rawBytesMax, itemsMax, itemOverheadBytes);
+    const items = queue.take(writer.rawBytesMax, piecesMax, itemOverheadBytes);
     const [first] = items;
     if (first === undefined) return;
     this.#urgentCount = Math.max(0, this.#urgentCount - items.length);
     const shard = shards.ofInode(first.ino);
     try {
-      const sources = await gather(shard, items);
-      if (sources.length > 0) {
+      const all = await gather(shard, items);
+      // Later changes can cut an item into many pieces.
+      for (let at = 0; at < all.length; at += piecesMax) {
+        const sources = all.slice(at, at + piecesMax);
         const stored = await writer.write(sources.map(({ piece }) => piece));
         const swaps = sources.flatMap((source, index) => swapsOf(source, stored.extents[index] ?? []));
         await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
