@@ -32,6 +32,10 @@ const zeros = Buffer.alloc(zeroBytes);
 const nothing = (): void => undefined;
 /** A lookup that lost a race with the packer is made again this often. */
 const attemptsMax = 5;
+/** Fetched at once. Each can hold a buffer of the pool while the others wait for theirs. */
+const runsMax = 512;
+/** Takes the longest chunk. One for the process: unpacking is synchronous. */
+const scratch = Buffer.allocUnsafeSlow(256 << 10);
 
 /** Pieces that one access to the store serves. */
 interface Run {
@@ -121,7 +125,18 @@ export class ReadPath {
 
   /** `ino`: whose bytes they are; null where none of them are in the log. */
   #fetch(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
+    if (runs.length > runsMax) return this.#fetchCopies(runs, ino);
     return runs.length === 1 ? this.#fetchRun(runs[0] as Run, ino) : this.#fetchAll(runs, ino);
+  }
+
+  async #fetchCopies(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
+    const parts: Uint8Array[] = [];
+    for (let at = 0; at < runs.length; at += runsMax) {
+      const range = await this.#fetchAll(runs.slice(at, at + runsMax), ino);
+      parts.push(Buffer.concat(range.parts));
+      range.release();
+    }
+    return { lengthBytes: parts.reduce((sum, { length }) => sum + length, 0), parts, release: nothing };
   }
 
   async #fetchAll(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
@@ -183,6 +198,16 @@ export class ReadPath {
     const { pool, packer, store } = this.#parts;
     const { segment, chunk } = this.#chunk(source);
     const stored = await store.read(segment, chunk.storedOffsetBytes, chunk.storedBytes);
+    // Small pieces are copied. With a whole chunk for each, one read could use up the pool.
+    if (4 * lengthBytes <= chunk.rawBytes && chunk.rawBytes <= scratch.length) {
+      try {
+        const whole = scratch.subarray(0, chunk.rawBytes);
+        packer.unpackChunk(chunk.codec, stored.parts, whole);
+        return { lengthBytes, parts: [Buffer.copyBytesFrom(whole, source.rawOffsetBytes, lengthBytes)], release: nothing };
+      } finally {
+        stored.release();
+      }
+    }
     const raw = await pool.takeOrWait(chunk.rawBytes);
     try {
       packer.unpackChunk(chunk.codec, stored.parts, raw.subarray(0, chunk.rawBytes));
