@@ -4,7 +4,7 @@
  * that comes back and sends its truncate again finds it done.
  */
 import type { Clock, Logger } from "@cfs/core";
-import { listTruncations, stepsOf } from "@cfs/namespace";
+import { listLimitMax, listTruncations, stepsOf } from "@cfs/namespace";
 import type { SetAttributes } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 
@@ -14,13 +14,9 @@ export interface TruncationsParts {
   readonly logger: Logger;
 }
 
-/**
- * As many as one session has at a time is one; more would come from many starts that ended early.
- */
-const listMax = 1_000;
-
 export async function endTruncations(parts: TruncationsParts): Promise<void> {
-  for (const { ino, sizeBytes } of await listTruncations(parts.shard.state, 0, listMax)) {
+  // Each session has one at most, and a server admits far fewer sessions than one page holds.
+  for (const { ino, sizeBytes } of await listTruncations(parts.shard.state, 0, listLimitMax)) {
     const inode = parts.shard.state.inode(ino);
     const isOpen = inode !== null && inode.kind === "file" && inode.sizeBytes > sizeBytes;
     if (isOpen) {
