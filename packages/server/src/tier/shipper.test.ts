@@ -71,3 +71,16 @@ test("an epoch uploads only changes, and a snapshot of each shard whose changes 
   expect((await readChains(tier.bucket, mixed)).map(({ ranges }) => ranges.length)).toEqual([1, 3]);
   await expectRestores(mixed);
 });
+
+test("a chain that was ahead of its shard is not continued after a failed upload", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1, shardCount: 1 });
+  const tier = await memoryTier(bed);
+  const ahead = [{ shard: 0, index: bed.engine.shards.first.appliedIndex + 1, ranges: [{ stream: "lost", begin: 0, end: 1 }] }];
+  const shipper = new Shipper(tier, new Uploader(tier));
+  for (let attempt = 0; attempt < 2; attempt++) {
+    shipper.begin(ahead);
+    await bed.create(0);
+    await shipper.cut();
+  }
+  expect((await shipper.ship(true, () => true)).usedStreams).not.toContain("lost");
+});

@@ -55,6 +55,8 @@ export class Shipper {
   readonly #turns = new Serial();
   /** By shard: its index at the start of the epoch, or at its last cut. */
   readonly #reached: Map<number, number>;
+  /** By shard: the index of a chain that was ahead. The shard reaches it with other entries. */
+  readonly #lost = new Map<number, number>();
   #closing = Promise.resolve();
   #stream: StreamWriter | null = null;
   #cut: Cut | null = null;
@@ -75,7 +77,8 @@ export class Shipper {
     this.drop();
     this.isSearchDue = true;
     // A chain that is ahead shows entries that a damaged journal has lost.
-    const own = chains.filter(({ shard, index }) => index <= (this.#reached.get(shard) ?? 0));
+    for (const { shard, index } of chains) if (index > (this.#reached.get(shard) ?? 0)) this.#lost.set(shard, index);
+    const own = chains.filter(({ shard, index }) => index !== this.#lost.get(shard));
     this.#stream = new StreamWriter(this.#tier.bucket, own);
   }
 
