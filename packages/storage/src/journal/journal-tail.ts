@@ -72,7 +72,7 @@ export class JournalTail {
 
   #fresh(): TailChunk {
     const isFull = this.heldBytes + this.#options.chunkBytes > this.#options.cacheBytes;
-    const oldest = isFull ? this.#chunks.findIndex(isFree) : -1;
+    const oldest = isFull || this.#reserve === null ? this.#chunks.findIndex(isFree) : -1;
     if (oldest !== -1) {
       const chunk = this.#chunks.splice(oldest, 1)[0] as TailChunk;
       chunk.usedBytes = 0;
