@@ -9,7 +9,7 @@ import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { locate } from "@cfs/namespace";
 import type { ChunkRecord, ExtentSource, Segment } from "@cfs/namespace";
-import { cutViews } from "@cfs/storage";
+import { ByteBudget, cutViews } from "@cfs/storage";
 import type { BufferPool, SegmentPacker, SegmentStore } from "@cfs/storage";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "./shards.ts";
@@ -34,6 +34,8 @@ const nothing = (): void => undefined;
 const attemptsMax = 5;
 /** Fetched at once. Each can hold a buffer of the pool while the others wait for theirs. */
 const runsMax = 512;
+/** Reads under way hold so much of the pool while a rebuild or another node needs more. */
+const busyBytesMax = 16 << 20;
 /** Takes the longest chunk. One for the process: unpacking is synchronous. */
 const scratch = Buffer.allocUnsafeSlow(256 << 10);
 
@@ -51,6 +53,7 @@ interface Run {
 
 export class ReadPath {
   readonly #parts: ReadPathParts;
+  readonly #budget = new ByteBudget(busyBytesMax);
 
   constructor(parts: ReadPathParts) {
     this.#parts = parts;
@@ -125,6 +128,24 @@ export class ReadPath {
 
   /** `ino`: whose bytes they are; null where none of them are in the log. */
   #fetch(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
+    const costBytes = this.#costBytes(runs);
+    return costBytes === 0 ? this.#fetchNow(runs, ino) : this.#budget.run(costBytes, () => this.#fetchNow(runs, ino));
+  }
+
+  /** About what the runs take of the pool. 0 if one needs the bucket: it must not delay others. */
+  #costBytes(runs: readonly Run[]): number {
+    let costBytes = 0;
+    for (const { source, range } of runs) {
+      if (source.kind !== "chunk") continue;
+      const { segment, chunk } = this.#chunk(source);
+      if (segment.places.length === 0) return 0;
+      costBytes += 4096 + (range ? lastEnd(range.views) - range.beginBytes : chunk.storedBytes + chunk.rawBytes);
+    }
+    // One read of very many pieces leaves room for others.
+    return Math.min(costBytes, busyBytesMax / 2);
+  }
+
+  #fetchNow(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
     if (runs.length > runsMax) return this.#fetchCopies(runs, ino);
     return runs.length === 1 ? this.#fetchRun(runs[0] as Run, ino) : this.#fetchAll(runs, ino);
   }
@@ -197,9 +218,10 @@ export class ReadPath {
   async #fetchPacked(source: ExtentSource & { kind: "chunk" }, lengthBytes: number): Promise<FileRange> {
     const { pool, packer, store } = this.#parts;
     const { segment, chunk } = this.#chunk(source);
-    const stored = await store.read(segment, chunk.storedOffsetBytes, chunk.storedBytes);
+    const reading = store.read(segment, chunk.storedOffsetBytes, chunk.storedBytes);
     // Small pieces are copied. With a whole chunk for each, one read could use up the pool.
     if (4 * lengthBytes <= chunk.rawBytes && chunk.rawBytes <= scratch.length) {
+      const stored = await reading;
       try {
         const whole = scratch.subarray(0, chunk.rawBytes);
         packer.unpackChunk(chunk.codec, stored.parts, whole);
@@ -208,20 +230,23 @@ export class ReadPath {
         stored.release();
       }
     }
-    const raw = await pool.takeOrWait(chunk.rawBytes);
+    // No buffer waits for the bucket. Else a read asks for all its buffers in one turn: later it
+    // could stand behind a caller that needs the buffers which it holds.
+    if (segment.places.length === 0) await reading;
+    const [stored, taken] = await Promise.allSettled([reading, pool.takeOrWait(chunk.rawBytes)]);
     try {
-      packer.unpackChunk(chunk.codec, stored.parts, raw.subarray(0, chunk.rawBytes));
+      if (stored.status === "rejected") throw stored.reason;
+      if (taken.status === "rejected") throw taken.reason;
+      const raw = taken.value;
+      packer.unpackChunk(chunk.codec, stored.value.parts, raw);
+      const parts = [raw.subarray(source.rawOffsetBytes, source.rawOffsetBytes + lengthBytes)];
+      return { lengthBytes, parts, release: () => pool.give(raw) };
     } catch (reason) {
-      pool.give(raw);
+      if (taken.status === "fulfilled") pool.give(taken.value);
       throw reason;
     } finally {
-      stored.release();
+      if (stored.status === "fulfilled") stored.value.release();
     }
-    return {
-      lengthBytes,
-      parts: [raw.subarray(source.rawOffsetBytes, source.rawOffsetBytes + lengthBytes)],
-      release: () => pool.give(raw),
-    };
   }
 }
 
