@@ -9,6 +9,9 @@ import type { Inode, NamedDirent } from "@cfs/namespace";
 
 /** One for the process: encoding is synchronous. */
 const shared = new ByteWriter(8192);
+/** Beyond this a page has no more inodes. The largest inode and the leases still fit the head. */
+const pageBytesMax = 864 << 10;
+const direntBytesMax = 280;
 
 export function encodeInodeReply(inode: Inode | null, withInline: boolean): Uint8Array {
   if (!inode) return new Uint8Array(0);
@@ -23,7 +26,7 @@ export function decodeInodeReply(body: Uint8Array): Inode | null {
 
 export interface ListedInode {
   readonly dirent: NamedDirent;
-  /** Null where the session got no lease on it: it has to be asked for by itself. */
+  /** Null without a lease on it, or in a full page: it has to be asked for by itself. */
   readonly inode: Inode | null;
 }
 
@@ -45,7 +48,10 @@ export function decodeDirentReply(body: Uint8Array): ListedInode | null {
 export function encodeDirectoryReply(entries: readonly ListedInode[], isEnd: boolean, withInline: boolean): Uint8Array {
   const writer = shared.begin();
   writer.u8(isEnd ? 1 : 0).varint(entries.length);
-  for (const entry of entries) encodeListed(writer, entry, withInline);
+  for (const [index, entry] of entries.entries()) {
+    const isFull = writer.length + (entries.length - index) * direntBytesMax > pageBytesMax;
+    encodeListed(writer, isFull ? { ...entry, inode: null } : entry, withInline);
+  }
   return writer.take();
 }
 

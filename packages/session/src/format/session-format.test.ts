@@ -175,6 +175,13 @@ test("a directory page keeps its entries, with and without inline data", () => {
   expect(Uint8Array.from(full?.inode?.inline ?? [])).toEqual(inode.inline);
   const [bare] = decodeDirectoryReply(encodeDirectoryReply([entry], false, false)).entries;
   expect(bare?.inode).toEqual({ ...inode, inline: null });
+
+  const xattrNames = Array.from({ length: 256 }, (_, at) => `user.${100 + at}`.padEnd(255, "\xff"));
+  const large = { dirent: { ...entry.dirent, name: "n".repeat(255) as Name }, inode: { ...inode, xattrNames } };
+  const entries = Array.from({ length: 1_024 }, () => large);
+  const body = encodeDirectoryReply(entries, true, false);
+  expect(body.length).toBeLessThan(1_000 << 10);
+  expect(decodeDirectoryReply(body).entries.length).toBe(1_024);
 });
 
 test("an absent attribute is told from an empty one", () => {
