@@ -54,6 +54,8 @@ export class KeptNames {
     const kept = this.#use(parent);
     if (kept.coming !== null) return kept.coming;
     if (this.#parts.state.directory(parent)?.isNarrowed === true) return null;
+    // The directory has grown. An answer with all its names might not fit a message.
+    if (this.#entryCount(parent) > entriesMax) kept.cookies = null;
     if (kept.cookies === null && !this.#isWorthIt(parent, ++kept.misses)) return null;
     const question = this.#parts.ask();
     if (question === null) return null;
@@ -74,8 +76,12 @@ export class KeptNames {
     return used;
   }
 
+  #entryCount(parent: InodeNumber): number {
+    return this.#parts.state.peekInode(parent)?.inode?.entryCount ?? 0;
+  }
+
   #isWorthIt(parent: InodeNumber, misses: number): boolean {
-    const entryCount = this.#parts.state.peekInode(parent)?.inode?.entryCount ?? 0;
+    const entryCount = this.#entryCount(parent);
     return entryCount <= entriesMax && misses >= 4 + entryCount / entriesPerMiss;
   }
 
