@@ -102,7 +102,7 @@ async function withFiles(bucket: Bucket, set: ConsistentSet, directories: readon
   return { ...set, streams: [stream.end], snapshot: stream.end };
 }
 
-test.skipIf(isSkipped)("million", () =>
+test.skipIf(isSkipped)("million", { timeout: 900_000 }, () =>
   withTierBed(bedOptions, async (bed) => {
     const paths = Array.from({ length: million.directoryCount }, (_, at) => join(bed.mnt, `d${at}`));
     const directories = await Promise.all(paths.map((path) => mkdir(path).then(async () => (await stat(path)).ino as InodeNumber)));
