@@ -3,11 +3,11 @@
  * a faster server than s3rver; it needs a bucket "bucket", and the credentials in the environment.
  */
 import { randomBytes } from "node:crypto";
-import { mkdir, readdir, readFile, stat, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { assert, inodeNumber, shardKeyOf, systemClock, systemRandom } from "@cfs/core";
+import { assert, inodeNumber, rootInode, shardKeyOf, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
-import { applyCommand, KvState, MemoryKv, shardOf } from "@cfs/namespace";
+import { applyCommand, decodeInode, KvState, MemoryKv } from "@cfs/namespace";
 import type { Command, Outcome } from "@cfs/namespace";
 import { run, whyNoMounts } from "@cfs/testkit";
 import { Bucket, Keyring, partKey, readChains, readOwner, readPart, recordsOf, sectionsOf, StreamWriter, unlock } from "@cfs/tier";
@@ -64,7 +64,7 @@ test.skipIf(isSkipped)("bandwidth", () =>
   }),
 );
 
-const million = { shardCount: 256, directoryCount: 1_000, fileCount: 1_000 };
+const million = { directoryCount: 1_000, fileCount: 1_000 };
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
 
 /** The state machine makes the files itself, because a mount would need many minutes. */
@@ -85,14 +85,15 @@ function addFiles(state: KvState, parent: InodeNumber): void {
 }
 
 /** Fills the directories of a set that is one part. */
-async function withFiles(bucket: Bucket, set: ConsistentSet, directories: readonly InodeNumber[]): Promise<ConsistentSet> {
+async function withFiles(bucket: Bucket, set: ConsistentSet): Promise<ConsistentSet> {
   const sections = sectionsOf(await readPart(bucket, partKey(set.streams[0]?.id ?? "", 0)));
   const stream = new StreamWriter(bucket);
   for (const { shard, index } of await readChains(bucket, set)) {
     const [kv, records] = [new MemoryKv(), [...recordsOf(sections.get(shard) as Uint8Array)]];
     kv.write(records);
     const state = new KvState(kv);
-    for (const ino of directories) if (shardOf(ino, million.shardCount) === shard) addFiles(state, ino);
+    const inodes = records.flatMap(({ key, value }) => (key.startsWith("I") && value ? decodeInode(value) : []));
+    for (const { ino } of inodes) if (ino !== rootInode) addFiles(state, ino);
     stream.beginShard(shard, true);
     for (const { key, value } of [...records, ...state.encodeDirty()]) stream.add(key, value);
     stream.endShard(index);
@@ -105,7 +106,7 @@ async function withFiles(bucket: Bucket, set: ConsistentSet, directories: readon
 test.skipIf(isSkipped)("million", { timeout: 900_000 }, () =>
   withTierBed(bedOptions, async (bed) => {
     const paths = Array.from({ length: million.directoryCount }, (_, at) => join(bed.mnt, `d${at}`));
-    const directories = await Promise.all(paths.map((path) => mkdir(path).then(async () => (await stat(path)).ino as InodeNumber)));
+    await Promise.all(paths.map((path) => mkdir(path)));
     await bed.cluster.mounts.shift()?.umount();
     await bed.setTier("--interval", "1h");
     await bed.until(({ setCount }) => setCount > 0);
@@ -114,7 +115,7 @@ test.skipIf(isSkipped)("million", { timeout: 900_000 }, () =>
     const owner = (await readOwner(bucket)) as Owner;
     bucket.keyring = new Keyring(unlock(bucket, owner, [(await readFile(bed.keyFile, "utf8")).trim()]).dataKeys, bucket.random);
     const head = (await bucket.readHead(owner.clusterId)) as Head;
-    await bucket.writeHead(owner.clusterId, { ...head, sets: [await withFiles(bucket, head.sets[0] as ConsistentSet, directories)] });
+    await bucket.writeHead(owner.clusterId, { ...head, sets: [await withFiles(bucket, head.sets[0] as ConsistentSet)] });
     Object.assign(bed.proxy, { latencyMs: 50, bytesPerSecond: 100e6 });
     const beganMs = performance.now();
     const show = (what: string): void =>
