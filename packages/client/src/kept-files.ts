@@ -7,7 +7,8 @@
  * survive the machine.
  */
 import { randomBytes } from "node:crypto";
-import { lstatSync, mkdirSync, readdirSync, rmSync, statfsSync } from "node:fs";
+import { appendFileSync, lstatSync, mkdirSync, readdirSync, renameSync, rmSync, statfsSync, truncateSync } from "node:fs";
+import { setTimeout as delay } from "node:timers/promises";
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { SharedMemory } from "@cfs/native";
@@ -16,6 +17,8 @@ import type { ReplayParts, SessionClientOptions } from "@cfs/session/client";
 
 const memoryFileSystems: ReadonlySet<number> = new Set([0x0102_1994, 0x8584_58f6]);
 const suffix = ".changes";
+const turnAttemptsMax = 200;
+const turnRetryMs = 10;
 
 /** Throws where files of this user would not be safe, or not in memory. */
 function openDirectory(): string {
@@ -44,7 +47,10 @@ export function keepChanges(logger: Logger): Keeping | null {
   try {
     const path = `${openDirectory()}/${randomBytes(12).toString("hex")}${suffix}`;
     const end = (): void => rmSync(path, { force: true });
-    const kept = KeptChanges.over(SharedMemory.create(path, keptMemoryBytes));
+    // Other mounts remove a file that nobody has locked, so it gets its name only with its lock.
+    const shared = SharedMemory.create(`${path}.new`, keptMemoryBytes);
+    renameSync(`${path}.new`, path);
+    const kept = KeptChanges.over(shared);
     if (kept !== null) return { kept, end };
     end();
     throw new CfsError("NO_SPACE", "/dev/shm is full");
@@ -59,7 +65,11 @@ export function keepChanges(logger: Logger): Keeping | null {
  * tried again.
  */
 export async function replayLeft(parts: ReplayParts, options: SessionClientOptions): Promise<void> {
-  for (const path of leftFiles()) {
+  const paths = leftFiles();
+  if (paths.length === 0) return;
+  using stack = new DisposableStack();
+  stack.adopt(await takeTurn(), (turn) => turn?.unlock());
+  for (const path of paths) {
     const shared = takeOver(path);
     if (shared === null) continue;
     try {
@@ -68,6 +78,22 @@ export async function replayLeft(parts: ReplayParts, options: SessionClientOptio
       shared.unlock();
     }
   }
+}
+
+/**
+ * Starting mounts look at the files in turn. A look locks a file, so the mount that has to replay
+ * it would take it for the file of a running mount. Returns null if another mount takes too long.
+ */
+export async function takeTurn(): Promise<SharedMemory | null> {
+  const path = `${openDirectory()}/turn`;
+  appendFileSync(path, "");
+  truncateSync(path, 4096);
+  for (let attempt = 0; attempt < turnAttemptsMax; attempt++) {
+    const turn = takeOver(path);
+    if (turn !== null) return turn;
+    await delay(turnRetryMs);
+  }
+  return null;
 }
 
 function leftFiles(): readonly string[] {
