@@ -19,7 +19,9 @@ test.skipIf(whySkipped("a cluster over libfabric") !== null)("a mixed cluster mo
     const mountpoint = join(cluster.base, "mnt");
     const server = ["--server", cluster.nodes[0]?.address ?? ""];
     await mkdir(mountpoint);
-    await cluster.cfsMust(["mount", "--transport", "fabric", ...server, mountpoint]);
+    const mount = ["mount", "--transport", "fabric", ...server, mountpoint];
+    expect((await cfs("none", ...mount)).stderr).toMatch(/tcp: not available; FI_PROVIDER is "none".*\n.*or use --transport tcp/);
+    await cluster.cfsMust(mount);
     const writeAndRead = async (): Promise<void> => {
       const [path, bytes] = [join(mountpoint, "file"), randomBytes(24 << 20)];
       await writeFile(path, bytes, { flush: true });

@@ -298,7 +298,7 @@ async function whenServing(worker: ChildProcess, options: MountOptions, signal: 
   worker.on("message", (message: WorkerMessage) => {
     cancelTimer();
     if (message.type === "ready") ready.resolve();
-    else failed.reject(new CfsError(message.code, message.message));
+    else failed.reject(new CfsError(message.code, message.message, { details: message.details }));
   });
   worker.once("error", (reason) => failed.reject(new CfsError("IO", "the mount process could not be started", { cause: reason })));
   worker.once("exit", (code, signal) =>
@@ -397,8 +397,10 @@ async function untilWorkerEnded({ answer, ended }: HeldMount, timeoutMs: number)
   const isLate = new Promise<boolean>((resolve) => void clock.after(timeoutMs, () => resolve(true)));
   if (!(await Promise.race([ended.then(() => false), isLate]))) return;
   const { pid, mountpoint, undurableCommands, server } = answer.status;
+  const next = `check that ${server} answers, and that no bind mount or container has a copy of this mount`;
   throw new CfsError(
     "TIMED_OUT",
-    `${mountpoint} is unmounted, but its process ${pid} still sends ${undurableCommands} changes to ${server}; do not end it`,
+    `${mountpoint} is unmounted, but its process ${pid} still runs, and had ${undurableCommands} changes to send; do not end it`,
+    { details: { next } },
   );
 }

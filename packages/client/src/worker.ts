@@ -39,7 +39,9 @@ export interface WorkerConfig extends TransportOptions {
 }
 
 /** What the worker answers, once. */
-export type WorkerMessage = { readonly type: "ready" } | { readonly type: "failed"; readonly code: ErrorCode; readonly message: string };
+export type WorkerMessage =
+  | { readonly type: "ready" }
+  | { readonly type: "failed"; readonly code: ErrorCode; readonly message: string; readonly details: CfsError["details"] };
 
 const readAheadBytes = 8 << 20;
 /**
@@ -165,5 +167,6 @@ function mountStatus(
 /** For the mounting process: why the worker did not start. */
 export function failureMessage(reason: unknown): WorkerMessage {
   const error = CfsError.from(reason);
-  return { type: "failed", code: error.code, message: error.text };
+  const { next } = error.details;
+  return { type: "failed", code: error.code, message: error.text, details: typeof next === "string" ? { next } : {} };
 }

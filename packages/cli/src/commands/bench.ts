@@ -75,7 +75,7 @@ export function benchCommand(ui: Ui): Command {
     .option("--transport", "compare the transports instead; it needs no path")
     .action(async (path: string | undefined, flags: BenchFlags) => {
       if (path === undefined && !flags.transport) throw new UsageError("missing required argument 'path'; see: cfs bench --help");
-      if (path !== undefined && flags.transport) throw new UsageError("--transport takes no path, because it uses no file system");
+      if (path !== undefined && flags.transport) throw new UsageError("--transport takes no value and no path: it compares all transports");
       if (path === undefined) return (await import("../bench/transports.ts")).runTransportBench(flags.seconds, ui);
       await runBench({ path, sizeBytes: flags.size, fileCount: flags.files, threadCount: flags.threads, seconds: flags.seconds }, ui);
     });

@@ -15,9 +15,11 @@ import { machineClock } from "../testing/clock.ts";
 import { choose, EchoClient, serveEcho, StrictPool, transportOf } from "../testing/echo.ts";
 import type { TransportOptions } from "../transport-choice.ts";
 import type { Frame } from "../transport.ts";
-import { decodeControl, encodeControl, markerBytes } from "./control-format.ts";
+import { decodeControl, encodeControl, keyBytes, markerBytes, probeBytes } from "./control-format.ts";
 import type { ControlKind } from "./control-format.ts";
 import type { FabricConnection } from "./fabric-connection.ts";
+import { openEndpoint } from "./providers.ts";
+import type { Provider } from "./providers.ts";
 
 vi.setConfig({ testTimeout: 120_000 });
 
@@ -196,9 +198,9 @@ describe.each(["shm", "tcp"] as const)("provider %s", (provider) => {
 });
 
 describe("a hostile peer", () => {
-  /** It agrees on shm, and then uses the bare stream. */
-  async function intrude(port: number) {
-    const choice = await choose({ provider: "shm" }, clock);
+  /** It agrees on a provider, and then uses the bare stream. */
+  async function intrude(port: number, provider: Provider = "shm") {
+    const choice = await choose({ provider }, clock);
     let marker: Uint8Array = new Uint8Array(0);
     choice.join = ({ stream, ownHello, peerHello }) => {
       marker = hash("sha256", `${ownHello}\n${peerHello}`, "buffer").subarray(0, markerBytes);
@@ -224,6 +226,35 @@ describe("a hostile peer", () => {
     for (const step of steps)
       stream.send(Array.isArray(step) ? { head: encodeControl(marker, step[0], step[1]), payload: step[2] ?? [] } : step);
     expect((await new Promise<CfsError | null>((resolve) => (stream.onClosed = resolve)))?.message).toContain(text);
+  });
+
+  /** Reads the probe of a new lane without its key. */
+  async function overhear(port: number): Promise<Buffer> {
+    const { stream, marker } = await intrude(port, "tcp");
+    const bodyOf = (kind: ControlKind): Promise<Buffer> =>
+      new Promise((resolve) => {
+        stream.onFrames = (frames) => {
+          for (const control of frames.map(({ head }) => decodeControl(marker, head)))
+            if (control?.kind === kind) resolve(Buffer.from(control.body));
+        };
+      });
+    const reader = openEndpoint({ provider: "tcp", host: "127.0.0.1", name: "", key: new Uint8Array(0), windowBytes: 0 }, () => {});
+    stack.defer(() => reader.close());
+    stream.send({ ...bulk, payload: [Buffer.alloc(70_000)] });
+    reader.connect((await bodyOf("open")).subarray(keyBytes));
+    stream.send({ head: encodeControl(marker, "accept", 1, reader.address), payload: [] });
+    const seen = Buffer.alloc(probeBytes);
+    reader.fetch(await bodyOf("probe"), seen);
+    await expect(async () => {
+      while (reader.progress() === 0) await setImmediate();
+    }).rejects.toThrow("wrong bytes");
+    return seen;
+  }
+
+  test("sees nothing in clear without the key, and each lane has another key", async () => {
+    const { port } = await serve({});
+    const [one, other] = [await overhear(port), await overhear(port)];
+    expect([one.includes("probeprobe"), one.equals(other)]).toEqual([false, false]);
   });
 
   test("cannot make the server read from the endpoint of somebody else", async () => {

@@ -62,9 +62,12 @@ export class Fabric {
         }
         this.#providers.push(provider);
       } catch (reason) {
-        problems.push(`${provider}: ${CfsError.from(reason).text}`);
+        // The library reports ENODATA for a provider that is missing, excluded or without a device.
+        problems.push(`${provider}: ${CfsError.from(reason).text.replace(/.*No data available$/, "not available")}`);
       }
     }
+    const filter = process.env["FI_PROVIDER"];
+    if (filter !== undefined) problems.push(`FI_PROVIDER is "${filter}"`);
     if (this.#providers.length === 0) throw new CfsError("NO_DEVICE", `no provider works (${problems.join("; ")})`);
     parts.logger.info("libfabric is loaded", { providers: this.#providers.join(), isNetworkPrivate });
   }
