@@ -9,6 +9,8 @@ import { BaseSequencer } from "vitest/node";
 import type { TestSpecification } from "vitest/node";
 
 const conditions = ["cfs-source"];
+/** The default of one second is too short for a loaded machine. */
+const expect = { poll: { timeout: 20_000 } };
 
 // Tests start hundreds of processes; each compiles its code only once, as `cfs` itself does.
 process.env["NODE_COMPILE_CACHE"] ??= fileURLToPath(new URL(".toolchain/compile-cache", import.meta.url));
@@ -34,6 +36,7 @@ export default defineConfig({
           exclude: ["**/node_modules/**", "**/dist/**"],
           // Loading the modules again for each file would take minutes.
           isolate: false,
+          expect,
           testTimeout: 30_000,
           hookTimeout: 30_000,
         },
@@ -41,7 +44,7 @@ export default defineConfig({
       {
         resolve: { conditions },
         ssr: { resolve: { conditions } },
-        test: { name: "system", include: ["test/**/*.test.ts"], testTimeout: 180_000, hookTimeout: 180_000 },
+        test: { name: "system", include: ["test/**/*.test.ts"], expect, testTimeout: 180_000, hookTimeout: 180_000 },
       },
     ],
   },

@@ -9,7 +9,7 @@ import { join } from "node:path";
 import { queryMount } from "@cfs/client";
 import { withNodes } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { whySkipped } from "../settings.ts";
 
 const reason = whySkipped("direct reads from several servers");
@@ -66,8 +66,13 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
         content(length).copy(expected, offset);
         await by.write(expected, offset, length, offset);
       };
-      expect(await differences(file, expected)).toEqual([]);
-      expect(await directBytes(here.path, "directReadBytes")).toBeGreaterThan(expected.length / 2);
+      // The same holds for reads. Wrong bytes fail at once.
+      const readsDirectly = async (): Promise<boolean> => {
+        const beforeBytes = await directBytes(here.path, "directReadBytes");
+        expect(await differences(file, expected)).toEqual([]);
+        return (await directBytes(here.path, "directReadBytes")) - beforeBytes > expected.length / 2;
+      };
+      await vi.waitUntil(readsDirectly, { timeout: 60_000, interval: 1_000 });
 
       for (const [round, by] of [file, file, other, other].entries()) {
         await change(by, (1 + 3 * round) * mebi + 17, round % 2 === 0 ? 2 * mebi : 100);

@@ -1,21 +1,32 @@
 /**
  * The drives of servers that do not serve: damage, failure, replacement. Needs root and /dev/fuse.
  */
-import { mkdir, open, rename, rm } from "node:fs/promises";
+import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { seededRandom } from "@cfs/storage";
+import { nativeCodec, seededRandom } from "@cfs/storage";
 import { expect, test } from "vitest";
 import { flipDrive } from "../drives/bit-flips.ts";
 import { whySkipped } from "../settings.ts";
 import { Operator } from "./operator.ts";
 
 const reason = whySkipped("the drives of a cluster");
+const pageBytes = 4096;
 
+/** It takes the newest large fragment. A write that was given up under load leaves a hole. */
 async function flipBit(drive: string, offsetBytes: number): Promise<void> {
-  await using file = await open(join(drive, "segments", "c00000001.cfs"), "r+");
-  const { buffer } = await file.read(Buffer.alloc(1), 0, 1, offsetBytes);
-  await file.write(Buffer.of(buffer.readUInt8(0) ^ 1), 0, 1, offsetBytes);
-  await file.sync();
+  const names = (await readdir(join(drive, "segments"))).filter((name) => /^c\d+\.cfs$/.test(name));
+  for (const name of names.sort().reverse()) {
+    await using file = await open(join(drive, "segments", name), "r+");
+    const bytes = await file.readFile();
+    for (let at = bytes.length - pageBytes; at >= 0; at -= pageBytes) {
+      const page = bytes.subarray(at, at + pageBytes);
+      if (page.toString("latin1", 0, 4) !== "CFSF" || nativeCodec.decodeHeader(page).fragmentBytes < 64 << 10) continue;
+      await file.write(Buffer.of(bytes.readUInt8(at + offsetBytes) ^ 1), 0, 1, at + offsetBytes);
+      await file.sync();
+      return;
+    }
+  }
+  expect.unreachable(`${drive} has no large fragment`);
 }
 
 test.skipIf(reason !== null)("any server checks, replaces, adds and removes the drives of any other", async () => {
@@ -26,7 +37,7 @@ test.skipIf(reason !== null)("any server checks, replaces, adds and removes the 
     await Promise.all([mkdir(fresh), mkdir(added)]);
     await operator.settled(({ layout }) => layout?.k === 4);
     await operator.write("docs", 48);
-    await operator.settled();
+    await operator.settled(({ space }) => space.deadBytes === 0);
     expect(await operator.must("admin drive list")).toMatch(/^ +1 .* ok .*n1d1$[^]*^ +3 .* ok .*n3d2$/m);
     expect(await operator.metrics(await cluster.serving())).toMatch(/^cfs_drive_up\{node="3",.*n3d2"\} 1$/m);
 

@@ -3,7 +3,7 @@
  * then, and when both are told to end and the memory of the machine goes too. Needs root and
  * /dev/fuse.
  */
-import { closeSync, openSync, readdirSync, readFileSync, readSync, renameSync, rmSync, writeFileSync, writeSync } from "node:fs";
+import { closeSync, openSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync, writeSync } from "node:fs";
 import { join } from "node:path";
 import { type Cluster, type ClusterMount, withCluster } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
@@ -35,16 +35,10 @@ function expectWhole(directory: string): void {
 }
 
 /** As a reboot does. */
-function forgetKept(mount: ClusterMount): void {
-  const directory = "/dev/shm/cfs-0";
-  const header = Buffer.alloc(4096);
-  for (const name of readdirSync(directory)) {
-    const path = join(directory, name);
-    const fd = openSync(path, "r");
-    readSync(fd, header);
-    closeSync(fd);
-    if (header.includes(mount.path)) rmSync(path);
-  }
+async function forgetKept(cluster: Cluster, mount: ClusterMount): Promise<void> {
+  // The files of other tests come and go meanwhile.
+  const script = 'for file in /dev/shm/cfs-0/*; do head -c 4096 "$file" | grep -qaF "$0" && rm "$file"; done';
+  await cluster.run("sh", ["-c", script, mount.path]);
 }
 
 async function again(cluster: Cluster, mount: ClusterMount): Promise<ClusterMount> {
@@ -70,7 +64,7 @@ describe.skipIf(reason !== null)("what programs were answered", () => {
       expect(await cluster.stopServer()).toBe(0);
       await mount.kill9();
       expect(() => closeSync(open)).not.toThrow(/EBADF/);
-      forgetKept(mount);
+      await forgetKept(cluster, mount);
       mount = await again(cluster, mount);
       expect(readFileSync(join(mount.path, "open"), "utf8")).toBe("not closed");
       rmSync(join(mount.path, "open"));

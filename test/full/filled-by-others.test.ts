@@ -2,9 +2,8 @@
  * Other programs fill the drives to the last byte while the server is down, killed or stopped: it starts, serves reads and deletes, and says what is
  * wrong; when there is room again, all goes on. Needs root and /dev/fuse.
  */
-import { open, rm } from "node:fs/promises";
+import { open, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
-import { setTimeout } from "node:timers/promises";
 import { type Cluster, withCluster } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
 import { contentOf } from "../crash/content.ts";
@@ -51,7 +50,7 @@ describe.skipIf(reason !== null)("six tmpfs drives that others fill to the last 
       const files = new Map(Array.from({ length: fileCount }, (_, index) => [join(mount.path, `file${index}`), seed * 8 + 4 * index + 1]));
       for (const [path, fileSeed] of files) await writeSynced(path, contentOf(fileSeed, fileBytes));
       // The ballast is made when the server has looked at the drives for the first time.
-      await setTimeout(2_000);
+      for (const { path } of cluster.drives) await expect.poll(async () => (await stat(join(path, "ballast"))).size).toBeGreaterThan(0);
       await end(cluster);
       for (const { path } of cluster.drives) await fillDrive(path);
 
@@ -71,8 +70,9 @@ describe.skipIf(reason !== null)("six tmpfs drives that others fill to the last 
       await writeSynced(join(mount.path, "fits"), contentOf(seed * 8 + 4 * fileCount + 1, fileBytes));
       files.set(join(mount.path, "fits"), seed * 8 + 4 * fileCount + 1);
 
+      const beforeBytes = await availableBytes(mount);
       for (const { path } of cluster.drives) await rm(join(path, "others.bin"));
-      await untilFreed(mount, await availableBytes(mount), fileBytes);
+      await untilFreed(mount, beforeBytes, fileBytes);
       await cluster.kill9Server();
       await cluster.startServer();
       await expectFiles(files);

@@ -116,7 +116,10 @@ describe.skipIf(reason !== null)("the life of a mount", () => {
   test("a waiting caller can be killed", async () => {
     await using local = await mountHere({ validMs: 0 });
     local.vfs.delay = () => new Promise(() => undefined);
-    await expect(run("timeout", ["--signal=KILL", "1", "stat", join(local.mountpoint, "x")])).rejects.toMatchObject({ signal: "SIGKILL" });
+    const waiting = run("stat", [join(local.mountpoint, "x")]);
+    await expect.poll(() => local.mounted.session.statistics().pending).toBe(1);
+    waiting.child.kill("SIGKILL");
+    await expect(waiting).rejects.toMatchObject({ signal: "SIGKILL" });
     expect(local.mounted.session.statistics()).toMatchObject({ pending: 0, interrupted: 1 });
     local.vfs.delay = null;
   });
@@ -152,7 +155,13 @@ describe.skipIf(reason !== null)("the life of a mount", () => {
   test("the kernel forgets what it is told to, and nothing else", async () => {
     await using local = await mountHere({ validMs: 3_600_000, keepCache: true });
     const path = join(local.mountpoint, "f");
-    await run("bash", ["-ec", `echo old > ${path}; cat ${path}`]);
+    await run("bash", ["-ec", `echo old > ${path}`]);
+    // Other tests drop the caches of the machine, but a mapped page and its name stay.
+    const script = "import mmap, sys; f = open(sys.argv[1], 'r+'); m = mmap.mmap(f.fileno(), 0); print(m[0]); input()";
+    const holder = spawn("python3", ["-ISuc", script, path]);
+    await using stack = new AsyncDisposableStack();
+    stack.defer(async () => void (holder.kill() && (await once(holder, "exit"))));
+    await once(holder.stdout, "data");
     const node = [...local.vfs.nodes.values()].find(({ attributes }) => attributes.kind === "file");
     node?.data.write("new");
     expect(await readFile(path, "utf8")).toBe("old\n");

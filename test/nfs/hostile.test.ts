@@ -152,8 +152,10 @@ describe.skipIf(whySkipped("NFS") !== null)("a gateway", () => {
   });
 
   test("allows no escape through /proc below a share", async () => {
-    const before = ["unshare", "--mount", "sh", "-c", 'mount --rbind /proc "$0" && exec "$@"', site.directory("chroot/proc")];
-    using other = await RawClient.connect(await site.gateway({ shares: [{ name: "chroot", directory: "chroot" }] }, before));
+    // A mount namespace would keep the mounts of other tests alive after their umount.
+    await site.must("mount", "-t", "proc", "proc", site.directory("chroot/proc"));
+    const confined = await site.gateway({ shares: [{ name: "chroot", directory: "chroot" }] });
+    using other = await RawClient.connect(confined);
     expect(await other.status("LOOKUP", await other.mount("chroot"), "proc")).toBe("ACCES");
   });
 

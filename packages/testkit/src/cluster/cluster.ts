@@ -13,8 +13,9 @@ import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { TestDrive } from "./drive-bed.ts";
 import type { DriveKind } from "./drive-bed.ts";
+import { freePort } from "./free-port.ts";
 import { Janitor, testbedVariable } from "./janitor.ts";
-import { freePort, programArguments, run, startLogged, tail } from "./program.ts";
+import { programArguments, run, startLogged, tail } from "./program.ts";
 import type { CommandResult } from "./program.ts";
 
 export interface ClusterOptions {

@@ -97,7 +97,8 @@ export class Guest {
     this.address = `198.19.${third}.${fourth + 2}`;
     chmodSync(this.directory, 0o755);
     writeFileSync(join(this.directory, "init"), initScript(this, modules), { mode: 0o755 });
-    const inside = namespace === undefined ? [] : ["ip", "netns", "exec", namespace];
+    // "ip netns exec" would copy the mounts of other tests, and keep them alive after their umount.
+    const inside = namespace === undefined ? [] : ["nsenter", `--net=/run/netns/${namespace}`];
     const args = [this.directory, `cfsg${third}x${fourth}`, this.hostAddress, `${memoryMiB}M`];
     this.#child = spawn("env", [...inside, "bash", "-c", hostScript, "guest", ...args], {
       stdio: ["pipe", "ignore", "ignore", "pipe", "pipe"],

@@ -16,12 +16,14 @@ export const testbedVariable = "CFS_TESTBED";
 const script = `
 base=$1
 cat >/dev/null
+marked() {
+  timeout -s KILL 2 grep -lszxF "${testbedVariable}=$base" "$@"
+}
 stop() {
-  for environ in /proc/[0-9]*/environ; do
-    pid=\${environ#/proc/}; pid=\${pid%/environ}
-    [ "$pid" = $$ ] && continue
-    if timeout -s KILL 2 cat "$environ" 2>/dev/null | tr '\\0' '\\n' | grep -qxF "${testbedVariable}=$base"; then kill -9 "$pid"; fi
-  done
+  found=$(marked /proc/[0-9]*/environ)
+  # One process hangs, so each needs a look of its own.
+  [ $? -le 2 ] || found=$(for environ in /proc/[0-9]*/environ; do marked "$environ"; done)
+  for environ in $found; do kill -9 "\${environ//[^0-9]/}"; done
 } 2>/dev/null
 unmount() {
   sed 's/^[^ ]* \\([^ ]*\\) .*/\\1/' /proc/mounts | grep -F "$base/" | sort -r | while read -r path; do umount -l "$(printf %b "\${path//\\\\/\\\\0}")"; done
@@ -34,8 +36,9 @@ stop
 for changes in /dev/shm/cfs-*/*.changes; do
   if head -c 4096 "$changes" 2>/dev/null | grep -qaF "$base/"; then rm -f "$changes"; fi
 done
-for attempt in 1 2 3 4 5 6 7 8 9 10; do
+for attempt in {1..100}; do
   rm -rf --one-file-system "$base" 2>/dev/null && break
+  stop
   unmount
   sleep 0.2
 done

@@ -15,8 +15,9 @@ import { SteadyClock, systemClock } from "@cfs/core";
 import { adminService, UnaryClient } from "@cfs/rpc";
 import type { Node } from "@cfs/rpc";
 import { ClusterMount } from "./cluster.ts";
+import { freePort } from "./free-port.ts";
 import { Janitor, testbedVariable } from "./janitor.ts";
-import { freePort, programArguments, run, startLogged, tail } from "./program.ts";
+import { programArguments, run, startLogged, tail } from "./program.ts";
 import type { CommandResult } from "./program.ts";
 
 export interface NodeClusterOptions {

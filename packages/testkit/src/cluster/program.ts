@@ -2,7 +2,6 @@
 import { execFile, spawn } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
 import { openSync, closeSync, readFileSync } from "node:fs";
-import { createServer } from "node:net";
 import { fileURLToPath } from "node:url";
 
 const programPath = fileURLToPath(new URL("../../../cli/src/main.ts", import.meta.url));
@@ -51,18 +50,6 @@ export function startLogged(args: readonly string[], env: NodeJS.ProcessEnv, log
   } finally {
     closeSync(log);
   }
-}
-
-/** A TCP port of the loopback interface that nobody listens on now. */
-export function freePort(): Promise<number> {
-  return new Promise((resolve, reject) => {
-    const probe = createServer();
-    probe.once("error", reject);
-    probe.listen(0, "127.0.0.1", () => {
-      const address = probe.address();
-      probe.close(() => (address !== null && typeof address === "object" ? resolve(address.port) : reject(new Error("no port was given"))));
-    });
-  });
 }
 
 /** The last lines of a file, for the report of a failure. */

@@ -2,7 +2,7 @@
 import { NetworkTransport, MemoryTransport, TransportChoice } from "@cfs/rpc";
 import { silentLogger, systemRandom } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { createServer } from "node:net";
+import { freePort } from "../cluster/free-port.ts";
 import { transportSuite } from "./transport-suite.ts";
 
 const clock: Clock = {
@@ -14,19 +14,10 @@ const clock: Clock = {
   },
 };
 
-/** A port that was free a moment ago. */
-async function freePort(): Promise<number> {
-  const server = createServer();
-  await new Promise<void>((resolve) => server.listen(0, "127.0.0.1", resolve));
-  const address = server.address();
-  await new Promise((resolve) => server.close(resolve));
-  return typeof address === "object" && address !== null ? address.port : 0;
-}
-
 for (const isLocalPreferred of [true, false]) {
   transportSuite(isLocalPreferred ? "local stream" : "http2", {
     factory: async (pool) => ({
-      transport: new NetworkTransport({ clock, pool }, { closeTimeoutMs: 500, isLocalPreferred }),
+      transport: new NetworkTransport({ clock, pool }, { isLocalPreferred }),
       address: { host: "127.0.0.1", port: 0 },
       deadAddress: { host: "127.0.0.1", port: await freePort() },
     }),
@@ -38,7 +29,7 @@ for (const provider of ["shm", "tcp"] as const) {
     async factory(pool) {
       const choice = await TransportChoice.open({ clock, logger: silentLogger, random: systemRandom() }, { transport: "fabric", provider });
       return {
-        transport: new NetworkTransport({ clock, pool, choice }, { closeTimeoutMs: 1000 }),
+        transport: new NetworkTransport({ clock, pool, choice }),
         address: { host: "127.0.0.1", port: 0 },
         deadAddress: { host: "127.0.0.1", port: await freePort() },
         fastBytes: () => choice.reports[0]?.fabricBytes ?? 0,

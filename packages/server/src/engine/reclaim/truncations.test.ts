@@ -12,6 +12,7 @@ import { endTruncations } from "./truncations.ts";
 
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } } as const;
 const none = { mode: null, uid: null, gid: null, atime: null, mtime: null, ctime: null } as const;
+const soon = { timeout: 20_000, interval: 1 };
 const sizeBytes = 3_500 * regionBytes;
 
 async function largeFile(bed: EngineBed): Promise<InodeNumber> {
@@ -48,9 +49,9 @@ test("the server ends what a client had begun that is gone", async () => {
   const client = await bed.connect();
   client.submit(1, truncateTo(ino, 700), [], null);
   // Its first step is done; nobody waits for the rest.
-  await vi.waitFor(async () => expect(await listTruncations(state, 0, 10)).toHaveLength(1), { interval: 1 });
+  await vi.waitFor(async () => expect(await listTruncations(state, 0, 10)).toHaveLength(1), soon);
   bed.cut();
-  await vi.waitFor(async () => expect(await listTruncations(state, 0, 10)).toEqual([]), { interval: 1 });
+  await vi.waitFor(async () => expect(await listTruncations(state, 0, 10)).toEqual([]), soon);
   expect(state.inode(ino)?.sizeBytes).toBe(700);
   expect(await bed.check()).toEqual([]);
 });
