@@ -28,10 +28,15 @@ export async function fill(directory: string, firstSeed: number): Promise<{ file
   throw new Error(`${filesMax} files of ${fileBytes} bytes went onto small drives`);
 }
 
+/** If close(2) fails too, its error counts. `await using` would hide both error codes. */
 export async function writeSynced(path: string, bytes: Uint8Array): Promise<void> {
-  await using file = await open(path, "w");
-  await file.writeFile(bytes);
-  await file.sync();
+  const file = await open(path, "w");
+  try {
+    await file.writeFile(bytes);
+    await file.sync();
+  } finally {
+    await file.close();
+  }
 }
 
 export async function expectFiles(files: ReadonlyMap<string, number>): Promise<void> {

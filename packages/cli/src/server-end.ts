@@ -3,26 +3,14 @@
  * its process where that can be seen (drives and port are free then), its port where it is on
  * another machine.
  */
-import { CfsError, SteadyClock, systemClock } from "@cfs/core";
+import { CfsError, hasEnded, SteadyClock, systemClock } from "@cfs/core";
 import { pidSpace, type ShutdownReply } from "@cfs/rpc";
-import { readFileSync } from "node:fs";
 import { createConnection } from "node:net";
 import { setTimeout as delay } from "node:timers/promises";
 import { type Address, formatAddress } from "./parse.ts";
 
 const pollMs = 50;
 const connectTimeoutMs = 1_000;
-
-/** A zombie is gone: it holds neither port nor drives. */
-export function hasEnded(pid: number): boolean {
-  try {
-    const stat = readFileSync(`/proc/${pid}/stat`, "latin1");
-    return /^ [ZX]/.test(stat.slice(stat.lastIndexOf(")") + 1));
-  } catch {
-    // No such process any more.
-    return true;
-  }
-}
 
 function isClosed({ host, port }: Address): Promise<boolean> {
   return new Promise((resolve) => {

@@ -8,6 +8,7 @@ export { ChurnMap } from "./churn-map.ts";
 export { ByteReader, ByteWriter } from "./codec.ts";
 export { CfsError, errnoByCode } from "./errors.ts";
 export type { ErrorCode, ErrorDetails } from "./errors.ts";
+export { hasEnded } from "./process-end.ts";
 export { listCfsMounts, listMounts, mountAt, placeOf } from "./mount-table.ts";
 export type { MountEntry, Place } from "./mount-table.ts";
 export { shellWord, shownText } from "./shown-text.ts";

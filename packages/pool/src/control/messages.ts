@@ -16,7 +16,8 @@ export type Request = JobRequest | { readonly command: "status" } | { readonly c
 export type Report = ({ readonly type: "progress" } & JobProgress) | ({ readonly type: "finding" } & Finding);
 export type Answer =
   | { readonly type: "status"; readonly status: PoolStatus }
-  | { readonly type: "done"; readonly result: JobResult | null };
+  /** `endingPid`: the process of the pool, if it ends after this answer. */
+  | { readonly type: "done"; readonly result: JobResult | null; readonly endingPid?: number };
 export type Event = Report | Answer | { readonly type: "error"; readonly code: ErrorCode; readonly message: string; readonly next: string };
 
 export function errorEvent(reason: unknown): Event {

@@ -1,13 +1,18 @@
 /** Mounts and unmounts a pool, as seen from a command. */
 import { statfsSync, statSync } from "node:fs";
 import { resolve } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { listMounts, mountAt, type MountEntry, shellWord } from "@cfs/core";
+import { hasEnded, listMounts, mountAt, type MountEntry, shellWord } from "@cfs/core";
 import { fuseUnmount } from "@cfs/native";
 import { checkApart, type Config } from "../config.ts";
 import { realPath } from "../paths.ts";
 import { refusal } from "../refusal.ts";
 import { askRunning, type Listener, type Started, startWorker } from "./client.ts";
+
+/** The wait has a limit, because the number may belong to another PID namespace. */
+const exitMs = 10_000;
+const pollMs = 10;
 
 export interface PoolMountOptions {
   /** Null for that of the configuration. */
@@ -62,6 +67,10 @@ export async function mountPool(config: Config, options: PoolMountOptions, liste
 
 /** Returns when the drives have everything and are free. */
 export async function unmountPool(config: Config, listener: Listener): Promise<void> {
-  if ((await removeDeadMounts(config)) || (await askRunning(config, { command: "umount" }, listener)) !== null) return;
-  throw refusal("INVALID", `the pool of ${config.path} is not mounted`, "see: cfs pool status");
+  if (await removeDeadMounts(config)) return;
+  const answer = await askRunning(config, { command: "umount" }, listener);
+  if (answer === null) throw refusal("INVALID", `the pool of ${config.path} is not mounted`, "see: cfs pool status");
+  if (answer.type !== "done" || answer.endingPid === undefined) return;
+  // The connection that has carried the answer keeps the drive of the control socket busy.
+  for (let waitedMs = 0; waitedMs < exitMs && !hasEnded(answer.endingPid); waitedMs += pollMs) await delay(pollMs);
 }

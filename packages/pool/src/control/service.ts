@@ -97,6 +97,6 @@ export class Service {
       throw refusal("BUSY", `programs still use ${mount.mountpoint}`, `end them; to find them: fuser -vm ${mount.mountpoint}`);
     }
     await this.close();
-    return { type: "done", result: null };
+    return { type: "done", result: null, endingPid: process.pid };
   }
 }
