@@ -5,7 +5,10 @@
  * which they came; a holder that stands in the way is asked to give way (`onRecall`), and does so
  * by `release`. A session that asks to read a slot that nobody else uses may write it as well: most
  * slots are only ever used by one.
- * Invariant: a session that may write a slot is the only one that has a lease on it.
+ * Invariants:
+ *  1. A session that may write a slot is the only one that has a lease on it.
+ *  2. No request waits if its session has the lease, even a recalled one. The mount may need the
+ *     answer before it can release the slot.
  */
 import { assert, shardKeyCount } from "@cfs/core";
 import type { ClientId, GrantedLease, LeaseMode, SlotLease } from "@cfs/core";
@@ -63,8 +66,8 @@ export class LeaseTable {
   /** Takes the lease when nobody stands in the way, else null: nobody is asked to give way. */
   tryTake(session: ClientId, slot: number, mode: HeldMode): GrantedLease | null {
     const state = this.#slot(slot);
-    const held = state.holders.get(session);
-    if (held !== undefined && strength[held.mode] >= strength[mode] && !state.recalled.has(session)) return held;
+    const held = covering(state, session, mode);
+    if (held !== null) return held;
     return state.queue.length === 0 && isCompatible(state, session, mode) ? this.#grant(slot, state, session, mode) : null;
   }
 
@@ -149,13 +152,17 @@ export class LeaseTable {
   /** Serves the queue as far as holders allow, and asks those that do not. */
   #pump(slot: number, state: Slot): void {
     while (state.queue.length > 0) {
-      const next = state.queue[0] as Waiting;
+      const at = Math.max(
+        0,
+        state.queue.findIndex(({ session, mode }) => covering(state, session, mode) !== null),
+      );
+      const next = state.queue[at] as Waiting;
       if (!isCompatible(state, next.session, next.mode)) {
         this.#recall(state, next);
         return;
       }
-      state.queue.shift();
-      next.granted(this.#grant(slot, state, next.session, next.mode));
+      state.queue.splice(at, 1);
+      next.granted(covering(state, next.session, next.mode) ?? this.#grant(slot, state, next.session, next.mode));
     }
     if (state.holders.size === 0) this.#slots.delete(slot);
   }
@@ -197,6 +204,11 @@ export class LeaseTable {
     if (state === undefined) this.#slots.set(slot, (state = { holders: new Map(), queue: [], recalled: new Map() }));
     return state;
   }
+}
+
+function covering({ holders }: Slot, session: ClientId, mode: HeldMode): GrantedLease | null {
+  const held = holders.get(session);
+  return held !== undefined && strength[held.mode] >= strength[mode] ? held : null;
 }
 
 function isCompatible({ holders }: Slot, session: ClientId, mode: HeldMode): boolean {
