@@ -150,7 +150,7 @@ export class MemoryServer {
     const entry: ShardEntry = { shard, command: logged, clientId, seq, index: this.#store(payload) };
     const outcome = this.#shards.apply(entry);
     this.#log.push(entry);
-    if (logged.type === "handOver") this.unlinked.handedOver(logged.ino, clientId).catch((reason: unknown) => this.#note(reason));
+    if (logged.type === "handOver") this.unlinked.passOn(logged.ino, logged.clientId).catch((reason: unknown) => this.#note(reason));
     if (outcome.errno === 0 || errno !== 0) return errno;
     this.divergences.push(`command ${seq} failed with ${outcome.errno}: ${JSON.stringify(command)}`);
     return outcome.errno;

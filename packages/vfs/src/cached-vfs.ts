@@ -185,7 +185,7 @@ export class CachedVfs implements GuardedVfs {
       },
       onRecall: (lease) => leases.recall(lease),
       onLeasesExpired: () => this.#onLeasesExpired(),
-      claim: () => ({ leases: leases.claim(), openFiles: this.#references.reported() }),
+      claim: () => ({ leases: leases.claim(), openFiles: this.#references.reported(leases) }),
       onProgress: (progress) => this.#durability.progress(progress),
       onRejected: (rejection) => this.#onRejected(rejection),
       onSessionLost: (message) => this.#onSessionLost(message),

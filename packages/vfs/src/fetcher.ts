@@ -32,7 +32,7 @@ export interface FetcherParts {
   readonly remote: Remote;
   readonly state: PartialState;
   readonly durability: Durability;
-  readonly leases: Pick<Leases, "releaseCount" | "isTrueSince" | "isHeld" | "isContested">;
+  readonly leases: Pick<Leases, "releaseCount" | "isTrueSince" | "isHeld" | "isContested" | "isPinned">;
 }
 
 export class Fetcher {
@@ -113,6 +113,9 @@ export class Fetcher {
     if (missing.kind !== "inode" || !missing.withInline) return null;
     const known = this.#state.peekInode(missing.ino);
     if (known === undefined || known.parent === 0 || this.inlinePrefetch === null) return null;
+    // An operation with a pin must not wait for the lease on another slot.
+    const slot = shardKeyOf(missing.ino);
+    if (slot !== shardKeyOf(known.parent) && this.#leases.isPinned(slot)) return null;
     return this.inlinePrefetch.noteMiss(known.parent, () => known.cookie);
   }
 

@@ -118,3 +118,14 @@ test.each(["none", "read"] as const)("a slow reply does not bring back a lease t
   leases.granted([{ ...lease, number: 6 }]);
   expect(leases.allows(4, true)).toBe(true);
 });
+
+test("an operation loses its pins when the leases expire, because its fetch may wait for other mounts", async () => {
+  const { leases, released, clock } = opened();
+  leases.granted([{ slot: 4, mode: "write", number: 1 }]);
+  await leases.acquire(new Operation(), new NotLeased(4, "write", { kind: "inode", ino: 65_540 as InodeNumber, withInline: false }));
+  leases.clear();
+  leases.granted([{ slot: 4, mode: "write", number: 2 }]);
+  leases.recall({ slot: 4, mode: "none", number: 2 });
+  await clock.run(100);
+  expect(released).toEqual([{ slot: 4, mode: "none", number: 2 }]);
+});

@@ -107,6 +107,8 @@ export class Leases {
   /** The last release of each slot: a slow reply may still carry the lease that it gave back. */
   readonly #released: Map<number, GrantedLease> = new Map();
   readonly #pins: ChurnMap<number, number> = new ChurnMap();
+  /** The operations that may have pins. */
+  readonly #operations: Set<Operation> = new Set();
   readonly #recalls: Map<number, Recall> = new Map();
   /** Recalls of leases whose grant is still on its way. */
   readonly #early: Map<number, GrantedLease> = new Map();
@@ -158,6 +160,10 @@ export class Leases {
   /** Whether a change of the slot runs at once. */
   mayChange(slot: number): boolean {
     return this.#held[slot] === strength.write && !this.#recalls.has(slot);
+  }
+
+  isPinned(slot: number): boolean {
+    return this.#pins.get(slot) !== undefined;
   }
 
   isRecalled(slot: number): boolean {
@@ -317,6 +323,7 @@ export class Leases {
   #pinNow(operation: Operation, slot: number): void {
     if (operation.pinned.has(slot)) return;
     operation.pinned.add(slot);
+    this.#operations.add(operation);
     this.#pins.set(slot, (this.#pins.get(slot) ?? 0) + 1);
   }
 
@@ -333,6 +340,7 @@ export class Leases {
 
   /** The operation has run, or failed. */
   done(operation: Operation): void {
+    this.#operations.delete(operation);
     for (const slot of [...operation.pinned]) this.#unpin(operation, slot);
   }
 
@@ -478,5 +486,7 @@ export class Leases {
       given.resolve();
     }
     this.#recalls.clear();
+    // Their fetches now wait for leases in any order.
+    for (const operation of this.#operations) this.done(operation);
   }
 }

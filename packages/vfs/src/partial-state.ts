@@ -55,6 +55,7 @@ export class PartialState implements State {
   isChanging = false;
   /** Is notified of each inode that a command reads. */
   onUse: (ino: InodeNumber) => void = () => undefined;
+  isOpen: (ino: InodeNumber) => boolean = () => false;
   readonly #leases: Pick<Leases, "allows">;
   readonly #durableSeq: () => number;
   readonly #inodes: InodeCache;
@@ -80,7 +81,9 @@ export class PartialState implements State {
   inode(ino: InodeNumber): Inode | null {
     if (!this.#leases.allows(ino % shardKeyCount, this.isChanging)) this.#refuse(ino, { kind: "inode", ino, withInline: false });
     if (this.isChanging) this.onUse(ino);
-    return this.#inodes.get(ino);
+    const inode = this.#inodes.get(ino);
+    // Another mount has unlinked it, and needs no lease to reap it.
+    return inode?.nlink === 0 && !this.orphans.has(ino) && !this.isOpen(ino) ? null : inode;
   }
 
   parentOf(directory: InodeNumber): InodeNumber | 0 {

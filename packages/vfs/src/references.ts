@@ -5,6 +5,7 @@ import { shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { CommandRunner } from "./command-runner.ts";
 import { CountTable } from "./count-table.ts";
+import type { Leases } from "./leases.ts";
 import type { PartialState } from "./partial-state.ts";
 
 export class References {
@@ -20,6 +21,7 @@ export class References {
   constructor(parts: { readonly state: PartialState; readonly commands: CommandRunner }) {
     this.#state = parts.state;
     this.#commands = parts.commands;
+    this.#state.isOpen = (ino) => this.isOpen(ino);
     this.#commands.onOrphans = (orphans) => {
       for (const ino of orphans) this.#reapIfUnused(ino);
     };
@@ -49,8 +51,9 @@ export class References {
     return open;
   }
 
-  /** All of them, for a server that was started anew. */
-  reported(): readonly InodeNumber[] {
+  /** For a claim: the reported files, and those whose lease has ended without a release. */
+  reported(leases: Pick<Leases, "isHeld">): readonly InodeNumber[] {
+    for (const ino of this.#open.keys()) if (!leases.isHeld(ino % shardKeyCount)) this.#reported.add(ino);
     return [...this.#reported];
   }
 
@@ -73,8 +76,10 @@ export class References {
       return;
     }
     this.#open.delete(ino);
-    if (this.#reported.delete(ino)) this.onClosed(ino);
-    this.#reapIfUnused(ino);
+    if (!this.#reported.delete(ino)) return this.#reapIfUnused(ino);
+    // The server reaps an orphan when it hears of the close, whatever the kernel still knows.
+    if (this.#state.orphans.has(ino)) this.#commands.reap(ino);
+    this.onClosed(ino);
   }
 
   isOpen(ino: InodeNumber): boolean {

@@ -158,3 +158,18 @@ test("the next mount ends the session of one that was killed, also when nothing 
   ]);
   await listener.close();
 });
+
+test("a wait for a lock ends when its interruption is lost with the connection", async () => {
+  const { transport, clock, client, listener } = await connected();
+  const wait = { isInterrupted: false, onInterrupt: null as (() => void) | null };
+  const lock = { ino: 65_537 as InodeNumber, kind: "whole", type: "write", begin: 0, end: 9, owner: "1".repeat(16), pid: 1 } as const;
+  let code = "";
+  client.lock(lock, true, wait).catch((reason: unknown) => (code = CfsError.from(reason).code));
+  wait.isInterrupted = true;
+  wait.onInterrupt?.();
+  transport.cut(address);
+  transport.heal(address);
+  await clock.run(500);
+  expect(code).toBe("INTERRUPTED");
+  await listener.close();
+});

@@ -32,6 +32,7 @@ import { UnsettledCommands } from "./unsettled-commands.ts";
 
 interface Waiting {
   readonly request: Request;
+  readonly wait: VfsWait | undefined;
   resolve(answer: Answer): void;
   reject(reason: unknown): void;
 }
@@ -326,6 +327,8 @@ export class SessionClient extends SessionQueries implements Remote {
 
   #disconnected(reason: CfsError): void {
     this.#lanes = null;
+    // No server will confirm these interruptions any more.
+    for (const { wait } of [...this.#waiting.values()]) if (wait?.isInterrupted === true) wait.onInterrupt?.();
     if (this.#goodbye || this.#state.kind === "closed") {
       this.#goodbye?.();
       return;
@@ -388,7 +391,7 @@ export class SessionClient extends SessionQueries implements Remote {
     if (wait?.isInterrupted === true) return Promise.reject(new CfsError("INTERRUPTED", "the operation was interrupted"));
     return new Promise((resolve, reject) => {
       const id = this.#nextRequest++;
-      this.#waiting.set(id, { request, resolve, reject });
+      this.#waiting.set(id, { request, wait, resolve, reject });
       if (wait !== undefined) {
         wait.onInterrupt = () => {
           if (isServers && this.#lanes !== null)

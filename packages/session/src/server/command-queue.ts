@@ -323,7 +323,7 @@ export class CommandQueue {
     const logged = unlinked.commandFor(command, this.#clientId);
     this.#send(this.#homeOf(command), { seq, command: logged }, payload, rejected, (entryIndex) => {
       if (logged.type !== "handOver") return onApplied(command, entryIndex);
-      unlinked.handedOver(logged.ino, this.#clientId).catch((reason: unknown) => this.#events.onFailed(CfsError.from(reason)));
+      unlinked.passOn(logged.ino, logged.clientId).catch((reason: unknown) => this.#events.onFailed(CfsError.from(reason)));
     });
   }
 

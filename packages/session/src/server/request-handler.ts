@@ -223,7 +223,7 @@ export class RequestHandler {
   #listed(request: Request & { kind: "directory" }, clientId: ClientId, send: SendReply): () => void {
     const wait = { isOver: false };
     const cancel = this.#whenLeased({ ino: request.parent }, clientId, send, (leases) =>
-      later(this.#directory(request, clientId, leases, wait), send),
+      later(this.#directory(request, clientId, leases, wait), send, leases),
     );
     return () => {
       wait.isOver = true;
@@ -273,7 +273,7 @@ export class RequestHandler {
     const { sharing } = this.#parts;
     const done = (): void => send({ errno: 0, body: nothing }, [], null);
     if (lock.action === "wait") {
-      const cancel = sharing.lock(clientId, lock, done);
+      const cancel = sharing.lock(clientId, lock, (error) => (error === undefined ? done() : sendError(send, error)));
       return () => {
         cancel();
         sendError(send, new CfsError("INTERRUPTED", "nobody waits for the lock any more"));
@@ -372,10 +372,11 @@ function sendNumbers(send: SendReply, numbers: readonly number[]): void {
   send({ errno: 0, body: encodeNumbersReply(numbers) }, [], null);
 }
 
-function later(reply: Promise<ReplyBody>, send: SendReply): void {
+/** `leases` go with an error too: a mount cannot release a lease that it does not know. */
+function later(reply: Promise<ReplyBody>, send: SendReply, leases?: Leases): void {
   reply.then(
     (ready) => send(ready, [], null),
-    (reason: unknown) => sendError(send, reason),
+    (reason: unknown) => sendError(send, reason, leases),
   );
 }
 

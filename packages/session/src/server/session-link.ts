@@ -96,8 +96,7 @@ export class SessionLink {
   /** All commands up to this one are applied. */
   durableSeq = 0;
   #acknowledgedSeq = 0;
-  /** When the client said something last, on the monotonic clock. */
-  heardMs: number;
+  #heardMs: number;
   #ending: Promise<void> = Promise.resolve();
   /** The command whose way to durability is timed; 0 for none. */
   #timedSeq = 0;
@@ -112,9 +111,17 @@ export class SessionLink {
     this.#allotments = new Allotments(parts, connection.peer);
     const ids = squashedTo(connection.identity);
     this.#squash = ids === null ? null : new RootSquash(parts.shards, parts.others, ids);
-    this.heardMs = parts.clock.monotonicMs();
+    this.#heardMs = parts.clock.monotonicMs();
     connection.onFrames = (frames) => this.#receive(frames);
     connection.onClosed = () => this.#end(false);
+  }
+
+  /**
+   * When the client said something last, on the monotonic clock. A client is not silent while the
+   * server does not read its connection.
+   */
+  get heardMs(): number {
+    return this.#isPaused ? this.#parts.clock.monotonicMs() : this.#heardMs;
   }
 
   get peer(): string {
@@ -131,7 +138,7 @@ export class SessionLink {
   }
 
   #receive(frames: readonly ReceivedFrame[]): void {
-    this.heardMs = this.#parts.clock.monotonicMs();
+    this.#heardMs = this.#parts.clock.monotonicMs();
     for (const frame of frames) {
       const payload = frame.payload.length > 0 ? frame.payload : null;
       try {
@@ -176,9 +183,11 @@ export class SessionLink {
       case "closed":
         return queue.request(() => this.#parts.unlinked.closed(clientId, message.ino));
       case "cancel":
-        this.#cancels.get(message.id)?.();
-        this.#cancels.delete(message.id);
-        return undefined;
+        // Its request may still be in the queue.
+        return queue.request(() => {
+          this.#cancels.get(message.id)?.();
+          this.#cancels.delete(message.id);
+        });
       case "settled":
         return queue.request(() => this.#settled.resolve());
       default:
@@ -277,6 +286,7 @@ export class SessionLink {
     queue.onRoom = () => {
       if (!this.#isPaused || queue.queuedBytes >= queuedBytesMax / 2) return;
       this.#isPaused = false;
+      this.#heardMs = this.#parts.clock.monotonicMs();
       this.#connection.resume();
     };
     return queue;

@@ -53,3 +53,27 @@ test("after a restart a file without links stays for a mount that may still have
   sharing.closed(bob, ino);
   expect(sharing.heirOf(ino, ada)).toBeNull();
 });
+
+test("a mount gets an answer for a slot that it has, although another mount has asked before", () => {
+  const sharing = new Sharing();
+  const answers: string[] = [];
+  sharing.take(bob, wanted, nothing);
+  sharing.take(ada, wanted, () => answers.push("first"));
+  sharing.take("c".repeat(32) as ClientId, wanted, () => answers.push("other"));
+  sharing.take(ada, wanted, () => answers.push("queued"));
+  sharing.drop(bob);
+  sharing.take(ada, wanted, () => answers.push("recalled"));
+  expect(answers).toEqual(["first", "queued", "recalled"]);
+});
+
+test("a deadlock of locks that waited for a claim fails one of them, and all other requests go on", () => {
+  const sharing = new Sharing();
+  const lock = { action: "wait", kind: "range", type: "write", begin: 0, end: 9, pid: 1 } as const;
+  const answers: string[] = [];
+  const ask = (owner: string, ino: number): unknown =>
+    sharing.lock(ada, { ...lock, owner, ino: ino as InodeNumber }, (error) => answers.push(error?.code ?? "held"));
+  sharing.expect([bob]);
+  for (const [at, ino] of [1, 2, 2, 1, 3].entries()) ask(String(at % 2), ino);
+  sharing.drop(bob);
+  expect(answers).toEqual(["held", "held", "DEADLOCK", "held"]);
+});

@@ -5,7 +5,7 @@
  * After a start the clients from before it have some time to come back and claim what they had
  * (`expect`); until then nobody else gets anything. docs/internals/leases.md has the rules.
  */
-import { shardKeyOf } from "@cfs/core";
+import { CfsError, shardKeyOf } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, SlotLease } from "@cfs/core";
 import { LeaseTable } from "../leases/lease-table.ts";
 import { LockTable } from "../locks/lock-table.ts";
@@ -115,12 +115,15 @@ export class Sharing {
     else clients.add(client);
   }
 
-  /** The last handle of the client is closed. True when nobody else has the file open. */
-  closed(client: ClientId, ino: InodeNumber): boolean {
+  /** The last handle of the client is closed. */
+  closed(client: ClientId, ino: InodeNumber): void {
     const clients = this.#openFiles.get(ino);
     clients?.delete(client);
     if (clients?.size === 0) this.#openFiles.delete(ino);
-    return !this.#openFiles.has(ino);
+  }
+
+  mayHaveOpen(client: ClientId, ino: InodeNumber): boolean {
+    return this.#expected.has(client) || this.#openFiles.get(ino)?.has(client) === true;
   }
 
   /** Another client that has the file open: a file without links stays for it. */
@@ -131,13 +134,17 @@ export class Sharing {
     return null;
   }
 
-  /** Calls `granted` when the lock is held. The result takes the wait back. */
-  lock(client: ClientId, lock: LockMessage, granted: () => void): () => void {
+  /** Calls `done` when the lock is held, or with DEADLOCK. The result takes the wait back. */
+  lock(client: ClientId, lock: LockMessage, done: (error?: CfsError) => void): () => void {
     const request = requestOf(client, lock);
     let cancel = (): void => undefined;
     let isCancelled = false;
     this.whenSettled(() => {
-      if (!isCancelled) cancel = this.locks.lock(request, granted);
+      try {
+        if (!isCancelled) cancel = this.locks.lock(request, done);
+      } catch (reason) {
+        done(CfsError.from(reason));
+      }
     });
     return () => {
       isCancelled = true;

@@ -6,12 +6,12 @@ import { CfsError } from "@cfs/core";
 import type { ClientId, InodeNumber, Logger } from "@cfs/core";
 import type { ClientCommand, Command } from "@cfs/namespace";
 import type { ShardLog, ShardLogs } from "./ports.ts";
-import { logOf } from "./shard-logs.ts";
+import { logOf, openSessionIn } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
 
 export interface UnlinkedFilesParts {
   readonly shards: ShardLogs<Pick<ShardLog, "state" | "run">>;
-  readonly sharing: Pick<Sharing, "heirOf" | "closed">;
+  readonly sharing: Pick<Sharing, "heirOf" | "mayHaveOpen" | "closed">;
   readonly logger: Logger;
 }
 
@@ -28,18 +28,23 @@ export class UnlinkedFiles {
     return heir === null || command.type !== "reap" ? command : { type: "handOver", ino: command.ino, clientId: heir };
   }
 
-  /** The hand-over has taken effect. The next user may have closed the file meanwhile. */
-  async handedOver(ino: InodeNumber, clientId: ClientId): Promise<void> {
+  /** Reaps the file or hands it on, unless its owner still needs it. */
+  async passOn(ino: InodeNumber, owner: ClientId): Promise<void> {
     const { shards, sharing } = this.#parts;
-    if (sharing.heirOf(ino, clientId) === null) await logOf(shards, ino).run({ type: "reap", ino });
+    const shard = logOf(shards, ino);
+    if (shard.state.orphan(ino) !== owner || sharing.mayHaveOpen(owner, ino)) return;
+    const command = this.commandFor({ type: "reap", ino }, owner);
+    if (command.type === "handOver") await openSessionIn(shard, command.clientId);
+    await shard.run(command);
+    // The heir may have closed the file meanwhile.
+    if (command.type === "handOver") await this.passOn(ino, command.clientId);
   }
 
-  /** The client has closed the file: it goes now, when no other client had it open. */
+  /** The client has closed the file: it goes now, when no other client has it open. */
   closed(clientId: ClientId, ino: InodeNumber): void {
-    const { shards, sharing, logger } = this.#parts;
-    const shard = logOf(shards, ino);
-    if (!sharing.closed(clientId, ino) || shard.state.orphan(ino) !== clientId) return;
-    shard.run({ type: "reap", ino }).catch((reason: unknown) => {
+    const { sharing, logger } = this.#parts;
+    sharing.closed(clientId, ino);
+    this.passOn(ino, clientId).catch((reason: unknown) => {
       logger.warn("a file without links was not removed", { ino, reason: CfsError.from(reason).message });
     });
   }

@@ -4,116 +4,24 @@
  *
  * The other simulations have one program on each mount, so its calls never wait for each other.
  */
-import { rootInode, silentLogger } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
+import { rootInode } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import { shardOf } from "@cfs/namespace";
+import type { Vfs } from "@cfs/vfs";
 import { expect, test } from "vitest";
 
-import { Simulation } from "../engine/simulation.ts";
-import { CrowdProgram, plainFile } from "./crowd-program.ts";
-import { MountNode } from "./mount-node.ts";
-import type { Mounted } from "./mount-node.ts";
-import { drawMountPlan } from "./mount-plan.ts";
-import { standardMountRules } from "./mount-rules.ts";
+import { plainFile } from "./crowd-program.ts";
+import { Crowd } from "./crowd.ts";
 import { superuser } from "./mount-user.ts";
-import { ServerGroup } from "./server-group.ts";
-import { SimWires } from "./sim-connection.ts";
 
-const seedCount = Number(process.env["CFS_CROWD_SEEDS"] ?? 24);
-const nothing = (): void => undefined;
-
-class Crowd {
-  readonly sim: Simulation;
-  readonly servers: ServerGroup;
-  readonly programs: CrowdProgram[] = [];
-  isStopped = false;
-  readonly #readRate: number;
-  readonly #mounts: readonly MountNode[];
-
-  constructor(seed: number) {
-    const sim = (this.sim = new Simulation({ seed }));
-    const { random } = sim;
-    const serverCount = random.pick([1, 3]);
-    const placement = { shardCount: random.between(serverCount, 4), isScattered: true };
-    const plan = { ...drawMountPlan(random), serverCount, placement, keepsSessions: true };
-    this.#readRate = random.pick([0, 0, 0.8]);
-    const wires = new SimWires(sim, random, null);
-    wires.delayMeanUs = random.pick([3_000, 20_000]);
-    const parts = { sim, wires, rules: standardMountRules, logger: () => silentLogger, plan };
-    const history = { submitted: nothing, promised: nothing };
-    this.servers = new ServerGroup({ ...parts, onApplied: nothing, observe: nothing });
-    this.#mounts = [4, 5, 6].map((id) => new MountNode({ ...parts, random: random.fork(`${id}`), history, onMounted: nothing }, id));
-  }
-
-  /** Runs until `look` finds nothing, for a simulated minute at most. */
-  async untilNone(look: () => readonly unknown[]): Promise<void> {
-    for (let step = 0; step < 240 && look().length > 0; step++) await this.sim.run(this.sim.nowUs + 250_000);
-    expect(look()).toEqual([]);
-  }
-
-  async finish<T>(work: T | Promise<T>): Promise<T> {
-    const open = ["a call has not returned"];
-    const end = (): unknown => open.pop();
-    Promise.resolve(work).then(end, end);
-    await this.untilNone(() => open);
-    return work;
-  }
-
-  get mounted(): Mounted[] {
-    return this.#mounts.flatMap(({ mounted }) => mounted ?? []);
-  }
-
-  settled(): Promise<void> {
-    return this.untilNone(() => [this.servers.unsettled].filter(Boolean));
-  }
-
-  async begin(): Promise<void> {
-    const { sim } = this;
-    for (const server of this.servers.list) server.start();
-    await this.settled();
-    for (const mount of this.#mounts) mount.start();
-    await this.untilNone(() => this.#mounts.filter(({ mounted }) => mounted === null));
-    const shared: InodeNumber[] = [];
-    for (const mount of this.mounted.slice(sim.random.below(3))) shared.push(await this.#newDirectory(mount, "shared"));
-    for (const mount of this.mounted) {
-      // The commands of a program that works alone are on their way when the server fails.
-      const own = [await this.#newDirectory(mount, "own")];
-      for (const directories of [own, ...Array.from({ length: sim.random.between(1, 5) }, () => shared)])
-        this.#work(mount, directories).catch((reason: unknown) => sim.fail(reason));
-    }
-  }
-
-  async #newDirectory({ vfs, node }: Mounted, name: string): Promise<InodeNumber> {
-    const made = vfs.makeNode(rootInode, `${name}${node.process.id}` as Name, { ...plainFile, kind: "directory" }, superuser);
-    return (await this.finish(made)).attributes.ino;
-  }
-
-  async #work({ vfs, session, node }: Mounted, directories: readonly InodeNumber[]): Promise<void> {
-    const random = this.sim.random.fork(`program ${this.programs.length}`);
-    const program = new CrowdProgram(vfs, random, directories);
-    this.programs.push(program);
-    while (!this.isStopped) {
-      session.checkLeases();
-      await program.step(this.#readRate);
-      await new Promise<void>((resolve) => void node.process.after(random.exponential(random.pick([5_000, 100_000])), resolve));
-    }
-  }
-
-  async disturb(): Promise<void> {
-    const { sim } = this;
-    const server = sim.random.pick(this.servers.list);
-    const trouble = sim.random.pick(["kill", "kill", "pause"]);
-    if (trouble === "kill") server.crash("kill");
-    else server.process.pause();
-    await sim.run(sim.nowUs + sim.random.pick([100_000, 4e6]));
-    if (trouble === "kill") server.start();
-    else server.process.resume();
-  }
-}
+const seedCount = Number(process.env["CFS_CROWD_SEEDS"] ?? 25);
+const name = "file" as Name;
 
 test.each(Array.from({ length: seedCount }, (_, at) => at + 1))("all calls return (seed %i)", { timeout: 120_000 }, async (seed) => {
   const crowd = new Crowd(seed);
   const { sim } = crowd;
-  await crowd.begin();
+  await crowd.start();
+  await crowd.runPrograms();
   for (let round = 0; round < 5; round++) {
     await crowd.untilNone(() => crowd.mounted.filter(({ session }) => session.state.kind !== "connected").map(() => "a mount is away"));
     await sim.run(sim.nowUs + 1e6);
@@ -123,5 +31,61 @@ test.each(Array.from({ length: seedCount }, (_, at) => at + 1))("all calls retur
   await crowd.untilNone(() => crowd.programs.flatMap(({ call }) => call ?? []));
   for (const { vfs } of crowd.mounted) await crowd.finish(vfs.syncAll());
   await crowd.settled();
-  await crowd.finish(crowd.servers.check());
+  await expect(crowd.finish(crowd.servers.check())).resolves.toBeUndefined();
+});
+
+/** The first mount has made a file, and has it open. */
+async function withFile() {
+  const crowd = new Crowd(1);
+  await crowd.start();
+  const [one, other, third] = crowd.mounted.map(({ vfs }): Vfs => vfs) as [Vfs, Vfs, Vfs];
+  const made = await crowd.finish(one.makeNode(rootInode, name, { ...plainFile, kind: "directory" }, superuser));
+  const parent = made.attributes.ino;
+  // The first shard has all sessions. The others get one only when they need it.
+  expect(shardOf(parent, crowd.mounted[0]?.session.placement.shardCount ?? 1)).not.toBe(0);
+  const { entry, file } = await crowd.finish(one.create(parent, name, plainFile, 0, superuser));
+  return { crowd, one, other, third, parent, ino: entry.attributes.ino, handle: file.handle };
+}
+
+test("a file that is open while the leases of its mount expire survives an unlink by another mount", async () => {
+  const { crowd, one, other, parent, ino } = await withFile();
+  await crowd.finish(one.syncAll());
+  for (const server of crowd.servers.list) server.crash("kill");
+  await crowd.sim.run(crowd.sim.nowUs + 5e6);
+  for (const server of crowd.servers.list) server.start();
+  await crowd.finish(other.unlink(parent, name, superuser));
+  await crowd.finish(other.syncAll());
+  expect((await crowd.finish(one.getAttributes(ino))).attributes.nlink).toBe(0);
+});
+
+test("a mount cannot open a file that another mount is about to reap", async () => {
+  const { crowd, one, other, parent, ino } = await withFile();
+  await crowd.finish(other.lookup(parent, name, superuser));
+  await crowd.finish(one.unlink(parent, name, superuser));
+  await expect(crowd.finish(other.open(ino, 0, superuser))).rejects.toMatchObject({ code: "STALE_HANDLE" });
+});
+
+test("a mount cannot open an unlinked file again after the server has heard of its close", async () => {
+  const { crowd, one, other, parent, ino, handle } = await withFile();
+  await crowd.finish(other.setAttributes(ino, { mode: 0o600 }, superuser));
+  await crowd.finish(one.unlink(parent, name, superuser));
+  await crowd.finish(one.release(handle));
+  await expect(async () => await crowd.finish(one.open(ino, 0, superuser))).rejects.toMatchObject({ code: "STALE_HANDLE" });
+});
+
+test("an unlinked file that two other mounts have open goes with the last close", async () => {
+  const { crowd, one, other, third, parent, ino, handle } = await withFile();
+  const fileCount = async (): Promise<number> => {
+    await crowd.sim.run(crowd.sim.nowUs + 2e6);
+    const { files, filesFree } = await crowd.finish(third.statistics());
+    return files - filesFree;
+  };
+  await crowd.finish(third.setAttributes(ino, { mode: 0o600 }, superuser));
+  const second = await crowd.finish(other.open(ino, 0, superuser));
+  await crowd.finish(third.unlink(parent, name, superuser));
+  const before = await fileCount();
+  await one.release(handle);
+  expect(await fileCount()).toBe(before);
+  await other.release(second.handle);
+  expect(await fileCount()).toBe(before - 1);
 });
