@@ -46,7 +46,7 @@ CASE("flock/released-when-the-process-is-killed") {
   file_of(0);
   pid_t child = fork_child();
   if (child == 0) {
-    OK(flock(open_or_fail("file", O_RDWR), LOCK_EX));
+    OK(flock(open_or_fail("file", O_RDWR), LOCK_EX | LOCK_NB));
     for (;;) pause();
   }
   wait_until_asleep(child);

@@ -128,6 +128,21 @@ bool enter_child(long uid, long gid, int groupCount, const gid_t *groups) {
 
 _Noreturn void leave_child(void) { _exit(EXIT_PASSED); }
 
+/* On a loaded machine a process also sleeps for long in the calls that prepare its wait. */
+static int is_preparing(pid_t pid) {
+  char path[64];
+  snprintf(path, sizeof path, "/proc/%d/syscall", pid);
+  FILE *file = fopen(path, "r");
+  if (!file) return 0;
+  long call = -1;
+  unsigned long second = 0, third = 0;
+  int count = fscanf(file, "%ld %*x %lx %lx", &call, &second, &third);
+  fclose(file);
+  if (count != 3) return 0;
+  if (call == SYS_openat) return (third & O_ACCMODE) == O_RDWR;
+  return call == SYS_close || (call == SYS_fcntl && second == F_SETLK) || (call == SYS_flock && (second & LOCK_NB));
+}
+
 void wait_until_asleep(pid_t pid) {
   char path[64], line[512];
   snprintf(path, sizeof path, "/proc/%d/stat", pid);
@@ -137,7 +152,7 @@ void wait_until_asleep(pid_t pid) {
     char *text = fgets(line, sizeof line, file);
     fclose(file);
     char *end = text ? strrchr(text, ')') : NULL;
-    asleep = end && (end[2] == 'S' || end[2] == 'D') ? asleep + 1 : 0;
+    asleep = end && (end[2] == 'S' || end[2] == 'D') && !is_preparing(pid) ? asleep + 1 : 0;
     if (asleep == 8) return; /* a short wait inside open() is not the one that is meant */
     sleep_ms(5);
   }

@@ -264,7 +264,7 @@ CASE("open/running-program-cannot-be-written") {
     _exit(1);
   }
   int refused = 0;
-  for (int attempt = 0; attempt < 200 && !refused; attempt++) {
+  for (int attempt = 0; attempt < 2000 && !refused; attempt++) {
     sleep_ms(5);
     int fd = open("program", O_WRONLY);
     refused = fd < 0 && errno == ETXTBSY;

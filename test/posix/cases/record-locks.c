@@ -264,7 +264,8 @@ CASE("fcntl/waiting-is-interrupted-by-an-alarm-again-and-again") {
     OK(sigaction(SIGALRM, &action, NULL));
     int own = open_or_fail("file", O_RDWR);
     for (int i = 0; i < 5; i++) {
-      struct { long is, iu, vs, vu; } timer = {0, 0, 0, 20000};
+      /* It repeats, because the first signal can come before the call. */
+      struct { long is, iu, vs, vu; } timer = {0, 500000, 0, 20000};
       OK(syscall(SYS_setitimer, 0, &timer, NULL));
       ERR(EINTR, lock(own, F_SETLKW, F_WRLCK, 0, 10));
     }
@@ -416,7 +417,8 @@ CASE("ofd/and-posix-locks-conflict") {
 }
 
 CASE("ofd/waits-and-is-interrupted") {
-  int fd = file_of(100);
+  int fd = file_of(100), ends[2];
+  OK(pipe(ends));
   OK(lock(fd, F_OFD_SETLK, F_WRLCK, 0, 10));
   pid_t child = fork_child();
   if (child == 0) {
@@ -424,12 +426,15 @@ CASE("ofd/waits-and-is-interrupted") {
     OK(sigaction(SIGUSR1, &action, NULL));
     int own = open_or_fail("file", O_RDWR);
     ERR(EINTR, lock(own, F_OFD_SETLKW, F_WRLCK, 0, 10));
+    OK(close(ends[1]));
     OK(lock(own, F_OFD_SETLKW, F_WRLCK, 0, 10));
     leave_child();
   }
   wait_until_asleep(child);
   OK(kill(child, SIGUSR1));
-  sleep_ms(50);
+  char byte;
+  OK(close(ends[1]));
+  EQ(OK(read(ends[0], &byte, 1)), 0); /* the first call has ended */
   wait_until_asleep(child);
   OK(lock(fd, F_OFD_SETLK, F_UNLCK, 0, 0));
   join_child(child);
