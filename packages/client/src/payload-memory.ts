@@ -1,14 +1,20 @@
 /**
- * Memory for what the server sends: buffers in size classes that are used again, because touching fresh memory costs more than filling it.
+ * Memory for what the server sends: buffers in size classes that are used again, because touching
+ * fresh memory costs more than filling it.
  *
  * Bounded: past `keptBytesMax` a buffer that comes back is left to the garbage collector.
  */
 import { assert } from "@cfs/core";
 import type { PayloadPool } from "@cfs/rpc";
 
-const classBytesMin = 4096;
+const pageBytes = 4096;
 /** Read-ahead of 8 MiB and direct reads in flight, twice. */
 const keptBytesMax = 32 << 20;
+/**
+ * A large buffer of malloc begins 16 bytes behind a page. On AMD Zen 3 and 4 the kernel copies
+ * pages to such a place four times slower. With this lead, a payload begins at a page.
+ */
+const leadBytes = pageBytes - 16;
 
 export class PayloadMemory implements PayloadPool {
   readonly #free = new Map<number, ArrayBuffer[]>();
@@ -18,13 +24,13 @@ export class PayloadMemory implements PayloadPool {
     const size = classOf(lengthBytes);
     const kept = this.#free.get(size)?.pop();
     if (kept) this.#keptBytes -= size;
-    return new Uint8Array(kept ?? new ArrayBuffer(size), 0, lengthBytes);
+    return new Uint8Array(kept ?? new ArrayBuffer(size), size % pageBytes, lengthBytes);
   }
 
-  release(payload: Uint8Array): void {
-    const { buffer } = payload;
+  /** Any part of a payload stands for the whole. */
+  release({ buffer }: Uint8Array): void {
     const size = buffer.byteLength;
-    assert(buffer instanceof ArrayBuffer && size === classOf(payload.length), "the buffer came from here");
+    assert(buffer instanceof ArrayBuffer && size === classOf(size - (size % pageBytes)), "the buffer came from here");
     if (this.#keptBytes + size > keptBytesMax) return;
     this.#keptBytes += size;
     const free = this.#free.get(size);
@@ -33,7 +39,12 @@ export class PayloadMemory implements PayloadPool {
   }
 }
 
-/** The next power of two, at least 4 KiB. */
+/** A power of two. From 128 KiB on, the lead and the header page of a fragment come on top. */
 function classOf(lengthBytes: number): number {
-  return lengthBytes <= classBytesMin ? classBytesMin : 2 ** Math.ceil(Math.log2(lengthBytes));
+  if (lengthBytes <= 64 << 10) return powerOfTwo(Math.max(lengthBytes, pageBytes));
+  return leadBytes + pageBytes + powerOfTwo(Math.max(lengthBytes - pageBytes, 128 << 10));
+}
+
+function powerOfTwo(atLeast: number): number {
+  return 2 ** (32 - Math.clz32(atLeast - 1));
 }

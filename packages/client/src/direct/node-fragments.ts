@@ -9,6 +9,7 @@ import type { BlockLinksParts } from "./block-links.ts";
 const away = new CfsError("UNREACHABLE", "the drive of a fragment is away");
 
 export class NodeFragments implements FragmentSource<PlannedSegment> {
+  readonly takesParts = true;
   readonly #memory: PayloadPool;
   readonly #links: BlockLinks;
 

@@ -41,25 +41,28 @@ export class FragmentHeaders<Segment extends ReadSegment> {
     throw new CfsError("AGAIN", `no header of segment ${segment.id} is in memory`);
   }
 
-  /** Reads the header from its drive. Concurrent callers share the read, and may ignore it. */
-  load(segment: Segment, index: number): Promise<FragmentHeader> {
+  /**
+   * Reads the header from its drive. Concurrent callers share the read, and may ignore it.
+   * `coming`: a read of the caller that begins with the header. It is borrowed until the result.
+   */
+  load(segment: Segment, index: number, coming?: Promise<Uint8Array>): Promise<FragmentHeader> {
     const place = segment.places[index];
     let loading = this.#loading.get(place);
     if (loading === undefined) {
       const ended = (): boolean => this.#loading.delete(place);
-      this.#loading.set(place, (loading = this.#load(segment, index)));
+      this.#loading.set(place, (loading = this.#load(segment, index, coming)));
       loading.then(ended, ended);
     }
     return loading;
   }
 
-  async #load(segment: Segment, index: number): Promise<FragmentHeader> {
-    const page = await this.#source.fetch(segment, index, 0, blockBytes);
+  async #load(segment: Segment, index: number, coming?: Promise<Uint8Array>): Promise<FragmentHeader> {
+    const page = await (coming ?? this.#source.fetch(segment, index, 0, blockBytes));
     let header: FragmentHeader;
     try {
-      header = this.#codec.decodeHeader(page);
+      header = this.#codec.decodeHeader(page.subarray(0, blockBytes));
     } finally {
-      this.#source.give(page);
+      if (coming === undefined) this.#source.give(page);
     }
     this.#check(header, segment, index);
     if (this.#known.size >= segmentsMax) this.#known.delete(this.#known.keys().next().value as number);

@@ -146,8 +146,12 @@ export class FragmentReader<Segment extends ReadSegment> {
   /** Verified blocks from the drive of their fragment only. */
   async readOwn({ segment, index, firstBlock, blockCount }: Blocks<Segment>): Promise<Uint8Array> {
     const { source, codec } = this.#parts;
-    const knowing = this.headers.known(segment, index) ?? this.headers.load(segment, index);
-    const buffer = await source.fetch(segment, index, blockBytes * (firstBlock + 1), blockCount * blockBytes);
+    const known = this.headers.known(segment, index);
+    const isJoined = known === null && firstBlock === 0 && source.takesParts === true;
+    const joined = isJoined ? source.fetch(segment, index, 0, (blockCount + 1) * blockBytes) : undefined;
+    const knowing = known ?? this.headers.load(segment, index, joined);
+    const fetched = await (joined ?? source.fetch(segment, index, blockBytes * (firstBlock + 1), blockCount * blockBytes));
+    const buffer = isJoined ? fetched.subarray(blockBytes) : fetched;
     try {
       const { checksums } = knowing instanceof Promise ? await knowing : knowing;
       if (codec.verifyBlocks(buffer, checksums, firstBlock, blockCount)) return buffer;

@@ -15,6 +15,8 @@ export interface ReadSegment {
 }
 
 export interface FragmentSource<Segment> {
+  /** `give` also accepts a part of a buffer. Then a header can come together with its blocks. */
+  readonly takesParts?: boolean;
   /** The drive of the fragment is expected to answer. */
   isHere(segment: Segment, index: number): boolean;
   /** Gives a buffer with unverified bytes of the fragment. Its header page is at offset 0. */
