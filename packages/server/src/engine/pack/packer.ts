@@ -4,6 +4,7 @@
  * For each write in the log it asks the state which parts still come from that entry, takes their
  * bytes, fills segments with them, and publishes the swap by one command that holds only where the
  * extents are still the current ones. Then the entry's payload is no longer needed.
+ * A write whose payload cannot be read waits aside, and is tried again later.
  * When it runs: see pack-pace.ts.
  */
 import type { Clock, Logger } from "@cfs/core";
@@ -59,11 +60,19 @@ interface LiveItem {
   readonly parts: readonly LivePart[];
 }
 
+interface Gathered {
+  readonly sources: readonly PackSource[];
+  /** With the reason of each. */
+  readonly unreadable: ReadonlyMap<PackItem, unknown>;
+}
+
 export class Packer {
   readonly #parts: PackerParts;
   readonly #pace: PackPace;
   #running: Promise<void> | null = null;
   #cancelTimer: (() => void) | null = null;
+  readonly #aside: PackItem[] = [];
+  #cancelAside: (() => void) | null = null;
   #isClosed = false;
   /** So many items are packed whatever the pace says. */
   #urgentCount = 0;
@@ -141,7 +150,7 @@ export class Packer {
     this.#urgentCount = Math.max(0, this.#urgentCount - items.length);
     const shard = shards.ofInode(first.ino);
     try {
-      const all = await gather(shard, items);
+      const { sources: all, unreadable } = await gather(shard, items);
       // Later changes can cut an item into many pieces.
       for (let at = 0; at < all.length; at += piecesMax) {
         const sources = all.slice(at, at + piecesMax);
@@ -150,6 +159,7 @@ export class Packer {
         await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
         this.segmentsPacked++;
       }
+      for (const [item, reason] of unreadable) this.#setAside(item, reason);
     } catch (reason) {
       queue.putBack(items);
       // A close does not wait for the whole pause: this node may have to serve again.
@@ -159,27 +169,40 @@ export class Packer {
     }
   }
 
+  #setAside(item: PackItem, reason: unknown): void {
+    const { queue, clock, logger } = this.#parts;
+    if (this.#isClosed || this.#aside.push(item) > 1) return;
+    logger.warn("a write in the journal cannot be read; the server packs the others, and tries again", { ...item, reason: String(reason) });
+    this.#cancelAside = clock.after(retryMs, () => {
+      for (const again of this.#aside.splice(0)) queue.add(again);
+    });
+  }
+
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#cancelAside?.();
     this.#cancelTimer?.();
     await this.#running;
   }
 }
 
 /** The parts of the items that are still current, with their bytes. */
-async function gather(shard: Shard, items: readonly PackItem[]): Promise<PackSource[]> {
+async function gather(shard: Shard, items: readonly PackItem[]): Promise<Gathered> {
   const live: LiveItem[] = [];
   for (const item of items) {
     const parts = currentParts(shard.state, item);
     if (parts.length > 0) live.push({ item, parts });
   }
-  const payloads = await shard.readPayloads(live.map(({ item }) => item.entryIndex));
+  const unreadable = new Map<PackItem, unknown>();
+  const readOne = ({ item }: LiveItem): Promise<Uint8Array | undefined> =>
+    shard.readPayload(item.entryIndex).catch((reason: unknown) => void unreadable.set(item, reason));
+  const payloads = await shard.readPayloads(live.map(({ item }) => item.entryIndex)).catch(() => Promise.all(live.map(readOne)));
   const sources: PackSource[] = [];
   live.forEach(({ item, parts }, index) => {
-    const bytes = payloads[index] as Uint8Array;
-    for (const part of parts) addSource(sources, item, part, bytes);
+    const bytes = payloads[index];
+    if (bytes !== undefined) for (const part of parts) addSource(sources, item, part, bytes);
   });
-  return sources;
+  return { sources, unreadable };
 }
 
 function currentParts(state: KvState, item: PackItem): LivePart[] {
