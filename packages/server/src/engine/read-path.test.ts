@@ -1,8 +1,12 @@
 /** Reads that could use up the buffer pool. */
 import { randomBytes } from "node:crypto";
+import { setImmediate } from "node:timers/promises";
 import type { InodeNumber } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
+import { BufferPool, NativePacker } from "@cfs/storage";
 import { expect, test } from "vitest";
+import { ReadPath } from "./read-path.ts";
+import type { FileRange } from "./read-path.ts";
 import { EngineBed } from "./testing/engine-bed.ts";
 
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } } as const;
@@ -49,4 +53,52 @@ test("many reads that rebuild a fragment fit the pool", async () => {
   for (const { places } of await bed.segments()) await bed.damage(places[0] as FragmentPlace);
 
   expect(await readAtOnce(bed, ino, 128)).not.toContain(false);
+}, 40_000);
+
+test("replies that no mount takes do not use up the pool", async () => {
+  await using bed = await EngineBed.start();
+  const bytes = randomBytes(1 << 20);
+  const ino = await createWith(bed, bytes);
+  const { pool } = bed.io;
+  const { usedBytes, sizeBytes } = pool.statistics;
+  const replies: FileRange[] = [];
+  while (replies.length < 70) {
+    replies.push(await bed.engine.reads.read(ino, 0, bytes.length));
+    expect(pool.statistics.usedBytes - usedBytes).toBeLessThan(0.7 * sizeBytes);
+  }
+  expect(replies.every(({ parts }) => bytes.equals(Buffer.concat(parts)))).toBe(true);
+  for (const reply of replies) reply.release();
+}, 40_000);
+
+test("a read holds no buffer while it waits for the bucket", async () => {
+  await using bed = await EngineBed.start();
+  const text = (line: string): Promise<InodeNumber> => createWith(bed, Buffer.alloc(1 << 16, line));
+  const ino = await text("on the drives\n");
+  await bed.copy(await text("comes at once\n"), 0, ino, 1 << 16, 1 << 16);
+  await bed.copy(await text("comes late\n"), 0, ino, 2 << 16, 1 << 16);
+  const [segments, pool] = [await bed.segments(), BufferPool.onHeap(4 << 20)];
+  const stored = new Map<number, Buffer>();
+  for (const segment of segments) {
+    const range = await bed.engine.segments.read(segment, 0, segment.segmentBytes);
+    stored.set(segment.id, Buffer.concat(range.parts));
+    range.release();
+  }
+  const evicted = segments.map((segment, at) => (at === 0 ? segment : { ...segment, places: [] }));
+  const bucket = Promise.withResolvers<void>();
+  const reading = new ReadPath({
+    pool,
+    packer: new NativePacker(pool, "0".repeat(32)),
+    shards: { ofInode: () => bed.engine.shards.first, segment: (id) => evicted.find((one) => one.id === id) ?? null },
+    store: {
+      read: async ({ id }, offsetBytes, lengthBytes) => {
+        if (id === segments[2]?.id) await bucket.promise;
+        return { parts: [(stored.get(id) as Buffer).subarray(offsetBytes, offsetBytes + lengthBytes)], release: () => undefined };
+      },
+    },
+  }).read(ino, 0, 3 << 16);
+
+  await setImmediate();
+  expect(pool.statistics.usedBytes).toBe(0);
+  bucket.resolve();
+  expect(bed.files.get(ino)?.equals(Buffer.concat((await reading).parts))).toBe(true);
 }, 40_000);

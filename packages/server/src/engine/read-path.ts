@@ -65,7 +65,10 @@ export class ReadPath {
       const runs = this.#lookUp(ino, offsetBytes, lengthBytes);
       if (!Array.isArray(runs)) return runs;
       try {
-        return await this.#fetch(runs, ino);
+        const range = await this.#fetch(runs, ino);
+        // A mount may never take its reply, so replies do not get the second half of the pool.
+        const { usedBytes, sizeBytes } = this.#parts.pool.statistics;
+        return usedBytes > sizeBytes / 2 ? copyOf(range) : range;
       } catch (reason) {
         const error = CfsError.from(reason);
         if (attempt >= attemptsMax || error.code === "NO_MEMORY") {
@@ -128,17 +131,26 @@ export class ReadPath {
 
   /** `ino`: whose bytes they are; null where none of them are in the log. */
   #fetch(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
+    if (runs.some((run) => this.#isEvicted(run))) return joined(runs.map((run) => this.#fetchBesidePool(run, ino)));
     const costBytes = this.#costBytes(runs);
     return costBytes === 0 ? this.#fetchNow(runs, ino) : this.#budget.run(costBytes, () => this.#fetchNow(runs, ino));
   }
 
-  /** About what the runs take of the pool. 0 if one needs the bucket: it must not delay others. */
+  #isEvicted({ source }: Run): boolean {
+    return source.kind === "chunk" && this.#chunk(source).segment.places.length === 0;
+  }
+
+  /** The bucket can take long. Meanwhile a read holds neither buffers nor a part of the budget. */
+  #fetchBesidePool(run: Run, ino: InodeNumber | null): Promise<FileRange> {
+    return this.#isEvicted(run) ? this.#fetchRun(run, ino) : this.#fetch([run], ino).then(copyOf);
+  }
+
+  /** About what the runs take of the pool. */
   #costBytes(runs: readonly Run[]): number {
     let costBytes = 0;
     for (const { source, range } of runs) {
       if (source.kind !== "chunk") continue;
-      const { segment, chunk } = this.#chunk(source);
-      if (segment.places.length === 0) return 0;
+      const { chunk } = this.#chunk(source);
       costBytes += 4096 + (range ? lastEnd(range.views) - range.beginBytes : chunk.storedBytes + chunk.rawBytes);
     }
     // One read of very many pieces leaves room for others.
@@ -160,24 +172,8 @@ export class ReadPath {
     return { lengthBytes: parts.reduce((sum, { length }) => sum + length, 0), parts, release: nothing };
   }
 
-  async #fetchAll(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
-    const results = await Promise.allSettled(runs.map((run) => this.#fetchRun(run, ino)));
-    const ranges: FileRange[] = [];
-    let failed: PromiseRejectedResult | null = null;
-    for (const result of results) {
-      if (result.status === "fulfilled") ranges.push(result.value);
-      else failed ??= result;
-    }
-    const release = (): void => {
-      for (const range of ranges) range.release();
-    };
-    if (failed) {
-      release();
-      throw CfsError.from(failed.reason);
-    }
-    let lengthBytes = 0;
-    for (const range of ranges) lengthBytes += range.lengthBytes;
-    return { lengthBytes, parts: ranges.flatMap((range) => range.parts), release };
+  #fetchAll(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
+    return joined(runs.map((run) => this.#fetchRun(run, ino)));
   }
 
   #fetchRun(run: Run, ino: InodeNumber | null): Promise<FileRange> {
@@ -220,19 +216,20 @@ export class ReadPath {
     const { segment, chunk } = this.#chunk(source);
     const reading = store.read(segment, chunk.storedOffsetBytes, chunk.storedBytes);
     // Small pieces are copied. With a whole chunk for each, one read could use up the pool.
-    if (4 * lengthBytes <= chunk.rawBytes && chunk.rawBytes <= scratch.length) {
+    const isSmall = 4 * lengthBytes <= chunk.rawBytes && chunk.rawBytes <= scratch.length;
+    if (isSmall || segment.places.length === 0) {
       const stored = await reading;
       try {
-        const whole = scratch.subarray(0, chunk.rawBytes);
+        const whole = isSmall ? scratch.subarray(0, chunk.rawBytes) : Buffer.allocUnsafeSlow(chunk.rawBytes);
         packer.unpackChunk(chunk.codec, stored.parts, whole);
-        return { lengthBytes, parts: [Buffer.copyBytesFrom(whole, source.rawOffsetBytes, lengthBytes)], release: nothing };
+        const part = whole.subarray(source.rawOffsetBytes, source.rawOffsetBytes + lengthBytes);
+        return { lengthBytes, parts: [isSmall ? Buffer.from(part) : part], release: nothing };
       } finally {
         stored.release();
       }
     }
-    // No buffer waits for the bucket. Else a read asks for all its buffers in one turn: later it
-    // could stand behind a caller that needs the buffers which it holds.
-    if (segment.places.length === 0) await reading;
+    // A read asks for all its buffers in one turn. Later it could stand behind a caller that needs
+    // the buffers which it holds.
     const [stored, taken] = await Promise.allSettled([reading, pool.takeOrWait(chunk.rawBytes)]);
     try {
       if (stored.status === "rejected") throw stored.reason;
@@ -248,6 +245,34 @@ export class ReadPath {
       if (stored.status === "fulfilled") stored.value.release();
     }
   }
+}
+
+/** If one fails, the others are released. */
+async function joined(fetches: readonly Promise<FileRange>[]): Promise<FileRange> {
+  const results = await Promise.allSettled(fetches);
+  const ranges: FileRange[] = [];
+  let failed: PromiseRejectedResult | null = null;
+  for (const result of results) {
+    if (result.status === "fulfilled") ranges.push(result.value);
+    else failed ??= result;
+  }
+  const release = (): void => {
+    for (const range of ranges) range.release();
+  };
+  if (failed) {
+    release();
+    throw CfsError.from(failed.reason);
+  }
+  let lengthBytes = 0;
+  for (const range of ranges) lengthBytes += range.lengthBytes;
+  return { lengthBytes, parts: ranges.flatMap((range) => range.parts), release };
+}
+
+/** Moves the bytes to plain memory. */
+function copyOf(range: FileRange): FileRange {
+  const parts = [Buffer.concat(range.parts)];
+  range.release();
+  return { lengthBytes: range.lengthBytes, parts, release: nothing };
 }
 
 function inlineRange(inline: Uint8Array, offsetBytes: number, lengthBytes: number): FileRange {
