@@ -1,5 +1,5 @@
 /** Who gets the session, and what the log says of the others. */
-import { jsonLogger } from "@cfs/core";
+import { inodeNumber, jsonLogger } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { encodeClientMessage, sessionVersion } from "@cfs/session";
 import { MemoryTransport } from "@cfs/rpc";
@@ -38,3 +38,21 @@ test("a mount that tries again and again, while another one has its place, is in
   expect(lines).toEqual([expect.stringContaining("host:a has mounted this file system")]);
   await listener.close();
 });
+
+test("a mount has more locks and open files than one frame holds", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1 });
+  const { sharing } = bed.engine;
+  const client = await bed.connect();
+  const openFiles = Array.from({ length: 140_000 }, (_, at) => inodeNumber(2 ** 35 + at, 1));
+  const areOpen = (): boolean => openFiles.every((ino) => sharing.heirOf(ino, "0".repeat(32) as ClientId) !== null);
+  const lock = { ino: inodeNumber(2 ** 35, 1), kind: "range", type: "write", owner: "0".repeat(16), pid: 1 } as const;
+  for (let first = 2 ** 50; first < 2 ** 50 + 50_000; first += 1_000)
+    await Promise.all(Array.from({ length: 500 }, (_, at) => client.lock({ ...lock, begin: first + 2 * at, end: first + 2 * at }, false)));
+  Object.assign(client.listener ?? {}, { claim: () => ({ leases: [], openFiles }) });
+
+  bed.cut();
+  bed.heal();
+  await expect.poll(areOpen, { timeout: 20_000 }).toBe(true);
+  expect([...sharing.locks.held()]).toHaveLength(25_000);
+  expect(bed.rejections).toEqual([]);
+}, 120_000);

@@ -10,6 +10,7 @@ import type { FileLock } from "@cfs/core";
 import type { Claim } from "@cfs/vfs";
 import type { Connection, Frame } from "@cfs/rpc";
 import type { LockMessage } from "../format/lease-format.ts";
+import { splitLists } from "../format/long-lists.ts";
 import type { ShardMap } from "../format/map-format.ts";
 import { encodeClientMessage } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
@@ -119,6 +120,11 @@ export class Lanes {
   }
 
   send(lane: Lane, message: ClientMessage, order: Order): void {
+    if (message.type !== "claim" && message.type !== "release") return this.#send(lane, message, order);
+    for (const part of splitLists(message)) this.#send(lane, part, order);
+  }
+
+  #send(lane: Lane, message: ClientMessage, order: Order): void {
     const frame = { head: encodeClientMessage(message), payload: [] };
     if (order === "none") lane.frames.send(frame);
     else if (this.#held.length === 0 && this.#mayGo(lane, order)) lane.writes.pass(frame, false);

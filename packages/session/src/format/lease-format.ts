@@ -63,6 +63,12 @@ export function writeLock(writer: ByteWriter, lock: LockMessage): ByteWriter {
   return writer.varint(lock.begin).varint(lock.end).latin1(lock.owner).varint(lock.pid);
 }
 
+export function writeLocks(writer: ByteWriter, locks: readonly LockMessage[]): ByteWriter {
+  writer.varint(locks.length);
+  for (const lock of locks) writeLock(writer, lock);
+  return writer;
+}
+
 export function readLock(reader: ByteReader): LockMessage {
   const lock = {
     action: pick(actions, reader.u8(), "lock action"),

@@ -1,7 +1,7 @@
 /**
  * The messages of a client session: what stands in the head of each frame of the hot stream.
  *
- * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed
+ * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed, lists
  * Server to client:  | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers
  * Leases and locks have formats of their own (lease-format.ts); docs/internals/leases.md says what
  * they are for. A command's payload (the bytes of a write) and the bytes of a read travel as the
@@ -15,7 +15,17 @@ import { decodeCommand, writeCommand, readList } from "@cfs/namespace";
 import type { Command, Placement } from "@cfs/namespace";
 import { readPacked, writePacked } from "./allotment-format.ts";
 import type { AllotmentRequest, PackedMessage } from "./allotment-format.ts";
-import { readInodes, readLease, readLeases, readLock, writeInodes, writeLease, writeLeases, writeLock } from "./lease-format.ts";
+import {
+  readInodes,
+  readLease,
+  readLeases,
+  readLock,
+  writeInodes,
+  writeLease,
+  writeLeases,
+  writeLock,
+  writeLocks,
+} from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
 import { readMap, writeMap } from "./map-format.ts";
 import type { ShardMap } from "./map-format.ts";
@@ -101,6 +111,8 @@ export type ClientMessage =
    * here.
    */
   | { readonly type: "release"; readonly lease: GrantedLease; readonly openFiles: readonly InodeNumber[] }
+  /** A part of the lists of the claim or release that follows (long-lists.ts). */
+  | { readonly type: "lists"; readonly openFiles: readonly InodeNumber[]; readonly locks: readonly LockMessage[] }
   /** The last handle of a file that was named in a release or a claim is closed. */
   | { readonly type: "closed"; readonly ino: InodeNumber }
   /** Nobody waits for the answer any more. */
@@ -193,9 +205,9 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       return writer.u8(4).take();
     case "claim":
       writeLeases(writer.u8(5), message.leases);
-      writeInodes(writer, message.openFiles).varint(message.locks.length);
-      for (const lock of message.locks) writeLock(writer, lock);
-      return writer.take();
+      return writeLocks(writeInodes(writer, message.openFiles), message.locks).take();
+    case "lists":
+      return writeLocks(writeInodes(writer.u8(12), message.openFiles), message.locks).take();
     case "release":
       return writeInodes(writeLease(writer.u8(6), message.lease), message.openFiles).take();
     case "closed":
@@ -335,6 +347,8 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       const openFiles = readInodes(reader);
       return { type: "claim", leases, openFiles, locks: readList(reader, reader.varint(), readLock) };
     }
+    case 12:
+      return { type: "lists", openFiles: readInodes(reader), locks: readList(reader, reader.varint(), readLock) };
     case 6:
       return { type: "release", lease: readLease(reader), openFiles: readInodes(reader) };
     case 7:

@@ -136,8 +136,11 @@ export class LockTable {
 
   #set(file: FileLocks, { owner, begin, end, type, pid }: LockRequest): void {
     const key = keyOf(owner);
-    const ranges = withRange(file.owned.get(key)?.ranges ?? [], { begin, end }, { begin, end, type, pid });
-    file.owned.set(key, { owner, ranges });
+    const [ranges, added] = [file.owned.get(key)?.ranges ?? [], { begin, end, type, pid }];
+    const last = ranges.at(-1);
+    // A claim names its ranges in order. Sorting them again for each one would stall the server.
+    if (last !== undefined && last.end + 1 < begin) ranges.push(added);
+    else file.owned.set(key, { owner, ranges: withRange(ranges, added, added) });
   }
 
   /**

@@ -13,6 +13,7 @@ import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import { decodeClientMessage, encodeServerMessage, sessionVersion } from "../format/session-format.ts";
 import type { ClientMessage, Request, ServerMessage } from "../format/session-format.ts";
 import type { AllotmentRequest, PackedMessage } from "../format/allotment-format.ts";
+import { ListsAhead } from "../format/long-lists.ts";
 import { Allotments } from "./allotments.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { CommandQueueParts } from "./command-queue.ts";
@@ -82,6 +83,7 @@ export class SessionLink {
   /** Null for a client that may act as root. */
   readonly #squash: RootSquash | null;
   readonly #allotments: Allotments;
+  readonly #lists: ListsAhead = new ListsAhead();
   /** Its hello has come. */
   #isGreeted = false;
   /** The client had a connection before, and has not yet named what it has. */
@@ -163,7 +165,7 @@ export class SessionLink {
       this.#isGreeted = true;
       this.#hello(message).catch((reason: unknown) => this.drop(CfsError.from(reason)));
     } else if (message.type === "ping") this.#send({ type: "pong", sentMs: message.sentMs });
-    else this.#inOrder(message);
+    else this.#inOrder(message.type === "claim" || message.type === "release" ? this.#lists.join(message) : message);
   }
 
   #inOrder(message: Exclude<ClientMessage, { readonly type: "hello" | "command" | "ping" }>): void {
@@ -176,6 +178,8 @@ export class SessionLink {
         if (message.request.kind === "allot" || message.request.kind === "store") return this.#allotment(message.id, message.request);
         if (this.#isHeld(message.request, clientId)) return this.#answer(message, clientId);
         return queue.request(() => this.#answer(message, clientId), passAtimes.has(message.request.kind));
+      case "lists":
+        return this.#lists.add(message);
       case "claim":
         return queue.request(() => this.#claim(message, clientId));
       case "release":
