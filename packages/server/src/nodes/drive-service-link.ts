@@ -5,7 +5,7 @@ import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import { fragmentBlockBytes as blockBytes } from "@cfs/storage";
 import type { Containers } from "@cfs/storage";
 import type { DriveServiceParts } from "./drive-service.ts";
-import { decodeRequest, drivesVersion, encodeReply } from "./drives-format.ts";
+import { containersPerReply, decodeRequest, drivesVersion, encodeReply } from "./drives-format.ts";
 import type { DriveReply, DriveRequest, StoredPlace } from "./drives-format.ts";
 
 /** Payload and replies of requests that run at once. */
@@ -153,8 +153,11 @@ export class DriveServiceLink {
         await (await this.#containers(request.driveId)).free({ container, offsetBytes }, sizeBytes, this.#servedTerm);
         return done;
       }
-      case "listOld":
-        return { reply: { kind: "containers", numbers: await (await this.#containers(request.driveId)).listOld() } };
+      case "listOld": {
+        const all = await (await this.#containers(request.driveId)).listOld();
+        const numbers = all.filter((number) => number >= request.firstContainer).slice(0, containersPerReply);
+        return { reply: { kind: "containers", numbers } };
+      }
       case "trim":
         await (await this.#containers(request.driveId)).trim(request.container, request.usedBytes, this.#servedTerm);
         return done;

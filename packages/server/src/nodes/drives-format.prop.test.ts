@@ -16,7 +16,7 @@ const requests: fc.Arbitrary<DriveRequest> = fc.oneof(
   fc.record({ kind: fc.constant("store" as const), driveId, crc }),
   fc.record({ kind: fc.constant("read" as const), ...place, lengthBytes: count }),
   fc.record({ kind: fc.constant("free" as const), ...place, sizeBytes: count }),
-  fc.record({ kind: fc.constant("listOld" as const), driveId }),
+  fc.record({ kind: fc.constant("listOld" as const), driveId, firstContainer: fc.nat() }),
   fc.record({ kind: fc.constant("trim" as const), driveId, container: count, usedBytes: count }),
   fc.record({ kind: fc.constant("payload" as const), group: count, index: count, term: count }),
 );

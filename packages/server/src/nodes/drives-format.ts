@@ -11,7 +11,10 @@
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { Receipt, StoreOrder } from "./fragment-inbox.ts";
 
-export const drivesVersion = 3;
+export const drivesVersion = 4;
+
+/** A reply lists so many containers, unless it is the last one. */
+export const containersPerReply = 131_072;
 
 export type DriveRequest =
   | { readonly kind: "hello"; readonly version: number; readonly clusterId: string; readonly term: number }
@@ -33,7 +36,7 @@ export type DriveRequest =
     }
   /** Stores a fragment that a mount pushes to the node. */
   | ({ readonly kind: "storePushed"; readonly driveId: string } & StoreOrder)
-  | { readonly kind: "listOld"; readonly driveId: string }
+  | { readonly kind: "listOld"; readonly driveId: string; readonly firstContainer: number }
   | { readonly kind: "trim"; readonly driveId: string; readonly container: number; readonly usedBytes: number }
   | { readonly kind: "space" }
   | { readonly kind: "payload"; readonly group: number; readonly index: number; readonly term: number };
@@ -132,7 +135,7 @@ export function encodeRequest(id: number, request: DriveRequest, checksum: Check
       writer.varint(request.rawBytes).bytes(request.seed);
       break;
     case "listOld":
-      writer.latin1(request.driveId);
+      writer.latin1(request.driveId).varint(request.firstContainer);
       break;
     case "trim":
       writer.latin1(request.driveId).varint(request.container).varint(request.usedBytes);
@@ -173,7 +176,7 @@ function readRequest(kind: DriveRequest["kind"], reader: ByteReader): DriveReque
       return { kind, ...name, k: reader.u8(), m: reader.u8(), rawBytes: reader.varint(), seed: Buffer.from(reader.bytes()) };
     }
     case "listOld":
-      return { kind, driveId: reader.latin1() };
+      return { kind, driveId: reader.latin1(), firstContainer: reader.varint() };
     case "trim":
       return { kind, driveId: reader.latin1(), container: reader.varint(), usedBytes: reader.varint() };
     case "payload":
@@ -196,7 +199,7 @@ export function encodeReply(id: number, reply: DriveReply, checksum: Checksum): 
       break;
     case "containers":
       writer.varint(reply.numbers.length);
-      // Mostly one byte each: there can be hundreds of thousands.
+      // Mostly one byte each.
       reply.numbers.forEach((number, index) => writer.varint(number - (reply.numbers[index - 1] ?? 0)));
       break;
     case "serving":

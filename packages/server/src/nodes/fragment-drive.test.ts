@@ -130,3 +130,11 @@ describe.each(Object.entries(variants))("a drive %s", (_name, { start, open }) =
     bed.io.setRules([]);
   });
 });
+
+test("another node names more old containers than one frame holds", async () => {
+  await using bed = await overSockets(false).start();
+  const numbers = Array.from({ length: 600_000 }, (_, at) => 200 * at);
+  Object.assign(bed.containers.get(driveId) ?? {}, { listOld: async () => numbers });
+  const listed = await (await bed.serve({ tickMs: 5_000 })).drives[0]?.oldContainers();
+  expect(listed?.join() === numbers.join()).toBe(true);
+});

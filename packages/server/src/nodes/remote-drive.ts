@@ -2,6 +2,7 @@
 import { CfsError } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
 import type { DrivePresence, FragmentDrive } from "@cfs/storage";
+import { containersPerReply } from "./drives-format.ts";
 import type { Checksum, DriveReply } from "./drives-format.ts";
 import type { Receipt, StoreOrder } from "./fragment-inbox.ts";
 import type { NodeAnswer, NodeLink } from "./node-link.ts";
@@ -81,7 +82,12 @@ export class RemoteDrive implements FragmentDrive {
 
   async oldContainers(): Promise<readonly number[]> {
     const { driveId } = this;
-    return (await this.#parts.link.request({ kind: "listOld", driveId }, null, 0, replyOf("containers"))).numbers;
+    for (let all: readonly number[] = []; ;) {
+      const firstContainer = (all.at(-1) ?? -1) + 1;
+      const { numbers } = await this.#parts.link.request({ kind: "listOld", driveId, firstContainer }, null, 0, replyOf("containers"));
+      all = all.concat(numbers);
+      if (numbers.length < containersPerReply) return all;
+    }
   }
 
   async trim(container: number, usedBytes: number): Promise<void> {
