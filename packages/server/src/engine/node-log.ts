@@ -62,7 +62,6 @@ export async function openNodeLog(
     {
       onSynced: (milliseconds) => figures.logWrite.observeMs(milliseconds),
       onDriveFailed: (drive, error) => onDriveFailed(drive.driveId, error),
-      onLoss: (loss) => logger.error("acknowledged entries are lost", { loss: JSON.stringify(loss) }),
     },
   );
   return { log, fileBytes, figures };

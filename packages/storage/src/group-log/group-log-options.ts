@@ -7,7 +7,6 @@ import type { JournalDrive } from "../journal/journal-drives.ts";
 import type { Crc32c } from "../journal/journal-format.ts";
 import { blockBytes } from "../journal/journal-format.ts";
 import type { JournalOptions } from "../journal/journal-options.ts";
-import type { Loss } from "../journal/journal-recovery.ts";
 import type { JournalStatistics } from "../journal/journal.ts";
 
 export interface GroupLogParts {
@@ -25,8 +24,6 @@ export interface GroupLogListener {
   readonly onDriveFailed?: (drive: JournalDrive, error: CfsError) => void;
   /** A write to every copy took this long; once per write. */
   readonly onSynced?: (milliseconds: number) => void;
-  /** Acknowledged records are gone, with acceptLoss. */
-  readonly onLoss?: (loss: Loss) => void;
 }
 
 export interface GroupLogOptions extends Omit<JournalOptions, "appliedIndex" | "totalBytesMax"> {

@@ -55,7 +55,6 @@ async function openJournal(io: RingIo, drives: readonly JournalDrive[], shape: S
     onDurable: (index: number) => void (index >= wanted && resolve()),
     onDriveFailed: () => undefined,
     onBroken: (error: Error) => console.log("broken", error.message),
-    onLoss: () => undefined,
   };
   const journal = await Journal.open({ io, crc32c, clock, random, log: silentLogger }, drives, listener, { ...ids, appliedIndex: 0 });
   const head = randomBytes(shape.dataBytes);

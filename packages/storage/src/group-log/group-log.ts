@@ -89,7 +89,6 @@ export class FileGroupLog implements GroupLog {
         onDriveFailed: (drive, error) => listener.onDriveFailed?.(drive, CfsError.from(error)),
         onSpace: () => log.#spaceChanged(),
         onBroken: (error) => log.#break(CfsError.from(error)),
-        onLoss: (loss) => listener.onLoss?.(loss),
       },
       { ...rest, appliedIndex: null, totalBytesMax: Number.MAX_SAFE_INTEGER },
     );
@@ -146,6 +145,11 @@ export class FileGroupLog implements GroupLog {
 
   get totalBytes(): number {
     return this.#journal.totalBytes;
+  }
+
+  /** Counts the durable records of all groups. No crash lowers it. */
+  get durableIndex(): number {
+    return this.#journal.durableIndex;
   }
 
   get room(): GroupLogRoom {

@@ -196,7 +196,7 @@ describe("a file", () => {
     }
   });
 
-  it("with a hole that acknowledged entries were in is reported, and cut only on demand", async () => {
+  it("with a hole that acknowledged entries were in is reported, with a next step that exists", async () => {
     const bed = await bedWith();
     await written(
       bed,
@@ -207,15 +207,7 @@ describe("a file", () => {
     await expect(openOn(bed)).rejects.toThrow(
       /CORRUPT: the journal has lost acknowledged entries: no copy has entry 5, and at least the entries up to 11/,
     );
-    const journal = await openOn(bed, { acceptLoss: true });
-    expect(bed.losses).toMatchObject([{ beginIndex: 5, lastIndex: 11 }]);
-    expect(journal.lastIndex).toBe(4);
-    appendOne(journal, 50);
-    await durable(journal, bed, 5);
-    await journal.close();
-    const again = await openOn(bed);
-    expect((await replayAll(again)).map((one) => one.payload.length)).toEqual([300, 300, 300, 300, 50]);
-    await again.close();
+    await expect(openOn(bed)).rejects.toHaveProperty("details.next", expect.stringContaining("cfs server join"));
     bed.memory.pool.assertNoLeak();
   });
 
@@ -236,7 +228,7 @@ describe("a file", () => {
     expect(journal.statistics.repairedCount).toBeGreaterThan(3);
     await journal.close();
     for (const drive of bed.drives) {
-      const one = await openOn(bed, { acceptLoss: true }, [drive]);
+      const one = await openOn(bed, { acceptMissing: true }, [drive]);
       expect((await replayAll(one)).length).toBe(14);
       await one.close();
       await Promise.all(

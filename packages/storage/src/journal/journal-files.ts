@@ -93,10 +93,6 @@ export class JournalFiles {
     return this.files.size * this.#settings.fileBytes;
   }
 
-  get nextFileId(): number {
-    return this.#nextId;
-  }
-
   /**
    * Files made from now on belong to `epoch`, which voids everything above `baseIndex` in older
    * ones.
@@ -442,13 +438,6 @@ export class JournalFiles {
     const strays = [...this.strays];
     this.strays.clear();
     await Promise.all(strays.map((copy) => this.#discardCopy(copy)));
-  }
-
-  /** The file made ready ahead goes, because its header belongs to an epoch that ends. */
-  async dropNext(): Promise<void> {
-    const next = this.#next;
-    this.#next = null;
-    if (next !== null) await this.discard(next);
   }
 
   async close(): Promise<void> {

@@ -6,7 +6,6 @@ import type { Io } from "../device/io.ts";
 import type { JournalDrive } from "./journal-drives.ts";
 import type { Crc32c } from "./journal-format.ts";
 import { blockBytes, membersMax } from "./journal-format.ts";
-import type { Loss } from "./journal-recovery.ts";
 
 export interface JournalParts {
   readonly io: Io;
@@ -29,8 +28,6 @@ export interface JournalListener {
   onSpace?(): void;
   /** No drive is left to write to: nothing more becomes durable, `append` throws. */
   onBroken(error: Error): void;
-  /** Acknowledged entries are gone, with acceptLoss. */
-  onLoss(loss: Loss): void;
 }
 
 export interface JournalOptions {
@@ -38,8 +35,6 @@ export interface JournalOptions {
   readonly nodeId: string;
   /** Highest index that the state holds durably; 0 for none. Replay begins behind it. Null: the log itself says where it begins (`setBegin`). */
   readonly appliedIndex: number | null;
-  /** Go on without acknowledged entries that no copy holds, and with most drives of the newest file missing; default false. */
-  readonly acceptLoss?: boolean;
   /** Go on with most drives of the newest file missing, as long as what is here has no gap; default false. */
   readonly acceptMissing?: boolean;
   /** What people call a drive that is not here; default: its id. */
@@ -68,7 +63,6 @@ const mebibyte = 1024 * 1024;
 
 export function settingsOf(options: JournalOptions): JournalSettings {
   const settings: JournalSettings = {
-    acceptLoss: false,
     acceptMissing: false,
     driveName: (driveId) => driveId,
     fileBytes: 64 * mebibyte,

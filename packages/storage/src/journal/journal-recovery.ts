@@ -4,7 +4,7 @@
  * The log is the longest run of records with consecutive indexes, each whole in at least one copy. Behind its end there may be more:
  * - nothing, or records that do not follow on: writes that were in flight, some of which arrived. Nobody was told, so they are void;
  * - a record that says an index behind the end was durable when it was written: then acknowledged data is gone, which is never
- *   passed over in silence. The error names the indexes and files; `acceptLoss` goes on without them.
+ *   passed over in silence. The error names the indexes and files.
  *
  * Pure but for the scans, which are made one file at a time. Indexes up to `appliedIndex` are in the state already: files that hold only such
  * are not scanned (their payloads are verified when they are read), and holes among such do not end the log.
@@ -35,20 +35,13 @@ export interface Recovered {
   /** Whole records behind the end that were cut off, and what the drives could not read. */
   readonly voidCount: number;
   readonly unreadableCount: number;
-  /** Acknowledged indexes that are gone, with acceptLoss; null when nothing is. */
-  readonly loss: Loss | null;
 }
 
-export interface Loss {
+interface Loss {
   readonly beginIndex: number;
   /** The highest index that is known to have been durable. */
   readonly lastIndex: number;
   readonly files: string;
-}
-
-export interface RecoverOptions {
-  readonly appliedIndex: number;
-  readonly acceptLoss: boolean;
 }
 
 /** Per file, the highest index that counts: later epochs void what lies above their base. */
@@ -142,8 +135,7 @@ function lastFrame(scans: readonly CopyScan[], offsetBytes: number): number {
 export type ScanFile = (file: LogFile) => Promise<readonly CopyScan[]>;
 
 /** Files are in order of their ids, the first to scan first. */
-export async function recover(files: readonly LogFile[], scan: ScanFile, options: RecoverOptions): Promise<Recovered> {
-  const { appliedIndex } = options;
+export async function recover(files: readonly LogFile[], scan: ScanFile, appliedIndex: number): Promise<Recovered> {
   const chains: FileChain[] = [];
   let expected: number | null = null;
   let durableIndex = 0;
@@ -164,27 +156,29 @@ export async function recover(files: readonly LogFile[], scan: ScanFile, options
     if (followed.chain.offsets.length > 0) chains.push(followed.chain);
   }
   const lastIndex = Math.max(appliedIndex, (expected ?? appliedIndex + 1) - 1);
-  const loss = durableIndex > lastIndex ? { beginIndex: lastIndex + 1, lastIndex: durableIndex, files: namesOf(files) } : null;
-  if (loss !== null && !options.acceptLoss) throw lossError(loss);
-  return { lastIndex, chains, voidCount, unreadableCount, loss };
+  if (durableIndex > lastIndex) throw lossError({ beginIndex: lastIndex + 1, lastIndex: durableIndex, files: namesOf(files) });
+  return { lastIndex, chains, voidCount, unreadableCount };
 }
 
 function namesOf(files: readonly LogFile[]): string {
   return files.map((file) => `${file.fileId} on ${file.driveIds.join(", ")}`).join("; ");
 }
 
+/** No start goes on without acknowledged entries: the state and other nodes count on them. */
+export const stepsAfterLoss: string =
+  "start with every drive that is missing; if there is none, keep these drives and use empty ones: " +
+  "cfs server join (if other servers have the data), or cfs repair --from-s3 (with an S3 tier)";
+
 /** What lies behind the end was acknowledged, perhaps, and is damaged. */
 export function damageError(lastIndex: number, paths: string): CfsError {
-  const message =
-    `the journal is damaged behind entry ${lastIndex} in every copy (${paths}): acknowledged entries may be gone. ` +
-    `Start with every drive that is missing, or accept the loss of all entries from ${lastIndex + 1} on`;
-  return new CfsError("CORRUPT", message, { details: { lastIndex } });
+  const message = `the journal is damaged behind entry ${lastIndex} in every copy (${paths}): acknowledged entries may be gone`;
+  return new CfsError("CORRUPT", message, { details: { lastIndex, next: stepsAfterLoss } });
 }
 
 function lossError(loss: Loss): CfsError {
   const { beginIndex, lastIndex, files } = loss;
   const message =
     `the journal has lost acknowledged entries: no copy has entry ${beginIndex}, and at least the entries up to ${lastIndex} were durable; ` +
-    `searched files: ${files}; start with all missing drives, or accept the loss of all entries from ${beginIndex} on`;
-  return new CfsError("CORRUPT", message, { details: { beginIndex, lastIndex } });
+    `searched files: ${files}`;
+  return new CfsError("CORRUPT", message, { details: { beginIndex, lastIndex, next: stepsAfterLoss } });
 }

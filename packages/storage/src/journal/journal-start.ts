@@ -25,8 +25,8 @@ import {
   roundUp,
 } from "./journal-format.ts";
 import type { JournalParts, JournalSettings } from "./journal-options.ts";
-import type { FileChain, Loss, Recovered, ScanFile } from "./journal-recovery.ts";
-import { damageError, firstToScan, indexBounds, recover } from "./journal-recovery.ts";
+import type { FileChain, Recovered, ScanFile } from "./journal-recovery.ts";
+import { damageError, firstToScan, indexBounds, recover, stepsAfterLoss } from "./journal-recovery.ts";
 import { scanCopy } from "./journal-scan.ts";
 import type { CopyScan } from "./journal-scan.ts";
 import { findDamage } from "./journal-tear.ts";
@@ -41,7 +41,6 @@ export interface Started {
   readonly chains: readonly FileChain[];
   /** Files without an entry that counts. */
   readonly empty: readonly LogFile[];
-  readonly loss: Loss | null;
 }
 
 export interface ReplayRecord {
@@ -102,11 +101,11 @@ export async function startJournal(
     file.sentBytes = file.endBytes;
   });
   const used = await usedFiles(parts, all.slice(begin), firsts.slice(begin));
-  const recovered = await recover(used, scan, { appliedIndex, acceptLoss: settings.acceptLoss });
-  if (recovered.loss === null && !settings.acceptLoss) await refuseDamage(parts, { all, used }, recovered, scan);
+  const recovered = await recover(used, scan, appliedIndex);
+  await refuseDamage(parts, { all, used }, recovered, scan);
   for (const chain of recovered.chains) await settleChain(parts, files, chain, counts);
   const kept = new Set(recovered.chains.map((chain) => chain.file));
-  const { lastIndex, chains, loss, voidCount, unreadableCount } = recovered;
+  const { lastIndex, chains, voidCount, unreadableCount } = recovered;
   parts.log.info("the journal is open", { lastIndex, files: all.length, voidCount, unreadableCount });
   return {
     lastIndex,
@@ -115,7 +114,6 @@ export async function startJournal(
     nextFileId: Math.max(0, ...found.map((one) => one.fileId)) + 1,
     chains,
     empty: all.slice(begin).filter((file) => !kept.has(file)),
-    loss,
   };
 }
 
@@ -156,7 +154,6 @@ function groupCopies(found: readonly FoundCopy[], settings: JournalSettings): Lo
     const headers = copies.flatMap((one) => (one.header === null ? [] : [one.header]));
     const best = headers.toSorted((a, b) => b.epoch - a.epoch || b.generation - a.generation)[0];
     if (best === undefined) {
-      if (settings.acceptLoss) continue;
       const paths = copies.map((one) => one.copy.path).join(", ");
       // It may be whole: nobody should give it up because of a cable.
       const failure = copies.find((one) => one.failure !== null)?.failure ?? null;
@@ -164,10 +161,9 @@ function groupCopies(found: readonly FoundCopy[], settings: JournalSettings): Lo
         throw new CfsError("IO", `journal file ${id} cannot be read (${paths}): ${failure.text}; check its drive and start again`, {
           cause: failure,
         });
-      throw new CfsError(
-        "CORRUPT",
-        `the header of journal file ${id} is damaged in every copy (${paths}); add a drive with an undamaged one, or accept the loss`,
-      );
+      throw new CfsError("CORRUPT", `the header of journal file ${id} is damaged in every copy (${paths})`, {
+        details: { next: stepsAfterLoss },
+      });
     }
     if (best.clusterId !== settings.clusterId || best.nodeId !== settings.nodeId) {
       throw new CfsError(
@@ -188,7 +184,7 @@ function groupCopies(found: readonly FoundCopy[], settings: JournalSettings): Lo
 /** With two members of the newest file away, what is here may be old: they could have gone on without this drive. */
 function checkMembers(files: readonly LogFile[], drives: readonly JournalDrive[], settings: JournalSettings): void {
   const newest = files.at(-1);
-  if (newest === undefined || settings.acceptLoss || settings.acceptMissing) return;
+  if (newest === undefined || settings.acceptMissing) return;
   const here = new Set(drives.map((drive) => drive.driveId));
   const missing = newest.header.members.filter((id) => !here.has(id));
   if (missing.length < 2) return;

@@ -49,7 +49,6 @@ async function run(root: string, sizeBytes: number, inFlight: number, count: num
     onDurable: (index: number) => onDurable(index),
     onDriveFailed: (_: unknown, error: Error) => console.log("failed", error.message),
     onBroken: (error: Error) => console.log("broken", error.message),
-    onLoss: () => undefined,
   };
   const journal = await Journal.open({ io, crc32c, clock, random, log: silentLogger }, drives, listener, {
     clusterId: "c".repeat(32),

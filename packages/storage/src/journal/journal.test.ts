@@ -401,7 +401,7 @@ describe("a drive that fails", () => {
     await journal.close();
     // Each of the three holds everything now.
     for (const drive of bed.drives.filter((one) => one.path !== "/d2")) {
-      const one = await openOn(bed, { acceptLoss: true }, [drive]);
+      const one = await openOn(bed, { acceptMissing: true }, [drive]);
       expect((await replayAll(one)).length).toBe(220);
       await one.close();
       for (const name of await bed.memory.list(`${drive.path}/journal`)) {
@@ -417,7 +417,7 @@ describe("a drive that fails", () => {
     await fill(journal, bed, 4);
     await journal.close();
     await expect(openOn(bed, {}, bed.drives.slice(0, 1))).rejects.toThrow(/NO_DEVICE: 2 of the 3 drives/);
-    const forced = await openOn(bed, { acceptLoss: true }, bed.drives.slice(0, 1));
+    const forced = await openOn(bed, { acceptMissing: true }, bed.drives.slice(0, 1));
     expect(forced.lastIndex).toBe(4);
     await forced.close();
     bed.memory.pool.assertNoLeak();
@@ -472,29 +472,5 @@ describe("retiring", () => {
     await room;
     expect(journal.whenRoom()).toBeNull();
     await journal.close();
-  });
-});
-
-describe("cutting", () => {
-  it("voids the entries above an index for good", async () => {
-    const bed = await bedWith();
-    let journal = await openOn(bed);
-    await fill(journal, bed, 30);
-    await journal.close();
-    journal = await openOn(bed);
-    await journal.truncateAfter(17);
-    expect(journal.lastIndex).toBe(17);
-    await journal.close();
-    journal = await openOn(bed);
-    expect(journal.lastIndex).toBe(17);
-    journal.append(Buffer.from("the other 18"), []);
-    await durable(journal, bed, 18);
-    await journal.close();
-    journal = await openOn(bed);
-    const records = await replayAll(journal);
-    expect(records.length).toBe(18);
-    expect(Buffer.from(records[17]?.head ?? []).toString()).toBe("the other 18");
-    await journal.close();
-    bed.memory.pool.assertNoLeak();
   });
 });

@@ -7,8 +7,7 @@
  * memory or from any copy that is whole, and repairs the others. Files go when the state holds
  * their entries durably and nothing points at their payloads (`retire`).
  *
- * Life: `open` recovers; then `replay`, once, and `truncateAfter` where entries must not count;
- * then `append` until `close`.
+ * Life: `open` recovers; then `replay`, once; then `append` until `close`.
  */
 import { assert, CfsError } from "@cfs/core";
 
@@ -79,7 +78,6 @@ export class Journal {
   #driveReadCount = 0;
   /** What recovery found; let go with the first append. */
   #chains: readonly FileChain[] = [];
-  #epoch = 0;
   #beginAtStart = 1;
   #isAppending = false;
   #closing: Promise<void> | null = null;
@@ -106,7 +104,7 @@ export class Journal {
     assert(drives.length >= 1, "a journal has a drive");
     const journal = new Journal(parts, settingsOf(options), listener);
     try {
-      await journal.#start(drives, listener);
+      await journal.#start(drives);
       return journal;
     } catch (reason) {
       await journal.close().catch((second: unknown) => {
@@ -116,11 +114,9 @@ export class Journal {
     }
   }
 
-  async #start(drives: readonly JournalDrive[], listener: JournalListener): Promise<void> {
+  async #start(drives: readonly JournalDrive[]): Promise<void> {
     const started = await startJournal(this.#parts, this.#writer.files, drives, this.#settings, this.#counts);
-    if (started.loss !== null) listener.onLoss(started.loss);
     this.#chains = started.chains;
-    this.#epoch = started.epoch;
     this.#beginAtStart = started.beginIndex;
     if (this.#settings.appliedIndex === null) this.#writer.beginIndex = started.beginIndex;
     this.#writer.files.beginEpoch(started.epoch, started.lastIndex, started.nextFileId);
@@ -308,24 +304,6 @@ export class Journal {
     assert(fromIndex >= this.#beginAtStart, "only what is not applied is replayed");
     const range = { fromIndex, lastIndex: this.lastIndex };
     await replayChains(this.#parts, this.#chains, range, (file, offset, span) => this.#readRecord(file, offset, span), visit);
-  }
-
-  /**
-   * Entries above `index` never count again, also after a crash, when this resolves. Only before
-   * the first append, at or above appliedIndex.
-   */
-  async truncateAfter(index: number): Promise<void> {
-    assert(!this.#isAppending, "the log is cut before it goes on");
-    assert(index >= this.#beginAtStart - 1, "what is applied cannot be cut");
-    if (index >= this.lastIndex) return;
-    const { files, current } = this.#writer;
-    const nextFileId = files.nextFileId;
-    await files.dropNext();
-    this.#epoch++;
-    files.beginEpoch(this.#epoch, index, Math.max(nextFileId, files.nextFileId));
-    await this.#writer.begin(index);
-    await files.discard(current);
-    for (const { file } of this.#chains) file.lastIndex = Math.min(file.lastIndex, index);
   }
 
   /**

@@ -9,7 +9,6 @@ import { seededRandom } from "../../device/seeded-random.ts";
 import { crc32cTable } from "../crc32c.ts";
 import type { JournalDrive } from "../journal-drives.ts";
 import type { JournalOptions } from "../journal-options.ts";
-import type { Loss } from "../journal-recovery.ts";
 import type { ReplayRecord } from "../journal-start.ts";
 import { Journal } from "../journal.ts";
 
@@ -56,7 +55,6 @@ export interface Bed {
   readonly failed: string[];
   /** Messages of the log at level error. */
   readonly errors: string[];
-  readonly losses: Loss[];
   durableIndex: number;
   broken: Error | null;
 }
@@ -89,7 +87,6 @@ export async function bedWith(options: BedOptions = {}): Promise<Bed> {
     drives,
     failed: [],
     errors: [],
-    losses: [],
     durableIndex: 0,
     broken: null,
   };
@@ -128,9 +125,6 @@ export async function openOn(
     },
     onBroken: (error: Error) => {
       bed.broken = error;
-    },
-    onLoss: (loss: Loss) => {
-      bed.losses.push(loss);
     },
   };
   return Journal.open(parts, drives, listener, { ...small, ...options });

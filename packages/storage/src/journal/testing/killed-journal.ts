@@ -39,7 +39,6 @@ const listener = {
   onDurable: (index: number) => say(`durable ${index}`),
   onDriveFailed: (drive: { path: string }, error: Error) => say(`wrong ${drive.path} ${error.message}`),
   onBroken: (error: Error) => say(`wrong ${error.message}`),
-  onLoss: () => say("wrong loss"),
 };
 const journal = await Journal.open({ io, crc32c: crc32cTable, clock, random, log: silentLogger }, drives, listener, {
   clusterId: "c".repeat(32),
