@@ -7,7 +7,7 @@ import { credentials, makeGenericClientConstructor, Metadata, status as grpcCode
 import type { ClientDuplexStream, ClientReadableStream, ServiceDefinition, ServiceError } from "@grpc/grpc-js";
 import protobuf from "protobufjs";
 import { nodeHostName } from "@cfs/trust";
-import { afterEach, beforeEach, describe, expect, test } from "vitest";
+import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
 import { adminService } from "./admin-service.ts";
 import { RpcServer } from "./rpc-server.ts";
 import { protoFiles } from "./schema.ts";
@@ -64,11 +64,11 @@ let session: StockClient;
 let accepted: PromiseWithResolvers<Connection>;
 let cluster: SecureParts | null;
 
-async function stockClient(name: string): Promise<StockClient> {
+async function stockClient(name: string, role: "client" | "node" = "client"): Promise<StockClient> {
   const Client = makeGenericClientConstructor(definitionOf(name), name);
   const address = `127.0.0.1:${server.address.port}`;
   if (cluster === null) return new Client(address, credentials.createInsecure()) as unknown as StockClient;
-  const { authorities, key, certificate } = await cluster.credentials("client", "a", ["admin"]);
+  const { authorities, key, certificate } = await cluster.credentials(role, "a", role === "client" ? ["admin"] : []);
   const secure = credentials.createSsl(Buffer.from(authorities.join("\n")), Buffer.from(key), Buffer.from(certificate));
   return new Client(address, secure, { "grpc.ssl_target_name_override": nodeHostName }) as unknown as StockClient;
 }
@@ -181,24 +181,29 @@ describe.each(["on this machine", "between machines"])("%s", (where) => {
     expect(observed.aborts.every((reason) => reason instanceof CfsError)).toBe(true);
   });
 
-  test("the hot stream: batches there and back, and a clean end", async () => {
-    const stream = session["Stream"]?.() as ClientDuplexStream<Reply, Reply>;
-    const body = Buffer.concat([
-      packed("first", Buffer.alloc(100_000, 1)),
-      packed("second", Buffer.alloc(0)),
-      packed("", Buffer.from("third")),
-    ]);
-    const received: Buffer[] = [];
-    stream.on("data", (batch: Reply) => received.push(batch["body"] as Buffer));
-    const ended = new Promise((resolve) => stream.on("status", resolve));
-    stream.write({ body });
-    stream.write({});
-    stream.write({ body });
-    while (Buffer.concat(received).length < 2 * body.length) await new Promise((resolve) => setTimeout(resolve, 5));
-    stream.end();
-    expect(await ended).toMatchObject({ code: grpcCode.OK });
-    expect(Buffer.concat(received).equals(Buffer.concat([body, body]))).toBe(true);
-  });
+  test.each(["Session", "Blocks", "Raft", "Drives", "Shards"])(
+    "the hot stream %s: batches there and back, and a clean end",
+    async (name) => {
+      const client = await stockClient(`cfs.v1.${name}`, name === "Session" || name === "Blocks" ? "client" : "node");
+      onTestFinished(() => client.close());
+      const stream = client["Stream"]?.() as ClientDuplexStream<Reply, Reply>;
+      const body = Buffer.concat([
+        packed("first", Buffer.alloc(100_000, 1)),
+        packed("second", Buffer.alloc(0)),
+        packed("", Buffer.from("third")),
+      ]);
+      const received: Buffer[] = [];
+      stream.on("data", (batch: Reply) => received.push(batch["body"] as Buffer));
+      const ended = new Promise((resolve) => stream.on("status", resolve));
+      stream.write({ body });
+      stream.write({});
+      stream.write({ body });
+      while (Buffer.concat(received).length < 2 * body.length) await new Promise((resolve) => setTimeout(resolve, 5));
+      stream.end();
+      expect(await ended).toMatchObject({ code: grpcCode.OK });
+      expect(Buffer.concat(received).equals(Buffer.concat([body, body]))).toBe(true);
+    },
+  );
 
   test("the hot stream: a malformed batch ends with DATA_LOSS and why", async () => {
     const stream = session["Stream"]?.() as ClientDuplexStream<Reply, Reply>;
