@@ -36,7 +36,10 @@ import { stateDirectories } from "./maintenance/state-directories.ts";
 import type { StartTier } from "./tier/settings.ts";
 
 export interface ServerOptions
-  extends TransportOptions, Omit<NodeTrustOptions, "clusterId" | "nodeId">, Pick<NodeOptions, "nodeGraceMs" | "rebuildBytesPerSecond"> {
+  extends
+    TransportOptions,
+    Omit<NodeTrustOptions, "clusterId" | "nodeId">,
+    Pick<NodeOptions, "acceptsOldDrives" | "nodeGraceMs" | "rebuildBytesPerSecond"> {
   /** One directory per drive. New and empty ones make a new cluster, when all of them are. */
   readonly data: readonly string[];
   readonly listen: Address;
@@ -95,7 +98,7 @@ export interface ServerEvents {
 export async function startServer(options: ServerOptions, { writeLog, onStopping }: ServerEvents): Promise<RunningServer> {
   const logger = jsonLogger(writeLog, options.logLevel);
   const [machineClock, random] = [systemClock(fileTime), systemRandom()];
-  const ended = Promise.withResolvers<void>();
+  const [ended, failedEarly] = [Promise.withResolvers<void>(), new AbortController()];
   const times = new StartTimes(machineClock);
   await using stack = new AsyncDisposableStack();
   // Deadlines count time in which this process ran; those of drives only time in which one of them
@@ -119,7 +122,7 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   const store = await openState({ clock: driveClock, logger }, drives, (directory) => onStateFailed(directory));
   atStop("the state", keepScrubbed({ clock, logger }, store));
   times.done("stateMs");
-  let onFailed = (_reason: CfsError): void => undefined;
+  let onFailed = (reason: CfsError): void => failedEarly.abort(reason);
   let trust: NodeTrust | null = null;
   const parts = { io, store, drives, clock, machineClock, driveClock, random, logger, choice, trust: () => trust };
   const node = await Node.open(parts, { ...options, shardCount, startedMs }, (reason) => onFailed(reason));
@@ -137,6 +140,7 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   atStop("connections", () => rpc.close());
   node.start(rpc.address, ownAddress(rpc.address, options.advertise));
   const tokens = trust === null ? serveAlone(rpc, options.home, logger) : await trust.serve(rpc);
+  failedEarly.signal.throwIfAborted();
   watchThisProcess(stack, { clock, machineClock, logger });
   times.done("servicesMs");
   const { clusterId, node: number, list } = drives;
@@ -147,8 +151,7 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
     if (node.fatal !== null) return;
     logger.error("the server cannot continue", { reason: error.message });
     node.fatal = error.message;
-    const fail = (): void => ended.reject(error);
-    close(error).then(fail, fail);
+    Promise.allSettled([close(error)]).then(() => ended.reject(error), ended.reject);
   };
   onShutdown = () => void close().then(ended.resolve, ended.reject);
   return {

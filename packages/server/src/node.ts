@@ -11,6 +11,7 @@ import type { AbandonableIo, MirroredKv } from "@cfs/storage";
 import { driveWarnings } from "./admin/health.ts";
 import type { Health } from "./admin/health.ts";
 import { ownCalls } from "./admin/own-calls.ts";
+import { JournalMarks } from "./cluster/journal-marks.ts";
 import { Members } from "./cluster/members.ts";
 import type { MembersParts } from "./cluster/members.ts";
 import { Neighbours } from "./cluster/neighbours.ts";
@@ -66,6 +67,8 @@ export interface NodeParts {
 export interface NodeOptions extends ServiceOptions {
   /** Start although most drives of the newest log file are missing. */
   readonly degraded: boolean;
+  /** Take part although other nodes have seen the journal further on. Default: false. */
+  readonly acceptsOldDrives?: boolean;
   /** Of a new file system; null: one. An old one must have as many, where it is not null. */
   readonly shardCount: number | null;
   readonly labels: readonly string[];
@@ -183,6 +186,7 @@ export class Node {
       throw new CfsError("INVALID", `node ${self} has not joined its cluster to the end`, {
         details: { next: "join again with the same drives: cfs server join --seed HOST:PORT --data DIR" },
       });
+    const marks = await JournalMarks.open({ ...parts, log: log.log, onFailed }, { ...options, nodeId });
     const own = await OwnDrives.open(
       { io, log, drives: list, measure: () => measureDrives(list), clock, logger },
       clusterId,
@@ -194,7 +198,7 @@ export class Node {
       { clock, pool, choice: parts.choice, security: () => parts.trust()?.security ?? null },
       { closeTimeoutMs: linkCloseTimeoutMs },
     );
-    const links = new PeerLinks({ transport, pool, clock, logger }, () => ({
+    const links = new PeerLinks({ transport, pool, marks, clock, logger }, () => ({
       clusterId,
       number: self,
       address: ownAddress(),

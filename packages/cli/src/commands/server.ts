@@ -109,6 +109,7 @@ export interface ServerStartFlags extends BucketFlags, TransportFlags {
   readonly http?: Address;
   readonly log?: LogLevel;
   readonly degraded?: true;
+  readonly acceptOldDrives?: true;
   readonly shards?: number;
   readonly advertise?: readonly Address[];
   readonly label?: readonly string[];
@@ -155,6 +156,7 @@ export function serverOptions(flags: ServerStartFlags, kind: "init" | "join" | "
     http: flags.http ?? file.http ?? null,
     logLevel: flags.log ?? file.log ?? "info",
     degraded: flags.degraded ?? file.degraded ?? false,
+    acceptsOldDrives: flags.acceptOldDrives ?? false,
     shardCount: flags.shards ?? file.shards ?? testShards(),
     isScattered: testShards() !== null,
     isInit: kind === "init",
@@ -363,6 +365,7 @@ function startCommand(ui: Ui): Command {
   });
   return withTier(withShards(withServerFlags(command)))
     .option("--degraded", "start without drives that are missing or damaged")
+    .option("--accept-old-drives", "start once from a backup of the drives; can lose data")
     .action(async (flags: ServerStartFlags) => runWithTier(flags, "start", ui));
 }
 

@@ -32,6 +32,7 @@ export interface NeighboursParts {
 }
 
 const lookMs = 500;
+const looksPerMark = 4;
 
 export class Neighbours {
   readonly #parts: NeighboursParts;
@@ -48,6 +49,7 @@ export class Neighbours {
   /** Names the facts for which the streams were opened. */
   #connectedFor = "";
   #problem = "";
+  #lookCount = 0;
 
   constructor(parts: NeighboursParts) {
     const { links, replicas } = parts;
@@ -96,6 +98,7 @@ export class Neighbours {
 
   async #look(): Promise<void> {
     this.#connect();
+    if (++this.#lookCount % looksPerMark === 0) this.#parts.links.reportMark();
     await this.#enter();
     await this.#openMembers();
   }

@@ -1,6 +1,6 @@
 /**
- * The first frame of a Raft stream: which node connects. Version 2. The frames behind it hold one
- * batch each, as the format of peer batches says.
+ * The first frame of a Raft stream: which node connects. Version 3. The frames behind it hold one
+ * batch each, as the format of peer batches says, or marks (journal-mark-format.ts).
  *
  * | version u8 | clusterId | number varint | address | rulesVersion varint |
  */
@@ -15,7 +15,7 @@ export interface PeerHello {
   readonly rulesVersion: number;
 }
 
-const version = 2;
+const version = 3;
 
 export function encodePeerHello({ clusterId, number, address, rulesVersion }: PeerHello): Uint8Array {
   return new ByteWriter(128).u8(version).utf8(clusterId).varint(number).utf8(address).varint(rulesVersion).take();

@@ -1,8 +1,11 @@
 /** Streams between nodes: what they carry, what they drop, and what happens when one breaks. */
-import { silentLogger, systemClock } from "@cfs/core";
+import { silentLogger, systemClock, systemRandom } from "@cfs/core";
+import type { CfsError } from "@cfs/core";
+import { MemoryKv } from "@cfs/namespace";
 import type { PeerItem } from "@cfs/replication";
 import { MemoryTransport } from "@cfs/rpc";
 import { afterEach, expect, test } from "vitest";
+import { JournalMarks } from "./journal-marks.ts";
 import { PeerLinks } from "./peer-links.ts";
 
 const clusterId = "c".repeat(32);
@@ -18,11 +21,27 @@ interface Ends {
   readonly address: { readonly host: string; readonly port: number };
   readonly received: { readonly from: number; readonly batch: readonly PeerItem[] }[];
   readonly news: string[];
+  readonly failures: CfsError[];
 }
 
-async function node(transport: MemoryTransport, number: number, cluster = clusterId, advertised = number): Promise<Ends> {
+class Drives {
+  readonly store = new MemoryKv();
+  durableIndex = 10;
+}
+
+async function node(
+  transport: MemoryTransport,
+  number: number,
+  { cluster = clusterId, advertised = number, drives = new Drives(), acceptsOldDrives = false } = {},
+): Promise<Ends> {
   const address = { host: `n${number}`, port: 1 };
-  const links = new PeerLinks({ transport, pool, clock: systemClock(), logger: silentLogger }, () => ({
+  const parts = { clock: systemClock(), random: systemRandom(), logger: silentLogger };
+  const failures: CfsError[] = [];
+  const marks = await JournalMarks.open(
+    { ...parts, log: drives, store: drives.store, onFailed: (reason) => failures.push(reason) },
+    { nodeId: `id${number}`, acceptsOldDrives },
+  );
+  const links = new PeerLinks({ ...parts, transport, pool, marks }, () => ({
     clusterId: cluster,
     rulesVersion: 1,
     number,
@@ -37,7 +56,7 @@ async function node(transport: MemoryTransport, number: number, cluster = cluste
     onBatch: (from, batch) => received.push({ from, batch }),
     onLink: (peer, isUp) => news.push(`${peer} ${isUp ? "up" : "down"}`),
   };
-  return { links, address, received, news };
+  return { links, address, received, news, failures };
 }
 
 function payload(index: number, lengthBytes: number): { index: number; term: number; bytes: Uint8Array } {
@@ -78,7 +97,7 @@ test("a stream that broke is opened again, and what was sent meanwhile is lost",
 
 test("a node of another cluster is not heard", async () => {
   const transport = new MemoryTransport();
-  const [one, two] = [await node(transport, 1, "a".repeat(32)), await node(transport, 2)];
+  const [one, two] = [await node(transport, 1, { cluster: "a".repeat(32) }), await node(transport, 2)];
   one.links.connect(2, "n2:1");
   await expect.poll(() => one.news.slice(0, 2)).toEqual(["2 up", "2 down"]);
   one.links.send(2, [{ type: "held", group: 1, replica: 1, term: 1, index: 1 }]);
@@ -95,7 +114,42 @@ test("a node is down while another one has its address", async () => {
   await expect.poll(() => lastOf(2)).toBe("2 down");
   (await node(transport, 3)).links.connect(1, "n1:1");
   await expect.poll(() => lastOf(3)).toBe("3 up");
-  (await node(transport, 5, clusterId, 3)).links.connect(1, "n1:1");
+  (await node(transport, 5, { advertised: 3 })).links.connect(1, "n1:1");
   await expect.poll(() => lastOf(5)).toBeDefined();
   expect(lastOf(3)).toBe("3 up");
+});
+
+test("a node on old drives hears nothing, is not heard, and stops until an operator accepts them", async () => {
+  const [first, second, copy] = [new Drives(), new Drives(), new Drives()];
+  const held: PeerItem = { type: "held", group: 1, replica: 1, term: 1, index: 1 };
+  const patience = { timeout: 20_000, interval: 5 };
+  /** Starts both nodes anew. Each sends a batch as soon as it can. */
+  const start = async (drives: Drives, acceptsOldDrives = false): Promise<readonly [Ends, Ends]> => {
+    for (const close of open.splice(0).reverse()) await close();
+    const transport = new MemoryTransport();
+    const both = [await node(transport, 1, { drives: first }), await node(transport, 2, { drives, acceptsOldDrives })] as const;
+    for (const { links } of both) links.events.onLink = (peer) => links.send(peer, [held]);
+    both[1].links.connect(1, "n1:1");
+    return both;
+  };
+  const talk = (both: readonly Ends[]): Promise<void> =>
+    expect.poll(() => both.map(({ received }) => received.length), patience).toEqual([1, 1]);
+
+  const [one, two] = await start(second);
+  await talk([one, two]);
+  second.durableIndex = 20;
+  two.links.reportMark();
+  two.links.send(1, [held]);
+  await expect.poll(() => one.received.length, patience).toBe(2);
+
+  const [witness, old] = await start(copy);
+  await expect.poll(() => old.failures.join(), patience).toContain("old copy");
+  expect([witness.received, witness.failures, old.received]).toEqual([[], [], []]);
+  await expect(start(copy)).rejects.toThrow("old copy");
+  await talk(await start(second));
+
+  await talk(await start(copy, true));
+  await talk(await start(copy));
+  const [, overtaken] = await start(second);
+  await expect.poll(() => overtaken.failures.join(), patience).toContain("old copy");
 });

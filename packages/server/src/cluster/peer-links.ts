@@ -10,7 +10,9 @@ import type { Clock, Logger } from "@cfs/core";
 import { decodePeerBatch } from "@cfs/replication";
 import type { PeerId, PeerItem, Peers } from "@cfs/replication";
 import { addressOf } from "@cfs/rpc";
-import type { Connection, PayloadPool, ReceivedFrame, Transport } from "@cfs/rpc";
+import type { Connection, Frame, PayloadPool, ReceivedFrame, Transport } from "@cfs/rpc";
+import { isMarkFrame } from "./journal-mark-format.ts";
+import type { JournalMarks } from "./journal-marks.ts";
 import { framesOf } from "./peer-frames.ts";
 import { decodePeerHello, encodePeerHello } from "./peer-hello-format.ts";
 import type { PeerHello } from "./peer-hello-format.ts";
@@ -19,6 +21,7 @@ export interface PeerLinksParts {
   readonly transport: Pick<Transport, "connect">;
   /** Takes back the memory of received payloads. */
   readonly pool: Pick<PayloadPool, "release">;
+  readonly marks: JournalMarks;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -45,6 +48,8 @@ export class PeerLinks implements Peers {
    * The nodes at whose address another node has said hello, such as a host that has joined anew.
    */
   readonly #displaced: Set<PeerId> = new Set();
+  #reportedIndex = 0;
+  #isClosed = false;
   events: PeerEvents = { onBatch: () => undefined, onLink: () => undefined };
 
   /** `self`: what this node says about itself. */
@@ -58,8 +63,9 @@ export class PeerLinks implements Peers {
     const before = this.#links.get(peer);
     if (before?.address === address || peer === this.#self().number) return;
     if (before !== undefined) this.#retire(before);
+    const greeting = (): Uint8Array[] => [encodePeerHello(this.#self()), this.#parts.marks.frameFor(peer)];
     const onLink = (isUp: boolean): void => this.events.onLink(peer, isUp && !this.isDisplaced(peer));
-    this.#links.set(peer, new PeerLink(this.#parts, { address, hello: this.#self }, onLink));
+    this.#links.set(peer, new PeerLink(this.#parts, { address, greeting }, onLink));
     this.#findDisplaced();
   }
 
@@ -108,20 +114,32 @@ export class PeerLinks implements Peers {
   }
 
   send(to: PeerId, batch: readonly PeerItem[]): void {
-    if (!this.isDisplaced(to)) this.#links.get(to)?.send(batch);
+    if (!this.isDisplaced(to) && !this.#parts.marks.areDrivesOld) this.#links.get(to)?.send(() => framesOf(batch));
+  }
+
+  /** Reports to all nodes how far the journal is, if it has grown. */
+  reportMark(): void {
+    const { marks } = this.#parts;
+    if (marks.index === this.#reportedIndex) return;
+    this.#reportedIndex = marks.index;
+    for (const [peer, link] of this.#links) link.send(() => [{ head: marks.frameFor(peer), payload: [] }]);
   }
 
   /** A stream from another node. */
   accept(connection: Connection): void {
+    const { marks } = this.#parts;
     let from: PeerId | null = null;
+    let isCurrent = false;
     this.#incoming.set(connection, null);
     connection.onClosed = () => this.#incoming.delete(connection);
     connection.onFrames = (frames) => {
       try {
         for (const frame of frames) {
           const bytes = this.#take(frame);
+          if (this.#isClosed) continue;
           if (from === null) from = this.#greeted(connection, decodePeerHello(bytes));
-          else this.events.onBatch(from, decodePeerBatch(bytes));
+          else if (isMarkFrame(bytes)) isCurrent = marks.take(from, bytes);
+          else if (isCurrent && !marks.areDrivesOld) this.events.onBatch(from, decodePeerBatch(bytes));
         }
       } catch (reason) {
         const error = CfsError.from(reason);
@@ -159,6 +177,7 @@ export class PeerLinks implements Peers {
   }
 
   async close(): Promise<void> {
+    this.#isClosed = true;
     await Promise.all([...this.#links.values()].map((link) => link.close()));
     await Promise.all([...this.#incoming.keys()].map((connection) => connection.close()));
   }
@@ -168,7 +187,7 @@ export class PeerLinks implements Peers {
 class PeerLink {
   readonly address: string;
   readonly #parts: PeerLinksParts;
-  readonly #hello: () => PeerHello;
+  readonly #greeting: () => Uint8Array[];
   readonly #onLink: (isUp: boolean) => void;
   readonly #stop: AbortController = new AbortController();
   readonly #running: Promise<void>;
@@ -177,10 +196,14 @@ class PeerLink {
   #open: Connection | null = null;
   #endPause: () => void = () => undefined;
 
-  constructor(parts: PeerLinksParts, { address, hello }: { address: string; hello: () => PeerHello }, onLink: (isUp: boolean) => void) {
+  constructor(
+    parts: PeerLinksParts,
+    { address, greeting }: { address: string; greeting: () => Uint8Array[] },
+    onLink: (isUp: boolean) => void,
+  ) {
     this.address = address;
     this.#parts = parts;
-    this.#hello = hello;
+    this.#greeting = greeting;
     this.#onLink = onLink;
     this.#running = this.#run();
   }
@@ -189,11 +212,11 @@ class PeerLink {
     return this.#open !== null;
   }
 
-  send(batch: readonly PeerItem[]): void {
+  send(frames: () => readonly Frame[]): void {
     const connection = this.#connection;
     if (connection === null || connection.queuedBytes > queuedBytesMax) return;
     try {
-      for (const frame of framesOf(batch)) connection.send(frame);
+      for (const frame of frames()) connection.send(frame);
       connection.flush();
     } catch (reason) {
       // The stream is about to close. What was for the node is lost, as on any other way.
@@ -239,7 +262,7 @@ class PeerLink {
       connection.onClosed = () => resolve();
     });
     connection.onFrames = () => undefined;
-    connection.send({ head: encodePeerHello(this.#hello()), payload: [] });
+    for (const head of this.#greeting()) connection.send({ head, payload: [] });
     this.#connection = connection;
     this.#open = connection;
     this.#onLink(true);

@@ -1,4 +1,5 @@
 /** The parts of a node that need no machine: for the simulator, which joins them as Node does. */
+export { JournalMarks } from "../cluster/journal-marks.ts";
 export { Neighbours } from "../cluster/neighbours.ts";
 export { NodeBook } from "../cluster/node-book.ts";
 export type { NodeCard } from "../cluster/node-book.ts";

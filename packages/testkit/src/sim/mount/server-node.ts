@@ -16,6 +16,7 @@ import type { Address } from "@cfs/rpc";
 import {
   BlockService,
   Engine,
+  JournalMarks,
   Neighbours,
   NodeBook,
   OperationFigures,
@@ -134,7 +135,10 @@ export class ServerNode {
     const groupLog = await FileGroupLog.open({ io, crc32c, clock, random, logger }, { drives, clusterId, nodeId: id, ...sizes });
     const log = { log: groupLog, fileBytes, figures: new OperationFigures() };
     const transport = { connect: ({ port }: Address) => wires.connect(process, port, "Raft") };
-    const links = new PeerLinks({ transport, pool: { release: () => undefined }, clock, logger }, () => ({
+    const store = this.#store.open(process);
+    const onFailed = (reason: CfsError): void => sim.fail(reason.cause ?? reason);
+    const marks = await JournalMarks.open({ log: groupLog, store, clock, random: random.fork("marks"), logger, onFailed }, { nodeId: id });
+    const links = new PeerLinks({ transport, pool: { release: () => undefined }, marks, clock, logger }, () => ({
       clusterId,
       number: self,
       address,
@@ -145,9 +149,9 @@ export class ServerNode {
     const driving = { schedule: (run: () => void) => process.after(0, run), ...(rules.driver === null ? {} : { rules: rules.driver }) };
     const onMachine = (group: number, machine: NamespaceMachine): void => this.#watch(machine, group - 1);
     const replicas = await Replicas.open(
-      { log: groupLog, kv: this.#store.open(process), clock: machineClock, random, logger, peers: links, onMachine, ...driving },
+      { log: groupLog, kv: store, clock: machineClock, random, logger, peers: links, onMachine, ...driving },
       { self, shardCount: plan.placement.shardCount, caches, compactBytes: plan.compactBytes },
-      (reason) => sim.fail(reason.cause ?? reason),
+      onFailed,
     );
     this.replicas = replicas;
     const parts: NodeParts = {
