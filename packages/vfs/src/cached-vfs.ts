@@ -9,7 +9,7 @@
  * Invariant: after `close` has resolved everything that was answered is durable, or `close` has
  * thrown.
  */
-import { CfsError, shardKeyOf, rootInode } from "@cfs/core";
+import { CfsError, shardKeyOf } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Name } from "@cfs/core";
 import { setGid, setUid } from "@cfs/namespace";
 import { Attempts } from "./attempts.ts";
@@ -33,7 +33,7 @@ import { DirectoryPrefetch } from "./prefetch.ts";
 import { References } from "./references.ts";
 import type { DataReader, Rejection, Remote, RemoteListener } from "./remote.ts";
 import { Seals } from "./seals.ts";
-import { forgetSlot } from "./slot-forgetting.ts";
+import { dropSlot, forgetSlot } from "./slot-forgetting.ts";
 import type { SlotForgettingParts } from "./slot-forgetting.ts";
 import { SpaceGate } from "./space-gate.ts";
 import { Tree } from "./tree.ts";
@@ -111,7 +111,7 @@ export class CachedVfs implements GuardedVfs {
     const leases = new Leases({
       clock,
       take: (wanted) => remote.takeLeases(wanted),
-      release: (lease) => remote.releaseLease(lease, lease.mode === "none" ? this.#references.reportOpen(lease.slot) : []),
+      release: (lease) => remote.releaseLease(lease, lease.mode === "none" ? dropSlot(this.#forgetting, lease.slot) : []),
       forget: (slot, keep) => forgetSlot(this.#forgetting, slot, keep),
     });
     const lazyAtimes = new LazyAtimes(clock);
@@ -398,7 +398,7 @@ export class CachedVfs implements GuardedVfs {
   }
 
   knownToKernel(): readonly InodeNumber[] {
-    return [rootInode, ...this.#references.lookedUp()];
+    return this.#references.lookedUp();
   }
 
   statistics(): Promise<FileSystemStatistics> {

@@ -82,6 +82,8 @@ export class DirectoryListing {
 
   read(directory: DirectoryHandle, cookie: number, withAttributes: boolean, take: Take): Awaitable<void> {
     const listing: Listing = { directory, withAttributes, take, cookie: placeAfter(cookie) };
+    // After rewinddir(3) the listing must show the names that are newer than its pages.
+    if (cookie === 0) [directory.held, directory.ahead] = [null, null];
     const coming = cookie === 0 ? this.#walk.listing(directory.ino) : undefined;
     return coming === undefined ? this.#list(listing) : coming.then(() => this.#list(listing));
   }

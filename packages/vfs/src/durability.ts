@@ -75,6 +75,11 @@ export class Durability {
     return this.#availableBytes - this.#spaceBytes;
   }
 
+  /** No command that needs space is on its way. */
+  get isSpaceSettled(): boolean {
+    return this.#spaceBytes === 0;
+  }
+
   get hasRoom(): boolean {
     return this.#memoryBytes <= this.#memoryBytesMax;
   }

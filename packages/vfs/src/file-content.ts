@@ -21,6 +21,7 @@ import type { FileLocks } from "./file-locks.ts";
 import { canWrite, openAppend, openNoAtime } from "./handles.ts";
 import type { FileHandle } from "./handles.ts";
 import type { LazyAtimes } from "./lazy-atimes.ts";
+import { NotLeased } from "./leases.ts";
 import type { Leases } from "./leases.ts";
 import type { PartialState } from "./partial-state.ts";
 import type { WriteMemory } from "./write-memory.ts";
@@ -121,7 +122,7 @@ export class FileContent {
   touchAtime(inode: Inode): void {
     if (!this.isAtimeDue(inode) || !this.#leases.allows(inode.ino % shardKeyCount, true)) return;
     const now = readTimeOf(inode, this.#commands.now());
-    if (this.#options.hasLazyAtimes && this.#lazyAtimes.keep(inode.ino, now)) return;
+    if (this.#options.hasLazyAtimes && this.#lazyAtimes.keep(inode, now)) return;
     this.#commands.apply(atimeUpdateOf(inode, now));
   }
 
@@ -133,19 +134,27 @@ export class FileContent {
 
   /** Inside a step: the server gets an access time that only this mount knows. */
   sendAtime(inode: Inode): void {
-    const atime = this.#lazyAtimes.take(inode.ino);
-    if (atime !== null && inode.nlink > 0) this.#commands.apply(atimeUpdateOf(inode, atime));
+    const { ino } = inode;
+    const atime = inode.nlink > 0 ? this.#lazyAtimes.of(inode) : null;
+    if (atime !== null && !this.#leases.allows(shardKeyOf(ino), true))
+      throw new NotLeased(shardKeyOf(ino), "write", { kind: "inode", ino, withInline: false });
+    this.#lazyAtimes.drop(ino);
+    if (atime !== null) this.#commands.apply(atimeUpdateOf(inode, atime));
+  }
+
+  /** As `sendAtime`, outside a step. */
+  sendAtimeOf(ino: InodeNumber): Awaitable<void> {
+    if (!this.#lazyAtimes.has(ino)) return undefined;
+    return this.#attempts.run(() => {
+      const inode = this.#state.inode(ino);
+      if (inode === null) this.#lazyAtimes.drop(ino);
+      else this.sendAtime(inode);
+      this.#state.settle();
+    });
   }
 
   async sendAtimes(): Promise<void> {
-    for (const ino of this.#lazyAtimes.inodes) {
-      await this.#attempts.run(() => {
-        const inode = this.#state.inode(ino);
-        if (inode === null) this.#lazyAtimes.take(ino);
-        else this.sendAtime(inode);
-        this.#state.settle();
-      });
-    }
+    for (const ino of this.#lazyAtimes.inodes) await this.sendAtimeOf(ino);
   }
 
   write(file: FileHandle, offsetBytes: number, data: Uint8Array, options: WriteOptions): Awaitable<number> {

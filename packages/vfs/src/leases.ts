@@ -44,9 +44,9 @@ export class Operation {
 export interface LeasesParts {
   /** Asks the server; resolves when all are granted, which `granted` hears before. */
   readonly take: (leases: readonly SlotLease[]) => Promise<void>;
-  /** Has the kernel forget what may not be kept of the slot, and drops what is cached here. */
+  /** Has the kernel forget what may not be kept of the slot. */
   readonly forget: (slot: number, keep: LeaseMode) => Promise<void>;
-  /** Behind everything that was sent before. */
+  /** Drops what is cached here, and notifies the server behind everything that was sent before. */
   readonly release: (lease: GrantedLease) => void;
   readonly clock: Clock;
 }
@@ -346,8 +346,10 @@ export class Leases {
 
   /**
    * Keeps a slot while something that a step began still uses it; call the result once to end that.
+   * A recall waits only for earlier holds, because reads that overlap would never let it begin.
    */
   hold(slot: number): () => void {
+    if (this.#recalls.has(slot)) return () => undefined;
     this.#pins.set(slot, (this.#pins.get(slot) ?? 0) + 1);
     return () => this.#letGo(slot);
   }

@@ -167,8 +167,11 @@ export class OpenFiles {
   }
 
   sync(handle: FileHandle | DirectoryHandle): Awaitable<void> {
-    const inode = this.#state.peekInode(handle.ino)?.inode;
-    if (inode) this.#content.sendAtime(inode);
+    const sent = this.#content.sendAtimeOf(handle.ino);
+    return sent instanceof Promise ? sent.then(() => this.#sync(handle)) : this.#sync(handle);
+  }
+
+  #sync(handle: FileHandle | DirectoryHandle): Awaitable<void> {
     if (this.#durability.isAllDurable) return this.#synced(handle);
     return this.#durability.whenDurable().then(
       () => this.#synced(handle),

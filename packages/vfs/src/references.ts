@@ -1,7 +1,7 @@
 /**
  * Who still needs an inode: lookups that the kernel holds, and open handles. When an unlinked inode has neither, it is reaped.
  */
-import { shardKeyCount } from "@cfs/core";
+import { rootInode, shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { CommandRunner } from "./command-runner.ts";
 import { CountTable } from "./count-table.ts";
@@ -32,8 +32,9 @@ export class References {
     return this.#lookups.size;
   }
 
+  /** The kernel knows the root without a lookup. */
   lookedUp(): readonly InodeNumber[] {
-    return this.#lookups.keys() as InodeNumber[];
+    return [rootInode].concat(this.#lookups.keys() as InodeNumber[]);
   }
 
   lookedUpIn(slot: number): readonly InodeNumber[] {

@@ -33,11 +33,19 @@ export interface SlotForgettingParts {
 const patienceMs = 5;
 
 export async function forgetSlot(parts: SlotForgettingParts, slot: number, keep: LeaseMode): Promise<void> {
-  const { state, durability, leases } = parts;
+  const { leases } = parts;
   leases.takeFilled(slot, false);
   let what: readonly Invalidation[] = keep === "none" ? everythingOf(parts, slot) : writtenOf(parts, slot);
   while (what.length > 0 && (await forget(parts, slot, what))) what = keep === "none" ? leases.takeFilled(slot, true) : [];
-  if (keep === "none") state.dropSlot(slot, durability.lastSeq);
+}
+
+/**
+ * Drops the records of the slot, and returns its open files. The lease must end in the same
+ * synchronous step: an answer that came in between would stay in the cache.
+ */
+export function dropSlot({ state, durability, references }: SlotForgettingParts, slot: number): readonly InodeNumber[] {
+  state.dropSlot(slot, durability.lastSeq);
+  return references.reportOpen(slot);
 }
 
 /** False when the kernel cannot do it before the slot is given back. */

@@ -41,7 +41,7 @@ export class SpaceGate {
   /** Inside a step, before its first change. `range`: where bytes of a file go that may have space already. */
   check(needBytes: number, question: SpaceQuestion, range: WrittenRange | null = null): void {
     if (needBytes - (question.promisedBytes ?? 0) <= Math.max(0, this.#durability.spaceLeftBytes)) return;
-    if (question.isFresh && this.#durability.isAllDurable) {
+    if (question.isFresh && this.#durability.isSpaceSettled) {
       if (range === null || question.promisedBytes !== null) throw quickError("NO_SPACE", `no free space for ${needBytes} bytes`);
       throw new MustWait(async () => {
         question.promisedBytes = await this.#remote.promisedBytes(range.ino, range.offsetBytes, range.lengthBytes);
@@ -57,6 +57,6 @@ export class SpaceGate {
     if (!this.#durability.isAllDurable) await this.#durability.whenDurable();
     if (needBytes <= this.#durability.spaceLeftBytes) return;
     const statistics = await this.#remote.statistics();
-    if (this.#durability.isAllDurable) this.#durability.setAvailable(statistics.blocksAvailable * statistics.blockSizeBytes);
+    if (this.#durability.isSpaceSettled) this.#durability.setAvailable(statistics.blocksAvailable * statistics.blockSizeBytes);
   }
 }
