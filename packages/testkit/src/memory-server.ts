@@ -46,6 +46,8 @@ export class MemoryServer {
   readonly divergences: string[] = [];
   /** Errno to refuse a command with, 0 to let it pass. */
   refuse: (command: Command) => number = () => 0;
+  /** Makes requests wait, as a transaction does that has locked the inode. */
+  whenUnlocked: ShardLog["whenUnlocked"] = () => null;
   readonly #shards: MemoryShards;
   readonly #payloads: Map<number, Uint8Array> = new Map();
   readonly #remotes: Set<MemoryRemote> = new Set();
@@ -89,7 +91,7 @@ export class MemoryServer {
       },
       run,
       commit: run,
-      whenUnlocked: () => null,
+      whenUnlocked: (ino) => this.whenUnlocked(ino),
     };
   }
 

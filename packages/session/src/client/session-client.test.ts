@@ -173,3 +173,17 @@ test("a wait for a lock ends when its interruption is lost with the connection",
   expect(code).toBe("INTERRUPTED");
   await listener.close();
 });
+
+test.each([false, true])("the answer to a claim is void after the leases have expired (claimed again: %s)", async (claimsAgain) => {
+  const { transport, clock, leased, say, client, listener } = await connected();
+  transport.cut(address);
+  transport.heal(address);
+  await clock.run(500);
+  clock.advance(10_000);
+  client.checkLeases();
+  if (claimsAgain) say({ type: "pong", sentMs: clock.monotonicMs() });
+  say({ type: "leased", leases: [{ slot: 4, mode: "write", number: 1 }] });
+  await clock.run(50);
+  expect(leased).toEqual([]);
+  await listener.close();
+});

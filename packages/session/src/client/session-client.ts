@@ -198,7 +198,7 @@ export class SessionClient extends SessionQueries implements Remote {
         return this.listener?.onRecall(message.lease);
       case "leased":
         lane.openClaims--;
-        return this.listener?.onLeases(message.leases, false);
+        return this.#leased(lane, message.leases, false);
       case "leaving":
         return this.#leave(lane);
       case "servers":
@@ -231,7 +231,8 @@ export class SessionClient extends SessionQueries implements Remote {
     this.#renew(lanes);
     this.#lanes = lanes;
     for (const command of this.#unsettled.all) lanes.command(command);
-    if (wasHere) this.#claim();
+    // Files stay open when a session is lost, so the next session names them too.
+    if (wasHere || this.listener !== null) this.#claim();
     for (const [id, { request }] of this.#waiting.entries()) lanes.request(id, request);
     this.#ping();
     this.#pings.start();
@@ -411,9 +412,7 @@ export class SessionClient extends SessionQueries implements Remote {
       return;
     }
     this.#waiting.delete(message.id);
-    // While leases have ended here, another mount may have these by now.
-    if (message.leases.length > 0 && lane.openClaims === 0 && !this.#isExpired)
-      this.listener?.onLeases(message.leases, waiting.request.kind === "grant");
+    if (message.leases.length > 0) this.#leased(lane, message.leases, waiting.request.kind === "grant");
     if (message.errno === 0) {
       // The head is borrowed for this callback, and what is decoded of it may be kept.
       waiting.resolve({ body: message.body.length === 0 ? nothing : Uint8Array.from(message.body), payload });
@@ -421,6 +420,11 @@ export class SessionClient extends SessionQueries implements Remote {
     }
     if (payload.length > 0) this.give(payload);
     waiting.reject(CfsError.fromErrno(message.errno, Buffer.from(message.body).toString("utf8")));
+  }
+
+  /** After the leases have ended here, a claim frees all that are on their way. */
+  #leased(lane: Lane, leases: readonly GrantedLease[], isFresh: boolean): void {
+    if (lane.openClaims === 0 && !this.#isExpired) this.listener?.onLeases(leases, isFresh);
   }
 
   releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[]): void {

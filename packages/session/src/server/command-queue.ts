@@ -35,7 +35,7 @@ type Item =
       readonly payload: Uint8Array | null;
       readonly why: Promise<CfsError | null>;
     }
-  | { readonly kind: "request"; readonly passesAtimes: boolean; readonly answer: () => void };
+  | { readonly kind: "request"; readonly passesAtimes: boolean; readonly holdsBack?: true; readonly answer: () => void };
 
 export interface CommandQueueParts {
   readonly shards: ShardLogs;
@@ -165,6 +165,12 @@ export class CommandQueue {
     this.#work();
   }
 
+  /** As `request`, but later commands wait too: `work` sees the effect of none of them. */
+  between(work: () => void): void {
+    this.#add({ kind: "request", answer: () => (this.#isAnyLost ? undefined : work()), passesAtimes: false, holdsBack: true });
+    this.#work();
+  }
+
   #whenApplied(answer: () => void, passesAtimes = false): void {
     const count = passesAtimes && this.#barriers.length === 0 ? this.#changeCount : this.#proposedCount;
     if (this.#appliedCount >= count) answer();
@@ -251,6 +257,7 @@ export class CommandQueue {
         this.#items.shift();
         if (item.kind === "request") this.#whenApplied(item.answer, item.passesAtimes);
         else this.#propose(item.seq, item.command, item.payload);
+        if ("holdsBack" in item) await this.#allApplied();
       }
     }
   }

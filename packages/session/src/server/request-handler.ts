@@ -73,6 +73,11 @@ interface Wanted {
   readonly lease?: RecordLease;
 }
 
+interface Wait {
+  /** The request was cancelled, or its connection has ended. */
+  readonly isOver: boolean;
+}
+
 export class RequestHandler {
   readonly #parts: RequestHandlerParts;
   readonly #options: RequestHandlerOptions;
@@ -108,8 +113,11 @@ export class RequestHandler {
       case "xattr":
         return this.#leased(request, clientId, send, () => encodeXattrReply(this.#xattr(request)));
       case "dirent":
-        return this.#whenLeased({ ino: request.parent, lease: request.lease }, clientId, send, (leases) =>
-          this.#dirent(request, clientId, leases, send),
+        return withWait((wait) =>
+          this.#whenLeased({ ino: request.parent, lease: request.lease }, clientId, send, (leases) => {
+            mustBeAwaited(wait);
+            this.#dirent(request, clientId, leases, send);
+          }),
         );
       case "directory":
         return this.#listed(request, clientId, send);
@@ -136,8 +144,10 @@ export class RequestHandler {
         else sendNumbers(send, this.#statisticsNumbers());
         break;
       case "grant":
-        later(this.#grant(clientId, request.shard), send);
-        break;
+        return withWait((wait) => {
+          later(this.#grant(clientId, request.shard, wait), send);
+          return null;
+        });
       case "lease":
         return sharing.take(clientId, request.leases, (leases) => send({ errno: 0, body: nothing, leases }, [], null));
       case "lock":
@@ -221,22 +231,14 @@ export class RequestHandler {
   }
 
   #listed(request: Request & { kind: "directory" }, clientId: ClientId, send: SendReply): () => void {
-    const wait = { isOver: false };
-    const cancel = this.#whenLeased({ ino: request.parent }, clientId, send, (leases) =>
-      later(this.#directory(request, clientId, leases, wait), send, leases),
+    return withWait((wait) =>
+      this.#whenLeased({ ino: request.parent }, clientId, send, (leases) =>
+        later(this.#directory(request, clientId, leases, wait), send, leases),
+      ),
     );
-    return () => {
-      wait.isOver = true;
-      cancel?.();
-    };
   }
 
-  async #directory(
-    request: Request & { kind: "directory" },
-    clientId: ClientId,
-    leases: Leases,
-    wait: { readonly isOver: boolean },
-  ): Promise<ReplyBody> {
+  async #directory(request: Request & { kind: "directory" }, clientId: ClientId, leases: Leases, wait: Wait): Promise<ReplyBody> {
     const { parent, cookie, limit, withInline } = request;
     const log = logOf(this.#parts.shards, parent);
     // A reply's head is bounded: a page with inline data holds fewer entries.
@@ -246,8 +248,7 @@ export class RequestHandler {
       await unlocked;
       page = await listDirectory(log.state, parent, cookie, count);
     }
-    // Nobody would hear of the leases that come along.
-    if (wait.isOver) throw new CfsError("INTERRUPTED", "nobody waits for the listing any more");
+    mustBeAwaited(wait);
     const granted = [...leases];
     const entries: ListedInode[] = [];
     for (const dirent of page) {
@@ -280,14 +281,17 @@ export class RequestHandler {
       };
     }
     const request = requestOf(clientId, lock);
+    let isOver = false;
     sharing.whenSettled(() => {
+      // The session may have ended meanwhile, and then nobody would free its lock.
+      if (isOver) return sendError(send, new CfsError("INTERRUPTED", "nobody waits for the lock any more"));
       if (lock.action === "unlock") sharing.locks.unlock(request);
       else if (lock.action === "test") return this.#testLock(request, send);
       else if (!sharing.locks.tryLock(request))
         return sendError(send, new CfsError("AGAIN", `inode ${lock.ino} is locked by somebody else`));
       done();
     });
-    return null;
+    return () => void (isOver = true);
   }
 
   /**
@@ -336,12 +340,13 @@ export class RequestHandler {
    * The counts belong to the client only once the log says so durably: else another could get them
    * after a crash.
    */
-  async #grant(clientId: ClientId, shard: number): Promise<ReplyBody> {
+  async #grant(clientId: ClientId, shard: number, wait: Wait): Promise<ReplyBody> {
     const command = { type: "grantInodes", clientId, count: this.#options.grantCount } as const;
     const { shards, sharing } = this.#parts;
     const log = logAt(shards, shard);
     const [, { granted }] = await Promise.all([openSessionIn(log, clientId), log.commit(command, "inode numbers were not granted")]);
     assert(granted !== undefined, "a grant that succeeded names what was granted");
+    mustBeAwaited(wait);
     const body = encodeNumbersReply([granted.begin, granted.end]);
     return { errno: 0, body, leases: sharing.freshSlots(clientId, shard, shards.list.length) };
   }
@@ -366,6 +371,21 @@ function statisticsNumbers(usages: readonly Usage[], space: Space): number[] {
     Math.min(inodesFree, Math.floor(freeBytes / 1024)),
     255,
   ];
+}
+
+/** The result ends the wait, and calls what `begin` has returned. */
+function withWait(begin: (wait: Wait) => (() => void) | null): () => void {
+  const wait = { isOver: false };
+  const cancel = begin(wait);
+  return () => {
+    wait.isOver = true;
+    cancel?.();
+  };
+}
+
+/** A mount never releases a lease that it has not heard of, so others would wait forever. */
+function mustBeAwaited({ isOver }: Wait): void {
+  if (isOver) throw new CfsError("INTERRUPTED", "nobody waits for the answer any more");
 }
 
 function sendNumbers(send: SendReply, numbers: readonly number[]): void {

@@ -185,7 +185,8 @@ export class SessionLink {
       case "release":
         return queue.request(() => sharing.release(clientId, message));
       case "closed":
-        return queue.request(() => this.#parts.unlinked.closed(clientId, message.ino));
+        // The client may have opened the file again, and unlinked it then.
+        return queue.between(() => this.#parts.unlinked.closed(clientId, message.ino));
       case "cancel":
         // Its request may still be in the queue.
         return queue.request(() => {

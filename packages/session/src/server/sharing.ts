@@ -122,14 +122,19 @@ export class Sharing {
     if (clients?.size === 0) this.#openFiles.delete(ino);
   }
 
-  mayHaveOpen(client: ClientId, ino: InodeNumber): boolean {
-    return this.#expected.has(client) || this.#openFiles.get(ino)?.has(client) === true;
+  /** The client has not yet named what it has. */
+  isExpected(client: ClientId): boolean {
+    return this.#expected.has(client);
+  }
+
+  hasOpen(client: ClientId, ino: InodeNumber): boolean {
+    return this.#openFiles.get(ino)?.has(client) === true;
   }
 
   /** Another client that has the file open: a file without links stays for it. */
   heirOf(ino: InodeNumber, client: ClientId): ClientId | null {
     for (const other of this.#openFiles.get(ino) ?? []) if (other !== client) return other;
-    // One that may still come back may have it open. If not, the file goes with its session.
+    // One that may still come back may have it open.
     for (const other of this.#expected) if (other !== client) return other;
     return null;
   }

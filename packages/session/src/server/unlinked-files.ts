@@ -2,7 +2,7 @@
  * Files that have no name any more while programs still use them. Such a file goes when its last
  * user closes it, on whichever mount.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, Serial } from "@cfs/core";
 import type { ClientId, InodeNumber, Logger } from "@cfs/core";
 import type { ClientCommand, Command } from "@cfs/namespace";
 import type { ShardLog, ShardLogs } from "./ports.ts";
@@ -11,12 +11,14 @@ import type { Sharing } from "./sharing.ts";
 
 export interface UnlinkedFilesParts {
   readonly shards: ShardLogs<Pick<ShardLog, "state" | "run">>;
-  readonly sharing: Pick<Sharing, "heirOf" | "mayHaveOpen" | "closed">;
+  readonly sharing: Pick<Sharing, "heirOf" | "hasOpen" | "isExpected" | "whenSettled" | "closed">;
   readonly logger: Logger;
 }
 
 export class UnlinkedFiles {
   readonly #parts: UnlinkedFilesParts;
+  /** Very many files can wait for a claim. They must not flood the log afterwards. */
+  readonly #afterClaims: Serial = new Serial();
 
   constructor(parts: UnlinkedFilesParts) {
     this.#parts = parts;
@@ -32,7 +34,11 @@ export class UnlinkedFiles {
   async passOn(ino: InodeNumber, owner: ClientId): Promise<void> {
     const { shards, sharing } = this.#parts;
     const shard = logOf(shards, ino);
-    if (shard.state.orphan(ino) !== owner || sharing.mayHaveOpen(owner, ino)) return;
+    if (shard.state.orphan(ino) !== owner || sharing.hasOpen(owner, ino)) return;
+    if (sharing.isExpected(owner)) {
+      await new Promise<void>((resolve) => sharing.whenSettled(resolve));
+      return this.#afterClaims.run(() => this.passOn(ino, owner));
+    }
     const command = this.commandFor({ type: "reap", ino }, owner);
     if (command.type === "handOver") await openSessionIn(shard, command.clientId);
     await shard.run(command);

@@ -1,9 +1,10 @@
-/** Programs that compete for one lock or one name. */
+/** Programs that compete for locks, names, slots or free space. */
 import { lockEndMax, rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import type { LockRange } from "@cfs/vfs";
 import { expect, test } from "vitest";
-import { ada, Mounted, newFile, turn } from "./fixture.ts";
+import { MemoryServer } from "../memory-server.ts";
+import { ada, Mounted, newDirectory, newFile, turn } from "./fixture.ts";
 
 function lockOf(owner: string, kind: LockRange["kind"], type: LockRange["type"] = "write"): LockRange {
   return { owner: owner.repeat(16), kind, type, begin: 0, end: lockEndMax, pid: 1 };
@@ -66,4 +67,53 @@ test("a create that comes second does not open a file that the kernel has not ch
   };
   for (const mode of [0o600, 0o644, 0o660, 0o606]) await expect(create(mode)).rejects.toMatchObject({ code: "STALE_HANDLE" });
   await expect(create(0o666)).resolves.toHaveProperty("file");
+});
+
+test("a lock that waits for the claims of others does not go to a session that has ended", () => {
+  const server = new MemoryServer();
+  const [late, dead] = [server.newSession(), server.newSession()];
+  const lock = { action: "try", ino: rootInode, kind: "whole", type: "write", begin: 0, end: 9, owner: "1", pid: 1 } as const;
+  server.sharing.expect([late]);
+  server.handler.answer({ kind: "lock", lock }, dead, () => undefined)?.();
+  server.sharing.drop(dead);
+  server.sharing.drop(late);
+  expect([...server.sharing.locks.held()]).toEqual([]);
+});
+
+test("inode numbers bring no slots along when their connection has ended", async () => {
+  const server = new MemoryServer();
+  const client = server.newSession();
+  await new Promise((resolve) => {
+    server.handler.answer({ kind: "grant", shard: 0 }, client, resolve)?.();
+  });
+  expect(server.sharing.leases.countOf(client)).toBe(0);
+});
+
+test("a lookup that waits for a transaction brings no slot along when its connection has ended", async () => {
+  const at = new Mounted();
+  await at.make("below", newDirectory);
+  const { server } = await at.again();
+  const client = server.newSession();
+  const request = { kind: "dirent", parent: rootInode, name: "below" as Name, withInline: false, lease: "read" } as const;
+  server.whenUnlocked = () => Promise.resolve();
+  server.handler.answer(request, client, () => undefined)?.();
+  server.whenUnlocked = () => null;
+  server.sharing.drop(client);
+  await turn();
+  expect(server.sharing.leases.countOf(client)).toBe(0);
+});
+
+test("a write to a full file system fails, although another program always has a change on its way", async () => {
+  const at = new Mounted({ serverOptions: { capacityBytes: 1 << 16, isDurableAtOnce: false } });
+  at.remote.hurry = () => void setImmediate(() => at.server.makeDurable());
+  const ino = await at.make("file");
+  const handle = await at.open(ino);
+  await at.vfs.syncAll();
+  const statistics = at.remote.statistics.bind(at.remote);
+  at.remote.statistics = async () => {
+    const answer = await statistics();
+    await at.change(ino, { mode: 0o600 });
+    return answer;
+  };
+  await expect(at.write(handle, 0, new Uint8Array(1 << 17))).rejects.toMatchObject({ code: "NO_SPACE" });
 });

@@ -35,8 +35,8 @@ test.each(Array.from({ length: seedCount }, (_, at) => at + 1))("all calls retur
 });
 
 /** The first mount has made a file, and has it open. */
-async function withFile() {
-  const crowd = new Crowd(1);
+async function withFile(keepsSessions = true) {
+  const crowd = new Crowd(1, keepsSessions);
   await crowd.start();
   const [one, other, third] = crowd.mounted.map(({ vfs }): Vfs => vfs) as [Vfs, Vfs, Vfs];
   const made = await crowd.finish(one.makeNode(rootInode, name, { ...plainFile, kind: "directory" }, superuser));
@@ -44,7 +44,12 @@ async function withFile() {
   // The first shard has all sessions. The others get one only when they need it.
   expect(shardOf(parent, crowd.mounted[0]?.session.placement.shardCount ?? 1)).not.toBe(0);
   const { entry, file } = await crowd.finish(one.create(parent, name, plainFile, 0, superuser));
-  return { crowd, one, other, third, parent, ino: entry.attributes.ino, handle: file.handle };
+  const fileCount = async (): Promise<number> => {
+    await crowd.sim.run(crowd.sim.nowUs + 2e6);
+    const { files, filesFree } = await crowd.finish(third.statistics());
+    return files - filesFree;
+  };
+  return { crowd, one, other, third, fileCount, parent, ino: entry.attributes.ino, handle: file.handle };
 }
 
 test("a file that is open while the leases of its mount expire survives an unlink by another mount", async () => {
@@ -74,12 +79,7 @@ test("a mount cannot open an unlinked file again after the server has heard of i
 });
 
 test("an unlinked file that two other mounts have open goes with the last close", async () => {
-  const { crowd, one, other, third, parent, ino, handle } = await withFile();
-  const fileCount = async (): Promise<number> => {
-    await crowd.sim.run(crowd.sim.nowUs + 2e6);
-    const { files, filesFree } = await crowd.finish(third.statistics());
-    return files - filesFree;
-  };
+  const { crowd, one, other, third, fileCount, parent, ino, handle } = await withFile();
   await crowd.finish(third.setAttributes(ino, { mode: 0o600 }, superuser));
   const second = await crowd.finish(other.open(ino, 0, superuser));
   await crowd.finish(third.unlink(parent, name, superuser));
@@ -87,5 +87,51 @@ test("an unlinked file that two other mounts have open goes with the last close"
   await one.release(handle);
   expect(await fileCount()).toBe(before);
   await other.release(second.handle);
+  expect(await fileCount()).toBe(before - 1);
+});
+
+test("a file that stays open when its mount gets a new session survives an unlink by another mount", async () => {
+  const { crowd, one, other, parent, ino } = await withFile(false);
+  const [first] = crowd.mounted;
+  await crowd.finish(one.syncAll());
+  first?.node.process.pause();
+  await crowd.finish(other.setAttributes(ino, { mode: 0o600 }, superuser));
+  first?.node.process.resume();
+  await crowd.sim.run(crowd.sim.nowUs + 3e6);
+  expect(first?.lostCount).toBe(1);
+  await crowd.finish(other.unlink(parent, name, superuser));
+  await crowd.finish(other.syncAll());
+  expect((await crowd.finish(one.getAttributes(ino))).attributes.nlink).toBe(0);
+});
+
+test("a file that a mount closes, opens again and unlinks stays", async () => {
+  const { crowd, one, other, fileCount, parent, ino, handle } = await withFile();
+  await crowd.finish(other.setAttributes(ino, { mode: 0o600 }, superuser));
+  await crowd.finish(one.setAttributes(ino, { mode: 0o640 }, superuser));
+  await crowd.finish(one.lookup(parent, name, superuser));
+  const before = await fileCount();
+  await one.setAttributes(ino, { mode: 0o644 }, superuser);
+  await one.setAttributes(ino, { mode: 0o664 }, superuser);
+  await Promise.all([
+    one.release(handle),
+    one.open(ino, 0, superuser),
+    one.unlink(parent, name, superuser),
+    crowd.finish(one.whenDurable()),
+  ]);
+  expect(await fileCount()).toBe(before);
+});
+
+test("a file that is deleted during a restart of the servers goes when all mounts are back", async () => {
+  const { crowd, one, fileCount, parent, ino, handle } = await withFile();
+  const before = await fileCount();
+  await one.release(handle);
+  one.forget(ino, 1);
+  const late = crowd.mounted[1]?.node.process;
+  late?.pause();
+  for (const server of crowd.servers.list) server.crash("kill");
+  await one.unlink(parent, name, superuser);
+  for (const server of crowd.servers.list) server.start();
+  await crowd.finish(one.syncAll());
+  late?.resume();
   expect(await fileCount()).toBe(before - 1);
 });

@@ -23,12 +23,12 @@ export class Crowd {
   readonly #readRate: number;
   readonly #mounts: readonly MountNode[];
 
-  constructor(seed: number) {
+  constructor(seed: number, keepsSessions = true) {
     const sim = (this.sim = new Simulation({ seed }));
     const { random } = sim;
     const serverCount = random.pick([1, 3]);
     const placement = { shardCount: random.between(serverCount, 4), isScattered: true };
-    const plan = { ...drawMountPlan(random), serverCount, placement, keepsSessions: true };
+    const plan = { ...drawMountPlan(random), serverCount, placement, keepsSessions };
     this.#readRate = random.pick([0, 0, 0.8]);
     const wires = new SimWires(sim, random, null);
     wires.delayMeanUs = random.pick([3_000, 20_000]);
