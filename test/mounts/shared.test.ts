@@ -44,6 +44,13 @@ describe.skipIf(reason !== null)("several mounts", () => {
     return stdout;
   }
 
+  test("see that another mount has changed the root", async () => {
+    const [one = "", other = ""] = paths("");
+    const { nlink } = await stat(one);
+    mkdirSync(join(other, "first"));
+    expect((await stat(one)).nlink).toBe(nlink + 1);
+  });
+
   test("and a local disk answer alike, step by step", async () => {
     const program = buildC({ name: "differential", sources: ["story.h", "tree.h", "story.c", "tree.c", "differential.c"].map(source) });
     await using reference = openReferenceDirectory();
