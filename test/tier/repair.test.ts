@@ -27,7 +27,7 @@ test.skipIf(why !== null)("a mistake gives a clear error and changes nothing", (
     await bed.must("admin", "tier", "rotate-key", "--key-file", bed.keyFile);
     await bed.flush();
     await bed.must("admin", "tier", "pause");
-    const newer = JSON.stringify({ format: 3 });
+    const newer = JSON.stringify({ format: 4 });
     await bed.store.put("newer/owner", Buffer.from(`${newer}\n${hash("sha256", newer)}`));
     // A set that was under way at the pause can still add a part.
     const lasting = async (): Promise<unknown> => [

@@ -3,7 +3,7 @@
  * a faster server than s3rver; it needs a bucket "bucket", and the credentials in the environment.
  */
 import { randomBytes } from "node:crypto";
-import { mkdir, readdir, readFile, writeFile } from "node:fs/promises";
+import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { assert, inodeNumber, rootInode, shardKeyOf, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
@@ -30,16 +30,23 @@ async function writeLarge(path: string, sizeMiB: number): Promise<number> {
   return Math.round((sizeMiB * MiB) / 1e6 / (await secondsOf(() => writeFile(path, blocks, { flush: true }))));
 }
 
-test.skipIf(isSkipped)("foreground", () =>
+test.skipIf(isSkipped)("foreground", { timeout: 900_000 }, () =>
   withTierBed(bedOptions, async (bed) => {
     await bed.setTier("--interval", "1s");
-    await writeLarge(join(bed.mnt, "warm"), 256);
-    for (const [at, verb] of ["pause", "resume", "resume", "pause", "resume", "pause", "pause", "resume"].entries()) {
+    await bed.must("admin", "tier", "pause");
+    await writeLarge(join(bed.mnt, "backlog"), 2048);
+    const rates = { pause: [] as number[], resume: [] as number[] };
+    for (let at = 0; at < 16; at++) {
+      const verb = at % 4 === 0 || at % 4 === 3 ? "pause" : "resume";
       await bed.must("admin", "tier", verb);
       const before = bed.proxy.passedBytes;
-      const rate = await writeLarge(join(bed.mnt, `f${at}`), 512);
-      console.log(`W1 after ${verb}: ${rate} MB/s, with ${Math.round((bed.proxy.passedBytes - before) / 1e6)} MB uploaded`);
+      rates[verb].push(await writeLarge(join(bed.mnt, "large"), 1024));
+      console.log(`W1 after ${verb}: ${rates[verb].at(-1)} MB/s, with ${Math.round((bed.proxy.passedBytes - before) / 1e6)} MB uploaded`);
+      await bed.must("admin", "tier", "pause");
+      await rm(join(bed.mnt, "large"));
     }
+    for (const [verb, all] of Object.entries(rates))
+      console.log(`mean after ${verb}: ${all.reduce((sum, rate) => sum + rate) / all.length} MB/s`);
     expect((await bed.status()).bothBytes).toBeGreaterThan(0);
   }),
 );
@@ -88,7 +95,7 @@ function addFiles(state: KvState, parent: InodeNumber): void {
 async function withFiles(bucket: Bucket, set: ConsistentSet): Promise<ConsistentSet> {
   const sections = sectionsOf(await readPart(bucket, partKey(set.streams[0]?.id ?? "", 0)));
   const stream = new StreamWriter(bucket);
-  for (const { shard, index } of await readChains(bucket, set)) {
+  for (const { shard, index, term } of await readChains(bucket, set)) {
     const [kv, records] = [new MemoryKv(), [...recordsOf(sections.get(shard) as Uint8Array)]];
     kv.write(records);
     const state = new KvState(kv);
@@ -96,7 +103,7 @@ async function withFiles(bucket: Bucket, set: ConsistentSet): Promise<Consistent
     for (const { ino } of inodes) if (ino !== rootInode) addFiles(state, ino);
     stream.beginShard(shard, true);
     for (const { key, value } of [...records, ...state.encodeDirty()]) stream.add(key, value);
-    stream.endShard(index);
+    stream.endShard({ index, term });
     if (stream.isFull) await stream.flush();
   }
   await stream.endCut();

@@ -379,6 +379,7 @@ export class GroupReplica<Result> {
     if (last === undefined) return;
     const commands: AppliedCommand[] = [];
     for (const { index, term, kind, data } of committed) {
+      this.#machine.terms?.note(index, term);
       if (kind !== entryKinds.command) continue;
       const { command, payload } = decodeEnvelope(data);
       commands.push({ index, term, command, payloadBytes: payload?.sizeBytes ?? null });

@@ -15,6 +15,7 @@ import type { ChangedKeys } from "./changed-keys.ts";
 import { decodeEntry } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
 import { PayloadTerms } from "./payload-terms.ts";
+import { RecentTerms } from "./recent-terms.ts";
 import { clearSpace, floorWrite, generationAfter, readFloor, readStateHead, stateHeadWrite, stateSpace } from "./shard-store.ts";
 import type { StateHead } from "./shard-store.ts";
 import type { AppliedCommand, SnapshotReader, SnapshotWriter, StateMachine } from "./state-machine.ts";
@@ -65,10 +66,12 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   /** Numbers the transactions that this process begins in the shard, over all epochs of a term. */
   transactionCount = 0;
   watcher: StateWatcher | null = null;
+  readonly terms: RecentTerms;
 
   private constructor(parts: NamespaceMachineParts, group: GroupId, head: StateHead) {
     this.#parts = parts;
     this.#group = group;
+    this.terms = new RecentTerms(parts.kv, group);
     this.#head = head;
     this.#space = stateSpace(parts.kv, group, head.generation);
     this.#state = this.#openState();
@@ -219,6 +222,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
       finish: async () => {
         await cleared;
         records.finish();
+        this.terms.note(index, 0);
         this.#head = { ...this.#head, staged: { generation, index } };
         kv.write([stateHeadWrite(this.#group, this.#head)]);
         await kv.flush({ sync: true });

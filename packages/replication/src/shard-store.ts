@@ -31,7 +31,7 @@ export interface StateHead {
   readonly staged: StagedState | null;
 }
 
-function shardKey(letter: string, group: GroupId): KvKey {
+export function shardKey(letter: string, group: GroupId): KvKey {
   return letter + String.fromCharCode(group >>> 8, group & 0xff);
 }
 

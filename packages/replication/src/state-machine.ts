@@ -41,6 +41,8 @@ export interface StateMachine<Result> {
   readonly appliedIndex: number;
   /** Of a replica that was released. It outlasts snapshots. */
   readonly floor?: LogPosition;
+  /** Gets each entry before `apply`, also one that is no command. */
+  readonly terms?: { note(index: number, term: number): void };
   /** The state after them is the state at `appliedIndex`, which counts entries that are no commands too. One result for each. */
   apply(commands: readonly AppliedCommand[], appliedIndex: number): readonly Result[];
   /** Makes the state durable; resolves with the index it has then, at least the one it had at the call. */

@@ -19,7 +19,7 @@ export interface Owner {
   readonly sealedKeys: string;
 }
 
-const format = 2;
+const format = 3;
 /** Of two clusters that claim a prefix at once, the later write wins within this time. */
 const claimWaitMs = 500;
 /** A coordinator looks for a knock every two seconds. */
@@ -80,10 +80,21 @@ export async function mustBeFree(bucket: Bucket, clusterId: string | null): Prom
     throw new CfsError("EXISTS", `${location} belongs to another cluster (${owner.clusterId})`, {
       details: { next: "choose another prefix, or restore that cluster: cfs repair --help" },
     });
-  for await (const { key } of bucket.store.list(""))
+  const key = await anyKey(bucket);
+  if (key !== null)
     throw new CfsError("NOT_EMPTY", `${location} has other objects, such as ${JSON.stringify(key)}`, {
       details: { next: "choose an empty prefix" },
     });
+  return null;
+}
+
+/** This check only finds a mistyped prefix, so the store may forbid it. */
+async function anyKey({ store }: Bucket): Promise<string | null> {
+  try {
+    for await (const { key } of store.list("")) return key;
+  } catch (reason) {
+    if (CfsError.from(reason).code !== "ACCESS_DENIED") throw reason;
+  }
   return null;
 }
 

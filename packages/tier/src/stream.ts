@@ -6,7 +6,7 @@
  *     section   | shard + 1 v | records |   or   | 0 | chains |
  *     records   | key | isPresent 1 | value | …
  *     chains    | count v | stream … | count v | chain … |
- *     chain     | shard v | index v | count v | (number of the stream v | begin v | end v) … |
+ *     chain     | shard v | index v | term v | count v | (stream number v | begin v | end v) … |
  *
  * The last part of each cut has the chains of all shards of the node.
  */
@@ -29,6 +29,8 @@ export interface Chain {
   readonly shard: number;
   /** The last entry of the shard's log that the records show. */
   readonly index: number;
+  /** The Raft term of that entry; 0 when it is not known. */
+  readonly term: number;
   readonly ranges: readonly PartRange[];
 }
 
@@ -80,12 +82,12 @@ export class StreamWriter {
     if (value !== null) this.#records.bytes(value);
   }
 
-  endShard(index: number): void {
+  endShard({ index, term }: Pick<Chain, "index" | "term">): void {
     const [{ shard, begin }, { id: stream, partCount }] = [this.#open, this.end];
     const ranges = [...(this.#chains.get(shard)?.ranges ?? [])];
     // All changes in one stream share a range, so that a chain stays short.
     const earlier = ranges.length > 1 && ranges.at(-1)?.stream === stream ? ranges.pop() : undefined;
-    this.#chains.set(shard, { shard, index, ranges: [...ranges, { stream, begin: earlier?.begin ?? begin, end: partCount + 1 }] });
+    this.#chains.set(shard, { shard, index, term, ranges: [...ranges, { stream, begin: earlier?.begin ?? begin, end: partCount + 1 }] });
     this.#endSection(shard);
   }
 
@@ -107,8 +109,8 @@ export class StreamWriter {
     const writer = this.#records.varint(streams.length);
     for (const stream of streams) writer.latin1(stream);
     writer.varint(this.#chains.size);
-    for (const { shard, index, ranges } of this.#chains.values()) {
-      writer.varint(shard).varint(index).varint(ranges.length);
+    for (const { shard, index, term, ranges } of this.#chains.values()) {
+      writer.varint(shard).varint(index).varint(term).varint(ranges.length);
       for (const { stream, begin, end } of ranges) writer.varint(streams.indexOf(stream)).varint(begin).varint(end);
     }
     this.#endSection(chainsSection);
@@ -146,6 +148,11 @@ export async function readChains(bucket: Bucket, { streams, nodeCount }: Consist
 function decodeChains(reader: ByteReader): Chain[] {
   const streams = readList(reader, reader.varint(), () => reader.latin1());
   const range = (): PartRange => ({ stream: streams[reader.varint()] ?? "", begin: reader.varint(), end: reader.varint() });
-  const chain = (): Chain => ({ shard: reader.varint(), index: reader.varint(), ranges: readList(reader, reader.varint(), range) });
+  const chain = (): Chain => ({
+    shard: reader.varint(),
+    index: reader.varint(),
+    term: reader.varint(),
+    ranges: readList(reader, reader.varint(), range),
+  });
   return readList(reader, reader.varint(), chain);
 }

@@ -5,6 +5,7 @@
  * The listing only names suspects. If it lacks an object, that object stays. It comes before the
  * count, so each listed object that is still needed is known to some node.
  */
+import { CfsError } from "@cfs/core";
 import type { TierStatus } from "@cfs/rpc";
 import { blobKey, dueForDeletion, unitOf } from "@cfs/tier";
 import type { Condemned } from "@cfs/tier";
@@ -27,6 +28,8 @@ export class Collector {
   readonly #sets: SetKeeper;
   /** Of the last round. */
   figures: Pick<TierStatus, "bucketBytes" | "garbageBytes" | "lostBytes"> = { bucketBytes: 0, garbageBytes: 0, lostBytes: 0 };
+  /** Why the last round had no listing. */
+  listingProblem: CfsError | null = null;
 
   constructor(node: TierNode, sets: SetKeeper) {
     this.#node = node;
@@ -35,7 +38,7 @@ export class Collector {
 
   async round(): Promise<void> {
     const node = this.#node;
-    const sizes = await node.tier.bucket.list("");
+    const sizes = await this.#list();
     const reports = await node.everywhere((calls) => calls.tierUses());
     const uses = Map.groupBy(
       reports.flatMap(({ blobs }) => blobs),
@@ -44,7 +47,8 @@ export class Collector {
     const open = new Set(reports.flatMap((report) => report.open));
     // This set is cut after the count, so it uses no listed blob that the count has not found.
     await this.#sets.sync();
-    const garbageBytes = await this.#collect(sizes, new Set([...open, ...[...uses.keys()].map(blobKey)]));
+    const garbageBytes =
+      this.listingProblem === null ? await this.#collect(sizes, new Set([...open, ...[...uses.keys()].map(blobKey)])) : 0;
     const lostBytes = await this.#replaceLost(sizes, uses);
     this.figures = { bucketBytes: [...sizes.values()].reduce((sum, bytes) => sum + bytes, 0), garbageBytes, lostBytes };
     const thin = [...uses].flatMap(([blob, own]) => {
@@ -53,6 +57,15 @@ export class Collector {
       return wasteBytes > Math.max(liveBytes, wasteBytesMin) && !open.has(blobKey(blob)) ? blob : [];
     });
     await node.everywhere((calls) => calls.tierCompact(thin));
+  }
+
+  /** Without a listing all garbage stays, and the search for lost objects asks for each one. */
+  async #list(): Promise<Map<string, number>> {
+    const found = await this.#node.tier.bucket.list("").catch((reason: unknown) => CfsError.from(reason));
+    // An outage ends the round, and has its own warning.
+    if (found instanceof CfsError && found.code === "UNREACHABLE") throw found;
+    this.listingProblem = found instanceof CfsError ? found : null;
+    return found instanceof CfsError ? new Map() : found;
   }
 
   /** Takes the deleted objects out of `sizes`. Returns the bytes that wait in quarantine. */

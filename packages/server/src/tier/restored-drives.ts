@@ -7,7 +7,7 @@ import { ByteWriter, CfsError, silentLogger } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { appliedKey, applyCommand, entriesPerRun, grantAfter, KvState, mustKnowRules, runOf, tierKey, tierStampsKey } from "@cfs/namespace";
 import type { DriveRecord, KeySpace } from "@cfs/namespace";
-import { ChangedKeys, noUpdate, stateSpace } from "@cfs/replication";
+import { ChangedKeys, RecentTerms, noUpdate, stateSpace } from "@cfs/replication";
 import type { GroupUpdate } from "@cfs/replication";
 import { AbandonableIo, RingIo } from "@cfs/storage";
 import type { BufferPool, FileGroupLog, MirroredKv } from "@cfs/storage";
@@ -117,7 +117,7 @@ export class RestoredDrives {
     const configuration = { voters: [1], votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false };
     const updates: GroupUpdate[] = [];
     const changes = new ChangedKeys(this.kv);
-    for (const { shard, index: afterIndex } of chains) {
+    for (const { shard, index: afterIndex, term } of chains) {
       const space = spaces[shard] as KeySpace;
       const state = new KvState(space);
       const superblock = state.superblock();
@@ -138,6 +138,7 @@ export class RestoredDrives {
       const batch = [...state.encodeDirty(), { key: appliedKey, value: new ByteWriter().varint(index).take() }];
       // With this the first set of the new cluster continues the restored one.
       changes.note({ group: shard + 1, afterIndex, index }, batch);
+      new RecentTerms(this.kv, shard + 1).note(afterIndex, term);
       space.write(batch);
       const snapshot = { how: "installed", meta: { index, term: 1, configuration } } as const;
       if (!this.#log.groups.has(shard + 1)) updates.push({ ...noUpdate, group: shard + 1, snapshot });

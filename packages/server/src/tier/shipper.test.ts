@@ -72,15 +72,21 @@ test("an epoch uploads only changes, and a snapshot of each shard whose changes 
   await expectRestores(mixed);
 });
 
-test("a chain that was ahead of its shard is not continued after a failed upload", async () => {
+test("a chain with lost entries is not continued, also when the shard has passed its index", async () => {
   await using bed = await EngineBed.start({ driveCount: 1, shardCount: 1 });
   const tier = await memoryTier(bed);
-  const ahead = [{ shard: 0, index: bed.engine.shards.first.appliedIndex + 1, ranges: [{ stream: "lost", begin: 0, end: 1 }] }];
-  const shipper = new Shipper(tier, new Uploader(tier));
-  for (let attempt = 0; attempt < 2; attempt++) {
-    shipper.begin(ahead);
+  const { machine, appliedIndex, term } = bed.engine.shards.first;
+  const isContinued = async (position: { index: number; term: number }): Promise<boolean> => {
+    const shipper = new Shipper(tier, new Uploader(tier));
+    shipper.begin([{ shard: 0, ...position, ranges: [{ stream: "old", begin: 0, end: 1 }] }]);
     await bed.create(0);
     await shipper.cut();
-  }
-  expect((await shipper.ship(true, () => true)).usedStreams).not.toContain("lost");
+    return (await shipper.ship(true, () => true)).usedStreams.includes("old");
+  };
+  machine.store();
+  const index = appliedIndex + 1;
+  expect(await isContinued({ index, term })).toBe(false);
+  expect(await isContinued({ index, term: term + 1 })).toBe(false);
+  expect(await isContinued({ index, term: 0 })).toBe(false);
+  expect(await isContinued({ index, term })).toBe(true);
 });

@@ -21,6 +21,7 @@ import type { Uploader, UploadOrder } from "./uploader.ts";
 interface ShardCut {
   readonly shard: Shard;
   readonly index: number;
+  readonly term: number;
   readonly opening: Promise<KvSnapshot>;
   snapshot: KvSnapshot | null;
   /** Null: all records. */
@@ -53,10 +54,6 @@ export class Shipper {
   readonly #tier: TierContext;
   readonly #uploader: Uploader;
   readonly #turns = new Serial();
-  /** By shard: its index at the start of the epoch, or at its last cut. */
-  readonly #reached: Map<number, number>;
-  /** By shard: the index of a chain that was ahead. The shard reaches it with other entries. */
-  readonly #lost = new Map<number, number>();
   #closing = Promise.resolve();
   #stream: StreamWriter | null = null;
   #cut: Cut | null = null;
@@ -66,7 +63,6 @@ export class Shipper {
   constructor(tier: TierContext, uploader: Uploader) {
     this.#tier = tier;
     this.#uploader = uploader;
-    this.#reached = new Map(tier.engine.shards.list.map(({ id, appliedIndex }) => [id - 1, appliedIndex]));
   }
 
   get streamIds(): string[] {
@@ -76,9 +72,12 @@ export class Shipper {
   begin(chains: readonly Chain[]): void {
     this.drop();
     this.isSearchDue = true;
-    // A chain that is ahead shows entries that a damaged journal has lost.
-    for (const { shard, index } of chains) if (index > (this.#reached.get(shard) ?? 0)) this.#lost.set(shard, index);
-    const own = chains.filter(({ shard, index }) => index !== this.#lost.get(shard));
+    const machines = new Map(this.#tier.engine.shards.list.map(({ id, machine }) => [id - 1, machine]));
+    // Any other chain can show entries that a damaged journal has lost.
+    const own = chains.filter(({ shard, index, term }) => {
+      const machine = machines.get(shard);
+      return machine !== undefined && index <= machine.appliedIndex && term > 0 && term === machine.terms.of(index);
+    });
     this.#stream = new StreamWriter(this.#tier.bucket, own);
   }
 
@@ -113,8 +112,7 @@ export class Shipper {
     for (const shard of engine.shards.list.filter(({ id, appliedIndex }) => isSearch || appliedIndex !== stream.indexOf(id - 1))) {
       const { index, snapshot: opening } = shard.machine.cut();
       opening.catch(() => undefined); // `ship` reports it.
-      shards.set(shard, { shard, index, opening, snapshot: null, keys: null });
-      this.#reached.set(shard.id - 1, index);
+      shards.set(shard, { shard, index, term: shard.machine.terms.of(index), opening, snapshot: null, keys: null });
     }
     this.isSearchDue = false;
     this.#cut = { shards, stream, isSearch, atMs: clock.monotonicMs() };
@@ -199,7 +197,7 @@ export class Shipper {
       indexes.forEach((index, at) => stream.add(payloadKey(index), bytes[at] as Uint8Array));
       await flush();
     }
-    stream.endShard(cut.index);
+    stream.endShard(cut);
   }
 
   /** Gives up the stream, and the cut that is not in the bucket yet. */

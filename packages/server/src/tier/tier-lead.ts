@@ -193,11 +193,13 @@ export class TierLead {
       return [`this cluster only reads ${url}, whose owner deletes old data; to fetch all of it: cfs admin tier remove`];
     const problem = this.#problem;
     const { lostBytes } = this.#collector.figures;
+    const { listingProblem } = this.#collector;
     return [
       state === "paused" && "the S3 tier is paused; to go on: cfs admin tier resume",
       problem !== null && `the S3 tier does not work: ${problem.text}; ${problem.details["next"] ?? "the server tries again"}`,
       lagMs > lagWarningMs + options.intervalMs && `the bucket is ${formatDuration(lagMs / 1000)} behind the cluster`,
       lostBytes > 0 && `the bucket has lost ${formatBytes(lostBytes)} that the drives do not have; cfs admin drill names the files`,
+      listingProblem !== null && `garbage stays in the bucket: ${listingProblem.text}; allow s3:ListBucket`,
       unreadableCount > 0 && `${unreadableCount} segments cannot be read for their upload; cfs admin scrub names the files`,
       (this.sets.drill?.problemCount ?? 0) > 0 && "the last drill has found problems; to see them: cfs admin drill",
     ].filter((warning) => warning !== false);

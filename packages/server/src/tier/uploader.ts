@@ -15,6 +15,8 @@ const blobsAtOnce = 3;
 const busyBytesPerSecond = 48 << 20;
 const politeBytesPerSecond = 8 << 20;
 const lookMs = 250;
+/** A fast writer that waits for the drives still counts for so long. */
+const busyMs = 750;
 
 export interface UploadOrder {
   /** Throws when the upload is not wanted any more. */
@@ -40,7 +42,8 @@ export class Uploader {
   readonly #tier: TierContext;
   readonly #turns = new Serial();
   readonly #fills = new Serial();
-  #foreground = { atMs: 0, writtenBytes: 0, isBusy: false };
+  #foreground = { atMs: 0, writtenBytes: 0 };
+  #busyUntilMs = 0;
   #paidMs = 0;
   /** Blobs that may be in the bucket, and that no record names yet. */
   readonly unnamed: Set<string> = new Set();
@@ -157,12 +160,10 @@ export class Uploader {
   #isForegroundBusy(): boolean {
     const [atMs, writtenBytes] = [this.#tier.clock.monotonicMs(), this.#tier.engine.figures.bytesWritten];
     const last = this.#foreground;
-    if (atMs - last.atMs >= lookMs)
-      this.#foreground = {
-        atMs,
-        writtenBytes,
-        isBusy: ((writtenBytes - last.writtenBytes) * 1000) / (atMs - last.atMs) > busyBytesPerSecond,
-      };
-    return this.#foreground.isBusy;
+    // No mean over the time since the last look: after an idle hour it would hide any writer.
+    const isBusy = writtenBytes - last.writtenBytes > (busyBytesPerSecond * lookMs) / 1000;
+    if (isBusy) this.#busyUntilMs = atMs + busyMs;
+    if (isBusy || atMs - last.atMs >= lookMs) this.#foreground = { atMs, writtenBytes };
+    return atMs < this.#busyUntilMs;
   }
 }
