@@ -102,7 +102,7 @@ async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void
     if (options.server === null) return printNextSteps(options, ui);
     if (nodeToken !== undefined) ui.print(`add a server on another machine:\n  cfs server join --token ${nodeToken} --data DIR`);
     if (server.isInit) ui.print("tokens for more machines: cfs admin token create --help");
-    return ui.print("the server starts now; the next time use: cfs server start");
+    return ui.print("the server starts now; the next time use cfs server start with the same --data");
   });
   if (options.server !== null) await runServerStart({ ...server, isInit: false }, ui);
   else if (report.missing.length > 0) ended.exitCode = exitCodes.unhealthy;

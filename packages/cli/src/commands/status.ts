@@ -116,7 +116,10 @@ function printMount(mount: MountReport, ui: Ui): void {
 
 function printServer({ server, status, error }: ServerReport, ui: Ui): void {
   if (status !== null) printServerLine(server, status, ui);
-  else ui.print(`server ${server}  ${ui.paint("red", "no answer")}  ${error?.message ?? ""}`);
+  else
+    ui.print(
+      `server ${server}  ${error?.code === "BUSY" ? ui.paint("yellow", "busy") : ui.paint("red", "no answer")}  ${error?.message ?? ""}`,
+    );
 }
 
 export async function runStatus(named: ServerAddress | undefined, ui: Ui): Promise<boolean> {
