@@ -1,5 +1,7 @@
 /** Buffers that are used again, because fresh memory costs a page fault for every 4 KiB. */
 const keptBytesMax = 96 << 20;
+/** Small buffers are cut from one allocation, because each allocation burdens the collector. */
+const slabBytes = 64 << 10;
 
 export class Buffers {
   readonly #free = new Map<number, Uint8Array[]>();
@@ -9,9 +11,15 @@ export class Buffers {
   take(lengthBytes: number): Uint8Array {
     const sizeBytes = 2 ** (32 - Math.clz32(Math.max(4096, lengthBytes) - 1));
     const kept = this.#free.get(sizeBytes)?.pop();
-    if (kept === undefined) return Buffer.allocUnsafeSlow(sizeBytes);
+    if (kept === undefined) return this.#allocate(sizeBytes);
     this.#keptBytes -= sizeBytes;
     return kept;
+  }
+
+  #allocate(sizeBytes: number): Uint8Array {
+    const { buffer, length } = Buffer.allocUnsafeSlow(Math.max(sizeBytes, slabBytes));
+    for (let at = sizeBytes; at < length; at += sizeBytes) this.give(new Uint8Array(buffer, at, sizeBytes));
+    return new Uint8Array(buffer, 0, sizeBytes);
   }
 
   give(bytes: Uint8Array): void {
