@@ -4,7 +4,7 @@
  */
 export { readConfig } from "./config.ts";
 export type { Config } from "./config.ts";
-export { ask, defaultLogPath, startWorker } from "./control/client.ts";
+export { ask, askRunning, defaultLogPath, startWorker } from "./control/client.ts";
 export { createPool, drivePath } from "./control/create.ts";
 export type { Answer, Report } from "./control/messages.ts";
 export { listPoolMounts, mountPool, unmountPool } from "./control/mounts.ts";

@@ -11,6 +11,7 @@ import { defaultServer, serverOption, withAdmin } from "../admin-client.ts";
 import { describeFailure, exitCodes, type Failure } from "../exit.ts";
 import type { Ui } from "../output.ts";
 import { formatServers, parseServers, type ServerAddress } from "../parse.ts";
+import { poolReports, printPool } from "../pool-reports.ts";
 import type { Ended } from "../program.ts";
 import { detailsOf, printServerLine } from "../server-status.ts";
 import { newCommand } from "./command.ts";
@@ -123,15 +124,19 @@ function printServer({ server, status, error }: ServerReport, ui: Ui): void {
 }
 
 export async function runStatus(named: ServerAddress | undefined, ui: Ui): Promise<boolean> {
-  const mounts = await mountReports();
-  const servers = await Promise.all(serversToAsk(named, mounts).map((address) => serverReport(address, ui)));
-  ui.result({ mounts, servers }, () => {
-    if (mounts.length === 0) ui.print("no cfs mounts on this machine");
+  const [mounts, pools] = await Promise.all([mountReports(), named === undefined ? poolReports(ui) : []]);
+  const asked = await Promise.all(serversToAsk(named, mounts).map((address) => serverReport(address, ui)));
+  // A machine that has only pools needs no server.
+  const servers = mounts.length === 0 && pools.length > 0 ? asked.filter(({ error }) => error?.code !== "UNREACHABLE") : asked;
+  ui.result({ mounts, servers, pools }, () => {
+    if (mounts.length + pools.length === 0) ui.print("no cfs mounts on this machine");
     for (const mount of mounts) printMount(mount, ui);
     for (const server of servers) printServer(server, ui);
+    for (const pool of pools) printPool(pool, ui);
   });
   return (
     mounts.every(({ answer, status }) => answer === "hidden" || status?.state === "connected") &&
+    pools.every(({ answer, status }) => answer === "hidden" || status?.health === "ok") &&
     servers.every(({ status }) => status !== null && detailsOf(status).health.level === "ok")
   );
 }
@@ -140,7 +145,7 @@ export function statusCommand(ui: Ui, ended: Ended): Command {
   const option = serverOption();
   return newCommand({
     name: "status",
-    description: "show the mounts of this machine and their servers",
+    description: "show the mounts of this machine, their servers, and pools",
     examples: [
       ["cfs status", "all mounts of this machine and their servers"],
       ["cfs status --server 10.0.0.5:9400", "only this server"],
