@@ -158,7 +158,8 @@ export class CommandRunner {
   }
 
   #submit(command: ClientCommand, payload: PooledPayload | null, spaceBytes: number): void {
-    const seq = this.#durability.submit(payload?.memoryBytes ?? ownBytesOf(command), spaceBytes, isAtimeUpdate(command));
+    const memoryBytes = payload?.memoryBytes ?? ownBytesOf(command);
+    const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), payload !== null);
     this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, this.#isCrossing);
   }
 

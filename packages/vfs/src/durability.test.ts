@@ -49,6 +49,14 @@ describe("Durability", () => {
     expect(await isSettled(room)).toBe(true);
   });
 
+  test("has no room behind 4,096 small writes, although its memory is not full", () => {
+    const durability = new Durability({ memoryBytesMax: 64 << 20 });
+    for (let at = 0; at <= 4096; at++) durability.submit(4096, 0, false, true);
+    expect(durability.hasRoom).toBe(false);
+    durability.progress({ durableSeq: 1, availableBytes: 0 });
+    expect(durability.hasRoom).toBe(true);
+  });
+
   test("keeps exact sums over many commands", () => {
     const durability = new Durability({ memoryBytesMax: 1 << 30 });
     for (let at = 1; at <= 10_000; at++) {

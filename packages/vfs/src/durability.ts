@@ -12,6 +12,12 @@ import type { Progress } from "./remote.ts";
 /** What a queued command costs beside its payload, roughly: the command, its record in the queues of the session. */
 const commandMemoryBytes = 1024;
 
+/**
+ * A server stops reading while 24 MiB of payload wait, and then pings wait too. It must work off
+ * a backlog of small writes well within a lease, or the session takes it for dead.
+ */
+const payloadCountMax = 4096;
+
 interface Waiter {
   readonly seq: number;
   readonly resolve: () => void;
@@ -22,6 +28,7 @@ interface Submitted {
   readonly seq: number;
   readonly memoryBytes: number;
   readonly spaceBytes: number;
+  readonly hasPayload: boolean;
 }
 
 export class Durability {
@@ -32,6 +39,7 @@ export class Durability {
   #durableSeq = 0;
   #memoryBytes = 0;
   #spaceBytes = 0;
+  #payloadCount = 0;
   #availableBytes: number = Number.MAX_SAFE_INTEGER;
   #submitted: Fifo<Submitted> = new Fifo();
   #durableWaiters: Fifo<Waiter> = new Fifo();
@@ -81,14 +89,15 @@ export class Durability {
   }
 
   get hasRoom(): boolean {
-    return this.#memoryBytes <= this.#memoryBytesMax;
+    return this.#memoryBytes <= this.#memoryBytesMax && this.#payloadCount <= payloadCountMax;
   }
 
   /** Takes the next sequence number. `spaceBytes`: what the command adds to the content. */
-  submit(memoryBytes: number, spaceBytes: number, isAtime = false): number {
+  submit(memoryBytes: number, spaceBytes: number, isAtime = false, hasPayload = false): number {
     const seq = ++this.#lastSeq;
     if (!isAtime) this.#changeSeq = seq;
-    const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes };
+    const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes, hasPayload };
+    if (hasPayload) this.#payloadCount++;
     this.#memoryBytes += item.memoryBytes;
     this.#spaceBytes += spaceBytes;
     this.#submitted.push(item);
@@ -115,6 +124,7 @@ export class Durability {
     for (let item = this.#submitted.first; item !== undefined && item.seq <= this.#durableSeq; item = this.#submitted.first) {
       this.#memoryBytes -= item.memoryBytes;
       this.#spaceBytes -= item.spaceBytes;
+      if (item.hasPayload) this.#payloadCount--;
       this.#submitted.shift();
     }
     for (
@@ -144,6 +154,7 @@ export class Durability {
     this.#durableSeq = 0;
     this.#memoryBytes = 0;
     this.#spaceBytes = 0;
+    this.#payloadCount = 0;
     for (const waiter of waiters) waiter.reject(reason);
   }
 
