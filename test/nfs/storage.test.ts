@@ -73,6 +73,21 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
       expect((await second.read(await second.lookup(await second.mount(name), "file"))) === mebibyte, `${name}`).toBe(true);
   });
 
+  test("the name of a new file is on the disk before the reply, with and without a journal", async () => {
+    await using site = new Site();
+    const sh = (script: string): Promise<string> => site.must("bash", "-ec", `cd ${site.base}; ${script}`);
+    const features = { journal: "has_journal", plain: "^has_journal" };
+    for (const [name, feature] of Object.entries(features))
+      await sh(`mkdir ${name}; mkfs.ext4 -q -O ${feature} -E lazy_itable_init=0 ${name}.img 16M; mount ${name}.img ${name}`);
+    const gateway = await site.gateway({ shares: Object.keys(features).map((name) => ({ name, directory: name, squash: "none" })) });
+    using client = await RawClient.connect(gateway);
+    for (const name of Object.keys(features)) {
+      await client.create(await client.mount(name), "created");
+      // The copy has what a power cut would leave. e2fsck ends with 1 after a repair.
+      expect(await sh(`cp ${name}.img cut; e2fsck -fy cut >&2 || [ $? = 1 ]; debugfs -R "stat created" cut`)).toContain("Type: regular");
+    }
+  });
+
   test("a disk that hangs stops only its own share, also on the same connection", async () => {
     await using site = new Site();
     const sh = (script: string): Promise<string> => site.must("bash", "-ec", `cd ${site.base}; ${script}`);

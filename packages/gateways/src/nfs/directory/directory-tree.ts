@@ -11,13 +11,26 @@ import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult, Time
 import { nameBytesMax } from "../limits.ts";
 import type { RecordMemory } from "../rpc/record-format.ts";
 import { andThen, superuser } from "../shares/file-tree.ts";
-import type { FileId, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange } from "../shares/file-tree.ts";
+import type { FileId, FileStatus, FileTree, Found, Listed, Made, OwnerLocks, StatusChange } from "../shares/file-tree.ts";
 import { isDots } from "../shares/shared-file.ts";
 import { refusal, statusOf } from "../status.ts";
-import { FileFinder } from "./file-finder.ts";
+import { FileFinder, isOnOwnMount } from "./file-finder.ts";
 import { HostFile } from "./host-file.ts";
 import { openHostLocks } from "./host-locks.ts";
-import { actingAs, calls, checked, entriesAfter, formatBits, openName, pathIn, pathOf, statusOfFd, terminated } from "./system-calls.ts";
+import {
+  actingAs,
+  calls,
+  checked,
+  entriesAfter,
+  formatBits,
+  mountOf,
+  openName,
+  pathIn,
+  pathOf,
+  statusOfFd,
+  terminated,
+  typeOfMount,
+} from "./system-calls.ts";
 
 export interface DirectoryTreeParts {
   readonly pool: RecordMemory;
@@ -32,6 +45,10 @@ const idleMs = 1000;
 const writeBehindBytes = 16 << 20;
 /** After so many commits of a single write, the next write is expected to be one too. */
 const singleCommitsMin = 3;
+/**
+ * On these file systems, the fsync of a new file includes its name. POSIX does not promise that.
+ */
+const nameSyncingTypes = ["ext4", "xfs"];
 const { O_CREAT, O_EXCL, O_RDWR, O_RDONLY, O_DIRECTORY } = fs.constants;
 
 export class DirectoryTree implements FileTree {
@@ -40,6 +57,7 @@ export class DirectoryTree implements FileTree {
   lossCount = 0;
   readonly #parts: DirectoryTreeParts;
   readonly #finder: FileFinder;
+  readonly #syncsNames: boolean;
   readonly #files = new Map<FileId, HostFile>();
   /** How many commits in a row have followed a single write. */
   #singleCommitCount = 0;
@@ -47,7 +65,9 @@ export class DirectoryTree implements FileTree {
 
   constructor(parts: DirectoryTreeParts, path: string) {
     this.#parts = parts;
-    this.#finder = new FileFinder(fs.openSync(path, O_RDONLY | O_DIRECTORY));
+    const fd = fs.openSync(path, O_RDONLY | O_DIRECTORY);
+    this.#finder = new FileFinder(fd);
+    this.#syncsNames = nameSyncingTypes.includes(typeOfMount(mountOf(fd)));
     this.root = this.#finder.root;
   }
 
@@ -169,7 +189,7 @@ export class DirectoryTree implements FileTree {
     return target.subarray(0, checked(calls.fdReadLink(this.#file(id).fd, target)));
   }
 
-  make(directory: FileId, name: Name, { kind, mode, rdev, target }: NewNode, caller: Caller): Found {
+  make(directory: FileId, name: Name, { kind, mode, rdev, target }: NewNode, caller: Caller): Made {
     const { fd } = this.#file(directory);
     const made = actingAs(caller, () => {
       if (kind === "file") return calls.fdOpen(fd, terminated(name), O_CREAT | O_EXCL | O_RDWR, mode);
@@ -178,7 +198,8 @@ export class DirectoryTree implements FileTree {
       else checked(calls.fdMakeNode(fd, terminated(name), formatBits[kind] | mode, rdev));
       return openName(fd, name);
     });
-    return this.#adopt(directory, name, new HostFile(checked(made), kind === "file"));
+    const { id, status } = this.#adopt(directory, name, new HostFile(checked(made), kind === "file"));
+    return { id, status, syncsItsName: kind === "file" && this.#syncsNames && isOnOwnMount(id) };
   }
 
   link(id: FileId, directory: FileId, name: Name, caller: Caller): void {

@@ -75,7 +75,7 @@ export class FileFinder {
   }
 
   needsPath(id: FileId): boolean {
-    return !this.#usesKernel || !id.startsWith("\0\0\0\0", 8);
+    return !this.#usesKernel || !isOnOwnMount(id);
   }
 
   /** Notes that the file has this name now. */
@@ -195,6 +195,11 @@ export class FileFinder {
     if (!this.#isClosed) closeSync(this.#fd);
     this.#isClosed = true;
   }
+}
+
+/** False for the files of a mount below the shared directory. */
+export function isOnOwnMount(id: FileId): boolean {
+  return id.startsWith("\0\0\0\0", 8);
 }
 
 function present(result: number): number | null {

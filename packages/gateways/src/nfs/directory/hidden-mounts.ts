@@ -6,11 +6,10 @@
  * kernel's own file systems control this machine: a write to /proc/PID/mem changes a running
  * program.
  */
-import { readFileSync } from "node:fs";
-import { mountOf, rethrow } from "./system-calls.ts";
+import { mountOf, rethrow, typeOfMount } from "./system-calls.ts";
 
 const hiddenTypes =
-  "nfs4?|nfsd|rpc_pipefs|proc|sysfs|devtmpfs|devpts|cgroup2?|debugfs|tracefs|securityfs|selinuxfs|configfs|efivarfs|pstore|bpf|binfmt_misc|fusectl|mqueue";
+  /^(nfs4?|nfsd|rpc_pipefs|proc|sysfs|devtmpfs|devpts|cgroup2?|debugfs|tracefs|securityfs|selinuxfs|configfs|efivarfs|pstore|bpf|binfmt_misc|fusectl|mqueue)$/;
 
 export class HiddenMounts {
   readonly #own: number;
@@ -24,8 +23,7 @@ export class HiddenMounts {
     try {
       const mount = mountOf(fd);
       if (mount === this.#own) return false;
-      if (!this.#isHidden.has(mount))
-        this.#isHidden.set(mount, new RegExp(`^${mount} .* - (${hiddenTypes}) `, "m").test(readFileSync("/proc/self/mountinfo", "latin1")));
+      if (!this.#isHidden.has(mount)) this.#isHidden.set(mount, hiddenTypes.test(typeOfMount(mount)));
       return this.#isHidden.get(mount) === true;
     } catch (reason) {
       return rethrow(reason);

@@ -137,6 +137,11 @@ export function mountOf(fd: number): number {
   return mount >= 0 ? mount : Number(/^mnt_id:\s*(\d+)/m.exec(readFileSync(`/proc/self/fdinfo/${fd}`, "latin1"))?.[1]);
 }
 
+/** The type of the file system of a mount, such as "ext4". It is empty for an unknown mount. */
+export function typeOfMount(mount: number): string {
+  return new RegExp(`^${mount} .*? - (\\S+) `, "m").exec(readFileSync("/proc/self/mountinfo", "latin1"))?.[1] ?? "";
+}
+
 /** The last resort is the time of birth. */
 function otherGeneration(fd: number): string {
   if (calls.fdToHandle(fd, longHandle, onlyIdentify) < 0 && calls.fdToHandle(fd, longHandle, 0) < 0)

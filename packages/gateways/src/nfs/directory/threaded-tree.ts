@@ -8,7 +8,7 @@ import { CfsError } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult } from "@cfs/vfs";
 import type { BufferPool } from "../rpc/buffer-pool.ts";
-import type { ByteLock, FileId, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange } from "../shares/file-tree.ts";
+import type { ByteLock, FileId, FileStatus, FileTree, Found, Listed, Made, OwnerLocks, StatusChange } from "../shares/file-tree.ts";
 import { refusal } from "../status.ts";
 import type { DiskThread } from "./disk-thread.ts";
 import type { ServedTree } from "./disk-worker.ts";
@@ -89,7 +89,7 @@ export class ThreadedTree implements FileTree {
     return this.#ask("readLink", [id], [id]);
   }
 
-  make(directory: FileId, name: Name, node: NewNode, caller: Caller): Promise<Found> {
+  make(directory: FileId, name: Name, node: NewNode, caller: Caller): Promise<Made> {
     return this.#ask("make", [directory, name, node, caller], [directory]);
   }
 
@@ -106,22 +106,23 @@ export class ThreadedTree implements FileTree {
   }
 
   async read(id: FileId, offsetBytes: number, lengthBytes: number): Promise<ReadResult> {
-    const memory = this.#take(lengthBytes);
-    const count = await this.#ask("readInto", [id, offsetBytes, new Uint8Array(memory[0], 0, lengthBytes)], [id], memory);
-    return { lengthBytes: count, parts: [Buffer.from(memory[0], 0, count)], release: () => this.#pool.give(Buffer.from(memory[0])) };
+    const { memory, at } = this.#take(lengthBytes);
+    const count = await this.#ask("readInto", [id, offsetBytes, new Uint8Array(memory[0], at, lengthBytes)], [id], memory);
+    return { lengthBytes: count, parts: [Buffer.from(memory[0], at, count)], release: () => this.#pool.give(Buffer.from(memory[0])) };
   }
 
   async write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Promise<number> {
-    const memory = this.#take(data.length);
-    const copy = new Uint8Array(memory[0], 0, data.length);
+    const { memory, at } = this.#take(data.length);
+    const copy = new Uint8Array(memory[0], at, data.length);
     copy.set(data);
     const count = await this.#ask("write", [id, offsetBytes, copy, caller], [id], memory);
     this.#pool.give(Buffer.from(memory[0]));
     return count;
   }
 
-  #take(lengthBytes: number): [ArrayBuffer] {
-    return [this.#pool.take(Math.max(lengthBytes, movedBytesMin)).buffer as ArrayBuffer];
+  #take(lengthBytes: number): { readonly memory: [ArrayBuffer]; readonly at: number } {
+    const { buffer, byteOffset } = this.#pool.take(Math.max(lengthBytes, movedBytesMin));
+    return { memory: [buffer as ArrayBuffer], at: byteOffset };
   }
 
   async list(directory: FileId, cookie: bigint, withStatus: boolean, take: (entry: Listed) => boolean): Promise<void> {

@@ -20,6 +20,11 @@ export interface Found {
   readonly status: FileStatus;
 }
 
+export interface Made extends Found {
+  /** A sync of the new file also makes its name durable, so its directory needs none. */
+  readonly syncsItsName?: boolean;
+}
+
 export interface Listed {
   readonly name: Name;
   /** Begins as the id of the file does. */
@@ -67,7 +72,7 @@ export interface FileTree {
   /** The right to change the size is not checked here. */
   change(id: FileId, change: StatusChange, caller: Caller): Awaitable<unknown>;
   readLink(id: FileId): Awaitable<Uint8Array>;
-  make(directory: FileId, name: Name, node: NewNode, caller: Caller): Awaitable<Found>;
+  make(directory: FileId, name: Name, node: NewNode, caller: Caller): Awaitable<Made>;
   link(id: FileId, directory: FileId, name: Name, caller: Caller): Awaitable<unknown>;
   remove(directory: FileId, name: Name, isDirectory: boolean, caller: Caller): Awaitable<void>;
   rename(directory: FileId, name: Name, newDirectory: FileId, newName: Name, caller: Caller): Awaitable<void>;

@@ -144,7 +144,7 @@ export class SharedFile {
     // A loss during the write must make this verifier differ from that of the COMMIT.
     const verifier = this.share.writeVerifier;
     const count = await this.#changing(() => this.#tree.write(this.id, offsetBytes, data, this.caller));
-    if (isStable) await this.#sync([]);
+    if (isStable) await this.#sync([this]);
     return { count, verifier };
   }
 
@@ -171,7 +171,7 @@ export class SharedFile {
       if (!isOwner && change.mode === (mode & ~setIdBits)) delete change.mode;
     }
     await this.#changing(() => this.#tree.change(this.id, change, this.caller));
-    await this.#settle();
+    await this.#settle(this);
   }
 
   #checked(wanted: StatusChange, kind: FileKind): StatusChange {
@@ -201,7 +201,7 @@ export class SharedFile {
     );
     const made = new SharedFile(this.share, found, this.caller);
     if (hasRest) await made.refresh();
-    await this.#settle(made);
+    await (found.syncsItsName === true ? this.#settle(made) : this.#settle(made, this));
     return made;
   }
 
@@ -211,20 +211,20 @@ export class SharedFile {
     if (file.status.kind === "directory") throw refusal("ISDIR");
     await this.#changing(() => this.#tree.link(file.id, this.id, name, this.caller));
     await file.refresh();
-    await this.#settle(file);
+    await this.#settle(file, this);
   }
 
   async remove(text: string, isDirectory: boolean): Promise<void> {
     const name = this.#name(text, !isDirectory ? "ISDIR" : text === "." ? "INVAL" : "EXIST");
     await this.#changing(() => this.#tree.remove(this.id, name, isDirectory, this.caller));
-    await this.#settle();
+    await this.#settle(this);
   }
 
   async rename(text: string, target: SharedFile, newText: string): Promise<void> {
     const [name, newName] = [this.#name(text, "INVAL"), target.#name(newText, "INVAL")];
     if (target.share !== this.share) throw refusal("XDEV");
     await this.#changing(() => target.#changing(() => this.#tree.rename(this.id, name, target.id, newName, this.caller)));
-    await (target.id === this.id ? this.#settle() : this.#settle(target));
+    await (target.id === this.id ? this.#settle(this) : this.#settle(target, this));
   }
 
   /** Notes the status before and after the work. Nobody can come in between if nothing waits. */
@@ -245,12 +245,12 @@ export class SharedFile {
     });
   }
 
-  #settle(...others: SharedFile[]): Awaitable<void> {
-    return this.share.options.syncsChanges ? this.#sync(others) : undefined;
+  #settle(...files: SharedFile[]): Awaitable<void> {
+    return this.share.options.syncsChanges ? this.#sync(files) : undefined;
   }
 
-  async #sync(others: readonly SharedFile[]): Promise<void> {
-    await Promise.all([...others, this].map((file) => file.#syncUnlessRemoved()));
+  async #sync(files: readonly SharedFile[]): Promise<void> {
+    await Promise.all(files.map((file) => file.#syncUnlessRemoved()));
     if (this.#tree.lossCount !== this.#lossCount) throw refusal("DELAY");
   }
 
