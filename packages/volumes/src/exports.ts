@@ -162,7 +162,7 @@ export class Exports {
       throw new CfsError("BUSY", `volume ${name} is open on another gateway`, { details: { next: "disconnect from that gateway first" } });
     }
     if ((await this.#catalog.lastingAttachments(record)).length > 0)
-      throw inUse(record, `read it as ${name}/${readOnlyKey}; to write, use the export name from: cfs volume attach ${name}`);
+      throw inUse(record, `read it as ${name}/${readOnlyKey}, or see who has which export name: cfs volume describe ${name}`);
     if (record.isPlainNameClosed) {
       throw new CfsError("STALE_HANDLE", `a client that used the name ${name} was detached by force, so this name stays closed`, {
         details: { next: `get a new export name: cfs volume attach ${name}` },

@@ -20,8 +20,13 @@ export interface ClusterChoice {
 
 export type StoreChoice = ClusterChoice | DirectoryChoice | { readonly memoryBytes: number };
 
+export const withoutServer = "start the server, or name it with --server; without a cluster, use --dir DIRECTORY";
+
 async function openCluster(stack: AsyncDisposableStack, logger: Logger, choice: ClusterChoice): Promise<Backend> {
-  const connected = await connectGateway(logger, { ...choice, settings: { atime: "noatime" } });
+  const connected = await connectGateway(logger, { ...choice, settings: { atime: "noatime" } }).catch((reason: unknown) => {
+    const { code, text, details } = CfsError.from(reason);
+    throw code === "UNREACHABLE" ? new CfsError(code, text, { cause: reason, details: { next: withoutServer, ...details } }) : reason;
+  });
   stack.defer(() => connected.close());
   // Each disk has repaired or reported its own losses. They must not keep the session open.
   stack.defer(async () => void (await Promise.allSettled([connected.vfs.syncAll()])));

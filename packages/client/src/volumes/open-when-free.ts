@@ -3,7 +3,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Volumes } from "@cfs/volumes";
-import { openVolumes } from "./backends.ts";
+import { openVolumes, withoutServer } from "./backends.ts";
 import type { StoreChoice } from "./backends.ts";
 import { isListening } from "./listen.ts";
 import { readSettings, socketOf } from "./volume-directory.ts";
@@ -56,8 +56,7 @@ export async function openPatiently(
     } catch (reason) {
       const { code, message } = CfsError.from(reason);
       if (!["UNREACHABLE", "AGAIN", "TIMED_OUT"].includes(code) || performance.now() > endMs) throw reason;
-      const next =
-        "server" in store ? "start the server, or name it with --server; without a cluster, use --dir DIRECTORY" : "check the S3 server";
+      const next = "server" in store ? withoutServer : "check the S3 server";
       logger.warn("the gateway cannot reach its volumes, and tries again for a minute", { reason: message, next });
     }
     await delay(2_000, undefined, { signal });
