@@ -21,6 +21,14 @@ const limits: readonly (readonly [cases: RegExp, reason: string, onlyVersion?: s
   [/^rmdir\/mount-point/, "the case needs a root file system that can be written"],
 ];
 
+/** These match a limit, but pass: they expect an error, or accept that a feature is missing. */
+const passing = [
+  /^path\/\w+xattr-|^xattr\/(unknown-|value-above)|^acl\/umask-counts-without/,
+  /^fallocate\/(collapse-range|errors|posix-fallocate)|^tmpfile\/errors/,
+  /^rename\/exchange-of-.*-and-nothing|^sticky\/exchange-foreign-both/,
+];
+
 export function isLimitOfNfs(name: string, version: string): boolean {
+  if (passing.some((cases) => cases.test(name))) return false;
   return limits.some(([cases, , only = version]) => only === version && cases.test(name));
 }

@@ -2,61 +2,50 @@
  * Measures NFSv3 with libnfs clients. It needs root, and "ganesha" needs nfs-ganesha-vfs.
  *
  *     node --conditions=cfs-source test/nfs/speed.bench.ts ganesha directory relaxed disk memory
- *     cluster fuse
+ *     cluster cluster-relaxed fuse
  *
- * "relaxed" is a directory with the durability level memory. "fuse" does the same steps in a mount.
+ * "relaxed" is a directory with the durability level memory, and "cluster-relaxed" has that level
+ * too. "fuse" does the same steps in a mount.
  * "threaded" is a directory beside another share, so its disk has a thread.
+ * The targets take turns in each step. The first turn warms up, and the result is a median.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildC } from "@cfs/testkit/posix";
 import { freePort } from "@cfs/testkit";
+import { startGanesha } from "./ganesha.ts";
 import { libnfsLoad, Site } from "./site.ts";
-import type { Service } from "./site.ts";
 
+interface Target {
+  readonly name: string;
+  readonly program: string;
+  readonly place: string;
+  readonly pid: number;
+}
+
+const turnCount = 5;
 const steps = [
-  ["write", 512, 1],
-  ["read", 512, 1],
-  ["small-read", 10_000, 1],
-  ["commit", 1000, 1],
+  ["write", 256, 1],
+  ["read", 256, 1],
+  ["small-read", 6000, 1],
   ["commit", 300, 8],
-  ["create", 600, 1],
+  ["commit", 1000, 1],
   ["create", 150, 8],
+  ["create", 500, 1],
 ] as const;
 const targets = process.argv.slice(2);
 await using site = new Site();
 
-async function startGanesha(): Promise<Service> {
-  const [file, log] = [join(site.base, "ganesha.conf"), join(site.base, "ganesha.log")];
-  writeFileSync(
-    file,
-    `NFS_CORE_PARAM { Protocols = 3; Enable_NLM = false; Enable_RQUOTA = false; mount_path_pseudo = true; }
-     NFSv4 { Graceless = true; RecoveryRoot = /run; }
-     EXPORT { Export_Id = 1; Path = ${site.directory("ganesha")}; Pseudo = /ganesha; Protocols = 3;
-              Access_Type = RW; Squash = none; FSAL { Name = VFS; } }`,
-  );
-  const announce = `until grep -s "SERVER INITIALIZED" ${log}; do sleep 0.1; done`;
-  return site.service(
-    [
-      "unshare",
-      "--mount",
-      "sh",
-      "-c",
-      `mount -t tmpfs run /run; rpcbind; (${announce}) & exec ganesha.nfsd -F -f ${file} -L ${log} -p /run/pid`,
-    ],
-    2049,
-  );
-}
-
 async function start(name: string): Promise<{ readonly place: string; readonly pid: number }> {
-  if (name === "ganesha") return { place: "nfs://127.0.0.1/ganesha", pid: (await startGanesha()).pid };
+  if (name === "ganesha") return { place: "nfs://127.0.0.1/ganesha", pid: (await startGanesha(site)).pid };
   if (name === "fuse") {
-    const place = site.directory("fuse");
-    return { place, ...(JSON.parse(await site.must(cfs, "mount", place, "--cache-mode", "none", "--json")) as { pid: number }) };
+    return { place: site.directory("mount/fuse"), pid: mountPid };
   }
   const source = ["directory", "relaxed", "threaded"].includes(name)
     ? { directory: site.directory(name), durability: name === "relaxed" ? "memory" : "local" }
-    : { metadata: name };
+    : name.startsWith("cluster")
+      ? { metadata: "cluster", path: `/${name}`, durability: name === "cluster" ? "replicated" : "memory" }
+      : { metadata: name };
   const stores = { memory: { type: "memory" }, disk: { type: "disk", path: "store" }, cluster: { type: "cluster" } };
   const [file, port] = [join(site.base, "speed.yaml"), await freePort()];
   writeFileSync(
@@ -76,25 +65,40 @@ function cpuMicros(pid: number): number {
   return 10_000 * (Number(fields[13]) + Number(fields[14]));
 }
 
+async function compare(all: readonly Target[], [step, count, clients]: (typeof steps)[number]): Promise<void> {
+  const [factor, unit] = step === "write" || step === "read" ? [1.048_576, "MB/s"] : [1, "per s"];
+  const results = all.map((target) => ({ ...target, rates: [] as number[], beganMicros: 0 }));
+  for (let turn = -1; turn < turnCount; turn++) {
+    for (const one of results) {
+      const rate = Number(await site.must(one.program, one.place, step, String(count), String(clients)));
+      if (turn < 0) one.beganMicros = cpuMicros(one.pid);
+      else one.rates.push(Math.round(rate * factor));
+    }
+  }
+  for (const { name, pid, rates, beganMicros } of results) {
+    const median = rates.toSorted((a, b) => a - b)[turnCount >> 1];
+    const micros = Math.round((cpuMicros(pid) - beganMicros) / (turnCount * count * clients));
+    console.log(`${step} x${clients}, ${name}: ${median} ${unit} (${rates.join(" ")}), ${micros} µs of CPU each`);
+  }
+}
+
 const cfs = join(import.meta.dirname, "../../cfs");
 await site.isolate();
-if (targets.includes("cluster") || targets.includes("fuse"))
+let mountPid = 0;
+if (targets.some((name) => name.startsWith("cluster") || name === "fuse")) {
   await site.service(
     [cfs, "server", "start", "--json", ...[1, 2, 3, 4, 5, 6].flatMap((drive) => ["--data", site.directory(`drive${drive}`)])],
     9400,
   );
-for (const target of targets) {
-  const { place, pid } = await start(target);
-  const program =
-    target === "fuse"
-      ? buildC({ name: "posix-load", sources: [join(import.meta.dirname, "src/load.c")], flags: ["-DWITHOUT_NFS", "-lnfs"] })
-      : libnfsLoad();
-  for (const [step, count, clients] of steps) {
-    // The first run warms the compiler up.
-    await site.must(program, place, step, String(step === "write" ? 32 : count >> 1), String(clients));
-    const before = cpuMicros(pid);
-    const rate = Number(await site.must(program, place, step, String(count), String(clients)));
-    const shown = step === "write" || step === "read" ? `${Math.round(rate * 1.048_576)} MB/s` : `${rate} per s`;
-    console.log(`${target} ${step} x${clients}: ${shown}, ${Math.round((cpuMicros(pid) - before) / count / clients)} µs of CPU each`);
-  }
+  const mounted = await site.must(cfs, "mount", site.directory("mount"), "--cache-mode", "none", "--json");
+  mountPid = (JSON.parse(mounted) as { pid: number }).pid;
+  // Each target gets a directory of its own, so that they do not compete for a lease.
+  for (const name of targets) site.directory(`mount/${name}`);
 }
+const sources = [join(import.meta.dirname, "src/load.c")];
+const running: Target[] = [];
+for (const name of targets) {
+  const program = name === "fuse" ? buildC({ name: "posix-load", sources, flags: ["-DWITHOUT_NFS", "-lnfs"] }) : libnfsLoad();
+  running.push({ name, program, ...(await start(name)) });
+}
+for (const step of steps) await compare(running, step);

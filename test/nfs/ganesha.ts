@@ -1,0 +1,20 @@
+/** NFS-Ganesha, the server that cfs is compared with. It needs the package nfs-ganesha-vfs. */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import type { Service, Site } from "./site.ts";
+
+/** Shares a new directory as /ganesha. The site must have a network of its own. */
+export function startGanesha(site: Site): Promise<Service> {
+  const [file, log] = [join(site.base, "ganesha.conf"), join(site.base, "ganesha.log")];
+  writeFileSync(
+    file,
+    `NFS_CORE_PARAM { Protocols = 3, 4; Enable_RQUOTA = false; mount_path_pseudo = true; }
+     NFSv4 { Graceless = true; RecoveryRoot = /run; Only_Numeric_Owners = true; }
+     EXPORT { Export_Id = 1; Path = ${site.directory("ganesha")}; Pseudo = /ganesha;
+              Access_Type = RW; Squash = none; FSAL { Name = VFS; } }`,
+  );
+  const script = `mount -t tmpfs run /run; mkdir /run/sm /run/sm.bak; rpcbind; rpc.statd --no-notify -P /run
+    until grep -s "SERVER INITIALIZED" ${log}; do sleep 0.1; done &
+    exec ganesha.nfsd -F -f ${file} -L ${log} -p /run/pid`;
+  return site.service(["unshare", "--mount", "sh", "-c", script], 2049);
+}
