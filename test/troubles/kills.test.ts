@@ -71,6 +71,7 @@ async function killAll(site: Site, mount: Mount): Promise<void> {
 
 test.skipIf(isSkipped())("six nodes lose one, two and all of them under load", { timeout: testTimeoutMs }, async () => {
   await withSite(async (site) => {
+    site.shardCount = 256;
     await site.growTo(1);
     const mount = await site.mount();
     const load = new Load(site, mount, ["small", "reread"]);

@@ -40,6 +40,8 @@ export class Site {
   readonly network: Network;
   readonly servers: Server[] = [];
   driveKind: DriveKind = "directory";
+  /** Each epoch takes time for each shard. */
+  shardCount: number = isLong ? 256 : 32;
   /** New servers get these flags. */
   flags: readonly string[] = [];
 
@@ -76,7 +78,7 @@ export class Site {
   async growTo(count: number): Promise<void> {
     if (this.servers.length === 0) {
       const first = await this.#newServer();
-      await first.start(["init", ...this.flags]);
+      await first.start(["init", "--shards", String(this.shardCount), ...this.flags]);
       this.servers.push(first);
     }
     const add = async (): Promise<void> => {
