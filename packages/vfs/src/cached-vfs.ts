@@ -183,6 +183,7 @@ export class CachedVfs implements GuardedVfs {
         leases.granted(granted);
         if (isFresh) this.#numbers.addSlots(granted);
       },
+      onClaimed: () => leases.voidAnswers(),
       onRecall: (lease) => leases.recall(lease),
       onLeasesExpired: () => this.#onLeasesExpired(),
       claim: () => ({ leases: leases.claim(), openFiles: this.#references.reported(leases) }),

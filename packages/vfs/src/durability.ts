@@ -12,10 +12,7 @@ import type { Progress } from "./remote.ts";
 /** What a queued command costs beside its payload, roughly: the command, its record in the queues of the session. */
 const commandMemoryBytes = 1024;
 
-/**
- * A server stops reading while 24 MiB of payload wait, and then pings wait too. It must work off
- * a backlog of small writes well within a lease, or the session takes it for dead.
- */
+/** Requests and releases wait behind the writes, so a backlog of small writes must stay short. */
 const payloadCountMax = 4096;
 
 interface Waiter {

@@ -13,6 +13,7 @@ import { ChurnMap, shardKeyCount, shardKeyOf } from "@cfs/core";
 import type { Clock, GrantedLease, LeaseMode, SlotLease } from "@cfs/core";
 import type { Missing } from "@cfs/namespace";
 import { MustWait } from "./must-wait.ts";
+import { Turns } from "./turns.ts";
 import type { Invalidation, Validity } from "./vfs.ts";
 
 export type HeldMode = Exclude<LeaseMode, "none">;
@@ -58,12 +59,6 @@ const trustedMs = 3_600_000;
  * would have to forget.
  */
 const contestedMs = 10_000;
-/**
- * To pass a slot from mount to mount takes some milliseconds. So a mount that just got it uses it
- * for this long first, unless it does nothing with it for `idleMs`.
- */
-const turnMs = 50;
-const idleMs = 4;
 /** After a change of a slot that others use too, the next one is expected for this long. */
 const writerMs = 1_000;
 const trusted: Validity = Object.freeze({ attributesMs: trustedMs, entryMs: trustedMs });
@@ -74,12 +69,6 @@ const modes: readonly LeaseMode[] = ["none", "read", "write"];
 
 /** Bytes of a file that the kernel may have in its page cache. */
 export type Pages = Invalidation & { readonly kind: "pages" };
-
-/** The time in which a mount that just got a slot uses it before others. */
-interface Turn {
-  readonly endMs: number;
-  usedMs: number;
-}
 
 interface Recall {
   readonly lease: GrantedLease;
@@ -126,10 +115,11 @@ export class Leases {
    */
   readonly #writerUntilMs: Map<number, number> = new Map();
   /** Of slots that others had before. */
-  readonly #turns: Map<number, Turn> = new Map();
+  readonly #turns: Turns;
   /** When each slot was given back last, by `releaseCount`. */
   readonly #releasedAt: Map<number, number> = new Map();
   releaseCount = 0;
+  #claimedAt = 0;
   /** The operation whose step runs now. */
   #running: Operation | null = null;
   /** The step that runs now answers a request for pages. */
@@ -137,20 +127,15 @@ export class Leases {
 
   constructor(parts: LeasesParts) {
     this.#parts = parts;
+    this.#turns = new Turns(parts.clock);
   }
 
   /** Inside a step: whether the slot may be read, or changed. */
   allows(slot: number, isChange: boolean): boolean {
     const isEnough = (this.#held[slot] as number) >= (isChange ? strength.write : strength.read);
     if (isChange && isEnough) this.#isChanged[slot] = 1;
-    if (this.#turns.size > 0) this.#noteStep(slot);
+    this.#turns.use(slot);
     return isEnough && (this.#recalls.size === 0 || this.#mayGoOn(slot, isChange));
-  }
-
-  #noteStep(slot: number): void {
-    const turn = this.#turns.get(slot);
-    if (turn === undefined) return;
-    turn.usedMs = this.#parts.clock.monotonicMs();
   }
 
   isHeld(slot: number): boolean {
@@ -279,7 +264,12 @@ export class Leases {
 
   /** Whether what was asked when `releaseCount` was `asked` is still true of the slot. */
   isTrueSince(slot: number, asked: number): boolean {
-    return this.#held[slot] !== strength.none && (this.#releasedAt.get(slot) ?? 0) <= asked;
+    return this.#held[slot] !== strength.none && Math.max(this.#claimedAt, this.#releasedAt.get(slot) ?? 0) <= asked;
+  }
+
+  /** A claim has freed the slots that it did not name. A later lease makes no older answer true. */
+  voidAnswers(): void {
+    this.#claimedAt = ++this.releaseCount;
   }
 
   /** Runs a step of an operation that has pinned what it needs. */
@@ -362,7 +352,7 @@ export class Leases {
       if (number < (this.#numbers.get(slot) ?? 0)) continue;
       const released = this.#released.get(slot);
       if (released !== undefined && number <= released.number && strength[mode] > strength[released.mode]) continue;
-      if (this.#held[slot] === strength.none && this.#releasedAt.has(slot)) this.#beginTurn(slot);
+      if (this.#held[slot] === strength.none && this.#releasedAt.has(slot)) this.#turns.begin(slot);
       this.#held[slot] = strength[mode];
       this.#numbers.set(slot, number);
       for (const waiting of this.#waiting) {
@@ -375,11 +365,6 @@ export class Leases {
       this.#early.delete(slot);
       this.recall(early);
     }
-  }
-
-  #beginTurn(slot: number): void {
-    const nowMs = this.#parts.clock.monotonicMs();
-    this.#turns.set(slot, { endMs: nowMs + turnMs, usedMs: nowMs });
   }
 
   /** The server wants the lease back, but for what its mode says. */
@@ -410,16 +395,9 @@ export class Leases {
   /** True: the recall comes again when the turn of this mount has ended. */
   #isInTurn(lease: GrantedLease): boolean {
     const { slot, number } = lease;
-    const { clock } = this.#parts;
-    const turn = this.#turns.get(slot);
-    if (turn === undefined) return false;
-    const endMs = Math.min(turn.endMs, turn.usedMs + idleMs);
-    const leftMs = endMs - clock.monotonicMs();
-    if (leftMs <= 0) {
-      this.#turns.delete(slot);
-      return false;
-    }
-    clock.after(leftMs, () => {
+    const leftMs = this.#turns.leftMs(slot);
+    if (leftMs === 0) return false;
+    this.#parts.clock.after(leftMs, () => {
       if (this.#numbers.get(slot) === number) this.recall(lease);
     });
     return true;

@@ -40,6 +40,8 @@ export interface Claim {
 export interface RemoteListener {
   /** This mount may use these slots from now on. `isFresh`: nobody has used them before. */
   onLeases(leases: readonly GrantedLease[], isFresh: boolean): void;
+  /** A server has answered a claim. Its answers to earlier requests may have void leases. */
+  onClaimed?(): void;
   /** Another mount wants the slot: the lease goes back, but for what its mode says. */
   onRecall(lease: GrantedLease): void;
   /** The connection was gone for so long that others may have the slots now. */

@@ -111,6 +111,9 @@ export class Connections {
     const message = decodeServerMessage(head);
     if (message.type === "welcome") return welcomed(message);
     if (message.type === "pong") {
+      // The server estimates this clock for pongs of its own, and begins anew on each connection.
+      if (message.sentMs > this.#parts.machineClock.monotonicMs())
+        return this.end(new CfsError("AGAIN", "the clock of this machine has fallen behind that of the server"));
       lane.answeredMs = Math.max(lane.answeredMs ?? 0, message.sentMs);
       this.#onPong?.();
     }

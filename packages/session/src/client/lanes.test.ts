@@ -49,3 +49,16 @@ test("a claim waits for the commands on all servers, and a ping for nothing", ()
   expect(durable(0, 0)).toEqual(["b 1", "a ping"]);
   expect(durable(1, 1)).toEqual(["a claim", "b claim"]);
 });
+
+test("an unlink through another server does not overtake an earlier close of the file", () => {
+  const { lanes, command, durable } = twoLanes();
+  command(1, 1);
+  command(2, 0, true);
+  lanes.closed(inodeNumber(9, 1));
+  command(3, 0);
+  command(4, 0, true);
+  expect(durable(1, 1)).toEqual(["b 1", "a 2"]);
+  expect(durable(0, 2)).toEqual(["b closed", "a 3"]);
+  lanes.confirmClose(lanes.of(1));
+  expect(durable(0, 2)).toEqual(["a 4"]);
+});

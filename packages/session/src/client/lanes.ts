@@ -6,7 +6,7 @@
  * overtake each other, except those of the order "none". With one lane nothing waits.
  */
 import { Fifo, shardKeyCount } from "@cfs/core";
-import type { FileLock } from "@cfs/core";
+import type { FileLock, InodeNumber } from "@cfs/core";
 import type { Claim } from "@cfs/vfs";
 import type { Connection, Frame } from "@cfs/rpc";
 import type { LockMessage } from "../format/lease-format.ts";
@@ -39,6 +39,8 @@ export class Lane {
    * so the leases in replies are void until then.
    */
   openClaims = 0;
+  /** Messages `closed` that were sent here, and that the server has not confirmed. */
+  openCloses = 0;
 
   constructor(parts: OutgoingFramesParts, connection: Connection) {
     this.connection = connection;
@@ -59,6 +61,7 @@ interface Held {
   /** 0 for a frame that is no command. */
   readonly seq: number;
   readonly packable: Packable | null;
+  readonly isClose?: true;
 }
 
 export class Lanes {
@@ -119,6 +122,21 @@ export class Lanes {
     }
   }
 
+  /**
+   * The server reaps the file if it has no name. A program may open it again and unlink it through
+   * another server, so frames of the order "all" wait until this server has confirmed the close.
+   */
+  closed(ino: InodeNumber): void {
+    const frame = { head: encodeClientMessage({ type: "closed", ino }), payload: [] };
+    this.#held.push({ lane: this.of(ino), frame, order: "crossing", seq: 0, packable: null, isClose: true });
+    this.advance();
+  }
+
+  confirmClose(lane: Lane): void {
+    lane.openCloses--;
+    this.advance();
+  }
+
   send(lane: Lane, message: ClientMessage, order: Order): void {
     if (message.type !== "claim" && message.type !== "release") return this.#send(lane, message, order);
     for (const part of splitLists(message)) this.#send(lane, part, order);
@@ -147,7 +165,7 @@ export class Lanes {
   }
 
   #mayGo(lane: Lane, order: Order): boolean {
-    if (order === "all") return this.list.every((other) => other === lane || other.durableSeq >= other.sentSeq);
+    if (order === "all") return this.list.every((other) => other === lane || (other.durableSeq >= other.sentSeq && other.openCloses === 0));
     return this.#crossing.lane === lane || this.#crossing.lane.durableSeq >= this.#crossing.seq;
   }
 
@@ -161,6 +179,7 @@ export class Lanes {
     if (this.#held.length === 0) return;
     for (let next = this.#held.first; next !== undefined && this.#mayGo(next.lane, next.order); next = this.#held.first) {
       this.#held.shift();
+      if (next.isClose === true) next.lane.openCloses++;
       if (next.seq === 0) next.lane.writes.pass(next.frame, false);
       else this.#sendCommand(next);
     }

@@ -4,6 +4,8 @@ import type { ClientId, GrantedLease, InodeNumber } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { MemoryTransport } from "@cfs/rpc";
 import type { Connection } from "@cfs/rpc";
+import { CachedVfs } from "@cfs/vfs";
+import { encodeInodeReply } from "../format/reply-format.ts";
 import { decodeClientMessage, encodeServerMessage, sessionVersion } from "../format/session-format.ts";
 import type { ClientMessage, ServerMessage } from "../format/session-format.ts";
 import { expect, test } from "vitest";
@@ -77,7 +79,7 @@ test("commands that are sent again come before the claim, which gives slots to o
   transport.heal(address);
   heard.length = 0;
   await clock.run(500);
-  expect(heard.map(({ type }) => type).slice(0, 3)).toEqual(["hello", "command", "claim"]);
+  expect(heard.map(({ type }) => type).slice(0, 4)).toEqual(["hello", "ping", "command", "claim"]);
   await listener.close();
 });
 
@@ -185,5 +187,33 @@ test.each([false, true])("the answer to a claim is void after the leases have ex
   say({ type: "leased", leases: [{ slot: 4, mode: "write", number: 1 }] });
   await clock.run(50);
   expect(leased).toEqual([]);
+  await listener.close();
+});
+
+test("an answer with a void lease is not cached, although a valid lease arrives in the same batch", async () => {
+  const { clock, heard, say, client, listener } = await connected();
+  const vfs = new CachedVfs({ remote: client, clock, logger: silentLogger });
+  clock.advance(10_000);
+  client.checkLeases();
+  Promise.resolve(vfs.getAttributes(65_540 as InodeNumber)).catch(() => undefined);
+  say({ type: "pong", sentMs: clock.monotonicMs() });
+  await clock.run(50);
+  const taking = client.takeLeases([{ slot: 4, mode: "write" }]);
+  const reply = (id: number): ServerMessage => {
+    return { type: "reply", id, errno: 0, leases: [{ slot: 4, mode: "write", number: id }], body: encodeInodeReply(null, false) };
+  };
+  // Another mount may create the inode between the claim and the second lease.
+  say(reply(1), { type: "leased", leases: [] }, reply(2));
+  await taking;
+  await clock.run(50);
+  expect(heard.flatMap((message) => (message.type === "request" ? message.request.kind : []))).toEqual(["inode", "lease", "inode"]);
+  await listener.close();
+});
+
+test("a pong from the future ends the connection", async () => {
+  const { clock, heard, say, listener } = await connected();
+  say({ type: "pong", sentMs: clock.monotonicMs() + 5_000 });
+  await clock.run(500);
+  expect(heard.filter(({ type }) => type === "hello")).toHaveLength(2);
   await listener.close();
 });

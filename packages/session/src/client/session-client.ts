@@ -11,6 +11,7 @@
 import { CfsError, ChurnMap, Periodic, shardKeyCount } from "@cfs/core";
 import type { ClientId, ErrorCode, FileLock, GrantedLease, InodeNumber } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
+import { closedReplyId } from "../format/reply-format.ts";
 import { decodeClientMessage, encodeClientMessage, sessionVersion } from "../format/session-format.ts";
 import { LockTable } from "../locks/lock-table.ts";
 import type { ClientCommand, Placement } from "@cfs/namespace";
@@ -190,7 +191,7 @@ export class SessionClient extends SessionQueries implements Remote {
   #take(lane: Lane, message: Exclude<ServerMessage, Welcome>, payload: Uint8Array): void {
     switch (message.type) {
       case "reply":
-        return this.#reply(lane, message, payload);
+        return message.id === closedReplyId ? this.#lanes?.confirmClose(lane) : this.#reply(lane, message, payload);
       case "progress":
         lane.durableSeq = Math.max(lane.durableSeq, message.durableSeq);
         return this.#lanes === null ? undefined : this.#progress(this.#lanes, lane, message.availableBytes);
@@ -198,6 +199,7 @@ export class SessionClient extends SessionQueries implements Remote {
         return this.listener?.onRecall(message.lease);
       case "leased":
         lane.openClaims--;
+        this.listener?.onClaimed?.();
         return this.#leased(lane, message.leases, false);
       case "leaving":
         return this.#leave(lane);
@@ -230,11 +232,13 @@ export class SessionClient extends SessionQueries implements Remote {
     this.#progress(lanes, lanes.first, availableBytes);
     this.#renew(lanes);
     this.#lanes = lanes;
+    // The server needs one ping before the writes can delay the others (server/pongs.ts).
+    this.#askForLife();
     for (const command of this.#unsettled.all) lanes.command(command);
     // Files stay open when a session is lost, so the next session names them too.
     if (wasHere || this.listener !== null) this.#claim();
     for (const [id, { request }] of this.#waiting.entries()) lanes.request(id, request);
-    this.#ping();
+    this.checkLeases();
     this.#pings.start();
   }
 
@@ -432,7 +436,7 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   closed(ino: InodeNumber): void {
-    this.#lanes?.send(this.#lanes.of(ino), { type: "closed", ino }, "crossing");
+    this.#lanes?.closed(ino);
   }
 
   override async lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {

@@ -7,6 +7,9 @@ import type { InodeNumber, Name, NewNamesAnswer } from "@cfs/core";
 import { decodeInode, readInode, readKind, readList, writeInode, writeKind } from "@cfs/namespace";
 import type { Inode, NamedDirent } from "@cfs/namespace";
 
+/** An empty reply with this id confirms the message `closed`. Requests count from 1. */
+export const closedReplyId = 0;
+
 /** One for the process: encoding is synchronous. */
 const shared = new ByteWriter(8192);
 /** Beyond this a page has no more inodes. The largest inode and the leases still fit the head. */

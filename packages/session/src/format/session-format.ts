@@ -30,7 +30,7 @@ import type { LockMessage } from "./lease-format.ts";
 import { readMap, writeMap } from "./map-format.ts";
 import type { ShardMap } from "./map-format.ts";
 
-export const sessionVersion = 10;
+export const sessionVersion = 11;
 
 /** The most entries that one directory page may ask for. */
 export const pageEntriesMax = 4096;

@@ -135,6 +135,11 @@ export class LeaseTable {
     }
   }
 
+  /** Of the newest lease. */
+  get lastNumber(): number {
+    return this.#lastNumber;
+  }
+
   held(session: ClientId, slot: number): LeaseMode {
     return this.#slots.get(slot)?.holders.get(session)?.mode ?? "none";
   }

@@ -5,11 +5,12 @@
  * is durable. A release of a lease counts when everything that the client sent before it has been
  * applied.
  */
-import { CfsError, errnoByCode } from "@cfs/core";
+import { CfsError, errnoByCode, Periodic } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, Logger } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
+import { closedReplyId } from "../format/reply-format.ts";
 import { decodeClientMessage, encodeServerMessage, sessionVersion } from "../format/session-format.ts";
 import type { ClientMessage, Request, ServerMessage } from "../format/session-format.ts";
 import type { AllotmentRequest, PackedMessage } from "../format/allotment-format.ts";
@@ -17,6 +18,7 @@ import { ListsAhead } from "../format/long-lists.ts";
 import { Allotments } from "./allotments.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { CommandQueueParts } from "./command-queue.ts";
+import { Pongs } from "./pongs.ts";
 import type { MountSegments, OtherServers, SessionFigures } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
 import { RootSquash, squashedTo } from "./root-squash.ts";
@@ -84,6 +86,10 @@ export class SessionLink {
   readonly #squash: RootSquash | null;
   readonly #allotments: Allotments;
   readonly #lists: ListsAhead = new ListsAhead();
+  readonly #pongs: Pongs = new Pongs((sentMs) => this.#send({ type: "pong", sentMs }));
+  readonly #whilePaused: Periodic;
+  /** The last claim has ended the leases up to this number. A slow reply can still have one. */
+  #voidNumber = 0;
   /** Its hello has come. */
   #isGreeted = false;
   /** The client had a connection before, and has not yet named what it has. */
@@ -114,6 +120,9 @@ export class SessionLink {
     const ids = squashedTo(connection.identity);
     this.#squash = ids === null ? null : new RootSquash(parts.shards, parts.others, ids);
     this.#heardMs = parts.clock.monotonicMs();
+    this.#whilePaused = new Periodic(parts, { intervalMs: 200, failure: "sending a pong failed" }, () =>
+      this.#isPaused && !this.isEnded ? this.#pongs.heard(this.heardMs) : "done",
+    );
     connection.onFrames = (frames) => this.#receive(frames);
     connection.onClosed = () => this.#end(false);
   }
@@ -151,9 +160,11 @@ export class SessionLink {
         if (!this.isEnded) this.drop(CfsError.from(reason));
       }
     }
+    this.#pongs.heard(this.#heardMs);
     if (this.#queue && this.#queue.queuedBytes > queuedBytesMax && !this.#isPaused) {
       this.#isPaused = true;
       this.#connection.pause();
+      this.#whilePaused.start();
     }
   }
 
@@ -164,7 +175,7 @@ export class SessionLink {
       if (this.#isGreeted) throw new CfsError("INVALID", "a second hello on one connection");
       this.#isGreeted = true;
       this.#hello(message).catch((reason: unknown) => this.drop(CfsError.from(reason)));
-    } else if (message.type === "ping") this.#send({ type: "pong", sentMs: message.sentMs });
+    } else if (message.type === "ping") this.#pongs.answer(message.sentMs, this.#heardMs);
     else this.#inOrder(message.type === "claim" || message.type === "release" ? this.#lists.join(message) : message);
   }
 
@@ -186,7 +197,10 @@ export class SessionLink {
         return queue.request(() => sharing.release(clientId, message));
       case "closed":
         // The client may have opened the file again, and unlinked it then.
-        return queue.between(() => this.#parts.unlinked.closed(clientId, message.ino));
+        return queue.between(() => {
+          this.#parts.unlinked.closed(clientId, message.ino);
+          this.#reply(closedReplyId, { errno: 0, body: new Uint8Array(0) }, [], null);
+        });
       case "cancel":
         // Its request may still be in the queue.
         return queue.request(() => {
@@ -210,6 +224,7 @@ export class SessionLink {
   #claim(message: ClientMessage & { readonly type: "claim" }, clientId: ClientId): void {
     const isBack = this.#isBack;
     this.#isBack = false;
+    this.#voidNumber = this.#parts.sharing.leases.lastNumber;
     this.#parts.sharing.claim(clientId, message, isBack, (leases) => this.#send({ type: "leased", leases }));
   }
 
@@ -399,7 +414,8 @@ export class SessionLink {
       release?.();
       return;
     }
-    this.#transmit(encodeServerMessage({ type: "reply", id, errno, leases, body }), parts, release);
+    const valid = leases.length === 0 ? leases : leases.filter(({ number }) => number > this.#voidNumber);
+    this.#transmit(encodeServerMessage({ type: "reply", id, errno, leases: valid, body }), parts, release);
     if (++this.#replyCount % repliesPerMessage === 0) this.#connection.flush();
   }
 

@@ -1,0 +1,99 @@
+/** What the server sends on a connection while its log or a reply is slow. */
+import { inodeNumber, silentLogger } from "@cfs/core";
+import type { ClientId } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
+import type { Connection, Frame } from "@cfs/rpc";
+import { expect, test, vi } from "vitest";
+import { closedReplyId } from "../format/reply-format.ts";
+import { decodeServerMessage, encodeClientMessage, sessionVersion } from "../format/session-format.ts";
+import type { ClientMessage, ServerMessage } from "../format/session-format.ts";
+import { RequestHandler } from "./request-handler.ts";
+import type { RequestHandlerParts } from "./request-handler.ts";
+import { SessionLink } from "./session-link.ts";
+import type { SessionLinkParts } from "./session-link.ts";
+import { Sharing } from "./sharing.ts";
+
+const clientId = "a".repeat(32) as ClientId;
+const ino = inodeNumber(9, 4);
+const nothing = (): null => null;
+
+/** The log of this link never takes a command. */
+async function linked() {
+  const [clock, pause] = [new ManualClock(), vi.fn<() => void>()];
+  const sent: ServerMessage[] = [];
+  const log = {
+    state: { superblock: nothing, session: nothing, inode: nothing },
+    whenRoom: () => new Promise(nothing),
+    whenUnlocked: vi.fn<() => Promise<void> | null>(nothing),
+  };
+  const parts = {
+    clock,
+    logger: silentLogger,
+    random: { fill: nothing },
+    sharing: new Sharing(),
+    shards: { list: [log], placement: { shardCount: 1, isScattered: false } },
+    others: { map: { epoch: 1, others: [], servers: [] } },
+    space: { availableBytes: 0 },
+    figures: { countOperation: nothing },
+    unlinked: { closed: nothing },
+  } as unknown as SessionLinkParts & RequestHandlerParts;
+  const send = ({ head }: Frame): void => void sent.push(decodeServerMessage(head));
+  const connection = { identity: null, send, pause, flush: nothing } as unknown as Connection;
+  const link = new SessionLink({ ...parts, handler: new RequestHandler(parts) }, connection, {
+    admit: () => Promise.resolve({ seq: 0, rejections: [], servers: [], coordinator: "" }),
+    onEnded: nothing,
+    onRejected: nothing,
+    onDropped: (reason) => expect.unreachable(reason),
+  });
+  const say = (message: ClientMessage, payload = new Uint8Array(0)): void =>
+    connection.onFrames([{ head: encodeClientMessage(message), payload }]);
+  const mount = { host: "", mountpoint: "", isAlone: false, isReturning: false };
+  say({ type: "hello", version: sessionVersion, clientId, durableSeq: 0, epoch: 0, ...mount });
+  await clock.run(1);
+  sent.length = 0;
+  return { clock, link, log, say, sent, pause };
+}
+
+const lastPongMs = (sent: readonly ServerMessage[]): number => Math.max(...sent.map((one) => (one.type === "pong" ? one.sentMs : 0)));
+
+test.each(["drives", "network"])("the leases of a mount go on while its pings wait for the %s", async (cause) => {
+  const { clock, say, sent, pause } = await linked();
+  const mountMs = (): number => clock.monotonicMs() + 70_000;
+  const payload = new Uint8Array(32 << 10);
+  const change = { setTimes: true, killSetId: false, spill: false, caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
+  const command = { type: "write", ino, offsetBytes: 0, lengthBytes: payload.length, source: { kind: "payload" }, ...change } as const;
+  let seq = 0;
+  say({ type: "ping", sentMs: mountMs() });
+  say({ type: "ping", sentMs: mountMs() - 5_000 });
+  if (cause === "drives") while (pause.mock.calls.length === 0) say({ type: "command", seq: ++seq, command }, payload);
+  for (let step = 0; step < 300; step++) {
+    clock.advance(200);
+    if (cause === "network") say({ type: "command", seq: ++seq, command }, payload);
+    expect(mountMs() - lastPongMs(sent)).toSatisfy((ageMs: number) => ageMs >= 0 && ageMs < 1_500);
+  }
+});
+
+test("a mount that is silent gets no pong", async () => {
+  const { clock, say, sent } = await linked();
+  say({ type: "ping", sentMs: 5 });
+  clock.advance(5_000);
+  expect(sent).toEqual([{ type: "pong", sentMs: 5 }]);
+});
+
+test("a slow reply does not carry a lease that a claim has freed", async () => {
+  const { clock, log, say, sent } = await linked();
+  log.whenUnlocked.mockResolvedValueOnce();
+  const request = { kind: "inode", ino, withInline: false, lease: "read" } as const;
+  say({ type: "request", id: 1, request });
+  say({ type: "claim", leases: [], openFiles: [], locks: [] });
+  await clock.run(1);
+  say({ type: "request", id: 2, request });
+  expect(sent).toMatchObject([{ type: "leased" }, { id: 1, leases: [] }, { id: 2, leases: [{ slot: 4 }] }]);
+});
+
+test("the server confirms a close", async () => {
+  const { clock, say, sent } = await linked();
+  say({ type: "closed", ino });
+  await clock.run(1);
+  expect(sent).toMatchObject([{ type: "reply", id: closedReplyId }]);
+});
