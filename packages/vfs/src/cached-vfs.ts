@@ -112,7 +112,7 @@ export class CachedVfs implements GuardedVfs {
       clock,
       take: (wanted) => remote.takeLeases(wanted),
       release: (lease) => remote.releaseLease(lease, lease.mode === "none" ? dropSlot(this.#forgetting, lease.slot) : []),
-      forget: (slot, keep) => forgetSlot(this.#forgetting, slot, keep),
+      forget: (slot, keep, gate) => forgetSlot(this.#forgetting, slot, keep, gate),
     });
     const lazyAtimes = new LazyAtimes(clock);
     const entries = new Entries({ leases, lazyAtimes }, options);

@@ -12,9 +12,10 @@
 import { ChurnMap, shardKeyCount, shardKeyOf } from "@cfs/core";
 import type { Clock, GrantedLease, LeaseMode, SlotLease } from "@cfs/core";
 import type { Missing } from "@cfs/namespace";
-import { MustWait } from "./must-wait.ts";
+import { PageGate } from "./page-gate.ts";
+import type { Pages } from "./page-gate.ts";
 import { Turns } from "./turns.ts";
-import type { Invalidation, Validity } from "./vfs.ts";
+import type { Validity } from "./vfs.ts";
 
 export type HeldMode = Exclude<LeaseMode, "none">;
 
@@ -46,7 +47,7 @@ export interface LeasesParts {
   /** Asks the server; resolves when all are granted, which `granted` hears before. */
   readonly take: (leases: readonly SlotLease[]) => Promise<void>;
   /** Has the kernel forget what may not be kept of the slot. */
-  readonly forget: (slot: number, keep: LeaseMode) => Promise<void>;
+  readonly forget: (slot: number, keep: LeaseMode, gate: PageGate) => Promise<void>;
   /** Drops what is cached here, and notifies the server behind everything that was sent before. */
   readonly release: (lease: GrantedLease) => void;
   readonly clock: Clock;
@@ -67,18 +68,12 @@ const untrusted: Validity = Object.freeze({ attributesMs: 0, entryMs: 0 });
 const strength: Readonly<Record<LeaseMode, number>> = { none: 0, read: 1, write: 2 };
 const modes: readonly LeaseMode[] = ["none", "read", "write"];
 
-/** Bytes of a file that the kernel may have in its page cache. */
-export type Pages = Invalidation & { readonly kind: "pages" };
-
 interface Recall {
   readonly lease: GrantedLease;
   /** Resolves when the slot was given back. */
   readonly given: PromiseWithResolvers<void>;
   isUnderWay: boolean;
-  /** What the kernel was given, or gave, since it began to forget the slot. */
-  filled: Pages[];
-  /** Requests for pages wait for this; null: they go on. */
-  gate: PromiseWithResolvers<void> | null;
+  readonly gate: PageGate;
 }
 
 interface Waiting {
@@ -167,12 +162,7 @@ export class Leases {
    * fills is forgotten after that.
    */
   runForPages<T>(pages: Pages, step: () => T): T {
-    const recall = this.#recalls.get(shardKeyOf(pages.ino));
-    if (recall !== undefined) {
-      const { gate } = recall;
-      if (gate !== null) throw new MustWait(() => gate.promise);
-      recall.filled.push(pages);
-    }
+    this.#recalls.get(shardKeyOf(pages.ino))?.gate.pass(pages);
     this.#isForPages = true;
     try {
       return step();
@@ -182,19 +172,6 @@ export class Leases {
     } finally {
       this.#isForPages = false;
     }
-  }
-
-  /**
-   * While the kernel forgets a slot: what it was given since the last call. `holdsBack`: new
-   * requests for pages wait from now on.
-   */
-  takeFilled(slot: number, holdsBack: boolean): readonly Pages[] {
-    const recall = this.#recalls.get(slot);
-    if (recall === undefined) return [];
-    const { filled } = recall;
-    recall.filled = [];
-    if (holdsBack) recall.gate ??= Promise.withResolvers<void>();
-    return filled;
   }
 
   /**
@@ -223,12 +200,6 @@ export class Leases {
     const wasTrusted = this.#isTrusted[slot] === 1;
     this.#isTrusted[slot] = 0;
     return wasTrusted;
-  }
-
-  letPagesGoOn(slot: number): void {
-    const recall = this.#recalls.get(slot);
-    recall?.gate?.resolve();
-    if (recall !== undefined) recall.gate = null;
   }
 
   /** The kernel cannot forget the slot before it is given back. */
@@ -381,8 +352,7 @@ export class Leases {
         lease,
         given: Promise.withResolvers<void>(),
         isUnderWay: false,
-        filled: [],
-        gate: null,
+        gate: new PageGate(),
       });
     else if (strength[lease.mode] < strength[known.lease.mode]) {
       // The release that is under way keeps more than the server allows now: the rest follows it.
@@ -407,7 +377,7 @@ export class Leases {
     const recall = this.#recalls.get(slot);
     if (recall === undefined || recall.isUnderWay || (this.#pins.get(slot) ?? 0) > 0) return;
     recall.isUnderWay = true;
-    this.#parts.forget(slot, recall.lease.mode).then(
+    this.#parts.forget(slot, recall.lease.mode, recall.gate).then(
       () => this.#given(slot, recall),
       () => this.#given(slot, recall), // What the kernel does not know it need not forget.
     );
@@ -427,7 +397,7 @@ export class Leases {
     if (number > 0) this.#released.set(slot, released);
     this.#parts.release(released);
     this.#recalls.delete(slot);
-    gate?.resolve();
+    gate.admit("all");
     given.resolve();
     const rest = this.#early.get(slot);
     if (rest === undefined || rest.number > 0) return;
@@ -462,7 +432,7 @@ export class Leases {
     this.#released.clear();
     this.#early.clear();
     for (const { given, gate } of this.#recalls.values()) {
-      gate?.resolve();
+      gate.admit("all");
       given.resolve();
     }
     this.#recalls.clear();

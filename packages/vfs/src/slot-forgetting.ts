@@ -4,7 +4,10 @@
  *
  * To forget pages the kernel waits until nobody holds them locked, and it holds some locked while a
  * request for them waits for its answer. So these requests are answered meanwhile, and what they
- * filled is forgotten in another round, in which new ones wait. One kind cannot be answered: a
+ * filled is forgotten in another round, in which only requests for these pages go on. Otherwise
+ * slow reads would cause one round after another.
+ *
+ * One kind cannot be answered: a
  * request that needs a lease which this mount gets only after it gave this one back. Then nobody
  * waits for the kernel (docs/internals/leases.md).
  */
@@ -12,6 +15,7 @@ import type { Clock, InodeNumber, LeaseMode } from "@cfs/core";
 import type { Durability } from "./durability.ts";
 import type { Entries } from "./entries.ts";
 import type { Leases } from "./leases.ts";
+import type { PageGate } from "./page-gate.ts";
 import type { PartialState } from "./partial-state.ts";
 import type { References } from "./references.ts";
 import type { Invalidation } from "./vfs.ts";
@@ -31,12 +35,29 @@ export interface SlotForgettingParts {
  * milliseconds.
  */
 const patienceMs = 5;
+/**
+ * A request for other pages can block the kernel too, for example when its queue is full. So all
+ * requests go on when a round takes twice as long as the last one, within these bounds.
+ */
+const stallMsMin = 100;
+const stallMsMax = 10_000;
 
-export async function forgetSlot(parts: SlotForgettingParts, slot: number, keep: LeaseMode): Promise<void> {
-  const { leases } = parts;
-  leases.takeFilled(slot, false);
-  let what: readonly Invalidation[] = keep === "none" ? everythingOf(parts, slot) : writtenOf(parts, slot);
-  while (what.length > 0 && (await forget(parts, slot, what))) what = keep === "none" ? leases.takeFilled(slot, true) : [];
+export async function forgetSlot(parts: SlotForgettingParts, slot: number, keep: LeaseMode, gate: PageGate): Promise<void> {
+  gate.takeFilled();
+  const what = keep === "none" ? everythingOf(parts, slot) : writtenOf(parts, slot);
+  let roundMs = 0;
+  if (what.length === 0 || !(await forget(parts, slot, what, () => (roundMs += patienceMs))) || keep !== "none") return;
+  for (let pages = gate.takeFilled(); pages.length > 0; pages = gate.takeFilled()) {
+    const stallMs = Math.min(Math.max(2 * roundMs, stallMsMin), stallMsMax);
+    const onWait = (): void => {
+      if (roundMs === 0) gate.admit(pages);
+      else if (roundMs >= stallMs) gate.admit("all");
+      roundMs += patienceMs;
+    };
+    roundMs = 0;
+    gate.admit([]);
+    if (!(await forget(parts, slot, pages, onWait))) return;
+  }
 }
 
 /**
@@ -49,7 +70,12 @@ export function dropSlot({ state, durability, references }: SlotForgettingParts,
 }
 
 /** False when the kernel cannot do it before the slot is given back. */
-async function forget({ leases, clock, invalidate }: SlotForgettingParts, slot: number, what: readonly Invalidation[]): Promise<boolean> {
+async function forget(
+  { leases, clock, invalidate }: SlotForgettingParts,
+  slot: number,
+  what: readonly Invalidation[],
+  onWait: () => void,
+): Promise<boolean> {
   let isDone = false;
   const done = Promise.all(what.map((one) => new Promise<void>((resolve) => invalidate(one, resolve)))).then(() => {
     isDone = true;
@@ -58,7 +84,7 @@ async function forget({ leases, clock, invalidate }: SlotForgettingParts, slot: 
     await Promise.race([done, new Promise<void>((resolve) => clock.after(patienceMs, resolve))]);
     if (isDone) break;
     if (leases.isBlocked(slot)) return false;
-    leases.letPagesGoOn(slot);
+    onWait();
   }
   return true;
 }

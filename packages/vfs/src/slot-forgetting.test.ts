@@ -1,0 +1,58 @@
+/** A slot is given back while programs read, with a model of the kernel's locked pages. */
+import { inodeNumber } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
+import { expect, test } from "vitest";
+import { Attempts } from "./attempts.ts";
+import { Leases } from "./leases.ts";
+import { forgetSlot } from "./slot-forgetting.ts";
+import type { SlotForgettingParts } from "./slot-forgetting.ts";
+import type { Invalidation } from "./vfs.ts";
+
+const ino = inodeNumber(9, 4);
+
+test.each([
+  { readMs: 30, stepBytes: 4096, lockBytes: 4096 },
+  { readMs: 300, stepBytes: 4096, lockBytes: 4096 },
+  { readMs: 30, stepBytes: 1024, lockBytes: 4096 },
+  { readMs: 30, stepBytes: 4096, lockBytes: 32_768 },
+])("the kernel forgets all pages although slow reads never end: %j", async ({ readMs, stepBytes, lockBytes }) => {
+  const clock = new ManualClock();
+  const pause = (delayMs: number): Promise<void> => new Promise((resolve) => void clock.after(delayMs, resolve));
+  const [locks, cached] = [new Map<number, Promise<unknown>>(), new Set<number>()];
+  let leftCount: number | null = null;
+  const drop = async (what: Invalidation): Promise<void> => {
+    for (const page of what.kind === "pages" ? [Math.floor(what.offsetBytes / lockBytes)] : [...locks.keys()]) {
+      await locks.get(page);
+      cached.delete(page);
+    }
+  };
+  const leases: Leases = new Leases({
+    clock,
+    take: () => Promise.resolve(),
+    forget: (slot, keep, gate) => forgetSlot(parts, slot, keep, gate),
+    release: () => (leftCount = cached.size),
+  });
+  const invalidate = (what: Invalidation, done: () => void): unknown => drop(what).then(done);
+  const parts = { clock, leases, references: { openIn: () => [ino] }, invalidate } as unknown as SlotForgettingParts;
+  const attempts = new Attempts(() => Promise.resolve(), leases);
+  const read = async (reader: number): Promise<void> => {
+    await pause((reader * readMs) / 3);
+    for (let offsetBytes = reader << 24; leases.isHeld(4); offsetBytes += stepBytes) {
+      const page = Math.floor(offsetBytes / lockBytes);
+      const fill = (): Promise<void> => {
+        cached.add(page);
+        return pause(readMs);
+      };
+      const pages = { kind: "pages", ino, offsetBytes, lengthBytes: stepBytes } as const;
+      locks.set(page, Promise.resolve(attempts.run(() => leases.runForPages(pages, fill))));
+      await locks.get(page);
+    }
+  };
+  leases.granted([{ slot: 4, mode: "read", number: 1 }]);
+  const reading = Promise.all([0, 1, 2].map(read));
+  await clock.run(readMs);
+  leases.recall({ slot: 4, mode: "none", number: 1 });
+  await clock.run(100 * readMs);
+  expect(leftCount).toBe(0);
+  await reading;
+});
