@@ -108,6 +108,7 @@ class MountRun {
 
   #observe({ list, team }: Shards, sharing: Sharing): void {
     this.#locks.observe(sharing);
+    this.#observeWaits(sharing);
     // A node that has stood still may open its engine after the next epoch has begun.
     if (team.epoch < this.#epoch) return;
     this.#epoch = team.epoch;
@@ -116,6 +117,22 @@ class MountRun {
     } catch (reason) {
       this.#sim.fail(reason);
     }
+  }
+
+  /** No mount would know such a lease, so it can block its slot forever. */
+  #observeWaits(sharing: Sharing): void {
+    const take = sharing.take.bind(sharing);
+    sharing.take = (client, wanted, granted) => {
+      let isOver = false;
+      const cancel = take(client, wanted, (leases) => {
+        if (isOver) this.#sim.fail(new SafetyViolation("no lost leases", `client ${client} got a lease after its request had ended`));
+        granted(leases);
+      });
+      return () => {
+        isOver = true;
+        cancel();
+      };
+    };
   }
 
   get checkCount(): number {
