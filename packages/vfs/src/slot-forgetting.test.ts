@@ -32,7 +32,7 @@ test.each([
     forget: (slot, keep, gate) => forgetSlot(parts, slot, keep, gate),
     release: () => (leftCount = cached.size),
   });
-  const invalidate = (what: Invalidation, done: () => void): unknown => drop(what).then(done);
+  const invalidate = (what: Invalidation, resolve: () => void): unknown => drop(what).then(resolve);
   const parts = { clock, leases, references: { openIn: () => [ino] }, invalidate } as unknown as SlotForgettingParts;
   const attempts = new Attempts(() => Promise.resolve(), leases);
   const read = async (reader: number): Promise<void> => {
