@@ -34,8 +34,10 @@ async function setUp() {
     await checkSystem(task === "test" ? "test" : "run");
     await installToolchain();
     await installPackages();
-    if (task === "test") await installMoto();
-    await buildNative();
+    // pip waits for the network while cargo compiles. The lock stays until both have ended.
+    const steps = [buildNative(), ...(task === "test" ? [installMoto()] : [])];
+    await Promise.allSettled(steps);
+    await Promise.all(steps);
   } finally {
     unlock();
   }
