@@ -13,7 +13,9 @@ export function startGanesha(site: Site): Promise<Service> {
      EXPORT { Export_Id = 1; Path = ${site.directory("ganesha")}; Pseudo = /ganesha;
               Access_Type = RW; Squash = none; FSAL { Name = VFS; } }`,
   );
-  const script = `mount -t tmpfs run /run; mkdir /run/sm /run/sm.bak; rpcbind; rpc.statd --no-notify -P /run
+  // A new mount namespace has copies of all mounts, and their `cfs umount` would wait for these.
+  const script = `umount -alc -t fuse.cfs,fuse.cfs-pool
+    mount -t tmpfs run /run; mkdir /run/sm /run/sm.bak; rpcbind; rpc.statd --no-notify -P /run
     until grep -s "SERVER INITIALIZED" ${log}; do sleep 0.1; done &
     exec ganesha.nfsd -F -f ${file} -L ${log} -p /run/pid`;
   return site.service(["unshare", "--mount", "sh", "-c", script], 2049);

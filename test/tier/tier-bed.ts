@@ -145,7 +145,9 @@ export class TierBed {
 
   /** So that the kernel has nothing in its cache. */
   async remount(): Promise<void> {
-    await this.cluster.mounts.shift()?.umount();
+    // A failure shows the logs of the mounts in this list.
+    await this.cluster.mounts[0]?.umount();
+    this.cluster.mounts.shift();
     await this.cluster.mount();
   }
 

@@ -32,7 +32,8 @@ export interface NodeClusterOptions {
 }
 
 const startTimeoutMs = 60_000;
-const commandTimeoutMs = 60_000;
+/** `cfs umount` reports after 60 s what it waits for. */
+const commandTimeoutMs = 90_000;
 const askTimeoutMs = 2_000;
 const lookMs = 50;
 const reportLines = 25;
