@@ -3,7 +3,7 @@
  * which they came.
  *
  * Commands are proposed one after the other without waiting for their outcomes; a request waits
- * until everything before it has been applied.
+ * until everything before it has been applied. Only a read passes writes of other bytes.
  * Commands go to the shard of the inode that they name first. One that needs other shards too waits
  * for all before it, and those behind it wait for it.
  * Invariants: the sequence numbers that reach the logs have no gap, so a command that is rejected
@@ -16,8 +16,10 @@ import type { ClientCommand, Command, Write } from "@cfs/namespace";
 import type { PayloadPool } from "@cfs/rpc";
 import type { NumberedWrite } from "../format/allotment-format.ts";
 import type { Committed, OnApplied, PushedSegment, SegmentWriter, ShardLog, ShardLogs, Space, StoredSegment } from "./ports.ts";
-import { logAt, openSessionIn } from "./shard-logs.ts";
+import { logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { runSteps } from "./stepped-command.ts";
+import { UnappliedWrites } from "./unapplied-writes.ts";
+import type { ByteRange } from "./unapplied-writes.ts";
 import type { UnlinkedFiles } from "./unlinked-files.ts";
 import { groupWriteBytesMin, WriteGroups } from "./write-groups.ts";
 import type { PayloadWrite, PlacedWrites, WriteGroup } from "./write-groups.ts";
@@ -79,6 +81,7 @@ export class CommandQueue {
   readonly #space: WriteSpace;
   readonly #groups: WriteGroups;
   readonly #runs: WriteRuns;
+  readonly #unapplied = new UnappliedWrites();
   readonly #items: Item[] = [];
   readonly #barriers: Barrier[] = [];
   /** In their order; those of different shards are applied in any. */
@@ -113,6 +116,7 @@ export class CommandQueue {
   /** Takes over `payload`. `refusal`: why the command only uses its number, if it does. */
   command(seq: number, command: ClientCommand, payload: Uint8Array | null, refusal: Promise<CfsError | null> | null = null): void {
     if (payload) this.queuedBytes += payload.length;
+    this.#unapplied.add(seq, command);
     if (refusal !== null) this.#add({ kind: "judged", seq, command, payload, why: refusal });
     else if (payload === null || command.type !== "write") this.#add({ kind: "command", seq, command, payload });
     else if (payload.length < groupWriteBytesMin && !this.#space.isShort) this.#runs.add({ seq, command, payload });
@@ -127,6 +131,7 @@ export class CommandQueue {
   /** Writes that the mount has stored. `take` gives their segment when their turn has come. */
   packed(writes: readonly NumberedWrite[], take: () => PushedSegment): void {
     if (writes.some((write) => this.#isApplied(write))) throw new CfsError("AGAIN", "a write that is sent again needs its payload");
+    for (const { seq, command } of writes) this.#unapplied.add(seq, command);
     this.#add({ kind: "packed", writes, take });
     this.#work();
   }
@@ -163,6 +168,23 @@ export class CommandQueue {
     if (this.#items.length === 0 && !this.#working) return this.#whenApplied(answer, passesAtimes);
     this.#add({ kind: "request", answer, passesAtimes });
     this.#work();
+  }
+
+  /** As `request`, but it passes earlier writes of other bytes. */
+  read(range: ByteRange, work: () => void): void {
+    const isBehind = this.#working !== null || this.#sent.length > 0;
+    if (isBehind && !this.#isAnyLost && !this.#unapplied.mayChange(range) && this.#isInside(range)) work();
+    else this.request(work, true);
+  }
+
+  /** A write behind the end of a file also adds the hole before it. */
+  #isInside({ ino, offsetBytes, lengthBytes }: ByteRange): boolean {
+    try {
+      return offsetBytes + lengthBytes <= (logOf(this.#parts.shards, ino).state.inode(ino)?.sizeBytes ?? 0);
+    } catch {
+      // The answer reports the error.
+      return false;
+    }
   }
 
   /** As `request`, but later commands wait too: `work` sees the effect of none of them. */
@@ -402,6 +424,7 @@ export class CommandQueue {
     if (this.#durableSeq === 0) return;
     const seq = this.#durableSeq;
     this.#durableSeq = 0;
+    this.#unapplied.applied(seq);
     this.#events.onDurable(seq);
   }
 

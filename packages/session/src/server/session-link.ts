@@ -45,7 +45,7 @@ const clientCommands: ReadonlySet<string> = new Set([
 ]);
 
 /** The answers to these requests need not show the newest access times (vfs: fetcher.ts). */
-const passAtimes: ReadonlySet<Request["kind"]> = new Set(["directory", "read", "plan"]);
+const passAtimes: ReadonlySet<Request["kind"]> = new Set(["directory", "plan"]);
 
 const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OUT];
 
@@ -188,6 +188,7 @@ export class SessionLink {
       case "request":
         if (message.request.kind === "allot" || message.request.kind === "store") return this.#allotment(message.id, message.request);
         if (this.#isHeld(message.request, clientId)) return this.#answer(message, clientId);
+        if (message.request.kind === "read") return queue.read(message.request, () => this.#answer(message, clientId));
         return queue.request(() => this.#answer(message, clientId), passAtimes.has(message.request.kind));
       case "lists":
         return this.#lists.add(message);
