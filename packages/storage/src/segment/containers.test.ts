@@ -1,5 +1,5 @@
 import { silentLogger } from "@cfs/core";
-import { beforeEach, expect, test } from "vitest";
+import { beforeEach, expect, test, vi } from "vitest";
 import { FaultyIo } from "../device/faulty-io.ts";
 import { openPlain } from "../device/io.ts";
 import { MemoryIo } from "../device/memory-io.ts";
@@ -146,3 +146,19 @@ test("a drive with 20 TB of containers opens", async () => {
   const large = await Containers.open(io, "/d");
   expect((await large.allocate(fragmentBytes)).container).toBe(300_001);
 }, 60_000);
+
+test("fragments that come together share a write and a sync, and its failure", async () => {
+  await containers.beginTerm(1);
+  const fragments = [1, 2, 3].map((number) => io.pool.take(number * 8192).fill(number));
+  const storeAll = () => fragments.map((fragment) => containers.store(fragment, 1));
+  await Promise.all(storeAll());
+  io.setRules([{ on: "write", nth: 1, fail: "IO" }]);
+  expect((await Promise.allSettled(storeAll())).map(({ status }) => status)).toEqual(["rejected", "rejected", "rejected"]);
+  const syncs = vi.spyOn(io, "syncData");
+  for (const [at, place] of (await Promise.all(storeAll())).entries()) {
+    const target = io.pool.take((at + 1) * 8192);
+    await containers.read(place, 0, target);
+    expect(new Set(target)).toEqual(new Set([at + 1]));
+  }
+  expect(syncs).toHaveBeenCalledOnce();
+});

@@ -45,11 +45,23 @@ export function containerName(number: number): string {
   return `c${String(number).padStart(8, "0")}.cfs`;
 }
 
+/** Fragments that lie side by side. They share one write and one sync. */
+interface Run {
+  readonly fragments: Uint8Array[];
+  sizeBytes: number;
+  readonly stored: Promise<ContainerPlace>;
+}
+
+/** Even the smallest fragments then stay below the views that one write can take. */
+const runBytesMax = 4 << 20;
+
 export class Containers {
   readonly #io: Io;
   readonly #directory: string;
   #nextNumber: number;
   #current: Current | null = null;
+  #gathering: Run | null = null;
+  #lastWrite: Promise<unknown> = Promise.resolve();
   #allocating: Promise<void> = Promise.resolve();
   /** Insertion order is use order: the first is the least recently used. */
   readonly #files = new Map<number, Promise<IoFile>>();
@@ -151,12 +163,28 @@ export class Containers {
 
   /** Writes a fragment to the next free place. It is on stable storage when this resolves. */
   store(fragment: Uint8Array, term: number): Promise<ContainerPlace> {
-    return this.#change(term, async () => {
-      const place = await this.#allocateOrMakeSpace(fragment.length);
-      await this.write(place, fragment);
-      await this.sync();
+    return this.#change(term, () => {
+      const gathering = this.#gathering;
+      const fits = gathering !== null && gathering.sizeBytes + fragment.length <= Math.min(this.unusedBytes, runBytesMax);
+      const run = fits ? gathering : this.#beginRun();
+      const atBytes = run.sizeBytes;
+      run.fragments.push(fragment);
+      run.sizeBytes += fragment.length;
+      return run.stored.then(({ container, offsetBytes }) => ({ container, offsetBytes: offsetBytes + atBytes }));
+    });
+  }
+
+  /** A run grows until the run before it is written. */
+  #beginRun(): Run {
+    const written = this.#lastWrite.then(async () => {
+      if (this.#gathering === run) this.#gathering = null;
+      const place = await this.#allocateOrMakeSpace(run.sizeBytes);
+      await this.write(place, ...run.fragments);
       return place;
     });
+    const run: Run = { fragments: [], sizeBytes: 0, stored: written.then((place) => this.sync().then(() => place)) };
+    this.#lastWrite = written.catch(() => undefined);
+    return (this.#gathering = run);
   }
 
   async #allocateOrMakeSpace(sizeBytes: number): Promise<ContainerPlace> {
@@ -237,8 +265,8 @@ export class Containers {
     if (full.usedBytes < full.sizeBytes) await this.#io.truncate(full.file, full.usedBytes);
   }
 
-  async write(place: ContainerPlace, bytes: Uint8Array): Promise<void> {
-    await this.#use(place.container, (file) => this.#io.write(file, [bytes], place.offsetBytes));
+  async write(place: ContainerPlace, ...views: Uint8Array[]): Promise<void> {
+    await this.#use(place.container, (file) => this.#io.write(file, views, place.offsetBytes));
     this.#unsynced.add(place.container);
   }
 
