@@ -22,7 +22,7 @@ interface FabricBinding {
   isWatched(): boolean;
   address(): Buffer;
   connect(address: Uint8Array): void;
-  offer(views: readonly Uint8Array[], isLent: boolean, output: Uint8Array): number;
+  offer(views: readonly Uint8Array[], isLent: boolean, isVerified: boolean, output: Uint8Array): number;
   retire(): void;
   fetch(offer: Uint8Array, target: Uint8Array): void;
   progress(): number;
@@ -92,10 +92,10 @@ export class FabricEndpoint {
 
   /**
    * Returns the offer, which is valid until the next call, or null if the window is full. With
-   * `isLent` the peer reads the views themselves.
+   * `isLent` the peer reads the views themselves. Those get no checksum with `isVerified`.
    */
-  offer(views: readonly Uint8Array[], isLent: boolean): Uint8Array | null {
-    const lengthBytes = call(() => this.#binding.offer(views, isLent, offerBytes));
+  offer(views: readonly Uint8Array[], isLent: boolean, isVerified = false): Uint8Array | null {
+    const lengthBytes = call(() => this.#binding.offer(views, isLent, isVerified, offerBytes));
     if (lengthBytes === 0) return null;
     this.#pinned.push(views);
     return offerBytes.subarray(0, lengthBytes);

@@ -112,7 +112,7 @@ impl FabricBinding {
 
     /// Writes the offer to `output`, and returns its length. 0: the window is full.
     #[napi]
-    pub fn offer(&self, env: Env, views: Array<'_>, is_lent: bool, output: Unknown<'_>) -> Result<u32> {
+    pub fn offer(&self, env: Env, views: Array<'_>, is_lent: bool, is_verified: bool, output: Unknown<'_>) -> Result<u32> {
         let mut pieces = Vec::with_capacity(views.len() as usize);
         for index in 0..views.len() {
             let (address, length) = bytes_of(env.raw(), views.raw(), index)?;
@@ -124,7 +124,7 @@ impl FabricBinding {
         let (address, length) = writable_bytes(env.raw(), output.raw())?;
         let End::Source(source) = &mut *self.end.borrow_mut() else { return Err(wrong_end()) };
         // SAFETY: JavaScript keeps lent views alive and in place (fabric.ts).
-        let offer = if is_lent { unsafe { source.lend(&pieces) } } else { source.offer(&pieces) };
+        let offer = if is_lent { unsafe { source.lend(&pieces, is_verified) } } else { source.offer(&pieces) };
         let Some(offer) = offer.map_err(Error::from_reason)? else { return Ok(0) };
         if offer.len() > length {
             return Err(Error::from_reason("the output is too short for the offer"));

@@ -8,8 +8,6 @@ import { assert } from "@cfs/core";
 import type { PayloadPool } from "@cfs/rpc";
 
 const pageBytes = 4096;
-/** Read-ahead of 8 MiB and direct reads in flight, twice. */
-const keptBytesMax = 32 << 20;
 /**
  * A large buffer of malloc begins 16 bytes behind a page. On AMD Zen 3 and 4 the kernel copies
  * pages to such a place four times slower. With this lead, a payload begins at a page.
@@ -18,7 +16,13 @@ const leadBytes = pageBytes - 16;
 
 export class PayloadMemory implements PayloadPool {
   readonly #free = new Map<number, ArrayBuffer[]>();
+  readonly #keptBytesMax: number;
   #keptBytes = 0;
+
+  /** The default holds the read-ahead of 8 MiB and the direct reads in flight, twice. */
+  constructor(keptBytesMax: number = 32 << 20) {
+    this.#keptBytesMax = keptBytesMax;
+  }
 
   allocate(lengthBytes: number): Uint8Array {
     const size = classOf(lengthBytes);
@@ -31,7 +35,7 @@ export class PayloadMemory implements PayloadPool {
   release({ buffer }: Uint8Array): void {
     const size = buffer.byteLength;
     assert(buffer instanceof ArrayBuffer && size === classOf(size - (size % pageBytes)), "the buffer came from here");
-    if (this.#keptBytes + size > keptBytesMax) return;
+    if (this.#keptBytes + size > this.#keptBytesMax) return;
     this.#keptBytes += size;
     const free = this.#free.get(size);
     if (free) free.push(buffer);

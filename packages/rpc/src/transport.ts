@@ -23,6 +23,8 @@ export interface Frame {
    * that is cheaper).
    */
   readonly payload: readonly Uint8Array[];
+  /** The receiver verifies the payload by the checksums of its blocks. */
+  readonly isVerified?: boolean;
 }
 
 export interface ReceivedFrame {

@@ -10,6 +10,9 @@ use ring::aead::{AES_256_GCM, Aad, LessSafeKey, Nonce, UnboundKey};
 
 pub type Proof = [u8; 16];
 
+/// No checksum has this value. A reader with a key does not accept it.
+pub const NO_PROOF: Proof = [0xff; 16];
+
 pub struct Prover {
     key: Option<LessSafeKey>,
     count: u64,
@@ -48,7 +51,7 @@ impl Prover {
         let nonce = self.next_nonce();
         let is_right = match &self.key {
             Some(key) => key.open_in_place_separate_tag(nonce, Aad::empty(), proof.into(), bytes, 0..).is_ok(),
-            None => checksum(&[bytes]) == proof,
+            None => proof == NO_PROOF || checksum(&[bytes]) == proof,
         };
         if is_right { Ok(()) } else { Err("a payload arrived with wrong bytes".into()) }
     }

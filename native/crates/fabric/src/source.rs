@@ -8,7 +8,7 @@
 use crate::Result;
 use crate::endpoint::{Endpoint, Region};
 use crate::offer::{Offer, SPANS_MAX, Span};
-use crate::proof::{Prover, checksum};
+use crate::proof::{NO_PROOF, Prover, checksum};
 use crate::window::Window;
 use std::cell::RefCell;
 use std::collections::VecDeque;
@@ -70,11 +70,11 @@ impl Source {
     }
 
     /// Offers a payload where it lies, if it can. This is for a peer that may read the whole
-    /// process anyway.
+    /// process anyway. `is_verified`: the peer has checksums of its own for this payload.
     ///
     /// # Safety
     /// The pieces stay in place until their offer is retired, or the source is dropped.
-    pub unsafe fn lend(&mut self, pieces: &[&[u8]]) -> Result<Option<Vec<u8>>> {
+    pub unsafe fn lend(&mut self, pieces: &[&[u8]], is_verified: bool) -> Result<Option<Vec<u8>>> {
         if pieces.len() > SPANS_MAX || self.prover.encrypts() {
             return self.offer(pieces);
         }
@@ -86,7 +86,7 @@ impl Source {
             regions.push(region);
         }
         self.offered.push_back(Place::Lent { _regions: regions });
-        Ok(Some(Offer { proof: checksum(pieces), spans }.encode()))
+        Ok(Some(Offer { proof: if is_verified { NO_PROOF } else { checksum(pieces) }, spans }.encode()))
     }
 
     /// Ends the oldest offer.

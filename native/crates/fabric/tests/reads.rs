@@ -115,3 +115,15 @@ fn an_offer_must_fill_exactly_its_target() {
         assert_eq!(pair.fetch(offer, length).0, Err("an offer is malformed".into()));
     }
 }
+
+#[test]
+fn only_a_reader_without_a_key_accepts_an_offer_without_a_proof() {
+    let mut pair = Pair::shm("verified");
+    // SAFETY: the bytes are never freed.
+    let lent = unsafe { pair.0.lend(&[vec![1; 9000].leak()], true) }.unwrap().unwrap();
+    assert_eq!(pair.fetch(&lent, 9000), (Ok(()), &[1; 9000][..]));
+    let mut pair = Pair::tcp(None, KEY);
+    let mut offer = pair.offer(&[1; 9000]);
+    offer[..16].copy_from_slice(&lent[..16]);
+    assert!(pair.fetch(&offer, 9000).0.unwrap_err().contains("wrong bytes"));
+}

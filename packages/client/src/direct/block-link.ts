@@ -83,7 +83,7 @@ export class BlockLink {
   push(name: PushedName, fragment: Uint8Array, onSent: () => void): void {
     this.#usedTick = this.#tick;
     if (this.#failure !== null) return onSent();
-    const push = { frame: { head: encodePushedName(name), payload: [fragment] }, tick: this.#tick, onSent };
+    const push = { frame: { head: encodePushedName(name), payload: [fragment], isVerified: true }, tick: this.#tick, onSent };
     this.#pushes.add(push);
     this.#transmit(push);
   }

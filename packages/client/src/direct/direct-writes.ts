@@ -12,6 +12,7 @@ import type { PayloadPool } from "@cfs/rpc";
 import type { Allotment } from "@cfs/session";
 import type { SegmentPiece, SegmentSender, SessionClient } from "@cfs/session/client";
 import { ByteBudget, fragmentBlockBytes, NativePacker } from "@cfs/storage/reading";
+import type { BlockLink } from "./block-link.ts";
 import { BlockLinks } from "./block-links.ts";
 import type { BlockLinksParts } from "./block-links.ts";
 
@@ -29,6 +30,14 @@ export interface DirectWritesOptions {
 }
 
 type Pieces = readonly SegmentPiece[];
+
+/** The fragments of a segment, each of `sizeBytes`, with the link to the node of each. */
+interface Packed {
+  readonly token: string;
+  readonly links: readonly BlockLink[];
+  readonly fragments: Uint8Array;
+  readonly sizeBytes: number;
+}
 
 /** The serving node lets the same writes skip its log. */
 const defaults: DirectWritesOptions = { writeBytesMin: 64 << 10, groupBytesMin: 512 << 10 };
@@ -86,26 +95,32 @@ export class DirectWrites implements SegmentSender {
     };
     return this.#budget.run(bytesOf(segments.flat()), async () => {
       const allotments = await Promise.all(segments.map((pieces) => attempt(() => remote.allot(inodeOf(pieces), bytesOf(pieces)))));
-      const pushed: (string | null)[] = [];
-      // One after the other, so that few buffers are in use and stay in the caches.
+      const packed: (Packed | null)[] = [];
       for (const [at, allotment] of allotments.entries())
-        pushed.push(allotment && (await attempt(() => this.#push(segments[at] as Pieces, allotment, signal))));
+        packed.push(allotment && (await attempt(() => this.#pack(segments[at] as Pieces, allotment))));
+      // Together, so that each node wakes once.
+      const pushed = packed.map((one) => one && this.#push(one, signal));
       return Promise.all(
         pushed.map(async (token, at) => (token === null ? null : attempt(() => this.#store(segments[at] as Pieces, token)))),
       );
     });
   }
 
-  async #push(pieces: Pieces, { token, segment, k, m, addresses }: Allotment, signal: AbortSignal): Promise<string> {
-    const { packMemory: memory } = this.#parts;
+  async #pack(pieces: Pieces, { token, segment, k, m, addresses }: Allotment): Promise<Packed> {
     const links = addresses.map((address) => this.#links.to(address));
     const away = links.findIndex((link) => !link.isHere);
     if (away >= 0) throw new CfsError("UNREACHABLE", `the mount does not reach ${addresses[away]}`);
     const { fragments, fragmentBytes } = await this.#packer.pack(pieces, { id: segment, generation: 1, k, m });
+    return { token, links, fragments, sizeBytes: fragmentBlockBytes + fragmentBytes };
+  }
+
+  #push({ token, links, fragments, sizeBytes }: Packed, signal: AbortSignal): string | null {
+    const { packMemory: memory } = this.#parts;
     // After the end of the session the memory of the pieces can hold other data.
-    if (signal.aborted) memory.release(fragments);
-    signal.throwIfAborted();
-    const sizeBytes = fragmentBlockBytes + fragmentBytes;
+    if (signal.aborted || this.#isResting) {
+      memory.release(fragments);
+      return null;
+    }
     let unsentCount = links.length;
     const sent = (): void => (--unsentCount === 0 ? memory.release(fragments) : undefined);
     links.forEach((link, index) => link.push({ token, index }, fragments.subarray(index * sizeBytes, (index + 1) * sizeBytes), sent));

@@ -85,7 +85,7 @@ export class Sender {
     const { frame, payloadBytes, onSent } = outgoing;
     const costBytes = costOf(frame.head.length, payloadBytes);
     if (costBytes > this.#creditBytes) return false;
-    const offer = payloadBytes < limits.offerBytesMin ? "stream" : this.#offer(frame.payload);
+    const offer = payloadBytes < limits.offerBytesMin ? "stream" : this.#offer(frame);
     if (offer === "full") return false;
     this.#creditBytes -= costBytes;
     if (offer === "stream") {
@@ -99,11 +99,11 @@ export class Sender {
     return true;
   }
 
-  #offer(payload: readonly Uint8Array[]): Uint8Array | "stream" | "full" {
+  #offer({ payload, isVerified }: Frame): Uint8Array | "stream" | "full" {
     try {
       if (this.#lane === null && this.#terms.clock.monotonicMs() >= this.#retryAtMs) this.#openLane();
       if (this.#lane?.isReady !== true) return "stream";
-      const offer = this.#lane.endpoint.offer(payload, this.#terms.provider === "shm");
+      const offer = this.#lane.endpoint.offer(payload, this.#terms.provider === "shm", isVerified);
       this.#lane.poll();
       return offer ?? "full";
     } catch (reason) {

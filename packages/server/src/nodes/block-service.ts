@@ -112,5 +112,5 @@ export class BlockService {
 
 /** Resolves when the payload may be used again. */
 function send({ connection }: Mount, head: Uint8Array, payload: readonly Uint8Array[]): Promise<void> {
-  return new Promise((resolve) => connection.send({ head, payload }, resolve));
+  return new Promise((resolve) => connection.send({ head, payload, isVerified: true }, resolve));
 }
