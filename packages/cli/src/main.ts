@@ -10,6 +10,10 @@ import type { Terminal } from "./output.ts";
 import type { runCli } from "./program.ts";
 import { setupFailure } from "./setup-failure.ts";
 
+await import("./resolve-hook.ts");
+// The workers of mounts and pools get these arguments.
+process.execArgv.push("--import", import.meta.resolve("./resolve-hook.ts"));
+
 function terminal(stream: WriteStream, write = (text: string): void => void stream.write(text)): Terminal {
   stream.on("error", (reason: NodeJS.ErrnoException) => {
     // A reader that went away (`cfs … | head`) is no failure of ours.

@@ -148,5 +148,5 @@ function readEntry(reader: ByteReader): Entry {
   const kind = reader.u8();
   if (kind > 2 || index < 1 || term < 1)
     throw new CfsError("CORRUPT", `the group log holds an entry ${index} of kind ${kind}, term ${term}`);
-  return { index, term, kind: kind as EntryKind, data: new Uint8Array(reader.bytes()) };
+  return { index, term, kind: kind as EntryKind, data: Buffer.from(reader.bytes()) };
 }

@@ -71,13 +71,13 @@ test("what is prepared on a drive counts as free there, and once where drives sh
   expect(Math.abs(shared.availableBytes - (160 * gib * 4) / 6)).toBeLessThan(16);
 });
 
-test("log files are a thirty-second part of the smallest drive, from 4 to 64 MiB", () => {
+test("log files are a thirty-second part of the smallest drive, from 4 to 32 MiB", () => {
   const mib = 2 ** -10;
   expect(logFileBytes([space(0, 0, 100, 1), space(1, 1, 300 * mib, 0)])).toBe(8 << 20);
   expect(logFileBytes([0, 1, 2, 3, 4, 5].map((drive) => space(drive, 7, 3, 1)))).toBe(16 << 20);
   expect(logFileBytes([space(0, 0, 128 * mib, 0)])).toBe(4 << 20);
-  expect(logFileBytes([space(0, 0, 1000, 1)])).toBe(64 << 20);
-  expect(logFileBytes([])).toBe(64 << 20);
+  expect(logFileBytes([space(0, 0, 1000, 1)])).toBe(32 << 20);
+  expect(logFileBytes([])).toBe(32 << 20);
 });
 
 test("what is written is taken off until the drives are measured again", async () => {

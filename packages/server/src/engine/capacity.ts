@@ -61,7 +61,8 @@ export function reserveOf(totalBytes: number): number {
 }
 
 const logFileBytesMin = 4 << 20;
-const logFileBytesMax = 64 << 20;
+/** A start reads all copies of the last file, and fills a new one with zeros. */
+const logFileBytesMax = 32 << 20;
 const logFileShareMax = 1 / 32;
 
 /**

@@ -8,7 +8,6 @@
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Address } from "@cfs/rpc";
-import { createServer } from "node:http";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Health } from "../admin/health.ts";
 import { addressError } from "./check-address.ts";
@@ -20,6 +19,8 @@ export interface HttpServerParts {
   readonly logger: Logger;
 }
 
+// An import would also load the HTTP client of Node, which takes 40 ms.
+const { createServer } = process.getBuiltinModule("node:http");
 const requestTimeoutMs = 10_000;
 /** Scrapers and probes are few. */
 const connectionsMax = 64;
