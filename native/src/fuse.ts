@@ -107,7 +107,7 @@ interface DeviceBinding {
   memory(): ArrayBuffer;
   start(): boolean;
   pause(): void;
-  flush(count: number, parts: readonly Uint8Array[]): number;
+  flusher(): FuseDevice["flush"];
   notify(messages: Uint8Array): Promise<readonly number[]>;
   close(): void;
 }
@@ -160,6 +160,7 @@ export class FuseDevice {
   readonly memory: ArrayBuffer;
   readonly layout: FuseLayout;
   readonly #binding: DeviceBinding;
+  readonly #flush: FuseDevice["flush"];
   #handlers: FuseDeviceHandlers | null = null;
   #isClosed = false;
 
@@ -172,6 +173,7 @@ export class FuseDevice {
     } catch (cause) {
       throw new CfsError("IO", `FUSE device on descriptor ${fd}: ${cause instanceof Error ? cause.message : String(cause)}`, { cause });
     }
+    this.#flush = this.#binding.flusher();
     this.layout = this.#binding.layout();
     this.memory = this.#binding.memory();
   }
@@ -208,7 +210,7 @@ export class FuseDevice {
 
   /** Writes the first `count` described replies; gives how many failed (each descriptor's fourth word is 0 or the errno). */
   flush(count: number, parts: readonly Uint8Array[]): number {
-    return this.#binding.flush(count, parts);
+    return this.#flush(count, parts);
   }
 
   /**

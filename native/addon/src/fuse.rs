@@ -245,11 +245,13 @@ impl FuseDeviceBinding {
         self.poll.pause();
     }
 
-    /// Writes the first `count` replies; `parts` holds the Uint8Arrays of all of them in order. Returns how many failed: each
+    /// Its result writes the first `count` replies; `parts` holds the Uint8Arrays of all of them in order. Returns how many failed: each
     /// descriptor's result tells why. After close every reply fails with EBADF.
+    /// It is no method, because napi tracks the borrow of `self` for each call, which is slow.
     #[napi]
-    pub fn flush(&self, env: Env, count: u32, parts: Array<'_>) -> Result<u32> {
-        self.poll.flush(env.raw(), count, parts.raw())
+    pub fn flusher<'env>(&self, env: &'env Env) -> Result<Function<'env, (), u32>> {
+        let poll = Rc::clone(&self.poll);
+        env.create_function_from_closure("flush", move |call| poll.flush(call.env.raw(), call.get(0)?, call.get::<Unknown>(1)?.raw()))
     }
 
     /// Writes messages that each begin with their length, on a pool thread; resolves to 0 or an errno for each.

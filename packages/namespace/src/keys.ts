@@ -99,8 +99,12 @@ export function parseXattrKey(key: KvKey): { ino: InodeNumber; nameBytes: string
   return { ino: number8(key, 1) as InodeNumber, nameBytes: key.slice(9) };
 }
 
+let lastRegion = { ino: -1, index: 0, key: "" };
+
 export function regionKey(ino: InodeNumber, index: number): KvKey {
-  return `E${big8(ino)}${big4(index)}`;
+  // One access asks for the same key several times, and V8 hashes each new string again.
+  if (ino !== lastRegion.ino || index !== lastRegion.index) lastRegion = { ino, index, key: ["E", big8(ino), big4(index)].join("") };
+  return lastRegion.key;
 }
 
 export function parseRegionKey(key: KvKey): { ino: InodeNumber; index: number } {

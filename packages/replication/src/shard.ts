@@ -127,13 +127,13 @@ export class Shard {
   /**
    * AGAIN when it was not taken, TIMED_OUT when leadership was lost and it may still take effect.
    */
-  async propose({ payload, ...entry }: Proposal): Promise<Committed> {
+  async propose(proposal: Proposal): Promise<Committed> {
     this.mustLead();
     if (this.#isClosed) throw new CfsError("IO", "the server is closing");
     this.#pending++;
     this.#scheduleCheckpoint();
     try {
-      const { index, result } = await this.#parts.driver.propose(this.id, encodeEntry(entry), payload);
+      const { index, result } = await this.#parts.driver.propose(this.id, encodeEntry(proposal), proposal.payload);
       return { index, outcome: result as Outcome };
     } finally {
       this.#pending--;

@@ -151,7 +151,8 @@ export class Turns<Result> {
   /** What these groups have under way ends as far as it is durable. */
   #complete(works: readonly Work<Result>[]): void {
     for (const work of works) work.isDurable = true;
-    const done = works.flatMap(({ replica }) => replica.takeDurable());
+    const done: Work<Result>[] = [];
+    for (const { replica } of works) for (const work of replica.takeDurable()) done.push(work);
     let isSnapshotStored = false;
     for (const work of done) {
       work.replica.send(work);

@@ -74,11 +74,13 @@ impl SharedFile {
     pub fn reserve(&self, offset: usize, length: usize) -> Result<(), i32> {
         let (Ok(offset), Ok(length)) = (libc::off_t::try_from(offset), libc::off_t::try_from(length)) else { return Err(libc::EINVAL) };
         // SAFETY: fallocate has no preconditions but a descriptor.
-        if unsafe { libc::fallocate(self.fd.as_raw_fd(), libc::FALLOC_FL_KEEP_SIZE, offset, length) } == 0 {
-            Ok(())
-        } else {
-            Err(last_errno())
+        if unsafe { libc::fallocate(self.fd.as_raw_fd(), libc::FALLOC_FL_KEEP_SIZE, offset, length) } != 0 {
+            return Err(last_errno());
         }
+        // One call is faster than a fault for each page. Kernels before 5.14 reject it.
+        // SAFETY: this advice changes no byte, and the kernel checks the range.
+        unsafe { libc::madvise(self.pointer.as_ptr().wrapping_add(offset as usize).cast(), length as usize, libc::MADV_POPULATE_WRITE) };
+        Ok(())
     }
 }
 

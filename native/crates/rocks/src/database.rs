@@ -5,7 +5,7 @@ use crate::entries::{push_field, take_entry};
 use crate::ffi::*;
 use std::ffi::{CStr, CString};
 use std::ptr::null_mut;
-use std::sync::Arc;
+use std::sync::{Arc, Mutex, PoisonError};
 
 /// A handle, and the function that frees it.
 struct Owned(Handle, unsafe extern "C" fn(Handle));
@@ -48,7 +48,11 @@ unsafe fn bytes_of(handle: &Owned, get: unsafe extern "C" fn(Handle, *mut usize)
     }
 }
 
-pub struct Database(Owned);
+pub struct Database {
+    handle: Owned,
+    /// All writes use this one, because a new batch would have to grow again.
+    batch: Mutex<Owned>,
+}
 
 impl Database {
     /// `options` is an option string of RocksDB: `name=value;name=value`.
@@ -58,7 +62,8 @@ impl Database {
         unsafe {
             let [base, options] = [(); 2].map(|()| Owned(rocksdb_options_create(), rocksdb_options_destroy));
             checked(|error| rocksdb_get_options_from_string(base.0, text.as_ptr(), options.0, error))?;
-            Ok(Self(Owned(checked(|error| rocksdb_open(options.0, path.as_ptr(), error))?, rocksdb_close)))
+            let handle = Owned(checked(|error| rocksdb_open(options.0, path.as_ptr(), error))?, rocksdb_close);
+            Ok(Self { handle, batch: Mutex::new(Owned(rocksdb_writebatch_create(), rocksdb_writebatch_destroy)) })
         }
     }
 
@@ -76,7 +81,8 @@ impl Database {
     pub fn write<'a>(&self, lists: impl Iterator<Item = &'a [u8]>) -> Result<()> {
         // SAFETY: all arguments outlive the calls, and the batch copies keys and values.
         unsafe {
-            let batch = Owned(rocksdb_writebatch_create(), rocksdb_writebatch_destroy);
+            let batch = self.batch.lock().unwrap_or_else(PoisonError::into_inner);
+            rocksdb_writebatch_clear(batch.0);
             for mut list in lists {
                 while !list.is_empty() {
                     match take_entry(&mut list).ok_or("Invalid argument: a batch ends inside an entry")? {
@@ -87,7 +93,7 @@ impl Database {
             }
             let options = Owned(rocksdb_writeoptions_create(), rocksdb_writeoptions_destroy);
             rocksdb_writeoptions_set_sync(options.0, 1);
-            checked(|error| rocksdb_write(self.0.0, options.0, batch.0, error))
+            checked(|error| rocksdb_write(self.handle.0, options.0, batch.0, error))
         }
     }
 }
@@ -124,7 +130,7 @@ impl View {
 
     pub fn snapshot(database: Arc<Database>) -> Self {
         // SAFETY: the database is open as long as this view holds it.
-        let snapshot = unsafe { rocksdb_create_snapshot(database.0.0) };
+        let snapshot = unsafe { rocksdb_create_snapshot(database.handle.0) };
         Self { database, snapshot, options: read_options(snapshot) }
     }
 
@@ -132,7 +138,7 @@ impl View {
     pub fn get<T>(&self, key: &[u8], take: impl FnOnce(&[u8]) -> T) -> Result<Option<T>> {
         // SAFETY: all arguments outlive the call, and the value is used while it is pinned.
         unsafe {
-            let found = checked(|error| rocksdb_get_pinned(self.database.0.0, self.options.0, key.as_ptr(), key.len(), error))?;
+            let found = checked(|error| rocksdb_get_pinned(self.database.handle.0, self.options.0, key.as_ptr(), key.len(), error))?;
             Ok((!found.is_null()).then(|| take(bytes_of(&Owned(found, rocksdb_pinnableslice_destroy), rocksdb_pinnableslice_value))))
         }
     }
@@ -143,7 +149,7 @@ impl View {
         // SAFETY: the scan keeps the bound, the options and the view longer than the iterator.
         let iterator = unsafe {
             rocksdb_readoptions_set_iterate_upper_bound(options.0, end.as_ptr(), end.len());
-            Owned(rocksdb_create_iterator(self.database.0.0, options.0), rocksdb_iter_destroy)
+            Owned(rocksdb_create_iterator(self.database.handle.0, options.0), rocksdb_iter_destroy)
         };
         Scan { iterator, begin, _kept: (options, end, self) }
     }
@@ -153,7 +159,7 @@ impl Drop for View {
     fn drop(&mut self) {
         if !self.snapshot.is_null() {
             // SAFETY: the snapshot is of this database, and no scan uses it any more.
-            unsafe { rocksdb_release_snapshot(self.database.0.0, self.snapshot) }
+            unsafe { rocksdb_release_snapshot(self.database.handle.0, self.snapshot) }
         }
     }
 }

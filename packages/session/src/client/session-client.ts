@@ -419,7 +419,7 @@ export class SessionClient extends SessionQueries implements Remote {
     if (message.leases.length > 0) this.#leased(lane, message.leases, waiting.request.kind === "grant");
     if (message.errno === 0) {
       // The head is borrowed for this callback, and what is decoded of it may be kept.
-      waiting.resolve({ body: message.body.length === 0 ? nothing : Uint8Array.from(message.body), payload });
+      waiting.resolve({ body: message.body.length === 0 ? nothing : Buffer.from(message.body), payload });
       return;
     }
     if (payload.length > 0) this.give(payload);

@@ -48,6 +48,9 @@ function optionString({ cacheBytes = 8 * mebibyte, writeBufferBytes = 2 * mebiby
     // Distributions build RocksDB without the CRC instruction, so XXH3 is much faster.
     `block_based_table_factory={block_cache=${cacheBytes};checksum=kXXH3;format_version=5;filter_policy=bloomfilter:10:false}`,
     `write_buffer_size=${writeBufferBytes};compression=kLZ4Compression;memtable_prefix_bloom_size_ratio=0.02;memtable_whole_key_filtering=true`,
+    // The allocator maps larger buffers anew each time, and their page faults take longer than
+    // filling them.
+    "arena_block_size=64K;writable_file_max_buffer_size=64K",
     // Small files and levels: a compaction needs little free space, and open tables little memory.
     "target_file_size_base=2M;max_bytes_for_level_base=10M;level_compaction_dynamic_level_bytes=false;max_open_files=256",
     "allow_fallocate=false;max_manifest_file_size=4M;max_file_opening_threads=1;table_cache_numshardbits=0",

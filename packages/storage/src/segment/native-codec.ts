@@ -15,8 +15,8 @@ export const nativeCodec: FragmentCodec = {
       fragmentBytes: header.fragmentBytes,
       segmentBytes: header.segmentBytes,
       tableBytes: header.tableBytes,
-      tableHash: Uint8Array.from(header.tableHash),
-      checksums: Uint8Array.from(fragmentCrcs(page, header.fragmentBytes)),
+      tableHash: new Uint8Array(header.tableHash),
+      checksums: new Uint8Array(fragmentCrcs(page, header.fragmentBytes)),
     };
   },
 

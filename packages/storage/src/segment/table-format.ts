@@ -77,7 +77,7 @@ export function decodeSegmentTable(bytes: Uint8Array, checksum: Checksum): Segme
   const chunks = heads.map((head) => readChunks(reader, head, dataBytes, bytes));
   const pieces = heads.map((head, index) => ({
     rawBytes: head.rawBytes,
-    origin: Uint8Array.from(reader.raw(head.originBytes)),
+    origin: new Uint8Array(reader.raw(head.originBytes)),
     chunks: chunks[index] as TableChunk[],
   }));
   return { segmentId, dataBytes, pieces };
@@ -93,7 +93,7 @@ function readChunks(reader: ByteReader, head: PieceHead, dataBytes: number, tabl
   const chunks: TableChunk[] = [];
   let rawOffset = 0;
   for (let count = 0; count < head.chunkCount; count++) {
-    const hash = Uint8Array.from(reader.raw(32));
+    const hash = new Uint8Array(reader.raw(32));
     const [storedOffset, storedBytes, rawBytes] = [reader.u32(), reader.u32(), reader.u32()];
     const [codec, flags] = [reader.u8(), reader.u8()];
     reader.u16();
