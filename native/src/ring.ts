@@ -16,7 +16,7 @@ import { CfsError } from "@cfs/core";
 
 import { loadAddon } from "./binding.ts";
 
-export const ringOperation = { read: 0, write: 1, syncData: 2, allocate: 3, punch: 4 } as const;
+export const ringOperation = { read: 0, write: 1, syncData: 2, allocate: 3, punch: 4, sync: 5 } as const;
 
 /** Words of a request before its views, words per view, words per completion. */
 export const ringHeaderWords = 7;

@@ -36,7 +36,7 @@ export class Service {
 
   /** Resolves at the first output. */
   start(): Promise<this> {
-    const child = spawn("env", this.#words, { env: this.#env, stdio: ["ignore", "pipe", "pipe"] });
+    const child = spawn("env", this.#words, { env: this.#env, detached: true, stdio: ["ignore", "pipe", "pipe"] });
     this.#child = child;
     this.output = "";
     child.stderr.on("data", (bytes) => (this.log += String(bytes)));

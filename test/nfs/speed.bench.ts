@@ -1,16 +1,20 @@
 /**
  * Measures NFSv3 with libnfs clients. It needs root, and "ganesha" needs nfs-ganesha-vfs.
  *
- *     node --conditions=cfs-source test/nfs/speed.bench.ts ganesha directory relaxed disk memory
- *     cluster cluster-relaxed fuse
+ *     node --conditions=cfs-source test/nfs/speed.bench.ts [--nodes 6] [--step create] TARGET…
  *
- * "relaxed" is a directory with the durability level memory, and "cluster-relaxed" has that level
+ * Targets: ganesha directory relaxed threaded disk disk-relaxed memory fuse cluster cluster-relaxed
+ *
+ * "relaxed" is a directory with the durability level memory, and each "-relaxed" has that level
  * too. "fuse" does the same steps in a mount.
  * "threaded" is a directory beside another share, so its disk has a thread.
- * The targets take turns in each step. The first turn warms up, and the result is a median.
+ * The targets take turns in each step. The first turns warm up. The results are medians, also of
+ * the ratio to the first target in the same turn.
  */
 import { readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
+import { parseArgs } from "node:util";
 import { buildC } from "@cfs/testkit/posix";
 import { freePort } from "@cfs/testkit";
 import { startGanesha } from "./ganesha.ts";
@@ -23,7 +27,8 @@ interface Target {
   readonly pid: number;
 }
 
-const turnCount = 5;
+const warmUpCount = 3;
+const turnCount = 7;
 const steps = [
   ["write", 256, 1],
   ["read", 256, 1],
@@ -33,7 +38,10 @@ const steps = [
   ["create", 150, 8],
   ["create", 500, 1],
 ] as const;
-const targets = process.argv.slice(2);
+const { positionals: targets, values: options } = parseArgs({
+  allowPositionals: true,
+  options: { nodes: { type: "string", default: "1" }, step: { type: "string", multiple: true } },
+});
 await using site = new Site();
 
 async function start(name: string): Promise<{ readonly place: string; readonly pid: number }> {
@@ -45,8 +53,10 @@ async function start(name: string): Promise<{ readonly place: string; readonly p
     ? { directory: site.directory(name), durability: name === "relaxed" ? "memory" : "local" }
     : name.startsWith("cluster")
       ? { metadata: "cluster", path: `/${name}`, durability: name === "cluster" ? "replicated" : "memory" }
-      : { metadata: name };
-  const stores = { memory: { type: "memory" }, disk: { type: "disk", path: "store" }, cluster: { type: "cluster" } };
+      : name === "disk-relaxed"
+        ? { metadata: "disk", durability: "memory" }
+        : { metadata: name };
+  const stores = { memory: { type: "memory" }, disk: { type: "disk", path: `store-${name}` }, cluster: { type: "cluster" } };
   const [file, port] = [join(site.base, "speed.yaml"), await freePort()];
   writeFileSync(
     file,
@@ -68,7 +78,7 @@ function cpuMicros(pid: number): number {
 async function compare(all: readonly Target[], [step, count, clients]: (typeof steps)[number]): Promise<void> {
   const [factor, unit] = step === "write" || step === "read" ? [1.048_576, "MB/s"] : [1, "per s"];
   const results = all.map((target) => ({ ...target, rates: [] as number[], beganMicros: 0 }));
-  for (let turn = -1; turn < turnCount; turn++) {
+  for (let turn = -warmUpCount; turn < turnCount; turn++) {
     for (const one of results) {
       const rate = Number(await site.must(one.program, one.place, step, String(count), String(clients)));
       if (turn < 0) one.beganMicros = cpuMicros(one.pid);
@@ -76,20 +86,33 @@ async function compare(all: readonly Target[], [step, count, clients]: (typeof s
     }
   }
   for (const { name, pid, rates, beganMicros } of results) {
-    const median = rates.toSorted((a, b) => a - b)[turnCount >> 1];
+    const ratio = medianOf(rates.map((rate, turn) => rate / (results[0]?.rates[turn] ?? NaN))).toFixed(2);
     const micros = Math.round((cpuMicros(pid) - beganMicros) / (turnCount * count * clients));
-    console.log(`${step} x${clients}, ${name}: ${median} ${unit} (${rates.join(" ")}), ${micros} µs of CPU each`);
+    console.log(`${step} x${clients}, ${name}: ${medianOf(rates)} ${unit} (${rates.join(" ")}), ratio ${ratio}, ${micros} µs of CPU each`);
   }
+}
+
+function medianOf(values: readonly number[]): number {
+  return values.toSorted((a, b) => a - b)[values.length >> 1] ?? NaN;
+}
+
+/** The nodes have six drives together. */
+async function startNodes(count: number): Promise<void> {
+  for (let node = 0; node < count; node++) {
+    const port = 9400 + 10 * node;
+    const drives = Array.from({ length: Math.ceil(6 / count) }, (_, drive) => `--data=${site.directory(`drive${node}-${drive}`)}`);
+    const command = node === 0 ? ["start"] : ["join", "--seed", "127.0.0.1:9400"];
+    await site.service([cfs, "server", ...command, "--json", "--listen", `127.0.0.1:${port}`, ...drives], port);
+  }
+  // The shards move to the new nodes.
+  if (count > 1) await setTimeout(15_000);
 }
 
 const cfs = join(import.meta.dirname, "../../cfs");
 await site.isolate();
 let mountPid = 0;
 if (targets.some((name) => name.startsWith("cluster") || name === "fuse")) {
-  await site.service(
-    [cfs, "server", "start", "--json", ...[1, 2, 3, 4, 5, 6].flatMap((drive) => ["--data", site.directory(`drive${drive}`)])],
-    9400,
-  );
+  await startNodes(Number(options.nodes));
   const mounted = await site.must(cfs, "mount", site.directory("mount"), "--cache-mode", "none", "--json");
   mountPid = (JSON.parse(mounted) as { pid: number }).pid;
   // Each target gets a directory of its own, so that they do not compete for a lease.
@@ -101,4 +124,6 @@ for (const name of targets) {
   const program = name === "fuse" ? buildC({ name: "posix-load", sources, flags: ["-DWITHOUT_NFS", "-lnfs"] }) : libnfsLoad();
   running.push({ name, program, ...(await start(name)) });
 }
-for (const step of steps) await compare(running, step);
+// The reads need this file.
+for (const { program, place } of running) await site.must(program, place, "write", options.step?.includes("read") ? "256" : "16");
+for (const step of steps) if (options.step?.includes(step[0]) ?? true) await compare(running, step);

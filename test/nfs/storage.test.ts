@@ -46,12 +46,14 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
 
   test("a power cut loses nothing that was acknowledged as stable", async () => {
     await using site = new Site();
-    const names = ["commit", "early", "late", "stable", "rename", "store"];
+    const names = ["commit", "early", "late", "stable", "rename", "store", "logged"];
+    const textOf = (name: string): string => (name === "logged" ? mebibyte.slice(0, 9000) : mebibyte);
     const onEach = (script: string): Promise<string> =>
       site.must("bash", "-ec", `cd ${site.base}; for d in ${names.join(" ")}; do ${script}; done`);
     await onEach("mkdir $d; truncate -s 200M $d.img; mkfs.ext4 -q $d.img; mount -o loop,commit=300 $d.img $d");
-    const shares = names.map((name) => ({ name, squash: "none", ...(name === "store" ? { metadata: name } : { directory: name }) }));
-    const gateway = await site.gateway({ stores: { store: { type: "disk", path: "store" } }, shares });
+    const stores = { store: { type: "disk", path: "store" }, logged: { type: "disk", path: "logged" } };
+    const shares = names.map((name) => ({ name, squash: "none", ...(name in stores ? { metadata: name } : { directory: name }) }));
+    const gateway = await site.gateway({ stores, shares });
     using first = await RawClient.connect(gateway);
     for (const name of names) {
       const top = await first.mount(name);
@@ -59,7 +61,7 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
       // After this, the gateway syncs a write before its COMMIT. That does not cover the next one.
       if (name === "early" || name === "late") for (const text of "abc") await first.write(file, 0, text).then(() => first.commit(file));
       if (name === "late") await first.write(file, 0, "y").then(() => site.must("sync", "-f", join(site.base, name)));
-      await first.write(file, 0, mebibyte, name === "stable" ? 1 : 0);
+      await first.write(file, 0, textOf(name), name === "stable" ? 1 : 0);
       if (name !== "stable") await first.commit(file);
       if (name === "rename") await first.call("RENAME", top, "draft", top, "file");
     }
@@ -70,7 +72,7 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
     );
     using second = await RawClient.connect(await gateway.start());
     for (const name of names)
-      expect((await second.read(await second.lookup(await second.mount(name), "file"))) === mebibyte, `${name}`).toBe(true);
+      expect((await second.read(await second.lookup(await second.mount(name), "file"))) === textOf(name), `${name}`).toBe(true);
   });
 
   test("the name of a new file is on the disk before the reply, with and without a journal", async () => {
@@ -134,7 +136,7 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
     await client.write(file, 0, mebibyte, 2);
     await client.read(file);
     await client.call("SETATTR", file, ...withSize(70_000n), 0);
-    await expect.poll(sizes, patiently).toEqual([128 << 10]);
+    await expect.poll(sizes, patiently).toEqual([80 << 10]);
     expect(await client.read(file)).toBe(mebibyte.slice(0, 70_000));
     for (const path of packs()) writeFileSync(path, "x", { flag: "r+" });
     expect(await client.status("READ", file, 0n, 1)).toBe("IO");
@@ -147,7 +149,7 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
 
   test("a full store answers NOSPC, and deleting helps", async () => {
     await using site = new Site();
-    await site.must("mount", "-t", "tmpfs", "-o", "size=70M", "small", site.directory("small"));
+    await site.must("mount", "-t", "tmpfs", "-o", "size=86M", "small", site.directory("small"));
     const stores = { memory: { type: "memory", size: "6M" }, disk: { type: "disk", path: "small" } };
     using client = await RawClient.connect(
       await site.gateway({ stores, shares: Object.keys(stores).map((name) => ({ name, metadata: name })) }),

@@ -1,7 +1,8 @@
 //! The thin binding between Node-API and the crates: no rule and no algorithm lives here.
 
-// Nothing in `clock`, `exit`, `files` and `memory` is called from Rust, so a test build would find
-// them unused.
+// Rust calls nothing in the modules with this condition, so a test build would find them unused.
+#[cfg(not(test))]
+mod awake;
 #[cfg(not(test))]
 mod clock;
 mod descriptor;

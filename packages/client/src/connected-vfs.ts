@@ -26,6 +26,8 @@ export interface ConnectOptions extends TransportOptions {
   readonly isAlone?: boolean;
   /** This client packs and encodes large writes to a cluster itself. Default true. */
   readonly hasDirectWrites?: boolean;
+  /** Syncs that arrive in one turn of the event loop share a message. Default false. */
+  readonly gathersSyncs?: boolean;
   readonly settings?: CachedVfsSettings;
 }
 
@@ -91,6 +93,7 @@ export async function connectVfs(
       clock,
       machineClock,
       logger,
+      afterTurn: options.gathersSyncs === true ? setImmediate : undefined,
       give: (buffer) => memory.release(buffer),
       newClientId: () => randomBytes(16).toString("hex") as ClientId,
       kept: keeping?.kept ?? null,

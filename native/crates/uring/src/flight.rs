@@ -31,11 +31,13 @@ pub enum Operation {
     Allocate = 3,
     /// fallocate with PUNCH_HOLE and KEEP_SIZE
     Punch = 4,
+    /// fsync
+    Sync = 5,
 }
 
 impl Operation {
     fn from_word(word: f64) -> Result<Self, String> {
-        [Self::Read, Self::Write, Self::SyncData, Self::Allocate, Self::Punch]
+        [Self::Read, Self::Write, Self::SyncData, Self::Allocate, Self::Punch, Self::Sync]
             .into_iter()
             .find(|operation| f64::from(*operation as u8) == word)
             .ok_or_else(|| format!("unknown operation {word}"))

@@ -93,6 +93,7 @@ fn run(job: &Job) -> i32 {
         match job.operation {
             Operation::Read => libc::preadv(job.fd, job.views, job.view_count, offset),
             Operation::Write => libc::pwritev(job.fd, job.views, job.view_count, offset),
+            Operation::Sync => libc::fsync(job.fd) as isize,
             Operation::SyncData => libc::fdatasync(job.fd) as isize,
             Operation::Allocate | Operation::Punch => {
                 libc::fallocate(job.fd, job.operation.allocate_mode(), offset, job.length.cast_signed()) as isize

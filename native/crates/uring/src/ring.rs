@@ -92,6 +92,7 @@ impl Ring {
                 }
                 _ => opcode::Writev::new(fd, views.as_ptr(), views.len() as u32).offset(offset).build(),
             },
+            Operation::Sync => opcode::Fsync::new(fd).build(),
             Operation::SyncData => opcode::Fsync::new(fd).flags(types::FsyncFlags::DATASYNC).build(),
             Operation::Allocate | Operation::Punch => {
                 opcode::Fallocate::new(fd, flight.remaining()).offset(offset).mode(flight.operation.allocate_mode()).build()

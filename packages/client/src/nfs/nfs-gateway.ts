@@ -6,6 +6,7 @@ import { dirname, join } from "node:path";
 import { CfsError, shellWord, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { BufferPool, canActAsOthers, mayExecute, mayRead, mayWrite, NfsServer, poolThreadsPerDisk, Share } from "@cfs/gateways/nfs";
+import { pollBeforeSleep } from "@cfs/native";
 import type { Time } from "@cfs/vfs";
 import type { GatewayConfig, ShareConfig } from "./gateway-config.ts";
 import { askGateway, serveControl } from "./gateway-control.ts";
@@ -31,6 +32,8 @@ export interface NfsGateway extends AsyncDisposable {
 }
 
 const nobody = 65_534;
+/** Covers the next call of a client nearby, and a sync of a fast disk. */
+const pollMicros = 300;
 
 /** Throws what is wrong with the directories of a configuration. It changes nothing. */
 export function checkPlaces({ stores, shares, stateDirectory }: GatewayConfig): void {
@@ -94,6 +97,7 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
   });
   const unannounced = config.usesPortmapper ? await server.announce() : null;
   const served = await Promise.all(shares.map(describe));
+  pollBeforeSleep(pollMicros);
   const running = owner.move();
   return {
     shares: served,

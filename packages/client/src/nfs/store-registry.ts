@@ -18,6 +18,7 @@ import { connectVfs } from "../connected-vfs.ts";
 import type { GatewayConfig, ShareConfig, StoreConfig, StoredSource } from "./gateway-config.ts";
 import { keyAt, keyBytes } from "./gateway-state.ts";
 import { LocalStore } from "./store/local-store.ts";
+import { PackReader } from "./store/pack-reader.ts";
 import { StoreRemote } from "./store/store-remote.ts";
 import { StoredNamespace } from "./store/stored-namespace.ts";
 
@@ -88,17 +89,22 @@ export class StoreRegistry {
   }
 
   async #openStored(source: StoredSource): Promise<OpenedTree> {
-    const { clock, logger, owner, onFailure } = this.#parts;
+    const { clock, logger, owner, pool, onFailure } = this.#parts;
     const [metadata, content] = [await this.#local(source.metadata), await this.#local(source.content)];
     const kv = await metadata.metadataOf(source.path);
-    const namespace = await StoredNamespace.open({ kv, objects: content.objects, clock, isTemporary: metadata.isTemporary });
+    const logPlace = await metadata.logPlaceOf(source.path);
+    const namespace = await StoredNamespace.open({ kv, objects: content.objects, store: content.packs, clock, logger, logPlace });
+    const reader = new PackReader({ state: namespace.state, packs: namespace.packs, pool, gapBytesMax: content.packs.gapBytesMax });
+    const mayLogData = this.#config.stores.get(source.content)?.type === "disk";
     metadata.users.push(() => metadataBytesOf(namespace));
     content.users.push(() => namespace.state.usage().journalLiveBytes);
     const freeBytes = (): number => (metadata.freeBytes() > 0 ? content.freeBytes() : 0);
-    const remote = owner.adopt(new StoreRemote({ namespace, clock, logger, freeBytes, onFailure }), (opened) => opened.close());
+    const remote = owner.adopt(new StoreRemote({ namespace, reader, mayLogData, clock, logger, freeBytes, onFailure }), (opened) =>
+      opened.close(),
+    );
     const vfs = owner.use(new CachedVfs({ remote, clock, logger }));
     remote.listener?.onProgress({ durableSeq: 0, availableBytes: freeBytes() });
-    const tree = this.#treeOf(vfs, remote, { isFull: () => metadata.freeBytes() === 0 });
+    const tree = this.#treeOf(vfs, remote, { isFull: () => metadata.isFull });
     const key = await storedKey(vfs);
     if (key === null) {
       if (!metadata.isTemporary)
@@ -112,7 +118,9 @@ export class StoreRegistry {
   async #openCluster(server: ServerAddress): Promise<OpenedTree> {
     const { home, owner, logger } = this.#parts;
     const name = `nfs gateway on port ${this.#config.port} (${this.#config.stateDirectory})`;
-    const { vfs, remote, mayBeRoot } = owner.adopt(await connectVfs(this.#parts, { server, home, name }), (opened) => opened.close());
+    const { vfs, remote, mayBeRoot } = owner.adopt(await connectVfs(this.#parts, { server, home, name, gathersSyncs: true }), (opened) =>
+      opened.close(),
+    );
     const tree = this.#treeOf(vfs, remote, { beforeUse: () => remote.checkLeases() });
     const ownKey = join(this.#config.stateDirectory, `key-${remote.clusterId}`);
     let handleKey = existsSync(ownKey) ? null : ((await storedKey(vfs)) ?? (mayBeRoot ? await newKey(vfs) : null));

@@ -8,7 +8,7 @@ export type { LockRecords } from "./locks/grace.ts";
 export { NfsServer } from "./nfs-server.ts";
 export type { ClientReport, NfsReport } from "./nfs-server.ts";
 export { BufferPool } from "./rpc/buffer-pool.ts";
-export { mayExecute, mayRead, mayWrite, superuser } from "./shares/file-tree.ts";
+export { andThen, mayExecute, mayRead, mayWrite, superuser } from "./shares/file-tree.ts";
 export type { FileId, FileTree } from "./shares/file-tree.ts";
 export { Share } from "./shares/share.ts";
 export { VfsTree } from "./shares/vfs-tree.ts";

@@ -24,6 +24,11 @@ const connectionBytesMax = 8 << 20;
 export interface OutgoingFramesParts {
   readonly clock: Clock;
   readonly logger: Logger;
+  /**
+   * For a client that gets its calls one by one, from many sockets: it runs `send` when it has read
+   * all that are ready. So the commands that these calls wait for share one message.
+   */
+  readonly afterTurn?: ((send: () => void) => void) | undefined;
 }
 
 export class OutgoingFrames {
@@ -31,6 +36,7 @@ export class OutgoingFrames {
   #connection: Connection | null;
   #frames: Frame[] = [];
   #isDraining = false;
+  #isPumpPlanned = false;
   #lazyBytes = 0;
   #sentCount = 0;
   #cancelLazy: (() => void) | null = null;
@@ -63,14 +69,26 @@ export class OutgoingFrames {
     this.#lazyBytes += payloadBytes + frame.head.length;
     // Where somebody just waited for durability, the next write is likely to be waited for too.
     const isUrgent = payloadBytes > 0 && this.#parts.clock.monotonicMs() < this.#hurriedUntilMs;
-    if (isUrgent || this.#lazyBytes >= lazyBytesMax || this.#frames.length >= lazyFramesMax) this.pump();
+    if (this.#lazyBytes >= lazyBytesMax || this.#frames.length >= lazyFramesMax) this.pump();
+    else if (isUrgent) this.#pumpSoon();
     else this.#cancelLazy ??= this.#parts.clock.after(lazyMs, () => this.pump());
   }
 
   /** Somebody waits for durability. */
   hurry(): void {
     this.#hurriedUntilMs = this.#parts.clock.monotonicMs() + hurryMs;
-    this.pump();
+    this.#pumpSoon();
+  }
+
+  #pumpSoon(): void {
+    const { afterTurn } = this.#parts;
+    if (afterTurn === undefined) return this.pump();
+    if (this.#isPumpPlanned || this.#frames.length === 0) return;
+    this.#isPumpPlanned = true;
+    afterTurn(() => {
+      this.#isPumpPlanned = false;
+      this.pump();
+    });
   }
 
   /**

@@ -10,6 +10,8 @@ export interface SessionClientParts {
   /** The machine's own: a lease ends in real time, also while this process stands still. */
   readonly machineClock: Clock;
   readonly logger: Logger;
+  /** See `OutgoingFramesParts`. */
+  readonly afterTurn?: ((send: () => void) => void) | undefined;
   /** Takes back the memory of a received payload. */
   readonly give: (buffer: Uint8Array) => void;
   /** A name that no session had before: at the start, and after a session was lost. */

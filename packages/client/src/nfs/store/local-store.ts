@@ -2,7 +2,9 @@
  * A named store that needs no cluster: memory, a directory in the format of cfs, or S3.
  *
  * On a disk, "cfs-metadata" is one RocksDB for all trees, and "cfs-content" has their packs.
+ * "cfs-logs" has the intent log of each tree.
  */
+import { hash } from "node:crypto";
 import { existsSync, readdirSync, statfsSync } from "node:fs";
 import { join } from "node:path";
 import { CfsError } from "@cfs/core";
@@ -11,8 +13,14 @@ import { KeySpace, MemoryKv } from "@cfs/namespace";
 import type { OrderedKv, SnapshotKv } from "@cfs/namespace";
 import { DirectoryStore, MemoryStore, S3Store } from "@cfs/object-store";
 import type { ObjectStore } from "@cfs/object-store";
+import type { Io } from "@cfs/storage";
 import type { StoreConfig } from "../gateway-config.ts";
 import { makePrivateDirectory } from "../gateway-state.ts";
+import type { LogPlace } from "./intent-log.ts";
+import { PackFiles } from "./pack-files.ts";
+import { packsIn } from "./pack-store.ts";
+import type { PackStore } from "./pack-store.ts";
+import { packBytes } from "./packs.ts";
 
 type LocalConfig = Exclude<StoreConfig, { type: "cluster" }>;
 
@@ -23,6 +31,10 @@ interface LocalStoreParts {
 
 const contentName = "cfs-content";
 const metadataName = "cfs-metadata";
+const logsName = "cfs-logs";
+const logBytes = 16 << 20;
+/** The metadata holds small files too. With less, RocksDB would compact all the time. */
+const writeBufferBytes = 16 << 20;
 /** Deleting needs space too, for the metadata and for packs that shrink. */
 const reserveBytes = 64 << 20;
 
@@ -37,16 +49,20 @@ export function checkStoreDirectory(path: string): void {
 
 export class LocalStore {
   readonly objects: ObjectStore;
+  readonly packs: PackStore;
   /** Each one returns how many bytes a tree uses here. */
   readonly users: (() => number)[] = [];
   readonly #parts: LocalStoreParts;
   readonly #config: LocalConfig;
+  readonly #rings: Io[] = [];
+  #lastFreeBytes = 0;
   #kv: SnapshotKv | null = null;
 
   private constructor(parts: LocalStoreParts, config: LocalConfig, objects: ObjectStore) {
     this.#parts = parts;
     this.#config = config;
     this.objects = objects;
+    this.packs = objects instanceof DirectoryStore ? new PackFiles(objects) : packsIn(objects, config.type === "s3" ? packBytes : 0);
   }
 
   static async open(parts: LocalStoreParts, config: LocalConfig): Promise<LocalStore> {
@@ -67,8 +83,19 @@ export class LocalStore {
     const { MirroredKv } = await import("@cfs/storage");
     // With one directory, the call that meets a failure reports it.
     const listener = { onMemberFailed: () => undefined, onResync: () => undefined };
-    this.#kv ??= await MirroredKv.open({ clock, log: logger }, [directory], listener, { storeId: "nfs" });
+    this.#kv ??= await MirroredKv.open({ clock, log: logger }, [directory], listener, { storeId: "nfs", writeBufferBytes });
     return new KeySpace(this.#kv, `${Buffer.from(tree).toString("latin1")}\0`);
+  }
+
+  /** Call `metadataOf` first, which locks the store against other gateways. */
+  async logPlaceOf(tree: string): Promise<LogPlace | null> {
+    if (this.#config.type !== "disk") return null;
+    const directory = join(this.#config.path, logsName);
+    await makePrivateDirectory(directory);
+    const { RingIo } = await import("@cfs/storage");
+    const io = await RingIo.open({ slots: 2, poolBytes: 4 << 20, threadCount: 1 });
+    this.#rings.push(io);
+    return { io, path: join(directory, hash("sha256", tree).slice(0, 32)), sizeBytes: logBytes };
   }
 
   freeBytes(): number {
@@ -80,10 +107,17 @@ export class LocalStore {
         this.users.reduce((left, usedBytes) => left - usedBytes(), config.sizeBytes),
       );
     const { bavail, bsize } = statfsSync(config.path);
-    return Math.max(0, bavail * bsize - reserveBytes);
+    return (this.#lastFreeBytes = Math.max(0, bavail * bsize - reserveBytes));
+  }
+
+  /** Each checkpoint asks the disk, and the reserve covers what comes in between. */
+  get isFull(): boolean {
+    return this.#lastFreeBytes < reserveBytes && this.freeBytes() === 0;
   }
 
   async [Symbol.asyncDispose](): Promise<void> {
+    for (const io of this.#rings) await io.shutDown();
+    if (this.packs instanceof PackFiles) await this.packs.close();
     await this.#kv?.close();
     this.objects.close();
   }

@@ -25,6 +25,7 @@ export interface Pack {
   readonly object: string;
   readonly sizeBytes: number;
   readonly blocks: readonly PlacedBlock[];
+  readonly blocksByEntry: ReadonlyMap<number, readonly PlacedBlock[]>;
 }
 
 const version = 1;
@@ -55,5 +56,5 @@ export function decodePack(bytes: Uint8Array): Pack {
     sizeBytes += block.lengthBytes;
   }
   reader.end();
-  return { object, sizeBytes, blocks };
+  return { object, sizeBytes, blocks, blocksByEntry: Map.groupBy(blocks, ({ entryIndex }) => entryIndex) };
 }

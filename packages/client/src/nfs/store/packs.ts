@@ -12,31 +12,33 @@
 import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { entriesPerRun, locate, runOf } from "@cfs/namespace";
-import type { KvState, KvWrite, OrderedKv, Piece } from "@cfs/namespace";
+import type { KvState, KvWrite, OrderedKv } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
-import type { ObjectStore } from "@cfs/object-store";
+import type { Awaitable } from "@cfs/vfs";
 import { decodePack, encodePack } from "./pack-format.ts";
 import type { Block, Pack, PlacedBlock } from "./pack-format.ts";
+import type { PackStore } from "./pack-store.ts";
 
 export interface Written {
   readonly ino: InodeNumber;
   readonly offsetBytes: number;
-  readonly payload: readonly Uint8Array[];
+  readonly bytes: Uint8Array;
 }
 
 export interface PacksParts {
   readonly kv: OrderedKv;
   readonly state: KvState;
-  readonly objects: ObjectStore;
+  readonly store: PackStore;
 }
 
-type Stored = Piece & { readonly source: { readonly kind: "log" } };
-
+/** A pack ends with the write that reaches this size. */
+export const packBytes: number = 16 << 20;
 /** The keys of the namespace begin with a letter. */
 const space = "~";
-const blockBytes = 64 << 10;
+const blockBytes = 16 << 10;
 const mark = new Uint8Array(0);
 const tablesMax = 128;
+const keysPerStep = 16;
 
 export class Packs {
   readonly #parts: PacksParts;
@@ -44,6 +46,10 @@ export class Packs {
   readonly #tables = new Map<number, Pack>();
   #changes: KvWrite[] = [];
   #nextRun = 1;
+  /** The writes of the next pack. Their bytes are borrowed until the metadata has its table. */
+  #held: Written[] = [];
+  #heldRun = 0;
+  #heldBytes = 0;
 
   /** `prefix` begins the names of new objects. It is another one after each start. */
   constructor(parts: PacksParts, prefix: string) {
@@ -59,8 +65,10 @@ export class Packs {
     this.#advance();
   }
 
-  /** The caller writes these together with the changes of the namespace. */
+  /** The caller writes these together with the changes of the namespace, after `store`. */
   takeChanges(): KvWrite[] {
+    this.#held = [];
+    this.#heldBytes = 0;
     return this.#changes.splice(0);
   }
 
@@ -72,38 +80,52 @@ export class Packs {
     this.#set("n", Buffer.from(`${this.#prefix}-${++this.#nextRun}`));
   }
 
-  /** Stores up to `entriesPerRun` writes, and returns the entry index of the first one. */
-  async add(writes: readonly Written[]): Promise<number> {
-    const run = this.#nextRun;
+  get isFull(): boolean {
+    return this.#held.length === entriesPerRun || this.#heldBytes >= packBytes;
+  }
+
+  /** Adds a write to the next pack, and returns its entry index. */
+  hold(write: Written): number {
+    if (this.#held.length === 0) this.#heldRun = this.#nextRun;
+    this.#heldBytes += write.bytes.length;
+    return this.#heldRun * entriesPerRun + this.#held.push(write) - 1;
+  }
+
+  held(entryIndex: number): Uint8Array | undefined {
+    return runOf(entryIndex) === this.#heldRun ? this.#held[entryIndex % entriesPerRun]?.bytes : undefined;
+  }
+
+  /** Makes the held writes a durable pack. */
+  async store(): Promise<void> {
     const blocks: Block[] = [];
-    writes.forEach(({ ino, offsetBytes, payload }, index) => {
-      let at = 0;
-      for (const view of payload) {
-        for (let begin = 0; begin < view.length; begin += blockBytes) {
-          const bytes = view.subarray(begin, begin + blockBytes);
-          blocks.push({
-            entryIndex: run * entriesPerRun + index,
-            ino,
-            fileOffsetBytes: offsetBytes + at,
-            lengthBytes: bytes.length,
-            checksum: crc32c(bytes),
-          });
-          at += bytes.length;
-        }
+    this.#held.forEach(({ ino, offsetBytes, bytes }, index) => {
+      const entryIndex = this.#heldRun * entriesPerRun + index;
+      for (let at = 0; at < bytes.length; at += blockBytes) {
+        const part = bytes.subarray(at, at + blockBytes);
+        blocks.push({ entryIndex, ino, fileOffsetBytes: offsetBytes + at, lengthBytes: part.length, checksum: crc32c(part) });
       }
     });
-    await this.#put(
-      run,
-      blocks,
-      writes.flatMap(({ payload }) => payload),
-    );
-    return run * entriesPerRun;
+    if (blocks.length > 0)
+      await this.#put(
+        this.#heldRun,
+        blocks,
+        this.#held.map(({ bytes }) => bytes),
+      );
+  }
+
+  /** After a failed `store`: records the name of the next attempt, and frees what it can. */
+  async discardFailed(): Promise<void> {
+    const { kv } = this.#parts;
+    kv.write(this.#changes.splice(0));
+    await kv.flush({ sync: true });
+    // The caller has reported that the store fails.
+    await this.emptyTrash().catch(() => false);
   }
 
   async #put(run: number, blocks: readonly Block[], views: readonly Uint8Array[]): Promise<void> {
     const object = `${this.#prefix}-${this.#nextRun}`;
     try {
-      await this.#parts.objects.put(object, Buffer.concat(views));
+      await this.#parts.store.put(object, views);
       this.#set(`p${run}`, encodePack(object, blocks));
     } catch (reason) {
       this.#set(`t${object}`, mark);
@@ -113,7 +135,7 @@ export class Packs {
     }
   }
 
-  #table(run: number): Pack | null {
+  table(run: number): Pack | null {
     const known = this.#tables.get(run);
     if (known !== undefined) return known;
     const bytes = this.#parts.kv.get(`${space}p${run}`);
@@ -121,68 +143,34 @@ export class Packs {
     return bytes === null ? null : (this.#tables.set(run, decodePack(bytes)).get(run) ?? null);
   }
 
-  async read(ino: InodeNumber, offsetBytes: number, wantedBytes: number): Promise<Uint8Array> {
-    for (;;) {
-      const inode = this.#parts.state.inode(ino);
-      if (inode === null) throw new CfsError("STALE_HANDLE", `inode ${ino} is gone`);
-      const target = new Uint8Array(Math.max(0, Math.min(wantedBytes, inode.sizeBytes - offsetBytes)));
-      target.set(this.#parts.state.inline(inode)?.subarray(offsetBytes, offsetBytes + target.length) ?? []);
-      const stored = locate(this.#parts.state, inode, offsetBytes, target.length).filter(
-        (piece): piece is Stored => piece.source.kind === "log",
-      );
-      const byRun = [...Map.groupBy(stored, ({ source }) => runOf(source.entryIndex))];
-      const tables = byRun.map(([run]) => this.#table(run));
-      let isComplete = true;
-      // A file of small synced writes has many packs.
-      for (let at = 0; at < byRun.length && isComplete; at += 8) {
-        const copies = byRun
-          .slice(at, at + 8)
-          .map(([run, pieces], index) => this.#copy(run, tables[at + index] ?? null, pieces, target, offsetBytes));
-        isComplete = (await Promise.all(copies)).every(Boolean);
-      }
-      if (isComplete) return target;
-    }
-  }
-
-  /** False if the pack was replaced meanwhile. */
-  async #copy(run: number, pack: Pack | null, pieces: readonly Stored[], target: Uint8Array, targetOffsetBytes: number): Promise<boolean> {
-    const parts = pieces
-      .flatMap((piece) =>
-        (pack?.blocks ?? []).filter((block) => block.entryIndex === piece.source.entryIndex).map((block) => overlapOf(block, piece)),
-      )
-      .filter(({ begin, end }) => begin < end);
-    const lackingBytes =
-      pieces.reduce((sum, piece) => sum + piece.lengthBytes, 0) - parts.reduce((sum, { begin, end }) => sum + end - begin, 0);
-    if (pack === null || lackingBytes !== 0) throw new CfsError("CORRUPT", `the table of pack ${run} lacks bytes that a file uses`);
-    const bytesOf = await this.#fetch(pack, [...new Set(parts.map(({ block }) => block))]);
-    if (bytesOf === null) {
-      this.#tables.delete(run);
-      if (this.#table(run)?.object !== pack.object) return false;
-      throw this.#damage(pack, "is missing");
-    }
-    for (const { block, begin, end } of parts)
-      target.set(bytesOf(block).subarray(begin - block.fileOffsetBytes, end - block.fileOffsetBytes), begin - targetOffsetBytes);
-    return true;
-  }
-
-  /** Reads and verifies the blocks with one request. Null if the object does not exist. */
-  async #fetch(pack: Pack, blocks: readonly PlacedBlock[]): Promise<((block: PlacedBlock) => Uint8Array) | null> {
-    const offsetBytes = Math.min(...blocks.map((block) => block.packOffsetBytes));
-    const lengthBytes = Math.max(...blocks.map((block) => block.packOffsetBytes + block.lengthBytes)) - offsetBytes;
-    const bytes = await this.#parts.objects.get(pack.object, { offsetBytes, lengthBytes }).catch((reason: unknown) => {
+  /**
+   * Fills the target from an offset of the pack, and verifies the blocks in it. False if the pack
+   * was replaced meanwhile.
+   */
+  fetch(pack: Pack, blocks: readonly PlacedBlock[], offsetBytes: number, target: Uint8Array): Awaitable<boolean> {
+    const isIntact = ({ packOffsetBytes, lengthBytes, checksum }: PlacedBlock): boolean =>
+      crc32c(target.subarray(packOffsetBytes - offsetBytes, packOffsetBytes - offsetBytes + lengthBytes)) === checksum;
+    const verify = (count: number | null): Awaitable<boolean> =>
+      (count === target.length && blocks.every(isIntact)) || this.#missed(pack, count);
+    const reading = this.#parts.store.read(pack.object, offsetBytes, target);
+    if (!(reading instanceof Promise)) return verify(reading);
+    return reading.then(verify, (reason: unknown) => {
       // The client must not take an error of the store for one of its own file.
       const { code, text } = CfsError.from(reason);
       throw new CfsError(code === "UNREACHABLE" ? code : "IO", text);
     });
-    if (bytes === null) return null;
-    const bytesOf = (block: PlacedBlock): Uint8Array => bytes.subarray(block.packOffsetBytes - offsetBytes).subarray(0, block.lengthBytes);
-    if (bytes.length < lengthBytes || blocks.some((block) => crc32c(bytesOf(block)) !== block.checksum))
-      throw this.#damage(pack, "is damaged");
-    return bytesOf;
+  }
+
+  async #missed(pack: Pack, readBytes: number | null): Promise<false> {
+    const run = runOf(pack.blocks[0]?.entryIndex ?? 0);
+    await this.#parts.store.forget?.(pack.object);
+    this.#tables.delete(run);
+    if (this.table(run)?.object !== pack.object) return false;
+    throw this.#damage(pack, readBytes === null ? "is missing" : "is damaged");
   }
 
   #damage({ object }: Pack, what: string): CfsError {
-    return new CfsError("CORRUPT", `the object ${object} in ${this.#parts.objects.location} ${what}; restore it from a backup`);
+    return new CfsError("CORRUPT", `the object ${object} in ${this.#parts.store.location} ${what}; restore it from a backup`);
   }
 
   /** The pack of this run has lost bytes. */
@@ -191,24 +179,32 @@ export class Packs {
   }
 
   async #keys(letter: string): Promise<string[]> {
-    const entries = await this.#parts.kv.scan({ begin: space + letter, end: `${space}${letter}\u00ff`, limit: 16 });
+    const entries = await this.#parts.kv.scan({ begin: space + letter, end: `${space}${letter}\u00ff`, limit: keysPerStep });
     return entries.map(({ key }) => key.slice(2));
   }
 
-  /** Frees some space. All changes must be durable before. Returns false if there was no work. */
-  async collect(): Promise<boolean> {
+  /** Deletes some objects that nothing needs. It may run at any time. True if more may be left. */
+  async emptyTrash(): Promise<boolean> {
+    const { kv, store } = this.#parts;
     const trash = await this.#keys("t");
-    await Promise.all(trash.map((object) => this.#parts.objects.delete(object)));
-    for (const object of trash) this.#set(`t${object}`, null);
+    if (trash.length === 0) return false;
+    await kv.flush({ sync: true });
+    for (const object of trash) await store.delete(object);
+    kv.write(trash.map((object) => ({ key: `${space}t${object}`, value: null })));
+    return trash.length === keysPerStep;
+  }
+
+  /** Shrinks some packs. It runs alone, right after a commit. True if more may be left. */
+  async collect(): Promise<boolean> {
     const runs = (await this.#keys("c")).map(Number);
     const nextRun = this.#nextRun;
     for (const run of runs) {
       // A pack that cannot be read or written must not block the others.
       this.#set(`c${run}`, null);
       await this.#shrink(run);
-      if (this.#nextRun !== nextRun) break;
+      if (this.#nextRun !== nextRun) return run !== runs.at(-1) || runs.length === keysPerStep;
     }
-    return trash.length + runs.length > 0;
+    return runs.length === keysPerStep;
   }
 
   async #shrink(run: number): Promise<void> {
@@ -227,19 +223,15 @@ export class Packs {
     if (2 * live.reduce((sum, block) => sum + block.lengthBytes, 0) > pack.sizeBytes) return;
     if (live.length === 0) this.#set(`p${run}`, null);
     else {
-      const bytesOf = await this.#fetch(pack, live);
-      if (bytesOf === null) throw this.#damage(pack, "is missing");
-      await this.#put(run, live, live.map(bytesOf));
+      const [{ packOffsetBytes: begin }, last] = [live[0] as PlacedBlock, live.at(-1) as PlacedBlock];
+      const bytes = Buffer.allocUnsafeSlow(last.packOffsetBytes + last.lengthBytes - begin);
+      if (!(await this.fetch(pack, live, begin, bytes))) return;
+      await this.#put(
+        run,
+        live,
+        live.map((block) => bytes.subarray(block.packOffsetBytes - begin).subarray(0, block.lengthBytes)),
+      );
     }
     this.#set(`t${pack.object}`, mark);
   }
-}
-
-/** The range of the file that both have. NFS never moves bytes to another offset. */
-function overlapOf(block: PlacedBlock, piece: Piece): { readonly block: PlacedBlock; readonly begin: number; readonly end: number } {
-  return {
-    block,
-    begin: Math.max(block.fileOffsetBytes, piece.offsetBytes),
-    end: Math.min(block.fileOffsetBytes + block.lengthBytes, piece.offsetBytes + piece.lengthBytes),
-  };
 }

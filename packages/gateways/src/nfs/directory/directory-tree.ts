@@ -10,6 +10,7 @@ import type { Clock, Logger, Name } from "@cfs/core";
 import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult, Time } from "@cfs/vfs";
 import { nameBytesMax } from "../limits.ts";
 import type { RecordMemory } from "../rpc/record-format.ts";
+import { CommitHabit } from "../shares/commit-habit.ts";
 import { andThen, superuser } from "../shares/file-tree.ts";
 import type { FileId, FileStatus, FileTree, Found, Listed, Made, OwnerLocks, StatusChange } from "../shares/file-tree.ts";
 import { isDots } from "../shares/shared-file.ts";
@@ -17,6 +18,7 @@ import { refusal, statusOf } from "../status.ts";
 import { FileFinder, isOnOwnMount } from "./file-finder.ts";
 import { HostFile } from "./host-file.ts";
 import { openHostLocks } from "./host-locks.ts";
+import { openSyncRing } from "./sync-ring.ts";
 import {
   actingAs,
   calls,
@@ -43,8 +45,6 @@ const openFilesMax = 128;
 const idleMs = 1000;
 /** After so many bytes the disk begins to write, while the client sends more. */
 const writeBehindBytes = 16 << 20;
-/** After so many commits of a single write, the next write is expected to be one too. */
-const singleCommitsMin = 3;
 /**
  * On these file systems, the fsync of a new file includes its name. POSIX does not promise that.
  */
@@ -59,12 +59,12 @@ export class DirectoryTree implements FileTree {
   readonly #finder: FileFinder;
   readonly #syncsNames: boolean;
   readonly #files = new Map<FileId, HostFile>();
-  /** How many commits in a row have followed a single write. */
-  #singleCommitCount = 0;
+  readonly #habit = new CommitHabit();
   #cancelSweep: (() => void) | null = null;
 
   constructor(parts: DirectoryTreeParts, path: string) {
     this.#parts = parts;
+    openSyncRing();
     const fd = fs.openSync(path, O_RDONLY | O_DIRECTORY);
     this.#finder = new FileFinder(fd);
     this.#syncsNames = nameSyncingTypes.includes(typeOfMount(mountOf(fd)));
@@ -258,8 +258,7 @@ export class DirectoryTree implements FileTree {
     const { writer } = file;
     const count = actingAs(caller, () => fs.writeSync(writer, data, 0, data.length, offsetBytes));
     file.dirtyBytes += count;
-    // The disk works while the reply and the COMMIT cross the network.
-    const isLast = ++file.writeCount === 1 && this.#singleCommitCount >= singleCommitsMin;
+    const isLast = this.#habit.expectsCommitAfter(++file.writeCount);
     file.earlySync = null;
     if (isLast || file.dirtyBytes >= writeBehindBytes) this.#writeBehind(file);
     return count;
@@ -279,7 +278,7 @@ export class DirectoryTree implements FileTree {
   sync(id: FileId): Promise<void> {
     const file = this.#file(id);
     const { writeCount, earlySync } = file;
-    if (writeCount > 0) this.#singleCommitCount = writeCount === 1 ? this.#singleCommitCount + 1 : 0;
+    this.#habit.committed(writeCount);
     file.writeCount = 0;
     file.earlySync = null;
     if (earlySync !== null) return earlySync;

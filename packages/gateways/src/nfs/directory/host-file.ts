@@ -4,15 +4,15 @@
  * Invariant: no descriptor is closed while another thread uses it. Syncs of the file run one after
  * the other, because the kernel reports an error to only one of them.
  */
-import { chmodSync, close, closeSync, constants, fsync, read } from "node:fs";
+import { chmodSync, close, closeSync, constants, read } from "node:fs";
 import { constants as system } from "node:os";
 import { promisify } from "node:util";
 import { inPool } from "./pool-share.ts";
+import { syncOnRing } from "./sync-ring.ts";
 import { checked, pathOf, reopen, rethrow, statusOfFd } from "./system-calls.ts";
 
 const readAsync = promisify(read);
 const closeAsync = promisify(close);
-const syncAsync = promisify(fsync);
 
 export class HostFile {
   /** It may be a descriptor that only names the file. */
@@ -37,7 +37,7 @@ export class HostFile {
   }
 
   get isBusy(): boolean {
-    return this.#userCount > 0;
+    return this.#userCount > 0 || this.#runningSync !== null || this.#nextSync !== null;
   }
 
   get reader(): number {
@@ -77,19 +77,17 @@ export class HostFile {
     const start = (): Promise<void> => {
       this.#nextSync = null;
       this.dirtyBytes = 0;
-      return (this.#runningSync = inPool(() => syncAsync(fd)).then(
-        () => void (this.#runningSync = null),
-        (reason: unknown) => {
-          this.#runningSync = null;
-          // Some file systems cannot sync a directory.
-          if ((reason as NodeJS.ErrnoException).code === "EINVAL" && this.#writer === null) return;
-          onFailure();
-          throw reason;
-        },
-      ));
+      return (this.#runningSync = syncOnRing(fd).then((result) => {
+        this.#runningSync = null;
+        if (this.#isRetired) this.retire();
+        // Some file systems cannot sync a directory.
+        if (result === 0 || (result === -system.errno.EINVAL && this.#writer === null)) return;
+        onFailure();
+        checked(result);
+      }));
     };
     this.#nextSync ??= this.#runningSync?.then(start, start) ?? null;
-    return this.#use(this.#nextSync ?? start());
+    return this.#nextSync ?? start();
   }
 
   async #use<T>(work: Promise<T>): Promise<T> {

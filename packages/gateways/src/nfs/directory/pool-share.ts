@@ -1,5 +1,5 @@
 /**
- * Syncs, cold reads and slow closes wait on the threads of libuv, which the whole process shares.
+ * Cold reads and slow closes wait on the threads of libuv, which the whole process shares.
  * The thread of each disk takes only some of them, so a disk that hangs leaves the others free.
  */
 import { Fifo } from "@cfs/core";

@@ -28,6 +28,7 @@ export interface ConnectionOwner {
   onClosed(connection: Connection): void;
 }
 
+const callsPerTurn = 32;
 const stuckSeconds = 3;
 const stuckCallsMax = 96;
 const nothing: Buffer = Buffer.alloc(0);
@@ -100,15 +101,18 @@ export class Connection {
   #consume(bytes: Buffer, end: number): void {
     try {
       let at = 0;
-      while (this.#mayStart) {
+      // A client with many quick calls must not keep the event loop from the others.
+      for (let left = callsPerTurn; left > 0 && this.#mayStart; left--) {
         at = this.#records.push(bytes, at, end);
         const record = this.#records.take();
         if (record === null) return this.#readOn();
         this.#start(record);
       }
+      if (this.#state === "closed") return;
       const rest = at === end ? nothing : bytes.subarray(at, end);
       this.#backlog = bytes === this.#owner.scratch ? Buffer.from(rest) : rest;
       this.#stream.pause();
+      this.#resumeSoon();
     } catch (reason) {
       if (!(reason instanceof XdrError)) throw reason;
       this.#owner.logger.warn("closing a connection that does not speak RPC", { client: this.peer.address, reason: reason.message });
@@ -124,18 +128,24 @@ export class Connection {
   }
 
   #start(record: Buffer): void {
-    const end = (reply: XdrWriter | null): void => {
-      this.#runningCount--;
-      this.#runningBytes -= record.length;
-      this.#owner.pool.give(record);
-      if (reply === null) this.close();
-      else this.#send(reply);
-    };
-    this.#owner.dispatcher.answer(record, this.peer).then(end, () => end(null));
+    const reply = this.#owner.dispatcher.answer(record, this.peer);
     this.callCount++;
     this.activeSeconds = this.#owner.nowSeconds;
     this.#runningCount++;
     this.#runningBytes += record.length;
+    if (!(reply instanceof Promise)) return this.#end(record, reply);
+    reply.then(
+      (late) => this.#end(record, late),
+      () => this.#end(record, null),
+    );
+  }
+
+  #end(record: Buffer, reply: XdrWriter | null): void {
+    this.#runningCount--;
+    this.#runningBytes -= record.length;
+    this.#owner.pool.give(record);
+    if (reply === null) this.close();
+    else this.#send(reply);
   }
 
   #send(reply: XdrWriter): void {
@@ -160,12 +170,14 @@ export class Connection {
       this.activeSeconds = this.#owner.nowSeconds;
       this.#unsent.shift()?.rewind(0);
     }
-    // A client with many quick calls must not keep the event loop from the others.
-    if (this.#backlog !== null && !this.#isResuming && this.#mayStart) {
-      this.#isResuming = true;
-      setImmediate(() => this.#resume());
-    }
+    this.#resumeSoon();
     this.#settle();
+  }
+
+  #resumeSoon(): void {
+    if (this.#backlog === null || this.#isResuming || !this.#mayStart) return;
+    this.#isResuming = true;
+    setImmediate(() => this.#resume());
   }
 
   #resume(): void {

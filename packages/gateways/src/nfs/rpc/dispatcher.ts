@@ -6,8 +6,10 @@
  */
 import { crc32 } from "node:zlib";
 import type { Clock, Logger } from "@cfs/core";
+import type { Awaitable } from "@cfs/vfs";
 import type { CallCounts } from "../call-counts.ts";
 import { RecentMap } from "../recent-map.ts";
+import { andThen } from "../shares/file-tree.ts";
 import { acceptStatus, beginReply, readCall } from "./message-format.ts";
 import type { CallHeader, Credentials } from "./message-format.ts";
 import { XdrError, XdrReader, XdrWriter } from "./xdr-format.ts";
@@ -58,33 +60,34 @@ const keptRepliesMax = 16_384;
 const keptReplyMs = 300_000;
 
 export class Dispatcher {
+  /** The calls that wait for something. */
   readonly running: Set<Call> = new Set();
   readonly #parts: DispatcherParts;
-  readonly #replies = new RecentMap<string, { readonly atMs: number; readonly text: Promise<string> }>(keptRepliesMax);
+  readonly #replies = new RecentMap<string, { readonly atMs: number; readonly text: Awaitable<string> }>(keptRepliesMax);
 
   constructor(parts: DispatcherParts) {
     this.#parts = parts;
   }
 
   /** Throws XdrError at once if the message is no call. */
-  answer(message: Buffer, peer: Peer): Promise<XdrWriter> {
+  answer(message: Buffer, peer: Peer): Awaitable<XdrWriter> {
     const args = new XdrReader(message);
     const header = readCall(args);
-    if (header instanceof XdrWriter) return Promise.resolve(header);
+    if (header instanceof XdrWriter) return header;
     const { xid, credentials } = header;
     const program = this.#parts.programs.find(({ number, version }) => number === header.program && version === header.version);
-    if (program === undefined) return Promise.resolve(this.#unknown(header));
-    if (peer.localAddress === null && !program.allowsUdp) return Promise.resolve(beginReply(xid, acceptStatus.noProgram));
+    if (program === undefined) return this.#unknown(header);
+    if (peer.localAddress === null && !program.allowsUdp) return beginReply(xid, acceptStatus.noProgram);
     const procedure = header.procedure === 0 ? nullProcedure : program.procedures[header.procedure];
-    if (procedure === undefined) return Promise.resolve(beginReply(xid, acceptStatus.noProcedure));
+    if (procedure === undefined) return beginReply(xid, acceptStatus.noProcedure);
     const call = { peer, credentials, args, reply: beginReply(xid, acceptStatus.success), storage: null };
     if (procedure.mustRunOnce !== true) return this.#run(program, procedure, call);
     const key = `${peer.address} ${peer.port} ${xid} ${header.procedure} ${credentials?.uid} ${crc32(args.rest)}`;
     const atMs = this.#parts.clock.monotonicMs();
     const kept = this.#replies.get(key);
-    if (kept !== undefined && atMs - kept.atMs < keptReplyMs) return kept.text.then((text) => new XdrWriter().fixed(text));
+    if (kept !== undefined && atMs - kept.atMs < keptReplyMs) return andThen(kept.text, (text) => new XdrWriter().fixed(text));
     const running = this.#run(program, procedure, call);
-    this.#replies.set(key, { atMs, text: running.then((reply) => reply.text()) });
+    this.#replies.set(key, { atMs, text: andThen(running, (reply) => reply.text()) });
     return running;
   }
 
@@ -96,22 +99,30 @@ export class Dispatcher {
       .u32(Math.max(...versions));
   }
 
-  async #run(program: Program, procedure: Procedure, call: Call): Promise<XdrWriter> {
-    const { clock, counts, logger } = this.#parts;
+  #run(program: Program, procedure: Procedure, call: Call): Awaitable<XdrWriter> {
+    const { clock, counts } = this.#parts;
     const statusMark = call.reply.mark - 4;
     const beganMs = clock.monotonicMs();
-    let status: string;
-    this.running.add(call);
+    let outcome: Awaitable<string>;
     try {
-      status = await procedure.run(call);
+      outcome = procedure.run(call);
     } catch (reason) {
-      const isGarbage = reason instanceof XdrError;
-      if (!isGarbage) logger.error("a procedure failed", { procedure: procedure.name, reason: (reason as Error).stack ?? String(reason) });
-      call.reply.rewind(statusMark).u32(isGarbage ? acceptStatus.garbage : acceptStatus.systemError);
-      status = isGarbage ? "GARBAGE_ARGS" : "SYSTEM_ERR";
+      outcome = this.#fail(procedure, call.reply.rewind(statusMark), reason);
     }
-    this.running.delete(call);
-    counts.add(program.name, procedure.name, status, clock.monotonicMs() - beganMs);
-    return call.reply;
+    const end = (status: string): XdrWriter => {
+      if (typeof outcome !== "string") this.running.delete(call);
+      counts.add(program.name, procedure.name, status, clock.monotonicMs() - beganMs);
+      return call.reply;
+    };
+    if (typeof outcome === "string") return end(outcome);
+    this.running.add(call);
+    return outcome.then(end, (reason: unknown) => end(this.#fail(procedure, call.reply.rewind(statusMark), reason)));
+  }
+
+  #fail({ name }: Procedure, reply: XdrWriter, reason: unknown): string {
+    const isGarbage = reason instanceof XdrError;
+    if (!isGarbage) this.#parts.logger.error("a procedure failed", { procedure: name, reason: (reason as Error).stack ?? String(reason) });
+    reply.u32(isGarbage ? acceptStatus.garbage : acceptStatus.systemError);
+    return isGarbage ? "GARBAGE_ARGS" : "SYSTEM_ERR";
   }
 }

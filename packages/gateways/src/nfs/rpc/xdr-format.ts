@@ -38,7 +38,12 @@ export class XdrReader {
   }
 
   u32(): number {
-    return this.#bytes.readUInt32BE(this.skip(4));
+    const bytes = this.#bytes;
+    const at = this.skip(4);
+    return (
+      (((bytes[at] as number) << 24) | ((bytes[at + 1] as number) << 16) | ((bytes[at + 2] as number) << 8) | (bytes[at + 3] as number)) >>>
+      0
+    );
   }
 
   /** A length, or the value of an enumeration. */

@@ -33,7 +33,9 @@ export async function createFile(
   } catch (reason) {
     const status = statusOf(reason);
     if (isGuarded || (status !== "EXIST" && status !== "ROFS")) throw reason;
-    const file = await directory.lookup(name).catch((missing: unknown) => (statusOf(missing) === "NOENT" ? null : Promise.reject(missing)));
+    const file = await (async () => directory.lookup(name))().catch((missing: unknown) =>
+      statusOf(missing) === "NOENT" ? null : Promise.reject(missing),
+    );
     if (status === "ROFS" && (file === null || verifier !== null)) throw reason;
     // Another client has removed the file meanwhile.
     if (file === null) return createFile(directory, name, creation);

@@ -50,7 +50,8 @@ export class ShareTable {
     throw refusal("ACCES");
   }
 
-  open(handle: string, call: Call): Awaitable<SharedFile> {
+  /** `isExact`: as for `FileTree.status`. */
+  open(handle: string, call: Call, isExact = false): Awaitable<SharedFile> {
     const { share, id } = this.locate(handle, call);
     // Only a call that has changed nothing yet can be repeated.
     if (call.storage === null && call.peer.stuck?.has(share.tree) === true) {
@@ -61,7 +62,10 @@ export class ShareTable {
       throw refusal("DELAY");
     }
     call.storage = share.tree;
-    return andThen(share.tree.status(id), (status) => new SharedFile(share, { id, status }, share.callerOf(call.credentials, call.peer)));
+    return andThen(
+      share.tree.status(id, isExact),
+      (status) => new SharedFile(share, { id, status }, share.callerOf(call.credentials, call.peer)),
+    );
   }
 
   openRoot(share: Share, call: Call): Awaitable<SharedFile> {

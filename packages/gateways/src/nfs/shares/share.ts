@@ -5,9 +5,9 @@
  * The signature is an HMAC of tag, root and id. So a client cannot name a file that it never looked
  * up, and a handle is stale when its share shows another directory.
  */
-import { createHmac, createSecretKey, hash, timingSafeEqual } from "node:crypto";
-import type { KeyObject } from "node:crypto";
+import { createHmac, hash, timingSafeEqual } from "node:crypto";
 import { BlockList, isIP } from "node:net";
+import { assert } from "@cfs/core";
 import type { Random } from "@cfs/core";
 import type { Caller } from "@cfs/vfs";
 import { RecentMap } from "../recent-map.ts";
@@ -64,7 +64,7 @@ export class Share {
   /** The name as bytes. */
   readonly path: string;
   readonly tag: string;
-  readonly #key: KeyObject;
+  readonly #sign: (id: FileId) => string;
   readonly #random: Random;
   readonly #networks = new BlockList();
   readonly #allowed = new RecentMap<string, boolean>(4096);
@@ -77,7 +77,7 @@ export class Share {
     this.root = root;
     this.path = Buffer.from(options.name).toString("latin1");
     this.tag = tagOf(this.path);
-    this.#key = createSecretKey(
+    this.#sign = hmacWith(
       createHmac("sha256", handleKey)
         .update(this.tag + root, "latin1")
         .digest(),
@@ -120,15 +120,33 @@ export class Share {
   handleOf(id: FileId): string {
     const known = this.#handles.get(id);
     if (known !== undefined) return known;
-    const signature = createHmac("sha256", this.#key).update(id, "latin1").digest("binary");
+    const signature = this.#sign(id);
     return this.#handles.set(id, this.tag + signature.slice(0, headBytes - tagBytes) + id);
   }
 
   /** Null if this share did not make the handle. */
   idOf(handle: string): FileId | null {
     const id = handle.slice(headBytes);
-    return id !== "" && timingSafeEqual(Buffer.from(this.handleOf(id), "latin1"), Buffer.from(handle, "latin1")) ? id : null;
+    return id !== "" && id.length <= 48 && timingSafeEqual(Buffer.from(this.handleOf(id), "latin1"), Buffer.from(handle, "latin1"))
+      ? id
+      : null;
   }
+}
+
+/**
+ * HMAC-SHA256 (RFC 2104) with a key of 32 bytes, for texts of up to 128 bytes. Each new file needs
+ * one, and `createHmac` takes several times as long as these two hashes.
+ */
+export function hmacWith(key: Uint8Array): (text: string) => string {
+  const blockBytes = 64;
+  const padded = (pad: number, restBytes: number): Buffer =>
+    Buffer.from(Array.from({ length: blockBytes + restBytes }, (_, at) => pad ^ (key[at] ?? 0)));
+  const [inner, outer] = [padded(0x36, 128), padded(0x5c, 32)];
+  return (text) => {
+    assert(text.length <= 128, "the signature covers the whole text");
+    outer.write(hash("sha256", inner.subarray(0, blockBytes + inner.write(text, blockBytes, "latin1")), "binary"), blockBytes, "latin1");
+    return hash("sha256", outer, "binary");
+  };
 }
 
 function familyOf(address: string): "ipv4" | "ipv6" {

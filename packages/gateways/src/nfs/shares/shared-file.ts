@@ -50,8 +50,8 @@ export class SharedFile {
     return this.share.handleOf(this.id);
   }
 
-  async refresh(isExact = false): Promise<FileStatus> {
-    return (this.status = await this.#tree.status(this.id, isExact));
+  refresh(isExact = false): Awaitable<FileStatus> {
+    return andThen(this.#tree.status(this.id, isExact), (status) => (this.status = status));
   }
 
   allows(mask: number): Awaitable<boolean> {
@@ -99,16 +99,21 @@ export class SharedFile {
     return text as Name;
   }
 
-  async lookup(text: string): Promise<SharedFile> {
+  lookup(text: string): Awaitable<SharedFile> {
     const name = this.#name(text === ".." && this.id === this.share.root ? "." : text, "OK");
+    const finding = name === ".." ? this.#parent(name) : this.#tree.lookup(this.id, name, this.caller);
+    return andThen(finding, (found) => new SharedFile(this.share, found, this.caller));
+  }
+
+  /** Somebody may have moved this directory out of the share. Its new parents are not shared. */
+  async #parent(name: Name): Promise<Found> {
     const found = await this.#tree.lookup(this.id, name, this.caller);
-    // Somebody may have moved this directory out of the share. Its new parents are not shared.
-    for (let at = found.id; name === ".." && at !== this.share.root;) {
+    for (let at = found.id; at !== this.share.root;) {
       const { id } = await this.#tree.lookup(at, name, superuser);
       if (id === at) throw refusal("STALE");
       at = id;
     }
-    return new SharedFile(this.share, found, this.caller);
+    return found;
   }
 
   async readLink(): Promise<string> {
@@ -139,20 +144,18 @@ export class SharedFile {
   }
 
   /** The caller has checked the permission. */
-  async write(offsetBytes: number, data: Uint8Array, isStable: boolean): Promise<{ readonly count: number; readonly verifier: string }> {
+  write(offsetBytes: number, data: Uint8Array, isStable: boolean): Awaitable<{ readonly count: number; readonly verifier: string }> {
     if (offsetBytes + data.length > fileBytesMax) throw refusal("FBIG");
     // A loss during the write must make this verifier differ from that of the COMMIT.
     const verifier = this.share.writeVerifier;
-    const count = await this.#changing(() => this.#tree.write(this.id, offsetBytes, data, this.caller));
-    if (isStable) await this.#sync([this]);
-    return { count, verifier };
+    const writing = this.#changing(() => this.#tree.write(this.id, offsetBytes, data, this.caller));
+    return andThen(writing, (count) => (isStable ? this.#sync(this).then(() => ({ count, verifier })) : { count, verifier }));
   }
 
   /** Returns the write verifier. */
-  async commit(): Promise<string> {
+  commit(): Awaitable<string> {
     this.mustBeFile();
-    await this.#tree.sync(this.id);
-    return this.share.writeVerifier;
+    return andThen(this.#tree.sync(this.id), () => this.share.writeVerifier);
   }
 
   /** `isOpenForWriting`: the permission to change the size was checked before. */
@@ -245,12 +248,12 @@ export class SharedFile {
     });
   }
 
-  #settle(...files: SharedFile[]): Awaitable<void> {
-    return this.share.options.syncsChanges ? this.#sync(files) : undefined;
+  #settle(file: SharedFile, other?: SharedFile): Awaitable<void> {
+    return this.share.options.syncsChanges ? this.#sync(file, other) : undefined;
   }
 
-  async #sync(files: readonly SharedFile[]): Promise<void> {
-    await Promise.all(files.map((file) => file.#syncUnlessRemoved()));
+  async #sync(file: SharedFile, other?: SharedFile): Promise<void> {
+    await (other === undefined ? file.#syncUnlessRemoved() : Promise.all([file.#syncUnlessRemoved(), other.#syncUnlessRemoved()]));
     if (this.#tree.lossCount !== this.#lossCount) throw refusal("DELAY");
   }
 

@@ -9,6 +9,7 @@ import type { Awaitable, Caller, Entry, FileSystemStatistics, LockRange, NewNode
 import { RecentMap } from "../recent-map.ts";
 import { XdrWriter } from "../rpc/xdr-format.ts";
 import { refusal, statusOf } from "../status.ts";
+import { CommitHabit } from "./commit-habit.ts";
 import { andThen, superuser } from "./file-tree.ts";
 import type { ByteLock, FileId, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange } from "./file-tree.ts";
 
@@ -17,6 +18,12 @@ export interface VfsTreeHooks {
   readonly beforeUse?: () => void;
   /** Whether no new file fits. The vfs checks only the space for data. */
   readonly isFull?: () => boolean;
+}
+
+interface Unsynced {
+  readonly writeCount: number;
+  /** Began after the last change of the file. It waits for no later change of other files. */
+  readonly earlySync: Promise<void> | null;
 }
 
 const readOnly = 0;
@@ -32,6 +39,8 @@ export class VfsTree implements FileTree {
   /** Open directories by the place where their listing stopped. They hold the next page. */
   readonly #listings = new Map<string, number>();
   readonly #rejections = new RecentMap<number, CfsError>(4096);
+  readonly #habit = new CommitHabit();
+  readonly #unsynced = new RecentMap<FileId, Unsynced>(1024);
   #ownerCount = 0;
 
   constructor(vfs: Vfs, hooks: VfsTreeHooks = {}) {
@@ -81,8 +90,9 @@ export class VfsTree implements FileTree {
 
   change(id: FileId, { sizeBytes, ...rest }: StatusChange, caller: Caller): Awaitable<unknown> {
     const others = (): Awaitable<unknown> => Object.keys(rest).length > 0 && this.#vfs.setAttributes(inoOf(id), rest, caller);
-    if (sizeBytes === undefined) return others();
-    return andThen(this.#vfs.setAttributes(inoOf(id), { sizeBytes, killSetId: caller.uid !== 0 }, { ...caller, groups: null }), others);
+    if (sizeBytes === undefined) return this.#changed(id, others());
+    const resizing = this.#vfs.setAttributes(inoOf(id), { sizeBytes, killSetId: caller.uid !== 0 }, { ...caller, groups: null });
+    return this.#changed(id, andThen(resizing, others));
   }
 
   readLink(id: FileId): Awaitable<Uint8Array> {
@@ -95,7 +105,7 @@ export class VfsTree implements FileTree {
   }
 
   link(id: FileId, directory: FileId, name: Name, caller: Caller): Awaitable<unknown> {
-    return andThen(this.#vfs.link(inoOf(id), inoOf(directory), name, caller), this.#found);
+    return this.#changed(id, andThen(this.#vfs.link(inoOf(id), inoOf(directory), name, caller), this.#found));
   }
 
   remove(directory: FileId, name: Name, isDirectory: boolean, caller: Caller): Awaitable<void> {
@@ -112,7 +122,19 @@ export class VfsTree implements FileTree {
 
   write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Awaitable<number> {
     const options = { killSetId: caller.uid !== 0, fromPageCache: false, caller };
-    return this.#whileOpen(id, writeOnly, (handle) => this.#vfs.write(handle, offsetBytes, data, options));
+    const writing = this.#whileOpen(id, writeOnly, (handle) => this.#vfs.write(handle, offsetBytes, data, options));
+    return andThen(writing, (count) => {
+      const writeCount = (this.#unsynced.get(id)?.writeCount ?? 0) + 1;
+      const syncing = this.#habit.expectsCommitAfter(writeCount) ? this.#vfs.whenDurable() : null;
+      // It fails only with the session, and `lossCount` reports that.
+      this.#unsynced.set(id, { writeCount, earlySync: syncing instanceof Promise ? syncing.catch(() => undefined) : null });
+      return count;
+    });
+  }
+
+  /** An early sync does not cover this change. */
+  #changed(id: FileId, changing: Awaitable<unknown>): Awaitable<void> {
+    return andThen(changing, () => this.#unsynced.delete(id));
   }
 
   #whileOpen<T>(id: FileId, flags: number, use: (handle: number) => Awaitable<T>): Awaitable<T> {
@@ -162,8 +184,14 @@ export class VfsTree implements FileTree {
     }
   }
 
-  async sync(id: FileId): Promise<void> {
-    await this.#vfs.whenDurable();
+  sync(id: FileId): Awaitable<void> {
+    const unsynced = this.#unsynced.get(id);
+    this.#unsynced.delete(id);
+    this.#habit.committed(unsynced?.writeCount ?? 0);
+    return andThen(unsynced?.earlySync ?? this.#vfs.whenDurable(), () => this.#reportRejection(id));
+  }
+
+  #reportRejection(id: FileId): void {
     const rejection = this.#rejections.get(inoOf(id));
     if (rejection === undefined) return;
     this.#rejections.delete(inoOf(id));

@@ -39,21 +39,25 @@ export function nfs3Program(shares: ShareTable): Program {
   const procedures = table.map(([name, handler, ...failure]): Procedure => ({
     name,
     mustRunOnce: failure.includes(writeChange) && name !== "WRITE" && name !== "COMMIT",
-    async run(call) {
+    run(call) {
       const { reply } = call;
       const { mark } = reply;
       const { epoch } = shares;
       let file: SharedFile | undefined;
-      try {
-        file = await shares.open(call.args.string(v3.handleBytesMax), call);
-        reply.u32(statusNumbers.OK);
-        await handler(file, call, shares);
-        return "OK";
-      } catch (reason) {
+      const fail = (reason: unknown): string => {
         const status = shares.statusOf(reason, epoch);
         reply.rewind(mark).u32(statusNumbers[status]);
         failure.forEach((describe, index) => describe(reply, index === 0 ? file : undefined));
         return status;
+      };
+      try {
+        reply.u32(statusNumbers.OK);
+        const opened = shares.open(call.args.string(v3.handleBytesMax), call, handler === v3.getattr);
+        const running =
+          opened instanceof Promise ? opened.then((late) => handler((file = late), call, shares)) : handler((file = opened), call, shares);
+        return running instanceof Promise ? running.then(() => "OK", fail) : "OK";
+      } catch (reason) {
+        return fail(reason);
       }
     },
   }));

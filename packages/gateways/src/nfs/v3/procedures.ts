@@ -1,12 +1,14 @@
 /**
  * The procedures of NFSv3 (RFC 1813, section 3). The arguments of each one begin with a handle, and
  * it gets that file. It writes what follows the status of a success, or throws.
+ * The frequent ones make no promise unless they must wait.
  */
+import type { Awaitable } from "@cfs/vfs";
 import { fileBytesMax, linkCountMax, listingBytesMax, nameBytesMax, transferBytesMax } from "../limits.ts";
 import type { Call } from "../rpc/dispatcher.ts";
 import type { XdrWriter } from "../rpc/xdr-format.ts";
 import { createFile, readVerifier } from "../shares/create-file.ts";
-import { mayRead, mayWrite } from "../shares/file-tree.ts";
+import { andThen, mayRead, mayWrite } from "../shares/file-tree.ts";
 import { readDevice, readKind } from "../shares/file-types.ts";
 import type { ShareTable } from "../shares/share-table.ts";
 import type { SharedFile } from "../shares/shared-file.ts";
@@ -17,8 +19,7 @@ export const handleBytesMax = 64;
 const unstable = 0;
 const fileSync = 2;
 
-export async function getattr(file: SharedFile, { reply }: Call): Promise<void> {
-  await file.refresh(true);
+export function getattr(file: SharedFile, { reply }: Call): void {
   writeAttributes(reply, file.share, file);
 }
 
@@ -31,10 +32,11 @@ export async function setattr(file: SharedFile, { args, reply }: Call): Promise<
   writeChange(reply, file);
 }
 
-export async function lookup(directory: SharedFile, { args, reply }: Call): Promise<void> {
-  const file = await directory.lookup(args.string());
-  writeAfter(reply.string(file.handle), file);
-  writeAfter(reply, directory);
+export function lookup(directory: SharedFile, { args, reply }: Call): Awaitable<void> {
+  return andThen(directory.lookup(args.string()), (file) => {
+    writeAfter(reply.string(file.handle), file);
+    writeAfter(reply, directory);
+  });
 }
 
 export async function access(file: SharedFile, { args, reply }: Call): Promise<void> {
@@ -45,28 +47,27 @@ export async function readlink(file: SharedFile, { reply }: Call): Promise<void>
   writeAfter(reply, file).string(await file.readLink());
 }
 
-export async function read(file: SharedFile, { args, reply }: Call): Promise<void> {
-  await file.mustAllowData(mayRead);
-  const { data, isEnd } = await file.read(args.u64(), args.u32());
-  writeAfter(reply, file).u32(data.lengthBytes).bool(isEnd).attach(data);
+export function read(file: SharedFile, { args, reply }: Call): Awaitable<void> {
+  const reading = andThen(file.mustAllowData(mayRead), () => file.read(args.u64(), args.u32()));
+  return andThen(reading, ({ data, isEnd }) => void writeAfter(reply, file).u32(data.lengthBytes).bool(isEnd).attach(data));
 }
 
-export async function write(file: SharedFile, { args, reply }: Call): Promise<void> {
+export function write(file: SharedFile, { args, reply }: Call): Awaitable<void> {
   const [offsetBytes, lengthBytes, isStable, data] = [args.u64(), args.u32(), args.upTo(fileSync) !== unstable, args.bytes()];
   if (lengthBytes > data.length) throw refusal("INVAL");
-  await file.mustAllowData(mayWrite);
-  const { count, verifier } = await file.write(offsetBytes, data.subarray(0, lengthBytes), isStable);
-  writeChange(reply, file)
-    .u32(count)
-    .u32(isStable ? fileSync : unstable)
-    .fixed(verifier);
+  const bytes = lengthBytes === data.length ? data : data.subarray(0, lengthBytes);
+  const writing = andThen(file.mustAllowData(mayWrite), () => file.write(offsetBytes, bytes, isStable));
+  return andThen(writing, ({ count, verifier }) => {
+    writeChange(reply, file)
+      .u32(count)
+      .u32(isStable ? fileSync : unstable)
+      .fixed(verifier);
+  });
 }
 
-export async function commit(file: SharedFile, { args, reply }: Call): Promise<void> {
+export function commit(file: SharedFile, { args, reply }: Call): Awaitable<void> {
   args.skip(12);
-  const verifier = await file.commit();
-  await file.refresh();
-  writeChange(reply, file).fixed(verifier);
+  return andThen(file.commit(), (verifier) => andThen(file.refresh(), () => void writeChange(reply, file).fixed(verifier)));
 }
 
 function writeMade(reply: XdrWriter, directory: SharedFile, file: SharedFile): void {

@@ -1,0 +1,31 @@
+/** The port through which a share reaches its packs, and its form for any object store. */
+import type { ObjectStore } from "@cfs/object-store";
+import type { Awaitable } from "@cfs/vfs";
+
+export interface PackStore {
+  /** Names the store in messages. */
+  readonly location: string;
+  /** To read so many bytes in vain costs less than a second request. */
+  readonly gapBytesMax: number;
+  /** Resolves when the pack is durable. A failure or a crash may leave a part of it. */
+  put(name: string, views: readonly Uint8Array[]): Promise<void>;
+  /** Returns how many bytes it has read, or null if the pack does not exist. */
+  read(name: string, offsetBytes: number, target: Uint8Array): Awaitable<number | null>;
+  delete(name: string): Promise<void>;
+  /** The next read opens the pack again, which an operator may have replaced. */
+  forget?(name: string): Promise<void>;
+}
+
+export function packsIn(objects: ObjectStore, gapBytesMax: number): PackStore {
+  return {
+    location: objects.location,
+    gapBytesMax,
+    put: (name, views) => objects.put(name, Buffer.concat(views)),
+    async read(name, offsetBytes, target) {
+      const bytes = await objects.get(name, { offsetBytes, lengthBytes: target.length });
+      if (bytes !== null) target.set(bytes);
+      return bytes?.length ?? null;
+    },
+    delete: (name) => objects.delete(name),
+  };
+}

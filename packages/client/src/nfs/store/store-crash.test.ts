@@ -1,0 +1,154 @@
+/**
+ * Cuts the power of a store at random moments, also during its recovery. The log, the packs and the
+ * metadata each take a random time. Each file must come back as it was at its last sync, or later.
+ */
+import { setImmediate } from "node:timers/promises";
+import { assert, silentLogger as logger } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
+import { BufferPool, superuser, VfsTree } from "@cfs/gateways/nfs";
+import { MemoryKv } from "@cfs/namespace";
+import type { KvWrite, OrderedKv } from "@cfs/namespace";
+import { MemoryStore } from "@cfs/object-store";
+import { MemoryIo, seededRandom } from "@cfs/storage";
+import { CachedVfs } from "@cfs/vfs";
+import { expect, test } from "vitest";
+import { frameBytesMax } from "./intent-log.ts";
+import { PackReader } from "./pack-reader.ts";
+import { packsIn } from "./pack-store.ts";
+import type { PackStore } from "./pack-store.ts";
+import { StoreRemote } from "./store-remote.ts";
+import { StoredNamespace } from "./stored-namespace.ts";
+
+const node = { kind: "file", mode: 0o600, umask: 0, rdev: 0, target: null } as const;
+const pool = new BufferPool();
+
+class Machine {
+  readonly below: (count: number) => number;
+  readonly #io: MemoryIo;
+  readonly #objects = new MemoryStore();
+  readonly #durable: KvWrite[] = [];
+  #requests: (() => void)[] = [];
+
+  constructor(seed: number) {
+    const random = seededRandom(seed);
+    this.below = (count) => Buffer.from(random.bytes(new Uint8Array(4))).readUInt32LE() % count;
+    this.#io = new MemoryIo({ random, schedule: (settle) => this.#requests.push(settle) });
+  }
+
+  async #wait(): Promise<void> {
+    do await new Promise<void>((resolve) => this.#requests.push(resolve));
+    while (this.below(3) > 0);
+  }
+
+  #metadata(): OrderedKv {
+    const [kv, written] = [new MemoryKv(), [...this.#durable]];
+    for (const write of written) kv.write([write]);
+    return {
+      get: (key) => kv.get(key),
+      scan: (range) => kv.scan(range),
+      close: () => kv.close(),
+      write(batch) {
+        kv.write(batch);
+        written.push(...batch);
+      },
+      flush: async () => {
+        const { length } = written;
+        await this.#wait();
+        this.#durable.push(...written.slice(this.#durable.length, length));
+      },
+    };
+  }
+
+  async #open(clock: ManualClock, onFailure: (reason: unknown) => void): Promise<CachedVfs> {
+    const packs = packsIn(this.#objects, 0);
+    const store: PackStore = {
+      ...packs,
+      put: (...args) => this.#wait().then(() => packs.put(...args)),
+      read: (...args) => (this.below(8) > 0 ? packs.read(...args) : this.#wait().then(() => packs.read(...args))),
+    };
+    const logPlace = { io: this.#io, path: "/log", sizeBytes: frameBytesMax };
+    const namespace = await StoredNamespace.open({ kv: this.#metadata(), objects: this.#objects, store, clock, logger, logPlace });
+    assert(namespace.log !== null, "the store has its log");
+    const reader = new PackReader({ state: namespace.state, packs: namespace.packs, pool, gapBytesMax: 20_000 });
+    const remote = new StoreRemote({ namespace, reader, clock, logger, onFailure, mayLogData: true, freeBytes: () => 2 ** 40 });
+    return new CachedVfs({ remote, clock, logger });
+  }
+
+  /** Ends so many requests in a random order, and then cuts the power. */
+  async run(requestCount: number, work: (tree: VfsTree, vfs: CachedVfs) => Promise<unknown>): Promise<void> {
+    const [clock, failures] = [new ManualClock(), [] as unknown[]];
+    const fail = (reason: unknown): void => void failures.push(reason);
+    this.#open(clock, fail)
+      .then((vfs) => work(new VfsTree(vfs), vfs))
+      .catch(fail);
+    for (let left = requestCount; left > 0; left--) {
+      this.#requests.splice(this.below(this.#requests.length || 1), 1)[0]?.();
+      clock.advance(10);
+      await setImmediate();
+    }
+    for (let turn = 0; turn < 4; turn++) await setImmediate();
+    this.#io.crash();
+    this.#requests = [];
+    if (failures.length > 0) throw failures[0];
+  }
+}
+
+/** `versions` holds the last synced content and all later ones. It is empty for a new file. */
+async function useFile({ below }: Machine, tree: VfsTree, name: Name, versions: Buffer[]): Promise<never> {
+  const { id } = await (async () => tree.lookup(tree.root, name, superuser))().catch((reason: unknown) =>
+    versions.length > 0 ? Promise.reject(reason) : tree.make(tree.root, name, node, superuser),
+  );
+  await tree.sync(id);
+  let content = Buffer.concat((await tree.read(id, 0, 1 << 20)).parts);
+  expect(versions.length === 0 || versions.some((version) => version.equals(content)), `${name} is intact`).toBe(true);
+  for (versions.splice(0, Infinity, content); ;) {
+    const [offsetBytes, data] = [
+      below(below(3) === 0 ? 3000 : 90_000),
+      Buffer.alloc(1 + below(below(4) === 0 ? 70_000 : 2000), `${below(1e7)}`),
+    ];
+    const isCut = below(6) === 0;
+    content = Buffer.concat([content], isCut ? offsetBytes : Math.max(content.length, offsetBytes + data.length));
+    data.copy(content, offsetBytes);
+    versions.push(content);
+    await (isCut ? tree.change(id, { sizeBytes: offsetBytes }, superuser) : tree.write(id, offsetBytes, data, superuser));
+    if (below(6) === 0) {
+      const [begin, lengthBytes] = [below(90_000), below(40_000)];
+      const read = await tree.read(id, begin, lengthBytes);
+      expect(Buffer.concat(read.parts).equals(content.subarray(begin, begin + lengthBytes))).toBe(true);
+      read.release();
+    }
+    if (below(5) === 0) continue;
+    await tree.sync(id);
+    versions.splice(0, Infinity, content);
+  }
+}
+
+test("a sync that began with a write does not stand for a later change", async () => {
+  let isDone = false;
+  await new Machine(1).run(300, async (tree, vfs) => {
+    const { id } = await tree.make(tree.root, "file" as Name, node, superuser);
+    for (let round = 0; round < 5; round++) {
+      await tree.write(id, 0, Buffer.from("a"), superuser);
+      await vfs.whenDurable();
+      if (round === 4) await tree.change(id, { mode: 0 }, superuser);
+      await tree.sync(id);
+    }
+    isDone = vfs.holdings.undurableBytes === 0;
+  });
+  expect(isDone).toBe(true);
+});
+
+const seeds = Array.from({ length: process.env["CFS_LONG"] === "1" ? 200 : 4 }, (_, index) => index + 1);
+
+test.each(seeds)("power cuts lose nothing that was synced, seed %i", async (seed) => {
+  const machine = new Machine(seed);
+  const files: Buffer[][] = [];
+  for (let round = 0; round < 24; round++) {
+    if (round % 6 === 0) files.push([]);
+    await machine.run(machine.below(round % 3 === 0 ? 30 : 250), (tree) =>
+      Promise.all(files.map((versions, index) => useFile(machine, tree, `file${index}` as Name, versions))),
+    );
+  }
+  expect(files[0]?.length).toBeGreaterThan(0);
+});
