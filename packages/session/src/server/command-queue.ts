@@ -309,7 +309,7 @@ export class CommandQueue {
 
   async #proposeGroup(group: WriteGroup): Promise<void> {
     let count = 0;
-    for await (const placed of this.#groups.place(group, () => this.#isClosed)) {
+    for await (const placed of this.#groups.place(group)) {
       // Closed: the client is gone or came back elsewhere and sends these again; proposing them now
       // could do so twice.
       if (this.#isClosed) break;
@@ -443,6 +443,7 @@ export class CommandQueue {
    */
   async close(): Promise<void> {
     this.#isClosed = true;
+    this.#groups.close();
     await this.#working;
     this.#runs.end();
     for (const item of this.#items.splice(0)) {

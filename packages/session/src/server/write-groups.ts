@@ -6,7 +6,7 @@
  * before it is still being worked on; only its entry in the log waits for its turn. So a stream of
  * writes keeps the drives busy, and nothing is logged that is not already on the drives.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, Fifo } from "@cfs/core";
 import type { Write } from "@cfs/namespace";
 import type { SegmentWriter, StoredSegment } from "./ports.ts";
 import { fullError } from "./write-space.ts";
@@ -16,8 +16,8 @@ import type { WriteSpace } from "./write-space.ts";
 export const groupWriteBytesMin: number = 64 << 10;
 /** A group of at least this size skips the log. */
 const groupBytesMin = 512 << 10;
-/** Groups being packed and written at once. */
-const groupsInFlightMax = 12;
+/** Groups being packed and written at once. Their fragments fit the pool beside a full queue. */
+const groupsInFlightMax = 9;
 
 export interface PayloadWrite {
   readonly seq: number;
@@ -41,12 +41,14 @@ export interface PlacedWrites {
 
 export interface WriteGroupsParts {
   readonly writer: SegmentWriter;
-  readonly space: WriteSpace;
+  readonly space: Pick<WriteSpace, "tryTake">;
 }
 
 export class WriteGroups {
   readonly #parts: WriteGroupsParts;
+  readonly #sealed: Fifo<WriteGroup> = new Fifo();
   #inFlight = 0;
+  #isClosed = false;
 
   constructor(parts: WriteGroupsParts) {
     this.#parts = parts;
@@ -68,9 +70,20 @@ export class WriteGroups {
     return group;
   }
 
-  /** Begins to store a group that does not grow any more, unless too many are being stored. */
+  /** Stores a group that does not grow any more, as soon as few enough are being stored. */
   seal(group: WriteGroup): void {
-    if (this.#inFlight < groupsInFlightMax) this.#beginToStore(group);
+    if (group.stored === null && group.bytes >= groupBytesMin) this.#sealed.push(group);
+    this.#storeSealed();
+  }
+
+  #storeSealed(): void {
+    while (!this.#isClosed && this.#inFlight < groupsInFlightMax && this.#sealed.length > 0)
+      this.#beginToStore(this.#sealed.shift() as WriteGroup);
+  }
+
+  /** No further group begins, because the owner is about to free the payloads. */
+  close(): void {
+    this.#isClosed = true;
   }
 
   #beginToStore(group: WriteGroup): void {
@@ -78,6 +91,7 @@ export class WriteGroups {
     this.#inFlight++;
     group.stored = this.#store(group).finally(() => {
       this.#inFlight--;
+      this.#storeSealed();
     });
     // Awaited when the group's turn comes; until then a failure must not count as unhandled.
     group.stored.catch(() => undefined);
@@ -85,9 +99,9 @@ export class WriteGroups {
 
   /**
    * The turn of the group has come. One that could not be stored whole, because drives failed
-   * meanwhile and the rest stores less at a time, comes write by write until `isClosed`.
+   * meanwhile and the rest stores less at a time, comes write by write until `close`.
    */
-  async *place(group: WriteGroup, isClosed: () => boolean): AsyncGenerator<PlacedWrites> {
+  async *place(group: WriteGroup): AsyncGenerator<PlacedWrites> {
     const { writes } = group;
     this.#beginToStore(group);
     const stored = group.stored === null ? null : await orError(group.stored);
@@ -96,7 +110,7 @@ export class WriteGroups {
       return;
     }
     for (const write of writes) {
-      if (isClosed()) return;
+      if (this.#isClosed) return;
       yield { writes: [write], stored: await orError(this.#store({ writes: [write] })) };
     }
   }
