@@ -6,13 +6,14 @@
  */
 import { execFileSync } from "node:child_process";
 
-const timed = "--time_based --runtime=1";
+const timed = "--time_based --runtime=2";
 const steps = [
   ["write 1 MiB, depth 8, then flush (MB/s)", "--rw=write --bs=1M --iodepth=8 --end_fsync=1 --refill_buffers"],
   ["read 1 MiB, depth 8 (MB/s)", "--rw=read --bs=1M --iodepth=8"],
   ["read 4 KiB at random, depth 1 (per s)", `--rw=randread --bs=4k --iodepth=1 ${timed}`],
   ["read 4 KiB at random, depth 32 (per s)", `--rw=randread --bs=4k --iodepth=32 ${timed}`],
   ["write 4 KiB + flush, depth 1 (per s)", `--rw=randwrite --bs=4k --iodepth=1 --fsync=1 ${timed}`],
+  ["read and write 4 KiB at random, depth 32 (per s)", `--rw=randrw --bs=4k --iodepth=32 ${timed}`],
 ] as const;
 
 interface Report {
