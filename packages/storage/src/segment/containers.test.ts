@@ -162,3 +162,12 @@ test("fragments that come together share a write and a sync, and its failure", a
   }
   expect(syncs).toHaveBeenCalledOnce();
 });
+
+test("a close waits for fragments that have no place yet", async () => {
+  await containers.beginTerm(1);
+  const stored = vi.fn<() => void>();
+  const storing = [1, 2, 3].map(() => containers.store(io.pool.take(8192), 1).then(stored));
+  await containers.close();
+  expect(stored).toHaveBeenCalledTimes(3);
+  await Promise.all(storing);
+});

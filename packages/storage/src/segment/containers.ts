@@ -60,6 +60,8 @@ export class Containers {
   readonly #directory: string;
   #nextNumber: number;
   #current: Current | null = null;
+  /** Of runs that have no place yet. */
+  #unplacedBytes = 0;
   #gathering: Run | null = null;
   #lastWrite: Promise<unknown> = Promise.resolve();
   #allocating: Promise<void> = Promise.resolve();
@@ -165,7 +167,8 @@ export class Containers {
   store(fragment: Uint8Array, term: number): Promise<ContainerPlace> {
     return this.#change(term, () => {
       const gathering = this.#gathering;
-      const fits = gathering !== null && gathering.sizeBytes + fragment.length <= Math.min(this.unusedBytes, runBytesMax);
+      this.#unplacedBytes += fragment.length;
+      const fits = gathering !== null && gathering.sizeBytes + fragment.length <= runBytesMax && this.#unplacedBytes <= this.unusedBytes;
       const run = fits ? gathering : this.#beginRun();
       const atBytes = run.sizeBytes;
       run.fragments.push(fragment);
@@ -178,7 +181,7 @@ export class Containers {
   #beginRun(): Run {
     const written = this.#lastWrite.then(async () => {
       if (this.#gathering === run) this.#gathering = null;
-      const place = await this.#allocateOrMakeSpace(run.sizeBytes);
+      const place = await this.#allocateOrMakeSpace(run.sizeBytes).finally(() => (this.#unplacedBytes -= run.sizeBytes));
       await this.write(place, ...run.fragments);
       return place;
     });
@@ -383,6 +386,7 @@ export class Containers {
   }
 
   async close(): Promise<void> {
+    await Promise.allSettled(this.#changes);
     await this.#allocating;
     if (this.#current) await this.#giveBackTail(this.#current).catch(() => undefined);
     this.#current = null;
