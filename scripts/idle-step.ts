@@ -9,7 +9,9 @@ import { once } from "node:events";
 import type { Step } from "./steps.ts";
 
 /** Ctrl-C does not reach another session, so the kernel kills the step when this process ends. */
-const script = 'echo 19 2>/dev/null >/proc/self/autogroup; exec setpriv --pdeathsig KILL chrt --idle 0 "$@" 2>&1';
+const idle = "setpriv --pdeathsig KILL chrt --idle 0";
+/** Some sandboxes refuse the policy. */
+const script = `echo 19 2>/dev/null >/proc/self/autogroup; ${idle} true && exec ${idle} "$@" 2>&1; exec nice -n 19 "$@" 2>&1`;
 
 /**
  * Returns 0 when both have passed. The output of the step appears in one piece. After the closing
