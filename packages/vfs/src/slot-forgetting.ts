@@ -40,7 +40,7 @@ const patienceMs = 5;
  * requests go on when a round takes twice as long as the last one, within these bounds.
  */
 const stallMsMin = 100;
-const stallMsMax = 10_000;
+const stallMsMax = 2_000;
 
 export async function forgetSlot(parts: SlotForgettingParts, slot: number, keep: LeaseMode, gate: PageGate): Promise<void> {
   gate.takeFilled();
