@@ -112,8 +112,8 @@ export async function connectVfs(
   });
   const payloadMemory = (lengthBytes: number): Uint8Array | null => keeping?.kept.allocate(lengthBytes) ?? null;
   const reader = new DirectReads({ remote, memory, clock, logger, connect: blocksBy(transport) });
-  // It keeps a buffer for each of the 12 segments that can be on their way.
-  const packMemory = new PayloadMemory(50 << 20);
+  // It keeps the buffers of two batches of segments.
+  const packMemory = new PayloadMemory(66 << 20);
   const writer = new DirectWrites({ remote, memory, packMemory, clock, logger, connect: blocksBy(transport) });
   if (options.hasDirectWrites !== false) remote.sender = writer;
   const vfs = new CachedVfs({ remote, reader, clock, logger, payloadMemory }, options.settings);

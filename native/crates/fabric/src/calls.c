@@ -75,7 +75,9 @@ static int find_provider(struct endpoint *self, const char *provider, const char
     hints->caps = FI_RMA | FI_READ | FI_REMOTE_READ;
     hints->ep_attr->type = FI_EP_RDM;
     hints->tx_attr->size = QUEUE_ENTRIES;
-    hints->rx_attr->size = QUEUE_ENTRIES;
+    /* shm rounds its file up to 16 MiB and fills the rest with zeros. It leaves a queue untouched.
+     * */
+    hints->rx_attr->size = strcmp(provider, "shm") == 0 ? 8 * QUEUE_ENTRIES : QUEUE_ENTRIES;
     hints->domain_attr->threading = FI_THREAD_DOMAIN;
     hints->domain_attr->data_progress = FI_PROGRESS_MANUAL;
     hints->domain_attr->mr_mode = FI_MR_LOCAL | FI_MR_VIRT_ADDR | FI_MR_ALLOCATED | FI_MR_PROV_KEY;

@@ -42,7 +42,7 @@ interface Packed {
 /** The serving node lets the same writes skip its log. */
 const defaults: DirectWritesOptions = { writeBytesMin: 64 << 10, groupBytesMin: 512 << 10 };
 /** File data that is being packed and stored, for all serving nodes together. */
-const busyBytesMax = 24 << 20;
+const busyBytesMax = 48 << 20;
 /** After a failure, writes go through the serving node. The time doubles if it is soon repeated. */
 const restMsMin = 1_000;
 const restMsMax = 64_000;

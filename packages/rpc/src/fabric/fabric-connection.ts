@@ -82,6 +82,7 @@ export class FabricConnection implements Connection {
     if (this.#state !== "open") throw new CfsError("UNREACHABLE", `the connection to ${this.peer} is closed`);
     if (this.queuedBytes > limits.queuedBytesMax)
       throw new CfsError("AGAIN", `${this.queuedBytes} bytes wait to be sent to ${this.peer}; wait for drained()`);
+    this.#receiver.reportTaken();
     this.#sender.send(frame, onSent);
   }
 

@@ -24,6 +24,12 @@ interface Incoming {
 }
 
 const nothing: Uint8Array = new Uint8Array(0);
+/**
+ * Over shm, the wake-up for a report costs as much as the transfer. So a report waits for the next
+ * frame to the sender. The bytes leave room for a fragment in the budget of a mount on a node.
+ */
+const unreportedBytesMax = 1_400 << 10;
+const reportWaitMs = 20;
 
 function mustBe(isSo: boolean, problem: string): asserts isSo {
   if (!isSo) throw new CfsError("CORRUPT", problem);
@@ -48,6 +54,8 @@ export class Receiver {
   /** An offer waits for the frame with its head. */
   #announced: Incoming | null = null;
   #takenCount = 0;
+  #unreportedBytes = 0;
+  #cancelReport: (() => void) | null = null;
   #spentBytes = 0;
   #deliveredBytes = 0;
   #lane: Lane | null = null;
@@ -200,8 +208,19 @@ export class Receiver {
     for (const incoming of this.#missing.splice(0, count)) {
       incoming.offer = null;
       this.fabricBytes += incoming.payloadBytes;
+      this.#unreportedBytes += incoming.payloadBytes;
     }
     this.#takenCount += count;
+    if (this.#terms.provider !== "shm" || this.#unreportedBytes > unreportedBytesMax) this.reportTaken();
+    else this.#cancelReport ??= this.#terms.clock.after(reportWaitMs, () => this.reportTaken());
+  }
+
+  /** Lets the sender release the payloads that are here. */
+  reportTaken(): void {
+    if (this.#unreportedBytes === 0) return;
+    this.#unreportedBytes = 0;
+    this.#cancelReport?.();
+    this.#cancelReport = null;
     this.#outlet.control("taken", this.#takenCount);
   }
 
@@ -244,6 +263,7 @@ export class Receiver {
 
   /** The stream has closed. */
   close(): void {
+    this.#cancelReport?.();
     this.#closeLane(this.problem);
     for (const incoming of this.#pooled) this.#release(incoming);
     this.#missing.length = 0;

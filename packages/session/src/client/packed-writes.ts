@@ -45,7 +45,7 @@ export interface Packable {
 }
 
 /** The groups of a batch share their messages, the syncs of the drives and a round of Raft. */
-const batchGroups = 4;
+const batchGroups = 8;
 const batchesMax = 3;
 
 export class PackedWrites {
