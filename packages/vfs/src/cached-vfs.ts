@@ -29,6 +29,7 @@ import type { Created } from "./open-files.ts";
 import { PartialState } from "./partial-state.ts";
 import { WalkAhead } from "./walk-ahead.ts";
 import { WriteMemory } from "./write-memory.ts";
+import { WriteRuns } from "./write-runs.ts";
 import { DirectoryPrefetch } from "./prefetch.ts";
 import { References } from "./references.ts";
 import type { DataReader, Rejection, Remote, RemoteListener } from "./remote.ts";
@@ -128,7 +129,8 @@ export class CachedVfs implements GuardedVfs {
     const seals = new Seals(entries);
     const reader: DataReader = parts.reader ?? { read: ({ ino }, ...range) => remote.read(ino, ...range) };
     const locks = new FileLocks(remote);
-    const content = new FileContent({ reader, state, commands, attempts, pool, space, leases, locks, seals, lazyAtimes }, options);
+    const runs = new WriteRuns({ remote, commands, durability, pool });
+    const content = new FileContent({ reader, state, commands, attempts, runs, space, leases, locks, seals, lazyAtimes }, options);
     const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, locks });
     references.onClosed = (ino) => remote.closed(ino);
     this.#leases = leases;

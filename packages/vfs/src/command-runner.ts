@@ -6,7 +6,7 @@
  */
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
 import { applyCommand, homeShardOf, isAtimeUpdate, NotCached, shardOf } from "@cfs/namespace";
-import type { ApplyContext, ClientCommand, Moment } from "@cfs/namespace";
+import type { ApplyContext, ClientCommand, Moment, Write } from "@cfs/namespace";
 import { NotLeased } from "./leases.ts";
 import type { Attempts } from "./attempts.ts";
 import type { Durability } from "./durability.ts";
@@ -112,7 +112,18 @@ export class CommandRunner {
     this.#home = homeShardOf(command, this.#remote.placement.shardCount);
     this.#isCrossing = false;
     if (command.type === "makeNode") this.#use(command.ino);
-    this.#state.stampSeq = this.#durability.lastSeq + 1;
+    this.#applyAs(command, this.#durability.lastSeq + 1);
+    this.#submit(command, payload, spaceBytes);
+  }
+
+  /** Applies a write as a part of the last command. The caller appends its bytes to that one. */
+  applyJoined(command: Write): void {
+    this.#applyAs(command, this.#durability.lastSeq);
+    this.#durability.growLast(command.lengthBytes);
+  }
+
+  #applyAs(command: ClientCommand, seq: number): void {
+    this.#state.stampSeq = seq;
     this.#state.isChanging = true;
     let errno: number;
     try {
@@ -121,7 +132,6 @@ export class CommandRunner {
       this.#state.isChanging = false;
     }
     if (errno !== 0) throw quickErrorOf(errno, describe(command));
-    this.#submit(command, payload, spaceBytes);
   }
 
   /** Like apply, with the next new inode number, which is used up only by success. */
@@ -160,7 +170,7 @@ export class CommandRunner {
   #submit(command: ClientCommand, payload: PooledPayload | null, spaceBytes: number): void {
     const memoryBytes = payload?.memoryBytes ?? ownBytesOf(command);
     const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), payload !== null);
-    this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, this.#isCrossing);
+    this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, this.#isCrossing, payload?.buffer);
   }
 
   #finish<T>(result: T): T {

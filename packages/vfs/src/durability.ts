@@ -24,7 +24,7 @@ interface Waiter {
 interface Submitted {
   readonly seq: number;
   readonly memoryBytes: number;
-  readonly spaceBytes: number;
+  spaceBytes: number;
   readonly hasPayload: boolean;
 }
 
@@ -39,6 +39,7 @@ export class Durability {
   #payloadCount = 0;
   #availableBytes: number = Number.MAX_SAFE_INTEGER;
   #submitted: Fifo<Submitted> = new Fifo();
+  #last: Submitted | null = null;
   #durableWaiters: Fifo<Waiter> = new Fifo();
   #roomWaiters: Waiter[] = [];
   /** Hears that somebody begins to wait. */
@@ -98,7 +99,15 @@ export class Durability {
     this.#memoryBytes += item.memoryBytes;
     this.#spaceBytes += spaceBytes;
     this.#submitted.push(item);
+    this.#last = item;
     return seq;
+  }
+
+  /** The last command adds so many more bytes to the content. */
+  growLast(spaceBytes: number): void {
+    assert(this.#last !== null && !this.isAllDurable, "a command that grows is not durable");
+    this.#last.spaceBytes += spaceBytes;
+    this.#spaceBytes += spaceBytes;
   }
 
   /** Resolves when everything submitted so far is durable. */

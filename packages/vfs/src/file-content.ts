@@ -24,8 +24,8 @@ import type { LazyAtimes } from "./lazy-atimes.ts";
 import { NotLeased } from "./leases.ts";
 import type { Leases } from "./leases.ts";
 import type { PartialState } from "./partial-state.ts";
-import type { WriteMemory } from "./write-memory.ts";
 import { pieceBytesMax } from "./write-memory.ts";
+import type { WriteRuns } from "./write-runs.ts";
 import { quickError } from "./quick-error.ts";
 import { cutResult, emptyResult, memoryResult } from "./read-results.ts";
 import type { DataReader, FileVersion } from "./remote.ts";
@@ -39,7 +39,7 @@ export interface FileContentParts {
   readonly state: PartialState;
   readonly commands: CommandRunner;
   readonly attempts: Attempts;
-  readonly pool: WriteMemory;
+  readonly runs: WriteRuns;
   readonly space: SpaceGate;
   readonly leases: Leases;
   readonly locks: FileLocks;
@@ -62,7 +62,7 @@ export class FileContent {
   readonly #state: PartialState;
   readonly #commands: CommandRunner;
   readonly #attempts: Attempts;
-  readonly #pool: WriteMemory;
+  readonly #runs: WriteRuns;
   readonly #space: SpaceGate;
   readonly #leases: Leases;
   readonly #locks: FileLocks;
@@ -81,7 +81,7 @@ export class FileContent {
     this.#state = parts.state;
     this.#commands = parts.commands;
     this.#attempts = parts.attempts;
-    this.#pool = parts.pool;
+    this.#runs = parts.runs;
     this.#space = parts.space;
     this.#leases = parts.leases;
     this.#locks = parts.locks;
@@ -124,6 +124,10 @@ export class FileContent {
     const now = readTimeOf(inode, this.#commands.now());
     if (this.#options.hasLazyAtimes && this.#lazyAtimes.keep(inode, now)) return;
     this.#commands.apply(atimeUpdateOf(inode, now));
+  }
+
+  get hasAtimes(): boolean {
+    return this.#options.atime !== "noatime";
   }
 
   isAtimeDue(inode: Inode): boolean {
@@ -242,7 +246,7 @@ export class FileContent {
       return;
     }
     if (needsSpill(inode, common)) this.spill(inode, caller);
-    this.#applyPayload({ ...common, source: { kind: "payload" } }, data);
+    this.#runs.apply({ ...common, source: { kind: "payload" } }, data);
   }
 
   /** Inside a step: moves the inline data to extents. */
@@ -262,17 +266,7 @@ export class FileContent {
       caller,
       time: this.#commands.now(),
     };
-    this.#applyPayload(command, inline);
-  }
-
-  #applyPayload(command: Write, data: Uint8Array): void {
-    const payload = this.#pool.copy(data);
-    try {
-      this.#commands.apply(command, payload, data.length);
-    } catch (reason) {
-      payload.release();
-      throw reason;
-    }
+    this.#runs.apply(command, inline);
   }
 
   #noteRead(ino: InodeNumber, reading: Promise<unknown>): void {

@@ -1,7 +1,7 @@
 /** POSIX semantics once, for every front end. */
 export { CachedVfs } from "./cached-vfs.ts";
 export type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
-export type { ListedEntry, Rejection, Remote, RemoteListener } from "./remote.ts";
+export type { ListedEntry, OpenWrite, Rejection, Remote, RemoteListener } from "./remote.ts";
 export type {
   AttributeChange,
   Attributes,

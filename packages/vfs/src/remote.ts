@@ -7,7 +7,7 @@
  * submitted and is not yet durable is sent again after a reconnect, and takes effect once.
  */
 import type { FileLock, GrantedLease, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLease, SlotLease } from "@cfs/core";
-import type { ClientCommand, Inode, NamedDirent, Placement } from "@cfs/namespace";
+import type { ClientCommand, Inode, Moment, NamedDirent, Placement } from "@cfs/namespace";
 import type { FileSystemStatistics, ReadResult, VfsWait } from "./vfs.ts";
 
 export interface ListedEntry extends NamedDirent {
@@ -53,13 +53,34 @@ export interface RemoteListener {
   onSessionLost(message: string): void;
 }
 
+/** A write that was submitted and not sent yet. It is the last command. */
+export interface OpenWrite {
+  /** Whether so many bytes, written at this time, can be appended. */
+  takes(lengthBytes: number, time: Moment): boolean;
+  /** Copies `data` behind the payload. The command gets the time. */
+  append(data: Uint8Array, time: Moment): void;
+}
+
 export interface Remote {
   /** The vfs that listens; set before the first call. */
   listener: RemoteListener | null;
   /** How the file system is divided; fixed when it was made. */
   readonly placement: Placement;
-  /** Takes a command with the next sequence number (1, 2, 3 …) and, for a write, its bytes: the views are given, `release` hands them back when no longer needed. `isCrossing` false: it needs only one shard. */
-  submit(seq: number, command: ClientCommand, payload: readonly Uint8Array[], release: (() => void) | null, isCrossing?: boolean): void;
+  /**
+   * Takes a command with the next sequence number (1, 2, 3 …) and, for a write, its bytes. The
+   * views are given, and `release` hands them back. `isCrossing` false: it needs only one shard.
+   * `buffer` begins with the payload of a write and is longer, so the write may become `openWrite`.
+   */
+  submit(
+    seq: number,
+    command: ClientCommand,
+    payload: readonly Uint8Array[],
+    release: (() => void) | null,
+    isCrossing?: boolean,
+    buffer?: Uint8Array,
+  ): void;
+  /** Null while no write is open. A remote that never keeps one open leaves it out. */
+  readonly openWrite?: OpenWrite | null;
   /** Somebody waits for durability: what was submitted goes out now. Without it a small command may wait a few milliseconds for company. */
   hurry(): void;
   /** In ascending order of the slots. Resolves when this mount has all of them, which the listener hears before. */

@@ -18,6 +18,8 @@ export interface PooledPayload {
   /** What the payload occupies, at least its length. */
   readonly memoryBytes: number;
   readonly release: () => void;
+  /** Of a payload that may grow: the whole buffer, which begins with its only part. */
+  readonly buffer?: Uint8Array;
 }
 
 export interface WriteMemoryOptions {
@@ -65,8 +67,13 @@ export class WriteMemory {
     };
   }
 
-  #copyOne(data: Uint8Array): PooledPayload {
-    const index = classOf(data.length);
+  /** As `copy`, into a buffer of `capacityBytes` or more (at most 1 MiB) if the pool has one. */
+  copyToGrow(data: Uint8Array, capacityBytes: number): PooledPayload {
+    return this.#copyOne(data, capacityBytes);
+  }
+
+  #copyOne(data: Uint8Array, capacityBytes = data.length): PooledPayload {
+    const index = classOf(capacityBytes);
     const free = this.#free[index] as Uint8Array[];
     const buffer = free.pop() ?? this.#grow(index);
     if (buffer === null) {
@@ -77,7 +84,7 @@ export class WriteMemory {
     buffer.set(data);
     this.#inUse++;
     let isHeld = true;
-    return {
+    const payload = {
       parts: [buffer.length === data.length ? buffer : buffer.subarray(0, data.length)],
       memoryBytes: buffer.length,
       release: () => {
@@ -87,6 +94,7 @@ export class WriteMemory {
         free.push(buffer);
       },
     };
+    return capacityBytes > data.length ? { ...payload, buffer } : payload;
   }
 
   /** Adds a slab to a class and returns one buffer of it; null when the pool is as large as it may be. */

@@ -5,9 +5,11 @@
  * Layout of the memory, numbers are u32, little-endian:
  *   | header, 4096 bytes | two areas for records, 80 MiB each | slabs with the payloads of writes, 96 MiB |
  *   header: | magic | version | has records | begin | end | length of the text | found | text: JSON of KeptBy |
- *   record: | its bytes, a multiple of 8 | bytes of the head | seq, lower half | upper half | parts | 0 | offset, length of each part | head |
+ *   record: | its bytes, a multiple of 8 | bytes of the head | seq, lower half | upper half | parts | later ns | offset, length of each part | head |
  * Records fill one area; once that has grown, and the other is free again, they go on there. A
  * record of 0 bytes sends the reader to the other area.
+ * The last record may grow: its only part gets longer, and its time is `later ns` behind the time
+ * in its head (growing-write.ts).
  * Invariant: a process may end between any two stores. `begin`, `end` and `has records` are stored
  * last, so what they span is whole. What is kept is always a run of commands without a gap: when
  * one finds no room, those after it are not kept either until all of them are durable.
@@ -29,6 +31,8 @@ export interface KeptChange {
   readonly seq: number;
   readonly head: Uint8Array;
   readonly payload: readonly Uint8Array[];
+  /** The command is so many nanoseconds newer than its head says. */
+  readonly laterNs: number;
 }
 
 /** Memory whose pages have to be reserved before they are touched. */
@@ -42,6 +46,9 @@ const version = 1;
 const headerBytes = 4096;
 const textAt = 28;
 const recordHeadBytes = 24;
+/** Words of a record. */
+const laterWord = 5;
+const firstLengthWord = 7;
 /** More than the heads of all that a mount may have on its way (vfs: writeBytesMax). */
 const areaBytes = 80 << 20;
 /** As much as the vfs pools (poolBytesMax). */
@@ -59,6 +66,8 @@ export class KeptChanges {
   readonly #bytes: Uint8Array;
   #begin = 0;
   #end = 0;
+  /** Index of the first word of the last record. */
+  #lastWord = 0;
   #isEmpty = true;
   readonly #reserved = [0, 0];
   #slabsUsed = 0;
@@ -107,7 +116,7 @@ export class KeptChanges {
   /** Keeps a change until `release` is called with what this returns, in the same order. */
   add(seq: number, head: Uint8Array, payload: readonly Uint8Array[]): number | null {
     let copiedBytes = 0;
-    for (const part of payload) if (part.buffer !== this.#region.memory) copiedBytes += part.length;
+    for (const part of payload) if (!this.holds(part)) copiedBytes += part.length;
     const bytes = (recordHeadBytes + 8 * payload.length + head.length + copiedBytes + 7) & ~7;
     const at = this.#missing > 0 ? null : this.#place(bytes);
     if (at === null) {
@@ -115,11 +124,23 @@ export class KeptChanges {
       return null;
     }
     this.#write(headerBytes + at, bytes, { seq, head, payload });
+    this.#lastWord = (headerBytes + at) >>> 2;
     this.#end = at + bytes;
     this.#store(word.end, this.#end);
     if (this.#isEmpty) this.#store(word.hasRecords, 1);
     this.#isEmpty = false;
     return this.#end;
+  }
+
+  /** Whether these bytes are kept without a copy. Only then a payload can grow. */
+  holds(bytes: Uint8Array): boolean {
+    return bytes.buffer === this.#region.memory;
+  }
+
+  /** The only part of the last record has become longer. Its new bytes must be there already. */
+  growLast(lengthBytes: number, laterNs: number): void {
+    this.#store(this.#lastWord + laterWord, laterNs);
+    this.#store(this.#lastWord + firstLengthWord, lengthBytes);
   }
 
   release(kept: number | null): void {
@@ -166,7 +187,7 @@ export class KeptChanges {
     return true;
   }
 
-  #write(at: number, bytes: number, { seq, head, payload }: KeptChange): void {
+  #write(at: number, bytes: number, { seq, head, payload }: Omit<KeptChange, "laterNs">): void {
     const words = this.#words;
     let next = at >>> 2;
     words[next++] = bytes;
@@ -179,7 +200,7 @@ export class KeptChanges {
     this.#bytes.set(head, headAt);
     let copyAt = headAt + head.length;
     for (const part of payload) {
-      const isHere = part.buffer === this.#region.memory;
+      const isHere = this.holds(part);
       words[next++] = isHere ? part.byteOffset : copyAt;
       words[next++] = part.length;
       if (isHere) continue;
@@ -231,12 +252,12 @@ export function isFoundLongAgo(memory: ArrayBuffer, nowSec: number): boolean {
 }
 
 function readRecord(memory: ArrayBuffer, words: Uint32Array, at: number): KeptChange {
-  const [, headBytes = 0, lower = 0, upper = 0, parts = 0] = words.subarray(at >>> 2, (at >>> 2) + 5);
+  const [, headBytes = 0, lower = 0, upper = 0, parts = 0, laterNs = 0] = words.subarray(at >>> 2, (at + recordHeadBytes) >>> 2);
   const partsAt = (at + recordHeadBytes) >>> 2;
   const payload = Array.from({ length: parts }, (_, index) =>
     view(memory, words[partsAt + 2 * index] as number, words[partsAt + 2 * index + 1] as number),
   );
-  return { seq: upper * 0x1_0000_0000 + lower, head: view(memory, at + recordHeadBytes + 8 * parts, headBytes), payload };
+  return { seq: upper * 0x1_0000_0000 + lower, head: view(memory, at + recordHeadBytes + 8 * parts, headBytes), payload, laterNs };
 }
 
 function view(memory: ArrayBuffer, offset: number, length: number): Uint8Array {

@@ -8,6 +8,7 @@ import { CachedVfs } from "@cfs/vfs";
 import { encodeInodeReply } from "../format/reply-format.ts";
 import { decodeClientMessage, encodeServerMessage, sessionVersion } from "../format/session-format.ts";
 import type { ClientMessage, ServerMessage } from "../format/session-format.ts";
+import { change } from "../testing/suite-mount.ts";
 import { expect, test } from "vitest";
 import { KeptChanges, keptMemoryBytes } from "./kept-changes.ts";
 import { replayKept } from "./replay.ts";
@@ -158,6 +159,44 @@ test("the next mount ends the session of one that was killed, also when nothing 
     { type: "hello", clientId: "a".repeat(32) },
     { type: "goodbye" },
   ]);
+  await listener.close();
+});
+
+/** Submits a write of 4 bytes that may grow, and appends 6 more half a second later. */
+function growWrite(client: SessionClient, buffer: Uint8Array): ClientMessage {
+  const options = { source: { kind: "payload" }, setTimes: true, killSetId: false, spill: false } as const;
+  const first = { type: "write", ino: 65_537 as InodeNumber, offsetBytes: 9, lengthBytes: 4, ...options, ...change } as const;
+  client.submit(1, { ...first, time: { sec: 1, nsec: 7e8 } }, [buffer.subarray(0, 4)], null, false, buffer);
+  const time = { sec: 2, nsec: 2e8 };
+  expect(client.openWrite?.takes(6, { sec: 1, nsec: 0 })).toBe(false);
+  client.openWrite?.append(Buffer.from("longer"), time);
+  return { type: "command", seq: 1, command: { ...first, lengthBytes: 10, time } };
+}
+
+test("a write that was growing when its mount was killed arrives with all that was appended", async () => {
+  const memory = new ArrayBuffer(keptMemoryBytes);
+  const kept = KeptChanges.over({ memory, reserve: () => true });
+  const { heard, say, client, listener, parts, options } = await connected(kept);
+  const grown = growWrite(client, kept?.allocate(64) as Uint8Array);
+  // The clock of the killed mount stands still, so only the next mount can send the write.
+  const clock = new ManualClock();
+  const replayed = replayKept("/dev/shm/left", memory, { ...parts, clock }, options);
+  await clock.run(100);
+  expect(heard.filter(({ type }) => type === "command")).toMatchObject([grown]);
+  say({ type: "progress", durableSeq: 1, availableBytes: 1 });
+  await clock.run(2_000);
+  await replayed;
+  await listener.close();
+});
+
+test("a write that grows while the connection breaks is sent once, as a whole", async () => {
+  const { transport, clock, heard, client, listener } = await connected();
+  await clock.run(200);
+  const grown = growWrite(client, new Uint8Array(64));
+  transport.cut(address);
+  transport.heal(address);
+  await clock.run(500);
+  expect(heard.filter(({ type }) => type === "command")).toMatchObject([grown]);
   await listener.close();
 });
 

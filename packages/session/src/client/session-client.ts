@@ -12,16 +12,16 @@ import { CfsError, ChurnMap, Periodic, shardKeyCount } from "@cfs/core";
 import type { ClientId, ErrorCode, FileLock, GrantedLease, InodeNumber } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import { closedReplyId } from "../format/reply-format.ts";
-import { decodeClientMessage, encodeClientMessage, sessionVersion } from "../format/session-format.ts";
+import { sessionVersion } from "../format/session-format.ts";
 import { LockTable } from "../locks/lock-table.ts";
 import type { ClientCommand, Placement } from "@cfs/namespace";
 import type { LockRequest } from "../locks/lock-table.ts";
 import type { Request, ServerMessage } from "../format/session-format.ts";
-import type { Frame } from "@cfs/rpc";
 import type { Remote, RemoteListener, VfsWait } from "@cfs/vfs";
 import { Connections, leaseMs } from "./connections.ts";
 import type { Welcome } from "./connections.ts";
 import { FreeSpace } from "./free-space.ts";
+import { GrowingWrite, keptCommand } from "./growing-write.ts";
 import type { KeptChange } from "./kept-changes.ts";
 import type { Lane, Lanes } from "./lanes.ts";
 import type { SegmentSender } from "./packed-writes.ts";
@@ -29,7 +29,8 @@ import { servedElsewhere } from "./server-addresses.ts";
 import type { SessionClientOptions, SessionClientParts, SessionState } from "./session-parts.ts";
 import { SessionQueries } from "./session-queries.ts";
 import type { Answer } from "./session-queries.ts";
-import { UnsettledCommands } from "./unsettled-commands.ts";
+import { commandFrame, UnsettledCommands } from "./unsettled-commands.ts";
+import type { UnsettledCommand } from "./unsettled-commands.ts";
 
 interface Waiting {
   readonly request: Request;
@@ -61,6 +62,7 @@ export class SessionClient extends SessionQueries implements Remote {
   sender: SegmentSender | null = null;
   /** As the server says when it welcomes this client. */
   placement: Placement = { shardCount: 1, isScattered: false };
+  openWrite: GrowingWrite | null = null;
   readonly #parts: SessionClientParts;
   readonly #options: SessionClientOptions;
   #connections: Connections | null = null;
@@ -132,12 +134,7 @@ export class SessionClient extends SessionQueries implements Remote {
   #goOnWith(left: readonly KeptChange[]): void {
     this.#isReturning = true;
     this.#durableSeq = (left[0] as KeptChange).seq - 1;
-    for (const { seq, head, payload } of left) {
-      const message = decodeClientMessage(head);
-      if (message.type !== "command") throw new CfsError("STALE_HANDLE", `kept change ${seq} is no command`);
-      const slot = homeShardOf(message.command as ClientCommand, shardKeyCount);
-      this.#unsettled.add({ seq, kept: null, frame: { head, payload }, release: null, slot, isCrossing: true, spaceBytes: 0 });
-    }
+    for (const change of left) this.#unsettled.add(keptCommand(change));
   }
 
   #newClient(): ClientId {
@@ -216,12 +213,13 @@ export class SessionClient extends SessionQueries implements Remote {
 
   #leave(lane: Lane): void {
     this.#parts.logger.info("the server is about to stop");
-    const settle = (): void => this.#lanes?.send(lane, { type: "settled" }, "all");
+    const settle = (): void => this.#inOrder()?.send(lane, { type: "settled" }, "all");
     this.onLeaving().then(settle, settle);
   }
 
   /** The claim comes behind the commands: others get what it does not name, and must see them. */
   #welcome(lanes: Lanes, { clusterId, availableBytes, placement }: Welcome): void {
+    this.openWrite?.end();
     this.#clusterId = clusterId;
     this.placement = placement;
     const wasHere = this.#isReturning;
@@ -281,7 +279,7 @@ export class SessionClient extends SessionQueries implements Remote {
 
   #claim(): void {
     const locks = [...this.#locks.held()].map(({ owner, ...lock }) => ({ ...lock, owner: owner.id, action: "try" as const }));
-    this.#lanes?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, locks);
+    this.#inOrder()?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, locks);
   }
 
   #rejected(message: ServerMessage & { type: "rejected" }): void {
@@ -301,6 +299,7 @@ export class SessionClient extends SessionQueries implements Remote {
     if (this.#state.kind === "closed" || this.#goodbye) return;
     this.#parts.logger.error("the session has ended; starting a new one", { reason, undurableCommands: this.undurableCount });
     this.#lanes = null;
+    this.openWrite?.end();
     this.#clientId = this.#newClient();
     this.#isReturning = false;
     this.#durableSeq = 0;
@@ -327,7 +326,7 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   hurry(): void {
-    this.#lanes?.hurry();
+    this.#inOrder()?.hurry();
   }
 
   #disconnected(reason: CfsError): void {
@@ -375,17 +374,41 @@ export class SessionClient extends SessionQueries implements Remote {
 
   #closedBy: CfsError = new CfsError("STALE_HANDLE", "the mount is closing");
 
-  submit(seq: number, command: ClientCommand, payload: readonly Uint8Array[], release: (() => void) | null, isCrossing = true): void {
+  /** The lanes, for something that must come behind all commands. */
+  #inOrder(): Lanes | null {
+    this.openWrite?.end();
+    return this.#lanes;
+  }
+
+  submit(
+    seq: number,
+    command: ClientCommand,
+    payload: readonly Uint8Array[],
+    release: (() => void) | null,
+    isCrossing = true,
+    buffer?: Uint8Array,
+  ): void {
     if (this.#state.kind === "closed") {
       release?.();
       throw this.#closedBy;
     }
-    const frame: Frame = { head: encodeClientMessage({ type: "command", seq, command }), payload };
+    this.openWrite?.end();
+    const frame = commandFrame(seq, command, payload);
     // Whoever is answered after this keeps the change, also when this process is killed.
     const kept = this.#parts.kept?.add(seq, frame.head, payload) ?? null;
     const spaceBytes = command.type === "write" || command.type === "allocate" ? command.lengthBytes : 0;
     const unsettled = { seq, kept, frame, release, slot: homeShardOf(command, shardKeyCount), isCrossing, spaceBytes };
     this.#unsettled.add(unsettled);
+    if (buffer === undefined || command.type !== "write" || this.#parts.kept?.holds(buffer) === false)
+      return this.#send(unsettled, command);
+    const onEnded = (grown: ClientCommand): void => {
+      this.openWrite = null;
+      this.#send(unsettled, grown);
+    };
+    this.openWrite = new GrowingWrite({ clock: this.#parts.clock, kept: this.#parts.kept, onEnded }, unsettled, command, buffer);
+  }
+
+  #send(unsettled: UnsettledCommand, command: ClientCommand): void {
     const { sender, placement } = this;
     const isPackable = command.type === "write" && command.source.kind === "payload" && sender?.takes(command.lengthBytes) === true;
     this.#lanes?.command(unsettled, isPackable ? { sender, command, shardCount: placement.shardCount } : null);
@@ -405,7 +428,7 @@ export class SessionClient extends SessionQueries implements Remote {
           if (this.#waiting.delete(id)) reject(new CfsError("INTERRUPTED", "the operation was interrupted"));
         };
       }
-      this.#lanes?.request(id, request);
+      this.#inOrder()?.request(id, request);
     });
   }
 
@@ -432,11 +455,12 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[]): void {
-    this.#lanes?.send(this.#lanes.of(lease.slot), { type: "release", lease, openFiles }, "all");
+    const lanes = this.#inOrder();
+    lanes?.send(lanes.of(lease.slot), { type: "release", lease, openFiles }, "all");
   }
 
   closed(ino: InodeNumber): void {
-    this.#lanes?.closed(ino);
+    this.#inOrder()?.closed(ino);
   }
 
   override async lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {
@@ -455,6 +479,7 @@ export class SessionClient extends SessionQueries implements Remote {
    */
   async close(): Promise<void> {
     if (this.#state.kind === "closed") return;
+    this.openWrite?.end();
     if (this.#lanes !== null) {
       const gone = new Promise<void>((resolve) => {
         this.#goodbye = resolve;

@@ -1,21 +1,28 @@
 /** Commands that the server has not reported as durable yet, in order, with their bytes. */
 import { Fifo } from "@cfs/core";
+import type { ClientCommand } from "@cfs/namespace";
 import type { Frame } from "@cfs/rpc";
+import { encodeClientMessage } from "../format/session-format.ts";
 import type { KeptChanges } from "./kept-changes.ts";
 
 export interface UnsettledCommand {
   readonly seq: number;
   /** Its place in the memory that outlives this process; null: it is not there. */
   readonly kept: number | null;
-  readonly frame: Frame;
+  /** Only a write that grows replaces it, before it is sent. */
+  frame: Frame;
   /** Of the inode that it names first: the server of that shard gets it. */
   readonly slot: number;
   /** It may read or change other shards. */
   readonly isCrossing: boolean;
   /** The free space that it may take. */
-  readonly spaceBytes: number;
+  spaceBytes: number;
   /** Frees the memory of its payload. */
   readonly release: (() => void) | null;
+}
+
+export function commandFrame(seq: number, command: ClientCommand, payload: readonly Uint8Array[]): Frame {
+  return { head: encodeClientMessage({ type: "command", seq, command }), payload };
 }
 
 export class UnsettledCommands {

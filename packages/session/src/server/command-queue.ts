@@ -23,7 +23,6 @@ import type { ByteRange } from "./unapplied-writes.ts";
 import type { UnlinkedFiles } from "./unlinked-files.ts";
 import { groupWriteBytesMin, WriteGroups } from "./write-groups.ts";
 import type { PayloadWrite, PlacedWrites, WriteGroup } from "./write-groups.ts";
-import { WriteRuns } from "./write-runs.ts";
 import { fullError, WriteSpace } from "./write-space.ts";
 
 type Item =
@@ -80,7 +79,6 @@ export class CommandQueue {
   readonly #events: CommandQueueEvents;
   readonly #space: WriteSpace;
   readonly #groups: WriteGroups;
-  readonly #runs: WriteRuns;
   readonly #unapplied = new UnappliedWrites();
   readonly #items: Item[] = [];
   readonly #barriers: Barrier[] = [];
@@ -110,7 +108,6 @@ export class CommandQueue {
     this.#events = events;
     this.#space = new WriteSpace(parts);
     this.#groups = new WriteGroups({ writer: parts.writer, space: this.#space });
-    this.#runs = new WriteRuns(parts.pool, (write) => this.#addWrite(write));
   }
 
   /** Takes over `payload`. `refusal`: why the command only uses its number, if it does. */
@@ -118,12 +115,9 @@ export class CommandQueue {
     if (payload) this.queuedBytes += payload.length;
     this.#unapplied.add(seq, command);
     if (refusal !== null) this.#add({ kind: "judged", seq, command, payload, why: refusal });
-    else if (payload === null || command.type !== "write") this.#add({ kind: "command", seq, command, payload });
-    else if (payload.length < groupWriteBytesMin && !this.#space.isShort) this.#runs.add({ seq, command, payload });
-    else {
-      this.#runs.end();
-      this.#addWrite({ seq, command, payload });
-    }
+    else if (payload === null || command.type !== "write" || payload.length < groupWriteBytesMin)
+      this.#add({ kind: "command", seq, command, payload });
+    else this.#gather({ seq, command, payload });
     if (payload !== null) this.#endAtFailure(seq, command);
     this.#work();
   }
@@ -137,8 +131,8 @@ export class CommandQueue {
   }
 
   /**
-   * Joined writes get the outcome of their last number. So nothing may join a write that has failed
-   * and is sent again, or it would be acknowledged. An empty request keeps later writes apart.
+   * The writes of a group get the outcome of their last number. So nothing may join a write that has
+   * failed and is sent again, or it would be acknowledged. An empty request keeps later writes apart.
    */
   #endAtFailure(seq: number, command: ClientCommand): void {
     const session = this.#homeOf(command).state.session(this.#clientId);
@@ -147,15 +141,8 @@ export class CommandQueue {
   }
 
   #add(item: Item): void {
-    this.#runs.end();
     this.#sealLast();
     this.#items.push(item);
-  }
-
-  #addWrite(write: PayloadWrite): void {
-    if (write.payload.length >= groupWriteBytesMin) return this.#gather(write);
-    this.#sealLast();
-    this.#items.push({ kind: "command", seq: write.seq, command: write.command, payload: write.payload });
   }
 
   /**
@@ -227,20 +214,14 @@ export class CommandQueue {
       .catch((reason: unknown) => this.#events.onFailed(CfsError.from(reason)))
       .finally(() => {
         this.#working = null;
-        if (this.#next() !== undefined) this.#work();
+        if (this.#items.length > 0) this.#work();
       });
-  }
-
-  /** A run of writes grows until its turn has come. */
-  #next(): Item | undefined {
-    if (this.#items.length === 0) this.#runs.end();
-    return this.#items[0];
   }
 
   async #run(): Promise<void> {
     // One turn of the loop first, so that what came together is gathered before it is worked on.
     await Promise.resolve();
-    for (let item = this.#next(); item && !this.#isClosed; item = this.#next()) {
+    for (let item = this.#items[0]; item && !this.#isClosed; item = this.#items[0]) {
       const room =
         item.kind === "request" ? null : this.#homeOf(commandOf(item)).whenRoom(item.kind === "command" ? (item.payload?.length ?? 0) : 0);
       if (room !== null) await room;
@@ -445,7 +426,6 @@ export class CommandQueue {
     this.#isClosed = true;
     this.#groups.close();
     await this.#working;
-    this.#runs.end();
     for (const item of this.#items.splice(0)) {
       if (item.kind === "group") {
         await item.group.stored?.catch(() => undefined);

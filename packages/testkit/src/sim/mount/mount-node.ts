@@ -150,6 +150,13 @@ function watch(mounted: Mounted, { sim, history, plan }: MountNodeParts): void {
     history.submitted(session.clientId, homeShardOf(command, session.placement.shardCount));
     if (command.type !== "reap") mounted.onSubmit(session.clientId, seq);
     submit(seq, command, ...rest);
+    const open = session.openWrite;
+    if (open === null) return;
+    const append = open.append.bind(open);
+    open.append = (data, time) => {
+      mounted.onSubmit(session.clientId, seq);
+      append(data, time);
+    };
   };
   const { listener } = session;
   assert(listener !== null, "the vfs listens");

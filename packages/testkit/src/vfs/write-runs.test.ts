@@ -1,0 +1,63 @@
+/** Writes that continue each other become one command, between a real vfs, session and engine. */
+import { silentLogger } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
+import { EngineBed } from "@cfs/server/testing";
+import { CachedVfs } from "@cfs/vfs";
+import { expect, test, vi } from "vitest";
+import { root } from "./fixture.ts";
+
+const plain = { killSetId: false, fromPageCache: false };
+const callBytes = 5_000;
+
+async function mounted(bed: EngineBed) {
+  const [ino, remote] = [await bed.create(), await bed.connect()];
+  const vfs = new CachedVfs({ remote, clock: new ManualClock({ tickMs: 1 }), logger: silentLogger });
+  const { handle } = await vfs.open(ino, 2, root);
+  const expected = Buffer.alloc(4 << 20);
+  let callCount = 0;
+  return {
+    vfs,
+    handle,
+    remote,
+    inode: () => bed.engine.shards.first.state.inode(ino),
+    shown: async () => (await vfs.getAttributes(ino)).attributes,
+    write: async (offsetBytes: number): Promise<void> => {
+      const data = Buffer.alloc(callBytes, 1 + (callCount++ % 255));
+      expected.set(data, offsetBytes);
+      await vfs.write(handle, offsetBytes, data, plain);
+    },
+    isRight: async (offsetBytes: number, lengthBytes: number): Promise<boolean> => {
+      const result = await vfs.read(handle, offsetBytes, lengthBytes);
+      return Buffer.concat(result.parts).equals(expected.subarray(offsetBytes, offsetBytes + lengthBytes));
+    },
+  };
+}
+
+test("600 calls need few commands, and leave the same bytes, size and time", async () => {
+  await using bed = await EngineBed.start();
+  const at = await mounted(bed);
+  for (let call = 0; call < 600; call++) await at.write(call * callBytes);
+  await at.vfs.sync(at.handle, false);
+  expect(at.remote.durableSeq).toBeLessThan(15);
+  const { sizeBytes, mtime } = await at.shown();
+  expect(at.inode()).toMatchObject({ sizeBytes: 600 * callBytes, mtimeSec: mtime.sec, mtimeNsec: mtime.nsec });
+  for (let from = 0; from < sizeBytes; from += 1e6) expect(await at.isRight(from, 1e6)).toBe(true);
+});
+
+test("a gap, an overwrite and a read end a run", async () => {
+  await using bed = await EngineBed.start();
+  const at = await mounted(bed);
+  for (let call = 0, offsetBytes = 0; call < 100; call++, offsetBytes += callBytes) {
+    if (call % 10 === 7) offsetBytes += call < 50 ? 100 : -100;
+    await at.write(offsetBytes);
+    if (call % 10 === 4) expect(await at.isRight(offsetBytes, callBytes)).toBe(true);
+  }
+  expect(await at.isRight(0, 100 * callBytes)).toBe(true);
+});
+
+test("a run becomes durable although nobody waits for it", async () => {
+  await using bed = await EngineBed.start();
+  const at = await mounted(bed);
+  for (let call = 0; call < 3; call++) await at.write(call * callBytes);
+  await vi.waitFor(() => expect(at.inode()?.sizeBytes).toBe(3 * callBytes), { timeout: 20_000 });
+});

@@ -1,0 +1,78 @@
+/**
+ * Joins writes that continue each other into one command, a run.
+ *
+ * A program that writes a file in calls of 4 KiB would need a command, a message and an extent for
+ * each call. So a write that continues the last command gets a larger buffer, and the next writes
+ * fill it until the session sends the command. A run has the time of its last write.
+ * Invariant: a run has the same effect as its writes in their order.
+ */
+import type { Write } from "@cfs/namespace";
+import type { CommandRunner } from "./command-runner.ts";
+import type { Durability } from "./durability.ts";
+import type { Remote } from "./remote.ts";
+import { pieceBytesMax } from "./write-memory.ts";
+import type { WriteMemory } from "./write-memory.ts";
+
+export interface WriteRunsParts {
+  readonly remote: Pick<Remote, "openWrite">;
+  readonly commands: Pick<CommandRunner, "apply" | "applyJoined">;
+  readonly durability: Durability;
+  readonly pool: WriteMemory;
+}
+
+interface Run {
+  readonly first: Write;
+  readonly seq: number;
+  readonly epoch: number;
+  lengthBytes: number;
+}
+
+/** The buffer of a run is so many times larger than the run before it. */
+const growthFactor = 4;
+/** With less free space each write needs its own answer, because space may be reserved for it. */
+const spaceBytesMin = 64 << 20;
+
+export class WriteRuns {
+  readonly #parts: WriteRunsParts;
+  #last: Run | null = null;
+
+  constructor(parts: WriteRunsParts) {
+    this.#parts = parts;
+  }
+
+  /** Applies a write with a payload, inside a step. `data` is borrowed. */
+  apply(command: Write, data: Uint8Array): void {
+    const { remote, commands } = this.#parts;
+    const open = remote.openWrite;
+    const run = open === undefined ? null : this.#continued(command);
+    if (run === null || open?.takes(data.length, command.time) !== true) return this.#begin(command, data, run?.lengthBytes ?? 0);
+    commands.applyJoined(command);
+    run.lengthBytes += data.length;
+    open.append(data, command.time);
+  }
+
+  /** The last command, if it is a write that is not durable yet and that `next` continues. */
+  #continued(next: Write): Run | null {
+    const { durability } = this.#parts;
+    const run = this.#last;
+    if (run === null || run.seq !== durability.lastSeq || run.epoch !== durability.epoch || durability.isAllDurable) return null;
+    const { first } = run;
+    const isPlain = !first.spill && !next.spill && !first.killSetId && !next.killSetId;
+    const isAlike = first.ino === next.ino && first.setTimes === next.setTimes && first.caller === next.caller;
+    const isNext = first.offsetBytes + run.lengthBytes === next.offsetBytes;
+    return isPlain && isAlike && isNext && durability.spaceLeftBytes >= spaceBytesMin ? run : null;
+  }
+
+  #begin(first: Write, data: Uint8Array, beforeBytes: number): void {
+    const { commands, durability, pool } = this.#parts;
+    const wantedBytes = Math.min(growthFactor * beforeBytes, pieceBytesMax);
+    const payload = wantedBytes >= 2 * data.length ? pool.copyToGrow(data, wantedBytes) : pool.copy(data);
+    try {
+      commands.apply(first, payload, data.length);
+    } catch (reason) {
+      payload.release();
+      throw reason;
+    }
+    this.#last = { first, seq: durability.lastSeq, epoch: durability.epoch, lengthBytes: data.length };
+  }
+}
