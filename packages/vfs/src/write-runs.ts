@@ -66,7 +66,7 @@ export class WriteRuns {
   #begin(first: Write, data: Uint8Array, beforeBytes: number): void {
     const { commands, durability, pool } = this.#parts;
     const wantedBytes = Math.min(growthFactor * beforeBytes, pieceBytesMax);
-    const payload = wantedBytes >= 2 * data.length ? pool.copyToGrow(data, wantedBytes) : pool.copy(data);
+    const payload = wantedBytes > data.length ? pool.copyToGrow(data, wantedBytes) : pool.copy(data);
     try {
       commands.apply(first, payload, data.length);
     } catch (reason) {

@@ -3,7 +3,7 @@
 use crate::uv;
 use crate::views::bytes_of;
 use crate::watch::{Watch, Watched};
-use cfs_fuse::{Batch, Device, Notifier, Patience, REPLY_WORDS, Region, Reply};
+use cfs_fuse::{Batch, Device, Follower, Notifier, Patience, REPLY_WORDS, Region, Reply, move_to_core_of};
 use napi::{Error, Result, Status, sys};
 use std::cell::{Cell, RefCell};
 use std::ffi::c_int;
@@ -12,6 +12,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 const EBADF: c_int = 9;
+/// Of `pid` in fuse_in_header. It is 0 for a thread in another process namespace.
+const CALLER_OFFSET: usize = 32;
 
 pub struct Poll {
     watch: Watch,
@@ -19,6 +21,7 @@ pub struct Poll {
     device: RefCell<Option<Device>>,
     region: Arc<Region>,
     patience: RefCell<Patience>,
+    follower: RefCell<Follower>,
     /// Replies of the batch that JavaScript has before it.
     answered: Cell<u32>,
     /// Scratch of `flush`: addresses and lengths of one reply's parts.
@@ -32,6 +35,7 @@ impl Poll {
             region: Arc::clone(device.region()),
             device: RefCell::new(Some(device)),
             patience: RefCell::new(Patience::new(std::thread::available_parallelism().map_or(1, usize::from))),
+            follower: RefCell::new(Follower::new(Instant::now())),
             answered: Cell::new(0),
             parts: RefCell::new(Vec::new()),
         });
@@ -119,9 +123,13 @@ impl Poll {
         let device = self.device.borrow();
         let Some(device) = device.as_ref() else { return nothing };
         let first = device.read_batch();
+        if may_look && first.count != 0 {
+            self.follow(false, Instant::now());
+        }
         if !may_look || first.count != 0 || first.errno != 0 {
             return first;
         }
+        let mut is_far = false;
         let mut patience = self.patience.borrow_mut();
         let Some(until) = patience.look_until(Instant::now()) else { return nothing };
         loop {
@@ -131,8 +139,19 @@ impl Poll {
             let now = Instant::now();
             if found || now > until {
                 patience.looked(found, until, now);
+                if batch.count != 0 {
+                    self.follow(is_far, now);
+                }
                 return batch;
             }
+            is_far = true;
+        }
+    }
+
+    fn follow(&self, is_far: bool, now: Instant) {
+        let caller = self.region.read_word(self.region.layout.request_offset(0) + CALLER_OFFSET).unwrap_or(0);
+        if caller != 0 && self.follower.borrow_mut().saw(caller, is_far, now) {
+            move_to_core_of(caller);
         }
     }
 }
