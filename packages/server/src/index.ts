@@ -5,3 +5,4 @@ export type { SpaceReport } from "./admin/space.ts";
 export { endAnyway, endStopped } from "./end-anyway.ts";
 export { startServer } from "./main.ts";
 export type { RunningServer, ServerEvents, ServerOptions } from "./main.ts";
+export { pollIfAlone } from "./polling.ts";
