@@ -1,6 +1,6 @@
 /** Needs /dev/shm. */
 import { randomBytes } from "node:crypto";
-import { rmSync } from "node:fs";
+import { rmSync, statSync } from "node:fs";
 import { afterEach, expect, test } from "vitest";
 import { SharedMemory } from "./shared-memory.ts";
 
@@ -16,6 +16,13 @@ test("what one maps and writes the next one reads, once the lock is free", () =>
   const second = SharedMemory.takeOver(path);
   expect(new Uint8Array(second?.memory ?? new ArrayBuffer(0))[5000]).toBe(7);
   expect(second?.memory.byteLength).toBe(1 << 20);
+});
+
+test("released pages take no memory", () => {
+  const shared = SharedMemory.create(path, 4 << 20);
+  shared.reserve(0, 3 << 20);
+  shared.release(1 << 20, 1 << 20);
+  expect(statSync(path).blocks * 512).toBe(2 << 20);
 });
 
 test("failures are errors with the path", () => {

@@ -12,6 +12,7 @@ interface SharedMemoryBinding {
   errno(): number;
   memory(): ArrayBuffer;
   reserve(offset: number, length: number): number;
+  release(offset: number, length: number): void;
   unlock(): void;
 }
 
@@ -57,5 +58,10 @@ export class SharedMemory {
   /** False when the file system has no room. */
   reserve(offsetBytes: number, lengthBytes: number): boolean {
     return this.#binding.reserve(offsetBytes, lengthBytes) === 0;
+  }
+
+  /** Gives the pages of a range back. It must be reserved again before it is touched. */
+  release(offsetBytes: number, lengthBytes: number): void {
+    this.#binding.release(offsetBytes, lengthBytes);
   }
 }

@@ -66,6 +66,13 @@ impl SharedMemoryBinding {
     pub fn reserve(&self, offset: u32, length: u32) -> i32 {
         self.file.as_ref().map_or(self.errno, |file| file.reserve(offset as usize, length as usize).err().unwrap_or(0))
     }
+
+    #[napi]
+    pub fn release(&self, offset: u32, length: u32) {
+        if let Some(file) = &self.file {
+            file.release(offset, length);
+        }
+    }
 }
 
 unsafe extern "C" fn release_file(_env: sys::napi_env, _data: *mut std::ffi::c_void, hint: *mut std::ffi::c_void) {

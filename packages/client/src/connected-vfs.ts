@@ -110,13 +110,12 @@ export async function connectVfs(
     await certificate?.close();
     throw reason;
   });
-  const payloadMemory = (lengthBytes: number): Uint8Array | null => keeping?.kept.allocate(lengthBytes) ?? null;
   const reader = new DirectReads({ remote, memory, clock, logger, connect: blocksBy(transport) });
   // It keeps the buffers of two batches of segments.
   const packMemory = new PayloadMemory(66 << 20);
   const writer = new DirectWrites({ remote, memory, packMemory, clock, logger, connect: blocksBy(transport) });
   if (options.hasDirectWrites !== false) remote.sender = writer;
-  const vfs = new CachedVfs({ remote, reader, clock, logger, payloadMemory }, options.settings);
+  const vfs = new CachedVfs({ remote, reader, clock, logger, slabs: keeping?.kept }, options.settings);
   return {
     vfs,
     remote,

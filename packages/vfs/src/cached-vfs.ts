@@ -28,7 +28,7 @@ import { OpenFiles } from "./open-files.ts";
 import type { Created } from "./open-files.ts";
 import { PartialState } from "./partial-state.ts";
 import { WalkAhead } from "./walk-ahead.ts";
-import { WriteMemory } from "./write-memory.ts";
+import { type Slabs, WriteMemory } from "./write-memory.ts";
 import { WriteRuns } from "./write-runs.ts";
 import { DirectoryPrefetch } from "./prefetch.ts";
 import { References } from "./references.ts";
@@ -64,11 +64,8 @@ export interface CachedVfsParts {
   readonly reader?: DataReader;
   readonly clock: Clock;
   readonly logger: Logger;
-  /**
-   * Memory for the bytes of writes that are on their way; null when there is none left. Default:
-   * ordinary memory.
-   */
-  readonly payloadMemory?: (lengthBytes: number) => Uint8Array | null;
+  /** Memory for the bytes of writes that are on their way. Default: ordinary memory. */
+  readonly slabs?: Slabs | undefined;
 }
 
 /** What a mount holds in memory, for metrics. */
@@ -118,13 +115,13 @@ export class CachedVfs implements GuardedVfs {
     const lazyAtimes = new LazyAtimes(clock);
     const entries = new Entries({ leases, lazyAtimes }, options);
     const durability = new Durability({ memoryBytesMax: options.writeBytesMax });
-    const state = new PartialState(options.cache, leases, () => durability.durableSeq);
+    const state = (this.#state = new PartialState(options.cache, leases, () => durability.durableSeq));
     const fetcher = new Fetcher({ remote, state, durability, leases });
     const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases);
     const numbers = new InodeNumbers({ remote, logger, leases });
     const commands = new CommandRunner({ remote, clock, state, durability, numbers, attempts }, options);
     const references = new References({ state, commands });
-    const pool = new WriteMemory({ bytesMax: options.poolBytesMax, allocate: parts.payloadMemory });
+    const pool = new WriteMemory({ clock, logger, slabs: parts.slabs }, { bytesMax: options.poolBytesMax });
     const space = new SpaceGate({ remote, durability });
     const seals = new Seals(entries);
     const reader: DataReader = parts.reader ?? { read: ({ ino }, ...range) => remote.read(ino, ...range) };
@@ -149,7 +146,6 @@ export class CachedVfs implements GuardedVfs {
     this.#options = options;
     this.#durability = durability;
     this.#lazyAtimes = lazyAtimes;
-    this.#state = state;
     this.#fetcher = fetcher;
     this.#numbers = numbers;
     this.#pool = pool;
@@ -435,7 +431,7 @@ export class CachedVfs implements GuardedVfs {
   async #close(): Promise<void> {
     if (!this.#options.isReadOnly) this.#references.reapAll();
     this.#lazyAtimes.close();
-    await Promise.all([this.#fetcher.namePrefetch?.close(), this.#fetcher.inlinePrefetch?.close()]);
+    await Promise.all([this.#pool.close(), this.#fetcher.namePrefetch?.close(), this.#fetcher.inlinePrefetch?.close()]);
     await this.syncAll();
   }
 

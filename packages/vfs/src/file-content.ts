@@ -20,6 +20,7 @@ import type { CommandRunner } from "./command-runner.ts";
 import type { FileLocks } from "./file-locks.ts";
 import { canWrite, openAppend, openNoAtime } from "./handles.ts";
 import type { FileHandle } from "./handles.ts";
+import type { CachedInode } from "./inode-cache.ts";
 import type { LazyAtimes } from "./lazy-atimes.ts";
 import { NotLeased } from "./leases.ts";
 import type { Leases } from "./leases.ts";
@@ -56,6 +57,14 @@ export interface FileContentOptions {
 }
 
 const superuser: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
+
+/**
+ * The file has no hole, and no space behind its end. So its allocated bytes are its size, and
+ * stat(2) after a write need not ask the server.
+ */
+function isDense(inode: Inode, cached: CachedInode): boolean {
+  return !inode.isAllocatedStale && inode.allocatedBytes === inode.sizeBytes && (cached.isDense || !inode.hasExtents);
+}
 
 export class FileContent {
   readonly #reader: DataReader;
@@ -245,8 +254,12 @@ export class FileContent {
       this.#commands.apply({ ...common, source: { kind: "inline", bytes: new Uint8Array(data) } }, null, data.length);
       return;
     }
+    const cached = this.#state.peekInode(inode.ino) as CachedInode;
+    const staysDense = isDense(inode, cached) && offsetBytes <= inode.sizeBytes;
     if (needsSpill(inode, common)) this.spill(inode, caller);
     this.#runs.apply({ ...common, source: { kind: "payload" } }, data);
+    cached.isDense = staysDense;
+    if (staysDense) inode.isAllocatedStale = false;
   }
 
   /** Inside a step: moves the inline data to extents. */

@@ -21,6 +21,8 @@ export interface CachedInode {
   isInlineUsed: boolean;
   /** The kernel may have pages of it, all of them from the time since it is here. */
   hasPages: boolean;
+  /** This mount has written all its extents, and has left no hole (file-content.ts). */
+  isDense: boolean;
   /** Inline bytes as last counted. */
   inlineBytes: number;
   /** The directory through which it was last seen and its cookie there, 0 unknown: hints for fetching inline data in pages. */
@@ -131,6 +133,7 @@ export class InodeCache {
     if (known.isAllocatedStale) {
       known.allocatedBytes = inode.allocatedBytes;
       known.isAllocatedStale = false;
+      entry.isDense = false;
     }
     if (known.inline === null && inode.inline !== null && known.inlineBytes === inode.inlineBytes) {
       known.inline = ownedBytes(inode.inline);
@@ -188,7 +191,18 @@ export class InodeCache {
   }
 
   #insert(ino: InodeNumber, inode: Inode | null, seq: number): CachedInode {
-    const entry = { ino, inode, seq, hasPages: false, isUsed: true, isInlineUsed: true, inlineBytes: 0, parent: 0 as const, cookie: 0 };
+    const entry = {
+      ino,
+      inode,
+      seq,
+      hasPages: false,
+      isDense: false,
+      isUsed: true,
+      isInlineUsed: true,
+      inlineBytes: 0,
+      parent: 0 as const,
+      cookie: 0,
+    };
     this.#entries.set(ino, entry);
     this.#slots.add(ino);
     this.#count(entry);

@@ -125,6 +125,8 @@ export class PartialState implements State {
 
   setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
     this.#names.set(parent, name, dirent, this.stampSeq);
+    const child = dirent?.kind === "file" ? this.#inodes.peek(dirent.ino) : undefined;
+    if (child !== undefined) [child.parent, child.cookie] = [parent, 0];
   }
 
   xattr(ino: InodeNumber, name: string): Uint8Array | null {

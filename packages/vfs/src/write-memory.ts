@@ -3,14 +3,32 @@
  *
  * Why a pool: memory that was never touched costs 6 to 10 µs per page on first use, and a fresh large buffer per write
  * over 1 ms; a buffer that comes back is warm. Size classes are powers of two from 256 B to 1 MiB; a class takes its buffers
- * from slabs of at least 256 KiB. Freed buffers are used last in, first out.
+ * from slabs of 1 MiB. Freed buffers are used last in, first out. A class that needs a slab first takes an unused one of
+ * another class, so the pool grows with what is on its way at once, and not with each new size of writes.
  * Invariant: slabs never exceed `bytesMax` together; past it a write gets memory of its own that is not pooled.
  */
-import { assert } from "@cfs/core";
+import { assert, Periodic } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
 
 const classBytesMin = 256;
 export const pieceBytesMax: number = 1 << 20;
-const slabBytesMin = 256 * 1024;
+/** Slabs beyond this number are freed when they were not used for `idleMs`. */
+const keptSlabCount = 8;
+const idleMs = 2_000;
+
+interface Slab {
+  readonly bytes: Uint8Array;
+  /** Index of the class that it is cut for. */
+  index: number;
+  usedCount: number;
+  /** Since the last trim. */
+  wasUsed: boolean;
+}
+
+interface SlabBuffer {
+  readonly slab: Slab;
+  readonly buffer: Uint8Array;
+}
 
 /** Bytes of one payload in pieces of at most 1 MiB. `release` gives the memory back, once. */
 export interface PooledPayload {
@@ -25,30 +43,42 @@ export interface PooledPayload {
 export interface WriteMemoryOptions {
   /** Slabs together, bytes; 0 pools nothing. Default 96 MiB. */
   readonly bytesMax: number;
-  /** Where slabs come from; null where it has none left, or by default, makes them ordinary memory. */
-  readonly allocate?: ((lengthBytes: number) => Uint8Array | null) | undefined;
+}
+
+/** Where slabs come from. */
+export interface Slabs {
+  /** Null when there is none left. Then the slab is ordinary memory. */
+  allocate(lengthBytes: number): Uint8Array | null;
+  free(slab: Uint8Array): void;
+}
+
+export interface WriteMemoryParts {
+  readonly clock: Pick<Clock, "after">;
+  readonly logger: Pick<Logger, "warn">;
+  readonly slabs?: Slabs | undefined;
 }
 
 export class WriteMemory {
   readonly #bytesMax: number;
-  readonly #allocate: (lengthBytes: number) => Uint8Array | null;
-  readonly #free: Uint8Array[][] = [];
-  #slabBytes = 0;
-  #inUse = 0;
+  readonly #source: Slabs | undefined;
+  readonly #trims: Periodic;
+  readonly #free: SlabBuffer[][] = [];
+  #slabs: Slab[] = [];
 
-  constructor(options: WriteMemoryOptions) {
+  constructor(parts: WriteMemoryParts, options: WriteMemoryOptions) {
     this.#bytesMax = options.bytesMax;
-    this.#allocate = options.allocate ?? (() => null);
+    this.#source = parts.slabs;
+    this.#trims = new Periodic(parts, { intervalMs: idleMs, failure: "freeing the memory of writes failed" }, () => this.#trim());
     for (let bytes = classBytesMin; bytes <= pieceBytesMax; bytes *= 2) this.#free.push([]);
   }
 
   /** Buffers that were handed out and have not come back. */
   get buffersInUse(): number {
-    return this.#inUse;
+    return this.#slabs.reduce((sum, { usedCount }) => sum + usedCount, 0);
   }
 
   get slabBytes(): number {
-    return this.#slabBytes;
+    return this.#slabs.length * pieceBytesMax;
   }
 
   /** Copies `data` (borrowed). */
@@ -74,15 +104,16 @@ export class WriteMemory {
 
   #copyOne(data: Uint8Array, capacityBytes = data.length): PooledPayload {
     const index = classOf(capacityBytes);
-    const free = this.#free[index] as Uint8Array[];
-    const buffer = free.pop() ?? this.#grow(index);
-    if (buffer === null) {
+    const taken = this.#free[index]?.pop() ?? this.#grow(index);
+    if (taken === null) {
       const own = Buffer.allocUnsafeSlow(data.length);
       own.set(data);
       return { parts: [own], memoryBytes: data.length, release: () => {} };
     }
+    const { slab, buffer } = taken;
     buffer.set(data);
-    this.#inUse++;
+    slab.usedCount++;
+    slab.wasUsed = true;
     let isHeld = true;
     const payload = {
       parts: [buffer.length === data.length ? buffer : buffer.subarray(0, data.length)],
@@ -90,23 +121,62 @@ export class WriteMemory {
       release: () => {
         assert(isHeld, "a pooled payload is released once");
         isHeld = false;
-        this.#inUse--;
-        free.push(buffer);
+        slab.usedCount--;
+        this.#free[index]?.push(taken);
       },
     };
     return capacityBytes > data.length ? { ...payload, buffer } : payload;
   }
 
   /** Adds a slab to a class and returns one buffer of it; null when the pool is as large as it may be. */
-  #grow(index: number): Uint8Array | null {
+  #grow(index: number): SlabBuffer | null {
+    const slab = this.#unusedSlab() ?? this.#newSlab();
+    if (slab === null) return null;
+    slab.index = index;
     const bytes = classBytesMin << index;
-    const slabBytes = Math.max(bytes, slabBytesMin);
-    if (this.#slabBytes + slabBytes > this.#bytesMax) return null;
-    this.#slabBytes += slabBytes;
-    const slab = this.#allocate(slabBytes) ?? Buffer.allocUnsafeSlow(slabBytes);
-    const free = this.#free[index] as Uint8Array[];
-    for (let at = slabBytes - bytes; at > 0; at -= bytes) free.push(slab.subarray(at, at + bytes));
-    return slab.subarray(0, bytes);
+    for (let at = pieceBytesMax - bytes; at > 0; at -= bytes)
+      this.#free[index]?.push({ slab, buffer: slab.bytes.subarray(at, at + bytes) });
+    return { slab, buffer: slab.bytes.subarray(0, bytes) };
+  }
+
+  /** Takes a slab from its class. Each class keeps one, or two classes would cut it in turns. */
+  #unusedSlab(): Slab | null {
+    const seen = new Set<number>();
+    for (const slab of this.#slabs) {
+      if (slab.usedCount === 0 && seen.has(slab.index)) {
+        this.#free[slab.index] = (this.#free[slab.index] as SlabBuffer[]).filter((one) => one.slab !== slab);
+        return slab;
+      }
+      seen.add(slab.index);
+    }
+    return null;
+  }
+
+  #newSlab(): Slab | null {
+    if (this.slabBytes + pieceBytesMax > this.#bytesMax) return null;
+    const slab = {
+      bytes: this.#source?.allocate(pieceBytesMax) ?? Buffer.allocUnsafeSlow(pieceBytesMax),
+      index: 0,
+      usedCount: 0,
+      wasUsed: true,
+    };
+    if (this.#slabs.push(slab) > keptSlabCount) this.#trims.start();
+    return slab;
+  }
+
+  #trim(): "done" | void {
+    const idle = new Set(
+      this.#slabs.filter(({ usedCount, wasUsed }) => usedCount === 0 && !wasUsed).slice(0, this.#slabs.length - keptSlabCount),
+    );
+    for (const [index, free] of this.#free.entries()) this.#free[index] = free.filter(({ slab }) => !idle.has(slab));
+    for (const { bytes } of idle) this.#source?.free(bytes);
+    this.#slabs = this.#slabs.filter((slab) => !idle.has(slab));
+    for (const slab of this.#slabs) slab.wasUsed = false;
+    if (this.#slabs.length <= keptSlabCount) return "done";
+  }
+
+  close(): Promise<void> {
+    return this.#trims.close();
   }
 }
 

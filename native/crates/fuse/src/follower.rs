@@ -47,7 +47,7 @@ impl Follower {
 pub fn move_to_core_of(thread: u32) {
     let Some(core) = std::fs::read(format!("/proc/{thread}/stat")).ok().and_then(|stat| core_in(&stat)) else { return };
     let size = size_of::<libc::cpu_set_t>();
-    // SAFETY: all zeros is an empty set, the core lies inside the sets, and the calls get their size.
+    // SAFETY: all zeros is an empty set, the core is inside it, and the calls get its size.
     unsafe {
         let (mut allowed, mut only): (libc::cpu_set_t, libc::cpu_set_t) = (std::mem::zeroed(), std::mem::zeroed());
         if core >= 8 * size || libc::sched_getaffinity(0, size, &mut allowed) != 0 || !libc::CPU_ISSET(core, &allowed) {

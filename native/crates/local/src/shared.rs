@@ -82,6 +82,13 @@ impl SharedFile {
         unsafe { libc::madvise(self.pointer.as_ptr().wrapping_add(offset as usize).cast(), length as usize, libc::MADV_POPULATE_WRITE) };
         Ok(())
     }
+
+    /// Gives the pages of a range back. After a failure they only stay in use.
+    pub fn release(&self, offset: u32, length: u32) {
+        let mode = libc::FALLOC_FL_PUNCH_HOLE | libc::FALLOC_FL_KEEP_SIZE;
+        // SAFETY: fallocate has no preconditions but a descriptor.
+        unsafe { libc::fallocate(self.fd.as_raw_fd(), mode, offset.into(), length.into()) };
+    }
 }
 
 impl Drop for SharedFile {

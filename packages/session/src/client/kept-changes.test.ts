@@ -22,6 +22,10 @@ class Region {
     this.reservedBytes += lengthBytes;
     return true;
   }
+
+  release(_offset: number, lengthBytes: number): void {
+    this.reservedBytes -= lengthBytes;
+  }
 }
 
 function begun(region: Region): KeptChanges {
@@ -58,6 +62,17 @@ describe("kept changes", () => {
     const next = { ...by, clientId: "b".repeat(32) as ClientId };
     kept.begin(next);
     expect(readKept(region.memory)).toEqual({ by: next, changes: [] });
+  });
+
+  test("a slab that was freed has no pages until it is allocated again", () => {
+    const region = new Region();
+    const kept = begun(region);
+    const [before, slab] = [region.reservedBytes, kept.allocate(1 << 20) as Uint8Array];
+    kept.free(slab);
+    expect(region.reservedBytes).toBe(before);
+    expect(kept.allocate(1 << 20)?.byteOffset).toBe(slab.byteOffset);
+    expect(region.reservedBytes).toBe(before + (1 << 20));
+    expect(kept.allocate(1 << 20)?.byteOffset).not.toBe(slab.byteOffset);
   });
 
   test("any number of them pass through little memory, and a reader finds those on their way at each moment", () => {

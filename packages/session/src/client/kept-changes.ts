@@ -39,6 +39,7 @@ export interface KeptChange {
 export interface KeptMemory {
   readonly memory: ArrayBuffer;
   reserve(offsetBytes: number, lengthBytes: number): boolean;
+  release(offsetBytes: number, lengthBytes: number): void;
 }
 
 const magic = 0x4b53_4643;
@@ -71,6 +72,8 @@ export class KeptChanges {
   #isEmpty = true;
   readonly #reserved = [0, 0];
   #slabsUsed = 0;
+  /** Slabs whose pages were given back. */
+  readonly #freed: Uint8Array[] = [];
   /** Changes on their way that found no room. */
   #missing = 0;
 
@@ -107,10 +110,19 @@ export class KeptChanges {
 
   /** Memory for payloads that need not be copied to be kept; null when there is none left. */
   allocate(lengthBytes: number): Uint8Array | null {
+    const freed = this.#freed.at(-1);
+    if (freed?.length === lengthBytes) return this.#region.reserve(freed.byteOffset, lengthBytes) ? (this.#freed.pop() ?? null) : null;
     const offset = headerBytes + 2 * areaBytes + this.#slabsUsed;
     if (this.#slabsUsed + lengthBytes > slabsBytes || !this.#region.reserve(offset, lengthBytes)) return null;
     this.#slabsUsed += lengthBytes;
     return new Uint8Array(this.#region.memory, offset, lengthBytes);
+  }
+
+  /** Takes back a slab that no kept change uses. */
+  free(slab: Uint8Array): void {
+    if (!this.holds(slab)) return;
+    this.#region.release(slab.byteOffset, slab.length);
+    this.#freed.push(slab);
   }
 
   /** Keeps a change until `release` is called with what this returns, in the same order. */

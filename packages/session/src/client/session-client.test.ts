@@ -149,7 +149,7 @@ test.each([
 
 test("the next mount ends the session of one that was killed, also when nothing was on its way", async () => {
   const memory = new ArrayBuffer(keptMemoryBytes);
-  const kept = KeptChanges.over({ memory, reserve: () => true });
+  const kept = KeptChanges.over({ memory, reserve: () => true, release: () => undefined });
   const { heard, listener, parts, options, clock } = await connected(kept);
   heard.length = 0;
   const replayed = replayKept("/dev/shm/left", memory, parts, options);
@@ -175,7 +175,7 @@ function growWrite(client: SessionClient, buffer: Uint8Array): ClientMessage {
 
 test("a write that was growing when its mount was killed arrives with all that was appended", async () => {
   const memory = new ArrayBuffer(keptMemoryBytes);
-  const kept = KeptChanges.over({ memory, reserve: () => true });
+  const kept = KeptChanges.over({ memory, reserve: () => true, release: () => undefined });
   const { heard, say, client, listener, parts, options } = await connected(kept);
   const grown = growWrite(client, kept?.allocate(64) as Uint8Array);
   // The clock of the killed mount stands still, so only the next mount can send the write.

@@ -131,8 +131,9 @@ export class CommandQueue {
   }
 
   /**
-   * The writes of a group get the outcome of their last number. So nothing may join a write that has
-   * failed and is sent again, or it would be acknowledged. An empty request keeps later writes apart.
+   * The writes of a group get the outcome of their last number. So nothing may join a write that
+   * has failed and is sent again, or it would be acknowledged. An empty request keeps later writes
+   * apart.
    */
   #endAtFailure(seq: number, command: ClientCommand): void {
     const session = this.#homeOf(command).state.session(this.#clientId);

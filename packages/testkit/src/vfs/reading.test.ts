@@ -132,6 +132,22 @@ describe("reads", () => {
     expect(at.remote.callCount).toBeLessThan(60);
   });
 
+  test("they also come in pages when this mount has made them, and has forgotten their data", async () => {
+    const at = new Mounted({ settings: { cache: { inlineBytes: 1 << 20 } } });
+    const files: InodeNumber[] = [];
+    for (const name of ["first", "second", "third"]) {
+      const directory = await at.make(name, newDirectory);
+      for (let index = 0; index < 200; index++) {
+        files.push(await at.make(`file-${index}`, newFile, directory));
+        await at.write(await at.open(files.at(-1) as InodeNumber), 0, Buffer.alloc(4_000, index));
+      }
+      await at.vfs.syncAll();
+    }
+    const before = at.calls("inode");
+    for (const [index, ino] of files.slice(0, 200).entries()) expect((await at.read(await at.open(ino, 0), 0, 1))[0]).toBe(index);
+    expect(at.calls("inode") - before).toBeLessThan(20);
+  });
+
   test("never go past the size, and holes are zeros", async () => {
     const at = new Mounted();
     const ino = await at.make("file");
@@ -148,6 +164,20 @@ describe("reads", () => {
 });
 
 describe("allocated bytes", () => {
+  test("of a file that was written without holes are known without the server", async () => {
+    const at = new Mounted();
+    const ino = await at.make("file");
+    const handle = await at.open(ino);
+    for (const offset of [0, 3_000, 6_000, 1_000, 8_000, 9_288]) await at.write(handle, offset, Buffer.alloc(3_000, 1));
+    expect(at.vfs.getAttributes(ino)).toMatchObject({ attributes: { sizeBytes: 12_288, allocatedBytes: 12_288 } });
+    // A hole and as much space behind the end: size and allocated bytes are equal by chance.
+    await at.vfs.allocate(handle, 3, 0, 4_096, root);
+    await at.vfs.allocate(handle, 1, 12_288, 4_096, root);
+    expect((await at.attributes(ino)).allocatedBytes).toBe(12_288);
+    await at.write(handle, 12_288, Buffer.alloc(3_000, 1));
+    expect(await at.attributes(ino)).toMatchObject({ sizeBytes: 15_288, allocatedBytes: 12_288 });
+  });
+
   test("are asked for when only the server knows them, once", async () => {
     const at = new Mounted();
     const ino = await at.make("file");
