@@ -135,10 +135,6 @@ export class FileContent {
     this.#commands.apply(atimeUpdateOf(inode, now));
   }
 
-  get hasAtimes(): boolean {
-    return this.#options.atime !== "noatime";
-  }
-
   isAtimeDue(inode: Inode): boolean {
     const { atime, hasDirectoryAtime } = this.#options;
     if (atime === "noatime" || this.#commands.isReadOnly || (inode.kind === "directory" && !hasDirectoryAtime)) return false;

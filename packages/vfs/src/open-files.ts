@@ -226,17 +226,8 @@ export class OpenFiles {
     // AUTO_INVAL_DATA its first read by way of the page cache asks again.
     const isExecuted = this.#options.bypassPageCache && (flags & openExecute) !== 0;
     const keepCache = this.#hasPages(ino) && !mustSeeReads && !isExecuted;
-    const direct = (this.#options.bypassPageCache && !isExecuted) || appendsHere || isShared || this.#fillsAlone(inode, flags);
+    const direct = (this.#options.bypassPageCache && !isExecuted) || appendsHere || isShared;
     return { handle: opened.handle, keepCache, direct, mustSeeWrites, mustSeeClose: this.#locks.areOn(ino) };
-  }
-
-  /**
-   * The only handle of an empty file, and for writing only. Its pages would be copied for nothing:
-   * the first reader drops them, because its read must change the access time.
-   */
-  #fillsAlone(inode: Inode, flags: number): boolean {
-    if ((flags & openAccessMask) !== openWriteOnly || inode.sizeBytes > 0 || this.#options.kernelOwnsTimes) return false;
-    return this.#references.openCount(inode.ino) === 1 && this.#content.hasAtimes;
   }
 
   /**

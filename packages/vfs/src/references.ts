@@ -83,10 +83,6 @@ export class References {
     this.onClosed(ino);
   }
 
-  openCount(ino: InodeNumber): number {
-    return this.#open.get(ino) ?? 0;
-  }
-
   isOpen(ino: InodeNumber): boolean {
     return this.#open.has(ino);
   }

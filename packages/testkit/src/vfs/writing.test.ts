@@ -254,16 +254,3 @@ describe("extended attributes", () => {
     expect(await at.vfs.listXattr(ino, { ...root, uid: 1000 })).toEqual(["user.a"]);
   });
 });
-
-test("the only writer of an empty file leaves no pages, if its first reader would drop them", async () => {
-  const at = new Mounted();
-  const isDirect = async (mount: Mounted, name: string, flags: number): Promise<boolean> =>
-    (await mount.vfs.open((await mount.lookup(name)).attributes.ino, flags, root)).direct;
-  for (const name of ["new", "mapped", "kept"]) await at.make(name);
-  const full = await at.open(await at.make("full"));
-  await at.write(full, 0, "bytes");
-  await at.vfs.release(full);
-  expect(await isDirect(at, "new", 1)).toBe(true);
-  expect([await isDirect(at, "mapped", 2), await isDirect(at, "mapped", 1), await isDirect(at, "full", 1)]).toEqual([false, false, false]);
-  expect(await isDirect(await at.again({ atime: "noatime" }), "kept", 1)).toBe(false);
-});
