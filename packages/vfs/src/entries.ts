@@ -44,6 +44,8 @@ export class Entries {
   readonly #kernelOwnsTimes: boolean;
   readonly #mayCacheNames: () => boolean;
   readonly #written: Map<InodeNumber, Written> = new Map();
+  /** Inodes that the kernel has seen with privileges. */
+  readonly #privileged: Set<InodeNumber> = new Set();
   /** The kernel must ask for these attributes again; `done` when it has forgotten them. */
   onStaleAttributes: (ino: InodeNumber, done?: () => void) => void = (_ino, done) => done?.();
 
@@ -67,6 +69,7 @@ export class Entries {
     const names = parent % shardKeyCount === inode.ino % shardKeyCount ? entryMs : this.#leases.validityOf(parent % shardKeyCount).entryMs;
     const written = this.#kernelOwnsTimes ? this.#written.get(inode.ino) : undefined;
     if (written !== undefined && !inode.isAllocatedStale) written.toldSizeBytes = inode.sizeBytes;
+    if (hasPrivileges(inode)) this.#privileged.add(inode.ino);
     const attributes = attributesOf(this.#lazyAtimes.shown(inode));
     return {
       attributes: written === undefined ? attributes : { ...attributes, allocatedBytes: Math.max(blockBytes, attributes.allocatedBytes) },
@@ -75,6 +78,19 @@ export class Entries {
         entryMs: this.#mayCacheNames() ? Math.min(entryMs, names) : 0,
       },
     };
+  }
+
+  /**
+   * The kernel's inode may still have set-id bits that the file has lost: the kernel drops new
+   * attributes that arrive during a write. Only a write through its page cache clears them first.
+   */
+  mayShowPrivileges(ino: InodeNumber): boolean {
+    return this.#privileged.has(ino);
+  }
+
+  /** The kernel has dropped its inode. */
+  forgotten(ino: InodeNumber): void {
+    this.#privileged.delete(ino);
   }
 
   get openForWriting(): readonly InodeNumber[] {

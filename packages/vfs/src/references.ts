@@ -5,12 +5,14 @@ import { rootInode, shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { CommandRunner } from "./command-runner.ts";
 import { CountTable } from "./count-table.ts";
+import type { Entries } from "./entries.ts";
 import type { Leases } from "./leases.ts";
 import type { PartialState } from "./partial-state.ts";
 
 export class References {
   readonly #state: PartialState;
   readonly #commands: CommandRunner;
+  readonly #entries: Entries;
   readonly #lookups: CountTable = new CountTable();
   readonly #open: Map<InodeNumber, number> = new Map();
   /** Open files that the server knows of, because their slot was given back meanwhile. */
@@ -18,7 +20,8 @@ export class References {
   /** The last handle of a file that the server knows of is closed. */
   onClosed: (ino: InodeNumber) => void = () => {};
 
-  constructor(parts: { readonly state: PartialState; readonly commands: CommandRunner }) {
+  constructor(parts: { readonly state: PartialState; readonly commands: CommandRunner; readonly entries: Entries }) {
+    this.#entries = parts.entries;
     this.#state = parts.state;
     this.#commands = parts.commands;
     this.#state.isOpen = (ino) => this.isOpen(ino);
@@ -63,7 +66,9 @@ export class References {
   }
 
   forget(ino: InodeNumber, count: number): void {
-    if (this.#lookups.subtract(ino, count) === 0) this.#reapIfUnused(ino);
+    if (this.#lookups.subtract(ino, count) !== 0) return;
+    this.#entries.forgotten(ino);
+    this.#reapIfUnused(ino);
   }
 
   addOpen(ino: InodeNumber): void {

@@ -249,6 +249,7 @@ struct replacement {
 };
 static const struct replacement replacements[] = {
     {"write", 0, write_cat}, {"direct-write", O_DIRECT, write_cat}, {"write-after-truncate", O_TRUNC, write_cat}, {"copy-file-range", 0, copy_cat},
+    {"append-after-truncate", O_TRUNC | O_APPEND, write_cat},
 };
 
 /*
