@@ -69,7 +69,7 @@ export class Entries {
     const names = parent % shardKeyCount === inode.ino % shardKeyCount ? entryMs : this.#leases.validityOf(parent % shardKeyCount).entryMs;
     const written = this.#kernelOwnsTimes ? this.#written.get(inode.ino) : undefined;
     if (written !== undefined && !inode.isAllocatedStale) written.toldSizeBytes = inode.sizeBytes;
-    if (hasPrivileges(inode)) this.#privileged.add(inode.ino);
+    if (isPrivilegedProgram(inode)) this.#privileged.add(inode.ino);
     const attributes = attributesOf(this.#lazyAtimes.shown(inode));
     return {
       attributes: written === undefined ? attributes : { ...attributes, allocatedBytes: Math.max(blockBytes, attributes.allocatedBytes) },
@@ -84,8 +84,8 @@ export class Entries {
    * The kernel's inode may still have set-id bits that the file has lost: the kernel drops new
    * attributes that arrive during a write. Only a write through its page cache clears them first.
    */
-  mayShowPrivileges(ino: InodeNumber): boolean {
-    return this.#privileged.has(ino);
+  mayShowPrivileges(inode: Inode): boolean {
+    return this.#privileged.has(inode.ino) || isPrivilegedProgram(inode);
   }
 
   /** The kernel has dropped its inode. */
@@ -134,6 +134,10 @@ export class Entries {
     written.toldSizeBytes = inode.sizeBytes;
     return new Promise((resolve) => this.onStaleAttributes(inode.ino, resolve));
   }
+}
+
+function isPrivilegedProgram(inode: Inode): boolean {
+  return (inode.mode & 0o111) !== 0 && hasPrivileges(inode);
 }
 
 function hasGrown(sizeBytes: number, toldSizeBytes: number): boolean {

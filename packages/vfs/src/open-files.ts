@@ -226,7 +226,7 @@ export class OpenFiles {
     // AUTO_INVAL_DATA its first read by way of the page cache asks again.
     const isExecuted = this.#options.bypassPageCache && (flags & openExecute) !== 0;
     const keepCache = this.#hasPages(ino) && !mustSeeReads && !isExecuted;
-    const mustClearSetId = canWrite(opened) && this.#entries.mayShowPrivileges(ino);
+    const mustClearSetId = canWrite(opened) && this.#entries.mayShowPrivileges(inode);
     const direct = (this.#options.bypassPageCache && !isExecuted) || ((appendsHere || isShared) && !mustClearSetId);
     return { handle: opened.handle, keepCache, direct, mustSeeWrites, mustSeeClose: this.#locks.areOn(ino) };
   }

@@ -29,8 +29,6 @@ interface Run {
 
 /** The buffer of a run is so many times larger than the run before it. */
 const growthFactor = 4;
-/** With less free space each write needs its own answer, because space may be reserved for it. */
-const spaceBytesMin = 64 << 20;
 
 export class WriteRuns {
   readonly #parts: WriteRunsParts;
@@ -58,9 +56,10 @@ export class WriteRuns {
     if (run === null || run.seq !== durability.lastSeq || run.epoch !== durability.epoch || durability.isAllDurable) return null;
     const { first } = run;
     const isPlain = !first.spill && !next.spill && !first.killSetId && !next.killSetId;
-    const isAlike = first.ino === next.ino && first.setTimes === next.setTimes && first.caller === next.caller;
+    const isAlike = first.ino === next.ino && first.setTimes === next.setTimes;
+    const isOfOneUser = first.caller.uid === next.caller.uid && first.caller.gid === next.caller.gid;
     const isNext = first.offsetBytes + run.lengthBytes === next.offsetBytes;
-    return isPlain && isAlike && isNext && durability.spaceLeftBytes >= spaceBytesMin ? run : null;
+    return isPlain && isAlike && isOfOneUser && isNext ? run : null;
   }
 
   #begin(first: Write, data: Uint8Array, beforeBytes: number): void {

@@ -3,7 +3,7 @@
 use crate::uv;
 use crate::views::bytes_of;
 use crate::watch::{Watch, Watched};
-use cfs_fuse::{Batch, Device, Follower, Notifier, Patience, REPLY_WORDS, Region, Reply, move_to_core_of};
+use cfs_fuse::{Batch, Device, Follower, Locator, Notifier, Patience, REPLY_WORDS, Region, Reply, move_to_core};
 use napi::{Error, Result, Status, sys};
 use std::cell::{Cell, RefCell};
 use std::ffi::c_int;
@@ -22,6 +22,7 @@ pub struct Poll {
     region: Arc<Region>,
     patience: RefCell<Patience>,
     follower: RefCell<Follower>,
+    locator: Locator,
     /// Replies of the batch that JavaScript has before it.
     answered: Cell<u32>,
     /// Scratch of `flush`: addresses and lengths of one reply's parts.
@@ -36,6 +37,7 @@ impl Poll {
             device: RefCell::new(Some(device)),
             patience: RefCell::new(Patience::new(std::thread::available_parallelism().map_or(1, usize::from))),
             follower: RefCell::new(Follower::new(Instant::now())),
+            locator: Locator::start(),
             answered: Cell::new(0),
             parts: RefCell::new(Vec::new()),
         });
@@ -151,7 +153,10 @@ impl Poll {
     fn follow(&self, is_far: bool, now: Instant) {
         let caller = self.region.read_word(self.region.layout.request_offset(0) + CALLER_OFFSET).unwrap_or(0);
         if caller != 0 && self.follower.borrow_mut().saw(caller, is_far, now) {
-            move_to_core_of(caller);
+            self.locator.ask(caller);
+        }
+        if let Some(core) = self.locator.answer() {
+            move_to_core(core);
         }
     }
 }

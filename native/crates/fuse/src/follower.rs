@@ -5,6 +5,7 @@
 //! it to its caller. It moves by itself, and stays free to run anywhere.
 //! Invariant: where the scheduler keeps the two apart, moves become as rare as `PAUSE_MAX`.
 
+use std::sync::mpsc::{Receiver, SyncSender, sync_channel};
 use std::time::{Duration, Instant};
 
 /// So many requests of one thread from another core, without a break, are worth a move.
@@ -43,9 +44,40 @@ impl Follower {
     }
 }
 
-/// Moves this thread to the core on which `thread` ran last, if it may run there.
-pub fn move_to_core_of(thread: u32) {
-    let Some(core) = std::fs::read(format!("/proc/{thread}/stat")).ok().and_then(|stat| core_in(&stat)) else { return };
+/// Finds the core of a thread, on a thread of its own. The serving thread must not read /proc:
+/// a caller in execve(2) holds the lock of its files there while it waits for our reply.
+pub struct Locator {
+    questions: SyncSender<u32>,
+    answers: Receiver<usize>,
+}
+
+impl Locator {
+    /// Its thread ends with it. Without a thread it never answers.
+    pub fn start() -> Self {
+        let ((questions, asked), (found, answers)) = (sync_channel::<u32>(1), sync_channel(1));
+        let _ = std::thread::Builder::new().name("cfs-locator".into()).spawn(move || {
+            for thread in asked {
+                if let Some(core) = std::fs::read(format!("/proc/{thread}/stat")).ok().and_then(|stat| core_in(&stat)) {
+                    let _ = found.try_send(core);
+                }
+            }
+        });
+        Self { questions, answers }
+    }
+
+    /// Never waits. The question is dropped while an earlier one waits.
+    pub fn ask(&self, thread: u32) {
+        let _ = self.questions.try_send(thread);
+    }
+
+    /// The core on which a thread that was asked for ran last.
+    pub fn answer(&self) -> Option<usize> {
+        self.answers.try_recv().ok()
+    }
+}
+
+/// Moves this thread to a core, if it may run there.
+pub fn move_to_core(core: usize) {
     let size = size_of::<libc::cpu_set_t>();
     // SAFETY: all zeros is an empty set, the core is inside it, and the calls get its size.
     unsafe {
@@ -101,7 +133,9 @@ mod tests {
     fn a_move_leaves_the_allowed_cores_as_they_were() {
         let allowed = || std::thread::available_parallelism().map(usize::from).ok();
         let before = allowed();
-        move_to_core_of(std::process::id());
+        let locator = Locator::start();
+        locator.ask(std::process::id());
+        move_to_core(locator.answers.recv().expect("this process has a core"));
         assert_eq!(allowed(), before);
     }
 }

@@ -12,7 +12,7 @@ mod region;
 
 pub use device::{Batch, Device, Notifier, REPLY_WORDS, Reply};
 pub use error::FuseError;
-pub use follower::{Follower, move_to_core_of};
+pub use follower::{Follower, Locator, move_to_core};
 pub use mount::{Method, MountOptions, UnmountOptions, mount, unmount};
 pub use patience::Patience;
 pub use region::{HEAD_BYTES, Layout, Region};

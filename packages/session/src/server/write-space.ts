@@ -11,17 +11,23 @@ export interface WriteSpaceParts {
 }
 
 const shortBytes = 64 << 20;
+/**
+ * A mount that does not know yet that the drives are full joins writes with and without reserved
+ * space. To reject such a write would break the promise of fallocate. So a session may take this
+ * much of the reserve for the unreserved parts.
+ */
+const overdraftBytesMax = 4 << 20;
 
 export class WriteSpace {
   readonly #parts: WriteSpaceParts;
+  /** Since the drives became full. */
+  #overdraftBytes = 0;
 
   constructor(parts: WriteSpaceParts) {
     this.#parts = parts;
   }
 
-  /**
-   * Writes may soon be rejected. Each one needs its own answer then: space may be reserved for it.
-   */
+  /** Writes may soon be rejected. */
   get isShort(): boolean {
     return this.#parts.space.availableBytes < shortBytes;
   }
@@ -30,15 +36,19 @@ export class WriteSpace {
    * Counts the bytes of the writes as used. False, and nothing is counted, when one does not fit.
    */
   tryTake(writes: readonly Write[]): boolean {
-    if (!writes.every((write) => this.#fits(write))) return false;
-    this.#parts.space.spend(writes.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0));
+    const { space } = this.#parts;
+    const overdraftBytes =
+      space.availableBytes > 0 ? 0 : writes.reduce((sum, write) => sum + this.#overdraftOf(write), this.#overdraftBytes);
+    if (overdraftBytes > overdraftBytesMax) return false;
+    this.#overdraftBytes = overdraftBytes;
+    space.spend(writes.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0));
     return true;
   }
 
-  /** While there is any, or where space was set aside for the whole write. */
-  #fits({ ino, offsetBytes, lengthBytes }: Write): boolean {
-    const { space, shards } = this.#parts;
-    return space.availableBytes > 0 || promisedBytes(logOf(shards, ino).state, ino, offsetBytes, lengthBytes) === lengthBytes;
+  /** The bytes of a write that have no reserved space; infinite when none of them has. */
+  #overdraftOf({ ino, offsetBytes, lengthBytes }: Write): number {
+    const reservedBytes = promisedBytes(logOf(this.#parts.shards, ino).state, ino, offsetBytes, lengthBytes);
+    return reservedBytes === 0 ? Number.POSITIVE_INFINITY : lengthBytes - reservedBytes;
   }
 }
 

@@ -61,3 +61,15 @@ test("a run becomes durable although nobody waits for it", async () => {
   for (let call = 0; call < 3; call++) await at.write(call * callBytes);
   await vi.waitFor(() => expect(at.inode()?.sizeBytes).toBe(3 * callBytes), { timeout: 20_000 });
 });
+
+test("a run that ends behind reserved space is stored, although the drives have just become full", async () => {
+  await using bed = await EngineBed.start();
+  const at = await mounted(bed);
+  await at.vfs.allocate(at.handle, 0, 0, 10 * callBytes, root);
+  await at.vfs.sync(at.handle, false);
+  vi.spyOn(bed.engine.capacity, "availableBytes", "get").mockReturnValue(0);
+  for (let call = 0; call < 12; call++) await at.write(call * callBytes);
+  await at.vfs.sync(at.handle, false);
+  expect(await at.isRight(0, 12 * callBytes)).toBe(true);
+  await expect(async () => at.write(12 * callBytes)).rejects.toMatchObject({ code: "NO_SPACE" });
+});
