@@ -44,7 +44,7 @@ async function openDirectory(stack: AsyncDisposableStack, logger: Logger, choice
   const { directory, mayTakeOver } = choice;
   prepareDirectory(choice);
   stack.adopt(lockDirectory(directory), (lock) => lock.release());
-  const io = stack.adopt(await RingIo.open({ poolBytes: 4 << 20, waitingMax: 1 << 20 }), (ring) => ring.shutDown());
+  const io = stack.adopt(await RingIo.open({ poolBytes: 16 << 20, waitingMax: 1 << 20 }), (ring) => ring.shutDown());
   const parts = { io, logger, clock: systemClock(), random: systemRandom() };
   const known = readSettings(choice);
   const { bucket } = known ?? choice;

@@ -5,6 +5,7 @@ import { NbdServer } from "@cfs/gateways/nbd";
 import type { NbdSecurity } from "@cfs/gateways/nbd";
 import { httpApi, serveNats, volumeVerbs } from "@cfs/gateways/volume-api";
 import type { CallVerb } from "@cfs/gateways/volume-api";
+import { pollBeforeSleep } from "@cfs/native";
 import { Exports, VolumeEvents } from "@cfs/volumes";
 import type { Volumes } from "@cfs/volumes";
 import type { StoreChoice } from "./backends.ts";
@@ -29,6 +30,9 @@ export interface RunningGateway {
   readonly uris: readonly string[];
   readonly api: string | null;
 }
+
+/** Longer than a fast disk needs for a request. */
+const pollMicros = 300;
 
 export function serveNbd(stack: AsyncDisposableStack, volumes: Volumes): NbdServer {
   const exports = stack.adopt(new Exports(volumes), (opened) => opened.close());
@@ -62,6 +66,8 @@ export async function startNbdGateway(stack: AsyncDisposableStack, logger: Logge
       );
     for (const { path } of [ownNbd, ownApi]) chmodSync(path, 0o600);
   }
+  // The nodes of a cluster take longer, and may need the core.
+  if (!("server" in store)) pollBeforeSleep(pollMicros);
   return {
     location: volumes.catalog.parts.backend.location,
     uris: endpoints.map((endpoint) => nbdUri(endpoint, "VOLUME", security !== null)),

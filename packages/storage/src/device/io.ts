@@ -53,11 +53,6 @@ export interface Io {
   read(file: IoFile, target: Uint8Array, offsetBytes: number): Promise<number>;
   /** Writes all views, one after the other, from `offsetBytes`; resolves when all of it is written. After an error any part may be. */
   write(file: IoFile, views: readonly Uint8Array[], offsetBytes: number): Promise<void>;
-  /**
-   * Writes to the page cache on this thread, which saves two thread switches but can block. False
-   * after any failure: the caller then uses `write`, which reports it.
-   */
-  writeAtOnce?(file: IoFile, view: Uint8Array, offsetBytes: number): boolean;
   syncData(file: IoFile): Promise<void>;
   /** Reserves space; what was never written reads as zeros; extends the size. */
   allocate(file: IoFile, offsetBytes: number, lengthBytes: number): Promise<void>;

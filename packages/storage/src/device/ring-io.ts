@@ -8,7 +8,6 @@
  * Invariants: a request's views are referenced from here until its completion was reaped, so the memory under them stays. A descriptor
  * is closed only when no request on it is queued or in flight, so a late request can never hit another file.
  */
-import { writeSync } from "node:fs";
 import { assert, CfsError } from "@cfs/core";
 import { openRing, ringCompletionWords, ringFlagDirect, ringHeaderWords, ringOperation, ringViewsMax, ringViewWords } from "@cfs/native";
 import type { Ring, RingEngine } from "@cfs/native";
@@ -134,15 +133,6 @@ export class RingIo implements Io {
 
   write(file: IoFile, views: readonly Uint8Array[], offsetBytes: number): Promise<void> {
     return this.#request("write", file, views, offsetBytes, lengthOf(views)) as Promise<unknown> as Promise<void>;
-  }
-
-  writeAtOnce(file: IoFile, view: Uint8Array, offsetBytes: number): boolean {
-    const { fd } = this.#own(file, "write");
-    try {
-      return writeSync(fd, view, 0, view.length, offsetBytes) === view.length;
-    } catch {
-      return false;
-    }
   }
 
   syncData(file: IoFile): Promise<void> {

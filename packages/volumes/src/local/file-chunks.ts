@@ -7,13 +7,14 @@
  */
 import { CfsError, Periodic, Serial } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
-import type { Io, IoFile } from "@cfs/storage";
+import type { Io } from "@cfs/storage";
 import { blockBytes } from "../backend.ts";
 import { BlockSet } from "./block-set.ts";
 import { ImageTable } from "./chunk-store.ts";
 import type { Chunk, ChunkStore, Image, TableChange } from "./chunk-store.ts";
+import { DataFile } from "./data-file.ts";
 import { FreeSpace } from "./free-space.ts";
-import { openExisting, WriteAheadLog } from "./write-ahead-log.ts";
+import { WriteAheadLog } from "./write-ahead-log.ts";
 
 export interface DirectoryParts {
   readonly io: Io;
@@ -42,7 +43,7 @@ export class FileChunks implements ChunkStore<FileChunk> {
   readonly blocksPerChunk: number = chunkBytes / blockBytes;
   readonly table: ImageTable<FileChunk> = new ImageTable((chunk) => void this.#left.push(chunk));
   readonly #parts: DirectoryParts;
-  readonly #data: IoFile;
+  readonly #data: DataFile;
   readonly #space: FreeSpace;
   readonly #slackChanges: number;
   readonly #commits = new Serial();
@@ -51,7 +52,6 @@ export class FileChunks implements ChunkStore<FileChunk> {
   /** What has happened since the last commit. */
   readonly #changes: MapChange[] = [];
   readonly #left: FileChunk[] = [];
-  #isDirty = false;
   /** Since a client last asked for a flush. */
   #writeCount = 0;
   #singleFlushCount = 0;
@@ -61,7 +61,7 @@ export class FileChunks implements ChunkStore<FileChunk> {
   #nextCommit: Promise<void> | null = null;
   #failure: CfsError | null = null;
 
-  private constructor(parts: DirectoryParts, directory: string, data: IoFile, slackChanges: number) {
+  private constructor(parts: DirectoryParts, directory: string, data: DataFile, slackChanges: number) {
     this.location = directory;
     this.#parts = parts;
     this.#data = data;
@@ -76,7 +76,7 @@ export class FileChunks implements ChunkStore<FileChunk> {
   static async open(parts: DirectoryParts, directory: string, slackChanges = 100_000): Promise<FileChunks> {
     const { io } = parts;
     const hasMap = (await io.list(directory)).includes("map");
-    const data = await io.open(`${directory}/data`, { ...openExisting, create: !hasMap });
+    const data = await DataFile.open(io, `${directory}/data`, !hasMap);
     const store = new FileChunks(parts, directory, data, slackChanges);
     try {
       if (!hasMap && data.sizeBytes > 0) throw new CfsError("CORRUPT", `${directory}/map is missing`, { details: { next: "restore it" } });
@@ -84,16 +84,15 @@ export class FileChunks implements ChunkStore<FileChunk> {
       if (hasMap) await store.#recover();
       else store.#map = await WriteAheadLog.create(parts, `${directory}/map`, []);
     } catch (reason) {
-      await io.close(data);
+      await data.close();
       throw reason;
     }
     store.#background.start();
     return store;
   }
 
-  async read({ place }: FileChunk, block: number, target: Uint8Array): Promise<void> {
-    const count = await this.#parts.io.read(this.#data, target, place * chunkBytes + block * blockBytes);
-    if (count < target.length) throw new CfsError("CORRUPT", `${this.#data.path} is shorter than its map says`);
+  read({ place }: FileChunk, block: number, target: Uint8Array): Promise<void> {
+    return this.#data.read(target, place * chunkBytes + block * blockBytes);
   }
 
   async write(image: Image<FileChunk>, index: number, begin: number, data: Uint8Array): Promise<void> {
@@ -101,9 +100,11 @@ export class FileChunks implements ChunkStore<FileChunk> {
     const isSingle = ++this.#writeCount === 1 && this.#singleFlushCount >= singleFlushesMin && data.length <= smallBytes;
     const old = image.chunks.get(index);
     if (old !== undefined && old.userCount > 1) return this.#unshare(image, index, begin, end, data);
+    const isOverwrite = old !== undefined && hasAll(old.blocks, begin, end) && this.#failure === null;
+    if (isSingle && isOverwrite && this.#data.writeEarly(data, old.place * chunkBytes + begin * blockBytes)) return;
     const chunk = old ?? this.#newChunk();
     this.table.put(image, index, chunk);
-    if (await this.#store(chunk, begin, data, isSingle)) this.#place(image, index, chunk);
+    if (await this.#store(chunk, begin, data)) this.#place(image, index, chunk);
     // The disk works while the reply and the flush cross the network. The flush meets any error
     // again.
     if (isSingle) this.#commitSoon().catch(() => undefined);
@@ -147,7 +148,7 @@ export class FileChunks implements ChunkStore<FileChunk> {
       await this.#map.seal();
     } finally {
       await this.#map.close();
-      await this.#parts.io.close(this.#data);
+      await this.#data.close();
     }
   }
 
@@ -161,15 +162,11 @@ export class FileChunks implements ChunkStore<FileChunk> {
   }
 
   /** Returns whether the chunk has new blocks. */
-  async #store({ place, blocks }: FileChunk, begin: number, data: Uint8Array, isSingle = false): Promise<boolean> {
+  async #store({ place, blocks }: FileChunk, begin: number, data: Uint8Array): Promise<boolean> {
     if (this.#failure !== null) throw this.#failure;
     const end = begin + data.length / blockBytes;
-    const [{ io }, offsetBytes] = [this.#parts, place * chunkBytes + begin * blockBytes];
-    // The file has no other dirty pages before a single write, so the kernel hardly makes it wait.
-    const write = (): Promise<void> =>
-      isSingle && io.writeAtOnce?.(this.#data, data, offsetBytes) === true ? Promise.resolve() : io.write(this.#data, [data], offsetBytes);
-    await (blocks.has(begin) && blocks.runEnd(begin, end) === end ? write() : this.#space.use(data.length, write));
-    this.#isDirty = true;
+    const write = (): Promise<void> => this.#data.write(data, place * chunkBytes + begin * blockBytes);
+    await (hasAll(blocks, begin, end) ? write() : this.#space.use(data.length, write));
     return blocks.set(begin, end, true);
   }
 
@@ -198,10 +195,7 @@ export class FileChunks implements ChunkStore<FileChunk> {
     const changes = this.#changes.slice();
     const leftCount = this.#left.length;
     const wholeMap = changes.length > 0 && this.#isLogLong() ? this.#wholeMap() : null;
-    if (this.#isDirty) {
-      this.#isDirty = false;
-      await this.#parts.io.syncData(this.#data).catch(this.#fail);
-    }
+    await this.#data.sync().catch(this.#fail);
     if (changes.length === 0) return;
     if (wholeMap === null || !(await this.#rewrite(wholeMap))) {
       await this.#map.append(changes);
@@ -260,8 +254,8 @@ export class FileChunks implements ChunkStore<FileChunk> {
 
   /** The map decides what a hole is. So a failure costs only space. */
   async #punch(offsetBytes: number, lengthBytes: number): Promise<void> {
-    const { io, logger } = this.#parts;
-    await io.punch(this.#data, offsetBytes, lengthBytes).catch((reason: unknown) => {
+    const { logger } = this.#parts;
+    await this.#data.punch(offsetBytes, lengthBytes).catch((reason: unknown) => {
       logger.warn("unused space was not given back", { reason: CfsError.from(reason).message });
     });
   }
@@ -281,9 +275,11 @@ export class FileChunks implements ChunkStore<FileChunk> {
       for (const chunk of this.#left.splice(0)) chunk.userCount--;
       this.#loggedCount += changes.length;
     });
-    // A killed gateway leaves writes in the page cache, which the next flush must cover.
-    this.#isDirty = true;
     this.#placeCount = Math.max(byPlace.length, Math.ceil(this.#data.sizeBytes / chunkBytes));
     await this.#free([...new Array(this.#placeCount).keys()].filter((place) => (byPlace[place]?.userCount ?? 0) === 0));
   }
+}
+
+function hasAll(blocks: BlockSet, begin: number, end: number): boolean {
+  return blocks.has(begin) && blocks.runEnd(begin, end) === end;
 }

@@ -12,6 +12,8 @@ export class FreeSpace {
   #creditBytes = 0;
   /** What was allowed and is not written yet. */
   #promisedBytes = 0;
+  /** Resolves when the next write ends. */
+  #written: PromiseWithResolvers<void> | null = null;
 
   constructor(io: Io, directory: string) {
     this.#io = io;
@@ -19,10 +21,13 @@ export class FreeSpace {
   }
 
   async use<T>(lengthBytes: number, write: () => Promise<T>): Promise<T> {
-    if (this.#creditBytes < lengthBytes) {
+    while (this.#creditBytes < lengthBytes) {
       const freeBytes = await this.#io.freeBytes(this.#directory);
       this.#creditBytes = Math.min(freeBytes - reserveBytes - this.#promisedBytes, creditBytesMax);
-      if (this.#creditBytes < lengthBytes) throw new CfsError("NO_SPACE", `the disk of ${this.#directory} is full`);
+      if (this.#creditBytes >= lengthBytes) break;
+      if (this.#promisedBytes === 0) throw new CfsError("NO_SPACE", `the disk of ${this.#directory} is full`);
+      // A write under way may have its space already, and then it has counted twice.
+      await (this.#written ??= Promise.withResolvers()).promise;
     }
     this.#creditBytes -= lengthBytes;
     this.#promisedBytes += lengthBytes;
@@ -30,6 +35,8 @@ export class FreeSpace {
       return await write();
     } finally {
       this.#promisedBytes -= lengthBytes;
+      this.#written?.resolve();
+      this.#written = null;
     }
   }
 }
