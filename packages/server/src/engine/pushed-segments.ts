@@ -67,7 +67,13 @@ export class PushedSegments implements MountSegments {
       this.checkParity(digests, expected);
       const { fragmentBytes, segmentBytes } = digests[0] as FragmentDigest;
       const chunks = pieces.flatMap((one, piece) =>
-        one.chunks.map((chunk) => ({ ...chunk, piece, storedOffsetBytes: chunk.storedOffset })),
+        one.chunks.map(({ rawBytes, storedOffset, storedBytes, codec }) => ({
+          piece,
+          rawBytes,
+          storedOffsetBytes: storedOffset,
+          storedBytes,
+          codec,
+        })),
       );
       const origins = pieces.map(({ origin, rawBytes }) => ({ ...decodeOrigin(origin), lengthBytes: rawBytes }));
       const segment = { id, k: expected.k, m: expected.m, fragmentBytes, segmentBytes, places: receipts.map(({ place }) => place) };

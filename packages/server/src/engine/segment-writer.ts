@@ -17,6 +17,8 @@ export const segmentRawBytesMax: number = 2 << 20;
 
 /** What fits a pool buffer of 4 MiB with its parity, leaving room for gaps, table and headers. */
 const outputRawBytesMax = 3.4 * (1 << 20);
+/** The compactor moves a chunk of the record as one piece, which must fit the narrowest layout. */
+const joinedBytesMax = 1 << 20;
 /** Each failing drive costs an attempt. */
 const attemptsMax = 8;
 /** Later attempts wait for slow drives, so that slowness alone never fails a write. */
@@ -113,15 +115,39 @@ export class SegmentWriter {
   }
 }
 
-/** Describes a stored segment for the log. */
+/**
+ * Describes a stored segment for the log. Raw chunks that follow each other in their piece and in
+ * the segment become one chunk of the record. Readers need no borders between them, and every
+ * replica would have to keep an extent for each.
+ */
 export function describeSegment(segment: Omit<NewSegment, "chunks">, packed: readonly PackedChunk[], pieceCount: number): StoredSegment {
-  const chunks = packed.map(({ storedOffsetBytes, storedBytes, rawBytes, codec }) => ({ storedOffsetBytes, storedBytes, rawBytes, codec }));
+  const joined: PackedChunk[] = [];
+  for (const chunk of packed) {
+    const last = joined.at(-1);
+    if (last === undefined || !canJoin(last, chunk)) joined.push(chunk);
+    else {
+      const rawBytes = last.rawBytes + chunk.rawBytes;
+      joined[joined.length - 1] = {
+        piece: last.piece,
+        rawBytes,
+        storedOffsetBytes: last.storedOffsetBytes,
+        storedBytes: rawBytes,
+        codec: 0,
+      };
+    }
+  }
+  const chunks = joined.map(({ storedOffsetBytes, storedBytes, rawBytes, codec }) => ({ storedOffsetBytes, storedBytes, rawBytes, codec }));
   const extents = Array.from({ length: pieceCount }, (): PieceExtent[] => []);
-  packed.forEach(({ piece, rawBytes }, chunkIndex) => {
+  joined.forEach(({ piece, rawBytes }, chunkIndex) => {
     const source = { kind: "chunk", segment: segment.id, chunkIndex, rawOffsetBytes: 0 } as const;
     (extents[piece] as PieceExtent[]).push({ lengthBytes: rawBytes, source });
   });
   return { segment: { ...segment, chunks }, extents };
+}
+
+function canJoin(last: PackedChunk, next: PackedChunk): boolean {
+  const isNext = last.piece === next.piece && last.storedOffsetBytes + last.storedBytes === next.storedOffsetBytes;
+  return isNext && last.codec === 0 && next.codec === 0 && last.rawBytes + next.rawBytes <= joinedBytesMax;
 }
 
 function tooFewNodes(): CfsError {

@@ -18,7 +18,7 @@ async function storedBytes(bed: EngineBed): Promise<number> {
 test("overwrites of small parts do not hold the rest of their chunks", async () => {
   await using bed = await EngineBed.start();
   const ino = await bed.create();
-  await bed.write({ ino, offsetBytes: 0, lengthBytes: 2 * mebi });
+  await bed.write(...Array.from({ length: 16 }, (_, index) => ({ ino, offsetBytes: index << 17, lengthBytes: 1 << 17 })));
   const [old] = await bed.segments();
   // 12 of each 16 KiB: every chunk keeps references.
   const holes = Array.from({ length: 128 }, (_, index) => ({ ino, offsetBytes: index * 16_384, lengthBytes: 12_288 }));
@@ -28,6 +28,16 @@ test("overwrites of small parts do not hold the rest of their chunks", async () 
   await vi.waitFor(async () => expect((await bed.segments()).map(({ id }) => id)).not.toContain(old?.id), soon);
   expect(await storedBytes(bed)).toBeLessThan(2.1 * mebi);
   expect(bed.engine.compactor.bytesMoved).toBe(mebi / 2);
+  expect(await bed.check()).toEqual([]);
+}, 60_000);
+
+test("the table finds the references to joined chunks without a walk", async () => {
+  await using bed = await EngineBed.start();
+  const ino = await bed.create();
+  await bed.write({ ino, offsetBytes: 0, lengthBytes: 1_500_000 }, { ino, offsetBytes: 2 * mebi, lengthBytes: 500_000 });
+  const segments = await bed.segments();
+  expect(segments[0]?.chunks.length).toBe(3);
+  expect(await bed.engine.compactor.compact(segments)).toBe(2_000_000);
   expect(await bed.check()).toEqual([]);
 }, 60_000);
 

@@ -183,20 +183,21 @@ export class Compactor {
     const segment = state.segment(id);
     const found: Reference[] = [];
     let chunkIndex = 0;
-    for (const { origin, chunks } of pieces) {
+    for (const { origin, rawBytes } of pieces) {
       const { ino, offsetBytes } = decodeOrigin(origin);
-      for (const { rawOffset, rawBytes } of chunks) {
+      // The record can have fewer chunks than the table (describeSegment), but the same pieces.
+      for (let at = offsetBytes; at < offsetBytes + rawBytes; chunkIndex++) {
         const known = segment?.chunks[chunkIndex];
         if (!known) return [];
         let bytes = 0;
         if (known.refs > 0) {
-          for (const reference of referencesAt(state, ino as InodeNumber, offsetBytes + rawOffset, rawBytes, { id, chunkIndex })) {
+          for (const reference of referencesAt(state, ino as InodeNumber, at, known.rawBytes, { id, chunkIndex })) {
             found.push(reference);
             bytes += reference.lengthBytes;
           }
         }
         if (bytes !== known.extentBytes) return null;
-        chunkIndex++;
+        at += known.rawBytes;
       }
     }
     return found;

@@ -1,0 +1,28 @@
+import type { SegmentId } from "@cfs/core";
+import { expect, test } from "vitest";
+import { describeSegment } from "./segment-writer.ts";
+
+const segment = { id: 1 as SegmentId, k: 4, m: 2, fragmentBytes: 1 << 20, segmentBytes: 4 << 20, places: [] };
+
+/** Takes piece, stored offset in KiB, size in KiB and codec. Gives the extents of each piece in KiB. */
+function extentsOf(...chunks: [number, number, number, number][]): number[][] {
+  const packed = chunks.map(([piece, at, size, codec]) => ({
+    piece,
+    storedOffsetBytes: at << 10,
+    storedBytes: size << 10,
+    rawBytes: size << 10,
+    codec,
+  }));
+  const stored = describeSegment(segment, packed, (packed.at(-1)?.piece ?? 0) + 1);
+  expect(stored.segment.chunks.map(({ storedBytes }) => storedBytes)).toEqual(stored.extents.flat().map(({ lengthBytes }) => lengthBytes));
+  return stored.extents.map((extents) => extents.map(({ lengthBytes }) => lengthBytes >> 10));
+}
+
+test("raw neighbours of one piece become one chunk of the record, up to 1 MiB", () => {
+  expect(extentsOf([0, 0, 64, 0], [0, 64, 32, 0], [0, 96, 4, 0], [1, 100, 16, 0])).toEqual([[100], [16]]);
+  expect(extentsOf([0, 0, 512, 0], [0, 512, 512, 0], [0, 1024, 16, 0])).toEqual([[1024, 16]]);
+});
+
+test("compressed chunks, and chunks with a gap between them, stay apart", () => {
+  expect(extentsOf([0, 0, 64, 0], [0, 64, 16, 1], [0, 80, 16, 1], [0, 96, 32, 0], [0, 132, 8, 0])).toEqual([[64, 16, 16, 32, 8]]);
+});
