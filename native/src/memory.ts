@@ -1,8 +1,21 @@
-/** Memory that the process has freed and its allocator keeps. */
+/** Memory in huge pages, and memory that the process has freed and its allocator keeps. */
 import { loadAddon } from "./binding.ts";
 
 interface MemoryAddon {
   trimMemory(): Promise<boolean>;
+  adviseHugePages(view: Uint8Array): number;
+}
+
+const hugePageBytes = 2 << 20;
+
+/**
+ * Zeroed memory that begins at a huge page. The kernel backs it on first use, with huge pages if it
+ * has them. Those are much cheaper to touch first, and to pin for a read by another process.
+ */
+export function hugeMemory(lengthBytes: number): Uint8Array {
+  const whole = new Uint8Array((Math.ceil(lengthBytes / hugePageBytes) + 1) * hugePageBytes);
+  const skipBytes = (loadAddon() as MemoryAddon).adviseHugePages(whole);
+  return whole.subarray(skipBytes, skipBytes + lengthBytes);
 }
 
 /**

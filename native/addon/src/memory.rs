@@ -1,10 +1,13 @@
-//! Gives freed memory back to the kernel.
+//! Gives freed memory back to the kernel, and asks for huge pages.
 //!
 //! glibc keeps what is freed in the middle of its arenas: after bursts of small buffers (state, RocksDB's batches) a hundred MiB, forever.
 
-use napi::bindgen_prelude::AsyncTask;
-use napi::{Env, Result, Task};
+use crate::views::writable_bytes;
+use napi::bindgen_prelude::{AsyncTask, Unknown};
+use napi::{Env, JsValue, Result, Task};
 use napi_derive::napi;
+
+const HUGE_PAGE_BYTES: usize = 2 << 20;
 
 unsafe extern "C" {
     /// malloc_trim(3): 1 when memory was given back.
@@ -31,4 +34,16 @@ impl Task for TrimTask {
 #[napi(catch_unwind)]
 pub fn trim_memory() -> AsyncTask<TrimTask> {
     AsyncTask::new(TrimTask)
+}
+
+/// Asks for huge pages below a Uint8Array, and returns the offset at which the first one begins. A
+/// refusal of the kernel costs only speed.
+#[napi]
+pub fn advise_huge_pages(env: Env, view: Unknown<'_>) -> Result<u32> {
+    let (address, length) = writable_bytes(env.raw(), view.raw())?;
+    let skip = address.align_offset(HUGE_PAGE_BYTES).min(length);
+    let whole = (length - skip) / HUGE_PAGE_BYTES * HUGE_PAGE_BYTES;
+    // SAFETY: the range lies in the view, and this advice changes no byte.
+    unsafe { libc::madvise(address.wrapping_add(skip).cast(), whole, libc::MADV_HUGEPAGE) };
+    Ok(skip as u32)
 }

@@ -12,6 +12,7 @@ import { CachedVfs } from "@cfs/vfs";
 import type { CachedVfsSettings } from "@cfs/vfs";
 import { DirectReads } from "./direct/direct-reads.ts";
 import { DirectWrites } from "./direct/direct-writes.ts";
+import { PackMemory } from "./direct/pack-memory.ts";
 import { keepChanges, replayLeft } from "./kept-files.ts";
 import { OwnCertificate } from "./own-certificate.ts";
 import { PayloadMemory } from "./payload-memory.ts";
@@ -112,8 +113,7 @@ export async function connectVfs(
   });
   const payloadMemory = (lengthBytes: number): Uint8Array | null => keeping?.kept.allocate(lengthBytes) ?? null;
   const reader = new DirectReads({ remote, memory, clock, logger, connect: blocksBy(transport) });
-  // It keeps the buffers of two batches of segments.
-  const packMemory = new PayloadMemory(66 << 20);
+  const packMemory = new PackMemory();
   const writer = new DirectWrites({ remote, memory, packMemory, clock, logger, connect: blocksBy(transport) });
   if (options.hasDirectWrites !== false) remote.sender = writer;
   const vfs = new CachedVfs({ remote, reader, clock, logger, payloadMemory }, options.settings);

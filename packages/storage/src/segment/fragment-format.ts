@@ -117,7 +117,7 @@ export function decodeFragmentHeader(bytes: Uint8Array, checksum: Checksum): Fra
     fragmentBytes: page.readUInt32LE(40),
     segmentBytes: page.readUInt32LE(44),
     tableBytes: page.readUInt32LE(48),
-    tableHash: Uint8Array.from(page.subarray(64, 96)),
+    tableHash: new Uint8Array(page.subarray(64, 96)),
   };
   const flaw = flawOf(header);
   if (flaw !== null) throw new CfsError("CORRUPT", flaw);

@@ -1,12 +1,14 @@
 /** FragmentCodec by the native addon: ISA-L for checksums and coding (docs/internals/fragments.md). */
-import { decodeFragmentHeader, fragmentCrcs, fragmentHeaderBytes, rebuild, sealFragment, verifyBlocks } from "@cfs/native";
+import { crc32c, fragmentCrcs, fragmentHeaderBytes, rebuild, sealFragment, verifyBlocks } from "@cfs/native";
 import type { FragmentCodec, FragmentHeader } from "./fragment-codec.ts";
+import { decodeFragmentHeader } from "./fragment-format.ts";
 
 export const nativeCodec: FragmentCodec = {
   decodeHeader(page: Uint8Array): FragmentHeader {
-    const header = decodeFragmentHeader(page);
+    // An object with buffers from native code costs more than decoding it here.
+    const header = decodeFragmentHeader(page, crc32c);
     return {
-      clusterId: Buffer.from(header.clusterId).toString("hex"),
+      clusterId: header.clusterId,
       segment: header.segmentId,
       generation: header.generation,
       index: header.index,
@@ -15,7 +17,7 @@ export const nativeCodec: FragmentCodec = {
       fragmentBytes: header.fragmentBytes,
       segmentBytes: header.segmentBytes,
       tableBytes: header.tableBytes,
-      tableHash: new Uint8Array(header.tableHash),
+      tableHash: header.tableHash,
       checksums: new Uint8Array(fragmentCrcs(page, header.fragmentBytes)),
     };
   },

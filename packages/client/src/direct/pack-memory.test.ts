@@ -1,0 +1,18 @@
+import { packOutputBytes } from "@cfs/native";
+import { expect, test } from "vitest";
+import { PackMemory } from "./pack-memory.ts";
+
+const pieces = Array.from({ length: 32 }, () => ({ views: [new Uint8Array(64 << 10)], phase: 0, origin: new Uint8Array(16) }));
+const largestBytes = packOutputBytes(pieces, 3, 2);
+
+test("three batches of the largest segments share one memory without overlap, and more get their own", () => {
+  const memory = new PackMemory();
+  const buffers = Array.from({ length: 25 }, () => memory.allocate(largestBytes));
+  expect(new Set(buffers.map(({ buffer }) => buffer)).size).toBe(2);
+  expect(buffers.every(({ length }) => length === largestBytes)).toBe(true);
+  const offsets = buffers.slice(0, 24).map(({ byteOffset }) => byteOffset);
+  expect(offsets.every((offset, at) => at === 0 || offset >= (offsets[at - 1] as number) + largestBytes)).toBe(true);
+  for (const at of [7, 24]) memory.release(buffers[at] as Uint8Array);
+  expect(memory.allocate(100).byteOffset).toBe(offsets[7]);
+  expect(memory.allocate(100).buffer.byteLength).toBe(100);
+});
