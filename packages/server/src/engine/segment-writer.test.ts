@@ -4,7 +4,7 @@ import { describeSegment } from "./segment-writer.ts";
 
 const segment = { id: 1 as SegmentId, k: 4, m: 2, fragmentBytes: 1 << 20, segmentBytes: 4 << 20, places: [] };
 
-/** Takes piece, stored offset in KiB, size in KiB and codec. Gives the extents of each piece in KiB. */
+/** Takes piece, stored offset, size and codec. Gives the extents of each piece. All is in KiB. */
 function extentsOf(...chunks: [number, number, number, number][]): number[][] {
   const packed = chunks.map(([piece, at, size, codec]) => ({
     piece,

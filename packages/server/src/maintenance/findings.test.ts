@@ -36,7 +36,7 @@ test("a wrong header names segment and drive, a missing drive is one line with a
   const place = segment?.places[fragment] ?? expect.unreachable("the segment has a fragment on every drive");
   const lost = (await bed.segments()).filter(({ places }) => places.some(({ drive }) => drive === 4)).length;
   await bed.damage(place);
-  const isOf = `fragment ${fragment} of segment ${segment?.id} on drive 2abcdef0 (/srv/d3): fragment header: a fragment header does not begin with its magic`;
+  const isOf = `fragment ${fragment} of segment ${segment?.id} on drive 2abcdef0 (/srv/d3): a fragment header does not begin with its magic`;
   const named = `${isOf}; holds parts of /f3`;
   expect(await findingsOf(fsck(parts, { repair: false }, never))).toEqual([named]);
 
