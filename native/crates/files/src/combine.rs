@@ -4,16 +4,12 @@
 
 use crate::batch::{Batch, Memory, failure, number_of};
 use crate::content::{Files, read_at};
+use crate::scratch::with_scratch;
 use cfs_erasure::{add_weighted, crc32c};
-use std::cell::RefCell;
 use std::io::Result;
 use std::os::unix::fs::FileExt;
 
 const PAGE_BYTES: usize = 4096;
-
-thread_local! {
-    static SCRATCH: RefCell<Vec<u8>> = const { RefCell::new(Vec::new()) };
-}
 
 struct Range<'a> {
     /// Empty for a buffer. Then `offset` is its index.
@@ -66,11 +62,8 @@ pub fn combine<'a>(batch: &mut Batch<'a>, files: &mut Files<'a>, memory: &mut dy
     let inputs: Vec<(Range, &[u8])> = (0..batch.number()).map(|_| (Range::new(batch), batch.take(outputs.len()))).collect();
     let ends = outputs.iter().chain(inputs.iter().map(|input| &input.0)).map(|range| range.at + range.length);
     let width = ends.fold(1, usize::max).next_multiple_of(PAGE_BYTES);
-    SCRATCH.with_borrow_mut(|scratch| {
-        let needed = width * (outputs.len() + 1);
-        scratch.resize(scratch.len().max(needed + PAGE_BYTES), 0);
-        let skipped = scratch.as_ptr().align_offset(PAGE_BYTES);
-        let (buffer, sums) = scratch[skipped..][..needed].split_at_mut(width);
+    with_scratch(width * (outputs.len() + 1), |scratch| {
+        let (buffer, sums) = scratch.split_at_mut(width);
         sums.fill(0);
         let mut is_complete = true;
         for (input, weights) in &inputs {

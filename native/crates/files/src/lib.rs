@@ -8,6 +8,7 @@ mod combine;
 mod content;
 mod descriptors;
 mod names;
+mod scratch;
 
 pub use batch::Memory;
 pub use descriptors::{close_backing, open_backing, try_lock};
