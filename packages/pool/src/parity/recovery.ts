@@ -1,14 +1,15 @@
 /**
  * Reads a piece from its drive, or computes it from parity and the other pieces of its stripe.
  *
- * Invariant: every input and the result are verified with their checksums. So a commit that changes
- * the stripe meanwhile can make a recovery fail, but cannot make it return wrong bytes.
+ * Invariant: the result is verified with its checksum. So a commit that changes the stripe
+ * meanwhile can make a recovery fail, but cannot make it return wrong bytes. The checksums of the
+ * inputs show which of them to leave out.
  */
 import type { Logger } from "@cfs/core";
 import { type CodedRange, FileBatch, recoveryWeights } from "@cfs/native/files";
 import type { Body } from "../catalog/body.ts";
 import type { Catalog } from "../catalog/catalog.ts";
-import type { Piece, Stripe } from "../catalog/stripe-format.ts";
+import { type Piece, type Stripe, wholePages } from "../catalog/stripe-format.ts";
 import { columnsMax } from "../config.ts";
 import type { Drive } from "../drives/drive.ts";
 import type { Drives } from "../drives/drives.ts";
@@ -19,6 +20,30 @@ import { firstError, mustSucceed } from "../refusal.ts";
 export type Target = Uint8Array | string;
 
 const weightsMax = 1024;
+
+/** The part of a stripe that a recovery reads. */
+interface Window {
+  readonly beginBytes: number;
+  readonly endBytes: number;
+}
+
+/**
+ * A short piece first gets only its own pages of the stripe. If its checksum is wrong then, the
+ * whole inputs show which of them is damaged.
+ */
+function windowsOf({ lengthBytes }: Stripe, piece: Piece): Window[] {
+  const own = { beginBytes: piece.atBytes - (piece.atBytes % 4096), endBytes: wholePages(piece.atBytes + piece.lengthBytes) };
+  const whole = { beginBytes: 0, endBytes: lengthBytes };
+  return (own.endBytes - own.beginBytes) * 2 <= lengthBytes ? [own, whole] : [whole];
+}
+
+/** A range that loses bytes has no checksum. */
+function cut(range: CodedRange, { beginBytes, endBytes }: Window): CodedRange {
+  const begin = Math.max(range.atBytes, beginBytes);
+  const lengthBytes = Math.min(range.atBytes + range.lengthBytes, endBytes) - begin;
+  const crc = lengthBytes === range.lengthBytes ? range.crc : null;
+  return { ...range, offsetBytes: range.offsetBytes + begin - range.atBytes, lengthBytes, atBytes: begin - beginBytes, crc };
+}
 
 export class Recovery {
   readonly #catalog: Catalog;
@@ -71,7 +96,8 @@ export class Recovery {
   async fetch(stripe: Stripe, piece: Piece, target: Target): Promise<boolean> {
     for (const isLastResort of [false, true]) {
       if (await this.read(piece, target, isLastResort)) return true;
-      if (piece.isCovered && (await this.#decode(stripe, piece, target, isLastResort))) return true;
+      for (const window of piece.isCovered ? windowsOf(stripe, piece) : [])
+        if (await this.#decode(stripe, piece, window, target, isLastResort)) return true;
     }
     return false;
   }
@@ -93,7 +119,7 @@ export class Recovery {
     });
   }
 
-  async #decode(stripe: Stripe, piece: Piece, target: Target, isLastResort: boolean): Promise<boolean> {
+  async #decode(stripe: Stripe, piece: Piece, window: Window, target: Target, isLastResort: boolean): Promise<boolean> {
     const others = stripe.pieces
       .filter(
         (other) =>
@@ -112,8 +138,12 @@ export class Recovery {
       );
       const sources = [...others.filter(({ column }) => !bad.has(column)), ...levels];
       const batch = new FileBatch();
-      const inputs = sources.map(({ column, range }) => ({ range: range as CodedRange, weights: [weights[column] as number] }));
-      batch.combine(inputs, [{ ...this.rangeIn(target, piece), isDirect: true }]);
+      const inputs = sources.map(({ column, range }) => ({
+        // A rebuild reads all drives once, and would push everything else out of the page cache.
+        range: cut({ isDirect: typeof target === "string", ...(range as CodedRange) }, window),
+        weights: [weights[column] as number],
+      }));
+      batch.combine(inputs, [cut({ ...this.rangeIn(target, piece), isDirect: true }, window)]);
       const results = await batch.run();
       const failed = sources.filter((_, index) => (results[index] as number) < 0);
       for (const { column } of failed) bad.add(column);
