@@ -28,7 +28,9 @@ export function printPoolStatus(status: PoolStatus, ui: Ui): void {
   ui.print(`content     ${content.filter(({ problem }) => problem === null).length} of ${content.length} copies are current`);
   ui.print(`last scrub  ${scrubbedAt?.replace(/T(.{5}).*/, " $1 UTC") ?? "never"}`);
   if (job !== null)
-    ui.print(`running     ${renderProgress({ label: job.label, unit: "bytes", total: job.totalBytes || null }, job.doneBytes, null)}`);
+    ui.print(
+      `running     ${renderProgress({ label: job.label, unit: "bytes", total: job.totalBytes || null }, job.doneBytes, job.bytesPerSecond || null)}`,
+    );
   ui.print();
   const numbers = ["files", "used", "free"].map((title) => ({ title, align: "right" as const }));
   ui.table(

@@ -16,6 +16,8 @@ export interface JobProgress {
   readonly label: string;
   readonly doneBytes: number;
   readonly totalBytes: number;
+  /** The mean since the job began. */
+  readonly bytesPerSecond: number;
 }
 
 export interface JobResult {
@@ -47,7 +49,9 @@ export class Job {
   }
 
   get progress(): JobProgress {
-    return { label: this.label, doneBytes: this.doneBytes, totalBytes: Math.max(this.totalBytes, this.doneBytes) };
+    const { label, doneBytes } = this;
+    const bytesPerSecond = Math.round((doneBytes * 1000) / Math.max(1, performance.now() - this.#begunMs));
+    return { label, doneBytes, totalBytes: Math.max(this.totalBytes, doneBytes), bytesPerSecond };
   }
 
   get result(): JobResult {
