@@ -117,12 +117,14 @@ test("drives are added, replaced and drained while a file is written", async () 
   await expectWithout(bed, ["small", "more"], files);
 });
 
-describe.each(["rebuild", "drain", "import"] as const)("%s", (command) => {
+describe.each(["rebuild", "rebuild --spread", "drain", "import"] as const)("%s", (words) => {
+  const command = words === "rebuild --spread" ? "drain" : words;
   test("goes on after kill -9", async () => {
     const bed = await PoolBed.mounted({ dataCount: 2, parityCount: 1, lines: ["blocksize 8"] });
     bed.populate(command === "import" ? "d2" : "m");
     const files = filesIn(bed.path(command === "import" ? "d2" : "m"));
     if (command === "rebuild") bed.newDisk("d2");
+    if (words === "rebuild --spread") bed.unplug("d2");
     let hasEnded = false;
     const job = Promise.allSettled([bed.run({ command, drive: "d2" })]).then(() => (hasEnded = true));
     await expect.poll(async () => hasEnded || ((await bed.status()).job?.doneBytes ?? 0) > 3 << 20, patiently).toBe(true);
@@ -152,6 +154,17 @@ test("a file moves away from a full drive, and a full pool can overwrite and del
   const files = filesIn(bed.mountpoint);
   await expectHealthy(bed, files);
   await expectWithout(bed, ["d1", "d2"], files);
+});
+
+test("placement pfrd prefers the drive with more space, and uses both", async () => {
+  const bed = new PoolBed({ dataCount: 2, parityCount: 1, lines: ["placement pfrd"] });
+  bed.shell("mount -o remount,size=32M d1");
+  await bed.mount();
+  bed.shell("touch m/file-{1..400}; sync m");
+  // A fifth of the space gives 80 files, with a standard deviation of 8.
+  const count = Number(bed.shell("ls d1/file-* | wc -l"));
+  expect(count).toBeGreaterThan(25);
+  expect(count).toBeLessThan(135);
 });
 
 test.each([

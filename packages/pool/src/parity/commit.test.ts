@@ -12,7 +12,9 @@ import { expect, onTestFinished, test, vi } from "vitest";
 import type { Item } from "../catalog/tree.ts";
 import { readConfig } from "../config.ts";
 import { Names } from "../files/names.ts";
+import { loadStore } from "../load-store.ts";
 import { closePool, openPool, type Pool } from "../pool.ts";
+import { poolStatus } from "../status.ts";
 
 const caller = { uid: 0, gid: 0, pid: 1, groups: null };
 const blockBytes = 8192;
@@ -63,6 +65,12 @@ async function change(pool: Pool): Promise<string> {
   return before;
 }
 
+/** The files that the status of a pool names as half written. */
+async function filesAtRisk(directory: string): Promise<string> {
+  const { problems } = await poolStatus(await loadStore(readConfig(`${directory}/conf`), systemClock(), silentLogger), null);
+  return /half written on their drives: (.*)/.exec(problems.join("\n"))?.[1]?.split(", ").sort().join(" ") ?? "";
+}
+
 // Only root can mount a tmpfs.
 test.skipIf(process.geteuid?.() !== 0)("a commit has no write hole", { timeout: 180_000 }, async () => {
   const base = mkdtempSync(`${tmpdir()}/cfs-commit-`);
@@ -83,8 +91,9 @@ test.skipIf(process.geteuid?.() !== 0)("a commit has no write hole", { timeout: 
   await pool.commits.commit();
   vi.restoreAllMocks();
   await closePool(pool);
-  const seen: number[] = [];
+  const [seen, atRisk] = [[] as number[], [] as string[]];
   for (let step = 0; step < count; step++) {
+    atRisk.push(await filesAtRisk(`${base}/${step}`));
     for (const lost of ["1,2", "2,4", "3,4"]) {
       shell(`rm -rf try; cp -a ${step} try; rm -r try/d{${lost}}`);
       const copy = await open(`${base}/try`);
@@ -93,4 +102,5 @@ test.skipIf(process.geteuid?.() !== 0)("a commit has no write hole", { timeout: 
     }
   }
   expect(seen.join("")).toMatch(/^0{30,}1+$/);
+  expect([atRisk[0], atRisk[Math.floor(seen.indexOf(1) / 3) - 1], atRisk.at(-1)]).toEqual(["", "/a /b /c /e", ""]);
 });
