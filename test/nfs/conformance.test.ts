@@ -140,6 +140,13 @@ test.skipIf(isSkipped).each(all)("%s: a write reports the attributes before and 
   expect(readAttributes(reply)).toMatchObject({ size: 5, uid: 1000, gid: 1000, mode: 0o555 });
 });
 
+test.skipIf(isSkipped).each(all)("%s: of writes that wait together, only one reports the first size", async (share) => {
+  // The permission of another user than the owner takes a wait.
+  const file = await root.create(await fresh(share), "file", 0o666);
+  const replies = await Promise.all(Array.from({ length: 16 }, () => user.call("WRITE", file, 0n, 1, 0, "x")));
+  expect(replies.filter((reply) => reply.bool() && reply.u64() === 0).length).toBeLessThan(2);
+});
+
 test.skipIf(isSkipped).each(all)("%s: a listing shows each name once while names are removed", async (share) => {
   const top = await fresh(share);
   const names = Array.from({ length: 60 }, (_, index) => `\u00ff${index}`);
@@ -163,6 +170,29 @@ describe.skipIf(isSkipped)("failures", () => {
     await s3.restart();
     expect(await committing).toBe(verifier);
     expect(await root.read(file)).toBe("s".repeat(9000));
+  });
+
+  test("a stop refuses new connections, and answers the call that runs", async () => {
+    const stores = { cluster: { type: "cluster", server: `127.0.0.1:${server.port}` } };
+    const second = await site.gateway({ state: "stopping", stores, shares: [{ name: "a", metadata: "cluster", squash: "none" }] });
+    using client = await RawClient.connect(second);
+    const top = await client.mount("a");
+    const connects = (): Promise<boolean> =>
+      RawClient.connect(second).then(
+        (other) => (other[Symbol.dispose](), true),
+        () => false,
+      );
+    process.kill(server.pid, "SIGSTOP");
+    const making = client.status("MKDIR", top, "last", ...withMode(0o755));
+    // The reply to NULL proves that the call before it has begun.
+    await client.rpc.call(programs.nfs, 3, 0, encode());
+    const stopping = second.stop();
+    try {
+      await expect.poll(connects, patiently).toBe(false);
+    } finally {
+      process.kill(server.pid, "SIGCONT");
+    }
+    expect([await making, await stopping]).toEqual(["OK", 0]);
   });
 
   test("a handle works on another gateway, and a restart of the server changes no verifier", async () => {

@@ -213,8 +213,8 @@ export class CachedVfs implements GuardedVfs {
     this.#references.forget(ino, count);
   }
 
-  getAttributes(ino: InodeNumber): Awaitable<Entry> {
-    return this.#tree.getAttributes(ino);
+  getAttributes(ino: InodeNumber, isExact = true): Awaitable<Entry> {
+    return this.#tree.getAttributes(ino, isExact);
   }
 
   setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry> {

@@ -280,10 +280,22 @@ export class FileContent {
     if ((file.flags & openNoAtime) === 0) this.touchAtime(inode);
   }
 
-  async #readRemote(file: FileHandle, inode: Inode, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
+  #readRemote(file: FileHandle, inode: Inode, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
+    const reading = this.#reader.read(this.#state.peekInode(inode.ino) as FileVersion, offsetBytes, lengthBytes, wait);
+    if (reading instanceof Promise) return this.#awaitRead(file, inode, offsetBytes, lengthBytes, reading);
+    this.#touch(file, inode);
+    return reading;
+  }
+
+  async #awaitRead(
+    file: FileHandle,
+    inode: Inode,
+    offsetBytes: number,
+    lengthBytes: number,
+    reading: Promise<ReadResult>,
+  ): Promise<ReadResult> {
     // The kernel keeps the bytes: they must be its own before another mount may change them.
     const end = this.#leases.hold(inode.ino % shardKeyCount);
-    const reading = this.#reader.read(this.#state.peekInode(inode.ino) as FileVersion, offsetBytes, lengthBytes, wait);
     reading.then(end, end);
     if (this.#leases.wasGivenBack(shardKeyOf(inode.ino))) this.#noteRead(inode.ino, reading);
     this.#touch(file, inode);

@@ -8,7 +8,7 @@
  */
 import type { FileLock, GrantedLease, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLease, SlotLease } from "@cfs/core";
 import type { ClientCommand, Inode, Moment, NamedDirent, Placement } from "@cfs/namespace";
-import type { FileSystemStatistics, ReadResult, VfsWait } from "./vfs.ts";
+import type { Awaitable, FileSystemStatistics, ReadResult, VfsWait } from "./vfs.ts";
 
 export interface ListedEntry extends NamedDirent {
   /** Null where this mount got no lease on it: whoever wants it asks for it by itself. */
@@ -136,5 +136,5 @@ export interface FileVersion {
 
 /** Gives what `Remote.read` gives, and may remember where the data of a version is stored. */
 export interface DataReader {
-  read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult>;
+  read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult>;
 }

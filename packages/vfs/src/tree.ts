@@ -130,12 +130,12 @@ export class Tree {
     throw new NotCached({ kind: "inode", ino: parent, withInline: false });
   }
 
-  getAttributes(ino: InodeNumber): Awaitable<Entry> {
-    let hasAsked = false;
+  getAttributes(ino: InodeNumber, isExact = true): Awaitable<Entry> {
+    let mayAsk = isExact;
     return this.#attempts.run(() => {
       const inode = this.inodeOf(ino);
-      if (inode.isAllocatedStale && !hasAsked) {
-        hasAsked = true;
+      if (inode.isAllocatedStale && mayAsk) {
+        mayAsk = false;
         throw new NotCached({ kind: "inode", ino, withInline: false });
       }
       return this.#entries.of(inode);

@@ -171,7 +171,8 @@ export interface Vfs {
   lookup(parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry>;
   /** Gives back `count` lookups of an inode. Never fails. */
   forget(ino: InodeNumber, count: number): void;
-  getAttributes(ino: InodeNumber): Awaitable<Entry>;
+  /** With `isExact` false, `allocatedBytes` may be an estimate, which needs no request. */
+  getAttributes(ino: InodeNumber, isExact?: boolean): Awaitable<Entry>;
   setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry>;
   /** Replaces the inode flags; `groups` null means that a kernel has judged who may. */
   setFlags(ino: InodeNumber, flags: number, caller: Caller): Awaitable<void>;

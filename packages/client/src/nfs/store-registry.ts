@@ -96,13 +96,15 @@ export class StoreRegistry {
     const namespace = await StoredNamespace.open({ kv, objects: content.objects, store: content.packs, clock, logger, logPlace });
     const reader = new PackReader({ state: namespace.state, packs: namespace.packs, pool, gapBytesMax: content.packs.gapBytesMax });
     const mayLogData = this.#config.stores.get(source.content)?.type === "disk";
+    const isInMemory = metadata.isTemporary && content.isTemporary;
     metadata.users.push(() => metadataBytesOf(namespace));
     content.users.push(() => namespace.state.usage().journalLiveBytes);
     const freeBytes = (): number => (metadata.freeBytes() > 0 ? content.freeBytes() : 0);
-    const remote = owner.adopt(new StoreRemote({ namespace, reader, mayLogData, clock, logger, freeBytes, onFailure }), (opened) =>
-      opened.close(),
+    const remote = owner.adopt(
+      new StoreRemote({ namespace, reader, mayLogData, isInMemory, clock, logger, freeBytes, onFailure }),
+      (opened) => opened.close(),
     );
-    const vfs = owner.use(new CachedVfs({ remote, clock, logger }));
+    const vfs = owner.use(new CachedVfs({ remote, reader: remote.reader, clock, logger }));
     remote.listener?.onProgress({ durableSeq: 0, availableBytes: freeBytes() });
     const tree = this.#treeOf(vfs, remote, { isFull: () => metadata.isFull });
     const key = await storedKey(vfs);

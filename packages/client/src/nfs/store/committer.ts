@@ -3,6 +3,7 @@
  *
  * A checkpoint stores the written bytes as a pack, and then the changed records. Every command gets
  * into one. If somebody waits for a few small commands, they also go to the intent log at once.
+ * A tree in memory needs neither for a sync, because nothing makes it outlive the process.
  *
  * Invariant: no command is applied while a checkpoint stores its pack, so the records of a
  * checkpoint name only durable bytes. The log goes on meanwhile.
@@ -23,6 +24,8 @@ export interface CommitterParts {
   readonly logger: Logger;
   /** False if file data counts as durable only in its content store. */
   readonly mayLogData: boolean;
+  /** Metadata and content are both in memory. */
+  readonly isInMemory: boolean;
   readonly freeBytes: () => number;
   /** The metadata cannot be written. Nothing becomes durable any more. */
   readonly onFailure: (reason: unknown) => void;
@@ -110,8 +113,17 @@ export class Committer {
   #serveWaiters(): void {
     if (this.#isLogging || this.#durableSeq >= this.#wantedSeq) return;
     this.#isLogging = true;
+    if (this.#parts.isInMemory) queueMicrotask(() => this.#reportApplied());
     // Calls that have arrived together share the write.
-    setImmediate(() => this.#writeFrame());
+    else setImmediate(() => this.#writeFrame());
+  }
+
+  /** Above the size of a pack the clients wait for the checkpoint, which limits their buffers. */
+  #reportApplied(): void {
+    this.#isLogging = false;
+    this.#apply();
+    if (this.isApplied && this.#unsaved.payloadBytes < packBytes) this.#progress(this.#lastSeq);
+    else if (!this.isStopped) this.#save();
   }
 
   #writeFrame(): void {

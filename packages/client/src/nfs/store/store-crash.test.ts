@@ -25,12 +25,14 @@ const pool = new BufferPool();
 
 class Machine {
   readonly below: (count: number) => number;
+  readonly #isInMemory: boolean;
   readonly #io: MemoryIo;
   readonly #objects = new MemoryStore();
   readonly #durable: KvWrite[] = [];
   #requests: (() => void)[] = [];
 
-  constructor(seed: number) {
+  constructor(seed: number, isInMemory = false) {
+    this.#isInMemory = isInMemory;
     const random = seededRandom(seed);
     this.below = (count) => Buffer.from(random.bytes(new Uint8Array(4))).readUInt32LE() % count;
     this.#io = new MemoryIo({ random, schedule: (settle) => this.#requests.push(settle) });
@@ -71,8 +73,17 @@ class Machine {
     const namespace = await StoredNamespace.open({ kv: this.#metadata(), objects: this.#objects, store, clock, logger, logPlace });
     assert(namespace.log !== null, "the store has its log");
     const reader = new PackReader({ state: namespace.state, packs: namespace.packs, pool, gapBytesMax: 20_000 });
-    const remote = new StoreRemote({ namespace, reader, clock, logger, onFailure, mayLogData: true, freeBytes: () => 2 ** 40 });
-    return new CachedVfs({ remote, clock, logger });
+    const remote = new StoreRemote({
+      namespace,
+      reader,
+      clock,
+      logger,
+      onFailure,
+      mayLogData: true,
+      isInMemory: this.#isInMemory,
+      freeBytes: () => 2 ** 40,
+    });
+    return new CachedVfs({ remote, reader: remote.reader, clock, logger });
   }
 
   /** Ends so many requests in a random order, and then cuts the power. */
@@ -137,6 +148,19 @@ test("a sync that began with a write does not stand for a later change", async (
     isDone = vfs.holdings.undurableBytes === 0;
   });
   expect(isDone).toBe(true);
+});
+
+test("a sync in memory waits for no checkpoint, unless a whole pack does", async () => {
+  const waits: boolean[] = [];
+  await new Machine(1, true).run(300, async (tree) => {
+    const { id } = await tree.make(tree.root, "file" as Name, node, superuser);
+    for (const count of [1, 17]) {
+      for (let index = 0; index < count; index++) await tree.write(id, index << 20, Buffer.alloc(1 << 20), superuser);
+      const syncing = Promise.resolve(tree.sync(id)).then(() => false);
+      waits.push(await Promise.race([syncing, setImmediate(true)]));
+    }
+  });
+  expect(waits).toEqual([false, true]);
 });
 
 const seeds = Array.from({ length: process.env["CFS_LONG"] === "1" ? 200 : 4 }, (_, index) => index + 1);

@@ -12,7 +12,7 @@ import { SessionQueries } from "@cfs/session/client";
 import type { Answer } from "@cfs/session/client";
 import { RequestHandler, Sharing } from "@cfs/session/server";
 import type { Space } from "@cfs/session/server";
-import type { ReadResult, Remote, RemoteListener } from "@cfs/vfs";
+import type { Awaitable, DataReader, ReadResult, Remote, RemoteListener } from "@cfs/vfs";
 import { Committer } from "./committer.ts";
 import type { CommitterParts } from "./committer.ts";
 import type { PackReader } from "./pack-reader.ts";
@@ -29,6 +29,8 @@ const nothing = (): void => undefined;
 export class StoreRemote extends SessionQueries implements Remote {
   listener: RemoteListener | null = null;
   readonly placement: Placement = { shardCount: 1, isScattered: false };
+  /** Answers without a promise if the page cache has the bytes. */
+  readonly reader: DataReader = { read: ({ ino }, offsetBytes, lengthBytes) => this.#read(ino, offsetBytes, lengthBytes) };
   readonly #parts: StoreRemoteParts;
   readonly #handler: RequestHandler;
   readonly #committer: Committer;
@@ -68,8 +70,13 @@ export class StoreRemote extends SessionQueries implements Remote {
   }
 
   override async read(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<ReadResult> {
-    if (!this.#committer.isApplied) await new Promise<void>((resolve) => this.#committer.whenApplied(resolve));
-    return this.#parts.reader.read(ino, offsetBytes, lengthBytes);
+    return this.#read(ino, offsetBytes, lengthBytes);
+  }
+
+  #read(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Awaitable<ReadResult> {
+    const { reader } = this.#parts;
+    if (this.#committer.isApplied) return reader.read(ino, offsetBytes, lengthBytes);
+    return new Promise<void>((resolve) => this.#committer.whenApplied(resolve)).then(() => reader.read(ino, offsetBytes, lengthBytes));
   }
 
   /** No other client exists that could want a lease or a file. */

@@ -61,12 +61,8 @@ export class VfsTree implements FileTree {
 
   status(id: FileId, isExact = false): Awaitable<FileStatus> {
     this.#hooks.beforeUse?.();
-    const ino = inoOf(id);
-    return andThen(isExact ? this.#vfs.getAttributes(ino) : this.#vfs.lookup(ino, "." as Name, superuser), ({ attributes }) => {
-      if (!isExact) this.#vfs.forget(ino, 1);
-      if (attributes.generation !== wordOf(id, 12) || attributes.nlink === 0) throw refusal("STALE");
-      return attributes;
-    });
+    const entry = this.#vfs.getAttributes(inoOf(id), isExact);
+    return entry instanceof Promise ? entry.then((late) => statusIn(late, id)) : statusIn(entry, id);
   }
 
   async allows(id: FileId, mask: number, caller: Caller): Promise<boolean> {
@@ -222,6 +218,11 @@ export class VfsTree implements FileTree {
       close: () => vfs.release(handle),
     };
   }
+}
+
+function statusIn({ attributes }: Entry, id: FileId): FileStatus {
+  if (attributes.generation !== wordOf(id, 12) || attributes.nlink === 0) throw refusal("STALE");
+  return attributes;
 }
 
 function foundOf({ attributes }: Entry): Found {
