@@ -135,6 +135,8 @@ describe.skipIf(whySkipped("NFS") !== null)("a gateway", () => {
     for (const procedure of [2, 5])
       expect((await guest.rpc.call(programs.mount, 3, procedure, encode())).rest.toString().match(/[a-z]+/g)).toEqual(["guests"]);
     expect(await metric('calls_total{program="nfs3",procedure="GETATTR",status="ACCES"}')).toBe(1);
+    const listed = await site.cfs("gateway", "nfs", "clients", "--listen", String(gateway.port));
+    expect(listed).toMatch(/^127\.0\.1\.2 +1 .* guests$/m);
     const report = await site.cfs("gateway", "nfs", "disconnect", "127.0.1.2", "--listen", String(gateway.port), "--json");
     expect(JSON.parse(report)).toMatchObject({ connections: 1, mounts: ["guests"] });
     await expect(guest.mount("guests")).rejects.toThrow();

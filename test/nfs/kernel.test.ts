@@ -1,7 +1,7 @@
 /**
  * Two other machines mount with the client of Linux. Needs root, User-Mode Linux and nfs-common.
  */
-import { copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
+import { chownSync, copyFileSync, existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { programArguments, whyNoGuests } from "@cfs/testkit";
 import type { Guest } from "@cfs/testkit";
@@ -138,6 +138,17 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
     await guests[3].must("sm-notify -f -d");
     await expect.poll(() => tryLocks(guests[4.1], "lock3"), patiently).toBe("");
     expect(gateway.log).not.toContain('"error"');
+  });
+
+  test("mounts what the command of the README shares, with the command that the gateway prints", async () => {
+    const [guest, path] = [guests[4.1], site.directory("photos")];
+    writeFileSync(join(path, "cat"), "a cat\n");
+    chownSync(path, 1000, 1000);
+    const single = await site.start(["gateway", "nfs", path, "--allow", guest.address, "--listen", "12050"], 12_050);
+    await expect.poll(() => single.output, patiently).toMatch(/sudo mount .*\n/);
+    const command = /sudo (mount .*) \/mnt\n/.exec(single.output)?.[1] ?? "";
+    await guest.must(`mkdir photos; ${command} photos; cp photos/cat photos/copy; umount photos`);
+    expect([readFileSync(join(path, "copy"), "utf8"), await single.stop()]).toEqual(["a cat\n", 0]);
   });
 
   test.runIf(isLong)("can mount a share inside its own directory", async () => {

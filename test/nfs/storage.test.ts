@@ -44,6 +44,24 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
     expect(readdirSync(path).sort()).toEqual(["a", "below", "doomed", "new"]);
   });
 
+  test("a checked configuration starts, registers with rpcbind, and leaves it at the stop", async () => {
+    await using site = new Site();
+    await site.isolate();
+    const file = join(site.base, "nfs.yaml");
+    writeFileSync(file, "shares: [{ name: a, directory: files }]");
+    await expect(site.cfs("gateway", "nfs", "check", file)).rejects.toThrow("files does not exist");
+    site.directory("files");
+    expect(await site.cfs("gateway", "nfs", "check", file)).toContain("is valid");
+    // This rpcbind gets a /run of its own. Copies of the mounts of cfs would block their umount.
+    const script = `umount -alc -t fuse.cfs,fuse.cfs-pool; mount -t tmpfs run /run
+      until rpcinfo -p 127.0.0.1 2>/dev/null; do sleep 0.05; done & exec rpcbind -f`;
+    const rpcbind = await site.service(["unshare", "--mount", "sh", "-c", script], 111);
+    const gateway = await site.start(["gateway", "nfs", "--config", file], 2049, ["nsenter", "--mount", `--target=${rpcbind.pid}`]);
+    expect(await site.must("showmount", "-e", "127.0.0.1")).toContain("/a ");
+    expect(await gateway.stop()).toBe(0);
+    expect(await site.must("rpcinfo", "-p", "127.0.0.1")).not.toContain("2049");
+  });
+
   test("a power cut loses nothing that was acknowledged as stable", async () => {
     await using site = new Site();
     const names = ["commit", "early", "late", "stable", "rename", "store", "logged"];
