@@ -18,7 +18,7 @@ import type { StoreConfig } from "../gateway-config.ts";
 import { makePrivateDirectory } from "../gateway-state.ts";
 import type { LogPlace } from "./intent-log.ts";
 import { PackFiles } from "./pack-files.ts";
-import { packsIn } from "./pack-store.ts";
+import { packsIn, packsInMemory } from "./pack-store.ts";
 import type { PackStore } from "./pack-store.ts";
 import { packBytes } from "./packs.ts";
 
@@ -62,7 +62,8 @@ export class LocalStore {
     this.#parts = parts;
     this.#config = config;
     this.objects = objects;
-    this.packs = objects instanceof DirectoryStore ? new PackFiles(objects) : packsIn(objects, config.type === "s3" ? packBytes : 0);
+    if (objects instanceof DirectoryStore) this.packs = new PackFiles(objects);
+    else this.packs = config.type === "s3" ? packsIn(objects, packBytes) : packsInMemory();
   }
 
   static async open(parts: LocalStoreParts, config: LocalConfig): Promise<LocalStore> {

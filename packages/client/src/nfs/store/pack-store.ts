@@ -1,4 +1,4 @@
-/** The port through which a share reaches its packs, and its form for any object store. */
+/** The port through which a share reaches its packs, and its forms for objects and memory. */
 import type { ObjectStore } from "@cfs/object-store";
 import type { Awaitable } from "@cfs/vfs";
 
@@ -27,5 +27,17 @@ export function packsIn(objects: ObjectStore, gapBytesMax: number): PackStore {
       return bytes?.length ?? null;
     },
     delete: (name) => objects.delete(name),
+  };
+}
+
+/** Each byte is copied once on its way in, and once on its way out. */
+export function packsInMemory(): PackStore {
+  const packs = new Map<string, Buffer>();
+  return {
+    location: "memory",
+    gapBytesMax: 0,
+    put: async (name, views) => void packs.set(name, Buffer.concat(views)),
+    read: (name, offsetBytes, target) => packs.get(name)?.copy(target, 0, offsetBytes) ?? null,
+    delete: async (name) => void packs.delete(name),
   };
 }
