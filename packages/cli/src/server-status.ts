@@ -229,9 +229,11 @@ export function printConnections(status: StatusReply, ui: Ui): void {
   const { count = 0, list = [] } = detailsOf(status).connections ?? {};
   ui.table(
     ["to node", "from", "stream", "transport", "by fabric", "why"].map((title) => ({ title })),
-    list.map(({ node, peer, service, transport, fabricBytes, why }) =>
-      [String(node), peer, service, transport, formatBytes(fabricBytes), why].map((text) => shownText(text)),
-    ),
+    list
+      .toSorted((one, other) => other.fabricBytes - one.fabricBytes)
+      .map(({ node, peer, service, transport, fabricBytes, why }) =>
+        [String(node), peer, service, transport, formatBytes(fabricBytes), why].map((text) => shownText(text)),
+      ),
   );
   if (count > list.length) ui.print(`and ${formatCount(count - list.length)} more`);
 }

@@ -118,7 +118,9 @@ export async function runTransportBench(seconds: number, ui: Ui): Promise<void> 
   const figures: ({ readonly transport: string } & Outcome)[] = [];
   for (const [transport, options] of cases) {
     show(`${transport} (${figures.length + 1} of ${cases.length}) …`);
-    figures.push({ transport, ...(await bench.run({ ...own, authorities: [] }, options, seconds * 1000)) });
+    // Ctrl-C ends the second process too, and its lost connection is no fault.
+    const outcome = await bench.run({ ...own, authorities: [] }, options, seconds * 1000).finally(() => ui.signal.throwIfAborted());
+    figures.push({ transport, ...outcome });
   }
   show("");
   const numbers = ["write", "CPU s/GiB", "read", "CPU s/GiB"].map((title) => ({ title, align: "right" as const }));
