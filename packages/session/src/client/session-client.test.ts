@@ -195,6 +195,8 @@ test("a write that grows while the connection breaks is sent once, as a whole", 
   const grown = growWrite(client, new Uint8Array(64));
   transport.cut(address);
   transport.heal(address);
+  // The clock stands still, so the write is still open at the welcome.
+  await expect.poll(() => heard.some(({ type }) => type === "claim")).toBe(true);
   await clock.run(500);
   expect(heard.filter(({ type }) => type === "command")).toMatchObject([grown]);
   await listener.close();
