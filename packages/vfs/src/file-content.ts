@@ -11,7 +11,7 @@
  */
 import { shardKeyCount, shardKeyOf } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { capabilityName, fileSizeMax, fitsInline, needsSpill } from "@cfs/namespace";
+import { capabilityName, fileSizeMax, fitsInline, needsSpill, setGid, setUid } from "@cfs/namespace";
 import type { Inode, Write } from "@cfs/namespace";
 import type { Attempts } from "./attempts.ts";
 import { atimeUpdateOf, isAtimeDue, readTimeOf } from "./attributes.ts";
@@ -217,7 +217,9 @@ export class FileContent {
     this.#space.check(data.length, space, { ino: inode.ino, offsetBytes, lengthBytes: data.length });
     if (!options.fromPageCache) this.#dropCapability(inode);
     const setTimes = !(options.fromPageCache && this.#options.kernelOwnsTimes);
-    this.writeBytes(inode, offsetBytes, data, options.caller ?? file.caller, options.killSetId, setTimes);
+    // The kernel asks for this with every write of an ordinary user, and such writes do not join.
+    const killSetId = options.killSetId && (inode.mode & (setUid | setGid)) !== 0;
+    this.writeBytes(inode, offsetBytes, data, options.caller ?? file.caller, killSetId, setTimes);
     return data.length;
   }
 

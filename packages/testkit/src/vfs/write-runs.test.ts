@@ -6,7 +6,6 @@ import { CachedVfs } from "@cfs/vfs";
 import { expect, test, vi } from "vitest";
 import { root } from "./fixture.ts";
 
-const plain = { killSetId: false, fromPageCache: false };
 const callBytes = 5_000;
 
 async function mounted(bed: EngineBed) {
@@ -21,10 +20,10 @@ async function mounted(bed: EngineBed) {
     remote,
     inode: () => bed.engine.shards.first.state.inode(ino),
     shown: async () => (await vfs.getAttributes(ino)).attributes,
-    write: async (offsetBytes: number): Promise<void> => {
+    write: async (offsetBytes: number, killSetId = false): Promise<void> => {
       const data = Buffer.alloc(callBytes, 1 + (callCount++ % 255));
       expected.set(data, offsetBytes);
-      await vfs.write(handle, offsetBytes, data, plain);
+      await vfs.write(handle, offsetBytes, data, { killSetId, fromPageCache: false });
     },
     isRight: async (offsetBytes: number, lengthBytes: number): Promise<boolean> => {
       const result = await vfs.read(handle, offsetBytes, lengthBytes);
@@ -33,10 +32,13 @@ async function mounted(bed: EngineBed) {
   };
 }
 
-test("600 calls need few commands, and leave the same bytes, size and time", async () => {
+test.for([
+  ["root", false],
+  ["an ordinary user", true],
+] as const)("600 calls of %s need few commands, and leave the same bytes, size and time", async ([, killSetId]) => {
   await using bed = await EngineBed.start();
   const at = await mounted(bed);
-  for (let call = 0; call < 600; call++) await at.write(call * callBytes);
+  for (let call = 0; call < 600; call++) await at.write(call * callBytes, killSetId);
   await at.vfs.sync(at.handle, false);
   expect(at.remote.durableSeq).toBeLessThan(15);
   const { sizeBytes, mtime } = await at.shown();
