@@ -3,8 +3,9 @@
  * before it returned. Needs root, /dev/fuse and a C compiler; SQLite's test is skipped without
  * Python.
  */
-import { chmodSync, mkdirSync } from "node:fs";
-import { readFile, stat, writeFile } from "node:fs/promises";
+import { chmodSync, existsSync, mkdirSync } from "node:fs";
+import { open, readFile, stat, writeFile } from "node:fs/promises";
+import { release } from "node:os";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 import { Cluster } from "@cfs/testkit";
@@ -49,6 +50,22 @@ describe.skipIf(reason !== null)("several mounts", () => {
     const { nlink } = await stat(one);
     mkdirSync(join(other, "first"));
     expect((await stat(one)).nlink).toBe(nlink + 1);
+  });
+
+  test("remember that a name is missing, until another mount makes it", async () => {
+    const [one = "", other = ""] = paths("missing");
+    mkdirSync(one);
+    // The path passes no name that the other mounts use.
+    await using directory = await open(one);
+    const name = `/proc/${process.pid}/fd/${directory.fd}/name`;
+    for (let round = 0; round < 3; round++) expect(existsSync(name)).toBe(false);
+    const pid = mounts[0]?.pid as number;
+    process.kill(pid, "SIGSTOP");
+    const asked = await cluster.run("timeout", ["-s", "KILL", "2", "test", "!", "-e", name]).finally(() => process.kill(pid, "SIGCONT"));
+    // Older kernels cache no names.
+    if (release().localeCompare("6.16", "en", { numeric: true }) >= 0) expect(asked.code).toBe(0);
+    await writeFile(join(other, "name"), "x");
+    expect(existsSync(name)).toBe(true);
   });
 
   test("and a local disk answer alike, step by step", async () => {

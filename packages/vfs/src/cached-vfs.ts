@@ -38,7 +38,7 @@ import { dropSlot, forgetSlot } from "./slot-forgetting.ts";
 import type { SlotForgettingParts } from "./slot-forgetting.ts";
 import { SpaceGate } from "./space-gate.ts";
 import { Tree } from "./tree.ts";
-import { withDefaults } from "./vfs-options.ts";
+import { inlinePrefetchOptions, namePrefetchOptions, withDefaults } from "./vfs-options.ts";
 import type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
 import type {
   AttributeChange,
@@ -368,6 +368,10 @@ export class CachedVfs implements GuardedVfs {
     return this.#tree.lacksName(parent, name, caller);
   }
 
+  missingNameMs(parent: InodeNumber): number {
+    return this.#entries.missingNameMs(parent);
+  }
+
   lacksXattr(ino: InodeNumber, name: string): boolean {
     return this.#tree.lacksXattr(ino, name);
   }
@@ -438,6 +442,8 @@ export class CachedVfs implements GuardedVfs {
   #onRejected({ seq, errno, message, ino }: Rejection): void {
     this.#logger.error("the server rejected a change that the mount had already confirmed", { seq, errno, message, ino });
     const error = CfsError.fromErrno(errno, `${message} (inode ${ino})`, { details: { seq, ino } });
+    // The command may have made or removed names.
+    this.onInvalidate?.({ kind: "names" });
     if (ino === 0) {
       this.#open.errors.latchAnywhere(error);
       this.#state.voidAll(this.#durability.lastSeq);
@@ -484,15 +490,4 @@ export class CachedVfs implements GuardedVfs {
     this.#state.voidAll(this.#durability.lastSeq);
     this.#forgetAll();
   }
-}
-
-function namePrefetchOptions({ cache }: CachedVfsOptions): ConstructorParameters<typeof DirectoryPrefetch>[1] {
-  const entriesMax = Math.min(cache.namesPerDirectory, Math.floor(cache.inodes / 2), Math.floor(cache.names / 2));
-  return { withInline: false, pageEntries: 1000, entriesMax, entriesPerMiss: 500 };
-}
-
-function inlinePrefetchOptions({ cache }: CachedVfsOptions): ConstructorParameters<typeof DirectoryPrefetch>[1] {
-  // At 2 KiB a file, what is fetched fills half of the budget.
-  const entriesMax = Math.min(cache.namesPerDirectory, Math.floor(cache.inlineBytes / 4096));
-  return { withInline: true, pageEntries: 250, entriesMax, entriesPerMiss: 500 };
 }

@@ -80,6 +80,11 @@ export class Entries {
     };
   }
 
+  /** See `Vfs.missingNameMs`. */
+  missingNameMs(parent: InodeNumber): number {
+    return this.#mayCacheNames() ? this.#leases.validityOf(parent % shardKeyCount).entryMs : 0;
+  }
+
   /**
    * The kernel's inode may still have set-id bits that the file has lost: the kernel drops new
    * attributes that arrive during a write. Only a write through its page cache clears them first.

@@ -2,6 +2,7 @@
 import type { AtimeMode } from "./attributes.ts";
 import { cacheBudgetDefaults } from "./partial-state.ts";
 import type { CacheBudgets } from "./partial-state.ts";
+import type { PrefetchOptions } from "./prefetch.ts";
 
 export interface CachedVfsOptions {
   readonly cache: CacheBudgets;
@@ -48,4 +49,15 @@ export type CachedVfsSettings = Partial<Omit<CachedVfsOptions, "cache">> & { rea
 
 export function withDefaults(settings: CachedVfsSettings): CachedVfsOptions {
   return { ...cachedVfsDefaults, ...settings, cache: { ...cacheBudgetDefaults, ...settings.cache } };
+}
+
+export function namePrefetchOptions({ cache }: CachedVfsOptions): PrefetchOptions {
+  const entriesMax = Math.min(cache.namesPerDirectory, Math.floor(cache.inodes / 2), Math.floor(cache.names / 2));
+  return { withInline: false, pageEntries: 1000, entriesMax, entriesPerMiss: 500 };
+}
+
+export function inlinePrefetchOptions({ cache }: CachedVfsOptions): PrefetchOptions {
+  // At 2 KiB a file, what is fetched fills half of the budget.
+  const entriesMax = Math.min(cache.namesPerDirectory, Math.floor(cache.inlineBytes / 4096));
+  return { withInline: true, pageEntries: 250, entriesMax, entriesPerMiss: 500 };
 }

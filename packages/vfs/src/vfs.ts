@@ -245,7 +245,9 @@ export interface Vfs {
    * first, and an exception would cost more than the rest of that request.
    */
   lacksName(parent: InodeNumber, name: Name, caller: Caller): boolean;
-  /** The same for `getXattr` and `capabilityBytes`, and NO_DATA. */
+  /** For how long a kernel may remember that `lacksName` was true in this directory. Default 0. */
+  missingNameMs?(parent: InodeNumber): number;
+  /** As `lacksName`, for `getXattr` and `capabilityBytes`, and NO_DATA. */
   lacksXattr(ino: InodeNumber, name: string): boolean;
 
   getXattr(ino: InodeNumber, name: string): Awaitable<Uint8Array>;

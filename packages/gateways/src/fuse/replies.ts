@@ -6,7 +6,7 @@
  * their owner only after the flush that sent them. A reply that the kernel no longer wants (ENOENT) gives back what it handed
  * out: its lookups are forgotten, its open file is released.
  */
-import { assert, lockEndMax, type InodeNumber } from "@cfs/core";
+import { assert, errnoByCode, lockEndMax, type InodeNumber } from "@cfs/core";
 import type { Entry, LockRange, OpenFile, ReadResult, Vfs } from "@cfs/vfs";
 import type { Device } from "./device.ts";
 import { encodeAttributes, encodeEntry, encodeValidity, encodeZeroes, type Presented } from "./encode.ts";
@@ -135,6 +135,14 @@ export class Replies {
     const at = this.open(low, upper, entryOutBytes);
     encodeEntry(this.words, at, entry, this.#presented);
     this.#lookedUp[this.#count - 1] = entry.attributes.ino;
+  }
+
+  /** Node number 0 is ENOENT that the kernel remembers for `validMs`. */
+  noEntry(low: number, upper: number, validMs: number): void {
+    if (validMs === 0) return this.error(low, upper, errnoByCode.NOT_FOUND);
+    const at = this.open(low, upper, entryOutBytes);
+    this.zero(at, entryOutBytes >>> 2);
+    encodeValidity(this.words, at + 4, at + 8, validMs);
   }
 
   attributes(low: number, upper: number, entry: Entry): void {

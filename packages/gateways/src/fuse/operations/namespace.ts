@@ -1,5 +1,5 @@
 /** Operations on names: lookup, make, link, remove, rename. */
-import { CfsError, errnoByCode } from "@cfs/core";
+import { CfsError } from "@cfs/core";
 import type { Entry, FileKind, NewNode } from "@cfs/vfs";
 import type { Context, Operation, ReplyWith, Undo } from "../context.ts";
 import { opcode, typeBitsByKind } from "../protocol.ts";
@@ -27,7 +27,8 @@ export function newNode(kind: FileKind, mode: number, umask: number, rdev = 0, t
 function lookup(context: Context, request: Request): void {
   const name = request.name(0);
   const caller = context.caller(request);
-  if (context.vfs.lacksName(request.ino, name, caller)) context.replies.error(request.uniqueLow, request.uniqueHigh, errnoByCode.NOT_FOUND);
+  if (context.vfs.lacksName(request.ino, name, caller))
+    context.replies.noEntry(request.uniqueLow, request.uniqueHigh, context.vfs.missingNameMs?.(request.ino) ?? 0);
   else context.answer(request, context.vfs.lookup(request.ino, name, caller), replyEntry, forgetEntry);
 }
 
