@@ -1,11 +1,6 @@
 /** The protocol between a mount and its server: messages, leases, locks. */
-export {
-  decodeClientMessage,
-  decodeServerMessage,
-  encodeClientMessage,
-  encodeServerMessage,
-  sessionVersion,
-} from "./format/session-format.ts";
+export { decodeServerMessage, encodeServerMessage } from "./format/server-format.ts";
+export { decodeClientMessage, encodeClientMessage, sessionVersion } from "./format/session-format.ts";
 export type { ClientMessage, Request } from "./format/session-format.ts";
 export type { LockRequest } from "./locks/lock-table.ts";
 export {

@@ -6,8 +6,10 @@
  */
 import { CfsError } from "@cfs/core";
 import type { ReceivedFrame } from "@cfs/rpc";
-import { decodeServerMessage, encodeClientMessage } from "../format/session-format.ts";
-import type { ClientMessage, ServerMessage } from "../format/session-format.ts";
+import { decodeServerMessage } from "../format/server-format.ts";
+import { encodeClientMessage } from "../format/session-format.ts";
+import type { ServerMessage } from "../format/server-format.ts";
+import type { ClientMessage } from "../format/session-format.ts";
 import { Lane, Lanes } from "./lanes.ts";
 import type { SessionClientParts } from "./session-parts.ts";
 

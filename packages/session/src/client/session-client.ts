@@ -13,10 +13,9 @@ import type { ClientId, ErrorCode, FileLock, GrantedLease, InodeNumber } from "@
 import { homeShardOf } from "@cfs/namespace";
 import { closedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
-import { LockTable } from "../locks/lock-table.ts";
 import type { ClientCommand, Placement } from "@cfs/namespace";
-import type { LockRequest } from "../locks/lock-table.ts";
-import type { Request, ServerMessage } from "../format/session-format.ts";
+import type { ServerMessage } from "../format/server-format.ts";
+import type { Request } from "../format/session-format.ts";
 import type { Remote, RemoteListener, VfsWait } from "@cfs/vfs";
 import { Connections, leaseMs } from "./connections.ts";
 import type { Welcome } from "./connections.ts";
@@ -24,6 +23,7 @@ import { FreeSpace } from "./free-space.ts";
 import { GrowingWrite, keptCommand } from "./growing-write.ts";
 import type { KeptChange } from "./kept-changes.ts";
 import type { Lane, Lanes } from "./lanes.ts";
+import { MountLocks } from "./mount-locks.ts";
 import type { SegmentSender } from "./packed-writes.ts";
 import { servedElsewhere } from "./server-addresses.ts";
 import type { SessionClientOptions, SessionClientParts, SessionState } from "./session-parts.ts";
@@ -44,12 +44,6 @@ const pingMs = 1_000;
 /** The server does not know this machine any more: to ask again would not change that. */
 const finalCodes: ReadonlySet<ErrorCode> = new Set(["KEY_EXPIRED", "KEY_REVOKED", "KEY_REJECTED"]);
 const nothing: Uint8Array = new Uint8Array(0);
-/** There is one session in the table of locks of a mount. */
-const ownSession = "0".repeat(32) as ClientId;
-
-function ownLock({ owner, ...lock }: FileLock): LockRequest {
-  return { ...lock, owner: { session: ownSession, id: owner } };
-}
 
 /**
  * A new mount tries for so long to reach the other servers, once the coordinator has admitted it.
@@ -78,8 +72,12 @@ export class SessionClient extends SessionQueries implements Remote {
   #nextRequest = 1;
   #durableSeq = 0;
   #availableBytes = 0;
-  /** What this mount has locked, for a server that was started anew. */
-  readonly #locks: LockTable = new LockTable();
+  readonly #locks: MountLocks = new MountLocks({
+    ask: (lock, wait) => this.ask({ kind: "lock", lock }, wait, true),
+    test: (lock) => super.testLock(lock),
+    tell: (lock) => this.#inOrder()?.request(this.#nextRequest++, { kind: "lock", lock }),
+    isLeased: () => this.#parts.machineClock.monotonicMs() <= this.#leasedUntilMs,
+  });
   readonly #pings: Periodic;
   #welcomedMs = Number.NEGATIVE_INFINITY;
   /** Until when leases count, on the monotonic clock. */
@@ -194,6 +192,8 @@ export class SessionClient extends SessionQueries implements Remote {
         return this.#lanes === null ? undefined : this.#progress(this.#lanes, lane, message.availableBytes);
       case "recall":
         return this.listener?.onRecall(message.lease);
+      case "recallDelegation":
+        return this.#locks.recalled(message.file);
       case "leased":
         lane.openClaims--;
         this.listener?.onClaimed?.();
@@ -254,6 +254,7 @@ export class SessionClient extends SessionQueries implements Remote {
   #ping(): void {
     this.checkLeases();
     this.#askForLife();
+    this.#locks.tick();
   }
 
   /**
@@ -278,8 +279,7 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   #claim(): void {
-    const locks = [...this.#locks.held()].map(({ owner, ...lock }) => ({ ...lock, owner: owner.id, action: "try" as const }));
-    this.#inOrder()?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, locks);
+    this.#inOrder()?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, this.#locks.claim());
   }
 
   #rejected(message: ServerMessage & { type: "rejected" }): void {
@@ -307,7 +307,7 @@ export class SessionClient extends SessionQueries implements Remote {
     for (const waiting of this.#waiting.values()) waiting.reject(error);
     this.#waiting.clear();
     this.#unsettled.drop();
-    this.#locks.drop(ownSession);
+    this.#locks.lost();
     this.listener?.onSessionLost(reason);
   }
 
@@ -331,6 +331,7 @@ export class SessionClient extends SessionQueries implements Remote {
 
   #disconnected(reason: CfsError): void {
     this.#lanes = null;
+    this.#locks.disconnected();
     // No server will confirm these interruptions any more.
     for (const { wait } of [...this.#waiting.values()]) if (wait?.isInterrupted === true) wait.onInterrupt?.();
     if (this.#goodbye || this.#state.kind === "closed") {
@@ -463,14 +464,16 @@ export class SessionClient extends SessionQueries implements Remote {
     this.#inOrder()?.closed(ino);
   }
 
-  override async lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {
-    await super.lock(lock, waits, wait);
-    this.#locks.tryLock(ownLock(lock));
+  override lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {
+    return this.#locks.lock(lock, waits, wait);
   }
 
-  override async unlock(lock: FileLock): Promise<void> {
-    this.#locks.unlock(ownLock(lock));
-    await super.unlock(lock);
+  override unlock(lock: FileLock): Promise<void> {
+    return this.#locks.unlock(lock);
+  }
+
+  override testLock(lock: FileLock): Promise<FileLock | null> {
+    return this.#locks.test(lock);
   }
 
   /**

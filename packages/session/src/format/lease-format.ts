@@ -4,20 +4,26 @@
  *     lease   | slot u16 | mode u8: 0 none, 1 read, 2 write | number v |
  *     leases  | count v | lease … |
  *     lock    | action u8 | kind u8 | ino v | type u8: 1 read, 2 write | begin v | end v | owner u64 as 16 hex digits | pid v |
+ *     file    | kind u8 | ino v |
  */
 import { CfsError, shardKeyCount } from "@cfs/core";
 import type { ByteReader, ByteWriter, FileLock, GrantedLease, InodeNumber, LeaseMode, SlotLease } from "@cfs/core";
 import { readList } from "@cfs/namespace";
 
-/** `test` answers with the lock that stands in the way; `try` fails with AGAIN, `wait` waits. */
-export type LockAction = "test" | "try" | "wait" | "unlock";
+/**
+ * `test` answers with the lock that stands in the way; `try` fails with AGAIN, `wait` waits.
+ * `delegate` asks for the delegation of the file, or fails with AGAIN. `giveBack` ends it.
+ */
+export type LockAction = "test" | "try" | "wait" | "unlock" | "delegate" | "giveBack";
 
 export interface LockMessage extends FileLock {
   readonly action: LockAction;
 }
 
+export type LockedFile = Pick<FileLock, "ino" | "kind">;
+
 const modes: readonly LeaseMode[] = ["none", "read", "write"];
-const actions: readonly LockAction[] = ["test", "try", "wait", "unlock"];
+const actions: readonly LockAction[] = ["test", "try", "wait", "unlock", "delegate", "giveBack"];
 const kinds = ["range", "whole"] as const;
 const types = ["read", "write"] as const;
 
@@ -61,6 +67,14 @@ export function readInodes(reader: ByteReader): InodeNumber[] {
 export function writeLock(writer: ByteWriter, lock: LockMessage): ByteWriter {
   writer.u8(actions.indexOf(lock.action)).u8(kinds.indexOf(lock.kind)).varint(lock.ino).u8(types.indexOf(lock.type));
   return writer.varint(lock.begin).varint(lock.end).latin1(lock.owner).varint(lock.pid);
+}
+
+export function writeLockedFile(writer: ByteWriter, { kind, ino }: LockedFile): ByteWriter {
+  return writer.u8(kinds.indexOf(kind)).varint(ino);
+}
+
+export function readLockedFile(reader: ByteReader): LockedFile {
+  return { kind: pick(kinds, reader.u8(), "lock kind"), ino: reader.varint() as InodeNumber };
 }
 
 export function writeLocks(writer: ByteWriter, locks: readonly LockMessage[]): ByteWriter {

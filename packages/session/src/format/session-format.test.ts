@@ -3,8 +3,10 @@ import fc from "fast-check";
 import { expect, test } from "vitest";
 import type { Inode } from "@cfs/namespace";
 import { decodeDirectoryReply, decodeXattrReply, encodeDirectoryReply, encodeXattrReply } from "./reply-format.ts";
-import { decodeClientMessage, decodeServerMessage, encodeClientMessage, encodeServerMessage } from "./session-format.ts";
-import type { ClientMessage, Request, ServerMessage } from "./session-format.ts";
+import { decodeServerMessage, encodeServerMessage } from "./server-format.ts";
+import { decodeClientMessage, encodeClientMessage } from "./session-format.ts";
+import type { ServerMessage } from "./server-format.ts";
+import type { ClientMessage, Request } from "./session-format.ts";
 
 const ino = fc.integer({ min: 65_536, max: Number.MAX_SAFE_INTEGER }) as unknown as fc.Arbitrary<InodeNumber>;
 const count = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
@@ -20,7 +22,7 @@ const lease = fc.record({
 });
 const lock = fc
   .record({
-    action: fc.constantFrom("test" as const, "try" as const, "wait" as const, "unlock" as const),
+    action: fc.constantFrom("test" as const, "try" as const, "wait" as const, "unlock" as const, "delegate" as const, "giveBack" as const),
     kind: fc.constantFrom("range" as const, "whole" as const),
     ino,
     type: fc.constantFrom("read" as const, "write" as const),
@@ -100,6 +102,10 @@ const serverMessage: fc.Arbitrary<ServerMessage> = fc.oneof(
   fc.record({ type: fc.constant("leased" as const), leases: fc.array(lease) }),
   fc.record({ type: fc.constant("pong" as const), sentMs: count }),
   fc.record({ type: fc.constant("leaving" as const) }),
+  fc.record({
+    type: fc.constant("recallDelegation" as const),
+    file: fc.record({ kind: fc.constantFrom("range" as const, "whole" as const), ino }),
+  }),
   fc.record({ type: fc.constant("servers" as const), serving: fc.string(), all: fc.array(fc.string()) }),
 );
 

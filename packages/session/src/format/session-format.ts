@@ -2,7 +2,7 @@
  * The messages of a client session: what stands in the head of each frame of the hot stream.
  *
  * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed, lists
- * Server to client:  | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers
+ * Server to client:  server-format.ts
  * Leases and locks have formats of their own (lease-format.ts); docs/internals/leases.md says what
  * they are for. A command's payload (the bytes of a write) and the bytes of a read travel as the
  * payload of the same frame.
@@ -12,7 +12,7 @@
 import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, Name, NamesMark, RecordLease, SlotLease } from "@cfs/core";
 import { decodeCommand, writeCommand, readList } from "@cfs/namespace";
-import type { Command, Placement } from "@cfs/namespace";
+import type { Command } from "@cfs/namespace";
 import { readPacked, writePacked } from "./allotment-format.ts";
 import type { AllotmentRequest, PackedMessage } from "./allotment-format.ts";
 import {
@@ -27,10 +27,8 @@ import {
   writeLocks,
 } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
-import { readMap, writeMap } from "./map-format.ts";
-import type { ShardMap } from "./map-format.ts";
 
-export const sessionVersion = 11;
+export const sessionVersion = 12;
 
 /** The most entries that one directory page may ask for. */
 export const pageEntriesMax = 4096;
@@ -120,41 +118,6 @@ export type ClientMessage =
   | { readonly type: "ping"; readonly sentMs: number }
   /** The answer to `leaving`: everything that this client had has been sent. */
   | { readonly type: "settled" };
-
-export type ServerMessage =
-  /** `seq`: the last command of this client that the server has; 0 for a new session. */
-  | {
-      readonly type: "welcome";
-      readonly version: number;
-      readonly clusterId: string;
-      readonly seq: number;
-      readonly availableBytes: number;
-      /** How the file system is divided. */
-      readonly placement: Placement;
-      readonly map: ShardMap;
-    }
-  | { readonly type: "progress"; readonly durableSeq: number; readonly availableBytes: number }
-  | { readonly type: "rejected"; readonly seq: number; readonly errno: number; readonly ino: number; readonly message: string }
-  /** `leases`: what the session may use from now on. */
-  | {
-      readonly type: "reply";
-      readonly id: number;
-      readonly errno: number;
-      readonly leases: readonly GrantedLease[];
-      readonly body: Uint8Array;
-    }
-  /** The session gives the lease back, but for what `mode` says. */
-  | { readonly type: "recall"; readonly lease: GrantedLease }
-  /** The answer to a claim: what the session has of it, with new numbers. */
-  | { readonly type: "leased"; readonly leases: readonly GrantedLease[] }
-  | { readonly type: "pong"; readonly sentMs: number }
-  /** The server is about to stop, and waits a moment for what the client has. */
-  | { readonly type: "leaving" }
-  /**
-   * Where the servers of the cluster are, HOST:PORT. From one that does not serve: `serving` is the
-   * one that does, empty where nobody is known.
-   */
-  | { readonly type: "servers"; readonly serving: string; readonly all: readonly string[] };
 
 /**
  * One for the process: encoding is synchronous, and an ArrayBuffer for each message costs more than
@@ -411,83 +374,5 @@ function decodeRequest(reader: ByteReader): Request {
       throw new CfsError("CORRUPT", "client message with an unknown request");
     default:
       return unreachable(kind, "request kind");
-  }
-}
-
-export function encodeServerMessage(message: ServerMessage): Uint8Array {
-  const writer = shared.begin();
-  switch (message.type) {
-    case "welcome":
-      writer
-        .u8(1)
-        .u16(message.version)
-        .latin1(message.clusterId)
-        .varint(message.seq)
-        .varint(message.availableBytes)
-        .varint(message.placement.shardCount)
-        .u8(message.placement.isScattered ? 1 : 0);
-      return writeMap(writer, message.map).take();
-    case "progress":
-      return writer.u8(2).varint(message.durableSeq).varint(message.availableBytes).take();
-    case "rejected":
-      return writer.u8(3).varint(message.seq).u16(message.errno).varint(message.ino).utf8(message.message).take();
-    case "reply":
-      return writeLeases(writer.u8(4).varint(message.id).u16(message.errno), message.leases).raw(message.body).take();
-    case "recall":
-      return writeLease(writer.u8(5), message.lease).take();
-    case "pong":
-      return writer.u8(6).varint(message.sentMs).take();
-    case "leased":
-      return writeLeases(writer.u8(7), message.leases).take();
-    case "leaving":
-      return writer.u8(8).take();
-    case "servers":
-      writer.u8(9).utf8(message.serving).varint(message.all.length);
-      for (const address of message.all) writer.utf8(address);
-      return writer.take();
-    default:
-      return unreachable(message, "server message");
-  }
-}
-
-export function decodeServerMessage(head: Uint8Array): ServerMessage {
-  const reader = new ByteReader(head, "server message");
-  const type = reader.u8();
-  switch (type) {
-    case 1:
-      return {
-        type: "welcome",
-        version: reader.u16(),
-        clusterId: reader.latin1(),
-        seq: reader.varint(),
-        availableBytes: reader.varint(),
-        placement: { shardCount: Math.max(1, reader.varint()), isScattered: reader.u8() === 1 },
-        map: readMap(reader),
-      };
-    case 2:
-      return { type: "progress", durableSeq: reader.varint(), availableBytes: reader.varint() };
-    case 3:
-      return { type: "rejected", seq: reader.varint(), errno: reader.u16(), ino: reader.varint(), message: reader.utf8() };
-    case 4:
-      return {
-        type: "reply",
-        id: reader.varint(),
-        errno: reader.u16(),
-        leases: readLeases(reader),
-        body: reader.raw(reader.remaining),
-      };
-    case 5:
-      return { type: "recall", lease: readLease(reader) };
-    case 6:
-      return { type: "pong", sentMs: reader.varint() };
-    case 7:
-      return { type: "leased", leases: readLeases(reader) };
-    case 8:
-      reader.end();
-      return { type: "leaving" };
-    case 9:
-      return { type: "servers", serving: reader.utf8(), all: readList(reader, reader.varint(), () => reader.utf8()) };
-    default:
-      throw new CfsError("CORRUPT", `server message of unknown type ${type}`);
   }
 }

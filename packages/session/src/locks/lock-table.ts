@@ -24,6 +24,8 @@ export interface LockRequest extends LockedRange {
   readonly owner: LockOwner;
 }
 
+export type LockedFile = Pick<LockRequest, "ino" | "kind">;
+
 export interface HeldLock extends LockedRange {
   readonly owner: LockOwner;
 }
@@ -65,6 +67,11 @@ export class LockTable {
     // A change from write to read lets readers in.
     if (file.queue.length > 0) this.#serve(file, request);
     return true;
+  }
+
+  /** Records a lock that another table has granted, whoever seems to stand in the way. */
+  note(request: LockRequest): void {
+    this.#set(this.#file(request), request);
   }
 
   /**
@@ -134,6 +141,17 @@ export class LockTable {
     }
   }
 
+  heldOn(file: LockedFile): HeldLock[] {
+    const owned = this.#files.get(fileKey(file))?.owned.values() ?? [];
+    return [...owned].flatMap(({ owner, ranges }) => ranges.map((range) => ({ ...range, owner })));
+  }
+
+  /** No other session has a lock on the file, and nobody waits for one. */
+  isOnlyUser(session: ClientId, file: LockedFile): boolean {
+    const locks = this.#files.get(fileKey(file));
+    return locks === undefined || (locks.queue.length === 0 && [...locks.owned.values()].every(({ owner }) => owner.session === session));
+  }
+
   #set(file: FileLocks, { owner, begin, end, type, pid }: LockRequest): void {
     const key = keyOf(owner);
     const [ranges, added] = [file.owned.get(key)?.ranges ?? [], { begin, end, type, pid }];
@@ -147,7 +165,7 @@ export class LockTable {
    * Whoever can have its lock now gets it, the first one first. A change from write to read may
    * free others, so all are looked at.
    */
-  #serve(file: FileLocks, where: Pick<LockRequest, "ino" | "kind">): void {
+  #serve(file: FileLocks, where: LockedFile): void {
     for (let at = 0; at < file.queue.length;) {
       const { request, granted } = file.queue[at] as Waiting;
       if (conflictIn(file, request) !== null) {
@@ -186,7 +204,7 @@ export class LockTable {
     return false;
   }
 
-  #file(where: Pick<LockRequest, "ino" | "kind">): FileLocks {
+  #file(where: LockedFile): FileLocks {
     const key = fileKey(where);
     let file = this.#files.get(key);
     if (file === undefined) this.#files.set(key, (file = { owned: new Map(), queue: [] }));
@@ -194,11 +212,11 @@ export class LockTable {
   }
 }
 
-function fileKey({ ino, kind }: Pick<LockRequest, "ino" | "kind">): string {
+export function fileKey({ ino, kind }: LockedFile): string {
   return `${kind} ${ino}`;
 }
 
-function parseKey(key: string): { readonly ino: InodeNumber; readonly kind: LockKind } {
+function parseKey(key: string): LockedFile {
   const [kind, ino] = key.split(" ");
   return { kind: kind as LockKind, ino: Number(ino) as InodeNumber };
 }

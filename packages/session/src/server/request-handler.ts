@@ -280,9 +280,15 @@ export class RequestHandler {
         sendError(send, new CfsError("INTERRUPTED", "nobody waits for the lock any more"));
       };
     }
+    if (lock.action === "delegate" || lock.action === "giveBack") {
+      if (lock.action === "giveBack") sharing.delegations.giveBack(clientId, lock);
+      else if (!sharing.delegate(clientId, lock)) throw new CfsError("AGAIN", `others use the locks of inode ${lock.ino}`);
+      done();
+      return null;
+    }
     const request = requestOf(clientId, lock);
     let isOver = false;
-    sharing.whenSettled(() => {
+    sharing.whenLocksKnown(clientId, lock, () => {
       // The session may have ended meanwhile, and then nobody would free its lock.
       if (isOver) return sendError(send, new CfsError("INTERRUPTED", "nobody waits for the lock any more"));
       if (lock.action === "unlock") sharing.locks.unlock(request);

@@ -6,13 +6,15 @@
  * applied.
  */
 import { CfsError, errnoByCode, Periodic } from "@cfs/core";
-import type { ClientId, Clock, GrantedLease, Logger } from "@cfs/core";
+import type { ClientId, Clock, Logger } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import { closedReplyId } from "../format/reply-format.ts";
-import { decodeClientMessage, encodeServerMessage, sessionVersion } from "../format/session-format.ts";
-import type { ClientMessage, Request, ServerMessage } from "../format/session-format.ts";
+import { encodeServerMessage } from "../format/server-format.ts";
+import { decodeClientMessage, sessionVersion } from "../format/session-format.ts";
+import type { ServerMessage } from "../format/server-format.ts";
+import type { ClientMessage, Request } from "../format/session-format.ts";
 import type { AllotmentRequest, PackedMessage } from "../format/allotment-format.ts";
 import { ListsAhead } from "../format/long-lists.ts";
 import { Allotments } from "./allotments.ts";
@@ -405,8 +407,8 @@ export class SessionLink {
     this.#send({ type: "servers", serving: coordinator, all });
   }
 
-  recall(lease: GrantedLease): void {
-    this.#send({ type: "recall", lease });
+  recall(message: ServerMessage & { readonly type: "recall" | "recallDelegation" }): void {
+    this.#send(message);
     if (!this.isEnded) this.#connection.flush();
   }
 

@@ -11,7 +11,8 @@ import { CfsError, Periodic, Serial } from "@cfs/core";
 import type { ClientId, Random } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
 import { sessionVersion } from "../format/session-format.ts";
-import type { ClientMessage, ServerMessage } from "../format/session-format.ts";
+import type { ServerMessage } from "../format/server-format.ts";
+import type { ClientMessage } from "../format/session-format.ts";
 import type { FilePlanner, FileReader } from "./ports.ts";
 import { RequestHandler } from "./request-handler.ts";
 import { SessionLink } from "./session-link.ts";
@@ -106,7 +107,8 @@ export class SessionServer {
     const options = { intervalMs: watchMs, failure: "looking for silent clients failed" };
     this.#watches = new Periodic(parts, options, () => this.#watch());
     this.#linkParts = { ...parts, handler: new RequestHandler(parts), unlinked: new UnlinkedFiles(parts) };
-    parts.sharing.leases.onRecall = (clientId, lease) => this.#active.get(clientId)?.link?.recall(lease);
+    parts.sharing.leases.onRecall = (clientId, lease) => this.#active.get(clientId)?.link?.recall({ type: "recall", lease });
+    parts.sharing.delegations.onRecall = (clientId, file) => this.#active.get(clientId)?.link?.recall({ type: "recallDelegation", file });
   }
 
   get sessions(): readonly SessionInfo[] {

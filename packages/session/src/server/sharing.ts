@@ -8,10 +8,11 @@
 import { CfsError, shardKeyOf } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, SlotLease } from "@cfs/core";
 import { LeaseTable } from "../leases/lease-table.ts";
+import { Delegations } from "../locks/delegations.ts";
 import { LockTable } from "../locks/lock-table.ts";
 import type { ClientMessage } from "../format/session-format.ts";
 import type { LockMessage } from "../format/lease-format.ts";
-import type { LockRequest } from "../locks/lock-table.ts";
+import type { LockedFile, LockRequest } from "../locks/lock-table.ts";
 
 /** Slots for new directories that go with each range of inode numbers. */
 const freshSlots = 64;
@@ -19,6 +20,7 @@ const freshSlots = 64;
 export class Sharing {
   readonly leases: LeaseTable = new LeaseTable();
   readonly locks: LockTable = new LockTable();
+  readonly delegations: Delegations = new Delegations();
   /** Who has a file open, of those who named it when they gave up the lease on it. */
   readonly #openFiles: Map<InodeNumber, Set<ClientId>> = new Map();
   /** Clients from before the start that may still come back. */
@@ -43,11 +45,11 @@ export class Sharing {
   ): void {
     this.#forgetOpen(client);
     for (const ino of claim.openFiles) this.#noteOpen(client, ino);
-    if (isBack)
-      this.locks.claim(
-        client,
-        claim.locks.map((lock) => requestOf(client, lock)),
-      );
+    if (isBack) {
+      const locks = claim.locks.map((lock) => requestOf(client, lock));
+      this.locks.claim(client, locks);
+      this.delegations.drop(client);
+    }
     this.leases.claim(client, claim.leases, granted);
     this.#settled(client);
   }
@@ -139,12 +141,22 @@ export class Sharing {
     return null;
   }
 
+  /** Runs a lock request when the table is right about the locks of all others on the file. */
+  whenLocksKnown(client: ClientId, file: LockedFile, work: () => void): void {
+    this.whenSettled(() => this.delegations.whenOwn(client, file, work));
+  }
+
+  /** Lets the client decide on the locks of the file, if nobody else uses them. */
+  delegate(client: ClientId, file: LockedFile): boolean {
+    return this.#expected.size === 0 && this.locks.isOnlyUser(client, file) && this.delegations.grant(client, file);
+  }
+
   /** Calls `done` when the lock is held, or with DEADLOCK. The result takes the wait back. */
   lock(client: ClientId, lock: LockMessage, done: (error?: CfsError) => void): () => void {
     const request = requestOf(client, lock);
     let cancel = (): void => undefined;
     let isCancelled = false;
-    this.whenSettled(() => {
+    this.whenLocksKnown(client, lock, () => {
       try {
         if (!isCancelled) cancel = this.locks.lock(request, done);
       } catch (reason) {
@@ -159,13 +171,14 @@ export class Sharing {
 
   /** Somebody waits for something that the session has. */
   isWaitedFor(client: ClientId): boolean {
-    return this.leases.isWaitedFor(client) || this.locks.isWaitedFor(client);
+    return this.leases.isWaitedFor(client) || this.locks.isWaitedFor(client) || this.delegations.isWaitedFor(client);
   }
 
   /** The session has ended, or never came back. */
   drop(client: ClientId): void {
     this.leases.drop(client);
     this.locks.drop(client);
+    this.delegations.drop(client);
     this.#forgetOpen(client);
     this.#settled(client);
   }

@@ -72,6 +72,11 @@ export class LockUser {
     const { vfs, session, node } = this.#mount;
     session.checkLeases();
     const { handle } = await vfs.open(ino, readWrite, superuser);
+    // A mount that locks a file again and again gets its delegation.
+    for (let left = this.#parts.random.pick([0, 0, 3]); left > 0; left--) {
+      await vfs.lock(handle, range, true);
+      await vfs.unlock(handle, range);
+    }
     await vfs.lock(handle, range, true);
     const seen = { clientId: session.clientId, ino, range };
     sim.note(node.process.id, "has a lock", ino, range.kind, range.type, range.begin, range.end);

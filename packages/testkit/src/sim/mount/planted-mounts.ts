@@ -43,6 +43,8 @@ export const plantedMountBugs: Readonly<Record<string, Partial<MountRules>>> = {
   ignoreLocks: { sharing: ignoreLocks },
   /** Locks that mounts name after a restart are not taken again. */
   forgetClaimedLocks: { sharing: ({ locks }) => void (locks.claim = (session) => locks.drop(session)) },
+  /** A lock request passes the mount that has the delegation of the file. */
+  ignoreDelegations: { sharing: ({ delegations }) => void (delegations.whenOwn = (_session, _file, work) => work()) },
   /** Who asked last for a lock gets it first. */
   serveTheLastFirst: { sharing: serveTheLastFirst },
 

@@ -1,0 +1,137 @@
+/**
+ * The messages that a server sends in a session. session-format.ts has those of the client.
+ *
+ *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation
+ */
+import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
+import type { GrantedLease } from "@cfs/core";
+import { readList } from "@cfs/namespace";
+import type { Placement } from "@cfs/namespace";
+import { readLease, readLeases, readLockedFile, writeLease, writeLeases, writeLockedFile } from "./lease-format.ts";
+import type { LockedFile } from "./lease-format.ts";
+import { readMap, writeMap } from "./map-format.ts";
+import type { ShardMap } from "./map-format.ts";
+
+export type ServerMessage =
+  /** `seq`: the last command of this client that the server has; 0 for a new session. */
+  | {
+      readonly type: "welcome";
+      readonly version: number;
+      readonly clusterId: string;
+      readonly seq: number;
+      readonly availableBytes: number;
+      /** How the file system is divided. */
+      readonly placement: Placement;
+      readonly map: ShardMap;
+    }
+  | { readonly type: "progress"; readonly durableSeq: number; readonly availableBytes: number }
+  | { readonly type: "rejected"; readonly seq: number; readonly errno: number; readonly ino: number; readonly message: string }
+  /** `leases`: what the session may use from now on. */
+  | {
+      readonly type: "reply";
+      readonly id: number;
+      readonly errno: number;
+      readonly leases: readonly GrantedLease[];
+      readonly body: Uint8Array;
+    }
+  /** The session gives the lease back, but for what `mode` says. */
+  | { readonly type: "recall"; readonly lease: GrantedLease }
+  | { readonly type: "recallDelegation"; readonly file: LockedFile }
+  /** The answer to a claim: what the session has of it, with new numbers. */
+  | { readonly type: "leased"; readonly leases: readonly GrantedLease[] }
+  | { readonly type: "pong"; readonly sentMs: number }
+  /** The server is about to stop, and waits a moment for what the client has. */
+  | { readonly type: "leaving" }
+  /**
+   * Where the servers of the cluster are, HOST:PORT. From one that does not serve: `serving` is the
+   * one that does, empty where nobody is known.
+   */
+  | { readonly type: "servers"; readonly serving: string; readonly all: readonly string[] };
+
+/**
+ * One for the process: encoding is synchronous, and an ArrayBuffer for each message costs more than
+ * the message.
+ */
+const shared = new ByteWriter(8192);
+
+export function encodeServerMessage(message: ServerMessage): Uint8Array {
+  const writer = shared.begin();
+  switch (message.type) {
+    case "welcome":
+      writer
+        .u8(1)
+        .u16(message.version)
+        .latin1(message.clusterId)
+        .varint(message.seq)
+        .varint(message.availableBytes)
+        .varint(message.placement.shardCount)
+        .u8(message.placement.isScattered ? 1 : 0);
+      return writeMap(writer, message.map).take();
+    case "progress":
+      return writer.u8(2).varint(message.durableSeq).varint(message.availableBytes).take();
+    case "rejected":
+      return writer.u8(3).varint(message.seq).u16(message.errno).varint(message.ino).utf8(message.message).take();
+    case "reply":
+      return writeLeases(writer.u8(4).varint(message.id).u16(message.errno), message.leases).raw(message.body).take();
+    case "recall":
+      return writeLease(writer.u8(5), message.lease).take();
+    case "pong":
+      return writer.u8(6).varint(message.sentMs).take();
+    case "leased":
+      return writeLeases(writer.u8(7), message.leases).take();
+    case "leaving":
+      return writer.u8(8).take();
+    case "servers":
+      writer.u8(9).utf8(message.serving).varint(message.all.length);
+      for (const address of message.all) writer.utf8(address);
+      return writer.take();
+    case "recallDelegation":
+      return writeLockedFile(writer.u8(10), message.file).take();
+    default:
+      return unreachable(message, "server message");
+  }
+}
+
+export function decodeServerMessage(head: Uint8Array): ServerMessage {
+  const reader = new ByteReader(head, "server message");
+  const type = reader.u8();
+  switch (type) {
+    case 1:
+      return {
+        type: "welcome",
+        version: reader.u16(),
+        clusterId: reader.latin1(),
+        seq: reader.varint(),
+        availableBytes: reader.varint(),
+        placement: { shardCount: Math.max(1, reader.varint()), isScattered: reader.u8() === 1 },
+        map: readMap(reader),
+      };
+    case 2:
+      return { type: "progress", durableSeq: reader.varint(), availableBytes: reader.varint() };
+    case 3:
+      return { type: "rejected", seq: reader.varint(), errno: reader.u16(), ino: reader.varint(), message: reader.utf8() };
+    case 4:
+      return {
+        type: "reply",
+        id: reader.varint(),
+        errno: reader.u16(),
+        leases: readLeases(reader),
+        body: reader.raw(reader.remaining),
+      };
+    case 5:
+      return { type: "recall", lease: readLease(reader) };
+    case 6:
+      return { type: "pong", sentMs: reader.varint() };
+    case 7:
+      return { type: "leased", leases: readLeases(reader) };
+    case 8:
+      reader.end();
+      return { type: "leaving" };
+    case 9:
+      return { type: "servers", serving: reader.utf8(), all: readList(reader, reader.varint(), () => reader.utf8()) };
+    case 10:
+      return { type: "recallDelegation", file: readLockedFile(reader) };
+    default:
+      throw new CfsError("CORRUPT", `server message of unknown type ${type}`);
+  }
+}

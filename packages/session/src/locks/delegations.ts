@@ -1,0 +1,59 @@
+/**
+ * Which session decides on the locks of a file by itself. Pure.
+ *
+ * While a session has the delegation, the lock table may be wrong about the file. The session
+ * corrects it before it gives the delegation back (client/mount-locks.ts).
+ * Invariant: no lock request of another session reaches the table before that. Such requests keep
+ * their order.
+ * Source: RFC 8881, section 10.4.2.
+ */
+import type { ClientId } from "@cfs/core";
+import { fileKey } from "./lock-table.ts";
+import type { LockedFile } from "./lock-table.ts";
+
+interface Delegation {
+  readonly session: ClientId;
+  readonly waiting: (() => void)[];
+}
+
+export class Delegations {
+  readonly #byFile: Map<string, Delegation> = new Map();
+  /** The session is asked to give the delegation back. */
+  onRecall: (session: ClientId, file: LockedFile) => void = () => undefined;
+
+  /** Returns false if another session has the delegation, or waits for it to end. */
+  grant(session: ClientId, file: LockedFile): boolean {
+    const known = this.#byFile.get(fileKey(file));
+    if (known !== undefined) return known.session === session && known.waiting.length === 0;
+    this.#byFile.set(fileKey(file), { session, waiting: [] });
+    return true;
+  }
+
+  /** Runs a request of the session at once, or when no other session has the delegation. */
+  whenOwn(session: ClientId, file: LockedFile, work: () => void): void {
+    const delegation = this.#byFile.get(fileKey(file));
+    if (delegation === undefined || delegation.session === session) return work();
+    if (delegation.waiting.push(work) === 1) this.onRecall(delegation.session, file);
+  }
+
+  /** Does nothing if the session does not have the delegation. */
+  giveBack(session: ClientId, file: LockedFile): void {
+    this.#end(session, fileKey(file));
+  }
+
+  /** The session has ended, or has named all its locks in a claim. */
+  drop(session: ClientId): void {
+    for (const key of [...this.#byFile.keys()]) this.#end(session, key);
+  }
+
+  #end(session: ClientId, key: string): void {
+    const delegation = this.#byFile.get(key);
+    if (delegation?.session !== session) return;
+    this.#byFile.delete(key);
+    for (const work of delegation.waiting) work();
+  }
+
+  isWaitedFor(session: ClientId): boolean {
+    return [...this.#byFile.values()].some((delegation) => delegation.session === session && delegation.waiting.length > 0);
+  }
+}
