@@ -67,7 +67,7 @@ describe("Fetcher", () => {
     const fetching = fetcher.fetch(missing);
     server.answer();
     await fetching;
-    expect(server.leases).toEqual(["held", "read", "read"]);
+    expect(server.leases).toEqual(["held", "held", "read"]);
   });
 
   test("what the server decides about a known inode is asked behind the commands that change it", async () => {

@@ -85,9 +85,10 @@ export class Fetcher {
   /** One page of a listing; not taken into the state. It may lack the newest access times. */
   async page(parent: InodeNumber, cookie: number, limit: number, withInline: boolean): Promise<FetchedPage> {
     const durability = this.#durability;
-    if (!durability.isAllDurable && !this.#state.accepts(durability.seqBeforeAtimes)) await durability.whenDurable();
-    const question = { ...this.ask(), seq: durability.seqBeforeAtimes };
-    const { entries, isEnd } = await this.#remote.fetchDirectory(parent, cookie, limit, withInline);
+    const isSettled = this.#isUnchanged(parent, "changeSeq");
+    if (!isSettled && !durability.isAllDurable && !this.#state.accepts(durability.seqBeforeAtimes)) await durability.whenDurable();
+    const question = isSettled ? this.#askSettled() : { ...this.ask(), seq: durability.seqBeforeAtimes };
+    const { entries, isEnd } = await this.#remote.fetchDirectory(parent, cookie, limit, withInline, isSettled ? "held" : "read");
     return { question, entries, isEnd };
   }
 
@@ -127,14 +128,21 @@ export class Fetcher {
 
   /**
    * A record that is missing while its slot is leased was changed by no command on its way: such
-   * records are kept. So the answer needs to know the durable commands only, and is quick. One that
-   * is known lacks something that the server decides: inline data, or the bytes on the drives.
+   * records are kept. So the answer needs to know the durable commands only, and is quick. The same
+   * holds for what the server knows about an unchanged inode: inline data, and its allocated bytes.
    */
   #isSettled(missing: Missing): boolean {
-    if (missing.kind === "xattr" || (missing.kind === "inode" && (missing.withInline || this.#state.peekInode(missing.ino) !== undefined)))
-      return false;
-    const slot = (missing.kind === "dirent" ? missing.parent : missing.ino) % shardKeyCount;
-    return this.#leases.isHeld(slot) && this.#state.accepts(this.#durability.durableSeq);
+    if (missing.kind === "xattr") return false;
+    return missing.kind === "inode" ? this.#isUnchanged(missing.ino, "seq") : this.#keepsChanges(missing.parent);
+  }
+
+  #isUnchanged(ino: InodeNumber, by: "seq" | "changeSeq"): boolean {
+    return (this.#state.peekInode(ino)?.[by] ?? 0) <= this.#durability.durableSeq && this.#keepsChanges(ino);
+  }
+
+  /** The cache has all records of the slot that commands on their way have changed. */
+  #keepsChanges(ino: InodeNumber): boolean {
+    return this.#leases.isHeld(shardKeyOf(ino)) && this.#state.accepts(this.#durability.durableSeq);
   }
 
   async #fetchOne(missing: Missing, forChange: boolean): Promise<void> {

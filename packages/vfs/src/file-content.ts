@@ -12,7 +12,7 @@
 import { shardKeyCount, shardKeyOf } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { capabilityName, fileSizeMax, fitsInline, needsSpill, setGid, setUid } from "@cfs/namespace";
-import type { Inode, Write } from "@cfs/namespace";
+import type { Inode, Moment, Write } from "@cfs/namespace";
 import type { Attempts } from "./attempts.ts";
 import { atimeUpdateOf, isAtimeDue, readTimeOf } from "./attributes.ts";
 import type { AtimeMode } from "./attributes.ts";
@@ -118,10 +118,12 @@ export class FileContent {
     const inode = this.inodeOf(file.ino);
     const length = Math.min(lengthBytes, inode.sizeBytes - offsetBytes);
     if (length <= 0) return this.#readsUnderWay.get(file.ino)?.then(() => emptyResult) ?? emptyResult;
-    if (inode.hasExtents) return this.#readRemote(file, inode, offsetBytes, length, wait);
-    const inline = this.#state.inline(inode);
+    const known = inode.hasExtents
+      ? this.#runs.read((this.#state.peekInode(inode.ino) as CachedInode).changeSeq, offsetBytes, length)
+      : (this.#state.inline(inode)?.subarray(offsetBytes, offsetBytes + length) ?? null);
+    if (known === undefined) return this.#readRemote(file, inode, offsetBytes, length, wait);
     this.#touch(file, inode);
-    return memoryResult(inline?.subarray(offsetBytes, offsetBytes + length) ?? null, length);
+    return memoryResult(known, length);
   }
 
   /**
@@ -132,7 +134,14 @@ export class FileContent {
     if (!this.isAtimeDue(inode) || !this.#leases.allows(inode.ino % shardKeyCount, true)) return;
     const now = readTimeOf(inode, this.#commands.now());
     if (this.#options.hasLazyAtimes && this.#lazyAtimes.keep(inode, now)) return;
-    this.#commands.apply(atimeUpdateOf(inode, now));
+    this.#applyAtime(inode, now);
+  }
+
+  #applyAtime(inode: Inode, atime: Moment): void {
+    const cached = this.#state.peekInode(inode.ino) as CachedInode;
+    const { changeSeq } = cached;
+    this.#commands.apply(atimeUpdateOf(inode, atime));
+    cached.changeSeq = changeSeq;
   }
 
   isAtimeDue(inode: Inode): boolean {
@@ -148,7 +157,7 @@ export class FileContent {
     if (atime !== null && !this.#leases.allows(shardKeyOf(ino), true))
       throw new NotLeased(shardKeyOf(ino), "write", { kind: "inode", ino, withInline: false });
     this.#lazyAtimes.drop(ino);
-    if (atime !== null) this.#commands.apply(atimeUpdateOf(inode, atime));
+    if (atime !== null) this.#applyAtime(inode, atime);
   }
 
   /** As `sendAtime`, outside a step. */

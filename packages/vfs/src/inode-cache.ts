@@ -17,6 +17,8 @@ export interface CachedInode {
   inode: Inode | null;
   /** The last command that changed it, 0 for what was only fetched. */
   seq: number;
+  /** The same without new access times. */
+  changeSeq: number;
   isUsed: boolean;
   isInlineUsed: boolean;
   /** The kernel may have pages of it, all of them from the time since it is here. */
@@ -195,6 +197,7 @@ export class InodeCache {
       ino,
       inode,
       seq,
+      changeSeq: seq,
       hasPages: false,
       isDense: false,
       isUsed: true,
@@ -210,7 +213,7 @@ export class InodeCache {
   }
 
   #stamp(entry: CachedInode, seq: number): void {
-    entry.seq = seq;
+    entry.seq = entry.changeSeq = seq;
     this.#changed.push(entry);
   }
 

@@ -113,6 +113,7 @@ export interface Remote {
     cookie: number,
     limit: number,
     withInline: boolean,
+    lease?: RecordLease,
   ): Promise<{ readonly entries: readonly ListedEntry[]; readonly isEnd: boolean }>;
   /** Names that came into the directory since the mark, or all. Needs a lease to read, and waits for nothing submitted. */
   fetchNewNames(parent: InodeNumber, since: NamesMark): Promise<NewNamesAnswer>;

@@ -36,8 +36,10 @@ export interface PooledPayload {
   /** What the payload occupies, at least its length. */
   readonly memoryBytes: number;
   readonly release: () => void;
+  /** Its pooled memory may hold other bytes now. */
+  readonly isReleased?: boolean;
   /** Of a payload that may grow: the whole buffer, which begins with its only part. */
-  readonly buffer?: Uint8Array;
+  readonly buffer?: Uint8Array | undefined;
 }
 
 export interface WriteMemoryOptions {
@@ -114,18 +116,19 @@ export class WriteMemory {
     buffer.set(data);
     slab.usedCount++;
     slab.wasUsed = true;
-    let isHeld = true;
     const payload = {
       parts: [buffer.length === data.length ? buffer : buffer.subarray(0, data.length)],
       memoryBytes: buffer.length,
+      buffer: capacityBytes > data.length ? buffer : undefined,
+      isReleased: false,
       release: () => {
-        assert(isHeld, "a pooled payload is released once");
-        isHeld = false;
+        assert(!payload.isReleased, "a pooled payload is released once");
+        payload.isReleased = true;
         slab.usedCount--;
         this.#free[index]?.push(taken);
       },
     };
-    return capacityBytes > data.length ? { ...payload, buffer } : payload;
+    return payload;
   }
 
   /** Adds a slab to a class and returns one buffer of it; null when the pool is as large as it may be. */

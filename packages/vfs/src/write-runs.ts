@@ -11,7 +11,7 @@ import type { CommandRunner } from "./command-runner.ts";
 import type { Durability } from "./durability.ts";
 import type { Remote } from "./remote.ts";
 import { pieceBytesMax } from "./write-memory.ts";
-import type { WriteMemory } from "./write-memory.ts";
+import type { PooledPayload, WriteMemory } from "./write-memory.ts";
 
 export interface WriteRunsParts {
   readonly remote: Pick<Remote, "openWrite">;
@@ -24,6 +24,7 @@ interface Run {
   readonly first: Write;
   readonly seq: number;
   readonly epoch: number;
+  readonly payload: PooledPayload;
   lengthBytes: number;
 }
 
@@ -49,6 +50,19 @@ export class WriteRuns {
     open.append(data, command.time);
   }
 
+  /**
+   * Copies a range of a file, if the last run still has it all in memory. The server would
+   * answer only after its commit. `changeSeq` is the last command that has changed the file.
+   */
+  read(changeSeq: number, offsetBytes: number, lengthBytes: number): Uint8Array | undefined {
+    const run = this.#last;
+    if (run?.seq !== changeSeq || run.epoch !== this.#parts.durability.epoch || run.payload.isReleased) return undefined;
+    const buffer = run.payload.buffer ?? run.payload.parts[0];
+    const begin = offsetBytes - run.first.offsetBytes;
+    if (begin < 0 || begin + lengthBytes > run.lengthBytes || buffer === undefined) return undefined;
+    return new Uint8Array(buffer.subarray(begin, begin + lengthBytes));
+  }
+
   /** The last command, if it is a write that is not durable yet and that `next` continues. */
   #continued(next: Write): Run | null {
     const { durability } = this.#parts;
@@ -72,6 +86,6 @@ export class WriteRuns {
       payload.release();
       throw reason;
     }
-    this.#last = { first, seq: durability.lastSeq, epoch: durability.epoch, lengthBytes: data.length };
+    this.#last = { first, seq: durability.lastSeq, epoch: durability.epoch, payload, lengthBytes: data.length };
   }
 }

@@ -3,7 +3,8 @@
  *
  * Each server keeps the order of what it receives. Between servers the mount keeps it: a frame
  * waits here until the commands that it depends on are durable on the other lanes. Frames never
- * overtake each other, except those of the order "none". With one lane nothing waits.
+ * overtake each other, except those of the order "none", and requests that need no order. With one
+ * lane nothing waits.
  */
 import { Fifo, shardKeyCount } from "@cfs/core";
 import type { FileLock, InodeNumber } from "@cfs/core";
@@ -109,6 +110,11 @@ export class Lanes {
     this.send(this.ofRequest(request), { type: "request", id, request }, orderOf(request));
   }
 
+  /** For a request that no earlier command can affect. */
+  requestAhead(id: number, request: Request): void {
+    this.ofRequest(request).frames.sendAhead({ head: encodeClientMessage({ type: "request", id, request }), payload: [] });
+  }
+
   /** Tells each server what the mount has there. Others get the rest, and must see all changes. */
   claim({ leases, openFiles }: Claim, locks: readonly LockMessage[]): void {
     for (const lane of this.list) {
@@ -194,8 +200,13 @@ export class Lanes {
   }
 }
 
+/** The vfs knows that no command on its way has changed what it asks for. */
+export function isHeld(request: Request): boolean {
+  return "lease" in request && request.lease === "held";
+}
+
 function orderOf(request: Request): Order {
   if (request.kind === "lock" || request.kind === "statistics") return "all";
   if (request.kind === "allot" || request.kind === "store") return "none";
-  return request.kind === "names" || request.kind === "grant" || ("lease" in request && request.lease === "held") ? "none" : "crossing";
+  return request.kind === "names" || request.kind === "grant" || isHeld(request) ? "none" : "crossing";
 }

@@ -61,6 +61,14 @@ export class OutgoingFrames {
     if (++this.#sentCount % framesPerMessage === 0) this.#connection.flush();
   }
 
+  /** As `send`, but commands that wait for company stay. They would cost the server a commit. */
+  sendAhead(frame: Frame): void {
+    const connection = this.#connection;
+    if (connection === null || this.#isDraining || connection.queuedBytes >= connectionBytesMax) return this.send(frame);
+    connection.send(frame);
+    if (++this.#sentCount % framesPerMessage === 0) connection.flush();
+  }
+
   sendLazily(frame: Frame): void {
     if (this.#connection === null) return;
     let payloadBytes = 0;

@@ -86,6 +86,18 @@ test("commands that are sent again come before the claim, which gives slots to o
   await listener.close();
 });
 
+test("a read of an unchanged file leaves before the commands that wait for company", async () => {
+  const at = await connected();
+  const [changed, other] = [7 as InodeNumber, 8 as InodeNumber];
+  const sent = (): string[] => at.heard.flatMap(({ type }) => (type === "command" || type === "request" ? type : []));
+  at.client.submit(1, { type: "setFlags", ino: changed, flags: 0, ...change }, [], null);
+  at.client.read(other, 0, 1).catch(() => undefined);
+  await expect.poll(sent).toEqual(["request"]);
+  at.client.read(changed, 0, 1).catch(() => undefined);
+  await expect.poll(sent).toEqual(["request", "command", "request"]);
+  await at.listener.close();
+});
+
 test("a late welcome renews no lease, until the server answers a ping", async () => {
   const { transport, clock, heard, say, client, listener, delays } = await connected();
   delays.welcomeMs = 4_000;

@@ -22,22 +22,16 @@ import type { Welcome } from "./connections.ts";
 import { FreeSpace } from "./free-space.ts";
 import { GrowingWrite, keptCommand } from "./growing-write.ts";
 import type { KeptChange } from "./kept-changes.ts";
+import { isHeld } from "./lanes.ts";
 import type { Lane, Lanes } from "./lanes.ts";
 import { MountLocks } from "./mount-locks.ts";
 import type { SegmentSender } from "./packed-writes.ts";
 import { servedElsewhere } from "./server-addresses.ts";
 import type { SessionClientOptions, SessionClientParts, SessionState } from "./session-parts.ts";
 import { SessionQueries } from "./session-queries.ts";
-import type { Answer } from "./session-queries.ts";
+import type { Answer, Waiting } from "./session-queries.ts";
 import { commandFrame, UnsettledCommands } from "./unsettled-commands.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
-
-interface Waiting {
-  readonly request: Request;
-  readonly wait: VfsWait | undefined;
-  resolve(answer: Answer): void;
-  reject(reason: unknown): void;
-}
 
 /** How often the server is asked for a sign of life, milliseconds. */
 const pingMs = 1_000;
@@ -399,7 +393,7 @@ export class SessionClient extends SessionQueries implements Remote {
     const kept = this.#parts.kept?.add(seq, frame.head, payload) ?? null;
     const spaceBytes = command.type === "write" || command.type === "allocate" ? command.lengthBytes : 0;
     const unsettled = { seq, kept, frame, release, slot: homeShardOf(command, shardKeyCount), isCrossing, spaceBytes };
-    this.#unsettled.add(unsettled);
+    this.#unsettled.add(unsettled, command);
     if (buffer === undefined || command.type !== "write" || this.#parts.kept?.holds(buffer) === false)
       return this.#send(unsettled, command);
     const onEnded = (grown: ClientCommand): void => {
@@ -429,7 +423,9 @@ export class SessionClient extends SessionQueries implements Remote {
           if (this.#waiting.delete(id)) reject(new CfsError("INTERRUPTED", "the operation was interrupted"));
         };
       }
-      this.#inOrder()?.request(id, request);
+      const isFree = request.kind === "read" || request.kind === "plan" ? !this.#unsettled.change(request.ino) : isHeld(request);
+      if (isFree && this.#lanes?.ofRequest(request).openClaims === 0) this.#lanes.requestAhead(id, request);
+      else this.#inOrder()?.request(id, request);
     });
   }
 

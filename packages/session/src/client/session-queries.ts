@@ -21,6 +21,14 @@ export interface Answer {
   readonly payload: Uint8Array;
 }
 
+/** A request that has no answer yet. */
+export interface Waiting {
+  readonly request: Request;
+  readonly wait: VfsWait | undefined;
+  resolve(answer: Answer): void;
+  reject(reason: unknown): void;
+}
+
 export abstract class SessionQueries {
   /**
    * `isServers`: when it is interrupted, the server is asked, and its answer counts: it may have
@@ -77,8 +85,9 @@ export abstract class SessionQueries {
     cookie: number,
     limit: number,
     withInline: boolean,
+    lease: RecordLease = "read",
   ): Promise<{ readonly entries: readonly ListedEntry[]; readonly isEnd: boolean }> {
-    const { body } = await this.ask({ kind: "directory", parent, cookie, limit, withInline });
+    const { body } = await this.ask({ kind: "directory", parent, cookie, limit, withInline, lease });
     const { entries, isEnd } = decodeDirectoryReply(body);
     return { entries: entries.map(({ dirent, inode }) => ({ ...dirent, inode })), isEnd };
   }

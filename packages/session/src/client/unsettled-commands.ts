@@ -1,8 +1,10 @@
 /** Commands that the server has not reported as durable yet, in order, with their bytes. */
 import { Fifo } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Frame } from "@cfs/rpc";
 import { encodeClientMessage } from "../format/session-format.ts";
+import { UnappliedWrites } from "../unapplied-writes.ts";
 import type { KeptChanges } from "./kept-changes.ts";
 
 export interface UnsettledCommand {
@@ -28,6 +30,7 @@ export function commandFrame(seq: number, command: ClientCommand, payload: reado
 export class UnsettledCommands {
   readonly #kept: KeptChanges | null;
   readonly #commands: Fifo<UnsettledCommand> = new Fifo();
+  #changes: UnappliedWrites = new UnappliedWrites();
 
   constructor(kept: KeptChanges | null) {
     this.#kept = kept;
@@ -41,8 +44,15 @@ export class UnsettledCommands {
     return this.#commands;
   }
 
-  add(command: UnsettledCommand): void {
-    this.#commands.push(command);
+  /** Only a replay, which reads nothing, leaves `command` out. */
+  add(unsettled: UnsettledCommand, command?: ClientCommand): void {
+    this.#commands.push(unsettled);
+    if (command !== undefined) this.#changes.add(unsettled.seq, command);
+  }
+
+  /** Whether any of them may change the bytes of the file. */
+  change(ino: InodeNumber): boolean {
+    return this.#changes.changes(ino);
   }
 
   /** Drops the durable commands at the front. Returns the last of them, or 0. */
@@ -55,11 +65,13 @@ export class UnsettledCommands {
       this.#commands.shift();
       seq = first.seq;
     }
+    if (seq > 0) this.#changes.applied(seq);
     return seq;
   }
 
   /** None of them will ever be durable. */
   drop(): void {
     for (const { release } of this.#commands.takeAll()) release?.();
+    this.#changes = new UnappliedWrites();
   }
 }

@@ -54,6 +54,7 @@ const request: fc.Arbitrary<Request> = fc.oneof(
     cookie: count,
     limit: fc.integer({ min: 1, max: 4096 }),
     withInline: fc.boolean(),
+    lease: fc.constantFrom("held" as const, "read" as const),
   }),
   fc.record({ kind: fc.constant("xattr" as const), ino, name: fc.string() }),
   fc.record({ kind: fc.constant("names" as const), parent: ino, since: fc.record({ watch: count, position: count }) }),

@@ -49,6 +49,7 @@ export type Request =
       readonly cookie: number;
       readonly limit: number;
       readonly withInline: boolean;
+      readonly lease: RecordLease;
     }
   /** Names that came into the directory since the mark. */
   | { readonly kind: "names"; readonly parent: InodeNumber; readonly since: NamesMark }
@@ -216,11 +217,7 @@ function encodeRequest(writer: ByteWriter, request: Request): void {
       writer.varint(request.parent).latin1(request.name).u8(flagsOf(request));
       break;
     case "directory":
-      writer
-        .varint(request.parent)
-        .varint(request.cookie)
-        .varint(request.limit)
-        .u8(request.withInline ? 1 : 0);
+      writer.varint(request.parent).varint(request.cookie).varint(request.limit).u8(flagsOf(request));
       break;
     case "xattr":
       writer.varint(request.ino).utf8(request.name);
@@ -342,7 +339,7 @@ function decodeRequest(reader: ByteReader): Request {
         parent: reader.varint() as InodeNumber,
         cookie: reader.varint(),
         limit: reader.varint(),
-        withInline: reader.u8() === 1,
+        ...readFlags(reader),
       };
       if (request.limit < 1 || request.limit > pageEntriesMax)
         throw new CfsError("CORRUPT", `a directory page of ${request.limit} entries was asked for`);

@@ -3,7 +3,7 @@
  * which they came.
  *
  * Commands are proposed one after the other without waiting for their outcomes; a request waits
- * until everything before it has been applied. Only a read passes writes of other bytes.
+ * until everything before it has been applied. Only a read passes what changes other bytes.
  * Commands go to the shard of the inode that they name first. One that needs other shards too waits
  * for all before it, and those behind it wait for it.
  * Invariants: the sequence numbers that reach the logs have no gap, so a command that is rejected
@@ -18,8 +18,8 @@ import type { NumberedWrite } from "../format/allotment-format.ts";
 import type { Committed, OnApplied, PushedSegment, SegmentWriter, ShardLog, ShardLogs, Space, StoredSegment } from "./ports.ts";
 import { logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { runSteps } from "./stepped-command.ts";
-import { UnappliedWrites } from "./unapplied-writes.ts";
-import type { ByteRange } from "./unapplied-writes.ts";
+import { UnappliedWrites } from "../unapplied-writes.ts";
+import type { ByteRange } from "../unapplied-writes.ts";
 import type { UnlinkedFiles } from "./unlinked-files.ts";
 import { groupWriteBytesMin, WriteGroups } from "./write-groups.ts";
 import type { PayloadWrite, PlacedWrites, WriteGroup } from "./write-groups.ts";
@@ -158,11 +158,15 @@ export class CommandQueue {
     this.#work();
   }
 
-  /** As `request`, but it passes earlier writes of other bytes. */
+  /** As `request`, but it passes earlier commands that leave these bytes as they are. */
   read(range: ByteRange, work: () => void): void {
     const isBehind = this.#working !== null || this.#sent.length > 0;
-    if (isBehind && !this.#isAnyLost && !this.#unapplied.mayChange(range) && this.#isInside(range)) work();
+    if (isBehind && !this.#isAnyLost && this.#mayPass(range)) work();
     else this.request(work, true);
+  }
+
+  #mayPass(range: ByteRange): boolean {
+    return !this.#unapplied.changes(range.ino) || (!this.#unapplied.mayChange(range) && this.#isInside(range));
   }
 
   /** A write behind the end of a file also adds the hole before it. */

@@ -48,7 +48,7 @@ test("content that only root may read is not sent, neither alone nor with an ino
   const plan = (ino: InodeNumber): Request => ({ kind: "plan", ino, offsetBytes: 0, lengthBytes: 1 });
   expect(() => squash.allowed(plan(secret))).toThrow(/^ACCESS_DENIED/);
   expect(squash.allowed(plan(open))).toMatchObject({ isRestricted: true });
-  const listing: Request = { kind: "directory", parent: rootInode, cookie: 0, limit: 10, withInline: true };
+  const listing: Request = { kind: "directory", parent: rootInode, cookie: 0, limit: 10, withInline: true, lease: "read" };
   expect(squash.allowed(listing)).toMatchObject({ withInline: false });
 });
 

@@ -46,9 +46,6 @@ const clientCommands: ReadonlySet<string> = new Set([
   "reap",
 ]);
 
-/** The answers to these requests need not show the newest access times (vfs: fetcher.ts). */
-const passAtimes: ReadonlySet<Request["kind"]> = new Set(["directory", "plan"]);
-
 const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OUT];
 
 export interface SessionLinkParts extends CommandQueueParts {
@@ -190,8 +187,10 @@ export class SessionLink {
       case "request":
         if (message.request.kind === "allot" || message.request.kind === "store") return this.#allotment(message.id, message.request);
         if (this.#isHeld(message.request, clientId)) return this.#answer(message, clientId);
-        if (message.request.kind === "read") return queue.read(message.request, () => this.#answer(message, clientId));
-        return queue.request(() => this.#answer(message, clientId), passAtimes.has(message.request.kind));
+        if (message.request.kind === "read" || message.request.kind === "plan")
+          return queue.read(message.request, () => this.#answer(message, clientId));
+        // A listing need not show the newest access times (vfs: fetcher.ts).
+        return queue.request(() => this.#answer(message, clientId), message.request.kind === "directory");
       case "lists":
         return this.#lists.add(message);
       case "claim":
@@ -221,7 +220,7 @@ export class SessionLink {
   #isHeld(request: Request, clientId: ClientId): boolean {
     if (request.kind === "names" || request.kind === "grant") return true;
     if (request.kind === "inode") return request.lease === "held" && this.#parts.sharing.mayRead(clientId, request.ino);
-    return request.kind === "dirent" && request.lease === "held" && this.#parts.sharing.mayRead(clientId, request.parent);
+    return "lease" in request && request.lease === "held" && this.#parts.sharing.mayRead(clientId, request.parent);
   }
 
   #claim(message: ClientMessage & { readonly type: "claim" }, clientId: ClientId): void {
