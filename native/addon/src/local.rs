@@ -43,7 +43,8 @@ pub struct LocalListenerBinding {
 
 #[napi]
 impl LocalListenerBinding {
-    /// Takes the descriptor. `on_accept` gets descriptors, which it owns, or negative errnos: then the listener is paused.
+    /// Takes the descriptor. `on_accept` gets descriptors, which it owns, or negative errnos: then
+    /// the listener is paused.
     #[napi(constructor)]
     pub fn new(env: Env, fd: i32, on_accept: Function<'_, FnArgs<(i32,)>, ()>) -> Result<Self> {
         // SAFETY: the caller gives the descriptor away.
@@ -71,8 +72,9 @@ pub struct LocalStreamBinding {
 
 #[napi]
 impl LocalStreamBinding {
-    /// Takes the descriptor. `scratch` must stay alive, attached and in place as long as this is open.
-    /// `on_event(kind, a, b)`: 0 bytes came, `a` of them in the target and `b` in the scratch; 1 there is room to write; 2 the end, `a` is its errno or 0.
+    /// Takes the descriptor. `scratch` must stay alive, attached and in place as long as this is
+    /// open. `on_event(kind, a, b)`: 0 bytes came, `a` of them in the target and `b` in the
+    /// scratch; 1 there is room to write; 2 the end, `a` is its errno or 0.
     #[napi(constructor)]
     pub fn new(env: Env, fd: i32, scratch: Unknown<'_>, on_event: Function<'_, FnArgs<(i32, i32, i32)>, ()>) -> Result<Self> {
         // SAFETY: the caller gives the descriptor away.
@@ -98,11 +100,12 @@ impl LocalStreamBinding {
         self.stream.aim(env.raw(), target.raw())
     }
 
-    /// Writes `views` from their byte `skip` on: how many bytes the kernel took, or a negative errno. When they are fewer than all,
-    /// event 1 tells when there is room again.
+    /// Writes `views` from their byte `skip` on: how many bytes the kernel took, or a negative
+    /// errno. When they are fewer than all, event 1 tells when there is room again. With
+    /// `may_post`, another thread sends a copy of a small message.
     #[napi]
-    pub fn write(&self, env: Env, views: Array<'_>, skip: u32) -> Result<i32> {
-        self.stream.write(env.raw(), views.raw(), views.len(), skip as usize)
+    pub fn write(&self, env: Env, views: Array<'_>, skip: u32, may_post: bool) -> Result<i32> {
+        self.stream.write(env.raw(), views.raw(), views.len(), skip as usize, may_post)
     }
 
     /// Ends our direction.

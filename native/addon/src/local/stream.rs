@@ -1,7 +1,8 @@
 //! A connected socket watched by the event loop.
 //!
-//! What comes goes to the target first (memory that JavaScript named for a payload under way), then to the scratch, with one system call;
-//! JavaScript is called after each and names the next target. The target is forgotten by every read.
+//! What comes goes to the target first (memory that JavaScript named for a payload under way), then
+//! to the scratch, with one system call; JavaScript is called after each and names the next target.
+//! The target is forgotten by every read.
 
 use crate::uv;
 use crate::views::{bytes_of, writable_bytes};
@@ -68,7 +69,7 @@ impl LocalStream {
         Ok(())
     }
 
-    pub fn write(&self, env: sys::napi_env, views: sys::napi_value, count: u32, skip: usize) -> Result<i32> {
+    pub fn write(&self, env: sys::napi_env, views: sys::napi_value, count: u32, skip: usize, may_post: bool) -> Result<i32> {
         let mut gathered = self.views.borrow_mut();
         gathered.clear();
         let mut total = 0;
@@ -78,8 +79,9 @@ impl LocalStream {
             gathered.push(view);
         }
         let mut stream = self.stream.borrow_mut();
-        // SAFETY: each view is a live Uint8Array that the array, an argument of this call, keeps alive.
-        let written = stream.as_mut().map_or(Err(EBADF), |stream| unsafe { stream.write(gathered.iter().copied(), skip) });
+        // SAFETY: each view is a live Uint8Array that the array, an argument of this call, keeps
+        // alive.
+        let written = stream.as_mut().map_or(Err(EBADF), |stream| unsafe { stream.write(gathered.iter().copied(), skip, may_post) });
         drop(stream);
         if let Ok(bytes) = written {
             self.wait_for_room(skip + bytes < total);
@@ -108,7 +110,8 @@ impl LocalStream {
         }
     }
 
-    /// One read: how many bytes went to the target and to the scratch, or the end (0 or an errno). None when nothing is there.
+    /// One read: how many bytes went to the target and to the scratch, or the end (0 or an errno).
+    /// None when nothing is there.
     fn read(&self) -> Option<std::result::Result<(usize, usize), c_int>> {
         let target = self.target.get();
         let stream = self.stream.borrow();

@@ -1,10 +1,13 @@
-//! Stream sockets between processes of one machine (unix(7), abstract names): listening, connecting, and reads and writes that never block.
+//! Stream sockets between processes of one machine (unix(7), abstract names): listening,
+//! connecting, and reads and writes that never block.
 //!
 //! And memory that outlives the process which fills it.
 //!
-//! Mechanism only: what the bytes mean is decided in TypeScript. No Node-API, so that `cargo test` covers it.
+//! Mechanism only: what the bytes mean is decided in TypeScript. No Node-API, so that `cargo test`
+//! covers it.
 
 mod name;
+mod outbox;
 mod shared;
 mod stream;
 
