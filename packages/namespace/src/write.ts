@@ -80,9 +80,10 @@ export function writeError(state: State, inode: Inode, command: Write, context: 
   return keepsInline ? "INVALID" : extentsError(state.content, command, source, context);
 }
 
-/** A larger array when the write goes past the old end, always a new one: inline data is never changed in place. */
+/** Inline data is never changed in place. Bytes with memory of their own need no copy. */
 export function overlay(old: Uint8Array | null, offsetBytes: number, bytes: Uint8Array): Uint8Array {
   const oldBytes = old === null ? 0 : old.length;
+  if (offsetBytes === 0 && bytes.length >= oldBytes && bytes.length === bytes.buffer.byteLength) return bytes;
   const merged = new Uint8Array(Math.max(oldBytes, offsetBytes + bytes.length));
   if (old !== null) merged.set(old);
   merged.set(bytes, offsetBytes);
