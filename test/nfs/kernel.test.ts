@@ -17,7 +17,8 @@ const whyNot = whyNoGuests();
 if (whyNot !== null) console.warn(`the NFS client of the kernel is not tested: ${whyNot}`);
 
 /** These make thousands of calls, which are slow in User-Mode Linux. */
-const heavy = /thousand|many|contention|while|parallel|atomic|asynchronous|program-replaced|^readdir\/(removed|two|cookie)/;
+const heavy =
+  /thousand|^names\/many|many-(descriptors|files|waiters)|while-(listing|others)|^readdir\/(removed-entries|two|cookie|parallel|telldir)/;
 const shares = ["directory", "cluster"];
 let site: Site;
 let gateway: Service;
@@ -26,7 +27,7 @@ let guests: Record<"3" | "4.1", Guest>;
 async function start(): Promise<void> {
   site = new Site();
   await site.isolate();
-  const [server, old, modern] = await Promise.all([site.server(), site.guest(), site.guest()]);
+  const [server, old, modern] = await Promise.all([site.server(), site.guest(0), site.guest(1)]);
   guests = { "3": old, "4.1": modern };
   const rules = { squash: "none", allow: [old.address, modern.address] };
   writeFileSync(join(site.directory("files"), "present"), "already here\n");
@@ -66,10 +67,12 @@ async function failedCases(version: keyof typeof guests, share: string): Promise
       .sort()
       .map((name) => join(folder, name)),
   });
-  const possible = listCases(program).filter((name) => !isLimitOfNfs(name, version));
-  // The short run gives each pair of version and share another twelfth of the cases.
+  const all = listCases(program);
+  const possible = all.filter((name) => !isLimitOfNfs(name, version));
+  // The short run gives each pair of version and share another quarter of the cases.
   const part = (version === "3" ? 0 : 2) + shares.indexOf(share);
-  const names = isLong ? possible : possible.filter((name) => !heavy.test(name) && name.length % 12 === part);
+  const partOf = (name: string): number => (isLimitOfNfs(name, "3") ? 2 : isLimitOfNfs(name, "4.1") ? 0 : all.indexOf(name) % 4);
+  const names = isLong ? possible : possible.filter((name) => !heavy.test(name) && partOf(name) === part);
   copyFileSync(program, join(guests[version].directory, share));
   const results = new Map<string, CaseResult>();
   const failed = (): string[] => names.filter((name) => (results.get(name)?.status ?? "fail") === "fail");
@@ -77,13 +80,13 @@ async function failedCases(version: keyof typeof guests, share: string): Promise
   for (let attempt = 0; attempt < 3 && failed().length > 0; attempt++) {
     if (attempt > 0) console.warn(`NFS ${version}, ${share}: repeating ${failed().join(" ")}`);
     const place = `/mnt/${share}/${version}-${attempt}`;
-    const { stdout } = await guests[version].run(`mkdir ${place}; $SHARED/${share} ${place} ${failed().join(" ")}`, 1_200_000);
+    const { stdout } = await guests[version].run(`mkdir ${place}; $SHARED/${share} ${place} ${failed().join(" ")}`, 2_400_000);
     for (const result of stdout.trim().split("\n").map(parseResult)) results.set(result.name, result);
   }
   console.log(
     `NFS ${version}, ${share}: ${names.filter((name) => results.get(name)?.status === "pass").length} of ${names.length} cases pass`,
   );
-  return failed().map((name) => `${version} ${name}: ${results.get(name)?.detail}`);
+  return failed().map((name) => `${version} ${share} ${name}: ${results.get(name)?.detail}`);
 }
 
 describe.skipIf(whyNot !== null)("the client of Linux", () => {
@@ -98,8 +101,9 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
     expect(await guests[4.1].must("mkdir all; mount $HOST:/ all; ls all/srv; umount all")).toBe("cluster\ndirectory\n");
   });
 
-  test.each(shares)("passes the POSIX cases in a %s share", { timeout: 1_300_000 }, async (share) => {
-    expect((await Promise.all([failedCases("3", share), failedCases("4.1", share)])).flat()).toEqual([]);
+  test("passes the POSIX cases", { timeout: 2_600_000 }, async () => {
+    const runs = shares.flatMap((share) => [failedCases("3", share), failedCases("4.1", share)]);
+    expect((await Promise.all(runs)).flat()).toEqual([]);
   });
 
   test("counts together with another client under a lock", async () => {

@@ -23,6 +23,11 @@ export interface GuestOptions {
   readonly namespace?: string;
   /** Default 512. */
   readonly memoryMiB?: number;
+  /**
+   * Keeps the guest on one core; guests with different numbers get different cores if possible.
+   * Each of its system calls passes between two processes, which is much faster on one core.
+   */
+  readonly coreNumber?: number;
 }
 
 const kernel = "/usr/bin/linux.uml";
@@ -79,6 +84,16 @@ done
 `;
 }
 
+/** One of the cores that this process may use. */
+function coreOf(number: number): string {
+  const list = /^Cpus_allowed_list:\s*(.*)/m.exec(readFileSync("/proc/self/status", "utf8"))?.[1] ?? "0";
+  const cores = list.split(",").flatMap((range) => {
+    const [first = 0, last = first] = range.split("-").map(Number);
+    return Array.from({ length: last - first + 1 }, (_, index) => first + index);
+  });
+  return String(cores[number % cores.length]);
+}
+
 export class Guest {
   /** Host and guest can both write here. Scripts know it as `$SHARED`. */
   readonly directory: string = mkdtempSync("/var/tmp/cfs-guest-");
@@ -90,7 +105,7 @@ export class Guest {
   readonly #waiting = new Map<number, (code: number | null) => void>();
   #jobCount = 0;
 
-  private constructor({ modules = [], namespace, memoryMiB = 512 }: GuestOptions) {
+  private constructor({ modules = [], namespace, memoryMiB = 512, coreNumber }: GuestOptions) {
     // RFC 2544 reserves these addresses for tests.
     const [third, fourth] = [randomInt(256), 4 * randomInt(64)];
     this.hostAddress = `198.19.${third}.${fourth + 1}`;
@@ -99,6 +114,7 @@ export class Guest {
     writeFileSync(join(this.directory, "init"), initScript(this, modules), { mode: 0o755 });
     // "ip netns exec" would copy the mounts of other tests, and keep them alive after their umount.
     const inside = namespace === undefined ? [] : ["nsenter", `--net=/run/netns/${namespace}`];
+    if (coreNumber !== undefined) inside.push("taskset", "--cpu-list", coreOf(coreNumber));
     const args = [this.directory, `cfsg${third}x${fourth}`, this.hostAddress, `${memoryMiB}M`];
     this.#child = spawn("env", [...inside, "bash", "-c", hostScript, "guest", ...args], {
       stdio: ["pipe", "ignore", "ignore", "pipe", "pipe"],
