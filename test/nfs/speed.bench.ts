@@ -4,10 +4,11 @@
  *     node --conditions=cfs-source test/nfs/speed.bench.ts [--nodes 6] [--step create] TARGET…
  *
  * Targets: ganesha directory relaxed threaded disk disk-relaxed memory plain
- *          fuse cluster cluster-relaxed
+ *          plain-strict fuse fuse-strict cluster cluster-relaxed
  *
  * "relaxed" is a directory with the durability level memory, and each "-relaxed" has that level
  * too. "fuse" does the same steps in a mount, and "plain" in a directory without any server.
+ * Each "-strict" also syncs a new file before its first write, as NFS must.
  * "threaded" is a directory beside another share, so its disk has a thread.
  * The targets take turns in each step. The first turns warm up. The results are medians, also of
  * the ratio to the first target in the same turn.
@@ -47,8 +48,8 @@ await using site = new Site();
 
 async function start(name: string): Promise<{ readonly place: string; readonly pid: number }> {
   if (name === "ganesha") return { place: "nfs://127.0.0.1/ganesha", pid: (await startGanesha(site)).pid };
-  if (name === "fuse") return { place: site.directory("mount/fuse"), pid: mountPid };
-  if (name === "plain") return { place: site.directory(name), pid: process.pid };
+  if (name.startsWith("fuse")) return { place: site.directory(`mount/${name}`), pid: mountPid };
+  if (name.startsWith("plain")) return { place: site.directory(name), pid: process.pid };
   const source = ["directory", "relaxed", "threaded"].includes(name)
     ? { directory: site.directory(name), durability: name === "relaxed" ? "memory" : "local" }
     : name.startsWith("cluster")
@@ -111,7 +112,7 @@ async function startNodes(count: number): Promise<void> {
 const cfs = join(import.meta.dirname, "../../cfs");
 await site.isolate();
 let mountPid = 0;
-if (targets.some((name) => name.startsWith("cluster") || name === "fuse")) {
+if (targets.some((name) => name.startsWith("cluster") || name.startsWith("fuse"))) {
   await startNodes(Number(options.nodes));
   const mounted = await site.must(cfs, "mount", site.directory("mount"), "--cache-mode", "none", "--json");
   mountPid = (JSON.parse(mounted) as { pid: number }).pid;
@@ -121,8 +122,8 @@ if (targets.some((name) => name.startsWith("cluster") || name === "fuse")) {
 const sources = [join(import.meta.dirname, "src/load.c")];
 const running: Target[] = [];
 for (const name of targets) {
-  const program =
-    name === "fuse" || name === "plain" ? buildC({ name: "posix-load", sources, flags: ["-DWITHOUT_NFS", "-lnfs"] }) : libnfsLoad();
+  const flags = ["-DWITHOUT_NFS", `-DSYNCS_CREATES=${Number(name.endsWith("-strict"))}`, "-lnfs"];
+  const program = /^(fuse|plain)/.test(name) ? buildC({ name: `load-${name}`, sources, flags }) : libnfsLoad();
   running.push({ name, program, ...(await start(name)) });
 }
 // The reads need this file.

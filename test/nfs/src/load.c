@@ -21,7 +21,8 @@
 static int fd;
 #define nfs_parse_url_dir(nfs, address) (&(struct nfs_url){.path = (char *)address})
 #define nfs_mount(nfs, server, path) chdir(path)
-#define nfs_creat(nfs, name, mode, file) ((void)file, (fd = creat(name + 1, mode)) < 0)
+/* With SYNCS_CREATES a new file is durable at once, as NFS demands. */
+#define nfs_creat(nfs, name, mode, file) ((void)file, (fd = creat(name + 1, mode)) < 0 || (SYNCS_CREATES && fsync(fd) != 0))
 #define nfs_open(nfs, name, flags, file) ((fd = open(name + 1, flags)) < 0)
 #define nfs_unlink(nfs, name) unlink(name + 1)
 #define nfs_fsync(nfs, file) fsync(fd)
