@@ -2,7 +2,8 @@
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
-import { chmodSync } from "node:fs";
+import { chmodSync, readdirSync } from "node:fs";
+import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { programs } from "@cfs/gateways/nfs/testing";
 import { S3Server } from "@cfs/object-store/testing";
@@ -13,8 +14,13 @@ import type { Field } from "./raw-client.ts";
 import { libnfsLoad, patiently, Site } from "./site.ts";
 import type { Service } from "./site.ts";
 
-const durable = ["directory", "disk-disk", "disk-s3", "cluster-cluster"];
-const all = [...durable, "memory-memory", "memory-disk", "memory-s3"];
+const pairs = ["memory", "disk", "cluster"].flatMap((metadata) =>
+  ["memory", "disk", "s3", "cluster"].map((content) => `${metadata}-${content}`),
+);
+const all = ["directory", ...pairs];
+const durable = all.filter((share) => !share.includes("memory"));
+const temporary = all.filter((share) => share.includes("memory"));
+const large = "l".repeat(9000);
 const isSkipped = whySkipped("NFS") !== null;
 const owner = new AsyncDisposableStack();
 const site = owner.use(new Site());
@@ -34,7 +40,7 @@ beforeAll(async () => {
     stores: {
       memory: { type: "memory" },
       disk: { type: "disk", path: "store" },
-      s3: { type: "s3", url: `s3://${s3.bucket}/nfs`, endpoint: s3.endpoint },
+      s3: s3Store(),
       cluster: { type: "cluster", server: `127.0.0.1:${server.port}` },
     },
     shares: all.map((name) => ({
@@ -46,6 +52,10 @@ beforeAll(async () => {
   [root, user] = [owner.use(await RawClient.connect(gateway)), owner.use(await RawClient.connect(gateway, 1000))];
 });
 afterAll(() => owner.disposeAsync());
+
+function s3Store(): object {
+  return { type: "s3", url: `s3://${s3.bucket}/nfs`, endpoint: s3.endpoint };
+}
 
 async function fresh(share: string): Promise<string> {
   return root.mkdir(await root.mount(share), randomBytes(6).toString("hex"));
@@ -159,6 +169,16 @@ test.skipIf(isSkipped).each(all)("%s: a listing shows each name once while names
   expect(seen.sort()).toEqual([".", "..", ...names].sort());
 });
 
+test.skipIf(isSkipped)("a store takes a file of several packs, and eight clients at once", async () => {
+  const url = `nfs://127.0.0.1/disk-disk?nfsport=${gateway.port}&mountport=${gateway.port}`;
+  for (const step of [
+    ["write", "20"],
+    ["read", "20"],
+    ["create", "30", "8"],
+  ])
+    expect(await site.run(libnfsLoad(), url, ...step)).toMatchObject({ code: 0, stderr: "" });
+});
+
 describe.skipIf(isSkipped)("failures", () => {
   test("a COMMIT waits while S3 is away", async () => {
     const file = await root.create(await fresh("disk-s3"), "file");
@@ -222,12 +242,48 @@ describe.skipIf(isSkipped)("failures", () => {
     await expect.poll(() => root.commit(file), patiently).not.toBe(verifier);
     expect(await nlm(1, 1, "host", file, "", 2, 0n, 0n)).toBe(1);
     expect(await root.read(file)).toBe("kept");
+    for (const share of ["disk-cluster", "cluster-disk"]) await root.write(await root.create(await fresh(share), "file"), 0, large, 2);
+  });
+
+  test("one gateway at a time has a tree whose metadata alone is in the cluster", async () => {
+    const stores = { cluster: { type: "cluster", server: `127.0.0.1:${server.port}` }, s3: s3Store() };
+    const start = (state: string): Promise<Service> =>
+      site.gateway({ state, stores, shares: [{ name: "passed", metadata: "cluster", content: "s3", squash: "none" }] });
+    const first = await start("first");
+    using before = await RawClient.connect(first);
+    const file = await before.create(await before.mount("passed"), "file");
+    await before.write(file, 0, large, 2);
+    await expect(start("next")).rejects.toThrow("another gateway uses this tree");
+    process.kill(first.pid, "SIGSTOP");
+    const next = await start("next").finally(() => process.kill(first.pid, "SIGCONT"));
+    using after = await RawClient.connect(next);
+    expect(await after.read(file)).toBe(large);
+    expect(await next.stop()).toBe(0);
+    await expect.poll(() => first.log, patiently).toContain("another gateway uses this tree");
+  });
+
+  test("an orderly restart changes the verifier only of shares that lose their files", async () => {
+    const files = await Promise.all(all.map(async (share) => root.create(await fresh(share), "file")));
+    const verifiers = await Promise.all(files.map((file) => root.write(file, 0, large)));
+    expect(await gateway.stop()).toBe(0);
+    root = owner.use(await RawClient.connect(await gateway.start()));
+    for (const [index, share] of all.entries()) {
+      const file = durable.includes(share) ? (files[index] ?? "") : await root.create(await root.mount(share), "file");
+      expect([share, (await root.commit(file)) === verifiers[index]]).toEqual([share, durable.includes(share)]);
+      if (durable.includes(share)) expect(await root.read(file)).toBe(large);
+    }
   });
 
   test("kill -9 in the middle of writes loses nothing committed, and no handle", { timeout: 900_000 }, async () => {
     const files = await Promise.all(durable.map(async (share) => root.create(await fresh(share), "file")));
     const verifiers = new Set(await Promise.all(files.map((file) => root.write(file, 0, "kept", 2))));
-    const temporary = await root.mount("memory-memory");
+    const lost = await Promise.all(temporary.map(async (share) => root.create(await fresh(share), "file")));
+    await Promise.all(lost.map((file) => root.write(file, 0, large, 2)));
+    const leftovers = (): string[] =>
+      readdirSync(join(site.base, "store/cfs-content"), { recursive: true, encoding: "utf8" }).filter((name) =>
+        /^temporary.*\/.*-/.test(name),
+      );
+    await expect.poll(leftovers, patiently).not.toEqual([]);
     const url = (share: string): string => `nfs://127.0.0.1/${share}?nfsport=${gateway.port}&mountport=${gateway.port}`;
     for (let round = 0; round < (isLong ? 20 : 1); round++) {
       const writers = durable.map((share) => ({
@@ -245,7 +301,8 @@ describe.skipIf(isSkipped)("failures", () => {
       for (const { share, committed } of writers) await site.must(libnfsLoad(), url(share), "verify", String(committed));
       using client = await RawClient.connect(gateway);
       for (const file of files) expect([await client.read(file), verifiers.has(await client.commit(file))]).toEqual(["kept", false]);
-      expect(await client.status("GETATTR", temporary)).toBe("STALE");
+      for (const file of lost) expect(await client.status("GETATTR", file)).toBe("STALE");
+      expect(leftovers()).toEqual([]);
     }
     expect(await gateway.stop()).toBe(0);
   });

@@ -93,6 +93,17 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
       expect((await second.read(await second.lookup(await second.mount(name), "file"))) === textOf(name), `${name}`).toBe(true);
   });
 
+  test("a stop syncs the writes to a directory, because it keeps their verifier", async () => {
+    await using site = new Site();
+    const sh = (script: string): Promise<string> => site.must("bash", "-ec", `cd ${site.base}; ${script}`);
+    await sh("mkdir files; mkfs.ext4 -q files.img 16M; mount files.img files");
+    const gateway = await site.gateway({ shares: [{ name: "a", directory: "files", squash: "none" }] });
+    using client = await RawClient.connect(gateway);
+    await client.write(await client.create(await client.mount("a"), "file"), 0, "uncommitted");
+    expect(await gateway.stop()).toBe(0);
+    expect(await sh(`cp files.img cut; e2fsck -fy cut >&2 || [ $? = 1 ]; debugfs -R "cat file" cut`)).toBe("uncommitted");
+  });
+
   test("the name of a new file is on the disk before the reply, with and without a journal", async () => {
     await using site = new Site();
     const sh = (script: string): Promise<string> => site.must("bash", "-ec", `cd ${site.base}; ${script}`);

@@ -84,7 +84,9 @@ const share = keys({
   directory: parsed(parsePath).optional().describe("An ordinary directory, with the files that are in it."),
   metadata: z.string().optional().describe("The store for names and attributes."),
   content: z.string().optional().describe("The store for file data. Default: the same store."),
-  path: parsed(parseSharePath).optional().describe("A directory of a cluster (default /), or a tree of another store (default: the name)."),
+  path: parsed(parseSharePath)
+    .optional()
+    .describe("A directory of a cluster that is both stores (default /), or else a tree (default: the name)."),
   "read-only": z.boolean().default(false),
   squash: z.enum(squashModes).default("root").describe("Which users of clients act as the anonymous user."),
   "anonymous-uid": id.describe("Default: the owner of the top directory, or 65534 if that is root."),

@@ -9,8 +9,10 @@ import { nfsPort, ownMachine } from "./values.ts";
 export function sourceText({ source }: ShareConfig, { stores }: GatewayConfig): string {
   if ("directory" in source) return `the files in ${shownText(source.directory)}`;
   const store = stores.get(source.metadata);
-  if (store?.type === "cluster") return `the directory ${source.path} of the cfs server ${formatAddress(store.server)}`;
-  return `metadata in "${source.metadata}", content in "${source.content}"${store?.type === "memory" ? "; LOST when the gateway stops" : ""}`;
+  if (store?.type === "cluster" && source.content === source.metadata)
+    return `the directory ${source.path} of the cfs server ${formatAddress(store.server)}`;
+  const isLost = store?.type === "memory" || stores.get(source.content)?.type === "memory";
+  return `metadata in "${source.metadata}", content in "${source.content}"${isLost ? "; LOST when the gateway stops" : ""}`;
 }
 
 export function greeting(config: GatewayConfig, gateway: NfsGateway, hasFile: boolean): string[] {

@@ -22,13 +22,31 @@ test.each([
   ["name: /a/, metadata: ram", '"name": two shares'],
   ["name: a/b, metadata: ram", '"name": one of /a and /a/b'],
   ["name: b, metadata: constructor", '"metadata": there is no store'],
-  ["name: b, metadata: ssd, content: ram", '"content": after a restart'],
+  ["name: b, metadata: ssd, content: ram, durability: local", '"durability": this share can have only memory'],
   ["name: b, metadata: ram, content: ssd, path: a", '"content": /a shows the same tree'],
   ["name: b, metadata: ram, durability: local", '"durability": this share can have only memory'],
   ["name: b, metadata: ram, allow: [10.0.0.0/33]", '"allow": "10.0.0.0/33" is not a network'],
 ])("the share {%s} is an error with its line", (share, message) => {
   const text = `stores: {ram: {type: memory}, ssd: {type: disk, path: x}}\nshares:\n- {name: a, metadata: ram}\n- {${share}}`;
   expect(() => configOfText(text, "nfs.yaml", {})).toThrow(`nfs.yaml:4: ${message}`);
+});
+
+test.each([
+  ["disk", "memory", "memory"],
+  ["cluster", "memory", "memory"],
+  ["memory", "cluster", "memory"],
+  ["disk", "cluster", "local"],
+  ["cluster", "disk", "local"],
+  ["cluster", "s3", "replicated"],
+])("metadata in %s with content in %s has the level %s", (metadata, content, durability) => {
+  const stores = {
+    memory: { type: "memory" },
+    disk: { type: "disk", path: "x" },
+    s3: { type: "s3", url: "s3://b" },
+    cluster: { type: "cluster" },
+  };
+  const { shares } = configOfText(JSON.stringify({ stores, shares: [{ name: "a", metadata, content }] }), "nfs.yaml", {});
+  expect(shares).toMatchObject([{ durability, source: { path: "/a" } }]);
 });
 
 test("the JSON schema rejects unknown keys too", () => {

@@ -108,14 +108,12 @@ function sourceOf(
     stores.get(name)?.type ?? wrong(key, `there is no store "${name}"; known are ${[...stores.keys()].join(", ") || "none"}`);
   const [metadataType, contentType] = [typeOf("metadata", metadata), typeOf("content", content)];
   if (metadataType === "s3") wrong("metadata", "S3 can store only content; name a store of the type disk here");
-  if ((metadataType === "cluster" || contentType === "cluster") && metadata !== content)
-    wrong("content", "a cluster stores both metadata and content, so that its mounts see whole files");
-  if (metadataType === "disk" && contentType === "memory")
-    wrong("content", "after a restart the files would exist without their data; name a store of the type disk or s3");
-  const path = entry.path ?? (metadataType === "cluster" ? "/" : entry.name);
+  const path = entry.path ?? (metadataType === "cluster" && content === metadata ? "/" : entry.name);
+  // A share is as durable as the weaker one of its stores.
+  const types = [metadataType, contentType];
   return {
     source: { metadata, content, path },
-    level: ({ memory: "memory", disk: "local", cluster: "replicated" } as const)[metadataType],
+    level: types.includes("memory") ? "memory" : types.includes("disk") ? "local" : "replicated",
   };
 }
 

@@ -28,7 +28,7 @@ export interface StoredSource {
   /** Names of stores. */
   readonly metadata: string;
   readonly content: string;
-  /** In a cluster this is a directory. In other stores it names one of their separate trees. */
+  /** A directory if one cluster is both stores. Otherwise it names a tree of the metadata store. */
   readonly path: string;
 }
 

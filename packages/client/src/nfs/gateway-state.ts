@@ -2,6 +2,7 @@
  * What a gateway keeps over a restart. The gateways of one user share the directory.
  *
  * "key" signs the handles of shared directories. "locks-PORT.json" lists the clients with locks.
+ * "verifiers-PORT" exists only after an orderly stop.
  */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -23,7 +24,7 @@ export async function makePrivateDirectory(path: string): Promise<void> {
   for (let at = path; first !== undefined && at.length >= first.length; at = dirname(at)) await syncDirectory(dirname(at));
 }
 
-async function writeWhole(path: string, content: string | Uint8Array, publish: typeof rename): Promise<void> {
+export async function writeWhole(path: string, content: string | Uint8Array, publish: typeof rename = rename): Promise<void> {
   const draft = `${path}.${process.pid}`;
   try {
     await writeFile(draft, content, { mode: 0o600, flush: true });

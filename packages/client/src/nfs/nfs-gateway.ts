@@ -11,6 +11,7 @@ import type { Time } from "@cfs/vfs";
 import type { GatewayConfig, ShareConfig } from "./gateway-config.ts";
 import { askGateway, serveControl } from "./gateway-control.ts";
 import { keyAt, makePrivateDirectory, openLockRecords } from "./gateway-state.ts";
+import { keepVerifiers } from "./kept-verifiers.ts";
 import { storageOf, StoreRegistry } from "./store-registry.ts";
 import { checkStoreDirectory } from "./store/local-store.ts";
 
@@ -84,6 +85,7 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
     .update(`${hostname()} ${port}`)
     .digest("hex");
   const records = await openLockRecords(stateDirectory, port);
+  await keepVerifiers(owner, logger, join(stateDirectory, `verifiers-${port}`), shares);
   // Clients have applied their own.
   process.umask(0);
   const server = await NfsServer.open(

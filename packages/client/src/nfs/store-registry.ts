@@ -4,20 +4,26 @@
  * The key that signs the handles of a tree is an extended attribute of its root. So all gateways of
  * a cluster have the same key, and the handles of a tree in memory end with it.
  */
-import { randomBytes } from "node:crypto";
+import { createHmac, randomBytes } from "node:crypto";
 import { existsSync, statSync } from "node:fs";
+import { hostname } from "node:os";
 import { join } from "node:path";
 import { CfsError, rootInode } from "@cfs/core";
 import type { Clock, Logger, Name } from "@cfs/core";
 import { DirectoryTree, DiskThread, superuser, ThreadedTree, VfsTree } from "@cfs/gateways/nfs";
 import type { BufferPool, FileId, FileTree } from "@cfs/gateways/nfs";
+import { serverText } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
 import { CachedVfs } from "@cfs/vfs";
 import type { Remote, RemoteListener, Vfs } from "@cfs/vfs";
 import { connectVfs } from "../connected-vfs.ts";
+import type { ConnectedVfs } from "../connected-vfs.ts";
 import type { GatewayConfig, ShareConfig, StoreConfig, StoredSource } from "./gateway-config.ts";
 import { keyAt, keyBytes } from "./gateway-state.ts";
+import { ClusterFiles } from "./store/cluster-files.ts";
+import { ClusterStore } from "./store/cluster-store.ts";
 import { LocalStore } from "./store/local-store.ts";
+import type { NamedStore } from "./store/named-store.ts";
 import { PackReader } from "./store/pack-reader.ts";
 import { StoreRemote } from "./store/store-remote.ts";
 import { StoredNamespace } from "./store/stored-namespace.ts";
@@ -44,11 +50,14 @@ export interface OpenedTree {
 
 const keyName = "trusted.cfs.nfs-key";
 const onlyCreate = 1;
+/** A store is in the same process, so a miss is cheap. Memory that is used again stays warm. */
+const storeSettings = { cache: { inlineBytes: 4 << 20 } };
 
 export class StoreRegistry {
   readonly #parts: RegistryParts;
   readonly #config: GatewayConfig;
-  readonly #stores = new Map<string, LocalStore>();
+  readonly #stores = new Map<string, NamedStore>();
+  readonly #clusters = new Map<string, ConnectedVfs>();
   readonly #trees = new Map<string, OpenedTree>();
   readonly #threads = new Map<string, DiskThread>();
   readonly #vfsList: CachedVfs[] = [];
@@ -66,8 +75,9 @@ export class StoreRegistry {
   async open({ source }: ShareConfig): Promise<OpenedTree> {
     if ("directory" in source) return once(this.#trees, source.directory, () => this.#openDirectory(source.directory));
     const store = this.#config.stores.get(source.metadata);
-    if (store?.type !== "cluster") return once(this.#trees, source.metadata + source.path, () => this.#openStored(source));
-    const opened = await once(this.#trees, source.metadata, () => this.#openCluster(store.server));
+    if (store?.type !== "cluster" || source.content !== source.metadata)
+      return once(this.#trees, source.metadata + source.path, () => this.#openStored(source));
+    const opened = await once(this.#trees, source.metadata, () => this.#openCluster(source.metadata, store.server));
     return { ...opened, root: await directoryAt(opened.tree, source.path) };
   }
 
@@ -83,20 +93,62 @@ export class StoreRegistry {
     return { tree, root: tree.root, handleKey: await keyAt(join(this.#config.stateDirectory, "key")), mayBeRoot: true };
   }
 
-  #local(name: string): Promise<LocalStore> {
-    const config = this.#config.stores.get(name) as Exclude<StoreConfig, { type: "cluster" }>;
-    return once(this.#stores, name, async () => this.#parts.owner.use(await LocalStore.open(this.#parts, config)));
+  #store(name: string): Promise<NamedStore> {
+    const config = this.#config.stores.get(name) as StoreConfig;
+    return once(this.#stores, name, async () =>
+      this.#parts.owner.use(
+        await (config.type === "cluster" ? this.#openClusterStore(name, config.server) : LocalStore.open(this.#parts, config)),
+      ),
+    );
+  }
+
+  async #openClusterStore(name: string, server: ServerAddress): Promise<ClusterStore> {
+    const { vfs, remote, mayBeRoot } = await this.#connect(name, server);
+    if (!mayBeRoot) {
+      const next = "get a token with the grant: cfs admin token create --client --grant root";
+      throw new CfsError("NOT_PERMITTED", `only root may use "${name}" together with another store`, { details: { next } });
+    }
+    const files = new ClusterFiles(vfs, serverText(server), () => remote.checkLeases());
+    hearLosses(remote, { onRejected: () => undefined, onSessionLost: () => void files.lossCount++ });
+    return ClusterStore.open(this.#parts, files);
+  }
+
+  #connect(store: string, server: ServerAddress): Promise<ConnectedVfs> {
+    const { home, owner } = this.#parts;
+    const name = `nfs gateway on port ${this.#config.port} (${this.#config.stateDirectory})`;
+    return once(this.#clusters, store, async () => {
+      const connected = owner.adopt(await connectVfs(this.#parts, { server, home, name, gathersSyncs: true }), (opened) => opened.close());
+      this.#syncAtStop(connected.vfs);
+      return connected;
+    });
+  }
+
+  /** Stays over restarts, so that a start finds what a crash has left. */
+  async #temporaryNameOf({ metadata, path }: StoredSource): Promise<string> {
+    const { stateDirectory, port } = this.#config;
+    const signer = createHmac("sha256", await keyAt(join(stateDirectory, "key")));
+    return `temporary-${signer.update(`${hostname()} ${port} ${metadata}${path}`).digest("hex").slice(0, 32)}`;
   }
 
   async #openStored(source: StoredSource): Promise<OpenedTree> {
     const { clock, logger, owner, pool, onFailure } = this.#parts;
-    const [metadata, content] = [await this.#local(source.metadata), await this.#local(source.content)];
-    const kv = await metadata.metadataOf(source.path);
-    const logPlace = await metadata.logPlaceOf(source.path);
-    const namespace = await StoredNamespace.open({ kv, objects: content.objects, store: content.packs, clock, logger, logPlace });
+    const [metadata, content] = [await this.#store(source.metadata), await this.#store(source.content)];
+    const isInMemory = [source.metadata, source.content].some((name) => this.#config.stores.get(name)?.type === "memory");
+    const temporaryName = isInMemory ? await this.#temporaryNameOf(source) : null;
+    // A wrong content store in the configuration must not discard a durable tree of this path.
+    const kv = await metadata.metadataOf(temporaryName ?? source.path);
+    const logPlace = isInMemory ? null : await metadata.logPlaceOf(source.path);
+    const namespace = await StoredNamespace.open({
+      kv,
+      folders: content.folders,
+      store: content.packs,
+      clock,
+      logger,
+      logPlace,
+      temporaryName,
+    });
     const reader = new PackReader({ state: namespace.state, packs: namespace.packs, pool, gapBytesMax: content.packs.gapBytesMax });
     const mayLogData = this.#config.stores.get(source.content)?.type === "disk";
-    const isInMemory = metadata.isTemporary && content.isTemporary;
     metadata.users.push(() => metadataBytesOf(namespace));
     content.users.push(() => namespace.state.usage().journalLiveBytes);
     const freeBytes = (): number => (metadata.freeBytes() > 0 ? content.freeBytes() : 0);
@@ -104,12 +156,13 @@ export class StoreRegistry {
       new StoreRemote({ namespace, reader, mayLogData, isInMemory, clock, logger, freeBytes, onFailure }),
       (opened) => opened.close(),
     );
-    const vfs = owner.use(new CachedVfs({ remote, reader: remote.reader, clock, logger }));
+    const vfs = owner.use(new CachedVfs({ remote, reader: remote.reader, clock, logger }, storeSettings));
+    this.#syncAtStop(vfs);
     remote.listener?.onProgress({ durableSeq: 0, availableBytes: freeBytes() });
     const tree = this.#treeOf(vfs, remote, { isFull: () => metadata.isFull });
     const key = await storedKey(vfs);
     if (key === null) {
-      if (!metadata.isTemporary)
+      if (!isInMemory)
         logger.info("the store has no tree with this path yet, and begins an empty one", { store: source.metadata, path: source.path });
       // As in /tmp, everybody may begin to write.
       await vfs.setAttributes(rootInode, { mode: 0o1777 }, superuser);
@@ -117,12 +170,9 @@ export class StoreRegistry {
     return { tree, root: tree.root, handleKey: key ?? (await newKey(vfs)), mayBeRoot: true };
   }
 
-  async #openCluster(server: ServerAddress): Promise<OpenedTree> {
-    const { home, owner, logger } = this.#parts;
-    const name = `nfs gateway on port ${this.#config.port} (${this.#config.stateDirectory})`;
-    const { vfs, remote, mayBeRoot } = owner.adopt(await connectVfs(this.#parts, { server, home, name, gathersSyncs: true }), (opened) =>
-      opened.close(),
-    );
+  async #openCluster(store: string, server: ServerAddress): Promise<OpenedTree> {
+    const { logger } = this.#parts;
+    const { vfs, remote, mayBeRoot } = await this.#connect(store, server);
     const tree = this.#treeOf(vfs, remote, { beforeUse: () => remote.checkLeases() });
     const ownKey = join(this.#config.stateDirectory, `key-${remote.clusterId}`);
     let handleKey = existsSync(ownKey) ? null : ((await storedKey(vfs)) ?? (mayBeRoot ? await newKey(vfs) : null));
@@ -134,28 +184,42 @@ export class StoreRegistry {
     return { tree, root: tree.root, handleKey, mayBeRoot };
   }
 
-  /** The tree hears of every loss before the vfs fails the calls that wait. */
   #treeOf(vfs: CachedVfs, remote: Remote, hooks: ConstructorParameters<typeof VfsTree>[1]): VfsTree {
     const tree = new VfsTree(vfs, hooks);
-    const listener = remote.listener as RemoteListener;
     this.#vfsList.push(vfs);
-    // The write verifier has reported such a loss to the clients, so it must not fail the stop.
-    this.#parts.owner.defer(() =>
-      vfs.syncAll().catch((reason: unknown) => this.#parts.logger.debug("uncommitted changes were lost", { reason: String(reason) })),
-    );
-    remote.listener = {
-      ...listener,
-      onRejected(rejection) {
-        tree.onRejected(rejection);
-        listener.onRejected(rejection);
-      },
-      onSessionLost(message) {
-        tree.onSessionLost();
-        listener.onSessionLost(message);
-      },
-    };
+    hearLosses(remote, tree);
     return tree;
   }
+
+  /**
+   * The write verifier has reported an earlier loss to the clients, so it must not fail the stop.
+   */
+  #syncAtStop(vfs: Vfs): void {
+    const { owner, logger } = this.#parts;
+    owner.defer(async () => {
+      try {
+        await vfs.syncAll();
+      } catch (reason) {
+        logger.debug("uncommitted changes were lost", { reason: String(reason) });
+      }
+    });
+  }
+}
+
+/** `first` hears of every loss before the vfs fails the calls that wait. */
+function hearLosses(remote: Remote, first: Pick<RemoteListener, "onRejected" | "onSessionLost">): void {
+  const listener = remote.listener as RemoteListener;
+  remote.listener = {
+    ...listener,
+    onRejected(rejection) {
+      first.onRejected(rejection);
+      listener.onRejected(rejection);
+    },
+    onSessionLost(message) {
+      first.onSessionLost(message);
+      listener.onSessionLost(message);
+    },
+  };
 }
 
 /** Is the same for shares that fail together. */

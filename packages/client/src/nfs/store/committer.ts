@@ -24,7 +24,7 @@ export interface CommitterParts {
   readonly logger: Logger;
   /** False if file data counts as durable only in its content store. */
   readonly mayLogData: boolean;
-  /** Metadata and content are both in memory. */
+  /** The metadata or the content is in memory, so the tree ends with the process. */
   readonly isInMemory: boolean;
   readonly freeBytes: () => number;
   /** The metadata cannot be written. Nothing becomes durable any more. */

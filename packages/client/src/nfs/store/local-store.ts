@@ -17,9 +17,10 @@ import type { Io } from "@cfs/storage";
 import type { StoreConfig } from "../gateway-config.ts";
 import { makePrivateDirectory } from "../gateway-state.ts";
 import type { LogPlace } from "./intent-log.ts";
+import type { NamedStore } from "./named-store.ts";
 import { PackFiles } from "./pack-files.ts";
-import { packsIn, packsInMemory } from "./pack-store.ts";
-import type { PackStore } from "./pack-store.ts";
+import { foldersIn, packsIn, packsInMemory } from "./pack-store.ts";
+import type { PackFolders, PackStore } from "./pack-store.ts";
 import { packBytes } from "./packs.ts";
 
 type LocalConfig = Exclude<StoreConfig, { type: "cluster" }>;
@@ -47,13 +48,13 @@ export function checkStoreDirectory(path: string): void {
   });
 }
 
-export class LocalStore {
-  readonly objects: ObjectStore;
+export class LocalStore implements NamedStore {
+  readonly folders: PackFolders;
   readonly packs: PackStore;
-  /** Each one returns how many bytes a tree uses here. */
   readonly users: (() => number)[] = [];
   readonly #parts: LocalStoreParts;
   readonly #config: LocalConfig;
+  readonly #objects: ObjectStore;
   readonly #rings: Io[] = [];
   #lastFreeBytes = 0;
   #kv: SnapshotKv | null = null;
@@ -61,7 +62,8 @@ export class LocalStore {
   private constructor(parts: LocalStoreParts, config: LocalConfig, objects: ObjectStore) {
     this.#parts = parts;
     this.#config = config;
-    this.objects = objects;
+    this.#objects = objects;
+    this.folders = foldersIn(objects);
     if (objects instanceof DirectoryStore) this.packs = new PackFiles(objects);
     else this.packs = config.type === "s3" ? packsIn(objects, packBytes) : packsInMemory();
   }
@@ -70,10 +72,6 @@ export class LocalStore {
     if (config.type !== "disk") return new LocalStore(parts, config, config.type === "s3" ? await S3Store.open(config) : new MemoryStore());
     await makePrivateDirectory(join(config.path, contentName));
     return new LocalStore(parts, config, new DirectoryStore(join(config.path, contentName)));
-  }
-
-  get isTemporary(): boolean {
-    return this.#config.type === "memory";
   }
 
   async metadataOf(tree: string): Promise<OrderedKv> {
@@ -88,7 +86,6 @@ export class LocalStore {
     return new KeySpace(this.#kv, `${Buffer.from(tree).toString("latin1")}\0`);
   }
 
-  /** Call `metadataOf` first, which locks the store against other gateways. */
   async logPlaceOf(tree: string): Promise<LogPlace | null> {
     if (this.#config.type !== "disk") return null;
     const directory = join(this.#config.path, logsName);
@@ -120,6 +117,6 @@ export class LocalStore {
     for (const io of this.#rings) await io.shutDown();
     if (this.packs instanceof PackFiles) await this.packs.close();
     await this.#kv?.close();
-    this.objects.close();
+    this.#objects.close();
   }
 }

@@ -8,14 +8,16 @@ import { dirname, join } from "node:path";
 import { CfsError } from "@cfs/core";
 import { descriptorCalls } from "@cfs/native";
 import type { DirectoryStore } from "@cfs/object-store";
+import type { Io } from "@cfs/storage";
 import type { Awaitable } from "@cfs/vfs";
 import { syncDirectory } from "../gateway-state.ts";
+import { writeDirectFile } from "./direct-file.ts";
 import { bytesOf } from "./log-format.ts";
 import type { PackStore } from "./pack-store.ts";
 
 const openFilesMax = 128;
-/** The disk writes one slice while the next one is copied to the page cache. */
-const sliceBytes = 4 << 20;
+/** Smaller packs stay in the page cache. */
+const directBytesMin = 8 << 20;
 
 export class PackFiles implements PackStore {
   readonly location: string;
@@ -23,6 +25,7 @@ export class PackFiles implements PackStore {
   readonly #objects: DirectoryStore;
   readonly #calls = descriptorCalls();
   readonly #files = new Map<string, FileHandle>();
+  #ring: Promise<Io> | null = null;
   #deleteCount = 0;
 
   constructor(objects: DirectoryStore) {
@@ -32,12 +35,11 @@ export class PackFiles implements PackStore {
 
   async put(name: string, views: readonly Uint8Array[]): Promise<void> {
     const path = join(this.location, name);
+    const sizeBytes = bytesOf(views);
+    if (sizeBytes >= directBytesMin && (await writeDirectFile(await (this.#ring ??= openRing()), path, views))) return;
     await using file = await open(path, "wx", 0o600);
-    const write = async (slice: readonly Uint8Array[]): Promise<void> => {
-      if ((await file.writev(slice)).bytesWritten < bytesOf(slice)) throw new CfsError("NO_SPACE", `the disk took only a part of ${path}`);
-    };
-    for (const [index, slice] of slicesOf(views).entries())
-      await Promise.all([index > 0 ? file.datasync() : syncDirectory(dirname(path)), write(slice)]);
+    const [{ bytesWritten }] = await Promise.all([file.writev(views), syncDirectory(dirname(path))]);
+    if (bytesWritten < sizeBytes) throw new CfsError("NO_SPACE", `the disk took only a part of ${path}`);
     await file.sync();
   }
 
@@ -78,10 +80,11 @@ export class PackFiles implements PackStore {
 
   async close(): Promise<void> {
     for (const name of this.#files.keys()) await this.forget(name);
+    await (await this.#ring)?.shutDown();
   }
 }
 
-function slicesOf(views: readonly Uint8Array[]): Uint8Array[][] {
-  let end = 0;
-  return [...Map.groupBy(views, ({ length }) => Math.ceil((end += length) / sliceBytes)).values()];
+async function openRing(): Promise<Io> {
+  const { RingIo } = await import("@cfs/storage");
+  return RingIo.open({ slots: 16, poolBytes: 8 << 20 });
 }

@@ -16,6 +16,26 @@ export interface PackStore {
   forget?(name: string): Promise<void>;
 }
 
+/** Each tree has a folder in its content store. Names have the form FOLDER/FILE. */
+export interface PackFolders {
+  /** Makes a small durable file, and its folder. */
+  mark(name: string, text: string): Promise<void>;
+  has(name: string): Promise<boolean>;
+  namesIn(folder: string): Promise<string[]>;
+}
+
+export function foldersIn(objects: ObjectStore): PackFolders {
+  return {
+    mark: (name, text) => objects.put(name, Buffer.from(text)),
+    has: async (name) => (await objects.get(name)) !== null,
+    async namesIn(folder) {
+      const names: string[] = [];
+      for await (const { key } of objects.list(`${folder}/`)) names.push(key);
+      return names;
+    },
+  };
+}
+
 export function packsIn(objects: ObjectStore, gapBytesMax: number): PackStore {
   return {
     location: objects.location,

@@ -13,9 +13,11 @@ import { MemoryStore } from "@cfs/object-store";
 import { MemoryIo, seededRandom } from "@cfs/storage";
 import { CachedVfs } from "@cfs/vfs";
 import { expect, test } from "vitest";
+import { ClusterFiles } from "./cluster-files.ts";
+import { ClusterKv } from "./cluster-kv.ts";
 import { frameBytesMax } from "./intent-log.ts";
 import { PackReader } from "./pack-reader.ts";
-import { packsIn } from "./pack-store.ts";
+import { foldersIn, packsIn } from "./pack-store.ts";
 import type { PackStore } from "./pack-store.ts";
 import { StoreRemote } from "./store-remote.ts";
 import { StoredNamespace } from "./stored-namespace.ts";
@@ -70,7 +72,15 @@ class Machine {
       read: (...args) => (this.below(8) > 0 ? packs.read(...args) : this.#wait().then(() => packs.read(...args))),
     };
     const logPlace = { io: this.#io, path: "/log", sizeBytes: frameBytesMax };
-    const namespace = await StoredNamespace.open({ kv: this.#metadata(), objects: this.#objects, store, clock, logger, logPlace });
+    const namespace = await StoredNamespace.open({
+      kv: this.#metadata(),
+      folders: foldersIn(this.#objects),
+      store,
+      clock,
+      logger,
+      logPlace,
+      temporaryName: null,
+    });
     assert(namespace.log !== null, "the store has its log");
     const reader = new PackReader({ state: namespace.state, packs: namespace.packs, pool, gapBytesMax: 20_000 });
     const remote = new StoreRemote({
@@ -175,4 +185,34 @@ test.each(seeds)("power cuts lose nothing that was synced, seed %i", async (seed
     );
   }
   expect(files[0]?.length).toBeGreaterThan(0);
+});
+
+test.each(seeds.slice(0, seeds.length / 2))("metadata in a file keeps whole batches, and frees obsolete ones, seed %i", async (seed) => {
+  const machine = new Machine(seed);
+  const keys = ["a", "b", "c"];
+  let [synced, allocatedBytes] = [0, 0];
+  for (let round = 0; round < 16; round++) {
+    await machine.run(machine.below(400), async (_, vfs) => {
+      const files = new ClusterFiles(vfs, "test", () => undefined);
+      const kv = await ClusterKv.open({ files, clock: new ManualClock(), logger, obsoleteBytesMin: 30_000 }, "metadata/tree");
+      const [first = 0, ...others] = keys.map((key) => Buffer.from(kv.get(key) ?? new Uint8Array(4)).readUInt32LE());
+      expect([first >= synced, ...others, kv.get(`only${first - 1}`)]).toEqual([true, first, first, null]);
+      if (synced > 0) expect(kv.get("old")).toHaveLength(3);
+      else kv.write([{ key: "old", value: new Uint8Array(3) }]);
+      const file = await files.open("metadata/tree", "read");
+      // The rest of a batch that a crash has cut.
+      const { sizeBytes } = (await vfs.getAttributes(file.ino)).attributes;
+      await files.writeDurably(await files.open("metadata/tree", "create"), sizeBytes, [Buffer.from([1, 2, 3, 4, 1, 0, 0, 0, 9])]);
+      for (let count = first + 1; ; count++) {
+        const value = Buffer.alloc(4 + machine.below(5000));
+        value.writeUInt32LE(count);
+        kv.write([...[...keys, `only${count}`].map((key) => ({ key, value })), { key: `only${count - 1}`, value: null }]);
+        await kv.flush();
+        synced = count;
+        ({ allocatedBytes } = (await vfs.getAttributes(file.ino, true)).attributes);
+      }
+    });
+  }
+  expect(synced).toBeGreaterThan(30);
+  expect(allocatedBytes).toBeLessThan(120_000);
 });

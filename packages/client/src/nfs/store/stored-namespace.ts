@@ -9,23 +9,23 @@ import { assert, CfsError, shellWord } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import { applyCommand, KvState, listOrphans, listSessions, listZombies } from "@cfs/namespace";
 import type { Command, LogRunUse, OrderedKv, Outcome } from "@cfs/namespace";
-import type { ObjectStore } from "@cfs/object-store";
 import { IntentLog } from "./intent-log.ts";
 import type { LogPlace } from "./intent-log.ts";
 import { decodeMark, encodeMark } from "./log-format.ts";
 import type { LogEntry, LogMark } from "./log-format.ts";
-import type { PackStore } from "./pack-store.ts";
+import type { PackFolders, PackStore } from "./pack-store.ts";
 import { Packs } from "./packs.ts";
 
 export interface StoreParts {
   readonly kv: OrderedKv;
-  readonly objects: ObjectStore;
-  /** The packs among these objects. */
+  readonly folders: PackFolders;
   readonly store: PackStore;
   readonly clock: Clock;
   readonly logger: Logger;
-  /** Null if the metadata ends with the process. */
+  /** Null if every sync waits for a checkpoint, or for nothing. */
   readonly logPlace: LogPlace | null;
+  /** For a tree that ends with the process: a name that only this tree of this gateway has. */
+  readonly temporaryName: string | null;
 }
 
 const markKey = "~l";
@@ -62,11 +62,12 @@ export class StoredNamespace {
     this.#parts = parts;
     this.#state = new WatchedState(parts.kv, { inodes: 16_384, dirents: 65_536 });
     this.isNew = this.#state.superblock() === null;
-    this.#folder = this.#state.superblock()?.clusterId ?? `${parts.logPlace === null ? "temporary" : "share"}-${this.clientId}`;
+    this.#folder = this.#state.superblock()?.clusterId ?? parts.temporaryName ?? `share-${this.clientId}`;
     this.packs = new Packs({ ...parts, state: this.#state }, `${this.#folder}/${this.clientId.slice(0, 12)}`);
   }
 
   static async open(parts: StoreParts): Promise<StoredNamespace> {
+    await discardTemporary(parts);
     const namespace = new StoredNamespace(parts);
     await (namespace.isNew ? namespace.#format() : namespace.#recover());
     if (parts.logPlace !== null) await namespace.#beginLog(parts.logPlace);
@@ -80,7 +81,7 @@ export class StoredNamespace {
   }
 
   async #format(): Promise<void> {
-    await this.#parts.objects.put(`${this.#folder}/identity`, Buffer.from("The file data of a share of cfs gateway nfs.\n"));
+    await this.#parts.folders.mark(`${this.#folder}/identity`, "The file data of a share of cfs gateway nfs.\n");
     const drives = [{ index: 0, id: "objects", node: 1, state: "ok" as const }];
     this.run({
       type: "format",
@@ -95,10 +96,10 @@ export class StoredNamespace {
   }
 
   async #recover(): Promise<void> {
-    const { objects, logPlace } = this.#parts;
-    if ((await objects.get(`${this.#folder}/identity`)) === null) {
+    const { folders, store, logPlace } = this.#parts;
+    if (!(await folders.has(`${this.#folder}/identity`))) {
       const next = "name the content store that the share had before, or copy that folder to this one";
-      throw new CfsError("NOT_FOUND", `${objects.location} lacks the folder ${this.#folder} with the content`, { details: { next } });
+      throw new CfsError("NOT_FOUND", `${store.location} lacks the folder ${this.#folder} with the content`, { details: { next } });
     }
     const mark = this.#mark;
     if (mark !== null && logPlace !== null) await this.#replay(logPlace, decodeMark(mark));
@@ -191,8 +192,21 @@ export class StoredNamespace {
     return (await this.packs.collect()) || zombies.length > 0;
   }
 
-  async close(): Promise<void> {
-    const { objects, logPlace } = this.#parts;
-    if (logPlace === null) for await (const { key } of objects.list(`${this.#folder}/`)) await objects.delete(key);
+  close(): Promise<void> {
+    return discardTemporary(this.#parts);
   }
+}
+
+/** A stop does this, and the next start does it after a crash. */
+async function discardTemporary({ kv, folders, store, temporaryName }: StoreParts): Promise<void> {
+  if (temporaryName === null) return;
+  for (let begin = ""; ;) {
+    const entries = await kv.scan({ begin, end: "\u00ff", limit: 10_000 });
+    const last = entries.at(-1);
+    if (last === undefined) break;
+    kv.write(entries.map(({ key }) => ({ key, value: null })));
+    await kv.flush({ sync: true });
+    begin = last.key;
+  }
+  for (const name of await folders.namesIn(temporaryName)) await store.delete(name);
 }

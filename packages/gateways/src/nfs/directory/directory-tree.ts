@@ -286,6 +286,12 @@ export class DirectoryTree implements FileTree {
     return (kind === "file" || kind === "directory" ? file : this.#file(this.root)).sync(this.#onLoss);
   }
 
+  /** A file stays open until its writes are synced. */
+  async syncWrites(): Promise<void> {
+    const written = [...this.#files.values()].filter((file) => file.dirtyBytes > 0 || file.isBusy);
+    await Promise.all(written.map((file) => file.sync(this.#onLoss)));
+  }
+
   list(directory: FileId, after: bigint, withStatus: boolean, take: (entry: Listed) => boolean): void {
     // Some file systems show an open directory as it was, so each page opens it again.
     const fd = checked(this.#file(directory).open(O_RDONLY | O_DIRECTORY));

@@ -135,6 +135,10 @@ export class ThreadedTree implements FileTree {
     return this.#ask("sync", [id], [id]);
   }
 
+  syncWrites(): Promise<void> {
+    return this.#ask("syncWrites", [], []);
+  }
+
   statistics(id: FileId): Promise<FileSystemStatistics> {
     return this.#ask("statistics", [id], [id]);
   }

@@ -85,6 +85,8 @@ export interface FileTree {
   list(directory: FileId, cookie: bigint, withStatus: boolean, take: (entry: Listed) => boolean): Awaitable<void>;
   /** Afterwards all earlier changes of the file are durable, or `lossCount` has risen. */
   sync(id: FileId): Awaitable<void>;
+  /** The same for all writes to the tree. */
+  syncWrites(): Awaitable<void>;
   statistics(id: FileId): Awaitable<FileSystemStatistics>;
   openLocks(id: FileId, isReadOnly: boolean): Awaitable<OwnerLocks>;
 }

@@ -5,7 +5,7 @@
  * The signature is an HMAC of tag, root and id. So a client cannot name a file that it never looked
  * up, and a handle is stale when its share shows another directory.
  */
-import { createHmac, hash, timingSafeEqual } from "node:crypto";
+import { createHmac, hash } from "node:crypto";
 import { BlockList, isIP } from "node:net";
 import { assert } from "@cfs/core";
 import type { Random } from "@cfs/core";
@@ -98,6 +98,11 @@ export class Share {
     return this.#verifier.text;
   }
 
+  /** Takes over the verifier of a gateway that has stopped without a loss. */
+  resumeVerifier(text: string): void {
+    this.#verifier = { lossCount: 0, text };
+  }
+
   allowsAddress(address: string): boolean {
     return this.#allowed.get(address) ?? this.#allowed.set(address, this.#networks.check(address, familyOf(address)));
   }
@@ -127,9 +132,12 @@ export class Share {
   /** Null if this share did not make the handle. */
   idOf(handle: string): FileId | null {
     const id = handle.slice(headBytes);
-    return id !== "" && id.length <= 48 && timingSafeEqual(Buffer.from(this.handleOf(id), "latin1"), Buffer.from(handle, "latin1"))
-      ? id
-      : null;
+    if (id === "" || id.length > 48) return null;
+    const right = this.handleOf(id);
+    // The time must not show how much of the signature is right.
+    let difference = 0;
+    for (let at = 0; at < headBytes; at++) difference |= right.charCodeAt(at) ^ handle.charCodeAt(at);
+    return difference === 0 ? id : null;
   }
 }
 

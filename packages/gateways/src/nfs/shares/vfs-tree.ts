@@ -29,6 +29,7 @@ interface Unsynced {
 const readOnly = 0;
 const writeOnly = 1;
 const listingsMax = 64;
+const idWriter = new XdrWriter();
 
 export class VfsTree implements FileTree {
   readonly root: FileId = idOf(rootInode, 1);
@@ -187,6 +188,10 @@ export class VfsTree implements FileTree {
     return andThen(unsynced?.earlySync ?? this.#vfs.whenDurable(), () => this.#reportRejection(id));
   }
 
+  syncWrites(): Awaitable<void> {
+    return this.#vfs.whenDurable();
+  }
+
   #reportRejection(id: FileId): void {
     const rejection = this.#rejections.get(inoOf(id));
     if (rejection === undefined) return;
@@ -230,7 +235,7 @@ function foundOf({ attributes }: Entry): Found {
 }
 
 function idOf(ino: InodeNumber, generation: number): FileId {
-  return new XdrWriter().u64(shownInode(ino)).u32(shardKeyOf(ino)).u32(generation).text();
+  return idWriter.rewind(0).u64(shownInode(ino)).u32(shardKeyOf(ino)).u32(generation).text();
 }
 
 function inoOf(id: FileId): InodeNumber {
