@@ -9,6 +9,7 @@ use cfs_fuse::Patience;
 use napi::{Env, Error, Result};
 use napi_derive::napi;
 use std::ffi::c_int;
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 unsafe extern "C" {
@@ -18,6 +19,8 @@ unsafe extern "C" {
     fn uv_prepare_init(event_loop: *mut UvLoop, handle: *mut UvPoll) -> c_int;
     fn uv_prepare_start(handle: *mut UvPoll, callback: unsafe extern "C" fn(*mut UvPoll)) -> c_int;
 }
+
+static IS_ALLOWED: AtomicBool = AtomicBool::new(true);
 
 struct Poller {
     epoll: c_int,
@@ -52,7 +55,7 @@ impl Poller {
 unsafe extern "C" fn before_sleep(handle: *mut UvPoll) {
     // SAFETY: the poller is never freed, and only this function uses it.
     unsafe {
-        if uv_backend_timeout(uv_default_loop()) != 0 {
+        if IS_ALLOWED.load(Ordering::Relaxed) && uv_backend_timeout(uv_default_loop()) != 0 {
             (*uv::uv_handle_get_data(handle).cast::<Poller>()).poll();
         }
     }
@@ -76,4 +79,10 @@ pub fn poll_before_sleep(env: Env, micros: u32) -> Result<()> {
         uv::uv_unref(handle);
     }
     Ok(())
+}
+
+/// Counts whether it is called before `poll_before_sleep` or after it.
+#[napi]
+pub fn allow_polling(is_allowed: bool) {
+    IS_ALLOWED.store(is_allowed, Ordering::Relaxed);
 }

@@ -38,6 +38,7 @@ import { measureDrives } from "./measure-drives.ts";
 import { BlockService } from "./nodes/block-service.ts";
 import { Tickets } from "./nodes/tickets.ts";
 import { OwnDrives } from "./nodes/own-drives.ts";
+import { stopPolling } from "./polling.ts";
 import { openService } from "./service.ts";
 import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
 import { auditedCalls } from "./trust/audited-calls.ts";
@@ -361,6 +362,7 @@ export class Node {
 
   #openMembers(seeds: readonly string[], onMember: MembersParts["onMember"]): Promise<Members> {
     const { clusterId, nodeId } = this.#parts.drives;
+    stopPolling();
     return Members.open(
       { ...this.#parts, onMember },
       { clusterId, nodeId, listen: this.#listen, address: this.#address, seeds, keys: () => this.#parts.trust()?.gossipKeys ?? null },

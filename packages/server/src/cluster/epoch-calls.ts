@@ -61,6 +61,7 @@ export interface Pulse {
   readonly isResting: boolean;
   /** The nodes that it has not reached for a while. */
   readonly unreached: readonly number[];
+  /** Null also when the coordinator has this report already. */
   readonly replicas: ReplicaReport | null;
   /** The shards of all its replicas, if it has too many. */
   readonly held: readonly number[];

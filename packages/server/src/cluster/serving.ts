@@ -53,6 +53,7 @@ export class Serving<Service extends Served> {
   #epoch = 0;
   /** The newest of this epoch. */
   #lastBeat: Beat | null = null;
+  #reportText = "";
   #duty: Duty<Service> | null = null;
   /** No proposal of an earlier epoch is under way after this. */
   #settled: Promise<unknown> = Promise.resolve();
@@ -201,7 +202,15 @@ export class Serving<Service extends Served> {
     if (this.#closing.size === 0) this.#spares.release(releases);
     const held = this.#spares.question(beat?.shares[replicas.self]?.replicas ?? Number.POSITIVE_INFINITY);
     const unreached = beat?.up.filter((node) => downMs(node) > unreachedMs) ?? [];
-    return { hasLeft: duty === null, isResting: this.#rest.isOn, unreached, held, replicas: duty?.report ?? null };
+    return { hasLeft: duty === null, isResting: this.#rest.isOn, unreached, held, replicas: this.#newReport(news !== null) };
+  }
+
+  /** A report has kilobytes and rarely changes. After a lost answer the next beat has news. */
+  #newReport(isNeeded: boolean): Pulse["replicas"] {
+    const report = this.#duty?.report ?? null;
+    const [before, text] = [this.#reportText, JSON.stringify(report)];
+    this.#reportText = text;
+    return isNeeded || text !== before ? report : null;
   }
 
   #leave(): void {
