@@ -268,7 +268,9 @@ export class GroupReplica<Result> {
     if (ready.entries.length > 0 || ready.committed.length > 0) this.#idleTicks = 0;
     for (const message of ready.earlyMessages) this.desk.send(message);
     if (!this.#parts.rules.messagesWait()) for (const message of ready.messages) this.desk.send(message);
-    this.#apply(ready.committed.slice(0, this.#parts.rules.applyWaits() ? this.#durableCount(ready) : undefined));
+    if (!this.#parts.rules.applyWaits()) return this.#apply(ready.committed);
+    // The leader waits for the write of a follower, and not for its state. So `finish` applies.
+    if (this.#soft.role !== "follower" || ready.entries.length === 0) this.#apply(ready.committed.slice(0, this.#durableCount(ready)));
   }
 
   /** How many of the committed entries are in the log already: they need not wait for what comes with them. */

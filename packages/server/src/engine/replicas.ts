@@ -330,7 +330,7 @@ function openDriver(
     },
     {
       compactBytes,
-      appendWaitMs: 20,
+      appendWaitMs: 80,
       nodeCompactBytes: compactBytes,
       compactEntries,
       payloadBytesMax,

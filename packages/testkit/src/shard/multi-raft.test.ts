@@ -160,6 +160,24 @@ test("a follower wakes for a lost leader that it has heard of while its drive hu
   await bed.closeAll();
 });
 
+test("a follower writes new entries before it applies the old ones", async () => {
+  const bed = await ShardBed.start({ driver: { appendWaitMs: 80 } });
+  await bed.createGroup(1);
+  const leader = await bed.elect(1);
+  const follower = bed.node(leader === 1 ? 2 : 1);
+  await bed.ticks(2);
+  watched(bed.node(leader).up.propose(1, text("a=1")));
+  await bed.settle();
+  bed.stall(follower.number);
+  watched(bed.node(leader).up.propose(1, text("b=1")));
+  await bed.settle();
+  expect(follower.machines.get(1)?.registers.get("a")).toBeUndefined();
+  bed.release(follower.number);
+  await bed.settle();
+  expect(follower.machines.get(1)?.registers.get("a")).toBe("1");
+  await bed.closeAll();
+});
+
 /** A leader whose drive hangs, with one entry that has a payload; says which other nodes have the entry. */
 async function withHangingLeader(
   rules: DriverRules,
