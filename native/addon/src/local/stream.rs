@@ -22,6 +22,9 @@ const END: i32 = 2;
 
 /// Reads before others of the event loop get their turn.
 const BURST: usize = 8;
+/// A long payload is mostly followed by another one, and JavaScript must copy what the scratch gets
+/// of that. So behind a target that is longer than the scratch, a read takes only this much.
+const BEHIND_LONG_BYTES: usize = 4096;
 
 pub struct LocalStream {
     watch: Watch,
@@ -109,11 +112,11 @@ impl LocalStream {
     }
 
     /// One read: how many bytes went to the target and to the scratch, or the end (0 or an errno). None when nothing is there.
-    fn read(&self) -> Option<std::result::Result<(usize, usize), c_int>> {
+    fn read(&self, scratch_bytes: usize) -> Option<std::result::Result<(usize, usize), c_int>> {
         let target = self.target.get();
         let stream = self.stream.borrow();
         // SAFETY: JavaScript keeps target and scratch alive, attached and in place (local.ts).
-        let count = match unsafe { stream.as_ref()?.read(target, self.scratch) } {
+        let count = match unsafe { stream.as_ref()?.read(target, (self.scratch.0, scratch_bytes)) } {
             Ok(None) => return None,
             Ok(Some(count)) => count,
             Err(errno) => return Some(Err(errno)),
@@ -146,12 +149,13 @@ impl Watched for LocalStream {
             if !self.is_reading.get() || !self.watch.is_watching() {
                 return;
             }
-            match self.read() {
+            let scratch_bytes = if self.target.get().1 > self.scratch.1 { BEHIND_LONG_BYTES.min(self.scratch.1) } else { self.scratch.1 };
+            match self.read(scratch_bytes) {
                 None => return,
                 Some(Ok((first, second))) => {
                     self.call(CAME, first as i32, second as i32);
                     // What did not fill the scratch was all there was.
-                    if second < self.scratch.1 {
+                    if second < scratch_bytes {
                         return;
                     }
                 }

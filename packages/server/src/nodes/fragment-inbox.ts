@@ -32,8 +32,8 @@ type Source = Pick<Connection, "pause" | "resume">;
 export const pushWaitMs = 3_000;
 /** Past this, streams that bring more are paused. */
 const pauseBytes = 16 << 20;
-/** Past this, fragments wait in plain memory. Logs and reads need the pool too. */
-const pooledBytesMax = 12 << 20;
+/** Three batches of a mount. More waits in plain memory, because logs and reads need the pool. */
+const pooledBytesMax = 13 << 20;
 /** Past these, fragments are dropped and orders fail. */
 const heldBytesMax = 64 << 20;
 const waitingMax = 4_096;

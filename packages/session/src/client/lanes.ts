@@ -106,7 +106,11 @@ export class Lanes {
   }
 
   request(id: number, request: Request): void {
-    this.send(this.ofRequest(request), { type: "request", id, request }, orderOf(request));
+    const [lane, message] = [this.ofRequest(request), { type: "request", id, request } as const];
+    // The orders for a batch of segments leave together and behind its fragments. Then each node
+    // stores its fragments with one write.
+    if (request.kind === "allot" || request.kind === "store") lane.frames.send({ head: encodeClientMessage(message), payload: [] }, true);
+    else this.send(lane, message, orderOf(request));
   }
 
   /** Tells each server what the mount has there. Others get the rest, and must see all changes. */
@@ -196,6 +200,5 @@ export class Lanes {
 
 function orderOf(request: Request): Order {
   if (request.kind === "lock" || request.kind === "statistics") return "all";
-  if (request.kind === "allot" || request.kind === "store") return "none";
   return request.kind === "names" || request.kind === "grant" || ("lease" in request && request.lease === "held") ? "none" : "crossing";
 }

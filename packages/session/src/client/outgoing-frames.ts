@@ -53,12 +53,15 @@ export class OutgoingFrames {
     this.#frames = [];
   }
 
-  /** Sends a frame, and everything before it, in this turn of the event loop. */
-  send(frame: Frame): void {
+  /**
+   * Sends a frame, and everything before it, in this turn of the event loop. `isOfBatch`: it must
+   * not leave before the other frames of this turn.
+   */
+  send(frame: Frame, isOfBatch = false): void {
     if (this.#connection === null) return;
     this.#frames.push(frame);
     this.pump();
-    if (++this.#sentCount % framesPerMessage === 0) this.#connection.flush();
+    if (!isOfBatch && ++this.#sentCount % framesPerMessage === 0) this.#connection.flush();
   }
 
   sendLazily(frame: Frame): void {

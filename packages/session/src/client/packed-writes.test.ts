@@ -4,9 +4,9 @@ import { inodeNumber, silentLogger } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import type { Write } from "@cfs/namespace";
 import type { Connection, Frame } from "@cfs/rpc";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { decodeClientMessage } from "../format/session-format.ts";
-import { Lane } from "./lanes.ts";
+import { Lane, Lanes } from "./lanes.ts";
 import type { SegmentSender } from "./packed-writes.ts";
 
 const flags = { setTimes: true, killSetId: false, spill: false, caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
@@ -69,4 +69,11 @@ test("the last writes leave although nobody waits, and none leaves after the end
   for (const seq of [4, 5]) write(seq);
   lane.end();
   expect(await end(2, "c")).toEqual([]);
+});
+
+test("no order of a batch leaves before the others", () => {
+  const { lane } = bed();
+  const [lanes, flush] = [new Lanes(lane, [], { servers: [0] }), vi.spyOn(lane.connection, "flush")];
+  for (let id = 1; id <= 8; id++) lanes.request(id, { kind: "store", ino: inodeNumber(1, 0), token: "a" });
+  expect(flush).not.toHaveBeenCalled();
 });

@@ -349,9 +349,10 @@ export class SessionLink {
       throw new CfsError("INVALID", `command ${seq} came after command ${this.#lastSeq}`);
   }
 
+  /** The replies for a batch of segments share one message, because the mount waits for all. */
   #allotment(id: number, request: AllotmentRequest): void {
     this.#allotments.answer(request).then(
-      (body) => this.#reply(id, { errno: 0, body }, [], null),
+      (body) => this.#send({ type: "reply", id, errno: 0, leases: [], body }),
       (reason: unknown) => {
         const { errno, text } = CfsError.from(reason);
         this.#reply(id, { errno, body: Buffer.from(text) }, [], null);

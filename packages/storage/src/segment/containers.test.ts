@@ -163,6 +163,15 @@ test("fragments that come together share a write and a sync, and its failure", a
   expect(syncs).toHaveBeenCalledOnce();
 });
 
+test("the eight fragments of a batch of a mount share a write", async () => {
+  await containers.beginTerm(1);
+  const fragment = io.pool.take(fragmentBytes + 8192);
+  await containers.store(fragment, 1);
+  const writes = vi.spyOn(io, "write");
+  await Promise.all(Array.from({ length: 8 }, () => containers.store(fragment, 1)));
+  expect(writes).toHaveBeenCalledOnce();
+});
+
 test("a close waits for fragments that have no place yet", async () => {
   await containers.beginTerm(1);
   const stored = vi.fn<() => void>();

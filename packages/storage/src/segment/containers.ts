@@ -52,8 +52,11 @@ interface Run {
   readonly stored: Promise<ContainerPlace>;
 }
 
-/** Even the smallest fragments then stay below the views that one write can take. */
-const runBytesMax = 4 << 20;
+/**
+ * Holds the fragments of a batch of a mount. Even the smallest fragments, of two blocks, stay below
+ * the views that one write can take.
+ */
+const runBytesMax = 6 << 20;
 
 export class Containers {
   readonly #io: Io;
