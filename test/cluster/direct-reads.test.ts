@@ -53,7 +53,8 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
   test("give the latest bytes, whatever happens to the file and its places", { timeout: 170_000 }, async () => {
     await withNodes({ serverFlags: ["--shards", "4"] }, async (cluster) => {
       const [here, there] = [await cluster.mount("here"), await cluster.mount("there")];
-      const expected = content(19 * mebi + 123);
+      // The mount reads ahead from 16 MiB on, in whole windows of 8 MiB.
+      const expected = content(25 * mebi + 123);
       // After a slow start the mount sends its writes to the serving node for a while.
       const write = async (): Promise<number> => {
         await writeFile(join(here.path, "file"), expected, { flush: true });
@@ -77,6 +78,13 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
       for (const [round, by] of [file, file, other, other].entries()) {
         await change(by, (1 + 3 * round) * mebi + 17, round % 2 === 0 ? 2 * mebi : 100);
         expect(await differences(file, expected), `after change ${round}`).toEqual([]);
+      }
+
+      // The first reads make the mount fetch the bytes that then change.
+      for (const by of [file, other]) {
+        for (let at = 0; at < 17; at++) await file.read(Buffer.alloc(mebi), 0, mebi, at * mebi);
+        await change(by, 17 * mebi, 100);
+        expect((await file.read(Buffer.alloc(100), 0, 100, 17 * mebi)).buffer).toEqual(expected.subarray(17 * mebi, 17 * mebi + 100));
       }
 
       const serving = await cluster.serving();

@@ -13,14 +13,16 @@ const pageBytes = 4096;
  * pages to such a place four times slower. With this lead, a payload begins at a page.
  */
 const leadBytes = pageBytes - 16;
+/** A whole fragment has a header page, and its share of the chunk table. */
+const extraBytes = 4 * pageBytes;
 
 export class PayloadMemory implements PayloadPool {
   readonly #free = new Map<number, ArrayBuffer[]>();
   readonly #keptBytesMax: number;
   #keptBytes = 0;
 
-  /** The default holds the read-ahead of 8 MiB and the direct reads in flight, twice. */
-  constructor(keptBytesMax: number = 32 << 20) {
+  /** The default holds the read-ahead of the kernel and that of direct reads. */
+  constructor(keptBytesMax: number = 48 << 20) {
     this.#keptBytesMax = keptBytesMax;
   }
 
@@ -43,10 +45,10 @@ export class PayloadMemory implements PayloadPool {
   }
 }
 
-/** A power of two. From 128 KiB on, the lead and the header page of a fragment come on top. */
+/** A power of two. From 128 KiB on, the lead and the extra bytes of a fragment come on top. */
 function classOf(lengthBytes: number): number {
   if (lengthBytes <= 64 << 10) return powerOfTwo(Math.max(lengthBytes, pageBytes));
-  return leadBytes + pageBytes + powerOfTwo(Math.max(lengthBytes - pageBytes, 128 << 10));
+  return leadBytes + extraBytes + powerOfTwo(Math.max(lengthBytes - extraBytes, 128 << 10));
 }
 
 function powerOfTwo(atLeast: number): number {

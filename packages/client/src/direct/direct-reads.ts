@@ -10,13 +10,15 @@ import { CfsError } from "@cfs/core";
 import type { PlannedSegment, PlanPiece } from "@cfs/session";
 import type { SessionClient } from "@cfs/session/client";
 import { FragmentReader, nativeCodec, ReadPace } from "@cfs/storage/reading";
+import type { StoredRange } from "@cfs/storage/reading";
 import type { DataReader, FileVersion, ReadResult, VfsWait } from "@cfs/vfs";
 import type { BlockLinksParts } from "./block-links.ts";
 import { NodeFragments } from "./node-fragments.ts";
-import { PlanCache } from "./plan-cache.ts";
+import { PlanCache, windowBytes } from "./plan-cache.ts";
 import type { PlanWindow } from "./plan-cache.ts";
 import { readRuns, runsOf } from "./planned-read.ts";
 import type { PlannedReadParts } from "./planned-read.ts";
+import { ReadAhead } from "./read-ahead.ts";
 
 export interface DirectReadsParts extends BlockLinksParts {
   readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers">;
@@ -27,6 +29,7 @@ export class DirectReads implements DataReader {
   readonly #source: NodeFragments;
   readonly #plans: PlanCache;
   readonly #reading: PlannedReadParts;
+  readonly #ahead: ReadAhead;
   /** Since the start of the mount. */
   readBytes = 0;
 
@@ -47,6 +50,7 @@ export class DirectReads implements DataReader {
       },
     });
     this.#reading = { reader, memory };
+    this.#ahead = new ReadAhead({ plans: this.#plans, fetch: (window) => this.#fetchWhole(window), clock });
   }
 
   read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
@@ -62,7 +66,8 @@ export class DirectReads implements DataReader {
     const runs = plan === null ? null : runsOf(plan, offsetBytes - window.beginBytes, lengthBytes);
     if (runs === null) return remote.read(ino, offsetBytes, lengthBytes, wait);
     try {
-      const range = await readRuns(this.#reading, runs);
+      const ahead = this.#ahead.read(window, offsetBytes, lengthBytes);
+      const range = (ahead && (await ahead)) ?? (await readRuns(this.#reading, runs));
       this.readBytes += lengthBytes;
       return { lengthBytes, parts: range.parts, release: () => range.release() };
     } catch (reason) {
@@ -72,7 +77,13 @@ export class DirectReads implements DataReader {
     }
   }
 
+  async #fetchWhole({ plan }: PlanWindow): Promise<StoredRange | null> {
+    const runs = runsOf((await plan) ?? [], 0, windowBytes);
+    return runs && readRuns(this.#reading, runs).catch(() => null);
+  }
+
   close(): Promise<void> {
+    this.#ahead.close();
     return this.#source.close();
   }
 }

@@ -25,7 +25,7 @@ export interface PlanWindow {
   plan: readonly PlanPiece[] | Promise<readonly PlanPiece[]> | null;
 }
 
-const windowBytes = 8 << 20;
+export const windowBytes: number = 8 << 20;
 /** A plan also covers the longest read that begins in its window. */
 const overlapBytes = 1 << 20;
 const windowsMax = 512;

@@ -26,7 +26,7 @@ export interface BlockServiceParts {
 
 /** Reads that run or whose replies wait: of all mounts, and of one. */
 const busyBytesMax = 12 << 20;
-const busyBytesPerMountMax = 2 << 20;
+const busyBytesPerMountMax = 4 << 20;
 
 interface Mount {
   readonly connection: Connection;
