@@ -6,6 +6,8 @@ import { loadAddon } from "./binding.ts";
 
 export interface DescriptorCalls {
   fdDuplicate(fd: number): number;
+  /** SO_SNDBUF, as far as the process may have it. */
+  fdSetSendBuffer(fd: number, sizeBytes: number): void;
   /** openat(2). */
   fdOpen(directory: number, path: Uint8Array, flags: number, mode: number): number;
   /** statx(2), into 256 bytes. */

@@ -31,6 +31,11 @@ pub fn fd_duplicate(fd: i32) -> i32 {
 }
 
 #[napi]
+pub fn fd_set_send_buffer(fd: i32, bytes: i32) {
+    cfs_local::set_send_buffer(fd, bytes);
+}
+
+#[napi]
 pub fn fd_open(directory: i32, path: &[u8], flags: i32, mode: u32) -> Result<i32> {
     // SAFETY: the path is terminated.
     Ok(outcome(unsafe { libc::openat(directory, text(path)?, flags | libc::O_CLOEXEC, mode) }))

@@ -7,7 +7,7 @@
  * durable when its promise resolves.
  */
 import { CfsError } from "@cfs/core";
-import type { Awaitable } from "@cfs/vfs";
+import type { Awaitable, ReadResult } from "@cfs/vfs";
 import type { VolumeRecord } from "./volume-record.ts";
 
 export const blockBytes = 4096;
@@ -24,6 +24,8 @@ export interface Extent {
  */
 export interface Disk {
   read(offsetBytes: number, target: Uint8Array): Awaitable<void>;
+  /** As `read`, without a copy. The caller releases the result. Null: it must use `read`. */
+  lend?(offsetBytes: number, lengthBytes: number): Promise<ReadResult | null>;
   write(offsetBytes: number, data: Uint8Array): Awaitable<void>;
   zero(offsetBytes: number, lengthBytes: number): Awaitable<void>;
   /** Makes all changes durable that had settled before the call. */

@@ -8,6 +8,6 @@ mod name;
 mod shared;
 mod stream;
 
-pub use name::{accept, connect, listen, peer_uid};
+pub use name::{accept, connect, listen, peer_uid, set_send_buffer};
 pub use shared::SharedFile;
 pub use stream::{Stream, VIEWS_MAX};

@@ -85,10 +85,12 @@ pub fn peer_uid(socket: RawFd) -> Result<u32, c_int> {
     if answered == 0 { Ok(peer.uid) } else { Err(last_errno()) }
 }
 
-/// Root may go past net.core.wmem_max; others get what it allows, which is slower and right as well.
 fn widen(socket: &OwnedFd) {
-    let fd = socket.as_raw_fd();
-    let bytes = BUFFER_BYTES;
+    set_send_buffer(socket.as_raw_fd(), BUFFER_BYTES);
+}
+
+/// Root may go past net.core.wmem_max; others get what it allows, which is slower and right as well.
+pub fn set_send_buffer(fd: RawFd, bytes: c_int) {
     let size = (&raw const bytes).cast();
     let length = size_of::<c_int>() as socklen_t;
     // SAFETY: the option's value is an int that outlives the calls.

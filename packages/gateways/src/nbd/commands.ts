@@ -8,6 +8,8 @@ import { command, commandFlag, payloadBytesMax } from "./protocol.ts";
 import type { Request } from "./replies.ts";
 
 const extentsMax = 4096;
+/** A smaller read is cheaper to copy than to send in pieces. */
+const loanBytesMin = 64 << 10;
 const { fua, noHole, dontFragment, oneExtent, fastZero } = commandFlag;
 const rules: Readonly<Record<number, { readonly flags: number; readonly isChange: boolean }>> = {
   [command.read]: { flags: fua | dontFragment, isChange: false },
@@ -40,7 +42,11 @@ export function runCommand(agreement: Agreement, request: Request): Awaitable<vo
   const buffer = request.buffer as DataBuffer;
   switch (type) {
     case command.read:
-      return disk.read(offsetBytes, buffer.data);
+      if (disk.lend === undefined || lengthBytes < loanBytesMin) return disk.read(offsetBytes, buffer.data);
+      return disk.lend(offsetBytes, lengthBytes).then((loan) => {
+        request.loan = loan;
+        return loan === null ? disk.read(offsetBytes, buffer.data) : undefined;
+      });
     case command.flush:
       return opened.isReadOnly ? undefined : disk.flush();
     case command.blockStatus:

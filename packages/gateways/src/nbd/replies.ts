@@ -1,5 +1,6 @@
-/** Decodes requests and encodes replies. Every reply is one piece, also a structured one. */
+/** Decodes requests and encodes replies. Every reply is one chunk, also a structured one. */
 import type { CfsError } from "@cfs/core";
+import type { ReadResult } from "@cfs/vfs";
 import type { Extent } from "@cfs/volumes";
 import { headroomBytes } from "./buffers.ts";
 import type { DataBuffer } from "./buffers.ts";
@@ -15,6 +16,8 @@ export interface Request {
   readonly lengthBytes: number;
   /** The request owns it until its reply was sent. */
   buffer: DataBuffer | null;
+  /** The data of a read, if it is not in the buffer. */
+  loan: ReadResult | null;
 }
 
 /** Null if the bytes are no request. */
@@ -28,6 +31,7 @@ export function decodeRequest(bytes: Buffer, at: number): Request | null {
     offsetBytes: bytes.readUInt32BE(at + 16) * 2 ** 32 + bytes.readUInt32BE(at + 20),
     lengthBytes: bytes.readUInt32BE(at + 24),
     buffer: null,
+    loan: null,
   };
 }
 

@@ -44,7 +44,7 @@ export class Transmission {
   #openCount = 0;
   #openBytes = 0;
   readonly #answered: Request[] = [];
-  readonly #replies: Buffer[] = [];
+  readonly #replies: Uint8Array[] = [];
   #isStopped = false;
 
   constructor(parts: TransmissionParts, agreement: Agreement) {
@@ -152,8 +152,12 @@ export class Transmission {
   }
 
   #succeed(request: Request, extents: Extent[] | void): void {
-    if (request.type === command.read) this.#reply(request, dataReply(request, this.#agreement.isStructured));
-    else this.#reply(request, request.type === command.blockStatus ? statusReply(request, extents as Extent[]) : simpleReply(request, 0));
+    const { type, loan, lengthBytes } = request;
+    if (type !== command.read)
+      return this.#reply(request, type === command.blockStatus ? statusReply(request, extents as Extent[]) : simpleReply(request, 0));
+    const reply = dataReply(request, this.#agreement.isStructured);
+    this.#reply(request, loan === null ? reply : reply.subarray(0, -lengthBytes));
+    if (loan !== null) this.#replies.push(...loan.parts);
   }
 
   #fail(request: Request, reason: unknown): void {
@@ -171,15 +175,16 @@ export class Transmission {
   readonly #send = (): void => {
     const { socket } = this;
     const answered = this.#answered.splice(0);
-    const last = this.#replies.pop() as Buffer;
-    if (answered.length > 1) socket.cork();
+    const last = this.#replies.pop() as Uint8Array;
+    if (this.#replies.length > 0) socket.cork();
     for (const reply of this.#replies.splice(0)) socket.write(reply);
     socket.write(last, (error) => this.#finish(answered, !error));
     socket.uncork();
   };
 
   #finish(requests: readonly Request[], isSent: boolean): void {
-    for (const { buffer } of requests) {
+    for (const { buffer, loan } of requests) {
+      loan?.release();
       this.#openCount--;
       this.#openBytes -= buffer?.data.length ?? 0;
       if (buffer !== null && isSent) this.#parts.buffers.give(buffer);

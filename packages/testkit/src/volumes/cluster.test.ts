@@ -35,6 +35,7 @@ test("writes that a session has lost are made again, unless their writer was det
     return Buffer.alloc(8192).fill(value, 4096);
   };
   expect((await loseWrites(1)).equals(await readBytes(disk, 0, 8192))).toBe(true);
+  expect(await disk.lend?.(0, 8192)).toBeNull();
   const flushed = await loseWrites(2);
   await Promise.race([disk.flush(), disk.flush()].map((flush) => Promise.resolve(flush)));
   expect(flushed.equals(await admin.content("db"))).toBe(true);

@@ -4,9 +4,10 @@ import type { AddressInfo } from "node:net";
 import { command, commandFlag, requestHeader, TestClient } from "@cfs/gateways/nbd/testing";
 import { NbdServer } from "@cfs/gateways/nbd";
 import { seededRandom } from "@cfs/storage";
-import { expect, onTestFinished, test } from "vitest";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { MemoryServer } from "../memory-server.ts";
 import { turn } from "../vfs/fixture.ts";
-import { below, fileBed, memoryBed, MiB, newDrive } from "./bed.ts";
+import { below, clusterBed, fileBed, memoryBed, MiB, newDrive } from "./bed.ts";
 import type { Bed } from "./bed.ts";
 
 const [eperm, einval, enospc] = [1, 22, 28];
@@ -50,6 +51,20 @@ test("FUA, and FLUSH on another connection, leave nothing that a power cut could
   expect(io.unsyncedBytes).toBeGreaterThan(0);
   await other.request(command.flush, 0, 0);
   expect(io.unsyncedBytes).toBe(0);
+});
+
+test("a large read from a cluster is sent from borrowed memory, which goes back", async () => {
+  const bed = await clusterBed(new MemoryServer());
+  const { port, name } = await serve(bed);
+  await using client = await TestClient.open(port, name);
+  const data = randomBytes(MiB);
+  await client.request(command.write, 0, data);
+  await client.read(0, 1);
+  const release = vi.fn<() => void>();
+  const parts = [data.subarray(7, 100), data.subarray(100, 200_007)];
+  vi.spyOn((await bed.open(name)).disk, "lend").mockResolvedValueOnce({ lengthBytes: 200_000, parts, release });
+  for (const offset of [7, 9]) expect((await client.read(offset, 200_000)).equals(data.subarray(offset, offset + 200_000))).toBe(true);
+  expect(release).toHaveBeenCalledOnce();
 });
 
 test("a write may arrive byte by byte, and one that breaks off changes nothing", async () => {

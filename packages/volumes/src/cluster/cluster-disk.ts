@@ -9,7 +9,7 @@
  * The same check stops a change of a piece that a copy still borrows (lazy-copies.ts).
  */
 import { CfsError } from "@cfs/core";
-import type { Awaitable } from "@cfs/vfs";
+import type { Awaitable, ReadResult } from "@cfs/vfs";
 import { blockBytes, fenced } from "../backend.ts";
 import type { Disk, Extent } from "../backend.ts";
 import { copyMark, pieceBytes, sourceMark } from "./lazy-copies.ts";
@@ -68,6 +68,16 @@ export class ClusterDisk implements Disk {
         return end;
       });
     }
+  }
+
+  async lend(offsetBytes: number, lengthBytes: number): Promise<ReadResult | null> {
+    const { files, file } = this.#parts;
+    if (!this.#isComplete || lengthBytes > transferBytesMax) return null;
+    files.checkLeases();
+    const result = await files.vfs.read(file.handle, offsetBytes, lengthBytes);
+    if (result.lengthBytes === lengthBytes) return result;
+    result.release();
+    return null;
   }
 
   write(offsetBytes: number, data: Uint8Array): Promise<void> {

@@ -10,7 +10,7 @@
  * Invariant: a read sees every answered change, and no flush succeeds while one is missing.
  */
 import { CfsError } from "@cfs/core";
-import type { Awaitable } from "@cfs/vfs";
+import type { Awaitable, ReadResult } from "@cfs/vfs";
 import type { Disk, Extent } from "../backend.ts";
 import { Gate } from "../gate.ts";
 import type { ClusterDisk } from "./cluster-disk.ts";
@@ -52,6 +52,16 @@ export class ReplayingDisk implements Disk {
       await this.#retry(read);
       for (const change of this.#kept) applyTo(target, offsetBytes, change);
     });
+  }
+
+  lend(offsetBytes: number, lengthBytes: number): Promise<ReadResult | null> {
+    const lend = async (): Promise<ReadResult | null> => {
+      const result = await this.#disk.lend(offsetBytes, lengthBytes);
+      if (this.#isWhole) return result;
+      result?.release();
+      return null;
+    };
+    return this.#retry(() => this.#gate.together(lend));
   }
 
   write(offsetBytes: number, data: Uint8Array): Promise<void> {
