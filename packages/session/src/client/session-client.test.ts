@@ -6,8 +6,10 @@ import { MemoryTransport } from "@cfs/rpc";
 import type { Connection } from "@cfs/rpc";
 import { CachedVfs } from "@cfs/vfs";
 import { encodeInodeReply } from "../format/reply-format.ts";
-import { decodeClientMessage, encodeServerMessage, sessionVersion } from "../format/session-format.ts";
-import type { ClientMessage, ServerMessage } from "../format/session-format.ts";
+import { encodeServerMessage } from "../format/server-format.ts";
+import { decodeClientMessage, sessionVersion } from "../format/session-format.ts";
+import type { ServerMessage } from "../format/server-format.ts";
+import type { ClientMessage } from "../format/session-format.ts";
 import { change } from "../testing/suite-mount.ts";
 import { expect, test } from "vitest";
 import { KeptChanges, keptMemoryBytes } from "./kept-changes.ts";
@@ -82,6 +84,18 @@ test("commands that are sent again come before the claim, which gives slots to o
   await clock.run(500);
   expect(heard.map(({ type }) => type).slice(0, 4)).toEqual(["hello", "ping", "command", "claim"]);
   await listener.close();
+});
+
+test("a read of an unchanged file leaves before the commands that wait for company", async () => {
+  const at = await connected();
+  const [changed, other] = [7 as InodeNumber, 8 as InodeNumber];
+  const sent = (): string[] => at.heard.flatMap(({ type }) => (type === "command" || type === "request" ? type : []));
+  at.client.submit(1, { type: "setFlags", ino: changed, flags: 0, ...change }, [], null);
+  at.client.read(other, 0, 1).catch(() => undefined);
+  await expect.poll(sent).toEqual(["request"]);
+  at.client.read(changed, 0, 1).catch(() => undefined);
+  await expect.poll(sent).toEqual(["request", "command", "request"]);
+  await at.listener.close();
 });
 
 test("a late welcome renews no lease, until the server answers a ping", async () => {

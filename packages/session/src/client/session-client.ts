@@ -13,43 +13,31 @@ import type { ClientId, ErrorCode, FileLock, GrantedLease, InodeNumber } from "@
 import { homeShardOf } from "@cfs/namespace";
 import { closedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
-import { LockTable } from "../locks/lock-table.ts";
 import type { ClientCommand, Placement } from "@cfs/namespace";
-import type { LockRequest } from "../locks/lock-table.ts";
-import type { Request, ServerMessage } from "../format/session-format.ts";
+import type { ServerMessage } from "../format/server-format.ts";
+import type { Request } from "../format/session-format.ts";
 import type { Remote, RemoteListener, VfsWait } from "@cfs/vfs";
 import { Connections, leaseMs } from "./connections.ts";
 import type { Welcome } from "./connections.ts";
 import { FreeSpace } from "./free-space.ts";
 import { GrowingWrite, keptCommand } from "./growing-write.ts";
 import type { KeptChange } from "./kept-changes.ts";
+import { isHeld } from "./lanes.ts";
 import type { Lane, Lanes } from "./lanes.ts";
+import { MountLocks } from "./mount-locks.ts";
 import type { SegmentSender } from "./packed-writes.ts";
 import { servedElsewhere } from "./server-addresses.ts";
 import type { SessionClientOptions, SessionClientParts, SessionState } from "./session-parts.ts";
 import { SessionQueries } from "./session-queries.ts";
-import type { Answer } from "./session-queries.ts";
+import type { Answer, Waiting } from "./session-queries.ts";
 import { commandFrame, UnsettledCommands } from "./unsettled-commands.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
-
-interface Waiting {
-  readonly request: Request;
-  readonly wait: VfsWait | undefined;
-  resolve(answer: Answer): void;
-  reject(reason: unknown): void;
-}
 
 /** How often the server is asked for a sign of life, milliseconds. */
 const pingMs = 1_000;
 /** The server does not know this machine any more: to ask again would not change that. */
 const finalCodes: ReadonlySet<ErrorCode> = new Set(["KEY_EXPIRED", "KEY_REVOKED", "KEY_REJECTED"]);
 const nothing: Uint8Array = new Uint8Array(0);
-/** There is one session in the table of locks of a mount. */
-const ownSession = "0".repeat(32) as ClientId;
-
-function ownLock({ owner, ...lock }: FileLock): LockRequest {
-  return { ...lock, owner: { session: ownSession, id: owner } };
-}
 
 /**
  * A new mount tries for so long to reach the other servers, once the coordinator has admitted it.
@@ -78,8 +66,12 @@ export class SessionClient extends SessionQueries implements Remote {
   #nextRequest = 1;
   #durableSeq = 0;
   #availableBytes = 0;
-  /** What this mount has locked, for a server that was started anew. */
-  readonly #locks: LockTable = new LockTable();
+  readonly #locks: MountLocks = new MountLocks({
+    ask: (lock, wait) => this.ask({ kind: "lock", lock }, wait, true),
+    test: (lock) => super.testLock(lock),
+    tell: (lock) => this.#inOrder()?.request(this.#nextRequest++, { kind: "lock", lock }),
+    isLeased: () => this.#parts.machineClock.monotonicMs() <= this.#leasedUntilMs,
+  });
   readonly #pings: Periodic;
   #welcomedMs = Number.NEGATIVE_INFINITY;
   /** Until when leases count, on the monotonic clock. */
@@ -194,6 +186,8 @@ export class SessionClient extends SessionQueries implements Remote {
         return this.#lanes === null ? undefined : this.#progress(this.#lanes, lane, message.availableBytes);
       case "recall":
         return this.listener?.onRecall(message.lease);
+      case "recallDelegation":
+        return this.#locks.recalled(message.file);
       case "leased":
         lane.openClaims--;
         this.listener?.onClaimed?.();
@@ -254,6 +248,7 @@ export class SessionClient extends SessionQueries implements Remote {
   #ping(): void {
     this.checkLeases();
     this.#askForLife();
+    this.#locks.tick();
   }
 
   /**
@@ -278,8 +273,7 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   #claim(): void {
-    const locks = [...this.#locks.held()].map(({ owner, ...lock }) => ({ ...lock, owner: owner.id, action: "try" as const }));
-    this.#inOrder()?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, locks);
+    this.#inOrder()?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, this.#locks.claim());
   }
 
   #rejected(message: ServerMessage & { type: "rejected" }): void {
@@ -307,7 +301,7 @@ export class SessionClient extends SessionQueries implements Remote {
     for (const waiting of this.#waiting.values()) waiting.reject(error);
     this.#waiting.clear();
     this.#unsettled.drop();
-    this.#locks.drop(ownSession);
+    this.#locks.lost();
     this.listener?.onSessionLost(reason);
   }
 
@@ -331,6 +325,7 @@ export class SessionClient extends SessionQueries implements Remote {
 
   #disconnected(reason: CfsError): void {
     this.#lanes = null;
+    this.#locks.disconnected();
     // No server will confirm these interruptions any more.
     for (const { wait } of [...this.#waiting.values()]) if (wait?.isInterrupted === true) wait.onInterrupt?.();
     if (this.#goodbye || this.#state.kind === "closed") {
@@ -398,7 +393,7 @@ export class SessionClient extends SessionQueries implements Remote {
     const kept = this.#parts.kept?.add(seq, frame.head, payload) ?? null;
     const spaceBytes = command.type === "write" || command.type === "allocate" ? command.lengthBytes : 0;
     const unsettled = { seq, kept, frame, release, slot: homeShardOf(command, shardKeyCount), isCrossing, spaceBytes };
-    this.#unsettled.add(unsettled);
+    this.#unsettled.add(unsettled, command);
     if (buffer === undefined || command.type !== "write" || this.#parts.kept?.holds(buffer) === false)
       return this.#send(unsettled, command);
     const onEnded = (grown: ClientCommand): void => {
@@ -428,7 +423,9 @@ export class SessionClient extends SessionQueries implements Remote {
           if (this.#waiting.delete(id)) reject(new CfsError("INTERRUPTED", "the operation was interrupted"));
         };
       }
-      this.#inOrder()?.request(id, request);
+      const isFree = request.kind === "read" || request.kind === "plan" ? !this.#unsettled.change(request.ino) : isHeld(request);
+      if (isFree && this.#lanes?.ofRequest(request).openClaims === 0) this.#lanes.requestAhead(id, request);
+      else this.#inOrder()?.request(id, request);
     });
   }
 
@@ -463,14 +460,16 @@ export class SessionClient extends SessionQueries implements Remote {
     this.#inOrder()?.closed(ino);
   }
 
-  override async lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {
-    await super.lock(lock, waits, wait);
-    this.#locks.tryLock(ownLock(lock));
+  override lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void> {
+    return this.#locks.lock(lock, waits, wait);
   }
 
-  override async unlock(lock: FileLock): Promise<void> {
-    this.#locks.unlock(ownLock(lock));
-    await super.unlock(lock);
+  override unlock(lock: FileLock): Promise<void> {
+    return this.#locks.unlock(lock);
+  }
+
+  override testLock(lock: FileLock): Promise<FileLock | null> {
+    return this.#locks.test(lock);
   }
 
   /**

@@ -6,13 +6,15 @@
  * applied.
  */
 import { CfsError, errnoByCode, Periodic } from "@cfs/core";
-import type { ClientId, Clock, GrantedLease, Logger } from "@cfs/core";
+import type { ClientId, Clock, Logger } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import { closedReplyId } from "../format/reply-format.ts";
-import { decodeClientMessage, encodeServerMessage, sessionVersion } from "../format/session-format.ts";
-import type { ClientMessage, Request, ServerMessage } from "../format/session-format.ts";
+import { encodeServerMessage } from "../format/server-format.ts";
+import { decodeClientMessage, sessionVersion } from "../format/session-format.ts";
+import type { ServerMessage } from "../format/server-format.ts";
+import type { ClientMessage, Request } from "../format/session-format.ts";
 import type { AllotmentRequest, PackedMessage } from "../format/allotment-format.ts";
 import { ListsAhead } from "../format/long-lists.ts";
 import { Allotments } from "./allotments.ts";
@@ -43,9 +45,6 @@ const clientCommands: ReadonlySet<string> = new Set([
   "copyRange",
   "reap",
 ]);
-
-/** The answers to these requests need not show the newest access times (vfs: fetcher.ts). */
-const passAtimes: ReadonlySet<Request["kind"]> = new Set(["directory", "plan"]);
 
 const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OUT];
 
@@ -188,8 +187,10 @@ export class SessionLink {
       case "request":
         if (message.request.kind === "allot" || message.request.kind === "store") return this.#allotment(message.id, message.request);
         if (this.#isHeld(message.request, clientId)) return this.#answer(message, clientId);
-        if (message.request.kind === "read") return queue.read(message.request, () => this.#answer(message, clientId));
-        return queue.request(() => this.#answer(message, clientId), passAtimes.has(message.request.kind));
+        if (message.request.kind === "read" || message.request.kind === "plan")
+          return queue.read(message.request, () => this.#answer(message, clientId));
+        // A listing need not show the newest access times (vfs: fetcher.ts).
+        return queue.request(() => this.#answer(message, clientId), message.request.kind === "directory");
       case "lists":
         return this.#lists.add(message);
       case "claim":
@@ -219,7 +220,7 @@ export class SessionLink {
   #isHeld(request: Request, clientId: ClientId): boolean {
     if (request.kind === "names" || request.kind === "grant") return true;
     if (request.kind === "inode") return request.lease === "held" && this.#parts.sharing.mayRead(clientId, request.ino);
-    return request.kind === "dirent" && request.lease === "held" && this.#parts.sharing.mayRead(clientId, request.parent);
+    return "lease" in request && request.lease === "held" && this.#parts.sharing.mayRead(clientId, request.parent);
   }
 
   #claim(message: ClientMessage & { readonly type: "claim" }, clientId: ClientId): void {
@@ -406,8 +407,8 @@ export class SessionLink {
     this.#send({ type: "servers", serving: coordinator, all });
   }
 
-  recall(lease: GrantedLease): void {
-    this.#send({ type: "recall", lease });
+  recall(message: ServerMessage & { readonly type: "recall" | "recallDelegation" }): void {
+    this.#send(message);
     if (!this.isEnded) this.#connection.flush();
   }
 
