@@ -107,7 +107,11 @@ export class Lanes {
   }
 
   request(id: number, request: Request): void {
-    this.send(this.ofRequest(request), { type: "request", id, request }, orderOf(request));
+    const [lane, message] = [this.ofRequest(request), { type: "request", id, request } as const];
+    // The orders for a batch of segments leave together and behind its fragments. Then each node
+    // stores its fragments with one write.
+    if (request.kind === "allot" || request.kind === "store") lane.frames.send({ head: encodeClientMessage(message), payload: [] }, true);
+    else this.send(lane, message, orderOf(request));
   }
 
   /** For a request that no earlier command can affect. */
@@ -207,6 +211,5 @@ export function isHeld(request: Request): boolean {
 
 function orderOf(request: Request): Order {
   if (request.kind === "lock" || request.kind === "statistics") return "all";
-  if (request.kind === "allot" || request.kind === "store") return "none";
   return request.kind === "names" || request.kind === "grant" || isHeld(request) ? "none" : "crossing";
 }
