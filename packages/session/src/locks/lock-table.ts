@@ -121,7 +121,9 @@ export class LockTable {
 
   #replace(session: ClientId, locks: readonly LockRequest[]): void {
     const changed = [...this.#files].filter(([, file]) => removeFrom(file, session));
-    for (const lock of locks) this.tryLock(lock);
+    // Nobody is served before all are back. The session may name two that conflict, until it has
+    // sent a change from write to read again.
+    for (const lock of locks) if (!isTakenByOthers(this.#file(lock), lock)) this.note(lock);
     for (const [key, file] of changed) this.#serve(file, parseKey(key));
   }
 
@@ -243,6 +245,12 @@ function conflictIn({ owned }: FileLocks, request: LockRequest): HeldLock | null
     if (range !== undefined) return { ...range, owner };
   }
   return null;
+}
+
+function isTakenByOthers({ owned }: FileLocks, request: LockRequest): boolean {
+  for (const { owner, ranges } of owned.values())
+    if (owner.session !== request.owner.session && ranges.some((one) => stands(one, one.type, request))) return true;
+  return false;
 }
 
 function holdersAgainst({ owned }: FileLocks, request: LockRequest): string[] {

@@ -77,3 +77,24 @@ test("a deadlock of locks that waited for a claim fails one of them, and all oth
   sharing.drop(bob);
   expect(answers).toEqual(["held", "held", "DEADLOCK", "held"]);
 });
+
+const range = { action: "try", kind: "range", ino: 65_537 as InodeNumber, type: "write", begin: 0, end: 9, owner: "1", pid: 1 } as const;
+
+test("a mount that comes back keeps its second lock on a file, although another mount waits for it", () => {
+  const sharing = new Sharing();
+  const locks = [range, { ...range, begin: 20, end: 29 }] as const;
+  const given: string[] = [];
+  for (const lock of locks) sharing.lock(ada, lock, nothing);
+  sharing.lock(bob, locks[1], () => given.push("bob"));
+  sharing.claim(ada, { type: "claim", leases: [], openFiles: [], locks }, true, nothing);
+  expect(given).toEqual([]);
+});
+
+test("a claim keeps a lock that was granted by a change from write to read whose reply was lost", () => {
+  const sharing = new Sharing();
+  const locks = [range, { ...range, type: "read", owner: "2" }] as const;
+  sharing.claim(ada, { type: "claim", leases: [], openFiles: [], locks }, true, nothing);
+  expect([...sharing.locks.held()].map(({ owner }) => owner.id)).toEqual(["1", "2"]);
+  sharing.claim(bob, { type: "claim", leases: [], openFiles: [], locks }, true, nothing);
+  expect([...sharing.locks.held()].map(({ owner }) => owner.session)).toEqual([ada, ada]);
+});
