@@ -89,7 +89,8 @@ export class Fetcher {
     if (!isSettled && !durability.isAllDurable && !this.#state.accepts(durability.seqBeforeAtimes)) await durability.whenDurable();
     const question = isSettled ? this.#askSettled() : { ...this.ask(), seq: durability.seqBeforeAtimes };
     const { entries, isEnd } = await this.#remote.fetchDirectory(parent, cookie, limit, withInline, isSettled ? "held" : "read");
-    return { question, entries, isEnd };
+    // It may have passed the release of a slot. A later lease must not make those inodes true.
+    return { question, entries: isSettled ? entries.map((entry) => this.#trueEntry(entry, question)) : entries, isEnd };
   }
 
   /** False when the page may no longer be taken in. */

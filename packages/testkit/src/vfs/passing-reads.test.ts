@@ -93,3 +93,30 @@ test("a mount reads and lists what it has not changed, and its last write, while
   room.resolve();
   expect(await truncated).toBe("co\0\0\0");
 });
+
+test("a listing that passes the release of a slot keeps no inode of that slot", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1, shardCount: 1 });
+  const root = { uid: 0, gid: 0, pid: 0, groups: null };
+  const directory = { kind: "directory", mode: 0o755, umask: 0, rdev: 0, target: null } as const;
+  const remote = await bed.connect();
+  const mount = (client: typeof remote): CachedVfs => new CachedVfs({ remote: client, clock: systemClock(), logger: silentLogger });
+  const [vfs, other] = [mount(remote), mount(await bed.connect())];
+  const parent = (await other.makeNode(rootInode, "parent" as Name, directory, root)).attributes.ino;
+  const child = (await other.makeNode(parent, "child" as Name, directory, root)).attributes.ino;
+  const inside = (await other.makeNode(child, "inside" as Name, { ...directory, kind: "file" }, root)).attributes.ino;
+  const listing = await vfs.openDirectory(parent, 0, root);
+  await vfs.getAttributes(inside);
+
+  // In a cluster a release waits until other nodes have confirmed all closes.
+  const release = vi.spyOn(remote, "releaseLease").mockReturnValueOnce();
+  const changed = other.setAttributes(child, { mode: 0o700 }, root);
+  await expect.poll(() => release.mock.calls.length).toBe(1);
+  await vfs.readDirectory(listing.handle, 0, true, ({ name }) => name !== "child");
+  remote.releaseLease(...(release.mock.calls[0] as Parameters<typeof release>));
+  await changed;
+  await vfs.getAttributes(inside);
+  const modes: (number | undefined)[] = [];
+  await vfs.readDirectory(listing.handle, 2, true, ({ entry }) => modes.push(entry?.attributes.mode) > 0);
+  expect(modes).toHaveLength(1);
+  expect(modes).not.toContain(0o755);
+});
