@@ -442,8 +442,8 @@ export class CachedVfs implements GuardedVfs {
   #onRejected({ seq, errno, message, ino }: Rejection): void {
     this.#logger.error("the server rejected a change that the mount had already confirmed", { seq, errno, message, ino });
     const error = CfsError.fromErrno(errno, `${message} (inode ${ino})`, { details: { seq, ino } });
-    // The command may have made or removed names.
-    this.onInvalidate?.({ kind: "names" });
+    // A write has changed no names. To forget them, the kernel unmounts what is mounted on them.
+    if (!this.#durability.addsContent(seq)) this.onInvalidate?.({ kind: "names" });
     if (ino === 0) {
       this.#open.errors.latchAnywhere(error);
       this.#state.voidAll(this.#durability.lastSeq);

@@ -110,6 +110,12 @@ export class Durability {
     this.#spaceBytes += spaceBytes;
   }
 
+  /** Whether the command is on its way, and adds bytes to the content. */
+  addsContent(seq: number): boolean {
+    for (const item of this.#submitted) if (item.seq >= seq) return item.seq === seq && item.spaceBytes > 0;
+    return false;
+  }
+
   /** Resolves when everything submitted so far is durable. */
   whenDurable(): Promise<void> {
     this.onWait?.();

@@ -149,6 +149,20 @@ describe("durability", () => {
     await at.vfs.syncAll();
   });
 
+  test("the kernel keeps its names after a refused write, and forgets them after a refused unlink", async () => {
+    const at = new Mounted();
+    const handle = await at.open(await at.make("file"));
+    const told: string[] = [];
+    at.vfs.onInvalidate = ({ kind }) => void told.push(kind);
+    at.server.refuse = () => noSpace;
+    await at.write(handle, 0, "refused");
+    await expect(at.vfs.syncAll()).rejects.toMatchObject({ code: "NO_SPACE" });
+    expect(told).not.toContain("names");
+    await at.vfs.unlink(rootInode, "file" as Name, root);
+    await expect(at.vfs.syncAll()).rejects.toMatchObject({ code: "NO_SPACE" });
+    expect(told).toContain("names");
+  });
+
   test("a refused create is forgotten", async () => {
     const at = new Mounted();
     await at.make("first");
