@@ -111,6 +111,11 @@ pub(crate) fn reciprocal(value: u8) -> u8 {
     unsafe { gf_inv(value) }
 }
 
+/// Makes `sum` `weight` times `input`. Both have the same length.
+pub fn set_weighted(sum: &mut [u8], weight: u8, input: &[u8]) {
+    Tables::new(&[weight], 1, 1).apply(&[input], &mut [sum]);
+}
+
 /// Adds `weight` times `input` to `sum`. Both have the same length.
 pub fn add_weighted(sum: &mut [u8], weight: u8, input: &[u8]) {
     assert!(sum.len() == input.len() && sum.len() <= RUN_BYTES, "both have one length, which fits an int");

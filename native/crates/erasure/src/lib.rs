@@ -9,7 +9,7 @@ mod isal;
 
 pub use code::{Code, DATA_COUNT_MAX, PARITY_COUNT_MAX};
 pub use columns::{parity_weights, recovery_weights};
-pub use isal::{add_weighted, crc32c, crc32c_of_pieces};
+pub use isal::{add_weighted, crc32c, crc32c_of_pieces, set_weighted};
 
 use std::fmt;
 

@@ -5,7 +5,7 @@
 use crate::batch::{Batch, Memory, failure, number_of};
 use crate::content::{Files, read_at};
 use crate::scratch::with_scratch;
-use cfs_erasure::{add_weighted, crc32c};
+use cfs_erasure::{add_weighted, crc32c, set_weighted};
 use std::io::Result;
 use std::os::unix::fs::FileExt;
 
@@ -64,13 +64,18 @@ pub fn combine<'a>(batch: &mut Batch<'a>, files: &mut Files<'a>, memory: &mut dy
     let width = ends.fold(1, usize::max).next_multiple_of(PAGE_BYTES);
     with_scratch(width * (outputs.len() + 1), |scratch| {
         let (buffer, sums) = scratch.split_at_mut(width);
-        sums.fill(0);
+        // A first input that is as wide as the sums replaces their old content.
+        let is_replaced = inputs.first().is_some_and(|(input, _)| input.length == width);
+        if !is_replaced {
+            sums.fill(0);
+        }
         let mut is_complete = true;
-        for (input, weights) in &inputs {
+        for (index, (input, weights)) in inputs.iter().enumerate() {
+            let apply = if index == 0 && is_replaced { set_weighted } else { add_weighted };
             let result = input.read(files, memory, buffer).and_then(|bytes| {
                 let crc = input.verify(bytes)?;
                 for (sum, weight) in sums.chunks_mut(width).zip(*weights) {
-                    add_weighted(&mut sum[input.at..][..input.length], *weight, bytes);
+                    apply(&mut sum[input.at..][..input.length], *weight, bytes);
                 }
                 Ok(crc)
             });

@@ -20,6 +20,8 @@ import type { Job } from "./job.ts";
 
 const checkpointBytes = 256 << 20;
 const checkpointFiles = 4096;
+/** One batch restores the blocks that can hold this much, and opens each file once for them. */
+const runBytes = 2 << 20;
 
 export const unrecoverable = "it cannot be recovered, because too many drives are missing or damaged";
 
@@ -64,9 +66,13 @@ class Restore {
     return body.ino !== 0 && !this.failures.has(body);
   }
 
-  async #step(body: Body, work: () => Promise<void>): Promise<void> {
+  #mustGoOn(): void {
     this.#job.advance();
     if (!this.#drive.isOnline) throw refusal("IO", `the drive ${this.#drive.record.name} failed: ${this.#drive.problem}`, "replace it");
+  }
+
+  async #step(body: Body, work: () => Promise<void>): Promise<void> {
+    this.#mustGoOn();
     try {
       if (this.#isWanted(body)) await work();
     } catch (reason) {
@@ -80,7 +86,11 @@ class Restore {
     const files = parts.filter(({ body }) => catalog.tree.find(body.ino)?.inode.kind === "file");
     await inParallel(files, 4, (part) => this.#step(part.body, () => this.#prepare(part)));
     const blocks = files.flatMap(({ body, blocks: own }) => own.map((block) => ({ body, block })));
-    await inParallel(blocks, 8, ({ body, block }) => this.#step(body, () => this.#block(body, block)));
+    const runBlocks = Math.ceil(runBytes / this.#pool.config.blockBytes);
+    const runs = Array.from({ length: Math.ceil(blocks.length / runBlocks) }, (_, at) =>
+      blocks.slice(at * runBlocks, (at + 1) * runBlocks),
+    );
+    await inParallel(runs, 8, (run) => this.#blocks(run));
     await commits.exclusive(async () => {
       const written = files.map(({ body }) => body).filter((body) => this.#isWanted(body));
       mustSucceed(Float64Array.of(await syncBodies(this.#drive, written, written)), `${this.#drive.path} cannot be synced`);
@@ -130,6 +140,27 @@ class Restore {
     const status = await statusOf(this.#drive, path);
     if (status?.isFile() !== true || Number(status.size) !== body.storedBytes || Number(status.nlink) !== links.length) return null;
     return status.mtimeNs === mtimeNs ? path : null;
+  }
+
+  /** One batch tries all blocks. Those that fail there are restored one by one. */
+  async #blocks(run: readonly { readonly body: Body; readonly block: number }[]): Promise<void> {
+    const {
+      catalog: { stripes },
+      recovery,
+    } = this.#pool;
+    this.#mustGoOn();
+    const batch = new FileBatch();
+    const attempts = run.map(({ body, block }) => {
+      const piece = this.#isWanted(body) ? stripes.pieceOf(body, block) : undefined;
+      const stripe = stripes.get(body.stripes.get(block)) as Stripe;
+      const isAdded = piece !== undefined && recovery.addAttempt(batch, stripe, piece, this.#drive.pathOf(body));
+      return { body, block, lengthBytes: piece?.lengthBytes ?? 0, result: isAdded ? batch.resultCount - 1 : null };
+    });
+    const results = await batch.run();
+    for (const { body, block, lengthBytes, result } of attempts) {
+      if (result !== null && (results[result] as number) >= 0) this.#job.doneBytes += lengthBytes;
+      else await this.#step(body, () => this.#block(body, block));
+    }
   }
 
   async #block(body: Body, block: number): Promise<void> {

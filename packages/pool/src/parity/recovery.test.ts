@@ -1,41 +1,13 @@
 /** Files of missing drives are read from parity. The drives are directories. */
 import { randomBytes } from "node:crypto";
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
-import { type Name, rootInode, silentLogger, systemClock } from "@cfs/core";
+import { mkdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { FileBatch } from "@cfs/native/files";
-import { expect, onTestFinished, test, vi } from "vitest";
+import { expect, test, vi } from "vitest";
 import type { Item } from "../catalog/tree.ts";
-import { readConfig } from "../config.ts";
-import { Names } from "../files/names.ts";
-import { closePool, openPool, type Pool } from "../pool.ts";
-
-const caller = { uid: 0, gid: 0, pid: 1, groups: null };
-const node = { kind: "file", mode: 0o644, umask: 0, rdev: 0, target: null } as const;
-
-/** File number N has the name "N", and the files go to the drives in turn. */
-async function poolWith(dataCount: number, levelCount: number, blockKiB: number, contents: readonly Buffer[]): Promise<Pool> {
-  const base = mkdtempSync(`${tmpdir()}/cfs-recovery-`);
-  const lines = ["content content", `blocksize ${blockKiB}`, "placement roundrobin"];
-  for (let column = 0; column < dataCount; column++) {
-    mkdirSync(`${base}/d${column}`);
-    lines.push(`data d${column} d${column}`);
-  }
-  for (let level = 1; level <= levelCount; level++) lines.push(`parity ${level} p${level}`);
-  writeFileSync(`${base}/conf`, lines.join("\n"));
-  const pool = await openPool(readConfig(`${base}/conf`), systemClock(), silentLogger, false);
-  onTestFinished(async () => {
-    vi.restoreAllMocks();
-    await closePool(pool);
-    rmSync(base, { recursive: true });
-  });
-  pool.commits.stop();
-  const names = new Names(pool, pool.commits, pool.files.bodies);
-  for (const [index, bytes] of contents.entries())
-    await pool.files.write(await names.make(rootInode, `${index}` as Name, node, caller, (made) => made), 0, bytes);
-  await pool.commits.commit();
-  return pool;
-}
+import { Job } from "../jobs/job.ts";
+import { connect, heal } from "../jobs/rebuild.ts";
+import type { Pool } from "../pool.ts";
+import { poolWith } from "../testing/small-pool.ts";
 
 function lose({ drives }: Pool, ...columns: number[]): void {
   for (const drive of columns.map((column) => drives.of({ column }))) {
@@ -75,4 +47,18 @@ test("six of 250 data drives may be missing with six levels", async () => {
   const pool = await poolWith(250, 6, 4, contents);
   lose(pool, 0, 1, 99, 128, 248, 249);
   await expectFiles(pool, contents);
+});
+
+test("a rebuild restores the blocks of a batch whose parity is damaged, and the others", async () => {
+  const bytes = randomBytes(20 << 16);
+  const pool = await poolWith(2, 2, 64, [bytes]);
+  const [path, drive] = [pool.config.parity[0] as string, pool.drives.of({ column: 0 })];
+  writeFileSync(path, readFileSync(path).fill(7, 3 << 16, 5 << 16));
+  lose(pool, 0);
+  mkdirSync(drive.path);
+  const job = new Job("rebuild", pool.logger);
+  await connect(pool, drive, null);
+  await heal(pool, job);
+  expect(job.result).toMatchObject({ bytes: bytes.length, problems: 0 });
+  expect(readFileSync(`${drive.path}/0`).equals(bytes)).toBe(true);
 });

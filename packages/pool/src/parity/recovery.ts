@@ -27,6 +27,14 @@ interface Window {
   readonly endBytes: number;
 }
 
+interface Decoding {
+  readonly stripe: Stripe;
+  readonly piece: Piece;
+  readonly window: Window;
+  readonly target: Target;
+  readonly isLastResort: boolean;
+}
+
 /**
  * A short piece first gets only its own pages of the stripe. If its checksum is wrong then, the
  * whole inputs show which of them is damaged.
@@ -82,10 +90,8 @@ export class Recovery {
 
   /** From the drive alone. */
   async read(piece: Piece, target: Target, isLastResort = false): Promise<boolean> {
-    const range = this.sourceOf(piece, isLastResort);
-    if (range === null) return false;
     const batch = new FileBatch();
-    batch.combine([{ range, weights: [1] }], [{ ...this.rangeIn(target, piece), isDirect: true }]);
+    if (!this.#addRead(batch, piece, target, isLastResort)) return false;
     const results = await batch.run();
     if (firstError(results, 0, 1) < 0) return false;
     mustSucceed(results, "a block cannot be written");
@@ -97,7 +103,7 @@ export class Recovery {
     for (const isLastResort of [false, true]) {
       if (await this.read(piece, target, isLastResort)) return true;
       for (const window of piece.isCovered ? windowsOf(stripe, piece) : [])
-        if (await this.#decode(stripe, piece, window, target, isLastResort)) return true;
+        if (await this.#decode({ stripe, piece, window, target, isLastResort })) return true;
     }
     return false;
   }
@@ -119,7 +125,39 @@ export class Recovery {
     });
   }
 
-  async #decode(stripe: Stripe, piece: Piece, window: Window, target: Target, isLastResort: boolean): Promise<boolean> {
+  /**
+   * Adds the first attempt of `fetch` to a batch. It has worked if the last result of the batch so
+   * far is not negative. False if there is nothing to try.
+   */
+  addAttempt(batch: FileBatch, stripe: Stripe, piece: Piece, target: Target): boolean {
+    if (this.#addRead(batch, piece, target, false)) return true;
+    const window = windowsOf(stripe, piece)[0] as Window;
+    return piece.isCovered && this.#addDecode(batch, { stripe, piece, window, target, isLastResort: false }, []) !== null;
+  }
+
+  #addRead(batch: FileBatch, piece: Piece, target: Target, isLastResort: boolean): boolean {
+    const range = this.sourceOf(piece, isLastResort);
+    if (range !== null) batch.combine([{ range, weights: [1] }], [{ ...this.rangeIn(target, piece), isDirect: true }]);
+    return range !== null;
+  }
+
+  async #decode(decoding: Decoding): Promise<boolean> {
+    for (const failed: number[] = []; ;) {
+      const batch = new FileBatch();
+      const columns = this.#addDecode(batch, decoding, failed);
+      if (columns === null) return false;
+      const results = await batch.run();
+      const failedNow = columns.filter((_, index) => (results[index] as number) < 0);
+      failed.push(...failedNow);
+      if (failedNow.length > 0) continue;
+      if (results.at(-1) === -117) return false;
+      mustSucceed(results, "a block cannot be written");
+      return true;
+    }
+  }
+
+  /** Returns the column of each input, or null if too many are missing or have failed. */
+  #addDecode(batch: FileBatch, { stripe, piece, window, target, isLastResort }: Decoding, failed: readonly number[]): number[] | null {
     const others = stripe.pieces
       .filter(
         (other) =>
@@ -127,31 +165,22 @@ export class Recovery {
       )
       .map((other) => ({ column: other.column, range: this.sourceOf(other, isLastResort) }));
     const parity = this.levelsOf(stripe).map((drive) => ({ column: columnsMax + drive.record.index, range: this.parityOf(stripe, drive) }));
-    const bad = new Set([piece.column, ...others.filter(({ range }) => range === null).map(({ column }) => column)]);
-    for (;;) {
-      const lost = [...bad].filter((column) => column < columnsMax);
-      const levels = parity.filter(({ column }) => !bad.has(column)).slice(0, lost.length);
-      if (levels.length < lost.length) return false;
-      const weights = this.#weightsFor(
-        lost,
-        levels.map(({ column }) => column - columnsMax),
-      );
-      const sources = [...others.filter(({ column }) => !bad.has(column)), ...levels];
-      const batch = new FileBatch();
-      const inputs = sources.map(({ column, range }) => ({
-        // A rebuild reads all drives once, and would push everything else out of the page cache.
-        range: cut({ isDirect: typeof target === "string", ...(range as CodedRange) }, window),
-        weights: [weights[column] as number],
-      }));
-      batch.combine(inputs, [cut({ ...this.rangeIn(target, piece), isDirect: true }, window)]);
-      const results = await batch.run();
-      const failed = sources.filter((_, index) => (results[index] as number) < 0);
-      for (const { column } of failed) bad.add(column);
-      if (failed.length > 0) continue;
-      if (results.at(-1) === -117) return false;
-      mustSucceed(results, "a block cannot be written");
-      return true;
-    }
+    const bad = new Set([piece.column, ...others.filter(({ range }) => range === null).map(({ column }) => column), ...failed]);
+    const lost = [...bad].filter((column) => column < columnsMax);
+    const levels = parity.filter(({ column }) => !bad.has(column)).slice(0, lost.length);
+    if (levels.length < lost.length) return null;
+    const weights = this.#weightsFor(
+      lost,
+      levels.map(({ column }) => column - columnsMax),
+    );
+    const sources = [...others.filter(({ column }) => !bad.has(column)), ...levels];
+    const inputs = sources.map(({ column, range }) => ({
+      // A rebuild reads all drives once, and would push everything else out of the page cache.
+      range: cut({ isDirect: typeof target === "string", ...(range as CodedRange) }, window),
+      weights: [weights[column] as number],
+    }));
+    batch.combine(inputs, [cut({ ...this.rangeIn(target, piece), isDirect: true }, window)]);
+    return sources.map(({ column }) => column);
   }
 
   #weightsFor(lost: readonly number[], levels: readonly number[]): Uint8Array {
