@@ -1,7 +1,6 @@
 /**
  * Reads blocks of files: from memory, from the drive with a check of the checksum, or from parity.
  */
-import { FileBatch } from "@cfs/native/files";
 import type { ReadResult } from "@cfs/vfs";
 import type { Body } from "../catalog/body.ts";
 import type { Stripe } from "../catalog/stripe-format.ts";
@@ -9,6 +8,7 @@ import type { Item } from "../catalog/tree.ts";
 import type { Commits } from "../parity/commits.ts";
 import { refusal } from "../refusal.ts";
 import type { Store } from "../store.ts";
+import { SmallReads } from "./small-reads.ts";
 
 const verifiedMax = 65_536;
 
@@ -17,6 +17,7 @@ export class BlockReader {
   readonly #commits: Commits;
   /** Blocks of open files that were verified as a whole. Small reads do not repeat that. */
   readonly #verified = new Map<Item, Set<number>>();
+  readonly #smallReads = new SmallReads();
 
   constructor(store: Store, commits: Commits) {
     this.#store = store;
@@ -81,9 +82,8 @@ export class BlockReader {
     if (part.length === config.blockBytes) return void part.fill(0, await this.load(item, block, part));
     const verified = this.#verified.get(item) ?? new Set();
     if (verified.has(block) && drives.have(body) && !catalog.damaged.has(body)) {
-      const batch = new FileBatch();
-      batch.read(drives.of(body).pathOf(body), block * config.blockBytes + begin, part);
-      if ((await batch.run())[0] === part.length) return;
+      const countBytes = await this.#smallReads.read(drives.of(body), body, block * config.blockBytes + begin, part);
+      if (countBytes === part.length) return;
     }
     this.#verified.set(item, verified);
     const whole = buffers.take(config.blockBytes);
