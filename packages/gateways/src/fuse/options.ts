@@ -66,9 +66,9 @@ export interface SessionOptions {
   readonly isOutOfReach?: () => boolean;
   /**
    * Called before requests are answered: what the Vfs knows may have become old while the process
-   * stood still.
+   * stood still. `count` is the number of requests that were waiting.
    */
-  readonly beforeRequests?: () => void;
+  readonly beforeRequests?: (count: number) => void;
   /** Log every request at debug level. Default: the environment variable CFS_FUSE_TRACE is set. */
   readonly trace?: boolean;
 }

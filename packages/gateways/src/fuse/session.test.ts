@@ -228,6 +228,13 @@ describe("names and attributes", () => {
 });
 
 describe("files", () => {
+  test("beforeRequests learns how many requests were waiting", () => {
+    const counts: number[] = [];
+    const { kernel } = begin({ beforeRequests: (count) => void counts.push(count) });
+    kernel.send(...[2, 4, 6].map((unique) => ({ opcode: opcode.statfs, unique, nodeid: 1 })));
+    expect(counts).toEqual([1, 3]);
+  });
+
   test("what is written is read, across batches that reuse the slots", () => {
     const bench = begin();
     const { handle } = create(bench, "file");

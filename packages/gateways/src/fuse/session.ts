@@ -278,7 +278,7 @@ export class FuseSession {
   #onBatch(count: number): void {
     const { requestsOffset, slotBytes } = this.#device.layout;
     this.#isInBatch = true;
-    this.#options.beforeRequests();
+    this.#options.beforeRequests(count);
     this.#batches++;
     this.#requests += count;
     for (let slot = 0; slot < count; slot++) {

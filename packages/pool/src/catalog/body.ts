@@ -15,6 +15,8 @@ export interface DirtyBlock {
   lengthBytes: number;
   /** The drive has the bytes before this offset already. */
   sameBytes: number;
+  /** It also has those from this offset on. */
+  changedEndBytes: number;
 }
 
 export class Body {

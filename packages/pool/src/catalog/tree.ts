@@ -153,7 +153,7 @@ export class Tree implements State {
     if (old !== undefined) old.links = old.links.filter((link) => link.parent !== parent || link.name !== name);
     if (dirent === null) return void children.delete(name);
     const item = this.item(dirent.ino);
-    item.links = item.links.concat({ parent, name });
+    item.links = item.links.length === 0 ? [{ parent, name }] : item.links.concat({ parent, name });
     children.set(name, item);
   }
 

@@ -28,11 +28,12 @@ export class Service {
   }
 
   async mount(mountpoint: string, allowOther: boolean): Promise<FuseMount> {
-    const { config, clock, logger } = this.#pool;
+    const { config, clock, logger, commits } = this.#pool;
     const isRoot = process.geteuid?.() === 0;
     const vfs = new PoolVfs(this.#pool);
     const options = { source: config.path, subtype: "cfs-pool", mountpoint, allowOther, noDev: !isRoot, noSuid: !isRoot };
-    const mount = await mountFuse({ vfs, clock, logger }, { ...options, passthrough: config.hasPassthrough && isRoot });
+    const beforeRequests = (count: number): void => commits.sawRequests(count);
+    const mount = await mountFuse({ vfs, clock, logger }, { ...options, beforeRequests, passthrough: config.hasPassthrough && isRoot });
     if (mount.session.negotiated?.flags.includes("passthrough") === true) vfs.passthrough.deviceFd = mount.deviceFd;
     config.mountpoint = mount.mountpoint;
     this.#mounted = { mount, vfs };

@@ -69,14 +69,14 @@ export class BlockWriter {
     let dirty = body.dirty?.get(block);
     if (dirty === undefined) {
       const lengthBytes = this.#reader.lengthOf(body, block);
-      dirty = { bytes: buffers.take(Math.max(end, lengthBytes)), lengthBytes, sameBytes: lengthBytes };
+      dirty = { bytes: buffers.take(Math.max(end, lengthBytes)), lengthBytes, sameBytes: lengthBytes, changedEndBytes: 0 };
       if (lengthBytes > 0 && (begin > 0 || end < lengthBytes)) {
         const old = body.frozen?.get(block)?.bytes ?? loaded?.get(block);
         assert(old !== undefined, "a block that changes in part was loaded");
         dirty.bytes.set(old.subarray(0, lengthBytes));
       }
       (body.dirty ??= new Map()).set(block, dirty);
-      if (lengthBytes > 0) this.#commits.changed(this.#blockBytes);
+      if (lengthBytes > 0) this.#commits.changedBlocks(this.#blockBytes);
     } else if (dirty.bytes.length < end) {
       const old = dirty.bytes;
       dirty.bytes = buffers.take(end);
@@ -84,6 +84,7 @@ export class BlockWriter {
       buffers.give(old);
     }
     dirty.sameBytes = Math.min(dirty.sameBytes, begin);
+    dirty.changedEndBytes = Math.max(dirty.changedEndBytes, end);
     return dirty;
   }
 
@@ -94,6 +95,6 @@ export class BlockWriter {
     dirty.lengthBytes = lengthBytes;
     body.usedBytes += growthBytes;
     this.#store.drives.of(body).pendingBytes += costBytes;
-    this.#commits.changed(costBytes, body);
+    this.#commits.changedBlocks(costBytes, body);
   }
 }

@@ -16,6 +16,8 @@ import type { BlockReader } from "./block-reader.ts";
 import type { BlockWriter } from "./block-writer.ts";
 
 const inodeBytes = 4096;
+/** Together with its name, a new file counts 4 KiB of metadata towards a full commit. */
+const bodyBytes = 3072;
 
 export function noSpace(): Error {
   return quickError("NO_SPACE", "no data drive has enough free space, or a parity drive is full");
@@ -110,7 +112,7 @@ export class Bodies {
     const body = this.#store.catalog.newBody(drive.record.index);
     body.isNew = item.inode.kind === "file";
     drive.pendingBytes += inodeBytes;
-    this.#commits.changed(inodeBytes, body.isNew ? body : null);
+    this.#commits.changed(bodyBytes, body.isNew ? body : null);
     return body;
   }
 

@@ -1,15 +1,19 @@
 /** Buffers that are used again, because fresh memory costs a page fault for every 4 KiB. */
+import { hugeMemory } from "@cfs/native";
+
 const keptBytesMax = 96 << 20;
-/** Small buffers are cut from one allocation, because each allocation burdens the collector. */
-const slabBytes = 64 << 10;
+/** New buffers are cut from huge pages, which cost one fault for every 2 MiB. */
+const slabBytes = 8 << 20;
 
 export class Buffers {
   readonly #free = new Map<number, Uint8Array[]>();
   #keptBytes = 0;
+  #slab: Uint8Array = new Uint8Array();
+  #cutBytes = 0;
 
   /** It has at least this length, and old content. */
   take(lengthBytes: number): Uint8Array {
-    const sizeBytes = 2 ** (32 - Math.clz32(Math.max(4096, lengthBytes) - 1));
+    const sizeBytes = 1 << (32 - Math.clz32(Math.max(4096, lengthBytes) - 1));
     const kept = this.#free.get(sizeBytes)?.pop();
     if (kept === undefined) return this.#allocate(sizeBytes);
     this.#keptBytes -= sizeBytes;
@@ -17,9 +21,8 @@ export class Buffers {
   }
 
   #allocate(sizeBytes: number): Uint8Array {
-    const { buffer, length } = Buffer.allocUnsafeSlow(Math.max(sizeBytes, slabBytes));
-    for (let at = sizeBytes; at < length; at += sizeBytes) this.give(new Uint8Array(buffer, at, sizeBytes));
-    return new Uint8Array(buffer, 0, sizeBytes);
+    if (this.#cutBytes + sizeBytes > this.#slab.length) [this.#slab, this.#cutBytes] = [hugeMemory(Math.max(sizeBytes, slabBytes)), 0];
+    return this.#slab.subarray(this.#cutBytes, (this.#cutBytes += sizeBytes));
   }
 
   give(bytes: Uint8Array): void {

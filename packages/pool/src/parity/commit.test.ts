@@ -58,6 +58,9 @@ async function change(pool: Pool): Promise<string> {
   await pool.files.write(at("a"), 100, randomBytes(blockBytes));
   await pool.files.write(at("b"), "end", randomBytes(blockBytes));
   await pool.files.truncate(at("c"), 9000, false);
+  // The intent log gets only the second page of one block, and only the first page of the other.
+  await pool.files.write(at("d"), 5000, randomBytes(10));
+  await pool.files.write(at("h"), blockBytes + 10, randomBytes(10));
   await pool.files.allocate(at("e"), "punch", 0, 9000, true);
   await pool.files.truncate(at("f"), 0, false);
   names.unlink({ parent: rootInode, name: "g" as Name }, false, caller);
@@ -102,5 +105,5 @@ test.skipIf(process.geteuid?.() !== 0)("a commit has no write hole", { timeout: 
     }
   }
   expect(seen.join("")).toMatch(/^0{30,}1+$/);
-  expect([atRisk[0], atRisk[Math.floor(seen.indexOf(1) / 3) - 1], atRisk.at(-1)]).toEqual(["", "/a /b /c /e", ""]);
+  expect([atRisk[0], atRisk[Math.floor(seen.indexOf(1) / 3) - 1], atRisk.at(-1)]).toEqual(["", "/a /b /c /d /e /h", ""]);
 });

@@ -1,6 +1,7 @@
 /**
  * Collects changes and commits them, one commit at a time: after a short delay, when much has been
- * written, and when somebody waits.
+ * written, and when somebody waits. While requests of programs queue up, a commit that nobody waits
+ * for would slow them down. It then begins only when it is full, or after a second.
  *
  * Invariant: writers wait while the next commit is full. So the parity is never more than two
  * commits behind. After a commit has failed no other one runs, and the next start rolls it back.
@@ -12,7 +13,21 @@ import type { Store } from "../store.ts";
 import { Commit, mayRemove } from "./commit.ts";
 
 const delayMs = 200;
+const busyDelayMs = 1000;
+/** One program can cause two at a time, because it does not wait for the release of a file. */
+const busyRequestsMin = 3;
+/** The pool counts as busy for this long after it has seen such a queue. */
+const busyMs = 50;
 const deadMax = 8192;
+
+/** The changes of one commit. Blocks and metadata have a maximum each. */
+interface Load {
+  blockBytes: number;
+  metadataBytes: number;
+  sinceMs: number;
+}
+
+const noLoad = (): Load => ({ blockBytes: 0, metadataBytes: 0, sinceMs: Number.POSITIVE_INFINITY });
 
 export class Commits {
   readonly #store: Store;
@@ -23,8 +38,9 @@ export class Commits {
   #next: Promise<void> | null = null;
   #begun = Promise.withResolvers<void>();
   #cancelTimer: (() => void) | null = null;
-  #waiting = { bytes: 0, sinceMs: Number.POSITIVE_INFINITY };
-  #running = { ...this.#waiting };
+  #waiting = noLoad();
+  #running = noLoad();
+  #busyUntilMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
   failure: CfsError | null = null;
   /** The longest time that a change has waited for its parity. */
@@ -39,11 +55,16 @@ export class Commits {
 
   get lag(): { readonly bytes: number; readonly ms: number } {
     const sinceMs = Math.min(this.#waiting.sinceMs, this.#running.sinceMs);
-    return { bytes: this.#waiting.bytes + this.#running.bytes, ms: Math.max(0, this.#store.clock.monotonicMs() - sinceMs) };
+    const bytes = [this.#waiting, this.#running].reduce((sum, load) => sum + load.blockBytes + load.metadataBytes, 0);
+    return { bytes, ms: Math.max(0, this.#store.clock.monotonicMs() - sinceMs) };
   }
 
   get isFull(): boolean {
-    return this.#waiting.bytes >= this.#store.space.commitBytes;
+    return this.#fill >= 1;
+  }
+
+  get #fill(): number {
+    return Math.max(this.#waiting.blockBytes, this.#waiting.metadataBytes) / this.#store.space.commitBytes;
   }
 
   /** Changes would destroy parity that is of use again when the missing drives return. */
@@ -68,15 +89,36 @@ export class Commits {
     throw this.failure ?? refusal("READ_ONLY", "more drives are missing than the parity covers", next);
   }
 
-  /** `bytes` is what the change costs the next commit. */
+  /** `count` requests of programs were waiting at the same time. */
+  sawRequests(count: number): void {
+    if (count >= busyRequestsMin) this.#busyUntilMs = this.#store.clock.monotonicMs() + busyMs;
+  }
+
+  /** `bytes` is what a change of metadata costs the next commit. */
   changed(bytes: number, body: Body | null = null): void {
+    this.#waiting.metadataBytes += bytes;
+    this.changedBlocks(0, body);
+  }
+
+  /** The same for a change of blocks. */
+  changedBlocks(bytes: number, body: Body | null = null): void {
     if (body !== null) this.#written.add(body);
-    this.#waiting.bytes += bytes;
+    this.#waiting.blockBytes += bytes;
     if (this.#cancelTimer === null) {
       this.#waiting.sinceMs = this.#store.clock.monotonicMs();
-      this.#cancelTimer = this.#store.clock.after(delayMs, () => this.start());
+      this.#cancelTimer = this.#store.clock.after(delayMs, () => this.#whenDue());
     }
-    if (this.#waiting.bytes * 2 >= this.#store.space.commitBytes) this.start();
+    if (this.#next === null && this.#fill >= 0.5 && !this.#mayWait) this.start();
+  }
+
+  get #mayWait(): boolean {
+    const nowMs = this.#store.clock.monotonicMs();
+    return nowMs < this.#busyUntilMs && nowMs - this.#waiting.sinceMs < busyDelayMs && !this.isFull;
+  }
+
+  #whenDue(): void {
+    if (this.#mayWait) this.#cancelTimer = this.#store.clock.after(busyMs, () => this.#whenDue());
+    else this.start();
   }
 
   isPending(body: Body): boolean {
@@ -85,7 +127,7 @@ export class Commits {
 
   reencode(index: number): void {
     this.#reencoded.add(index);
-    this.changed(this.#store.config.blockBytes);
+    this.changedBlocks(this.#store.config.blockBytes);
   }
 
   /** No inode has this body any more. */
@@ -141,7 +183,7 @@ export class Commits {
       await commit?.run();
       if (commit?.hasFailures === true) this.needsHealing = true;
       this.lagMsMax = Math.max(this.lagMsMax, this.lag.ms);
-      this.#running = { bytes: 0, sinceMs: Number.POSITIVE_INFINITY };
+      this.#running = noLoad();
       if (commit !== null && this.#isBehindWithDeletes) this.start();
     } catch (reason) {
       if (this.failure === null)
@@ -168,7 +210,7 @@ export class Commits {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
     this.#running = this.#waiting;
-    this.#waiting = { bytes: 0, sinceMs: Number.POSITIVE_INFINITY };
+    this.#waiting = noLoad();
     this.#begun.resolve();
     this.#begun = Promise.withResolvers();
     const hasWork = work.written.length + reencoded.length + work.dead.length > 0 || drives.data.some(({ names }) => names.resultCount > 0);

@@ -31,6 +31,10 @@ export async function syncBodies(drive: Drive, bodies: readonly Body[], made: re
   return firstError(await batch.run());
 }
 
+function writtenEnd({ changedEndBytes, lengthBytes }: DirtyBlock): number {
+  return Math.min(changedEndBytes, lengthBytes);
+}
+
 export class DataWriter {
   readonly #store: Store;
   readonly #drive: Drive;
@@ -72,7 +76,7 @@ export class DataWriter {
       let endBytes = body.storedBytes;
       for (const [block, dirty] of body.frozen ?? []) {
         const old = overwritten(this.#store, body, block);
-        if (dirty.sameBytes < dirty.lengthBytes) endBytes = Math.max(endBytes, block * blockBytes + dirty.lengthBytes);
+        if (dirty.sameBytes < writtenEnd(dirty)) endBytes = Math.max(endBytes, block * blockBytes + writtenEnd(dirty));
         if (old === undefined) continue;
         this.#write(batch, path, block, dirty);
         if (dirty.lengthBytes < old.lengthBytes)
@@ -102,9 +106,9 @@ export class DataWriter {
     await batch.run();
   }
 
-  #write(batch: FileBatch, path: string, block: number, { bytes, sameBytes, lengthBytes }: DirtyBlock): void {
-    if (sameBytes < lengthBytes)
-      batch.write(path, block * this.#store.config.blockBytes + sameBytes, bytes.subarray(sameBytes, lengthBytes));
+  #write(batch: FileBatch, path: string, block: number, dirty: DirtyBlock): void {
+    const [{ bytes, sameBytes }, end] = [dirty, writtenEnd(dirty)];
+    if (sameBytes < end) batch.write(path, block * this.#store.config.blockBytes + sameBytes, bytes.subarray(sameBytes, end));
   }
 
   /** Files that are being imported are never written. */

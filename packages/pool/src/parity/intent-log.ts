@@ -1,9 +1,11 @@
 /**
  * The intent log of a data drive. It names the blocks that one commit is going to change there, and
- * holds their old bytes. After a crash it takes the drive back to the last complete commit.
+ * holds the old bytes of their changed pages. After a crash it takes the drive back to the last
+ * complete commit.
  *
- *   | crc32c of the list 4 | its length 4 | list | up to a whole page | old blocks |     v = varint
- *   list: | seq v | for each body: id v, count v, for each block: number v, saved bytes v |
+ *   | crc32c of the list 4 | its length 4 | list | up to a whole page | old pages |     v = varint
+ *   list: | seq v | for each body: id v, count v, for each block: number v, part v |
+ *   part: where the saved bytes begin in the block, times 2^25, plus their number
  *
  * One copy on the same drive is enough. If the drive is lost, its blocks are missing either way,
  * and the old parity still matches all other drives.
@@ -11,8 +13,8 @@
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
 import { crc32c } from "@cfs/native";
-import { FileBatch } from "@cfs/native/files";
-import type { Body } from "../catalog/body.ts";
+import { type CodedRange, FileBatch } from "@cfs/native/files";
+import type { Body, DirtyBlock } from "../catalog/body.ts";
 import { type Piece, wholePages } from "../catalog/stripe-format.ts";
 import type { Drive } from "../drives/drive.ts";
 import { firstError } from "../refusal.ts";
@@ -20,11 +22,29 @@ import type { Store } from "../store.ts";
 
 const headBytes = 8;
 const listBytesMax = 16 << 20;
+const beginFactor = 2 ** 25;
 
 export interface Intent {
   readonly body: Body;
-  /** `savedAt` is null if the block only grows. */
-  readonly blocks: readonly { readonly block: number; readonly savedAt: number | null }[];
+  readonly blocks: readonly (Saved & { readonly block: number; readonly savedAt: number })[];
+}
+
+/** The part of a block that the log holds. It is empty if the block only grows. */
+interface Saved {
+  readonly beginBytes: number;
+  readonly savedBytes: number;
+}
+
+/** A power cut can tear a whole page, also if the write changes only a part of it. */
+function savedOf({ sameBytes, changedEndBytes }: DirtyBlock, piece: Piece | undefined): Saved {
+  if (piece === undefined) return { beginBytes: 0, savedBytes: 0 };
+  const beginBytes = sameBytes - (sameBytes % 4096);
+  return { beginBytes, savedBytes: Math.min(wholePages(changedEndBytes), piece.lengthBytes) - beginBytes };
+}
+
+/** Some bytes of a range, without a checksum. */
+function partOf({ place, offsetBytes, atBytes }: CodedRange, beginBytes: number, lengthBytes: number): CodedRange {
+  return { place, offsetBytes: offsetBytes + beginBytes, lengthBytes, atBytes: atBytes + beginBytes, crc: null };
 }
 
 /** The piece whose bytes a frozen block overwrites. */
@@ -39,13 +59,14 @@ export async function writeIntents(store: Store, drive: Drive, bodies: readonly 
     .u32(0)
     .u32(0)
     .varint(store.catalog.seq + 1);
-  const saved: Piece[] = [];
+  const saved: (Saved & { readonly piece: Piece })[] = [];
   for (const body of bodies) {
     writer.varint(body.id).varint(body.frozen?.size ?? 0);
-    for (const block of body.frozen?.keys() ?? []) {
+    for (const [block, dirty] of body.frozen ?? []) {
       const piece = overwritten(store, body, block);
-      writer.varint(block).varint(piece?.lengthBytes ?? 0);
-      if (piece !== undefined) saved.push(piece);
+      const part = savedOf(dirty, piece);
+      writer.varint(block).varint(part.beginBytes * beginFactor + part.savedBytes);
+      if (piece !== undefined) saved.push({ ...part, piece });
     }
   }
   const list = writer.take() as Buffer;
@@ -55,10 +76,11 @@ export async function writeIntents(store: Store, drive: Drive, bodies: readonly 
   batch.create(drive.intentPath, 0o600);
   const writes = [batch.write(drive.intentPath, 0, list)];
   let offsetBytes = wholePages(list.length);
-  for (const piece of saved) {
+  for (const { piece, beginBytes, savedBytes } of saved) {
     const range = store.recovery.rangeIn(drive.pathOf(store.catalog.stripes.bodyOf(piece)), piece);
-    writes.push(batch.combine([{ range, weights: [1] }], [{ ...range, place: drive.intentPath, offsetBytes }]) + 1);
-    offsetBytes += wholePages(piece.lengthBytes);
+    const inLog = { ...partOf(range, beginBytes, savedBytes), place: drive.intentPath, offsetBytes };
+    writes.push(batch.combine([{ range, weights: [1] }], [inLog]) + 1);
+    offsetBytes += wholePages(savedBytes);
   }
   writes.push(batch.sync(drive.intentPath));
   const results = await batch.run();
@@ -85,9 +107,10 @@ export async function readIntents({ catalog }: Store, drive: Drive): Promise<Int
   while (reader.remaining > 0) {
     const body = catalog.bodies.get(reader.varint());
     const blocks = Array.from({ length: reader.varint() }, () => {
-      const [block, savedBytes, savedAt] = [reader.varint(), reader.varint(), offsetBytes];
+      const [block, part, savedAt] = [reader.varint(), reader.varint(), offsetBytes];
+      const [beginBytes, savedBytes] = [Math.floor(part / beginFactor), part % beginFactor];
       offsetBytes += wholePages(savedBytes);
-      return { block, savedAt: savedBytes === 0 ? null : savedAt };
+      return { block, beginBytes, savedBytes, savedAt };
     });
     if (body !== undefined && !body.isAbsent) intents.push({ body, blocks });
   }
@@ -99,11 +122,21 @@ export async function rollBack(store: Store, drive: Drive): Promise<void> {
   const { catalog, recovery, logger, config } = store;
   for (const { body, blocks } of await readIntents(store, drive)) {
     const [batch, path] = [new FileBatch(), drive.pathOf(body)];
-    const ranges = blocks.flatMap(({ block, savedAt }) => {
+    const ranges = blocks.flatMap(({ block, beginBytes, savedBytes, savedAt }) => {
       const piece = catalog.stripes.pieceOf(body, block);
-      if (piece === undefined || savedAt === null) return [];
+      if (piece === undefined || savedBytes === 0) return [];
       const range = recovery.rangeIn(path, piece);
-      batch.combine([{ range: { ...range, place: drive.intentPath, offsetBytes: savedAt }, weights: [1] }], [range]);
+      const endBytes = beginBytes + savedBytes;
+      const parts = [
+        partOf(range, 0, beginBytes),
+        { ...partOf(range, beginBytes, savedBytes), place: drive.intentPath, offsetBytes: savedAt },
+        partOf(range, endBytes, piece.lengthBytes - endBytes),
+      ];
+      // The block is written only if its parts together have the old checksum.
+      batch.combine(
+        parts.map((part) => ({ range: part, weights: [1] })),
+        [range],
+      );
       return [{ range, weights: [] }];
     });
     // A saved block may be torn. Then the file was not touched, which this check confirms.
