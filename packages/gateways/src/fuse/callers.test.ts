@@ -1,6 +1,7 @@
 /** What is seen of other processes, and what is not. */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { expect, onTestFinished, test } from "vitest";
 import { idsOf, isDying } from "./callers.ts";
 
@@ -10,6 +11,7 @@ test("a process is not dying because of a signal that it handles or that stops i
   const pid = child.pid ?? 0;
   child.kill("SIGSTOP");
   expect([isDying(process.pid), isDying(pid), isDying(0)]).toEqual([false, false, null]);
+  await expect.poll(() => readFileSync(`/proc/${pid}/stat`, "latin1"), { timeout: 20_000 }).toContain(") T ");
   // Pending until it goes on: a stopped process takes no signal but SIGKILL.
   child.kill("SIGTERM");
   expect(isDying(pid)).toBe(true);
