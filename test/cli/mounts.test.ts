@@ -313,27 +313,30 @@ test.skipIf(isSkipped)("umount while the server is away says so, can be given up
   expect(mount.isMounted).toBe(false);
 });
 
-test.skipIf(isSkipped)("a mount that waits for the session of one that was killed is starting, not dead", async () => {
+/** What `cfs status` says while a mount starts in the place of one that was killed. */
+async function reportsOfNextMount(): Promise<readonly string[]> {
   const killed = await cluster.mount({ name: "killed" });
   await killed.kill9();
   await killed.detach();
   const next = cluster.mount({ name: "next" });
-  const path = join(cluster.base, "next");
-  const seen = new Set<string | undefined>();
+  const seen: string[] = [];
   let isSettled = false;
-  const settled = next.then(
-    () => void (isSettled = true),
-    () => void (isSettled = true),
-  );
+  const settle = (): void => void (isSettled = true);
+  next.then(settle, settle);
   while (!isSettled) {
-    const report = await reported(path);
-    seen.add(report === undefined ? undefined : `${report.answer} ${report.status?.state}`);
+    const report = await reported(join(cluster.base, "next"));
+    if (report !== undefined) seen.push(`${report.answer} ${report.status?.state}`);
   }
-  await settled;
-  seen.delete(undefined);
-  expect([...seen].filter((word) => word !== "answers starting" && word !== "answers connected")).toEqual([]);
-  expect(seen).toContain("answers starting");
   await (await next).umount();
+  return seen;
+}
+
+test.skipIf(isSkipped)("a mount that waits for the session of one that was killed is starting, not dead", async () => {
+  const seen: string[] = [];
+  // The start can fall between two calls of `cfs status`.
+  for (let attempt = 0; attempt < 10 && !seen.includes("answers starting"); attempt++) seen.push(...(await reportsOfNextMount()));
+  expect(seen.filter((word) => word !== "answers starting" && word !== "answers connected")).toEqual([]);
+  expect(seen).toContain("answers starting");
 });
 
 test.skipIf(isSkipped)("admin shutdown returns when port and drives are free", async () => {
