@@ -34,6 +34,16 @@ test("a mount that locks a file again and again hardly asks the server, which le
   await expect.poll(() => [...locks.held()], { timeout: 20_000 }).toMatchObject([{ begin: 0, end: 9, pid: 1 }]);
 });
 
+test("a mount that has many locks on a file does not send them again after each delegation", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1 });
+  const [one, other] = [await bed.connect(), await bed.connect()];
+  await Promise.all(Array.from({ length: 1_000 }, (_, at) => one.lock({ ...second, begin: 100 + 2 * at, end: 100 + 2 * at }, false)));
+  const tried = vi.spyOn(bed.engine.sharing.locks, "tryLock");
+  await lockOften(one, first);
+  expect(await other.testLock(first)).toBeNull();
+  expect(tried.mock.calls.length).toBeLessThan(20);
+});
+
 test("the server finds a deadlock over locks that a mount has granted by itself", async () => {
   await using bed = await EngineBed.start({ driveCount: 1 });
   const [one, other] = [await bed.connect(), await bed.connect()];

@@ -41,6 +41,8 @@ interface UsedFile {
 const callsBeforeAsking = 4;
 /** Mounts that share a file would pass its delegation back and forth without this pause. */
 const pauseTicks = 10;
+/** All locks go to the server again when a delegation ends. With more, that costs too much. */
+const heldMax = 256;
 /** There is one session in the table of a mount. */
 const ownSession = "0".repeat(32) as ClientId;
 const nobody = "0".repeat(16);
@@ -133,8 +135,11 @@ export class MountLocks {
       this.#giveBack(used, 0);
       return false;
     }
-    used.ownersAtServer ??= new Set(this.#table.heldOn(used.file).map(({ owner }) => owner.id));
-    return true;
+    if (used.ownersAtServer !== null) return true;
+    const held = this.#table.heldOn(used.file);
+    if (held.length > heldMax) this.#giveBack(used, pauseTicks);
+    else used.ownersAtServer = new Set(held.map(({ owner }) => owner.id));
+    return used.ownersAtServer !== null;
   }
 
   /** Others wait until the last of these requests, so they see no step in between. */

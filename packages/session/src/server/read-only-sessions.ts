@@ -160,6 +160,7 @@ export class ReadOnlySessions {
 /** Locks to read never wait for each other. */
 function isForChange(request: Request): boolean {
   if (request.kind === "lease") return request.leases.some(({ mode }) => mode === "write");
+  // This also refuses delegations, which this server could not recall.
   if (request.kind === "lock") return request.lock.type === "write" && request.lock.action !== "unlock" && request.lock.action !== "test";
   return request.kind === "grant" || ("lease" in request && request.lease === "write");
 }
