@@ -69,7 +69,7 @@ export class LockTable {
     return true;
   }
 
-  /** Records a lock that another table has granted, whoever seems to stand in the way. */
+  /** Records a lock that another table has granted. It ignores conflicts. */
   note(request: LockRequest): void {
     this.#set(this.#file(request), request);
   }
