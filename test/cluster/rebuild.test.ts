@@ -2,6 +2,7 @@
  * A server stays away for longer than the grace time, and then comes back. Needs root and
  * /dev/fuse.
  */
+import { globSync } from "node:fs";
 import { run } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { expect, test } from "vitest";
@@ -10,9 +11,14 @@ import { bytesOn, Operator } from "./operator.ts";
 
 const reason = whySkipped("the rebuild of a lost server");
 
-/** Bytes of the first container of a node that are not zero. */
-async function writtenBytes({ data: [drive] }: TestNode): Promise<number> {
-  return Number((await run("sh", ["-c", `tr -d '\\0' <${drive}/segments/c00000001.cfs | wc -c`], { timeoutMs: 30_000 })).stdout);
+/** Each term of a serving node begins a new container, so the first one may hold nothing. */
+function containersOf({ data: [drive] }: TestNode): string[] {
+  return globSync(`${drive}/segments/c*.cfs`);
+}
+
+/** Bytes of the files that are not zero. A file that is gone has none. */
+async function writtenBytes(paths: readonly string[]): Promise<number> {
+  return Number((await run("sh", ["-c", `cat "$@" | tr -d '\\0' | wc -c`, "sh", ...paths], { timeoutMs: 30_000 })).stdout);
 }
 
 test.skipIf(reason !== null)("all survivors rebuild its data, and it frees its old fragments when it is back", async () => {
@@ -36,10 +42,11 @@ test.skipIf(reason !== null)("all survivors rebuild its data, and it frees its o
     expect(rebuilt.reduce((sum, bytes) => sum + bytes)).toBeGreaterThanOrEqual(heldBytes);
     expect(texts.join()).toMatch(/^cfs_node_up\{node="4".* 0$/m);
 
-    expect(await writtenBytes(lost)).toBeGreaterThan(0);
+    const containers = containersOf(lost);
+    expect(await writtenBytes(containers)).toBeGreaterThan(heldBytes * 0.9);
     await operator.cluster.restart(lost);
     await operator.settled();
-    await expect.poll(() => writtenBytes(lost), { timeout: 30_000, interval: 500 }).toBe(0);
+    await expect.poll(() => writtenBytes(containers), { timeout: 30_000, interval: 500 }).toBe(0);
     await operator.node(2).end("SIGKILL");
     await operator.compare();
   });
