@@ -4,8 +4,20 @@
  *
  * CFS_TEST_SHARDS=3 runs any other system test on such a file system.
  */
-import { linkSync, mkdirSync, readdirSync, readFileSync, renameSync, rmdirSync, statSync, unlinkSync, writeFileSync } from "node:fs";
+import {
+  linkSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmdirSync,
+  statfsSync,
+  statSync,
+  unlinkSync,
+  writeFileSync,
+} from "node:fs";
 import { join } from "node:path";
+import { setTimeout } from "node:timers/promises";
 import { withCluster } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
 import { replayCommand, whySkipped } from "../settings.ts";
@@ -57,6 +69,33 @@ describe.skipIf(reason !== null)("a file system of several shards", () => {
       for (let index = 1; index <= 60; index++) expect(readFileSync(at(`file${index}`), "utf8")).toBe(`${index}\n`);
       unlinkSync(at("moved/large"));
       for (const name of ["one/linked", "one/large"]) expect(readFileSync(at(name)).equals(large), name).toBe(true);
+      await expectCleanFsck(cluster);
+    });
+  });
+
+  test("links, moves and removes many files in series, also while the server is killed", async () => {
+    await withCluster({ drives: 3, shards, replay: replayCommand("test/crash/shards.test.ts") }, async (cluster) => {
+      let mount = await cluster.mount();
+      const at = (...names: string[]): string => join(mount.path, ...names);
+      const names = Array.from({ length: 1_000 }, (_, index) => `file${index}`).toSorted();
+      mkdirSync(at("one/two/three"), { recursive: true });
+      for (const name of names) writeFileSync(at("one", name), name);
+      const steps = ["ln one/file* one/two", "mv one/two/file* one/two/three", "rm one/file*", "rm one/two/three/file*[1-9]"];
+      for (const step of steps) {
+        const working = cluster.run("bash", ["-c", `cd "$1" && ${step} && sync .`, "work", mount.path]);
+        await setTimeout(30 + 100 * Math.random());
+        await cluster.kill9Server();
+        await cluster.startServer();
+        expect(await working, step).toMatchObject({ code: 0, stderr: "" });
+      }
+      await cluster.cfsMust(["umount", mount.path]);
+      mount = await cluster.mount();
+      expect([readdirSync(at("one")), readdirSync(at("one/two"))]).toEqual([["two"], ["three"]]);
+      const left = readdirSync(at("one/two/three")).toSorted();
+      expect(left).toEqual(names.filter((name) => name.endsWith("0")));
+      expect(left.map((name) => readFileSync(at("one/two/three", name), "utf8"))).toEqual(left);
+      const { files, ffree } = statfsSync(mount.path);
+      expect(files - ffree).toBe(left.length + 4);
       await expectCleanFsck(cluster);
     });
   });

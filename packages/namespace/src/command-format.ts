@@ -267,3 +267,18 @@ export function decodeCommand(bytes: Uint8Array): Command {
   reader.end();
   return command;
 }
+
+/** One behind the other. A list of one command has the bytes of `encodeCommand`. */
+export function encodeCommands(commands: readonly Command[]): Uint8Array {
+  const writer = new ByteWriter(256);
+  for (const command of commands) writeCommand(writer, command);
+  return writer.take();
+}
+
+/** Returns at least one command. */
+export function decodeCommands(bytes: Uint8Array): Command[] {
+  const reader = new ByteReader(bytes, "a list of commands");
+  const commands = [readCommand(reader)];
+  while (reader.remaining > 0) commands.push(readCommand(reader));
+  return commands;
+}

@@ -10,7 +10,17 @@
  */
 import { assert, CfsError, errnoByCode } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random } from "@cfs/core";
-import { complete, copyRecord, isSameTransaction, ownerOf, settle, transact, transactionText } from "@cfs/namespace";
+import {
+  complete,
+  copyRecord,
+  isSameTransaction,
+  ownerOf,
+  rulesWithSeries,
+  settle,
+  transact,
+  transactionText,
+  transactSeries,
+} from "@cfs/namespace";
 import type {
   Answer,
   Ask,
@@ -24,6 +34,7 @@ import type {
   RecordCopy,
   Transacted,
   TransactionId,
+  TransactParts,
 } from "@cfs/namespace";
 import { HeldCommands } from "./held-commands.ts";
 import type { Committed, Proposal, Shard } from "./shard.ts";
@@ -123,6 +134,31 @@ export class Transactions implements ShardAccess {
     }
   }
 
+  /**
+   * As `propose`, for consecutive commands of one client of which the first may need other shards.
+   * They share one transaction where that is possible. `mayJoinSeries` is true for them, and all
+   * earlier commands of the client are applied.
+   */
+  proposeCrossing(proposals: readonly Proposal[]): Promise<Committed>[] {
+    const together = this.#transactSeries(proposals);
+    let last: Promise<unknown> = together;
+    return proposals.map((proposal) => {
+      const committed = last.then(async () => {
+        const { outcome } = (await together) ?? (await this.transact(proposal));
+        return { index: this.#shard.appliedIndex, outcome };
+      });
+      return (last = committed);
+    });
+  }
+
+  async #transactSeries(proposals: readonly Proposal[]): Promise<Transacted | null> {
+    if (proposals.length < 2 || (this.#shard.state.superblock()?.rulesVersion ?? 1) < rulesWithSeries) return null;
+    const { clientId, seq } = proposals.at(-1) as Proposal;
+    const seqCount = proposals.reduce((sum, proposal) => sum + proposal.seqCount, 0);
+    const commands = proposals.map(({ command }) => command);
+    return this.#decide((parts) => transactSeries({ shard: this.#place.shard, clientId, seq, seqCount, commands }, parts));
+  }
+
   #heldOf(clientId: ClientId): HeldCommands {
     let held = this.#held.get(clientId);
     if (held === undefined) {
@@ -154,7 +190,12 @@ export class Transactions implements ShardAccess {
    * The caller sees to it that all earlier commands of the client are applied, in every shard that
    * this one may need.
    */
-  async transact({ clientId, seq, seqCount, command }: TransactCall): Promise<Transacted> {
+  transact({ clientId, seq, seqCount, command }: TransactCall): Promise<Transacted> {
+    return this.#decide((parts) => transact({ shard: this.#place.shard, clientId, seq, seqCount, command }, parts));
+  }
+
+  /** Follows a course up to its decision, and completes that in the background. */
+  async #decide<Result extends Transacted | null>(begin: (parts: TransactParts) => Course<Result>): Promise<Result> {
     const { shard, shardCount } = this.#place;
     const own: TransactionId[] = [];
     const nextId = (): TransactionId => {
@@ -163,13 +204,14 @@ export class Transactions implements ShardAccess {
       own.push(id);
       return id;
     };
-    let transacted: Transacted | null = null;
+    let transacted: Result | undefined;
     try {
-      transacted = await this.#follow(transact({ shard, clientId, seq, seqCount, command }, { shardCount, nextId }));
+      transacted = await this.#follow(begin({ shardCount, nextId }));
     } finally {
       const decided = transacted?.decision?.id;
       for (const id of own) if (id !== decided) this.#inWork.delete(transactionText(id));
     }
+    if (transacted === null) return transacted;
     const { decision, outcome } = transacted;
     if (decision !== null) this.#inBackground(this.#complete(decision));
     if (outcome.errno === timedOutErrno)

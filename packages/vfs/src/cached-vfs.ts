@@ -120,7 +120,7 @@ export class CachedVfs implements GuardedVfs {
     const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases);
     const numbers = new InodeNumbers({ remote, logger, leases });
     const commands = new CommandRunner({ remote, clock, state, durability, numbers, attempts }, options);
-    const references = new References({ state, commands, entries });
+    const references = new References({ state, commands, entries, durability });
     const pool = new WriteMemory({ clock, logger, slabs: parts.slabs }, { bytesMax: options.poolBytesMax });
     const space = new SpaceGate({ remote, durability });
     const seals = new Seals(entries);
@@ -405,6 +405,7 @@ export class CachedVfs implements GuardedVfs {
   }
 
   statistics(): Promise<FileSystemStatistics> {
+    this.#references.reapDeferred();
     return this.#remote.statistics();
   }
 

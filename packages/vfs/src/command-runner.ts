@@ -169,7 +169,8 @@ export class CommandRunner {
 
   #submit(command: ClientCommand, payload: PooledPayload | null, spaceBytes: number): void {
     const memoryBytes = payload?.memoryBytes ?? ownBytesOf(command);
-    const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), payload !== null);
+    const burden = payload === null ? (this.#isCrossing ? "crossing" : "none") : "payload";
+    const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden);
     this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, this.#isCrossing, payload?.buffer);
   }
 

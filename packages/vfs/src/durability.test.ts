@@ -49,9 +49,12 @@ describe("Durability", () => {
     expect(await isSettled(room)).toBe(true);
   });
 
-  test("has no room behind 4,096 small writes, although its memory is not full", () => {
+  test.for([
+    ["payload", 4096],
+    ["crossing", 128],
+  ] as const)("has no room behind too many commands with the burden %s, although its memory is not full", ([burden, count]) => {
     const durability = new Durability({ memoryBytesMax: 64 << 20 });
-    for (let at = 0; at <= 4096; at++) durability.submit(4096, 0, false, true);
+    for (let at = 0; at <= count; at++) durability.submit(4096, 0, false, burden);
     expect(durability.hasRoom).toBe(false);
     durability.progress({ durableSeq: 1, availableBytes: 0 });
     expect(durability.hasRoom).toBe(true);

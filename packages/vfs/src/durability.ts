@@ -14,6 +14,11 @@ const commandMemoryBytes = 1024;
 
 /** Requests and releases wait behind the writes, so a backlog of small writes must stay short. */
 const payloadCountMax = 4096;
+/** The same for commands that need several shards. In a cluster each can take 10 ms. */
+const crossingCountMax = 128;
+
+/** What makes a command slow: it has a payload, or it needs several shards. */
+export type Burden = "none" | "payload" | "crossing";
 
 interface Waiter {
   readonly seq: number;
@@ -25,7 +30,7 @@ interface Submitted {
   readonly seq: number;
   readonly memoryBytes: number;
   spaceBytes: number;
-  readonly hasPayload: boolean;
+  readonly burden: Burden;
 }
 
 export class Durability {
@@ -36,7 +41,7 @@ export class Durability {
   #durableSeq = 0;
   #memoryBytes = 0;
   #spaceBytes = 0;
-  #payloadCount = 0;
+  #counts: Record<Burden, number> = { none: 0, payload: 0, crossing: 0 };
   #availableBytes: number = Number.MAX_SAFE_INTEGER;
   #submitted: Fifo<Submitted> = new Fifo();
   #last: Submitted | null = null;
@@ -87,15 +92,22 @@ export class Durability {
   }
 
   get hasRoom(): boolean {
-    return this.#memoryBytes <= this.#memoryBytesMax && this.#payloadCount <= payloadCountMax;
+    return (
+      this.#memoryBytes <= this.#memoryBytesMax && this.#counts.payload <= payloadCountMax && this.#counts.crossing <= crossingCountMax
+    );
+  }
+
+  /** The last command needs several shards, and is not durable yet. */
+  get isCrossing(): boolean {
+    return this.#last?.burden === "crossing" && !this.isAllDurable;
   }
 
   /** Takes the next sequence number. `spaceBytes`: what the command adds to the content. */
-  submit(memoryBytes: number, spaceBytes: number, isAtime = false, hasPayload = false): number {
+  submit(memoryBytes: number, spaceBytes: number, isAtime = false, burden: Burden = "none"): number {
     const seq = ++this.#lastSeq;
     if (!isAtime) this.#changeSeq = seq;
-    const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes, hasPayload };
-    if (hasPayload) this.#payloadCount++;
+    const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes, burden };
+    this.#counts[burden]++;
     this.#memoryBytes += item.memoryBytes;
     this.#spaceBytes += spaceBytes;
     this.#submitted.push(item);
@@ -136,7 +148,7 @@ export class Durability {
     for (let item = this.#submitted.first; item !== undefined && item.seq <= this.#durableSeq; item = this.#submitted.first) {
       this.#memoryBytes -= item.memoryBytes;
       this.#spaceBytes -= item.spaceBytes;
-      if (item.hasPayload) this.#payloadCount--;
+      this.#counts[item.burden]--;
       this.#submitted.shift();
     }
     for (
@@ -166,7 +178,7 @@ export class Durability {
     this.#durableSeq = 0;
     this.#memoryBytes = 0;
     this.#spaceBytes = 0;
-    this.#payloadCount = 0;
+    this.#counts = { none: 0, payload: 0, crossing: 0 };
     for (const waiter of waiters) waiter.reject(reason);
   }
 

@@ -5,22 +5,34 @@ import { rootInode, shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { CommandRunner } from "./command-runner.ts";
 import { CountTable } from "./count-table.ts";
+import type { Durability } from "./durability.ts";
 import type { Entries } from "./entries.ts";
 import type { Leases } from "./leases.ts";
 import type { PartialState } from "./partial-state.ts";
+
+export interface ReferencesParts {
+  readonly state: PartialState;
+  readonly commands: CommandRunner;
+  readonly entries: Entries;
+  readonly durability: Durability;
+}
 
 export class References {
   readonly #state: PartialState;
   readonly #commands: CommandRunner;
   readonly #entries: Entries;
+  readonly #durability: Durability;
   readonly #lookups: CountTable = new CountTable();
   readonly #open: Map<InodeNumber, number> = new Map();
   /** Open files that the server knows of, because their slot was given back meanwhile. */
   readonly #reported: Set<InodeNumber> = new Set();
+  /** Unused orphans whose reaps would break up a series of unlinks across shards. */
+  readonly #deferred: InodeNumber[] = [];
   /** The last handle of a file that the server knows of is closed. */
   onClosed: (ino: InodeNumber) => void = () => {};
 
-  constructor(parts: { readonly state: PartialState; readonly commands: CommandRunner; readonly entries: Entries }) {
+  constructor(parts: ReferencesParts) {
+    this.#durability = parts.durability;
     this.#entries = parts.entries;
     this.#state = parts.state;
     this.#commands = parts.commands;
@@ -97,9 +109,21 @@ export class References {
     for (const ino of [...this.#state.orphans]) this.#commands.reap(ino);
   }
 
+  /** Sends the reaps that wait, so that the next request sees their space as free. */
+  reapDeferred(): void {
+    for (const ino of this.#deferred.splice(0)) if (this.#isUnusedOrphan(ino)) this.#commands.reap(ino);
+  }
+
   #reapIfUnused(ino: InodeNumber): void {
-    if (this.#state.orphans.size === 0 || !this.#state.orphans.has(ino)) return;
-    if (this.#open.has(ino) || this.#lookups.get(ino) > 0) return;
-    this.#commands.reap(ino);
+    if (!this.#isUnusedOrphan(ino)) return;
+    if (!this.#durability.isCrossing) return this.#commands.reap(ino);
+    if (this.#deferred.push(ino) > 1) return;
+    // A lost session has no orphans, so then this only empties the list.
+    const reap = (): void => this.reapDeferred();
+    this.#durability.whenDurable().then(reap, reap);
+  }
+
+  #isUnusedOrphan(ino: InodeNumber): boolean {
+    return this.#state.orphans.size > 0 && this.#state.orphans.has(ino) && !this.#open.has(ino) && this.#lookups.get(ino) === 0;
   }
 }

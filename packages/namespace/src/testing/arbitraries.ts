@@ -223,7 +223,7 @@ const copies: Arbitrary<RecordCopy> = fc.oneof(
 const crossings: Arbitrary<Crossing> = fc.record({
   id: transactionIds,
   clientId: fc.option(clientIds),
-  command: bytes,
+  commands: bytes,
   reads: fc.array(copies, { maxLength: 4 }),
 });
 const locks: Arbitrary<Lock> = fc.record({ ino: inodeNumbers, mode: fc.constantFrom("place" as const, "use" as const, "move" as const) });

@@ -10,13 +10,15 @@ import type { ClientId, InodeNumber } from "@cfs/core";
 import { MemoryKv } from "../kv/memory-kv.ts";
 import { applyEntry } from "../apply-entry.ts";
 import type { Entry } from "../apply-entry.ts";
-import { decodeCommand, encodeCommand } from "../command-format.ts";
+import { decodeCommand, decodeCommands, encodeCommand } from "../command-format.ts";
 import type { Command, Moment } from "../commands.ts";
 import { KvState } from "../kv-state.ts";
 import { shardOf } from "../placement.ts";
 import type { Outcome } from "../state.ts";
 import { copyRecord, ownerOf } from "../transaction/record-copy.ts";
-import type { Answer, Ask, Course, Fate, TransactRequest } from "../transaction/transact.ts";
+import { transactSeries } from "../transaction/series.ts";
+import type { SeriesRequest } from "../transaction/series.ts";
+import type { Answer, Ask, Course, Fate, Transacted, TransactParts, TransactRequest } from "../transaction/transact.ts";
 import { complete, settle, transact } from "../transaction/transact.ts";
 import { isLocked, isSameTransaction, transactionText } from "../transaction/transactions.ts";
 import type { TransactionId } from "../transaction/transactions.ts";
@@ -102,23 +104,33 @@ export class ShardedWorld {
   }
 
   begin(request: TransactRequest): Work {
+    return this.#begin(request.shard, (parts) => transact(request, parts));
+  }
+
+  /** Its result is null when the commands have to run one by one. */
+  beginSeries(request: SeriesRequest): Work {
+    return this.#begin(request.shard, (parts) => transactSeries(request, parts));
+  }
+
+  #begin(home: number, decide: (parts: TransactParts) => Course<Transacted | null>): Work {
     const own: TransactionId[] = [];
+    const shard = this.shards[home] as TestShard;
     const nextId = (): TransactionId => {
-      const shard = this.shards[request.shard] as TestShard;
-      const id = { shard: request.shard, term: shard.term, number: ++shard.number };
+      const id = { shard: home, term: shard.term, number: ++shard.number };
       shard.inWork.add(transactionText(id));
       own.push(id);
       return id;
     };
-    return new Work(this, request.shard, this.#course(request, nextId), () => {
-      for (const id of own) this.shards[request.shard]?.inWork.delete(transactionText(id));
+    return new Work(this, home, this.#course(home, decide({ shardCount: this.shards.length, nextId })), () => {
+      for (const id of own) shard.inWork.delete(transactionText(id));
     });
   }
 
-  *#course(request: TransactRequest, nextId: () => TransactionId): Course<Outcome> {
-    const { outcome, decision } = yield* transact(request, { shardCount: this.shards.length, nextId });
-    if (decision !== null) yield* complete(request.shard, decision);
-    return outcome;
+  *#course(home: number, deciding: Course<Transacted | null>): Course<Outcome | null> {
+    const transacted = yield* deciding;
+    if (transacted === null) return null;
+    if (transacted.decision !== null) yield* complete(home, transacted.decision);
+    return transacted.outcome;
   }
 
   /** Ends what others left behind in one shard. */
@@ -185,8 +197,9 @@ export class ShardedWorld {
     if (this.#bugs.forgetsPlaces === true && command.type === "prepare") unlockPlaces(shard.state);
     const isNew = clientId !== null && shard.state.session(clientId)?.seq !== before;
     if (clientId !== null && isNew && outcome.errno === 0) {
-      const carriedOut = command.type === "decide" ? decodeCommand(command.crossing.command) : command;
-      this.committed.push({ name: nameOf({ clientId, shard: at, seq: entry.seq }), command: carriedOut, clientId });
+      const all = command.type === "decide" ? decodeCommands(command.crossing.commands) : [command];
+      for (const [index, one] of all.entries())
+        this.committed.push({ name: nameOf({ clientId, shard: at, seq: entry.seq - all.length + 1 + index }), command: one, clientId });
     }
     return outcome;
   }

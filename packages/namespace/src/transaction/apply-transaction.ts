@@ -8,7 +8,7 @@
  * it did to its own. Before that it tries the command out, so a decision can always be carried out.
  */
 import type { InodeNumber } from "@cfs/core";
-import { decodeCommand } from "../command-format.ts";
+import { decodeCommands } from "../command-format.ts";
 import type { Command, Decide, Finish, Forget, Prepare } from "../commands.ts";
 import { isFreshInode } from "../make-node.ts";
 import { done, fail, postponed } from "../outcome.ts";
@@ -40,8 +40,8 @@ export function prepare(state: State, { crossing }: Prepare, run: RunCommand): O
   if ("errno" in trial) return trial;
   const book = content.transactions();
   content.setTransactions(book);
-  const { id, clientId, command, reads } = crossing;
-  book.prepared.push({ id, clientId, command, reads: reads.filter((copy) => !isOwn(ownerOf(copy))), locks: trial.locks });
+  const { id, clientId, commands, reads } = crossing;
+  book.prepared.push({ id, clientId, commands, reads: reads.filter((copy) => !isOwn(ownerOf(copy))), locks: trial.locks });
   return { errno: 0, changes: trial.changes };
 }
 
@@ -94,20 +94,20 @@ function tryOut(state: State, content: ContentState, crossing: Crossing, run: Ru
   if (Math.max(book.prepared.length, book.decisions.length) >= openTransactionsMax) return postponed.locked;
   const own = crossing.reads.filter((copy) => isOwn(ownerOf(copy)));
   if (!own.every((copy) => isStillTrue(copy, copyRecord(state, copy)))) return postponed.changed;
-  const command = decodeCommand(crossing.command);
+  const commands = decodeCommands(crossing.commands);
   const scratch = new ScratchState(mixedSource(state, isOwn, new CopiedRecords(crossing.reads)));
   const { clientId } = crossing;
-  if (!succeeds(scratch, command, clientId, run)) return postponed.changed;
+  if (!succeeds(scratch, commands, clientId, run)) return postponed.changed;
   const locks = scratch.locks(isOwn);
   if (isHindered(book, locks)) return postponed.locked;
   // A state without content cannot tell.
-  if (!isNewNumberFree(state, isOwn, command, clientId)) return fail("INVALID");
+  if (!commands.every((command) => isNewNumberFree(state, isOwn, command, clientId))) return fail("INVALID");
   return { locks, changes: scratch.changes.filter((copy) => isOwn(ownerOf(copy))) };
 }
 
-function succeeds(scratch: ScratchState, command: Command, clientId: ApplyContext["clientId"], run: RunCommand): boolean {
+function succeeds(scratch: ScratchState, commands: readonly Command[], clientId: ApplyContext["clientId"], run: RunCommand): boolean {
   try {
-    return run(scratch, command, { clientId, payloadIndex: null }).errno === 0;
+    return commands.every((command) => run(scratch, command, { clientId, payloadIndex: null }).errno === 0);
   } catch (reason) {
     if (reason instanceof NotCached) return false;
     throw reason;
@@ -127,5 +127,9 @@ function isNewNumberFree(
 /** Changes the own part. */
 function carryOut(state: State, content: ContentState, crossing: Crossing, clientId: ApplyContext["clientId"], run: RunCommand): Outcome {
   const joined = new JoinedState(state, isOwnInode(content), new CopiedRecords(crossing.reads));
-  return run(joined, decodeCommand(crossing.command), { clientId, payloadIndex: null, areNumbersJudged: true });
+  for (const command of decodeCommands(crossing.commands)) {
+    const outcome = run(joined, command, { clientId, payloadIndex: null, areNumbersJudged: true });
+    if (outcome.errno !== 0) return outcome;
+  }
+  return done;
 }

@@ -6,7 +6,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import type { ClientCommand } from "../commands.ts";
 import { ShardedWorld } from "../testing/sharded-world.ts";
 import { clientId, root } from "../testing/world.ts";
-import { mayNeedOthers } from "./needs-others.ts";
+import { mayNameDirectory, mayNeedOthers } from "./needs-others.ts";
 import { homeShardOf } from "./transact.ts";
 
 const shardCount = 3;
@@ -20,7 +20,7 @@ class Tree {
   run(command: ClientCommand): boolean {
     const shard = homeShardOf(command, shardCount);
     const { state } = this.world.shards[shard] as (typeof this.world.shards)[number];
-    const isSaid = mayNeedOthers(state, command, shardCount);
+    const isSaid = mayNeedOthers(state, command, shardCount, false);
     const before = this.world.shards.map(({ index }) => index);
     expect(this.world.begin({ shard, clientId, seq: this.world.nextSeq(clientId, shard), seqCount: 1, command }).finish()).toMatchObject({
       errno: 0,
@@ -79,4 +79,14 @@ test("commands inside one shard go on without a wait, others are announced", () 
   tree.make(there.ino, "moved", "directory", 4);
   expect(tree.rename(there.ino, "moved", deep.ino, "moved")).toBe(true);
   expect(tree.unlink(rootInode, "here", true)).toBe(false);
+});
+
+test("a name that is on its way is that of a file, unless a directory is on its way too", () => {
+  const tree = new Tree();
+  const here = tree.make(rootInode, "here", "directory", 3).ino;
+  const { state } = tree.world.shardOf(here);
+  const names = { name: "new" as Name, newName: "moved" as Name };
+  const move = { type: "rename", parent: here, newParent: rootInode, ...names, flags: 0, whiteout: 0, ...change } as const;
+  expect([false, true].map((isOnItsWay) => mayNeedOthers(state, move, shardCount, isOnItsWay))).toEqual([false, true]);
+  expect(mayNameDirectory(state, { ...move, parent: rootInode, name: "here" as Name }, false)).toBe(true);
 });

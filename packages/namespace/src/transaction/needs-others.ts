@@ -5,12 +5,15 @@
  * need no other shard, else they would have been waited for, so they lead to inodes of this one.
  */
 import type { InodeNumber, Name } from "@cfs/core";
-import type { ClientCommand, Rename } from "../commands.ts";
+import type { ClientCommand } from "../commands.ts";
 import { shardOf } from "../placement.ts";
 import type { State } from "../state.ts";
 
-/** `state`: of the command's home shard. */
-export function mayNeedOthers(state: State, command: ClientCommand, shardCount: number): boolean {
+/**
+ * `state`: of the command's home shard. `isDirectoryOnItsWay`: `mayNameDirectory` was true for a
+ * command of the client that is not applied yet.
+ */
+export function mayNeedOthers(state: State, command: ClientCommand, shardCount: number, isDirectoryOnItsWay: boolean): boolean {
   if (shardCount === 1) return false;
   const areTogether = (one: InodeNumber, other: InodeNumber): boolean => shardOf(one, shardCount) === shardOf(other, shardCount);
   const leadsAway = (parent: InodeNumber, name: Name): boolean => {
@@ -30,17 +33,17 @@ export function mayNeedOthers(state: State, command: ClientCommand, shardCount: 
         !areTogether(command.parent, command.newParent) ||
         leadsAway(command.parent, command.name) ||
         leadsAway(command.newParent, command.newName) ||
-        mayMoveDirectory(state, command)
+        // A directory that gets another parent is checked against all directories above.
+        (command.parent !== command.newParent && mayNameDirectory(state, command, isDirectoryOnItsWay))
       );
     default:
       return false;
   }
 }
 
-/** Then all directories above are looked at. */
-function mayMoveDirectory(state: State, { parent, name, newParent, newName }: Rename): boolean {
-  if (parent === newParent) return false;
-  const kinds = [state.dirent(parent, name)?.kind, state.dirent(newParent, newName)?.kind];
-  // The first one may be on its way.
-  return kinds[0] === undefined || kinds.includes("directory");
+/** Whether a name may lead to a directory after the command, and did not before. */
+export function mayNameDirectory(state: State, command: ClientCommand, isDirectoryOnItsWay: boolean): boolean {
+  if (command.type !== "rename") return command.type === "makeNode" && command.kind === "directory";
+  const { parent, name, newParent, newName } = command;
+  return isDirectoryOnItsWay || state.dirent(parent, name)?.kind === "directory" || state.dirent(newParent, newName)?.kind === "directory";
 }

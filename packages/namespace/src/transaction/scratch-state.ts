@@ -168,7 +168,7 @@ export class ScratchState implements State {
   }
 }
 
-function keyOf(record: RecordCopy | RecordId): string {
+export function keyOf(record: RecordCopy | RecordId): string {
   switch (record.kind) {
     case "inode":
       return `I${record.ino}`;

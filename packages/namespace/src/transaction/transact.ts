@@ -13,7 +13,7 @@ import { errnoByCode } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { applyCommand } from "../apply.ts";
 import type { Entry } from "../apply-entry.ts";
-import { encodeCommand } from "../command-format.ts";
+import { encodeCommands } from "../command-format.ts";
 import type { ClientCommand, Command } from "../commands.ts";
 import { shardOf } from "../placement.ts";
 import { NotCached } from "../state.ts";
@@ -80,10 +80,16 @@ export function homeShardOf(command: ClientCommand, shardCount: number): number 
 /** Commands on names; `mend` for names of lost inodes. */
 const crossingTypes: ReadonlySet<Command["type"]> = new Set(["makeNode", "link", "unlink", "rename", "mend"]);
 
-interface Evaluation {
+export interface Evaluation {
+  /** Of the first command that fails, or 0. */
   readonly errno: number;
   readonly scratch: ScratchState;
+  /** The other shards that it needs, in ascending order. */
+  readonly participants: readonly number[];
 }
+
+/** Who sends the commands of a transaction, and which numbers they have. */
+export type Sender = Omit<TransactRequest, "command">;
 
 export function* transact(request: TransactRequest, parts: TransactParts): Course<Transacted> {
   for (;;) {
@@ -96,28 +102,34 @@ export function* transact(request: TransactRequest, parts: TransactParts): Cours
 /** Null: something stood in the way. */
 function* attempt(request: TransactRequest, parts: TransactParts): Course<Transacted | null> {
   const { shard, command } = request;
-  const seen = yield* evaluate(request, parts.shardCount);
-  const touched = seen.scratch.locks(() => true).map(({ ino }) => shardOf(ino, parts.shardCount));
-  const participants = [...new Set(touched)].filter((other) => other !== shard).toSorted((a, b) => a - b);
+  const seen = yield* evaluate(request, [command], parts.shardCount);
+  const { participants } = seen;
   // Content stays in the shard of its file.
   if (participants.length > 0 && !crossingTypes.has(command.type)) return yield* refuse(request, errnoByCode.CROSS_DEVICE);
-  if (participants.length > 0)
-    return yield* seen.errno === 0 ? cross(request, parts, seen, participants) : confirm(request, parts, seen, [shard, ...participants]);
+  if (participants.length > 0) return yield* seen.errno === 0 ? crossAlone(request, parts, seen) : confirm(request, parts, seen);
   const outcome = yield* propose(shard, entryOf(request, command));
   if (outcome.postponed !== undefined) return null;
   const isChanged = outcome.errno === 0;
   return { outcome, changes: isChanged ? yield* readAgain(seen.scratch.changes, parts.shardCount) : [], decision: null };
 }
 
-function* evaluate({ command, clientId }: TransactRequest, shardCount: number): Course<Evaluation> {
-  const copies = new CopiedRecords();
+/** Runs the commands on copies, and reads the records that `copies` lacks one by one. */
+export function* evaluate(
+  { shard, clientId }: Sender,
+  commands: readonly Command[],
+  shardCount: number,
+  copies: CopiedRecords = new CopiedRecords(),
+): Course<Evaluation> {
   for (;;) {
     const scratch = new ScratchState(copies.source);
     try {
-      return { errno: applyCommand(scratch, command, { clientId, payloadIndex: null }).errno, scratch };
+      let errno = 0;
+      for (const command of commands) errno ||= applyCommand(scratch, command, { clientId, payloadIndex: null }).errno;
+      const touched = scratch.locks(() => true).map(({ ino }) => shardOf(ino, shardCount));
+      return { errno, scratch, participants: [...new Set(touched)].filter((other) => other !== shard).toSorted((a, b) => a - b) };
     } catch (reason) {
       if (!(reason instanceof NotCached)) throw reason;
-      copies.add(yield* read(reason.missing, shardCount));
+      for (const copy of yield* readAll([reason.missing], shardCount)) copies.add(copy);
     }
   }
 }
@@ -126,14 +138,9 @@ function* evaluate({ command, clientId }: TransactRequest, shardCount: number): 
  * A command that fails locks nothing. Its records were read one after the other, so they are read
  * once more: if they are the same, there was a moment when all of them were so.
  */
-function* confirm(
-  request: TransactRequest,
-  { shardCount }: TransactParts,
-  seen: Evaluation,
-  shards: readonly number[],
-): Course<Transacted | null> {
-  const again = yield* evaluate(request, shardCount);
-  yield shards.map((shard) => ({ kind: "confirm", shard }));
+function* confirm(request: TransactRequest, { shardCount }: TransactParts, seen: Evaluation): Course<Transacted | null> {
+  const again = yield* evaluate(request, [request.command], shardCount);
+  yield [request.shard, ...seen.participants].map((shard) => ({ kind: "confirm", shard }));
   const before = seen.scratch.reads;
   const now = again.scratch.reads;
   const isSame = again.errno === seen.errno && before.length === now.length;
@@ -149,31 +156,36 @@ function* refuse(request: TransactRequest, errno: number): Course<Transacted | n
   return outcome.postponed === undefined ? { ...failed, outcome } : null;
 }
 
-function* cross(
-  request: TransactRequest,
+function* crossAlone(request: TransactRequest, parts: TransactParts, seen: Evaluation): Course<Transacted | null> {
+  const ended = yield* cross(request, [request.command], parts, seen);
+  if ("against" in ended) return isTemporary(ended.against) ? null : yield* refuse(request, ended.against.errno);
+  return ended.outcome.postponed === undefined ? ended : null;
+}
+
+/** Prepares and decides. `against`: the answer of a shard that did not prepare. */
+export function* cross(
+  sender: Sender,
+  commands: readonly Command[],
   { nextId }: TransactParts,
-  { scratch }: Evaluation,
-  participants: readonly number[],
-): Course<Transacted | null> {
-  const { shard, clientId, command } = request;
+  { scratch, participants }: Evaluation,
+): Course<Transacted | { readonly against: Outcome }> {
   const id = nextId();
-  const crossing = { id, clientId, command: encodeCommand(command), reads: scratch.reads };
+  const crossing = { id, clientId: sender.clientId, commands: encodeCommands(commands), reads: scratch.reads };
   const votes = (yield participants.map((other) => askToPropose(other, serverEntry({ type: "prepare", crossing })))) as readonly Outcome[];
   const against = votes.find(({ errno }) => errno !== 0);
   if (against !== undefined) {
     yield* giveUp(id, participants);
-    return isTemporary(against) ? null : yield* refuse(request, against.errno);
+    return { against };
   }
-  const decided = yield* propose(shard, entryOf(request, { type: "decide", crossing, participants }));
+  const decided = yield* propose(sender.shard, entryOf(sender, { type: "decide", crossing, participants }));
   if (decided.errno === 0 && decided.changes !== undefined) {
     const changes = [...decided.changes, ...votes.flatMap((vote) => vote.changes ?? [])];
     return { outcome: { errno: 0 }, changes, decision: { id, participants } };
   }
-  // The log has it, or will: whoever completes it will know.
-  if (decided.errno === errnoByCode.TIMED_OUT) return { outcome: decided, changes: [], decision: null };
-  yield* giveUp(id, participants);
-  // Without changes it was not decided: the shard had carried out this number before.
-  return decided.postponed === undefined ? { outcome: decided, changes: [], decision: null } : null;
+  // After TIMED_OUT the log may have the decision: whoever completes it will know. Otherwise it was
+  // postponed, or the shard had carried out this number before.
+  if (decided.errno !== errnoByCode.TIMED_OUT) yield* giveUp(id, participants);
+  return { outcome: decided, changes: [], decision: null };
 }
 
 function isTemporary({ errno, postponed }: Outcome): boolean {
@@ -204,15 +216,17 @@ export function* settle(shard: number, id: TransactionId): Course<void> {
   if (fate !== "open") yield* propose(shard, serverEntry({ type: "finish", id, isCommitted: fate === "committed" }));
 }
 
-function* read(wanted: Missing, shardCount: number): Course<RecordCopy> {
-  const [copy] = yield [{ kind: "read", shard: shardOf(ownerOf(wanted), shardCount), wanted }];
-  return copy as RecordCopy;
-}
-
-function* readAgain(changes: readonly RecordCopy[], shardCount: number): Course<readonly RecordCopy[]> {
-  const wanted = changes.flatMap((copy) => (copy.kind === "place" ? [] : [wantedOf(copy)]));
+/** Asks for all of them at once. */
+export function* readAll(wanted: readonly Missing[], shardCount: number): Course<readonly RecordCopy[]> {
   if (wanted.length === 0) return [];
   return (yield wanted.map((one) => ({ kind: "read", shard: shardOf(ownerOf(one), shardCount), wanted: one }))) as readonly RecordCopy[];
+}
+
+function readAgain(changes: readonly RecordCopy[], shardCount: number): Course<readonly RecordCopy[]> {
+  return readAll(
+    changes.flatMap((copy) => (copy.kind === "place" ? [] : [wantedOf(copy)])),
+    shardCount,
+  );
 }
 
 function wantedOf(copy: Exclude<RecordCopy, { kind: "place" }>): Missing {
@@ -232,6 +246,6 @@ function serverEntry(command: Command): Entry {
   return { clientId: null, seq: 0, seqCount: 0, command };
 }
 
-function entryOf({ clientId, seq, seqCount }: TransactRequest, command: Command): Entry {
+function entryOf({ clientId, seq, seqCount }: Sender, command: Command): Entry {
   return { clientId, seq, seqCount, command };
 }

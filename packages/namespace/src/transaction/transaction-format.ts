@@ -3,7 +3,7 @@
  * value of key P. v = varint.
  *
  *     id         | shard v | term v | number v |
- *     crossing   | id | client 1, clientId if 1 | command bytes | count v | copy | … |
+ *     crossing   | id | client 1, clientId if 1 | commands bytes | count v | copy | … |
  *     copy       | kind 1 | inode: ino v, exists 1, inode | dirent: parent v, name, ino v or 0, kind 1
  *                | xattr: ino v, name, exists 1, value | place: ino v, parent v |
  *     lock       | ino v | mode 1 |
@@ -86,19 +86,19 @@ function readCopy(reader: ByteReader): RecordCopy {
   }
 }
 
-export function writeCrossing(writer: ByteWriter, { id, clientId, command, reads }: Crossing): void {
+export function writeCrossing(writer: ByteWriter, { id, clientId, commands, reads }: Crossing): void {
   writeTransactionId(writer, id);
   writer.u8(clientId === null ? 0 : 1);
   if (clientId !== null) writer.latin1(clientId);
-  writer.bytes(command).varint(reads.length);
+  writer.bytes(commands).varint(reads.length);
   for (const copy of reads) writeCopy(writer, copy);
 }
 
 export function readCrossing(reader: ByteReader): Crossing {
   const id = readTransactionId(reader);
   const clientId = readFlag(reader) ? readClientId(reader) : null;
-  const command = Uint8Array.from(reader.bytes());
-  return { id, clientId, command, reads: readList(reader, reader.varint(), readCopy) };
+  const commands = Uint8Array.from(reader.bytes());
+  return { id, clientId, commands, reads: readList(reader, reader.varint(), readCopy) };
 }
 
 export function writeShards(writer: ByteWriter, shards: readonly number[]): void {

@@ -32,8 +32,8 @@ export interface Lock {
 export interface Crossing {
   readonly id: TransactionId;
   readonly clientId: ClientId | null;
-  /** The command in its binary form. */
-  readonly command: Uint8Array;
+  /** One command or a series, as `encodeCommands` writes them. */
+  readonly commands: Uint8Array;
   /** What it read in all shards. */
   readonly reads: readonly RecordCopy[];
 }

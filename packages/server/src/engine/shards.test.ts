@@ -134,7 +134,7 @@ test("a directory of another shard is there after a restart, and what a crash le
   const command = makeDirectory(inodeNumber(count + 1, 1));
   const reads = [await home?.read({ kind: "inode", ino: rootInode, withInline: false })].filter((copy) => copy !== undefined);
   const dirent = { kind: "dirent", parent: rootInode, name: command.name as Name, dirent: null } as const;
-  const crossing = { id: { shard: 0, term: 1, number: 99 }, clientId, command: encodeCommand(command), reads: [...reads, dirent] };
+  const crossing = { id: { shard: 0, term: 1, number: 99 }, clientId, commands: encodeCommand(command), reads: [...reads, dirent] };
   expect(await first.shards.transactionsOf(1).run({ type: "prepare", crossing })).toMatchObject({ errno: 0 });
   expect(first.shards.list[1]?.state.transactions().prepared).toHaveLength(1);
   await first.close();

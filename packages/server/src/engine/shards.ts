@@ -173,6 +173,7 @@ export class Shards {
         return shard.state;
       },
       propose: (proposal) => transactions.propose(proposal),
+      proposeCrossing: (proposals) => transactions.proposeCrossing(proposals),
       run: (command) => shard.run(command),
       commit: (command, refusal) => shard.commit(command, refusal),
       whenRoom: (payloadBytes) => shard.whenRoom(payloadBytes),

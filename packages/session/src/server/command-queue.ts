@@ -5,17 +5,17 @@
  * Commands are proposed one after the other without waiting for their outcomes; a request waits
  * until everything before it has been applied. Only a read passes what changes other bytes.
  * Commands go to the shard of the inode that they name first. One that needs other shards too waits
- * for all before it, and those behind it wait for it.
+ * for all before it, and those behind it wait for it, unless they join it in a series.
  * Invariants: the sequence numbers that reach the logs have no gap, so a command that is rejected
  * here leaves an entry that says so; payload memory is given back exactly once.
  */
 import { CfsError, errnoByCode, Fifo } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import { homeShardOf, isAtimeUpdate, isDivisible, mayNeedOthers } from "@cfs/namespace";
+import { homeShardOf, isAtimeUpdate, isDivisible, mayJoinSeries, mayNameDirectory, mayNeedOthers, seriesCountMax } from "@cfs/namespace";
 import type { ClientCommand, Command, Write } from "@cfs/namespace";
 import type { PayloadPool } from "@cfs/rpc";
 import type { NumberedWrite } from "../format/allotment-format.ts";
-import type { Committed, OnApplied, PushedSegment, SegmentWriter, ShardLog, ShardLogs, Space, StoredSegment } from "./ports.ts";
+import type { Committed, OnApplied, Proposal, PushedSegment, SegmentWriter, ShardLog, ShardLogs, Space, StoredSegment } from "./ports.ts";
 import { logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { runSteps } from "./stepped-command.ts";
 import { UnappliedWrites } from "../unapplied-writes.ts";
@@ -62,6 +62,13 @@ interface Sent {
   state: "sent" | "applied" | "lost";
 }
 
+/** An entry that is about to be proposed, and who hears how that ends. */
+interface Sending {
+  readonly proposal: Proposal;
+  readonly settled: (committed: Committed) => void;
+  readonly lost: (reason: unknown) => void;
+}
+
 /** A request that waits for proposals: it is answered when so many have been applied. */
 interface Barrier {
   readonly count: number;
@@ -89,6 +96,8 @@ export class CommandQueue {
   #proposedCount = 0;
   /** Proposals up to the last one that changes more than an access time. */
   #changeCount = 0;
+  /** Proposals up to the last one that may give a name to a directory. */
+  #directoryCount = 0;
   /** Without one before them that is not applied. */
   #appliedCount = 0;
   /** Applied, and not reported yet. */
@@ -258,8 +267,7 @@ export class CommandQueue {
       } else if (item.kind === "command" && this.#mayNeedOthers(item.command)) {
         await this.#allApplied();
         if (this.#isClosed) return;
-        this.#items.shift();
-        this.#propose(item.seq, item.command, item.payload);
+        this.#proposeCrossing(item);
         await this.#allApplied();
       } else {
         this.#items.shift();
@@ -286,7 +294,29 @@ export class CommandQueue {
 
   #mayNeedOthers(command: ClientCommand): boolean {
     const { list } = this.#parts.shards;
-    return list.length > 1 && mayNeedOthers(this.#homeOf(command).state, command, list.length);
+    return list.length > 1 && mayNeedOthers(this.#homeOf(command).state, command, list.length, this.#directoryCount > this.#appliedCount);
+  }
+
+  /** Proposes the first item, with those behind it that can share its transaction. */
+  #proposeCrossing(first: Item & { readonly kind: "command" }): void {
+    const log = this.#homeOf(first.command);
+    if (log.proposeCrossing === undefined || first.payload !== null || this.#isApplied(first)) {
+      this.#items.shift();
+      return this.#propose(first.seq, first.command, first.payload);
+    }
+    const series = [first];
+    for (const next of this.#items.slice(1, seriesCountMax)) {
+      if (next.kind !== "command" || !mayJoinSeries(first.command, next.command) || this.#homeOf(next.command) !== log) break;
+      series.push(next);
+    }
+    this.#items.splice(0, series.length);
+    const sendings = series.map((item) => this.#sending(log, item, null, (errno) => this.#failed(item.seq, item.command, errno)));
+    const ends = log.proposeCrossing(sendings.map(({ proposal }) => proposal));
+    for (const [index, { settled, lost }] of sendings.entries()) ends[index]?.then(settled, lost);
+  }
+
+  #failed(seq: number, command: ClientCommand, errno: number): void {
+    this.#events.onRejected(seq, command, CfsError.fromErrno(errno, `${command.type} failed on the server`));
   }
 
   #allApplied(): Promise<void> {
@@ -333,10 +363,11 @@ export class CommandQueue {
   #propose(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
     const { unlinked, onApplied } = this.#parts;
     if (payload && !this.#space.tryTake([command as Write])) return this.#reject(seq, command, payload, fullError());
-    const rejected = (errno: number): void =>
-      this.#events.onRejected(seq, command, CfsError.fromErrno(errno, `${command.type} failed on the server`));
+    const rejected = (errno: number): void => this.#failed(seq, command, errno);
+    const log = this.#homeOf(command);
+    if (mayNameDirectory(log.state, command, this.#directoryCount > this.#appliedCount)) this.#directoryCount = this.#proposedCount + 1;
     const logged = unlinked.commandFor(command, this.#clientId);
-    this.#send(this.#homeOf(command), { seq, command: logged }, payload, rejected, (entryIndex) => {
+    this.#send(log, { seq, command: logged }, payload, rejected, (entryIndex) => {
       if (logged.type !== "handOver") return onApplied(command, entryIndex);
       unlinked.passOn(logged.ino, logged.clientId).catch((reason: unknown) => this.#events.onFailed(CfsError.from(reason)));
     });
@@ -352,11 +383,22 @@ export class CommandQueue {
   /** Proposes, and hears how it ended: with an errno, or applied as the entry of that index. */
   #send(
     log: ShardLog,
-    { seq, command }: { readonly seq: number; readonly command: Command },
+    numbered: { readonly seq: number; readonly command: Command },
     payload: Uint8Array | null,
     onErrno: (errno: number) => void,
     onDone?: (entryIndex: number) => void,
   ): void {
+    const { proposal, settled, lost } = this.#sending(log, numbered, payload, onErrno, onDone);
+    log.propose(proposal).then(settled, lost);
+  }
+
+  #sending(
+    log: ShardLog,
+    { seq, command }: { readonly seq: number; readonly command: Command },
+    payload: Uint8Array | null,
+    onErrno: (errno: number) => void,
+    onDone?: (entryIndex: number) => void,
+  ): Sending {
     this.#proposedCount++;
     if (!isAtimeUpdate(command)) this.#changeCount = this.#proposedCount;
     const sent: Sent = { seq, state: "sent" };
@@ -376,7 +418,7 @@ export class CommandQueue {
       else onDone?.(index);
       this.#settled(sent, "applied");
     };
-    log.propose({ seq, seqCount, command, clientId: this.#clientId, payload }).then(settled, lost);
+    return { proposal: { seq, seqCount, command, clientId: this.#clientId, payload }, settled, lost };
   }
 
   /**

@@ -44,6 +44,11 @@ export interface ShardLog {
   readonly state: KvState;
   /** Applied in the order of the calls. What it resolves for is durable, and `state` shows it. */
   propose(proposal: Proposal): Promise<Committed>;
+  /**
+   * A faster `propose` for commands that may need other shards, when all earlier ones are applied.
+   * Several are a series (`mayJoinSeries`). A log without transactions lacks it.
+   */
+  proposeCrossing?(proposals: readonly Proposal[]): Promise<Committed>[];
   /** A command of the server's own. Resolves with its outcome, whatever it is. */
   run(command: Command): Promise<Outcome>;
   /** As `run`, for a command that must succeed. Throws `refusal` otherwise. */

@@ -1,8 +1,8 @@
 /** What is answered early, what waits, and how trouble after an early answer is told. */
-import { describe, expect, test } from "vitest";
+import { describe, expect, test, vi } from "vitest";
 import { rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
-import { Mounted, newFile, root, turn } from "./fixture.ts";
+import { Mounted, newDirectory, newFile, root, turn } from "./fixture.ts";
 
 const noSpace = 28;
 const lost = /session with the server has ended/;
@@ -30,6 +30,24 @@ describe("durability", () => {
     expect(at.vfs.rename(rootInode, "second" as Name, rootInode, "third" as Name, 0, root)).toBeUndefined();
     expect(at.vfs.lookup(rootInode, "third" as Name, root)).not.toBeInstanceOf(Promise);
     expect(() => at.vfs.lookup(rootInode, "second" as Name, root)).toThrow("NOT_FOUND");
+  });
+
+  test("unlinks across shards are not broken up by reaps, and only so many are on their way", async () => {
+    const at = new Mounted({ serverOptions: { placement: { shardCount: 2, isScattered: true } } });
+    const other = await at.make("other", newDirectory);
+    const names = Array.from({ length: 200 }, (_, index) => `file${index}` as Name);
+    for (const name of names) {
+      at.vfs.forget(await at.make(name), 1);
+      await at.vfs.rename(rootInode, name, other, name, 0, root);
+    }
+    await at.vfs.syncAll();
+    at.remote.pause();
+    const submit = vi.spyOn(at.remote, "submit");
+    const unlinked = names.map((name) => at.vfs.unlink(other, name, root));
+    expect(unlinked.findIndex((result) => result instanceof Promise)).toBe(128);
+    expect(submit.mock.calls.map(([, { type }]) => type)).toEqual(names.map(() => "unlink"));
+    at.remote.resume();
+    await expect.poll(() => submit.mock.calls.filter(([, { type }]) => type === "reap").length).toBe(names.length);
   });
 
   test("sync waits until everything is durable, and is free when it is", async () => {

@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import { checkState, decodeCommand } from "@cfs/namespace";
+import { checkState, decodeCommands } from "@cfs/namespace";
 import type { Command, Outcome } from "@cfs/namespace";
 import { firstDifference, OneState, treeRecords } from "@cfs/namespace/testing";
 import { decodeEntry, decodePeerBatch, encodePeerBatch } from "@cfs/replication";
@@ -105,8 +105,8 @@ export class TransactionCluster implements Patient {
       const seqs = this.#seqs[shard] as Map<ClientId, number>;
       if (clientId !== null && postponed === undefined && seq - seqCount === (seqs.get(clientId) ?? 0)) {
         seqs.set(clientId, seq);
-        const carriedOut = command.type === "decide" ? decodeCommand(command.crossing.command) : command;
-        if (errno === 0) this.committed.push({ clientId, command: carriedOut });
+        const carriedOut = command.type === "decide" ? decodeCommands(command.crossing.commands) : [command];
+        if (errno === 0) this.committed.push(...carriedOut.map((one) => ({ clientId, command: one })));
       }
       this.#options.onEntry?.(node, shard, command);
     }
