@@ -1,5 +1,6 @@
 /** POSIX semantics once, for every front end. */
 export { CachedVfs } from "./cached-vfs.ts";
+export { namesIn } from "./names-in.ts";
 export type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
 export type { ListedEntry, OpenWrite, Rejection, Remote, RemoteListener } from "./remote.ts";
 export type {

@@ -6,6 +6,7 @@ import { constants } from "node:fs";
 import { CfsError, rootInode } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
 import { seekData, seekHole } from "@cfs/namespace";
+import { namesIn } from "@cfs/vfs";
 import type { Awaitable, Caller, GuardedVfs } from "@cfs/vfs";
 
 export const root: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
@@ -95,17 +96,7 @@ export class VolumeFiles {
   }
 
   async list(directory: string): Promise<string[]> {
-    const { handle } = await this.vfs.openDirectory(await this.directory(directory), constants.O_NOATIME, root);
-    const entries: { name: string; cookie: number }[] = [];
-    try {
-      for (let count = -1; count < entries.length;) {
-        count = entries.length;
-        await this.vfs.readDirectory(handle, entries.at(-1)?.cookie ?? 0, false, (entry) => entries.push(entry) > 0);
-      }
-    } finally {
-      this.vfs.releaseDirectory(handle);
-    }
-    return entries.map(({ name }) => name).filter((name) => !name.startsWith("."));
+    return (await namesIn(this.vfs, await this.directory(directory), root)).filter((name) => !name.startsWith("."));
   }
 
   async find(path: string): Promise<InodeNumber> {

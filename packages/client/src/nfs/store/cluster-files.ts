@@ -6,6 +6,7 @@ import { constants } from "node:fs";
 import { CfsError, rootInode } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
 import { superuser } from "@cfs/gateways/nfs";
+import { namesIn } from "@cfs/vfs";
 import type { Awaitable, Vfs } from "@cfs/vfs";
 import type { PackFolders, PackStore } from "./pack-store.ts";
 
@@ -133,16 +134,6 @@ export class ClusterFiles implements PackStore, PackFolders {
   async namesIn(folder: string): Promise<string[]> {
     const ino = await unless("NOT_FOUND", () => this.#find(folder));
     if (ino === null) return [];
-    const { handle } = await this.vfs.openDirectory(ino, constants.O_NOATIME, superuser);
-    const entries: { name: string; cookie: number }[] = [];
-    try {
-      for (let count = -1; count < entries.length;) {
-        count = entries.length;
-        await this.vfs.readDirectory(handle, entries.at(-1)?.cookie ?? 0, false, (entry) => entries.push(entry) > 0);
-      }
-    } finally {
-      this.vfs.releaseDirectory(handle);
-    }
-    return entries.filter(({ name }) => !name.startsWith(".")).map(({ name }) => `${folder}/${name}`);
+    return (await namesIn(this.vfs, ino, superuser)).filter((name) => !name.startsWith(".")).map((name) => `${folder}/${name}`);
   }
 }
