@@ -1,7 +1,8 @@
-/** Memory between living buffers, which malloc keeps, goes back to the kernel. */
+/** Memory comes from the kernel ahead of its use, and goes back although malloc would keep it. */
+import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { crc32c } from "./pack.ts";
-import { trimMemory } from "./memory.ts";
+import { hugeMemory, populateMemory, trimMemory } from "./memory.ts";
 
 test("what was freed between living buffers is given back", async () => {
   const sizeBytes = 5_000;
@@ -23,4 +24,15 @@ test("what was freed between living buffers is given back", async () => {
   expect(
     kept.every((buffer, index) => buffer[0] === ((index * 16) & 255) && crc32c(buffer) === crc32c(Buffer.alloc(sizeBytes, index * 16))),
   ).toBe(true);
+});
+
+test("populated memory keeps its bytes, and its first use causes no page faults", async () => {
+  // Field 10 of proc_pid_stat(5).
+  const faults = (): number => Number(readFileSync("/proc/thread-self/stat", "latin1").split(") ")[1]?.split(" ")[7]);
+  const memory = hugeMemory(256 << 20).fill(7, 0, 10);
+  await populateMemory(memory);
+  const before = faults();
+  memory.fill(1, 10);
+  expect(faults() - before).toBeLessThan(64);
+  expect([...memory.subarray(8, 12)]).toEqual([7, 7, 1, 1]);
 });

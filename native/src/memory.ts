@@ -4,6 +4,7 @@ import { loadAddon } from "./binding.ts";
 interface MemoryAddon {
   trimMemory(): Promise<boolean>;
   adviseHugePages(view: Uint8Array): number;
+  populateMemory(view: Uint8Array): Promise<void>;
 }
 
 const hugePageBytes = 2 << 20;
@@ -16,6 +17,14 @@ export function hugeMemory(lengthBytes: number): Uint8Array {
   const whole = new Uint8Array((Math.ceil(lengthBytes / hugePageBytes) + 1) * hugePageBytes);
   const skipBytes = (loadAddon() as MemoryAddon).adviseHugePages(whole);
   return whole.subarray(skipBytes, skipBytes + lengthBytes);
+}
+
+/**
+ * Has the kernel back memory of `hugeMemory` now, by a thread of the pool. So its first user meets
+ * no page fault. It changes no byte, the memory can be used meanwhile, and it never rejects.
+ */
+export function populateMemory(view: Uint8Array): Promise<void> {
+  return (loadAddon() as MemoryAddon).populateMemory(view);
 }
 
 /**

@@ -6,6 +6,7 @@ use crate::views::writable_bytes;
 use napi::bindgen_prelude::{AsyncTask, Unknown};
 use napi::{Env, JsValue, Result, Task};
 use napi_derive::napi;
+use std::ops::Range;
 
 const HUGE_PAGE_BYTES: usize = 2 << 20;
 
@@ -46,4 +47,32 @@ pub fn advise_huge_pages(env: Env, view: Unknown<'_>) -> Result<u32> {
     // SAFETY: the range lies in the view, and this advice changes no byte.
     unsafe { libc::madvise(address.wrapping_add(skip).cast(), whole, libc::MADV_HUGEPAGE) };
     Ok(skip as u32)
+}
+
+pub struct PopulateTask(Range<usize>);
+
+impl Task for PopulateTask {
+    type Output = ();
+    type JsValue = ();
+
+    fn compute(&mut self) -> Result<()> {
+        // Each call holds a lock that mmap(2) of other threads needs, so the calls are short.
+        for address in self.0.clone().step_by(HUGE_PAGE_BYTES) {
+            // SAFETY: this advice changes no byte, and fails where nothing is mapped any more.
+            unsafe { libc::madvise(address as *mut _, HUGE_PAGE_BYTES.min(self.0.end - address), libc::MADV_POPULATE_WRITE) };
+        }
+        Ok(())
+    }
+
+    fn resolve(&mut self, _env: Env, (): ()) -> Result<()> {
+        Ok(())
+    }
+}
+
+/// A thread of the pool has the kernel back a Uint8Array that begins at a page. Linux before 5.14
+/// refuses that, which costs only speed.
+#[napi]
+pub fn populate_memory(env: Env, view: Unknown<'_>) -> Result<AsyncTask<PopulateTask>> {
+    let (address, length) = writable_bytes(env.raw(), view.raw())?;
+    Ok(AsyncTask::new(PopulateTask(address.addr()..address.addr() + length)))
 }

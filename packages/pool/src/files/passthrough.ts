@@ -10,7 +10,7 @@
  */
 import { constants } from "node:fs";
 import { open } from "node:fs/promises";
-import { type InodeNumber, shardKeyOf } from "@cfs/core";
+import { ChurnMap, type InodeNumber, shardKeyOf } from "@cfs/core";
 import { closeBacking, openBacking } from "@cfs/native/files";
 import { hasPrivileges, quickError } from "@cfs/vfs/rules";
 import type { Body } from "../catalog/body.ts";
@@ -41,7 +41,7 @@ export class Passthrough {
   onSplit: (ino: InodeNumber) => void = () => undefined;
   readonly #store: Store;
   readonly #commits: Commits;
-  readonly #open = new Map<Item, OpenNode[]>();
+  readonly #open = new ChurnMap<Item, OpenNode[]>();
 
   constructor(store: Store, commits: Commits) {
     this.#store = store;

@@ -1,6 +1,6 @@
 /** A pool as a `Vfs`. This file has the calls on open files, and tree-calls.ts has the others. */
 import { constants } from "node:fs";
-import type { InodeNumber, Name } from "@cfs/core";
+import { ChurnMap, type InodeNumber, type Name } from "@cfs/core";
 import { capabilityName, isAppendOnly, modeWithoutSetId } from "@cfs/namespace";
 import type {
   AttributeChange,
@@ -59,7 +59,7 @@ export class PoolVfs extends TreeCalls implements Vfs {
   onInvalidate: Vfs["onInvalidate"] = null;
   readonly passthrough: Passthrough;
   readonly #files = new HandleTable<Handle>(() => ++this.lastHandle);
-  readonly #writers = new Map<Item | undefined, Handle[]>();
+  readonly #writers = new ChurnMap<Item | undefined, Handle[]>();
   readonly #locks = new FileLocks(localLocks());
   readonly #seals = new Seals({
     hasCachedWriter: (ino) => this.#writers.get(this.tree.find(ino))?.some((file) => !file.mustSeeWrites) === true,

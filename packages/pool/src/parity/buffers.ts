@@ -1,5 +1,5 @@
 /** Buffers that are used again, because fresh memory costs a page fault for every 4 KiB. */
-import { hugeMemory } from "@cfs/native";
+import { hugeMemory, populateMemory } from "@cfs/native";
 
 const keptBytesMax = 96 << 20;
 /** New buffers are cut from huge pages, which cost one fault for every 2 MiB. */
@@ -10,6 +10,8 @@ export class Buffers {
   #keptBytes = 0;
   #slab: Uint8Array = new Uint8Array();
   #cutBytes = 0;
+  /** The next slab. Even a huge page stops all requests for a millisecond when it is first used. */
+  #spare: Uint8Array | null = null;
 
   /** It has at least this length, and old content. */
   take(lengthBytes: number): Uint8Array {
@@ -21,8 +23,16 @@ export class Buffers {
   }
 
   #allocate(sizeBytes: number): Uint8Array {
-    if (this.#cutBytes + sizeBytes > this.#slab.length) [this.#slab, this.#cutBytes] = [hugeMemory(Math.max(sizeBytes, slabBytes)), 0];
+    if (this.#cutBytes + sizeBytes > this.#slab.length)
+      [this.#slab, this.#cutBytes] = [sizeBytes > slabBytes ? hugeMemory(sizeBytes) : this.#nextSlab(), 0];
     return this.#slab.subarray(this.#cutBytes, (this.#cutBytes += sizeBytes));
+  }
+
+  #nextSlab(): Uint8Array {
+    const slab = this.#spare ?? hugeMemory(slabBytes);
+    this.#spare = hugeMemory(slabBytes);
+    populateMemory(this.#spare).catch(() => undefined); // It never rejects.
+    return slab;
   }
 
   give(bytes: Uint8Array): void {
