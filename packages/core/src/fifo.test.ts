@@ -9,9 +9,9 @@ test("gives back what it got, in order, over many pushes and shifts", () => {
     if (round % 2 === 0) expect(queue.shift()).toBe(expected < next ? expected++ : undefined);
   }
   expect(queue.length).toBe(next - expected);
-  expect(queue.first).toBe(expected);
+  expect([queue.first, queue.last]).toEqual([expected, next - 1]);
   expect([...queue].slice(0, 3)).toEqual([expected, expected + 1, expected + 2]);
   queue.unshift([-2, -1]);
   expect(queue.takeAll().slice(0, 3)).toEqual([-2, -1, expected]);
-  expect([queue.length, queue.first, queue.shift()]).toEqual([0, undefined, undefined]);
+  expect([queue.length, queue.first, queue.last, queue.shift()]).toEqual([0, undefined, undefined, undefined]);
 });

@@ -5,6 +5,7 @@ export { decodeEntry, encodeEntry } from "./entry-format.ts";
 export { NamespaceMachine } from "./namespace-machine.ts";
 export type { NamespaceMachineParts, StateWatcher } from "./namespace-machine.ts";
 export { readStateHead, stateSpace } from "./shard-store.ts";
+export { proposalsMax, ProposalWindow } from "./proposal-window.ts";
 export { Shard, shardDefaults } from "./shard.ts";
 export type { Committed, Proposal, ShardOptions, ShardParts } from "./shard.ts";
 export { GroupEntries } from "./group-entries.ts";

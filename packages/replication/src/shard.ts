@@ -13,6 +13,7 @@ import { encodeEntry } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
 import type { MultiRaft } from "./multi-raft.ts";
 import type { NamespaceMachine } from "./namespace-machine.ts";
+import type { ProposalWindow } from "./proposal-window.ts";
 
 export interface Proposal {
   /** Null for commands of the server itself. */
@@ -34,6 +35,8 @@ export interface ShardParts {
   readonly driver: MultiRaft<Outcome>;
   readonly machine: NamespaceMachine;
   readonly clock: Clock;
+  /** Shared by the shards of a node. */
+  readonly window: ProposalWindow;
   /**
    * The shard takes no proposal when this is over, even if the node leads again. Another leader may
    * have freed the fragments that a late proposal names.
@@ -131,12 +134,14 @@ export class Shard {
     this.mustLead();
     if (this.#isClosed) throw new CfsError("IO", "the server is closing");
     this.#pending++;
+    this.#parts.window.enter();
     this.#scheduleCheckpoint();
     try {
       const { index, result } = await this.#parts.driver.propose(this.id, encodeEntry(proposal), proposal.payload);
       return { index, outcome: result as Outcome };
     } finally {
       this.#pending--;
+      this.#parts.window.leave();
       if (this.#pending === 0) for (const resolve of this.#whenIdle.splice(0)) resolve();
     }
   }
@@ -202,6 +207,10 @@ export class Shard {
 
   /** Null when the shard takes a proposal with so much payload, else a promise to wait for. */
   whenRoom(payloadBytes: number): Promise<void> | null {
+    return this.#parts.window.whenRoom()?.then(() => this.#whenSpace(payloadBytes) ?? undefined) ?? this.#whenSpace(payloadBytes);
+  }
+
+  #whenSpace(payloadBytes: number): Promise<void> | null {
     const stored = this.#parts.machine.whenRoom();
     if (stored !== null) return stored.then(() => this.#waitForRoom(payloadBytes));
     return this.#parts.driver.hasRoom(this.id, payloadBytes) ? null : this.#waitForRoom(payloadBytes);

@@ -50,6 +50,7 @@ describe("Durability", () => {
   });
 
   test.for([
+    ["none", 8192],
     ["payload", 4096],
     ["crossing", 128],
   ] as const)("has no room behind too many commands with the burden %s, although its memory is not full", ([burden, count]) => {

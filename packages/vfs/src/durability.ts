@@ -12,13 +12,14 @@ import type { Progress } from "./remote.ts";
 /** What a queued command costs beside its payload, roughly: the command, its record in the queues of the session. */
 const commandMemoryBytes = 1024;
 
-/** Requests and releases wait behind the writes, so a backlog of small writes must stay short. */
-const payloadCountMax = 4096;
-/** The same for commands that need several shards. In a cluster each can take 10 ms. */
-const crossingCountMax = 128;
-
 /** What makes a command slow: it has a payload, or it needs several shards. */
 export type Burden = "none" | "payload" | "crossing";
+
+/**
+ * Each fsync, request and release waits behind the backlog. A slow cluster needs a second or two
+ * for so many commands.
+ */
+const countsMax: Readonly<Record<Burden, number>> = { none: 8192, payload: 4096, crossing: 128 };
 
 interface Waiter {
   readonly seq: number;
@@ -92,8 +93,9 @@ export class Durability {
   }
 
   get hasRoom(): boolean {
+    const { none, payload, crossing } = this.#counts;
     return (
-      this.#memoryBytes <= this.#memoryBytesMax && this.#counts.payload <= payloadCountMax && this.#counts.crossing <= crossingCountMax
+      this.#memoryBytes <= this.#memoryBytesMax && none <= countsMax.none && payload <= countsMax.payload && crossing <= countsMax.crossing
     );
   }
 

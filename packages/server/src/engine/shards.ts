@@ -7,7 +7,7 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";
-import { Shard, Transactions } from "@cfs/replication";
+import { ProposalWindow, Shard, Transactions } from "@cfs/replication";
 import { decodeCommand, encodeCommand, listSegments, listSessions, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { Command, Fate, KvState, Missing, Outcome, RecordCopy, Segment, Superblock, TransactionId, Usage } from "@cfs/namespace";
 import type { ShardAccess } from "@cfs/replication";
@@ -52,12 +52,13 @@ export class Shards {
 
   private constructor({ replicas, team, clock, random, logger }: ShardsParts, { isScattered = false }: ShardsOptions) {
     const access = (shard: number): ShardAccess => this.gate.through(this.access(shard));
+    const window = new ProposalWindow();
     this.team = team;
     this.#replicas = replicas;
     this.#isScattered = isScattered;
     this.#all = replicas.groups.map((id) => {
       if (team.ownerOf(id - 1) !== team.self) return null;
-      const shard = new Shard(id, { driver: replicas.driver, clock, leadership: team, machine: replicas.machine(id) });
+      const shard = new Shard(id, { driver: replicas.driver, clock, window, leadership: team, machine: replicas.machine(id) });
       return { shard, transactions: new Transactions({ shard, access, clock, random, logger }) };
     });
     this.list = this.#all.flatMap((own) => own?.shard ?? []);

@@ -75,6 +75,8 @@ interface Barrier {
   readonly answer: () => void;
 }
 
+const itemBytes = 1024;
+
 function commandOf(item: Exclude<Item, { readonly kind: "request" }>): ClientCommand {
   if (item.kind === "packed") return (item.writes[0] as NumberedWrite).command;
   return item.kind === "group" ? (item.group.writes[0] as PayloadWrite).command : item.command;
@@ -87,8 +89,8 @@ export class CommandQueue {
   readonly #space: WriteSpace;
   readonly #groups: WriteGroups;
   readonly #unapplied = new UnappliedWrites();
-  readonly #items: Item[] = [];
-  readonly #barriers: Barrier[] = [];
+  readonly #items: Fifo<Item> = new Fifo();
+  readonly #barriers: Fifo<Barrier> = new Fifo();
   /** In their order; those of different shards are applied in any. */
   readonly #sent: Fifo<Sent> = new Fifo();
   /** The last number that went to each shard. */
@@ -107,8 +109,8 @@ export class CommandQueue {
   #isReporting = false;
   #working: Promise<void> | null = null;
   #isClosed = false;
-  /** Bytes of payload that wait here. */
-  queuedBytes = 0;
+  #payloadBytes = 0;
+  /** Hears that `queuedBytes` has fallen. */
   onRoom: (() => void) | null = null;
 
   constructor(parts: CommandQueueParts, clientId: ClientId, events: CommandQueueEvents) {
@@ -119,9 +121,14 @@ export class CommandQueue {
     this.#groups = new WriteGroups({ writer: parts.writer, space: this.#space });
   }
 
+  /** The memory of what waits here, roughly. */
+  get queuedBytes(): number {
+    return this.#payloadBytes + this.#items.length * itemBytes;
+  }
+
   /** Takes over `payload`. `refusal`: why the command only uses its number, if it does. */
   command(seq: number, command: ClientCommand, payload: Uint8Array | null, refusal: Promise<CfsError | null> | null = null): void {
-    if (payload) this.queuedBytes += payload.length;
+    if (payload) this.#payloadBytes += payload.length;
     this.#unapplied.add(seq, command);
     if (refusal !== null) this.#add({ kind: "judged", seq, command, payload, why: refusal });
     else if (payload === null || command.type !== "write" || payload.length < groupWriteBytesMin)
@@ -201,7 +208,7 @@ export class CommandQueue {
   }
 
   #gather(write: PayloadWrite): void {
-    const last = this.#items.at(-1);
+    const last = this.#items.last;
     if (last?.kind === "group" && this.#areTogether(last.group, write) && this.#groups.join(last.group, write)) return;
     this.#sealLast();
     this.#items.push({ kind: "group", group: this.#groups.begin(write) });
@@ -218,7 +225,7 @@ export class CommandQueue {
   }
 
   #sealLast(): void {
-    const last = this.#items.at(-1);
+    const last = this.#items.last;
     if (last?.kind === "group") this.#groups.seal(last.group);
   }
 
@@ -229,13 +236,14 @@ export class CommandQueue {
       .finally(() => {
         this.#working = null;
         if (this.#items.length > 0) this.#work();
+        this.onRoom?.();
       });
   }
 
   async #run(): Promise<void> {
     // One turn of the loop first, so that what came together is gathered before it is worked on.
     await Promise.resolve();
-    for (let item = this.#items[0]; item && !this.#isClosed; item = this.#items[0]) {
+    for (let item = this.#items.first; item && !this.#isClosed; item = this.#items.first) {
       const room =
         item.kind === "request" ? null : this.#homeOf(commandOf(item)).whenRoom(item.kind === "command" ? (item.payload?.length ?? 0) : 0);
       if (room !== null) await room;
@@ -248,7 +256,7 @@ export class CommandQueue {
         const why = await item.why;
         if (this.#isClosed) return;
         this.#items.shift();
-        if (why === null) this.#items.unshift({ ...item, kind: "command" });
+        if (why === null) this.#items.unshift([{ ...item, kind: "command" }]);
         else this.#reject(item.seq, item.command, item.payload, why);
       } else if (item.kind === "packed") {
         const pushed = item.take();
@@ -300,16 +308,15 @@ export class CommandQueue {
   /** Proposes the first item, with those behind it that can share its transaction. */
   #proposeCrossing(first: Item & { readonly kind: "command" }): void {
     const log = this.#homeOf(first.command);
-    if (log.proposeCrossing === undefined || first.payload !== null || this.#isApplied(first)) {
-      this.#items.shift();
+    this.#items.shift();
+    if (log.proposeCrossing === undefined || first.payload !== null || this.#isApplied(first))
       return this.#propose(first.seq, first.command, first.payload);
-    }
     const series = [first];
-    for (const next of this.#items.slice(1, seriesCountMax)) {
-      if (next.kind !== "command" || !mayJoinSeries(first.command, next.command) || this.#homeOf(next.command) !== log) break;
+    for (let next = this.#items.first; next?.kind === "command" && series.length < seriesCountMax; next = this.#items.first) {
+      if (!mayJoinSeries(first.command, next.command) || this.#homeOf(next.command) !== log) break;
       series.push(next);
+      this.#items.shift();
     }
-    this.#items.splice(0, series.length);
     const sendings = series.map((item) => this.#sending(log, item, null, (errno) => this.#failed(item.seq, item.command, errno)));
     const ends = log.proposeCrossing(sendings.map(({ proposal }) => proposal));
     for (const [index, { settled, lost }] of sendings.entries()) ends[index]?.then(settled, lost);
@@ -440,7 +447,7 @@ export class CommandQueue {
       this.#isAnyLost ||= first.state === "lost";
       if (!this.#isAnyLost) this.#durableSeq = first.seq;
     }
-    while (this.#barriers.length > 0 && (this.#barriers[0] as Barrier).count <= this.#appliedCount) this.#barriers.shift()?.answer();
+    while ((this.#barriers.first?.count ?? Infinity) <= this.#appliedCount) this.#barriers.shift()?.answer();
     if (this.#isReporting) return;
     this.#isReporting = true;
     // What became durable together is reported together.
@@ -454,10 +461,11 @@ export class CommandQueue {
     this.#durableSeq = 0;
     this.#unapplied.applied(seq);
     this.#events.onDurable(seq);
+    this.onRoom?.();
   }
 
   #giveBack(payload: Uint8Array): void {
-    this.queuedBytes -= payload.length;
+    this.#payloadBytes -= payload.length;
     this.#parts.pool.release(payload);
     this.onRoom?.();
   }
@@ -473,7 +481,7 @@ export class CommandQueue {
     this.#isClosed = true;
     this.#groups.close();
     await this.#working;
-    for (const item of this.#items.splice(0)) {
+    for (const item of this.#items.takeAll()) {
       if (item.kind === "group") {
         await item.group.stored?.catch(() => undefined);
         this.#giveBackAll(item.group.writes);

@@ -4,7 +4,7 @@
  */
 import { CfsError, silentLogger } from "@cfs/core";
 import type { Outcome } from "@cfs/namespace";
-import { MultiRaft, NamespaceMachine, Shard, Transactions } from "@cfs/replication";
+import { MultiRaft, NamespaceMachine, ProposalWindow, Shard, Transactions } from "@cfs/replication";
 import type { AppliedCommand, PeerItem, ShardAccess, StateMachine } from "@cfs/replication";
 import { crc32cTable, FileGroupLog } from "@cfs/storage";
 
@@ -203,7 +203,7 @@ export class TransactionNode implements Machine {
       return;
     }
     const clock = this.#clock;
-    const shard = new Shard(id + 1, { driver, machine, clock });
+    const shard = new Shard(id + 1, { driver, machine, clock, window: new ProposalWindow() });
     await shard.confirm();
     if (this.process.life !== life || driver.status(id + 1).role !== "leader" || this.led.has(id)) return;
     const access = (other: number): ShardAccess => this.#parts.access(this, other);
