@@ -374,6 +374,8 @@ class Game {
       .map(([offset]) => offset)
       .toSorted((a, b) => a - b);
     const isData = new Set(data);
+    const hasReserved = (begin: number, end: number): boolean =>
+      Array.from({ length: end - begin }, (_, at) => file.bytes.get(begin + at)).includes(reservedSymbol);
     for (const offset of [0, 1, 40, 4096, regionBytes - 1, regionBytes, 3 * regionBytes + 11, file.sizeBytes - 1, file.sizeBytes]) {
       if (offset < 0) continue;
       const isPast = offset >= file.sizeBytes;
@@ -381,7 +383,10 @@ class Game {
         isPast ? null : (data.find((at) => at >= offset) ?? null),
       );
       let hole = offset;
-      while (isData.has(hole)) hole += 1;
+      // Data that follows a short hole belongs to the run before it.
+      for (const at of isData.has(offset) ? data : []) {
+        if (at >= hole && at - hole < 4096 && !hasReserved(hole, at)) hole = at + 1;
+      }
       expect(seek(this.world.server, inode, offset, seekHole), `hole after ${offset}`).toBe(isPast ? null : hole);
     }
   }

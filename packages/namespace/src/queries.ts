@@ -20,10 +20,20 @@ export function locate(content: ContentState, inode: Inode, offsetBytes: number,
   return offsetBytes >= end ? [] : piecesOf(content, inode.ino, offsetBytes, end);
 }
 
+/** A program that copies by holes makes several calls for each. So shorter ones count as data. */
+const holeBytesMin = 4096;
+/** A step looks at so many extents, which takes a few milliseconds. */
+const stepExtents = 4096;
+
+/** Null is ENXIO. `goesOnAt`: a further step from that offset gives the answer. */
+export type Sought = number | null | { readonly goesOnAt: number };
+
 /**
- * SEEK_DATA (3) or SEEK_HOLE (4) of lseek(2); null is ENXIO. Reserved ranges are holes; the end of the file is one too.
+ * One step of SEEK_DATA (3) or SEEK_HOLE (4) of lseek(2). Reserved ranges are holes, and so is the
+ * end of the file. As lseek(2) allows, a search from data passes short holes, and a long search
+ * passes the reserved ranges of a file that is fully allocated.
  */
-export function seek(content: ContentState, inode: Inode, offsetBytes: number, whence: number): number | null {
+export function seek(content: ContentState, inode: Inode, offsetBytes: number, whence: number): Sought {
   if (offsetBytes < 0 || offsetBytes >= inode.sizeBytes) return null;
   return whence === seekData ? nextData(content, inode, offsetBytes) : nextHole(content, inode, offsetBytes);
 }
@@ -38,24 +48,30 @@ export function promisedBytes(content: ContentState, ino: InodeNumber, offsetByt
   return bytes;
 }
 
-function nextData(content: ContentState, inode: Inode, offsetBytes: number): number | null {
+function nextData(content: ContentState, inode: Inode, offsetBytes: number): Sought {
   if (!inode.hasExtents) return offsetBytes < inode.inlineBytes ? offsetBytes : null;
-  let found: number | null = null;
+  let found: Sought = null;
+  let count = 0;
   visitExtents(content, inode.ino, offsetBytes, inode.sizeBytes, (offset, extent) => {
-    if (extent.source.kind === "reserved") return true;
-    found = offset;
-    return false;
+    if (extent.source.kind !== "reserved") found = offset;
+    else if (++count > stepExtents) found = { goesOnAt: offset };
+    return found === null;
   });
   return found;
 }
 
-function nextHole(content: ContentState, inode: Inode, offsetBytes: number): number {
+function nextHole(content: ContentState, inode: Inode, offsetBytes: number): Sought {
   if (!inode.hasExtents) return Math.max(offsetBytes, inode.inlineBytes);
   let at = offsetBytes;
+  let count = 0;
+  let goesOnAt: number | null = null;
   visitExtents(content, inode.ino, offsetBytes, inode.sizeBytes, (offset, extent) => {
-    if (offset > at || extent.source.kind === "reserved") return false;
+    if (offset - at >= (at === offsetBytes ? 1 : holeBytesMin) || extent.source.kind === "reserved") return false;
+    if (++count > stepExtents) goesOnAt = offset;
     at = offset + extent.lengthBytes;
-    return true;
+    return goesOnAt === null;
   });
-  return at;
+  if (goesOnAt === null) return at;
+  // grep asks this of every large file.
+  return inode.allocatedBytes === inode.sizeBytes ? inode.sizeBytes : { goesOnAt };
 }

@@ -423,7 +423,8 @@ export class SessionClient extends SessionQueries implements Remote {
           if (this.#waiting.delete(id)) reject(new CfsError("INTERRUPTED", "the operation was interrupted"));
         };
       }
-      const isFree = request.kind === "read" || request.kind === "plan" ? !this.#unsettled.change(request.ino) : isHeld(request);
+      const isOfContent = request.kind === "read" || request.kind === "plan" || request.kind === "seek";
+      const isFree = isOfContent ? !this.#unsettled.change(request.ino) : isHeld(request);
       if (isFree && this.#lanes?.ofRequest(request).openClaims === 0) this.#lanes.requestAhead(id, request);
       else this.#inOrder()?.request(id, request);
     });

@@ -134,7 +134,7 @@ export class RequestHandler {
       case "store":
         throw new CfsError("NOT_SUPPORTED", "only a connection to a node has allotments");
       case "seek":
-        sendNumbers(send, [this.#seek(request)]);
+        later(this.#seek(request), send);
         break;
       case "promised":
         sendNumbers(send, [promisedBytes(this.#stateOf(request.ino), request.ino, request.offsetBytes, request.lengthBytes)]);
@@ -333,13 +333,17 @@ export class RequestHandler {
     );
   }
 
-  #seek({ ino, offsetBytes, whence }: Request & { kind: "seek" }): number {
-    const state = this.#stateOf(ino);
-    const inode = state.inode(ino);
-    if (!inode) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer exists`);
-    const found = seek(state.content, inode, offsetBytes, whence);
-    if (found === null) throw new CfsError("NO_DEVICE", `inode ${ino}: there is no such data or hole after offset ${offsetBytes}`);
-    return found;
+  /** A search through a large file lets others work between its steps. */
+  async #seek({ ino, offsetBytes, whence }: Request & { kind: "seek" }): Promise<ReplyBody> {
+    for (let at = offsetBytes; ; await new Promise<void>((resolve) => void this.#parts.clock.after(0, resolve))) {
+      const state = this.#stateOf(ino);
+      const inode = state.inode(ino);
+      if (!inode) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer exists`);
+      const found = seek(state.content, inode, at, whence);
+      if (found === null) throw new CfsError("NO_DEVICE", `inode ${ino}: there is no such data or hole after offset ${offsetBytes}`);
+      if (typeof found === "number") return { errno: 0, body: encodeNumbersReply([found]) };
+      at = found.goesOnAt;
+    }
   }
 
   /**

@@ -189,6 +189,8 @@ export class SessionLink {
         if (this.#isHeld(message.request, clientId)) return this.#answer(message, clientId);
         if (message.request.kind === "read" || message.request.kind === "plan")
           return queue.read(message.request, () => this.#answer(message, clientId));
+        if (message.request.kind === "seek")
+          return queue.read({ ...message.request, lengthBytes: Infinity }, () => this.#answer(message, clientId));
         // A listing need not show the newest access times (vfs: fetcher.ts).
         return queue.request(() => this.#answer(message, clientId), message.request.kind === "directory");
       case "lists":

@@ -209,6 +209,14 @@ const queries: Readonly<Record<string, Case>> = {
     await expect(one.remote.seek(ino, 2 << 20, 3)).rejects.toMatchObject({ code: "NO_DEVICE" });
   },
 
+  "a search for a hole passes short ones, also through very many extents": async (mount) => {
+    const one = await mount();
+    const ino = await one.make("file");
+    const offsets = Array.from({ length: 4_500 }, (_, at) => 8_192 + at * 4_000);
+    for (const offset of [...offsets, 1 << 30]) one.write(ino, offset, Buffer.alloc(1, 1));
+    expect([await one.remote.seek(ino, 8_192, 4), await one.remote.seek(ino, 8_193, 4)]).toEqual([(offsets.at(-1) ?? 0) + 1, 8_193]);
+  },
+
   "preallocated space is known until it is written": async (mount) => {
     const one = await mount();
     const ino = await one.make("file");

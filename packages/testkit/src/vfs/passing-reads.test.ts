@@ -86,6 +86,7 @@ test("a mount reads and lists what it has not changed, and its last write, while
   const inodes = new Map<string, InodeNumber>();
   await vfs.readDirectory(listing.handle, 0, false, ({ name, ino }) => inodes.set(name, ino).size > 0);
   for (const name of ["large", "small"]) expect(await read((await vfs.open(inodes.get(name) as InodeNumber, 0, root)).handle)).toBe(name);
+  expect(await vfs.seek((await vfs.open(inodes.get("large") as InodeNumber, 0, root)).handle, 0, 4)).toBe(10_000);
   expect(await read(copy)).toBe("copyc");
   await vfs.setAttributes((await vfs.lookup(rootInode, "copy" as Name, root)).attributes.ino, { sizeBytes: 2 }, root);
   await vfs.setAttributes((await vfs.lookup(rootInode, "copy" as Name, root)).attributes.ino, { sizeBytes: 9_000 }, root);
