@@ -10,6 +10,7 @@
  * fallocate a part may be left when both server and client die. The generator is asked for the next
  * step after the last one was applied, and returns what is left to do as the command itself.
  */
+import type { InodeNumber } from "@cfs/core";
 import type { Allocate, ClientCommand, Command, SetAttributes } from "./commands.ts";
 import type { KvState } from "./kv-state.ts";
 import { regionBytes } from "./records.ts";
@@ -18,8 +19,21 @@ import { fileSizeMax } from "./truncate.ts";
 /** Regions that one command changes at most. */
 export const regionsPerStep = 1024;
 
-export function isDivisible(command: ClientCommand): boolean {
-  return command.type === "allocate" || (command.type === "setAttributes" && command.sizeBytes !== null);
+/** A node applies up to a thousand commands in one turn, if none changes more regions than this. */
+const lightRegionsMax = 8;
+
+/**
+ * Whether the command changes so many regions that it needs a turn of its own, or several steps.
+ * `state` may lack commands that are on their way. What those add is bounded by their own work.
+ */
+export function isHeavy(state: KvState, command: ClientCommand): boolean {
+  const hasMany = (ino: InodeNumber, beginBytes: number, endBytes: number): boolean =>
+    state.inode(ino)?.hasExtents === true &&
+    cutBefore(state, { ino }, Math.floor(beginBytes / regionBytes), Math.ceil(endBytes / regionBytes), lightRegionsMax) !== null;
+  if (command.type === "setAttributes") return command.sizeBytes !== null && hasMany(command.ino, command.sizeBytes, Infinity);
+  if (command.type === "allocate" && command.action === "punch")
+    return hasMany(command.ino, command.offsetBytes, command.offsetBytes + command.lengthBytes);
+  return (command.type === "allocate" || command.type === "copyRange") && command.lengthBytes > lightRegionsMax * regionBytes;
 }
 
 export function* stepsOf(state: KvState, command: ClientCommand): Generator<Command, ClientCommand, void> {
@@ -74,12 +88,18 @@ function* fillSteps(command: Allocate): Generator<ClientCommand, ClientCommand, 
 }
 
 /**
- * Where in [first, end) the last `regionsPerStep` existing regions begin; null when there are no
+ * Where in [first, end) the last `countMax` existing regions begin; null when there are no
  * more than that.
  */
-function cutBefore(state: KvState, { ino }: { readonly ino: SetAttributes["ino"] }, first: number, end: number): number | null {
+function cutBefore(
+  state: KvState,
+  { ino }: { readonly ino: InodeNumber },
+  first: number,
+  end: number,
+  countMax = regionsPerStep,
+): number | null {
   const runs = state.content.runs(ino)?.runs ?? [];
-  let wanted = regionsPerStep;
+  let wanted = countMax;
   let cut: number | null = null;
   for (let at = runs.length - 1; at >= 0; at--) {
     const run = runs[at] as { readonly begin: number; readonly end: number };

@@ -11,7 +11,7 @@
  */
 import { CfsError, errnoByCode, Fifo } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import { homeShardOf, isAtimeUpdate, isDivisible, mayJoinSeries, mayNameDirectory, mayNeedOthers, seriesCountMax } from "@cfs/namespace";
+import { homeShardOf, isAtimeUpdate, isHeavy, mayJoinSeries, mayNameDirectory, mayNeedOthers, seriesCountMax } from "@cfs/namespace";
 import type { ClientCommand, Command, Write } from "@cfs/namespace";
 import type { PayloadPool } from "@cfs/rpc";
 import type { NumberedWrite } from "../format/allotment-format.ts";
@@ -265,7 +265,7 @@ export class CommandQueue {
       } else if (item.kind === "group") {
         this.#items.shift();
         await this.#proposeGroup(item.group);
-      } else if (item.kind === "command" && isDivisible(item.command) && !this.#isApplied(item)) {
+      } else if (item.kind === "command" && isHeavy(this.#homeOf(item.command).state, item.command) && !this.#isApplied(item)) {
         // The steps follow from the state as the command will find it.
         await this.#allApplied();
         const rest = await runSteps(this.#homeOf(item.command), item.command, () => this.#isClosed);
