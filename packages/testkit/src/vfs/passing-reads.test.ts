@@ -80,9 +80,10 @@ test("a mount reads and lists what it has not changed, and its last write, while
   await vfs.syncAll();
   const room = Promise.withResolvers<void>();
   using _release = { [Symbol.dispose]: room.resolve };
-  vi.spyOn(bed.engine.shards.first, "whenRoom").mockReturnValue(room.promise);
+  const whenRoom = vi.spyOn(bed.engine.shards.first, "whenRoom").mockReturnValue(room.promise);
 
   const copy = await make(vfs, rootInode, "copy", 10_000);
+  await expect.poll(() => whenRoom.mock.calls.length).toBeGreaterThan(0);
   const inodes = new Map<string, InodeNumber>();
   await vfs.readDirectory(listing.handle, 0, false, ({ name, ino }) => inodes.set(name, ino).size > 0);
   for (const name of ["large", "small"]) expect(await read((await vfs.open(inodes.get(name) as InodeNumber, 0, root)).handle)).toBe(name);
