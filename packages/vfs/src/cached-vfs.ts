@@ -34,7 +34,7 @@ import { DirectoryPrefetch } from "./prefetch.ts";
 import { References } from "./references.ts";
 import type { DataReader, Rejection, Remote, RemoteListener } from "./remote.ts";
 import { Seals } from "./seals.ts";
-import { dropSlot, forgetSlot } from "./slot-forgetting.ts";
+import { dropSlot, forgetAllSlots, forgetSlot } from "./slot-forgetting.ts";
 import type { SlotForgettingParts } from "./slot-forgetting.ts";
 import { SpaceGate } from "./space-gate.ts";
 import { Tree } from "./tree.ts";
@@ -476,9 +476,7 @@ export class CachedVfs implements GuardedVfs {
   }
 
   #forgetAll(): void {
-    if (this.onInvalidate === null) return;
-    this.onInvalidate({ kind: "names" });
-    for (const ino of this.#references.lookedUp()) this.onInvalidate({ kind: "inode", ino });
+    forgetAllSlots(this.#forgetting).catch(() => undefined); // It never rejects.
   }
 
   /**

@@ -1,9 +1,12 @@
 /**
- * A map from safe integers to small counts in two typed arrays: how many lookups of each inode the kernel holds.
+ * A map from safe integers to small counts in two typed arrays: how many lookups of each inode the
+ * kernel holds.
  *
- * Why not a Map: inode numbers are above 2^31, so a Map boxes every key; a million entries cost 90 MB and twice the time.
- * Invariant: open addressing with linear probing; a removal moves later entries of its run back, so there are no tombstones
- * and a probe ends at the first free slot. Key 0 means free. 12 bytes per slot, at most 3/4 of the slots in use.
+ * Why not a Map: inode numbers are above 2^31, so a Map boxes every key; a million entries cost 90
+ * MB and twice the time.
+ * Invariant: open addressing with linear probing; a removal moves later entries of its run back, so
+ * there are no tombstones and a probe ends at the first free slot. Key 0 means free. 12 bytes per
+ * slot, at most 3/4 of the slots in use.
  */
 import { assert } from "@cfs/core";
 
@@ -38,7 +41,10 @@ export class CountTable {
     if (this.#size * 4 > (this.#mask + 1) * 3) this.#resize((this.#mask + 1) * 2);
   }
 
-  /** Takes `count` away and returns what is left; at 0 the key goes. More than there is counts as all of it. */
+  /**
+   * Takes `count` away and returns what is left; at 0 the key goes. More than there is counts as
+   * all of it.
+   */
   subtract(key: number, count: number): number {
     const slot = this.#find(key);
     if (this.#keys[slot] !== key) return 0;
@@ -54,9 +60,9 @@ export class CountTable {
   }
 
   /** The keys as of now, in no order. */
-  keys(): number[] {
+  keys(isWanted: (key: number) => boolean = () => true): number[] {
     const keys: number[] = [];
-    for (const key of this.#keys) if (key !== 0) keys.push(key);
+    for (const key of this.#keys) if (key !== 0 && isWanted(key)) keys.push(key);
     return keys;
   }
 

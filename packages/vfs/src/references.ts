@@ -1,5 +1,6 @@
 /**
- * Who still needs an inode: lookups that the kernel holds, and open handles. When an unlinked inode has neither, it is reaped.
+ * Who still needs an inode: lookups that the kernel holds, and open handles. When an unlinked inode
+ * has neither, it is reaped.
  */
 import { rootInode, shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
@@ -53,14 +54,21 @@ export class References {
   }
 
   lookedUpIn(slot: number): readonly InodeNumber[] {
-    return this.lookedUp().filter((ino) => ino % shardKeyCount === slot);
+    const known = this.#lookups.keys((ino) => ino % shardKeyCount === slot) as InodeNumber[];
+    return rootInode % shardKeyCount === slot ? [rootInode, ...known] : known;
+  }
+
+  open(): readonly InodeNumber[] {
+    return [...this.#open.keys()];
   }
 
   openIn(slot: number): readonly InodeNumber[] {
-    return [...this.#open.keys()].filter((ino) => ino % shardKeyCount === slot);
+    return this.open().filter((ino) => ino % shardKeyCount === slot);
   }
 
-  /** The files of the slot that are open here: from now on the server hears when they are closed. */
+  /**
+   * The files of the slot that are open here: from now on the server hears when they are closed.
+   */
   reportOpen(slot: number): readonly InodeNumber[] {
     const open = this.openIn(slot);
     for (const ino of open) this.#reported.add(ino);

@@ -4,7 +4,8 @@ import { ManualClock } from "@cfs/core/testing";
 import { expect, test } from "vitest";
 import { Attempts } from "./attempts.ts";
 import { Leases } from "./leases.ts";
-import { forgetSlot } from "./slot-forgetting.ts";
+import { PageGate } from "./page-gate.ts";
+import { forgetAllSlots, forgetSlot, invalidationsMax } from "./slot-forgetting.ts";
 import type { SlotForgettingParts } from "./slot-forgetting.ts";
 import type { Invalidation } from "./vfs.ts";
 
@@ -55,4 +56,27 @@ test.each([
   await clock.run(100 * readMs);
   expect(leftCount).toBe(0);
   await reading;
+});
+
+test.each([
+  ["a recall", (parts: SlotForgettingParts) => forgetSlot(parts, 4, "none", new PageGate())],
+  ["the end of all leases", forgetAllSlots],
+])("after %s, few invalidations of 100,000 inodes wait at a time, and a locked page stops no other", async (_what, forget) => {
+  const inodes = Array.from({ length: 100_000 }, (_, count) => inodeNumber(count + 10, 4));
+  const [forgotten, unlocked] = [new Set<number | string>(), Promise.withResolvers<void>()];
+  let [waiting, waitingMax] = [0, 0];
+  const invalidate = async (what: Invalidation, resolve: () => void): Promise<void> => {
+    waitingMax = Math.max(waitingMax, ++waiting);
+    await (what.kind === "inode" ? unlocked.promise : Promise.resolve());
+    forgotten.add("ino" in what ? what.ino : what.kind);
+    waiting--;
+    resolve();
+  };
+  const references = { open: () => [ino], openIn: () => [ino], isOpen: () => false, lookedUp: () => inodes, lookedUpIn: () => inodes };
+  const parts = { clock: new ManualClock(), leases: { distrust: () => true }, references, invalidate };
+  const forgetting = forget(parts as unknown as SlotForgettingParts);
+  await expect.poll(() => forgotten.size).toBe(inodes.length + 1);
+  unlocked.resolve();
+  await forgetting;
+  expect([forgotten.has(ino), forgotten.has("names"), waitingMax <= invalidationsMax + 2]).toEqual([true, true, true]);
 });

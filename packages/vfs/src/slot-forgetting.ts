@@ -41,12 +41,14 @@ const patienceMs = 5;
  */
 const stallMsMin = 100;
 const stallMsMax = 2_000;
+/** The kernel may know millions of inodes, and an invalidation on its way takes about 1 KiB. */
+export const invalidationsMax = 2_048;
 
 export async function forgetSlot(parts: SlotForgettingParts, slot: number, keep: LeaseMode, gate: PageGate): Promise<void> {
   gate.takeFilled();
-  const what = keep === "none" ? everythingOf(parts, slot) : writtenOf(parts, slot);
+  const done = keep === "none" ? forgetEverythingOf(parts, slot) : invalidateAll(parts, writtenOf(parts, slot));
   let roundMs = 0;
-  if (what.length === 0 || !(await forget(parts, slot, what, () => (roundMs += patienceMs))) || keep !== "none") return;
+  if (done === null || !(await forget(parts, slot, done, () => (roundMs += patienceMs))) || keep !== "none") return;
   for (let pages = gate.takeFilled(); pages.length > 0; pages = gate.takeFilled()) {
     const stallMs = Math.min(Math.max(2 * roundMs, stallMsMin), stallMsMax);
     const onWait = (): void => {
@@ -56,7 +58,7 @@ export async function forgetSlot(parts: SlotForgettingParts, slot: number, keep:
     };
     roundMs = 0;
     gate.admit([]);
-    if (!(await forget(parts, slot, pages, onWait))) return;
+    if (!(await forget(parts, slot, invalidateAll(parts, pages), onWait))) return;
   }
 }
 
@@ -71,13 +73,13 @@ export function dropSlot({ state, durability, references }: SlotForgettingParts,
 
 /** False when the kernel cannot do it before the slot is given back. */
 async function forget(
-  { leases, clock, invalidate }: SlotForgettingParts,
+  { leases, clock }: SlotForgettingParts,
   slot: number,
-  what: readonly Invalidation[],
+  forgotten: Promise<unknown> | null,
   onWait: () => void,
 ): Promise<boolean> {
   let isDone = false;
-  const done = Promise.all(what.map((one) => new Promise<void>((resolve) => invalidate(one, resolve)))).then(() => {
+  const done = Promise.resolve(forgotten).then(() => {
     isDone = true;
   });
   while (!isDone) {
@@ -89,14 +91,39 @@ async function forget(
   return true;
 }
 
-function everythingOf({ references, leases }: SlotForgettingParts, slot: number): Invalidation[] {
-  const open = references.openIn(slot);
-  const what: Invalidation[] = open.map((ino) => ({ kind: "inode", ino }));
-  if (!leases.distrust(slot)) return what;
-  const withPages = new Set<InodeNumber>(open);
-  for (const ino of references.lookedUpIn(slot)) if (!withPages.has(ino)) what.push({ kind: "attributes", ino });
-  what.push({ kind: "names" });
-  return what;
+/** Null when there is nothing to forget. */
+function invalidateAll({ invalidate }: SlotForgettingParts, what: readonly Invalidation[]): Promise<unknown> | null {
+  return what.length === 0 ? null : Promise.all(what.map((one) => new Promise<void>((resolve) => invalidate(one, resolve))));
+}
+
+function dropPages(parts: SlotForgettingParts, inodes: readonly InodeNumber[]): Promise<unknown> | null {
+  return invalidateAll(
+    parts,
+    inodes.map((ino) => ({ kind: "inode", ino })),
+  );
+}
+
+/** These wait for no lock of the kernel, so one turn never holds up the next. */
+async function forgetNamesAndAttributes(parts: SlotForgettingParts, inodes: readonly InodeNumber[]): Promise<void> {
+  for (let at = 0; at <= inodes.length; at += invalidationsMax) {
+    const what = inodes.slice(at, at + invalidationsMax).map((ino): Invalidation => ({ kind: "attributes", ino }));
+    await invalidateAll(parts, at + invalidationsMax > inodes.length ? [...what, { kind: "names" }] : what);
+  }
+}
+
+function forgetEverythingOf(parts: SlotForgettingParts, slot: number): Promise<unknown> | null {
+  const { references, leases } = parts;
+  const dropped = dropPages(parts, references.openIn(slot));
+  if (!leases.distrust(slot)) return dropped;
+  const closed = references.lookedUpIn(slot).filter((ino) => !references.isOpen(ino));
+  return Promise.all([dropped, forgetNamesAndAttributes(parts, closed)]);
+}
+
+/** All leases have ended. The pages of a closed file go when it is opened again. */
+export async function forgetAllSlots(parts: SlotForgettingParts): Promise<void> {
+  const { references } = parts;
+  const names = invalidateAll(parts, [{ kind: "names" }]);
+  await Promise.all([names, dropPages(parts, references.open()), forgetNamesAndAttributes(parts, references.lookedUp())]);
 }
 
 /** Others will read: what programs wrote through maps has to come. */

@@ -5,11 +5,12 @@
  * fuse_notify_inval_inode_out | node number 8 | offset 8 | length 8 | (length 0: to the end; offset -1: attributes alone) or
  * fuse_notify_inval_entry_out | parent 8 | name length 4 | flags 4 |, name, NUL. Nothing more for all names (FUSE_NOTIFY_INC_EPOCH, Linux 6.16).
  *
- * The kernel takes locks for it that may be free only once another request is answered. So messages are written on another
- * thread, one batch at a time, and no request may wait for an invalidation but those that docs/internals/fuse.md names. What is asked for twice
- * while waiting is sent once.
+ * The kernel takes locks for it that may be free only once another request is answered. So messages
+ * are written on another thread, one batch at a time, and no request may wait for an invalidation
+ * but those that docs/internals/fuse.md names. What is asked for twice while waiting is sent once.
  */
 import { Fifo, shardKeyOf } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import type { Invalidation } from "@cfs/vfs";
 import type { Device } from "./device.ts";
 import { nodeOf } from "./encode.ts";
@@ -38,7 +39,10 @@ export function encodeInvalidation(what: Invalidation): Buffer {
   return message;
 }
 
-/** Asks the kernel to queue again what a former process read and did not answer (FUSE_NOTIFY_RESEND, Linux 6.9). */
+/**
+ * Asks the kernel to queue again what a former process read and did not answer (FUSE_NOTIFY_RESEND,
+ * Linux 6.9).
+ */
 export function encodeResend(): Buffer {
   return header(outHeaderBytes, notifyCode.resend);
 }
@@ -69,7 +73,9 @@ function keyOf(what: Invalidation): string {
   }
 }
 
-/** Writes that may wait in the kernel at once. Each needs a descriptor and a thread of libuv's pool. */
+/**
+ * Writes that may wait in the kernel at once. Each needs a descriptor and a thread of libuv's pool.
+ */
 export const notifyThreadsMax = 32;
 
 /**
@@ -87,7 +93,9 @@ export class Invalidator {
   readonly #pages: Map<number, Queue> = new Map();
   readonly #waitingForThread: Fifo<() => void> = new Fifo();
   #threadCount = 0;
-  /** Open directories whose last page the kernel may still be reading. True: names expired since. */
+  /**
+   * Open directories whose last page the kernel may still be reading. True: names expired since.
+   */
   readonly #listings: Map<number, boolean> = new Map();
   #isClosed = false;
 
@@ -97,7 +105,10 @@ export class Invalidator {
     this.#unlocked = new Queue(device);
   }
 
-  /** Resolves when the kernel has forgotten; never rejects: what the kernel does not know, it need not forget. */
+  /**
+   * Resolves when the kernel has forgotten; never rejects: what the kernel does not know, it need
+   * not forget.
+   */
   invalidate(what: Invalidation): Promise<void> {
     if (this.#isClosed) return Promise.resolve();
     if (what.kind === "entry") return this.#entries.add(what);
@@ -106,9 +117,15 @@ export class Invalidator {
     return this.#unlocked.add(what);
   }
 
+  /** In turns, because there may be millions. */
+  async invalidateInodes(inodes: readonly InodeNumber[]): Promise<void> {
+    for (let at = 0; at < inodes.length; at += batchMax)
+      await Promise.all(inodes.slice(at, at + batchMax).map((ino) => this.invalidate({ kind: "inode", ino })));
+  }
+
   /**
-   * The kernel asks for the next page of a directory, or closes it. It stamps the names of a page with
-   * the epoch at which it reads the reply, and that may be after they were invalidated
+   * The kernel asks for the next page of a directory, or closes it. It stamps the names of a page
+   * with the epoch at which it reads the reply, and that may be after they were invalidated
    * (fuse_direntplus_link in fs/fuse/readdir.c). Such names are invalidated again here.
    */
   listed(handle: number, isOpen: boolean): void {

@@ -164,9 +164,7 @@ export class FuseSession {
       maxReadBytes,
       isJudgedForFlags: (this.#negotiated?.minor ?? 0) >= minorThatJudgesFlags,
       invalidate: (what) => this.#invalidator.invalidate(what),
-      invalidateAll: async () => {
-        await Promise.all(this.#vfs.knownToKernel().map((ino) => this.#invalidator.invalidate({ kind: "inode", ino })));
-      },
+      invalidateAll: () => this.#invalidator.invalidateInodes(this.#vfs.knownToKernel()),
       listed: (handle, isOpen) => this.#invalidator.listed(handle, isOpen),
       shutDown: () => this.#shutDown(),
       directWrites: this.#directWrites,
