@@ -122,6 +122,11 @@ export class FileBatch {
     return this.#onContent(13, path, offsetBytes);
   }
 
+  /** The result is the size that the file could have at most, or 2^53 - 1 if that is less. */
+  sizeLimit(path: string): number {
+    return this.#onContent(15, path);
+  }
+
   dropCache(path: string, offsetBytes: number, lengthBytes: number): number {
     return this.#onContent(14, path, offsetBytes, lengthBytes);
   }

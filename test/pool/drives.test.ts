@@ -180,3 +180,17 @@ test.each([
   for (const name of "abc") bed.put(`m/films/new/${name}`, 1000);
   expect(["a", "b", "c"].map((name) => bed.driveOf(`films/new/${name}`)).join(" ")).toBe(drives);
 });
+
+test("a file cannot grow past the limit of a drive, or move away from a reader with passthrough", async () => {
+  const bed = new PoolBed({ dataCount: 2, parityCount: 1, sizeMiB: 64, lines: ["placement lfs"] });
+  bed.shell("umount d2; truncate -s 32M images/d2; mkfs.ext3 -q -b 1024 images/d2; mount -o loop images/d2 d2");
+  await bed.mount();
+  bed.put("m/film", 8 << 20);
+  expect(() => bed.shell("truncate -s 20G m/film")).toThrow("File too large");
+  expect(bed.driveOf("film")).toBe("d2");
+  const append = "head -c 30M /dev/urandom >> m/film";
+  if ((await bed.status()).hasPassthrough) expect(() => bed.shell(`exec 3< m/film; ${append}`)).toThrow("No space left");
+  bed.shell(`truncate -s 8M m/film; ${append}; sync m`);
+  expect(bed.driveOf("film")).toBe("d1");
+  await expectHealthy(bed);
+});

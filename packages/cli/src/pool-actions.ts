@@ -92,6 +92,8 @@ export class PoolActions {
     worker.disconnect();
     if (!foreground) return worker.unref();
     for (const signal of ["SIGUSR1", "SIGUSR2"] as const) process.on(signal, () => worker.kill(signal));
+    // Otherwise the pool would stay mounted after its terminal and this process have gone.
+    process.on("SIGHUP", () => worker.kill("SIGTERM"));
     if ((await once(worker, "exit"))[0] !== 0) this.#ended.exitCode = exitCodes.failed;
   }
 
@@ -157,7 +159,7 @@ export class PoolActions {
       const outcome = problems === 0 ? "no problems" : `${counted(problems, "problem")}, ${formatCount(resolved)} resolved`;
       if (success === null || files + bytes + problems > 0) ui.print(`${verb} ${amount} in ${formatDuration(seconds)}: ${outcome}`);
       if (problems === resolved && success !== null) ui.print(shownText(success));
-      if (problems > resolved && request.command === "scrub" && !request.repair) ui.print("to repair: cfs pool scrub --repair");
+      if (problems > resolved && request.command === "scrub" && !request.repair) ui.print("to repair damage: cfs pool scrub --repair");
     });
     if (problems > resolved) this.#ended.exitCode = exitCodes.unhealthy;
   }

@@ -9,7 +9,7 @@ const styleByHealth = { ok: "green", degraded: "yellow", failed: "red" } as cons
 export function healthLine({ health, tolerance }: PoolStatus, ui: Ui): string {
   const margin =
     tolerance === 0 ? "no further drive may fail" : tolerance === 1 ? "any one drive may fail" : `any ${tolerance} drives may fail`;
-  return `${ui.paint(styleByHealth[health], health)}, ${margin}`;
+  return ui.paint(styleByHealth[health], health) + (health === "failed" ? "" : `, ${margin}`);
 }
 
 export function printRemarks({ problems, notes }: PoolStatus, ui: Ui): void {

@@ -68,13 +68,16 @@ function driveStatus({ catalog, space, config }: Store, drive: Drive): DriveStat
   return { name, role, path: drive.path, state, files: bodies.length, usedBytes, freeBytes: Math.floor(freeBytes), behind };
 }
 
-function problemOf({ drives }: Store, { name, role, state, behind }: DriveStatus): string[] {
+function problemOf({ drives }: Store, { name, role, path, state, behind }: DriveStatus): string[] {
   const spread = role === "data" ? `; or use the other drives: cfs pool rebuild ${name} --spread` : "";
-  if (state === "missing")
-    return [`${name} is missing: ${drives.named(name).problem}. Connect it or a new disk, then run: cfs pool rebuild ${name}${spread}`];
+  const next =
+    path === ""
+      ? `Name it there again, or give it a new disk: cfs pool replace ${name} DIR`
+      : `Connect it or a new disk, then run: cfs pool rebuild ${name}`;
+  if (state === "missing") return [`${name} is missing: ${drives.named(name).problem}. ${next}${spread}`];
   if (state === "rebuilding")
     return [
-      `${name} lacks ${formatCount(behind)} ${role === "data" ? "files" : "stripes"}. A mounted pool rebuilds them; to follow it: cfs pool rebuild ${name}`,
+      `${name} lacks ${formatCount(behind)} ${role === "data" ? "file" : "stripe"}${behind === 1 ? "" : "s"}. A mounted pool rebuilds what it lacks; to follow it: cfs pool rebuild ${name}`,
     ];
   return state === "damaged" && role === "parity" ? [`${name} has damaged blocks. Run: cfs pool scrub --repair`] : [];
 }
@@ -148,7 +151,10 @@ export async function poolStatus(store: Store, running: Running | null): Promise
     tolerance: Math.max(0, tolerance - Number(drives.some(({ state }) => state === "damaged"))),
     lag: { bytes, seconds: Math.round(ms) / 1000, secondsMax: Math.round(running?.commits.lagMsMax ?? 0) / 1000 },
     drives,
-    content: content.files.map(({ path, problem }) => ({ path, problem })),
+    content: content.files.map(({ path, problem }) => ({
+      path,
+      problem: problem ?? (store.drives.isOnMissingDrive(path) ? "its drive is missing" : null),
+    })),
     job: running?.job ?? null,
     scrubbedAt: scrubbedSec === null ? null : new Date(scrubbedSec * 1000).toISOString(),
     problems,

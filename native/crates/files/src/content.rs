@@ -3,7 +3,7 @@
 use crate::batch::{Batch, Memory, checked};
 use std::ffi::OsStr;
 use std::fs::{File, OpenOptions};
-use std::io::Result;
+use std::io::{Result, Seek, SeekFrom};
 use std::os::fd::AsRawFd;
 use std::os::unix::ffi::OsStrExt;
 use std::os::unix::fs::{FileExt, OpenOptionsExt};
@@ -54,6 +54,11 @@ fn punch(file: &File, offset: u64, length: u64) -> Result<u64> {
     }
 }
 
+/// lseek(2) refuses an offset past the limit, so this search changes nothing.
+fn size_limit(mut file: &File) -> u64 {
+    (0..53).rev().fold(0, |size, bit| if file.seek(SeekFrom::Start(size | 1 << bit)).is_ok() { size | 1 << bit } else { size })
+}
+
 impl<'a> Files<'a> {
     pub fn get(&mut self, path: &'a [u8], flags: i32) -> Result<&File> {
         match self.0.iter().rposition(|entry| entry.1 == flags && entry.0 == path) {
@@ -95,6 +100,7 @@ impl<'a> Files<'a> {
             13 => checked(unsafe { libc::lseek(fd, first as i64, libc::SEEK_DATA) }),
             // SAFETY: as above.
             14 => checked(unsafe { libc::posix_fadvise(fd, first as i64, second as i64, libc::POSIX_FADV_DONTNEED) }),
+            15 => Ok(size_limit(file)),
             _ => panic!("call {code} does not exist"),
         }
     }

@@ -20,14 +20,17 @@ export type Answer =
   | { readonly type: "done"; readonly result: JobResult | null; readonly endingPid?: number };
 export type Event = Report | Answer | { readonly type: "error"; readonly code: ErrorCode; readonly message: string; readonly next: string };
 
+const commands: readonly Request["command"][] = ["status", "umount", "scrub", "import", "rebuild", "drain", "add", "replace"];
+
 export function errorEvent(reason: unknown): Event {
   const { code, text, details } = CfsError.from(fromSystem(reason));
   return { type: "error", code, message: text, next: String(details["next"] ?? "see: cfs pool status") };
 }
 
 export function parseRequest(line: string): Request {
-  if (line.startsWith("{")) return JSON.parse(line) as Request;
   const [command, word, ...rest] = line.trim().split(/\s+/);
+  const request = line.startsWith("{") ? (JSON.parse(line) as Partial<Request>) : null;
+  if (request?.command !== undefined && commands.includes(request.command)) return request as Request;
   if (rest.length === 0) {
     if (command === "scrub" && (word === undefined || word === "repair")) return { command, repair: word === "repair" };
     if ((command === "rebuild" || command === "drain") && word !== undefined) return { command, drive: word };

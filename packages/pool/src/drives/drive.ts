@@ -47,6 +47,8 @@ export class Drive {
   freeInodes = 0;
   /** The length of a parity file. */
   fileBytes = 0;
+  /** The largest file that the file system of the drive takes; null until it is measured. */
+  sizeBytesMax: number | null = null;
   /** Accepted from programs, and not yet part of `freeBytes`. */
   pendingBytes = 0;
   /** Changes of names, which run after the next commit. */
@@ -76,6 +78,7 @@ export class Drive {
   setPath(path: string): void {
     this.path = path;
     this.root = bytePath(path);
+    this.sizeBytesMax = null;
   }
 
   async writeLabel(pool: string): Promise<void> {
@@ -122,6 +125,11 @@ export class Drive {
     this.totalBytes = (space.blocks - space.bfree + space.bavail) * space.bsize;
     this.freeBytes = space.bavail * space.bsize;
     this.freeInodes = space.files === 0 ? 2 ** 32 : space.ffree;
+    if (this.sizeBytesMax !== null) return;
+    const batch = new FileBatch();
+    batch.sizeLimit(this.labelPath);
+    const [limit = 0] = await batch.run();
+    if (limit > 0) this.sizeBytesMax = limit;
   }
 
   lock(): void {

@@ -6,6 +6,7 @@
  */
 import { FileBatch } from "@cfs/native/files";
 import type { FileSystemStatistics } from "@cfs/vfs";
+import { quickError } from "@cfs/vfs/rules";
 import { type Catalog, itemsMax } from "../catalog/catalog.ts";
 import type { Item } from "../catalog/tree.ts";
 import type { Config } from "../config.ts";
@@ -13,6 +14,8 @@ import type { Drive } from "./drive.ts";
 import type { Drives } from "./drives.ts";
 import { labelBytes } from "./label.ts";
 
+/** The limit of ext4, which a new drive is likely to have. */
+const fileBytesMax = 2 ** 44 - 4096;
 const commitBytesMax = 32 << 20;
 /**
  * A commit takes slots for written blocks, for the stripes that they leave, for gaps and for
@@ -33,6 +36,8 @@ export class Space {
   #stripesMax = 0;
   /** How much one commit writes, give or take one request. */
   commitBytes: number = commitBytesMax;
+  /** Of a file. It must fit on every drive, because it may have to move. */
+  sizeBytesMax: number = fileBytesMax;
 
   constructor(catalog: Catalog, drives: Drives, config: Config) {
     this.#catalog = catalog;
@@ -49,8 +54,13 @@ export class Space {
     const { blockBytes } = this.#config;
     const smallest = Math.min(commitBytesMax, ...this.#drives.online.map(({ totalBytes }) => Math.floor(totalBytes / 128)));
     this.commitBytes = Math.max(smallest, 1 << 20, 2 * blockBytes);
+    this.sizeBytesMax = Math.min(fileBytesMax, ...this.#drives.data.map(({ sizeBytesMax }) => sizeBytesMax ?? fileBytesMax));
     const sizes = this.#drives.parity.filter(({ isOnline }) => isOnline).map((drive) => drive.fileBytes + usableBytes(drive));
     this.#stripesMax = Math.floor(Math.min(...sizes) / blockBytes) - spareCommits * this.commitBlocks;
+  }
+
+  mustFit(sizeBytes: number): void {
+    if (sizeBytes > this.sizeBytesMax) throw quickError("FILE_TOO_LARGE", `a data drive takes no file above ${this.sizeBytesMax} bytes`);
   }
 
   /**

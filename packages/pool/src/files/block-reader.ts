@@ -3,29 +3,24 @@
  */
 import type { ReadResult } from "@cfs/vfs";
 import type { Body } from "../catalog/body.ts";
-import type { Stripe } from "../catalog/stripe-format.ts";
+import { type Stripe, wholePages } from "../catalog/stripe-format.ts";
 import type { Item } from "../catalog/tree.ts";
 import type { Commits } from "../parity/commits.ts";
 import { refusal } from "../refusal.ts";
 import type { Store } from "../store.ts";
+import { arePagesSound, pageBytes, PageChecksums } from "./page-checksums.ts";
 import { SmallReads } from "./small-reads.ts";
-
-const verifiedMax = 65_536;
 
 export class BlockReader {
   readonly #store: Store;
   readonly #commits: Commits;
-  /** Blocks of open files that were verified as a whole. Small reads do not repeat that. */
-  readonly #verified = new Map<Item, Set<number>>();
+  readonly #checksums: PageChecksums;
   readonly #smallReads = new SmallReads();
 
   constructor(store: Store, commits: Commits) {
     this.#store = store;
     this.#commits = commits;
-  }
-
-  closed(item: Item): void {
-    this.#verified.delete(item);
+    this.#checksums = new PageChecksums(store.config.blockBytes);
   }
 
   /** The length of a block without the hole at its end. */
@@ -80,18 +75,31 @@ export class BlockReader {
     const dirty = body.inMemory(block);
     if (dirty !== undefined) return fill(part, dirty.bytes.subarray(begin, dirty.lengthBytes));
     if (part.length === config.blockBytes) return void part.fill(0, await this.load(item, block, part));
-    const verified = this.#verified.get(item) ?? new Set();
-    if (verified.has(block) && drives.have(body) && !catalog.damaged.has(body)) {
-      const countBytes = await this.#smallReads.read(drives.of(body), body, block * config.blockBytes + begin, part);
-      if (countBytes === part.length) return;
-    }
-    this.#verified.set(item, verified);
+    const piece = catalog.stripes.pieceOf(body, block);
+    const checksums = piece && drives.have(body) && !catalog.damaged.has(body) ? this.#checksums.of(piece) : undefined;
+    if (checksums !== undefined && (await this.#readPages(body, block, begin, part, checksums))) return;
     const whole = buffers.take(config.blockBytes);
     const lengthBytes = await this.load(item, block, whole);
     fill(part, whole.subarray(begin, lengthBytes));
+    if (piece !== undefined && lengthBytes === config.blockBytes) this.#checksums.note(piece, whole.subarray(0, lengthBytes));
     buffers.give(whole);
-    if (verified.size >= verifiedMax) verified.clear();
-    if (lengthBytes === config.blockBytes) verified.add(block);
+  }
+
+  /**
+   * False if the drive fails or has other bytes. The read of the whole block then finds out why.
+   */
+  async #readPages(body: Body, block: number, begin: number, part: Uint8Array, checksums: Uint32Array): Promise<boolean> {
+    const { buffers, config, drives } = this.#store;
+    const skipBytes = begin % pageBytes;
+    const lengthBytes = wholePages(skipBytes + part.length);
+    const own = lengthBytes === part.length ? null : buffers.take(lengthBytes);
+    const pages = own?.subarray(0, lengthBytes) ?? part;
+    const countBytes = await this.#smallReads.read(drives.of(body), body, block * config.blockBytes + begin - skipBytes, pages);
+    const isSound = countBytes === lengthBytes && arePagesSound(pages, begin - skipBytes, checksums);
+    if (own === null) return isSound;
+    part.set(own.subarray(skipBytes, skipBytes + part.length));
+    buffers.give(own);
+    return isSound;
   }
 }
 

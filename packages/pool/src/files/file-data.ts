@@ -15,14 +15,7 @@ import { mustSucceed } from "../refusal.ts";
 import type { Store } from "../store.ts";
 import { BlockReader } from "./block-reader.ts";
 import { BlockWriter, type Loaded } from "./block-writer.ts";
-import { Bodies } from "./bodies.ts";
-
-/** The limit of ext4. A file must fit on every drive. */
-const sizeBytesMax = 2 ** 44 - 4096;
-
-export function mustFit(sizeBytes: number): void {
-  if (sizeBytes > sizeBytesMax) throw quickError("FILE_TOO_LARGE", "a file of a pool is smaller than 16 TiB");
-}
+import { Bodies, noSpace } from "./bodies.ts";
 
 export class FileData {
   readonly reader: BlockReader;
@@ -30,6 +23,10 @@ export class FileData {
   readonly bodies: Bodies;
   readonly #store: Store;
   readonly #commits: Commits;
+  /**
+   * False while the kernel reads the file from its drive. That reader would never see the new file.
+   */
+  mayMove: (item: Item) => boolean = () => true;
 
   constructor(store: Store, commits: Commits) {
     this.#store = store;
@@ -44,7 +41,7 @@ export class FileData {
     const { length } = data;
     let offsetBytes = at === "end" ? item.inode.sizeBytes : at;
     let endBytes = offsetBytes + length;
-    mustFit(endBytes);
+    this.#store.space.mustFit(endBytes);
     const body = item.body as Body;
     const isFree =
       !this.bodies.isLocked(item) && !this.#commits.isFull && this.#fits(body, this.writer.growthOf(body, offsetBytes, endBytes));
@@ -67,7 +64,7 @@ export class FileData {
    * `keepsBody`: the kernel reads the file on the drive itself, and has to see the change there.
    */
   truncate(item: Item, sizeBytes: number, keepsBody: boolean): Promise<void> {
-    mustFit(sizeBytes);
+    this.#store.space.mustFit(sizeBytes);
     return this.bodies.locked(item, async () => {
       const { drives, space } = this.#store;
       const old = item.body as Body;
@@ -84,7 +81,7 @@ export class FileData {
   }
 
   allocate(item: Item, action: "reserve" | "punch" | "zero", beginBytes: number, endBytes: number, keepsSize: boolean): Promise<void> {
-    if (action !== "punch") mustFit(endBytes);
+    if (action !== "punch") this.#store.space.mustFit(endBytes);
     return this.bodies.locked(item, async () => {
       await this.#makeSpace(item, 0);
       if (action !== "reserve") await this.#clear(item, beginBytes, endBytes, false);
@@ -122,6 +119,7 @@ export class FileData {
   async #makeSpace(item: Item, growthBytes: number): Promise<void> {
     const body = item.body as Body;
     if (this.#store.drives.have(body) && (await this.bodies.whenSettled(() => this.#fits(body, growthBytes) || undefined))) return;
+    if (this.#store.drives.have(body) && !this.mayMove(item)) throw noSpace();
     await this.bodies.move(item, growthBytes);
   }
 
@@ -167,7 +165,7 @@ export class FileData {
   }
 
   async #unreserve(body: Body, beginBytes: number, endBytes: number): Promise<void> {
-    const lengthBytes = Math.min(endBytes, sizeBytesMax) - beginBytes;
+    const lengthBytes = Math.min(endBytes, this.#store.space.sizeBytesMax) - beginBytes;
     if (lengthBytes > 0)
       await this.#onDrive(body, Math.max(0, body.reservedBytes - lengthBytes), (batch, path) => batch.punch(path, beginBytes, lengthBytes));
   }

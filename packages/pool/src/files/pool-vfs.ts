@@ -68,6 +68,7 @@ export class PoolVfs extends TreeCalls implements Vfs {
   constructor(pool: Pool) {
     super(pool);
     this.passthrough = new Passthrough(pool, pool.commits);
+    pool.files.mayMove = (item) => !this.passthrough.isActive(item);
     this.passthrough.onSplit = (ino) => this.onInvalidate?.({ kind: "attributes", ino });
     this.#seals.onRefusedPages = (ino) => this.onInvalidate?.({ kind: "inode", ino: nodeOf(this.tree.item(ino)) });
     pool.onImported = (ino) => this.onInvalidate?.({ kind: "attributes", ino });
@@ -188,7 +189,6 @@ export class PoolVfs extends TreeCalls implements Vfs {
     if (writers.length === 0) this.#writers.delete(file.item);
     else this.#writers.set(file.item, writers);
     this.passthrough.closed(file.item, file.node);
-    this.pool.files.reader.closed(file.item);
     this.pool.files.bodies.release(file.item, 1);
     return this.#locks.release(file);
   }

@@ -13,7 +13,6 @@ import type { Body } from "../catalog/body.ts";
 import { blankInode, type Item, type Link } from "../catalog/tree.ts";
 import type { Drive } from "../drives/drive.ts";
 import { typeBits } from "../drives/mirror.ts";
-import { mustFit } from "../files/file-data.ts";
 import { inParallel } from "../in-parallel.ts";
 import { bytePath, pathBelow, shownPath } from "../paths.ts";
 import type { Pool } from "../pool.ts";
@@ -178,7 +177,7 @@ class Import {
       space,
       config: { blockBytes },
     } = this.#pool;
-    mustFit(sizeBytes);
+    space.mustFit(sizeBytes);
     body.sizeBytes = sizeBytes;
     commits.changed(0, body);
     const [path, bytes] = [this.#drive.pathOf(body), buffers.take(blockBytes)];

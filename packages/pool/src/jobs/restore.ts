@@ -189,7 +189,7 @@ export async function restoreDrive(pool: Pool, drive: Drive, job: Job): Promise<
   await restore.run(bodies);
   for (const [body, failure] of restore.failures) {
     // The new drive may be smaller than the old one.
-    if (failure.code === "NO_SPACE") await moveAway(pool, body, job);
+    if (failure.code === "NO_SPACE" || failure.code === "FILE_TOO_LARGE") await moveAway(pool, body, job);
     else if (body.ino !== 0) job.report(catalog.tree.nameOf(body), drive.record.name, failure.text, false);
   }
   if (absent().length === 0) drive.record.formerRoot = null;

@@ -202,7 +202,7 @@ export async function scrub(pool: Pool, mayRepair: boolean, job: Job): Promise<v
     const { path, record, problem } = drive;
     const label = mayRepair && path !== "" ? await readLabel(drive.labelPath) : null;
     if (label?.kind === "unknown" && label.isReadable) await connect(pool, drive, null);
-    job.report(path, record.name, `the drive is offline: ${problem}`, drive.isOnline);
+    job.report(path, record.name, `the drive is offline: ${problem}${drive.isOnline ? "" : "; see: cfs pool status"}`, drive.isOnline);
   }
   for (const drive of drives.data) if (drive.isOnline && drive.record.mustCheckNames) await new NameCheck(pool, drive, job, true).run();
   await inParallel(
@@ -220,7 +220,7 @@ export async function scrub(pool: Pool, mayRepair: boolean, job: Job): Promise<v
   await inParallel(catalog.stripes.records.indexes(0, catalog.stripes.records.end), 4, (index) => work.checkStripe(index));
   await work.finish(suspected);
   const copies = await commits.exclusive(async () => (await content.verify()).map((file) => ({ file, problem: file.problem as string })));
-  catalog.header.scrubbedSec = clock.wallTime().sec;
+  if (drives.offlineCount === 0) catalog.header.scrubbedSec = clock.wallTime().sec;
   await commits.commit();
   for (const { file, problem } of copies) job.report(file.path, null, problem, file.problem === null);
 }
