@@ -10,7 +10,7 @@
  */
 import { errnoByCode } from "@cfs/core";
 import { applyCommand } from "../apply.ts";
-import { encodeCommand } from "../command-format.ts";
+import { encodeCommand, encodeCommands } from "../command-format.ts";
 import type { Command } from "../commands.ts";
 import { NotCached } from "../state.ts";
 import type { Missing } from "../state.ts";
@@ -22,7 +22,7 @@ import type { Course, Sender, Transacted, TransactParts } from "./transact.ts";
 /** Every shard that takes part runs all commands, and keeps their records locked meanwhile. */
 export const seriesCountMax = 64;
 /** An entry has at most 1 MiB, and the ACLs of a single file can have 128 KiB. */
-const readBytesMax = 256 << 10;
+const entryBytesMax = 256 << 10;
 
 /** `seq` is the number of the last command, and `seqCount` covers all of them. */
 export interface SeriesRequest extends Sender {
@@ -42,7 +42,7 @@ function isJoinable(command: Command): boolean {
 export function* transactSeries(request: SeriesRequest, parts: TransactParts): Course<Transacted | null> {
   const { commands } = request;
   const seen = yield* evaluate(request, commands, parts.shardCount, yield* readAhead(request, parts.shardCount));
-  if (seen.errno !== 0 || seen.participants.length === 0 || bytesOf(seen.scratch.reads) > readBytesMax) return null;
+  if (seen.errno !== 0 || seen.participants.length === 0 || bytesOf(commands, seen.scratch.reads) > entryBytesMax) return null;
   const ended = yield* cross(request, commands, parts, seen);
   return "against" in ended || (ended.decision === null && ended.outcome.errno !== errnoByCode.TIMED_OUT) ? null : ended;
 }
@@ -67,7 +67,7 @@ function* readAhead({ commands, clientId }: SeriesRequest, shardCount: number): 
   return copies;
 }
 
-function bytesOf(reads: readonly RecordCopy[]): number {
-  const crossing = { id: { shard: 0, term: 0, number: 0 }, clientId: null, commands: new Uint8Array(), reads };
+function bytesOf(commands: readonly Command[], reads: readonly RecordCopy[]): number {
+  const crossing = { id: { shard: 0, term: 0, number: 0 }, clientId: null, commands: encodeCommands(commands), reads };
   return encodeCommand({ type: "prepare", crossing }).length;
 }

@@ -54,9 +54,10 @@ test("there is no series while a node of an older release may apply the log", as
 });
 
 test.for([
-  ["file", false],
-  ["directory", true],
-] as const)("a new %s that moves inside its shard waits for the commands before it: %s", async ([kind, waits]) => {
+  { kinds: ["file"], waits: false, crosses: false },
+  { kinds: ["directory", "file"], waits: true, crosses: false },
+  { kinds: ["directory"], waits: true, crosses: true },
+] as const)("the last of some new inodes moves inside its shard: %j", async ({ kinds, waits, crosses }) => {
   await using bed = await EngineBed.start({ driveCount: 1, shardCount: 2 });
   const node = (ino: InodeNumber, name: string, nodeKind: FileKind): ClientCommand => {
     const fields = { kind: nodeKind, mode: 0o755, umask: 0, rdev: 0, target: null, ...change };
@@ -64,16 +65,15 @@ test.for([
   };
   let newParent = rootInode;
   await entriesOf(bed, (newInode) => [node((newParent = newInode()), "target", "directory")]);
-  const crossing = vi.spyOn(bed.engine.shards.transactionsOf(0), "proposeCrossing");
-  const move = {
-    type: "rename",
-    parent: rootInode,
-    name: "new" as Name,
-    newParent,
-    newName: "moved" as Name,
-    flags: 0,
-    whiteout: 0,
-  } as const;
-  await entriesOf(bed, (newInode) => [node(newInode(), "new", kind), { ...move, ...change }]);
-  expect([crossing.mock.calls.length > 0, bed.rejections]).toEqual([waits, []]);
+  const transactions = bed.engine.shards.transactionsOf(0);
+  const crossing = vi.spyOn(transactions, "proposeCrossing");
+  const [propose, name] = [transactions.propose.bind(transactions), `new${kinds.length - 1}` as Name];
+  let isEarly = false;
+  transactions.propose = (proposal) => {
+    isEarly ||= proposal.command.type === "rename" && bed.engine.shards.first.state.dirent(rootInode, name) === null;
+    return propose(proposal);
+  };
+  const move = { type: "rename", parent: rootInode, name, newParent, newName: name, flags: 0, whiteout: 0, ...change } as const;
+  await entriesOf(bed, (newInode) => [...kinds.map((kind, at) => node(newInode(), `new${at}`, kind)), move]);
+  expect([!isEarly, crossing.mock.calls.length > 0, bed.rejections]).toEqual([waits, crosses, []]);
 });

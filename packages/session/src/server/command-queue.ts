@@ -275,6 +275,8 @@ export class CommandQueue {
       } else if (item.kind === "command" && this.#mayNeedOthers(item.command)) {
         await this.#allApplied();
         if (this.#isClosed) return;
+        // It may have been in doubt only because of the commands before it.
+        if (!this.#mayNeedOthers(item.command)) continue;
         this.#proposeCrossing(item);
         await this.#allApplied();
       } else {
