@@ -88,5 +88,5 @@ test("a name that is on its way is that of a file, unless a directory is on its 
   const names = { name: "new" as Name, newName: "moved" as Name };
   const move = { type: "rename", parent: here, newParent: rootInode, ...names, flags: 0, whiteout: 0, ...change } as const;
   expect([false, true].map((isOnItsWay) => mayNeedOthers(state, move, shardCount, isOnItsWay))).toEqual([false, true]);
-  expect(mayNameDirectory(state, { ...move, parent: rootInode, name: "here" as Name }, false)).toBe(true);
+  expect(mayNameDirectory(state, { ...move, parent: rootInode, name: "here" as Name }, shardCount, false)).toBe(true);
 });

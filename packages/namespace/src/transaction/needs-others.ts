@@ -34,7 +34,7 @@ export function mayNeedOthers(state: State, command: ClientCommand, shardCount: 
         leadsAway(command.parent, command.name) ||
         leadsAway(command.newParent, command.newName) ||
         // A directory that gets another parent is checked against all directories above.
-        (command.parent !== command.newParent && mayNameDirectory(state, command, isDirectoryOnItsWay))
+        (command.parent !== command.newParent && mayNameDirectory(state, command, shardCount, isDirectoryOnItsWay))
       );
     default:
       return false;
@@ -42,8 +42,10 @@ export function mayNeedOthers(state: State, command: ClientCommand, shardCount: 
 }
 
 /** Whether a name may lead to a directory after the command, and did not before. */
-export function mayNameDirectory(state: State, command: ClientCommand, isDirectoryOnItsWay: boolean): boolean {
+export function mayNameDirectory(state: State, command: ClientCommand, shardCount: number, isDirectoryOnItsWay: boolean): boolean {
   if (command.type !== "rename") return command.type === "makeNode" && command.kind === "directory";
   const { parent, name, newParent, newName } = command;
-  return isDirectoryOnItsWay || state.dirent(parent, name)?.kind === "directory" || state.dirent(newParent, newName)?.kind === "directory";
+  // The state has no names of other shards.
+  if (isDirectoryOnItsWay || shardOf(parent, shardCount) !== shardOf(newParent, shardCount)) return true;
+  return state.dirent(parent, name)?.kind === "directory" || state.dirent(newParent, newName)?.kind === "directory";
 }

@@ -51,6 +51,20 @@ test("a transaction whose decision was not taken runs again", async () => {
   expect([first.state.dirent(rootInode, name)?.kind, bed.rejections]).toEqual(["directory", []]);
 });
 
+test("a rename into another shard is acknowledged when it is sent again", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1, shardCount: 2 });
+  const [{ shards }, client] = [bed.engine, await bed.connect()];
+  const newParent = shards.first.state.dirent(rootInode, "d1" as Name)?.ino ?? expect.unreachable("the bed made it");
+  const names = { parent: rootInode, name, newParent, newName: name };
+  const commands = [await mkdir(client, rootInode, 0), { type: "rename", ...names, flags: 0, whiteout: 0, ...change }] as const;
+  // An earlier epoch has carried out both, and has ended before it could answer the second.
+  await sync(client, commands[0]);
+  await shards.transactionsOf(0).transact({ clientId: client.clientId, seq: 2, seqCount: 1, command: commands[1] });
+  client.submit(2, commands[1], [], null);
+  await vi.waitFor(() => expect(client.durableSeq).toBe(2), soon);
+  expect([await bed.check(), bed.rejections]).toEqual([[], []]);
+});
+
 test("a transaction ends when the leadership does, so that the engine can close", async () => {
   await using bed = await EngineBed.start({ driveCount: 1, shardCount: 2 });
   const command = await mkdir(await bed.connect(), rootInode, 1);

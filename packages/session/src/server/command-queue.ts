@@ -370,11 +370,12 @@ export class CommandQueue {
   }
 
   #propose(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
-    const { unlinked, onApplied } = this.#parts;
+    const { shards, unlinked, onApplied } = this.#parts;
     if (payload && !this.#space.tryTake([command as Write])) return this.#reject(seq, command, payload, fullError());
     const rejected = (errno: number): void => this.#failed(seq, command, errno);
     const log = this.#homeOf(command);
-    if (mayNameDirectory(log.state, command, this.#directoryCount > this.#appliedCount)) this.#directoryCount = this.#proposedCount + 1;
+    if (mayNameDirectory(log.state, command, shards.list.length, this.#directoryCount > this.#appliedCount))
+      this.#directoryCount = this.#proposedCount + 1;
     const logged = unlinked.commandFor(command, this.#clientId);
     this.#send(log, { seq, command: logged }, payload, rejected, (entryIndex) => {
       if (logged.type !== "handOver") return onApplied(command, entryIndex);
