@@ -67,10 +67,8 @@ const startTimeoutMs = 20_000;
  * A mount stays below 300 MiB, buffers included, also while a million files are walked. The
  * collector is left in peace until the heap and the buffers that hang on it reach the initial size:
  * it would otherwise mark the whole heap for every few MiB that pass through (docs/benchmarks.md).
- * From there the heap grows in small steps. Its maximum is far away, because reaching it ends the
- * mount, and open files and locks take memory that no budget limits.
  */
-const workerHeap = ["--initial-old-space-size=128", "--heap-growing-percent=30", "--max-old-space-size=4096"];
+const workerHeap = ["--initial-old-space-size=128", "--max-old-space-size=192"];
 
 /**
  * Throws what is wrong with a mount point, before anything is done. Links are followed: the kernel
