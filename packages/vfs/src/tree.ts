@@ -131,12 +131,14 @@ export class Tree {
   }
 
   getAttributes(ino: InodeNumber, isExact = true): Awaitable<Entry> {
-    let mayAsk = isExact;
+    let asksLeft = isExact ? 4 : 0;
+    let askedSeq: number | undefined;
     return this.#attempts.run(() => {
       const inode = this.inodeOf(ino);
-      if (inode.isAllocatedStale && mayAsk) {
-        mayAsk = false;
-        throw new NotCached({ kind: "inode", ino, withInline: false });
+      if (inode.isAllocatedStale && asksLeft-- > 0) {
+        // Changes of other files can void an answer. A file that has changed again gets a guess.
+        const seq = this.#state.peekInode(ino)?.seq;
+        if ((askedSeq ??= seq) === seq) throw new NotCached({ kind: "inode", ino, withInline: false });
       }
       return this.#entries.of(inode);
     });
