@@ -82,6 +82,23 @@ describe("Fetcher", () => {
     expect(state.inode(ino)).toMatchObject({ allocatedBytes: 8192, isAllocatedStale: false });
   });
 
+  test.each([
+    ["an rmdir elsewhere does not void", 8, false],
+    ["a later change of the file voids", 7, true],
+  ])("%s the allocated bytes in an answer", async (_, changed, isAllocatedStale) => {
+    const { fetcher, server, state, durability } = world();
+    const file = inode(7, "file", { isAllocatedStale: true });
+    state.stampSeq = durability.submit(0, 0);
+    state.addInode(file);
+    const fetching = fetcher.fetch({ kind: "inode", ino: file.ino, withInline: false });
+    state.stampSeq = durability.submit(0, 0);
+    state.removeInode(inode(8, "directory"));
+    if (changed === file.ino) state.changeInode(file);
+    server.answer(inode(7, "file", { allocatedBytes: 8192 }));
+    await fetching;
+    expect(file).toMatchObject({ isAllocatedStale, allocatedBytes: isAllocatedStale ? 0 : 8192 });
+  });
+
   test("an answer from a lost session is not taken in", async () => {
     const { fetcher, server, state, durability } = world();
     const fetching = fetcher.fetch(missing);

@@ -69,11 +69,11 @@ export class Fetcher {
 
   /** Whether the answer is still true of the slot of this inode. */
   mayTake(question: Question, ino: InodeNumber): boolean {
-    return (
-      question.epoch === this.#durability.epoch &&
-      this.#leases.isTrueSince(ino % shardKeyCount, question.releases) &&
-      this.#state.accepts(question.seq)
-    );
+    return this.#isLeasedSince(question, ino) && this.#state.accepts(question.seq);
+  }
+
+  #isLeasedSince({ epoch, releases }: Question, ino: InodeNumber): boolean {
+    return epoch === this.#durability.epoch && this.#leases.isTrueSince(ino % shardKeyCount, releases);
   }
 
   /** `forChange`: with a lease to write. Nothing is fetched beside it then, because others wait for the slot. */
@@ -154,6 +154,7 @@ export class Fetcher {
       case "inode": {
         const inode = await this.#remote.fetchInode(missing.ino, missing.withInline, lease);
         if (this.mayTake(question, missing.ino)) this.#state.learnInode(missing.ino, inode, question.seq);
+        else if (inode !== null && this.#isLeasedSince(question, missing.ino)) this.#state.learnAllocated(inode, question.seq);
         break;
       }
       case "dirent": {

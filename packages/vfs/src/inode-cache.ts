@@ -132,16 +132,21 @@ export class InodeCache {
     }
     const known = entry.inode;
     if (inode === null || known === null || entry.seq > askedSeq) return;
-    if (known.isAllocatedStale) {
-      known.allocatedBytes = inode.allocatedBytes;
-      known.isAllocatedStale = false;
-      entry.isDense = false;
-    }
+    this.learnAllocated(inode, askedSeq);
     if (known.inline === null && inode.inline !== null && known.inlineBytes === inode.inlineBytes) {
       known.inline = ownedBytes(inode.inline);
       entry.isInlineUsed = true;
       this.#count(entry);
     }
+  }
+
+  /** Only a command makes the number stale, so such a record was not evicted since that command. */
+  learnAllocated({ ino, allocatedBytes }: Inode, askedSeq: number): void {
+    const entry = this.#entries.get(ino);
+    if (entry?.inode?.isAllocatedStale !== true || entry.seq > askedSeq) return;
+    entry.inode.allocatedBytes = allocatedBytes;
+    entry.inode.isAllocatedStale = false;
+    entry.isDense = false;
   }
 
   changedAfter(seq: number): InodeNumber[] {

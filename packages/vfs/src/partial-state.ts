@@ -200,6 +200,11 @@ export class PartialState implements State {
     this.#inodes.learn(ino, inode, askedSeq, null);
   }
 
+  /** This part of an answer brings no old form back, so it needs no `accepts`. */
+  learnAllocated(inode: Inode, askedSeq: number): void {
+    this.#inodes.learnAllocated(inode, askedSeq);
+  }
+
   learnDirent(
     parent: InodeNumber,
     name: Name,

@@ -131,12 +131,12 @@ export class Tree {
   }
 
   getAttributes(ino: InodeNumber, isExact = true): Awaitable<Entry> {
-    let asksLeft = isExact ? 4 : 0;
+    let asksLeft = isExact ? 2 : 0;
     let askedSeq: number | undefined;
     return this.#attempts.run(() => {
       const inode = this.inodeOf(ino);
       if (inode.isAllocatedStale && asksLeft-- > 0) {
-        // Changes of other files can void an answer. A file that has changed again gets a guess.
+        // The first fetch may join an older one. A file that has changed again gets a guess.
         const seq = this.#state.peekInode(ino)?.seq;
         if ((askedSeq ??= seq) === seq) throw new NotCached({ kind: "inode", ino, withInline: false });
       }

@@ -182,8 +182,8 @@ export function* cross(
     const changes = [...decided.changes, ...votes.flatMap((vote) => vote.changes ?? [])];
     return { outcome: { errno: 0 }, changes, decision: { id, participants } };
   }
-  // After TIMED_OUT the log may have the decision: whoever completes it will know. Otherwise it was
-  // postponed, or the shard had carried out this number before.
+  // After TIMED_OUT the log may have the decision, and the completion finds it there. Otherwise it
+  // was postponed, or the shard had carried out this number before.
   if (decided.errno !== errnoByCode.TIMED_OUT) yield* giveUp(id, participants);
   return { outcome: decided, changes: [], decision: null };
 }
