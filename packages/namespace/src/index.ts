@@ -8,7 +8,7 @@ export type { DirentPage, PlacedDirent } from "./all-dirents.ts";
 export { checkDefaults, checkedShard, checkShards, checkState } from "./check/check.ts";
 export type { CheckedShard, CheckLimits, Problem, ProblemMend, ShardReader } from "./check/check.ts";
 export { isHeavy, stepsOf, truncateOnly } from "./bounded-steps.ts";
-export { decodeCommand, decodeCommands, encodeCommand, readCommand, writeCommand } from "./command-format.ts";
+export { decodeCommand, decodeCommands, encodeCommand, encodeCommands, readCommand, writeCommand } from "./command-format.ts";
 export type * from "./commands.ts";
 export { readList, readSource, writeSource } from "./content-format.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";

@@ -1,3 +1,4 @@
+import { CfsError } from "@cfs/core";
 import { openPlain } from "@cfs/storage";
 import { expect, test } from "vitest";
 
@@ -315,6 +316,13 @@ test("a failure of a promise that nobody heard ends the run", async () => {
     unheard.push(heard);
   });
   await expect(sim.run(10)).rejects.toThrow("nobody hears this");
+});
+
+test("a defect ends the run, also if the code turns it into an error and goes on", async () => {
+  const sim = new Simulation({ seed: 1 });
+  sim.queue.schedule(0, () => void CfsError.from(new CfsError("IO", "an ordinary error")));
+  sim.queue.schedule(1, () => void CfsError.from(new TypeError("a defect")));
+  await expect(sim.run(10)).rejects.toThrow("a defect");
 });
 
 test("the trace tells runs apart by what, who, when, and every detail", () => {

@@ -6,6 +6,7 @@
  * drivers: each event is a turn of the machine's event loop of its own, after which the engine
  * empties its microtasks, so a driver's awaits never depend on wall time.
  */
+import { watchDefects } from "./defect-guard.ts";
 import { forbidMachine } from "./determinism-guard.ts";
 import { EventQueue } from "./event-queue.ts";
 import { SimRandom } from "./sim-random.ts";
@@ -72,10 +73,12 @@ export class Simulation {
     const allow = forbidMachine((what) => this.fail(new Error(`${what} was called in a simulation`)));
     const onRejection = (reason: unknown): void => this.fail(reason);
     process.on("unhandledRejection", onRejection);
+    const unwatch = watchDefects(onRejection);
     try {
       await this.#turns(endUs, isOver);
     } finally {
       process.off("unhandledRejection", onRejection);
+      unwatch();
       allow();
     }
   }

@@ -100,6 +100,7 @@ export function drawShardedPlan(random: SimRandom): MountPlan {
   return {
     ...plan,
     placement: { shardCount: own.between(2, 4), isScattered: true },
+    burstRate: own.pick([0, 0.85]),
   };
 }
 

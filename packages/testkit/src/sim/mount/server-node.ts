@@ -8,6 +8,7 @@
 import assert from "node:assert";
 import { CfsError, Periodic, SteadyClock } from "@cfs/core";
 import type { ClientId, Logger } from "@cfs/core";
+import { rulesVersionMax } from "@cfs/namespace";
 import type { Entry, Outcome } from "@cfs/namespace";
 import { crc32c, packSegmentSync } from "@cfs/native";
 import { decodeEntry } from "@cfs/replication";
@@ -142,7 +143,7 @@ export class ServerNode {
       clusterId,
       number: self,
       address,
-      rulesVersion: 1,
+      rulesVersion: rulesVersionMax,
     }));
     const measure = async () => [{ driveId: id, device: 0, totalBytes: driveBytes, freeBytes: driveBytes }];
     const own = await OwnDrives.open({ io, log, drives, measure, clock, logger }, clusterId, (_drive, reason) => sim.fail(reason));

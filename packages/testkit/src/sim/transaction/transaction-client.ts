@@ -1,11 +1,12 @@
 /**
- * A client of a file system with several shards: one command at a time, and the same one again
- * until it has an answer.
+ * A client of a file system with several shards. It sends one command or one series at a time, and
+ * sends it again until it has an answer.
  */
 import { CfsError, inodeNumber } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
-import { homeShardOf } from "@cfs/namespace";
+import { homeShardOf, rulesVersionMax } from "@cfs/namespace";
 import type { ClientCommand, Command, Outcome } from "@cfs/namespace";
+import type { Proposal } from "@cfs/replication";
 
 import type { Simulation } from "../engine/simulation.ts";
 import type { TransactionCluster } from "./transaction-cluster.ts";
@@ -62,6 +63,27 @@ export class TransactionClient {
     return untilAnswered(this.#sim, this.#asking(command));
   }
 
+  /** As a session does with commands that may share a transaction. It sends them all again. */
+  runSeries(commands: readonly ClientCommand[]): Promise<readonly Outcome[]> {
+    const home = homeShardOf(commands[0] as ClientCommand, this.#shardCount);
+    const proposals = commands.map((command) => this.#numbered(home, command));
+    return untilAnswered(this.#sim, () =>
+      this.#cluster.call(home, async ({ shard, transactions }) => {
+        const appliedSeq = shard.state.session(this.id)?.seq ?? 0;
+        const committed = [];
+        for (const proposal of proposals.filter(({ seq }) => seq <= appliedSeq)) committed.push(await transactions.propose(proposal));
+        committed.push(...(await Promise.all(transactions.proposeCrossing(proposals.slice(committed.length)))));
+        return committed.map(({ outcome }) => outcome);
+      }),
+    );
+  }
+
+  #numbered(shard: number, command: ClientCommand): Proposal {
+    const seq = (this.#seqs[shard] ?? 0) + 1;
+    this.#seqs[shard] = seq;
+    return { clientId: this.id, seq, seqCount: 1, command, payload: null };
+  }
+
   /** Null when it gets no answer. */
   async tryOnce(command: ClientCommand): Promise<Outcome | null> {
     try {
@@ -74,16 +96,8 @@ export class TransactionClient {
 
   /** All at once, one behind the other, to one shard. */
   runAll(shard: number, commands: readonly ClientCommand[]): Promise<readonly Outcome[]> {
-    const firstSeq = (this.#seqs[shard] ?? 0) + 1;
-    this.#seqs[shard] = firstSeq + commands.length - 1;
+    const proposals = commands.map((command) => this.#numbered(shard, command));
     return this.#cluster.call(shard, async ({ transactions }) => {
-      const proposals = commands.map((command, index) => ({
-        clientId: this.id,
-        seq: firstSeq + index,
-        seqCount: 1,
-        command,
-        payload: null,
-      }));
       const committed = await Promise.all(proposals.map((proposal) => transactions.propose(proposal)));
       return committed.map(({ outcome }) => outcome);
     });
@@ -91,9 +105,7 @@ export class TransactionClient {
 
   #asking(command: ClientCommand): () => Promise<Outcome> {
     const shard = homeShardOf(command, this.#shardCount);
-    const seq = (this.#seqs[shard] ?? 0) + 1;
-    this.#seqs[shard] = seq;
-    const proposal = { clientId: this.id, seq, seqCount: 1, command, payload: null };
+    const proposal = this.#numbered(shard, command);
     return async () => (await this.#cluster.call(shard, ({ transactions }) => transactions.propose(proposal))).outcome;
   }
 }
@@ -104,7 +116,7 @@ export function serverCommand(sim: Simulation, cluster: TransactionCluster, shar
 
 /** Makes the file system. */
 export async function formatShards(sim: Simulation, cluster: TransactionCluster, shardCount: number): Promise<void> {
-  for (let shard = 0; shard < shardCount; shard++)
+  for (let shard = 0; shard < shardCount; shard++) {
     await serverCommand(sim, cluster, shard, {
       type: "format",
       clusterId: "sim",
@@ -115,4 +127,6 @@ export async function formatShards(sim: Simulation, cluster: TransactionCluster,
       gid: 0,
       time: startTime,
     });
+    await serverCommand(sim, cluster, shard, { type: "raiseRules", version: rulesVersionMax });
+  }
 }

@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import { checkState, decodeCommands } from "@cfs/namespace";
+import { checkState, decodeCommands, encodeCommands } from "@cfs/namespace";
 import type { Command, Outcome } from "@cfs/namespace";
 import { firstDifference, OneState, treeRecords } from "@cfs/namespace/testing";
 import { decodeEntry, decodePeerBatch, encodePeerBatch } from "@cfs/replication";
@@ -156,10 +156,15 @@ export class TransactionCluster implements Patient {
   #accessFrom(from: TransactionNode, shard: number): ShardAccess {
     const isLost = (command: Command): boolean =>
       this.#options.planted === "loseFinish" && command.type === "finish" && command.isCommitted && this.#random.chance(0.1);
+    const sent = (command: Command): Command => {
+      if (this.#options.planted !== "prepareFirstOnly" || command.type !== "prepare") return command;
+      const { crossing } = command;
+      return { ...command, crossing: { ...crossing, commands: encodeCommands(decodeCommands(crossing.commands).slice(0, 1)) } };
+    };
     return {
       read: (wanted) => this.call(shard, ({ transactions }) => transactions.read(wanted), from),
       run: (command) =>
-        isLost(command) ? Promise.resolve({ errno: 0 }) : this.call(shard, ({ transactions }) => transactions.run(command), from),
+        isLost(command) ? Promise.resolve({ errno: 0 }) : this.call(shard, ({ transactions }) => transactions.run(sent(command)), from),
       fateOf: (id) => this.call(shard, ({ transactions }) => transactions.fateOf(id), from),
       confirm: () => this.call(shard, ({ transactions }) => transactions.confirm(), from),
     };

@@ -25,6 +25,8 @@ export const transactionBugs = [
   "forgetPrepared",
   /** A shard says that it has finished its part, and has not. */
   "loseFinish",
+  /** The other shards hear only of the first command of a series. */
+  "prepareFirstOnly",
 ] as const;
 export type TransactionBug = (typeof transactionBugs)[number];
 

@@ -5,8 +5,8 @@
  */
 import { assert, rootInode, shardKeyOf } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
-import { shardOfNewDirectory } from "@cfs/namespace";
-import type { FileKind } from "@cfs/namespace";
+import { homeShardOf, mayJoinSeries, shardOfNewDirectory } from "@cfs/namespace";
+import type { FileKind, Outcome } from "@cfs/namespace";
 import { DrawnCommands } from "@cfs/namespace/testing";
 import type { DrawnCommand } from "@cfs/namespace/testing";
 
@@ -76,6 +76,10 @@ class TransactionRun {
   readonly #shardCount: number;
   readonly #clients: readonly TransactionClient[];
   readonly #drawn: DrawnCommands;
+  readonly #drawnFrom: ConstructorParameters<typeof DrawnCommands>[0] = {
+    time: () => ({ sec: ++this.#now, nsec: 0 }),
+    newInode: (kind, parent, name) => this.#newInode(kind, parent, name),
+  };
   #drawing: TransactionClient | null = null;
   #nemesis: Nemesis | null = null;
   #now = startTime.sec;
@@ -91,10 +95,7 @@ class TransactionRun {
     this.#clients = ["a", "b", "c"].map(
       (digit) => new TransactionClient(sim, this.cluster, digit.repeat(32) as ClientId, this.#shardCount),
     );
-    this.#drawn = new DrawnCommands(
-      { time: () => ({ sec: ++this.#now, nsec: 0 }), newInode: (kind, parent, name) => this.#newInode(kind, parent, name) },
-      startTime,
-    );
+    this.#drawn = new DrawnCommands(this.#drawnFrom, startTime);
   }
 
   get faultCount(): number {
@@ -143,11 +144,41 @@ class TransactionRun {
 
   async #work(client: TransactionClient): Promise<void> {
     while (!this.#isCalm) {
-      const command = this.#draw(client);
-      if (command !== null) await client.run(command);
-      this.answeredCount++;
+      const commands = this.#drawSeries(client);
+      const [first] = commands;
+      const outcomes = first === undefined ? [] : commands.length > 1 ? await client.runSeries(commands) : [await client.run(first)];
+      this.#checkAnswers(client, commands, outcomes);
+      this.answeredCount += commands.length;
       await new Promise<void>((resolve) => void this.#sim.queue.schedule(this.#random.exponential(20_000), resolve));
     }
+  }
+
+  /** Each command has a time of its own. */
+  #checkAnswers({ id }: TransactionClient, commands: readonly DrawnCommand[], outcomes: readonly Outcome[]): void {
+    for (const [at, command] of commands.entries()) {
+      if (command.type === "reap") continue;
+      const errno = outcomes[at]?.errno;
+      const count = this.cluster.committed.filter((one) => "time" in one.command && one.command.time.sec === command.time.sec).length;
+      if (count !== (errno === 0 ? 1 : 0))
+        throw new SafetyViolation("true answers", `client ${id} got errno ${errno} for a ${command.type} that took effect ${count} times`);
+    }
+  }
+
+  /** Most series are to succeed, so their commands come from a copy of the tree that follows them. */
+  #drawSeries(client: TransactionClient): readonly DrawnCommand[] {
+    const first = this.#draw(client);
+    if (first === null) return [];
+    if (!mayJoinSeries(first, first) || this.#random.chance(0.3)) return [first];
+    const trial = new DrawnCommands(this.#drawnFrom, startTime);
+    for (const { command } of this.cluster.committed) trial.follow(command as DrawnCommand);
+    const home = homeShardOf(first, this.#shardCount);
+    const series: DrawnCommand[] = [];
+    for (let count = 0; count < 200 && series.length < 4; count++) {
+      const next = count === 0 ? first : this.#drawFrom(trial);
+      if (next === null || !mayJoinSeries(first, next) || homeShardOf(next, this.#shardCount) !== home) continue;
+      if (trial.follow(next) === 0 || this.#random.chance(0.02)) series.push(next);
+    }
+    return series;
   }
 
   /** From the tree as it is. */
@@ -155,7 +186,11 @@ class TransactionRun {
     const { committed } = this.cluster;
     for (; this.#followed < committed.length; this.#followed++) this.#drawn.follow(committed[this.#followed]?.command as DrawnCommand);
     this.#drawing = client;
+    return this.#drawFrom(this.#drawn);
+  }
+
+  #drawFrom(drawn: DrawnCommands): DrawnCommand | null {
     const number = (): number => this.#random.below(0x1_0000);
-    return this.#drawn.draw([number(), number(), number(), number(), number(), number()]);
+    return drawn.draw([number(), number(), number(), number(), number(), number()]);
   }
 }
