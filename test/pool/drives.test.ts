@@ -33,6 +33,18 @@ test("old disks become a pool in three commands, and one of them can be removed"
   expect(bed.cli("mount", bed.mountpoint).code).toBe(bed.shell("stat -c %d / . | uniq | wc -l") === "1" ? 1 : 0);
 });
 
+test("the pool is degraded while an import has not finished, also after a restart", async () => {
+  const bed = new PoolBed({ dataCount: 2, parityCount: 1 });
+  bed.shell("mount -o remount,size=24M parity1");
+  bed.put("d2/films/large", 40 << 20);
+  expect(bed.cli("import").err).toContain("the parity drives are too small");
+  await bed.mount();
+  expect(await bed.status()).toMatchObject({ health: "degraded", problems: [expect.stringContaining("import of d2 has not finished")] });
+  bed.shell("mount -o remount,size=128M parity1");
+  await bed.run({ command: "import" });
+  await expectHealthy(bed);
+});
+
 test("an import keeps everything that has the same name on two drives", async () => {
   const bed = await PoolBed.mounted({ lines: ["placement roundrobin"] });
   bed.shell("echo 0 > m/same; sync m; echo 1 > d2/same; mkdir -p d3/same/deep; echo 2 > d3/same/deep/file; echo 3 > d4/$'\\xff'");

@@ -132,6 +132,9 @@ export async function poolStatus(store: Store, running: Running | null): Promise
   if (failure !== null) problems.push(`the pool accepts no changes: ${failure.text}. Check the drives, then unmount and mount it`);
   else if (running?.commits.isReadOnly === true)
     problems.push("the pool is read-only until drives return. To give up their files: cfs pool mount --force");
+  const unimported = store.drives.data.filter(({ record }) => record.isImporting === true).map(({ record }) => record.name);
+  if (unimported.length > 0 && running?.job?.label !== "import")
+    problems.push(`the import of ${unimported.join(", ")} has not finished, so some files there have no parity. Run: cfs pool import`);
   if (catalog.damaged.size > 0)
     problems.push(`damaged on their drives: ${listOf(store, [...catalog.damaged])}. Run: cfs pool scrub --repair`);
   if (catalog.stripes.uncoveredCount > 0)

@@ -23,6 +23,8 @@ export interface DriveRecord {
   /** The names on the drive may differ from the tree. */
   mustCheckNames: boolean;
   isDraining: boolean;
+  /** An import has begun here, and has not finished. */
+  isImporting?: boolean;
   /** A parity file has wrong blocks, or may have some, until a scrub has repaired them. */
   isDamaged: boolean;
   /** It was on another file system than "/". If that changes, its disk is not mounted. */

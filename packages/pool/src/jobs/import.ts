@@ -270,6 +270,8 @@ export async function importFiles(pool: Pool, job: Job): Promise<void> {
     await pool.commits.commit();
   }
   const drives = pool.drives.data.filter(({ isOnline, record }) => isOnline && !record.isDraining);
+  for (const { record } of drives) record.isImporting = true;
+  await pool.commits.commit();
   // All drives at once, so that their blocks meet in a stripe before its parity is written.
   await inParallel(drives, drives.length, async (drive) => {
     const check = new NameCheck(pool, drive, job, true);
@@ -280,5 +282,7 @@ export async function importFiles(pool: Pool, job: Job): Promise<void> {
       if (!isDirectory) job.totalBytes += sizeBytes;
     await new Import(pool, drive, job).run(check);
     await check.addMissing();
+    delete drive.record.isImporting;
   });
+  await pool.commits.commit();
 }
