@@ -164,7 +164,9 @@ class TransactionRun {
     }
   }
 
-  /** Most series are to succeed, so their commands come from a copy of the tree that follows them. */
+  /**
+   * Most series are to succeed, so their commands come from a copy of the tree that follows them.
+   */
   #drawSeries(client: TransactionClient): readonly DrawnCommand[] {
     const first = this.#draw(client);
     if (first === null) return [];
