@@ -12,7 +12,7 @@ export { WireSession } from "./wire.ts";
 export type { WireHeaders, WireLoss, WireOptions, WireStream } from "./wire.ts";
 export { encodeRocksWrites, Rocks } from "./rocks.ts";
 export { exitAfter } from "./exit.ts";
-export { hugeMemory, populateMemory, trimMemory } from "./memory.ts";
+export { hugeMemory, letHeapGrow, populateMemory, trimMemory } from "./memory.ts";
 export { SharedMemory } from "./shared-memory.ts";
 export { fileTime } from "./clock.ts";
 export { descriptorCalls } from "./descriptor.ts";

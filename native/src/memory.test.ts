@@ -1,4 +1,5 @@
 /** Memory comes from the kernel ahead of its use, and goes back although malloc would keep it. */
+import { spawnSync } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { crc32c } from "./pack.ts";
@@ -24,6 +25,18 @@ test("what was freed between living buffers is given back", async () => {
   expect(
     kept.every((buffer, index) => buffer[0] === ((index * 16) & 255) && crc32c(buffer) === crc32c(Buffer.alloc(sizeBytes, index * 16))),
   ).toBe(true);
+});
+
+test.each([
+  [256, "kept\n"],
+  [48, ""],
+])("a heap of 32 MiB that may grow to %i MiB gets 64 MiB of living objects: %j", (mebibytes, wanted) => {
+  const program = `
+    (await import(${JSON.stringify(new URL("memory.ts", import.meta.url).href)})).letHeapGrow(${mebibytes << 20});
+    globalThis.kept = Array.from({ length: 8192 }, () => new Array(1024).fill(0.5));
+    console.log("kept");`;
+  const node = [process.execPath, "--conditions=cfs-source", "--max-old-space-size=32", "--max-semi-space-size=1", "-e", program];
+  expect(spawnSync("prlimit", ["--core=0", ...node], { encoding: "utf8" }).stdout).toBe(wanted);
 });
 
 test("populated memory keeps its bytes, and its first use causes no page faults", async () => {

@@ -1,10 +1,11 @@
-/** Memory in huge pages, and memory that the process has freed and its allocator keeps. */
+/** Memory in huge pages, the limit of the heap, and freed memory that the allocator keeps. */
 import { loadAddon } from "./binding.ts";
 
 interface MemoryAddon {
   trimMemory(): Promise<boolean>;
   adviseHugePages(view: Uint8Array): number;
   populateMemory(view: Uint8Array): Promise<void>;
+  letHeapGrow(bytesMax: number): void;
 }
 
 const hugePageBytes = 2 << 20;
@@ -25,6 +26,15 @@ export function hugeMemory(lengthBytes: number): Uint8Array {
  */
 export function populateMemory(view: Uint8Array): Promise<void> {
   return (loadAddon() as MemoryAddon).populateMemory(view);
+}
+
+/**
+ * Makes `--max-old-space-size` a soft limit. The collector works to keep the heap below it. If the
+ * living objects do not fit, the limit doubles up to `bytesMax`, and only then the process ends.
+ * The first limit returns when they take less than half of it.
+ */
+export function letHeapGrow(bytesMax: number): void {
+  (loadAddon() as MemoryAddon).letHeapGrow(bytesMax);
 }
 
 /**

@@ -1,4 +1,4 @@
-//! Gives freed memory back to the kernel, and asks for huge pages.
+//! Gives freed memory back to the kernel, asks for huge pages, and lets the heap of V8 grow.
 //!
 //! glibc keeps what is freed in the middle of its arenas: after bursts of small buffers (state, RocksDB's batches) a hundred MiB, forever.
 
@@ -6,6 +6,7 @@ use crate::views::writable_bytes;
 use napi::bindgen_prelude::{AsyncTask, Unknown};
 use napi::{Env, JsValue, Result, Task};
 use napi_derive::napi;
+use std::ffi::c_void;
 use std::ops::Range;
 
 const HUGE_PAGE_BYTES: usize = 2 << 20;
@@ -75,4 +76,32 @@ impl Task for PopulateTask {
 pub fn populate_memory(env: Env, view: Unknown<'_>) -> Result<AsyncTask<PopulateTask>> {
     let (address, length) = writable_bytes(env.raw(), view.raw())?;
     Ok(AsyncTask::new(PopulateTask(address.addr()..address.addr() + length)))
+}
+
+type NearLimit = extern "C" fn(data: *mut c_void, limit_bytes: usize, first_limit_bytes: usize) -> usize;
+
+// Methods of v8::Isolate (v8-isolate.h), which the node binary exports. Node-API has none of them.
+unsafe extern "C" {
+    #[link_name = "_ZN2v87Isolate10GetCurrentEv"]
+    fn current_isolate() -> *mut c_void;
+    #[link_name = "_ZN2v87Isolate24AddNearHeapLimitCallbackEPFmPvmmES1_"]
+    fn add_near_heap_limit_callback(isolate: *mut c_void, callback: NearLimit, data: *mut c_void);
+    #[link_name = "_ZN2v87Isolate36AutomaticallyRestoreInitialHeapLimitEd"]
+    fn restore_heap_limit_below(isolate: *mut c_void, share: f64);
+}
+
+/// `data` is no address, but the highest limit.
+extern "C" fn raised_limit(data: *mut c_void, limit_bytes: usize, _first_limit_bytes: usize) -> usize {
+    limit_bytes.saturating_mul(2).min(data.addr()).max(limit_bytes)
+}
+
+/// Doubles the limit of the heap each time that V8 would otherwise end the process.
+#[napi]
+pub fn let_heap_grow(bytes_max: f64) {
+    // SAFETY: JavaScript calls this, so the thread has an isolate. The callback only calculates.
+    unsafe {
+        let isolate = current_isolate();
+        add_near_heap_limit_callback(isolate, raised_limit, std::ptr::without_provenance_mut(bytes_max as usize));
+        restore_heap_limit_below(isolate, 0.5);
+    }
 }

@@ -6,9 +6,10 @@
  */
 import { setTimeout as delay } from "node:timers/promises";
 import { flushCompileCache } from "node:module";
+import { totalmem } from "node:os";
 import { writeToStderr } from "@cfs/core";
 import { notifyThreadsMax } from "@cfs/gateways/fuse";
-import { fuseUnmount } from "@cfs/native";
+import { fuseUnmount, letHeapGrow } from "@cfs/native";
 import { failureMessage, startWorker } from "./worker.ts";
 import type { Worker, WorkerConfig } from "./worker.ts";
 
@@ -40,6 +41,8 @@ async function unmount(): Promise<void> {
 
 async function serve(config: WorkerConfig): Promise<void> {
   try {
+    // Caches have budgets, but programs decide how many files are open and locked.
+    letHeapGrow(totalmem() / 2);
     mountpoint = config.mountpoint;
     worker = await startWorker(config, writeToStderr);
     process.send?.({ type: "ready" });
