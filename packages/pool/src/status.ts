@@ -52,20 +52,40 @@ function listOf({ catalog }: Store, bodies: readonly Body[]): string {
   return names.join(", ") + (bodies.length > namesMax ? ` and ${formatCount(bodies.length - namesMax)} more` : "");
 }
 
-function driveStatus({ catalog, space, config }: Store, drive: Drive): DriveStatus {
+interface Usage {
+  files: number;
+  usedBytes: number;
+  absentFiles: number;
+}
+
+const noUsage = (): Usage => ({ files: 0, usedBytes: 0, absentFiles: 0 });
+
+/** By column. It is one pass for all drives, because programs wait meanwhile. */
+function usagesOf({ catalog }: Store): readonly (Usage | undefined)[] {
+  const usages: Usage[] = [];
+  for (const { ino, column, usedBytes, isAbsent } of catalog.bodies.values()) {
+    if (ino === 0) continue;
+    const usage = (usages[column] ??= noUsage());
+    usage.files++;
+    usage.usedBytes += usedBytes;
+    usage.absentFiles += Number(isAbsent);
+  }
+  return usages;
+}
+
+function driveStatus({ catalog, space, config }: Store, drive: Drive, usages: readonly (Usage | undefined)[]): DriveStatus {
   const { name, role, index, isDraining, isDamaged } = drive.record;
-  const bodies = role === "data" ? catalog.bodiesOn(index) : [];
-  const usedBytes =
-    role === "data" ? bodies.reduce((sum, body) => sum + body.usedBytes, 0) : catalog.stripes.records.count * config.blockBytes;
-  const behind = role === "data" ? bodies.filter(({ isAbsent }) => isAbsent).length : catalog.stripes.staleCount(index);
-  const hasDamage = isDamaged || bodies.some((body) => catalog.damaged.has(body));
+  const usage = (role === "data" ? usages[index] : undefined) ?? noUsage();
+  const usedBytes = role === "data" ? usage.usedBytes : catalog.stripes.records.count * config.blockBytes;
+  const behind = role === "data" ? usage.absentFiles : catalog.stripes.staleCount(index);
+  const hasDamage = isDamaged || (role === "data" && catalog.damaged.values().some(({ column, ino }) => column === index && ino !== 0));
   const state = !drive.isOnline ? "missing" : behind > 0 ? "rebuilding" : hasDamage ? "damaged" : isDraining ? "draining" : "ok";
   const freeBytes = !drive.isOnline
     ? 0
     : role === "data"
       ? space.availableOn(drive)
       : Math.max(0, drive.freeBytes + drive.fileBytes - usedBytes);
-  return { name, role, path: drive.path, state, files: bodies.length, usedBytes, freeBytes: Math.floor(freeBytes), behind };
+  return { name, role, path: drive.path, state, files: usage.files, usedBytes, freeBytes: Math.floor(freeBytes), behind };
 }
 
 function problemOf({ drives }: Store, { name, role, path, state, behind }: DriveStatus): string[] {
@@ -121,7 +141,8 @@ async function interruption(store: Store): Promise<string> {
 /** `running` is null for a pool that no process has open. */
 export async function poolStatus(store: Store, running: Running | null): Promise<PoolStatus> {
   const { catalog, content } = store;
-  const drives = store.drives.all.map((drive) => driveStatus(store, drive));
+  const usages = usagesOf(store);
+  const drives = store.drives.all.map((drive) => driveStatus(store, drive, usages));
   const tolerance = store.drives.parity.length - drives.filter(({ state }) => state === "missing" || state === "rebuilding").length;
   const failure = running?.commits.failure ?? null;
   const problems = drives.flatMap((drive) => problemOf(store, drive));

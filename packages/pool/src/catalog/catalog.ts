@@ -101,6 +101,11 @@ export class Catalog {
     this.changedBodies.add(body);
   }
 
+  /** Those of `bodiesOn` that are absent. It takes no time for a healthy drive. */
+  absentOn(column: number): Body[] {
+    return this.absentCounts[column] === 0 ? [] : this.bodiesOn(column).filter(({ isAbsent }) => isAbsent);
+  }
+
   /** The bodies of inodes on one drive. */
   bodiesOn(column: number): Body[] {
     return [...this.bodies.values()].filter((body) => body.column === column && body.ino !== 0);

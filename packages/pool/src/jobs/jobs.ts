@@ -35,8 +35,7 @@ async function work(pool: Pool, request: JobRequest, job: Job): Promise<void> {
   if (request.command === "drain") return drain(pool, drive, job);
   await pool.commits.commit();
   const { role, index } = drive.record;
-  const isBehind =
-    role === "data" ? pool.catalog.bodiesOn(index).some(({ isAbsent }) => isAbsent) : pool.catalog.stripes.staleCount(index) > 0;
+  const isBehind = role === "data" ? pool.catalog.absentOn(index).length > 0 : pool.catalog.stripes.staleCount(index) > 0;
   // If the pool knows of no loss, only a scrub can find what the operator has seen.
   const seemsComplete = request.command === "rebuild" && drive.isOnline && !isBehind;
   if ("path" in request && request.path !== drive.path) await reportLeftBehind(pool, drive, job);

@@ -176,7 +176,7 @@ class Restore {
 
 export async function restoreDrive(pool: Pool, drive: Drive, job: Job): Promise<void> {
   const { catalog, files, commits, config } = pool;
-  const absent = (): Body[] => catalog.bodiesOn(drive.record.index).filter(({ isAbsent }) => isAbsent);
+  const absent = (): Body[] => catalog.absentOn(drive.record.index);
   const bodies = absent();
   // A change that began while the body was still there must end first.
   for (const { ino } of bodies)
