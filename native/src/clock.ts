@@ -8,15 +8,17 @@
 import { loadAddon } from "./binding.ts";
 
 interface ClockAddon {
-  readFileClock(target: Float64Array): void;
+  readFileClock(target: Uint8Array): void;
 }
 
 let addon: ClockAddon | null = null;
 const now = new Float64Array(2);
+const nowBytes = new Uint8Array(now.buffer);
 
 /** Seconds since 1970 and nanoseconds, for `systemClock` of core. */
 export function fileTime(): { readonly sec: number; readonly nsec: number } {
   addon ??= loadAddon() as ClockAddon;
-  addon.readFileClock(now);
-  return { sec: now[0] as number, nsec: now[1] as number };
+  addon.readFileClock(nowBytes);
+  // The rounding gives small integers. V8 would keep each time of an inode in boxes.
+  return { sec: Math.trunc(now[0] as number), nsec: Math.trunc(now[1] as number) };
 }

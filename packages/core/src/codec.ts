@@ -96,7 +96,9 @@ export class ByteWriter {
   latin1(text: string): this {
     this.varint(text.length);
     const at = this.#room(text.length);
-    this.#bytes.write(text, at, text.length, "latin1");
+    const bytes = this.#bytes;
+    if (text.length > loopBytesMax) bytes.write(text, at, text.length, "latin1");
+    else for (let index = 0; index < text.length; index++) bytes[at + index] = text.charCodeAt(index);
     return this;
   }
 

@@ -97,6 +97,7 @@ export class FileLocks {
   }
 
   #end(ino: InodeNumber, isOver: (one: Holder) => boolean): Awaitable<void> {
+    if (this.#owners.size === 0) return undefined;
     const owners = this.#owners.get(ino);
     const over = owners?.filter(isOver) ?? [];
     if (owners === undefined || over.length === 0) return undefined;

@@ -23,6 +23,8 @@ export class Request {
   #begin = 0;
   #end = 0;
   #textEnd = 0;
+  /** Each close(2) of a process names the same lock owner. */
+  #lastHex = { low: -1, upper: -1, text: "" };
 
   constructor(memory: ArrayBuffer) {
     this.#words = new Uint32Array(memory);
@@ -97,8 +99,10 @@ export class Request {
 
   /** As text, for numbers that only name something: 16 hex digits. */
   hex64(offset: number): string {
-    const digits = (at: number): string => this.u32(at).toString(16).padStart(8, "0");
-    return digits(offset + 4) + digits(offset);
+    const low = this.u32(offset);
+    const upper = this.u32(offset + 4);
+    if (low !== this.#lastHex.low || upper !== this.#lastHex.upper) this.#lastHex = { low, upper, text: hex32(upper) + hex32(low) };
+    return this.#lastHex.text;
   }
 
   /** What passes 2^53-1 becomes that. */
@@ -133,11 +137,9 @@ export class Request {
   text(offset: number): string {
     const from = this.#begin + offset;
     if (from >= this.#end) throw new CfsError("CORRUPT", `FUSE opcode ${this.opcode}: no string at ${offset}`);
-    // A NUL as the last byte bounds the search; otherwise (a value follows the name) a view of the
-    // rest does.
-    const isBounded = this.#bytes[this.#end - 1] === 0;
-    const end = isBounded ? this.#bytes.indexOf(0, from) : from + this.#bytes.subarray(from, this.#end).indexOf(0);
-    if (end < from) throw new CfsError("CORRUPT", `FUSE opcode ${this.opcode}: no end of the string at ${offset}`);
+    let end = from;
+    while (end < this.#end && this.#bytes[end] !== 0) end++;
+    if (end === this.#end) throw new CfsError("CORRUPT", `FUSE opcode ${this.opcode}: no end of the string at ${offset}`);
     this.#textEnd = end;
     return this.#bytes.toString("latin1", from, end);
   }
@@ -167,6 +169,10 @@ export class Request {
   copy(offset: number, length: number): Uint8Array {
     return Uint8Array.prototype.slice.call(this.view(offset, length)) as Uint8Array;
   }
+}
+
+function hex32(value: number): string {
+  return value.toString(16).padStart(8, "0");
 }
 
 function inodeOfNode(low: number, upper: number): InodeNumber {

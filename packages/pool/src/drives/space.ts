@@ -87,12 +87,9 @@ export class Space {
 
   /** Without a directory it is the drive with the most space, for a file that has to move. */
   choose(sizeBytes: number, directory: Item | null): Drive | undefined {
-    const fitting = this.#drives.data.filter(
-      (drive) => !drive.record.isDraining && this.availableOn(drive) > sizeBytes && drive.freeInodes > 16 + drive.pendingBytes / 4096,
-    );
     // A new file on a nearly full drive would have to move soon.
-    const roomy = fitting.filter((drive) => this.availableOn(drive) > 2 * this.commitBytes);
-    if (directory === null || roomy.length === 0) return this.#best(fitting, 1);
+    const roomy = directory === null ? [] : this.#withSpace(Math.max(sizeBytes, 2 * this.commitBytes));
+    if (directory === null || roomy.length === 0) return this.#best(this.#withSpace(sizeBytes), 1);
     switch (this.#config.placement) {
       case "mostfree":
         return this.#best(roomy, 1);
@@ -107,6 +104,14 @@ export class Space {
       case "epmfs":
         return this.#best(this.#withPath(roomy, directory), 1);
     }
+  }
+
+  #withSpace(sizeBytes: number): Drive[] {
+    const found: Drive[] = [];
+    for (const drive of this.#drives.data)
+      if (!drive.record.isDraining && this.availableOn(drive) > sizeBytes && drive.freeInodes > 16 + drive.pendingBytes / 4096)
+        found.push(drive);
+    return found;
   }
 
   /** A new directory goes to a drive that has its parent. */

@@ -105,8 +105,8 @@ export class Passthrough {
     const node = nodes.find((one) => one.ino === ino) as OpenNode;
     if (--node.handles > 0) return;
     this.#close(node.backing);
-    nodes.splice(nodes.indexOf(node), 1);
-    if (nodes.length === 0) this.#open.delete(item);
+    if (nodes.length === 1) this.#open.delete(item);
+    else nodes.splice(nodes.indexOf(node), 1);
   }
 
   #isSound(body: Body): boolean {

@@ -118,7 +118,8 @@ export class PoolVfs extends TreeCalls implements Vfs {
 
   write(handle: number, offsetBytes: number, data: Uint8Array, options: WriteOptions): Awaitable<number> {
     const file = this.#files.get(handle);
-    const [{ item }, { length }] = [file, data];
+    const { item } = file;
+    const { length } = data;
     if (length === 0) return 0;
     const atBytes = options.appends === true ? item.inode.sizeBytes : offsetBytes;
     this.#seals.judgeWrite(item.inode, file, atBytes, length, options.fromPageCache);
@@ -245,7 +246,7 @@ export class PoolVfs extends TreeCalls implements Vfs {
     const mustSeeWrites = isWriting && isAppendOnly(inode);
     const file = this.#files.open((handle) => ({ handle, ino: inode.ino, flags, caller, mustSeeWrites, errorsSeen: 0, item, node }));
     item.references++;
-    if (isWriting) this.#writers.set(item, [...(this.#writers.get(item) ?? []), file]);
+    if (isWriting) this.#writers.set(item, this.#writers.get(item)?.concat(file) ?? [file]);
     const mustSeeReads = (flags & (O_WRONLY | O_NOATIME)) === 0 && isAtimeDue(inode, "relatime", this.pool.clock.wallTime());
     const keepCache = !mustSeeReads && item.alias === null;
     // A copy of the written bytes in the kernel would only cost time. But the kernel clears
@@ -270,7 +271,8 @@ export class PoolVfs extends TreeCalls implements Vfs {
   /** Before a change of content. `unprivileged` is a writer who clears the set-id bits. */
   #touch(item: Item, unprivileged: Caller | null): void {
     this.pool.commits.mustBeWritable();
-    const [{ inode }, { sec, nsec }] = [item, this.pool.clock.wallTime()];
+    const { inode } = item;
+    const { sec, nsec } = this.pool.clock.wallTime();
     inode.mtimeSec = inode.ctimeSec = sec;
     inode.mtimeNsec = inode.ctimeNsec = nsec;
     if (item.xattrs?.delete(capabilityName) === true) inode.xattrNames = inode.xattrNames.filter((name) => name !== capabilityName);

@@ -97,18 +97,22 @@ export class Commits {
   /** `bytes` is what a change of metadata costs the next commit. */
   changed(bytes: number, body: Body | null = null): void {
     this.#waiting.metadataBytes += bytes;
-    this.changedBlocks(0, body);
+    this.#noteChange(bytes, body);
   }
 
   /** The same for a change of blocks. */
   changedBlocks(bytes: number, body: Body | null = null): void {
-    if (body !== null) this.#written.add(body);
     this.#waiting.blockBytes += bytes;
+    this.#noteChange(bytes, body);
+  }
+
+  #noteChange(bytes: number, body: Body | null): void {
+    if (body !== null) this.#written.add(body);
     if (this.#cancelTimer === null) {
       this.#waiting.sinceMs = this.#store.clock.monotonicMs();
       this.#cancelTimer = this.#store.clock.after(delayMs, () => this.#whenDue());
     }
-    if (this.#next === null && this.#fill >= 0.5 && !this.#mayWait) this.start();
+    if (bytes > 0 && this.#next === null && this.#fill >= 0.5 && !this.#mayWait) this.start();
   }
 
   get #mayWait(): boolean {
