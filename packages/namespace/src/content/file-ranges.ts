@@ -80,7 +80,8 @@ export function placeRange(
 /** [begin, end) becomes a hole. */
 export function punchRange(content: ContentState, accounts: Accounts, ino: InodeNumber, begin: number, end: number): void {
   if (begin >= end) return;
-  for (const index of regionsBetween(content, ino, Math.floor(begin / regionBytes), Math.ceil(end / regionBytes))) {
+  // The last regions go first. Otherwise each one would move all later runs of a sparse file.
+  for (const index of regionsBetween(content, ino, Math.floor(begin / regionBytes), Math.ceil(end / regionBytes)).toReversed()) {
     const base = index * regionBytes;
     spliceRegion(content, accounts, ino, index, Math.max(begin - base, 0), Math.min(end - base, regionBytes), null);
   }
