@@ -3,7 +3,7 @@
  *
  * Table: | version 1 | object name | count 4 | blocks |
  * Block: | entry index | inode | offset in the file | length | crc32c |
- * The object is the bytes of the blocks in this order, and nothing else.
+ * The blocks are sorted by entry index. The object is their bytes in this order, and nothing else.
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
@@ -21,14 +21,9 @@ export interface PlacedBlock extends Block {
   readonly packOffsetBytes: number;
 }
 
-export interface Pack {
-  readonly object: string;
-  readonly sizeBytes: number;
-  readonly blocks: readonly PlacedBlock[];
-  readonly blocksByEntry: ReadonlyMap<number, readonly PlacedBlock[]>;
-}
-
 const version = 1;
+const recordBytes = 32;
+const lengthAt = 24;
 
 export function encodePack(object: string, blocks: readonly Block[]): Uint8Array {
   const writer = new ByteWriter().u8(version).latin1(object).u32(blocks.length);
@@ -37,24 +32,68 @@ export function encodePack(object: string, blocks: readonly Block[]): Uint8Array
   return writer.take();
 }
 
-export function decodePack(bytes: Uint8Array): Pack {
-  const reader = new ByteReader(bytes, "the table of a pack");
-  if (reader.u8() !== version) throw new CfsError("NOT_SUPPORTED", "a newer cfs has written this store; start that one");
-  const object = reader.latin1();
-  const blocks: PlacedBlock[] = [];
-  let sizeBytes = 0;
-  for (let left = reader.u32(); left > 0; left--) {
-    const block = {
-      entryIndex: reader.i64(),
-      ino: reader.i64() as InodeNumber,
-      fileOffsetBytes: reader.i64(),
-      lengthBytes: reader.u32(),
-      checksum: reader.u32(),
-      packOffsetBytes: sizeBytes,
-    };
-    blocks.push(block);
-    sizeBytes += block.lengthBytes;
+/** One read can need the tables of hundreds of packs. So a table decodes only the wanted blocks. */
+export class Pack {
+  readonly object: string;
+  readonly #records: Buffer;
+  /** Where each block begins in the object, and where the last one ends. */
+  readonly #offsets: Uint32Array;
+
+  constructor(table: Uint8Array) {
+    const reader = new ByteReader(table, "the table of a pack");
+    if (reader.u8() !== version) throw new CfsError("NOT_SUPPORTED", "a newer cfs has written this store; start that one");
+    this.object = reader.latin1();
+    const count = reader.u32();
+    if (reader.remaining !== count * recordBytes) throw new CfsError("CORRUPT", `the table of the pack ${this.object} has a wrong length`);
+    this.#records = Buffer.from(table.subarray(table.length - reader.remaining));
+    this.#offsets = new Uint32Array(count + 1);
+    for (let index = 0, sum = 0; index < count; index++)
+      this.#offsets[index + 1] = sum += this.#records.readUInt32LE(index * recordBytes + lengthAt);
   }
-  reader.end();
-  return { object, sizeBytes, blocks, blocksByEntry: Map.groupBy(blocks, ({ entryIndex }) => entryIndex) };
+
+  get sizeBytes(): number {
+    return this.#offsets.at(-1) as number;
+  }
+
+  /** An estimate of the memory that this table takes. */
+  get memoryBytes(): number {
+    return 512 + this.#records.length + this.#offsets.byteLength;
+  }
+
+  blocks(): PlacedBlock[] {
+    return this.#between(0, this.#offsets.length - 1);
+  }
+
+  blocksOf(entryIndex: number): PlacedBlock[] {
+    return this.#between(this.#countBefore(entryIndex), this.#countBefore(entryIndex + 1));
+  }
+
+  #countBefore(entryIndex: number): number {
+    let [low, high] = [0, this.#offsets.length - 1];
+    while (low < high) {
+      const middle = (low + high) >>> 1;
+      if (this.#numberAt(middle * recordBytes) < entryIndex) low = middle + 1;
+      else high = middle;
+    }
+    return low;
+  }
+
+  #between(begin: number, end: number): PlacedBlock[] {
+    const blocks: PlacedBlock[] = [];
+    for (let index = begin, at = begin * recordBytes; index < end; index++, at += recordBytes) {
+      blocks.push({
+        entryIndex: this.#numberAt(at),
+        ino: this.#numberAt(at + 8) as InodeNumber,
+        fileOffsetBytes: this.#numberAt(at + 16),
+        lengthBytes: this.#records.readUInt32LE(at + lengthAt),
+        checksum: this.#records.readUInt32LE(at + 28),
+        packOffsetBytes: this.#offsets[index] as number,
+      });
+    }
+    return blocks;
+  }
+
+  #numberAt(at: number): number {
+    return this.#records.readInt32LE(at + 4) * 2 ** 32 + this.#records.readUInt32LE(at);
+  }
 }

@@ -74,7 +74,7 @@ export class PackReader {
     if (source.kind !== "log" || packs.held(source.entryIndex) !== undefined) return null;
     const pack = packs.table(runOf(source.entryIndex));
     // NFS never moves bytes to another offset.
-    const blocks = (pack?.blocksByEntry.get(source.entryIndex) ?? []).filter(
+    const blocks = (pack?.blocksOf(source.entryIndex) ?? []).filter(
       (block) => block.fileOffsetBytes < offsetBytes + lengthBytes && block.fileOffsetBytes + block.lengthBytes > offsetBytes,
     );
     const [first, last] = [blocks[0], blocks.at(-1)];
@@ -120,7 +120,8 @@ export class PackReader {
     const { packs, pool } = this.#parts;
     const [{ pack, begin }, { end }] = [group[0] as Stored, group.at(-1) as Stored];
     const bytes = pool.take(end - begin);
-    if (!(await packs.fetch(pack, [...new Set(group.flatMap(({ blocks }) => blocks))], begin, bytes))) return false;
+    const blocks = new Map(group.flatMap((one) => one.blocks).map((block) => [block.packOffsetBytes, block]));
+    if (!(await packs.fetch(pack, [...blocks.values()], begin, bytes))) return false;
     for (const { piece, packOffsetBytes } of group)
       bytes.copy(target, piece.offsetBytes - targetOffsetBytes, packOffsetBytes - begin, packOffsetBytes - begin + piece.lengthBytes);
     pool.give(bytes);

@@ -15,8 +15,8 @@ import { entriesPerRun, locate, runOf } from "@cfs/namespace";
 import type { KvState, KvWrite, OrderedKv } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import type { Awaitable } from "@cfs/vfs";
-import { decodePack, encodePack } from "./pack-format.ts";
-import type { Block, Pack, PlacedBlock } from "./pack-format.ts";
+import { encodePack, Pack } from "./pack-format.ts";
+import type { Block, PlacedBlock } from "./pack-format.ts";
 import type { PackStore } from "./pack-store.ts";
 
 export interface Written {
@@ -37,13 +37,17 @@ export const packBytes: number = 16 << 20;
 const space = "~";
 const blockBytes = 16 << 10;
 const mark = new Uint8Array(0);
-const tablesMax = 128;
+/** Holds the tables of 14 GiB of large writes. */
+const tableBytesMax = 32 << 20;
 const keysPerStep = 16;
 
 export class Packs {
   readonly #parts: PacksParts;
   readonly #prefix: string;
   readonly #tables = new Map<number, Pack>();
+  #tableBytes = 0;
+  /** The last run that `collect` has looked at. Empty at the start of a round. */
+  #collected = "";
   #changes: KvWrite[] = [];
   #nextRun = 1;
   /** The writes of the next pack. Their bytes are borrowed until the metadata has its table. */
@@ -139,8 +143,20 @@ export class Packs {
     const known = this.#tables.get(run);
     if (known !== undefined) return known;
     const bytes = this.#parts.kv.get(`${space}p${run}`);
-    if (this.#tables.size >= tablesMax) this.#tables.clear();
-    return bytes === null ? null : (this.#tables.set(run, decodePack(bytes)).get(run) ?? null);
+    if (bytes === null) return null;
+    const pack = new Pack(bytes);
+    this.#tables.set(run, pack);
+    this.#tableBytes += pack.memoryBytes;
+    for (const oldest of this.#tables.keys()) {
+      if (this.#tableBytes <= tableBytesMax) break;
+      this.#forgetTable(oldest);
+    }
+    return pack;
+  }
+
+  #forgetTable(run: number): void {
+    this.#tableBytes -= this.#tables.get(run)?.memoryBytes ?? 0;
+    this.#tables.delete(run);
   }
 
   /**
@@ -151,7 +167,7 @@ export class Packs {
     const isIntact = ({ packOffsetBytes, lengthBytes, checksum }: PlacedBlock): boolean =>
       crc32c(target.subarray(packOffsetBytes - offsetBytes, packOffsetBytes - offsetBytes + lengthBytes)) === checksum;
     const verify = (count: number | null): Awaitable<boolean> =>
-      (count === target.length && blocks.every(isIntact)) || this.#missed(pack, count);
+      (count === target.length && blocks.every(isIntact)) || this.#missed(pack, runOf(blocks[0]?.entryIndex ?? 0), count);
     const reading = this.#parts.store.read(pack.object, offsetBytes, target);
     if (!(reading instanceof Promise)) return verify(reading);
     return reading.then(verify, (reason: unknown) => {
@@ -161,10 +177,9 @@ export class Packs {
     });
   }
 
-  async #missed(pack: Pack, readBytes: number | null): Promise<false> {
-    const run = runOf(pack.blocks[0]?.entryIndex ?? 0);
+  async #missed(pack: Pack, run: number, readBytes: number | null): Promise<false> {
     await this.#parts.store.forget?.(pack.object);
-    this.#tables.delete(run);
+    this.#forgetTable(run);
     if (this.table(run)?.object !== pack.object) return false;
     throw this.#damage(pack, readBytes === null ? "is missing" : "is damaged");
   }
@@ -178,8 +193,8 @@ export class Packs {
     this.#set(`c${run}`, mark);
   }
 
-  async #keys(letter: string): Promise<string[]> {
-    const entries = await this.#parts.kv.scan({ begin: space + letter, end: `${space}${letter}\u00ff`, limit: keysPerStep });
+  async #keys(letter: string, after = ""): Promise<string[]> {
+    const entries = await this.#parts.kv.scan({ begin: `${space}${letter}${after}\0`, end: `${space}${letter}\u00ff`, limit: keysPerStep });
     return entries.map(({ key }) => key.slice(2));
   }
 
@@ -194,26 +209,32 @@ export class Packs {
     return trash.length === keysPerStep;
   }
 
-  /** Shrinks some packs. It runs alone, right after a commit. True if more may be left. */
+  /**
+   * Shrinks some packs. It runs alone, right after a commit. True if more may be left.
+   * The packs take turns, because overwrites can mark the same ones again before each call.
+   */
   async collect(): Promise<boolean> {
-    const runs = (await this.#keys("c")).map(Number);
+    const hasSkipped = this.#collected !== "";
+    const runs = await this.#keys("c", this.#collected);
     const nextRun = this.#nextRun;
     for (const run of runs) {
       // A pack that cannot be read or written must not block the others.
       this.#set(`c${run}`, null);
-      await this.#shrink(run);
-      if (this.#nextRun !== nextRun) return run !== runs.at(-1) || runs.length === keysPerStep;
+      this.#collected = run;
+      await this.#shrink(Number(run));
+      if (this.#nextRun !== nextRun) return true;
     }
-    return runs.length === keysPerStep;
+    if (runs.length < keysPerStep) this.#collected = "";
+    return hasSkipped || runs.length === keysPerStep;
   }
 
   async #shrink(run: number): Promise<void> {
     const { state, kv } = this.#parts;
     const table = kv.get(`${space}p${run}`);
-    const pack = table === null ? null : decodePack(table);
+    const pack = table === null ? null : new Pack(table);
     if (pack === null || 2 * (state.logRun(run)?.liveBytes ?? 0) > pack.sizeBytes) return;
     // The counter only suggests the work. The files themselves decide what stays.
-    const live = pack.blocks.filter(({ ino, fileOffsetBytes, lengthBytes, entryIndex }) => {
+    const live = pack.blocks().filter(({ ino, fileOffsetBytes, lengthBytes, entryIndex }) => {
       const inode = state.inode(ino);
       return (
         inode !== null &&

@@ -4,6 +4,7 @@
  *
  * Invariant: a request waits until the commands before it are applied.
  */
+import { setImmediate } from "node:timers/promises";
 import { CfsError, Periodic, systemRandom } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { ClientCommand, Command, Outcome, Placement } from "@cfs/namespace";
@@ -103,6 +104,8 @@ export class StoreRemote extends SessionQueries implements Remote {
         return namespace.tidy();
       });
       hasWork = (await namespace.packs.emptyTrash()) || hasWork;
+      // Stores in memory never wait, so no call would come in between.
+      if (hasWork) await setImmediate();
     }
   }
 
