@@ -1,5 +1,7 @@
 /** A map that keeps at most `sizeMax` entries, and at least the half that was used last. */
 export class RecentMap<Key, Value> {
+  /** Whether the map has ever dropped entries at its limit. */
+  hasDropped = false;
   readonly #sizeMax: number;
   #young = new Map<Key, Value>();
   #old = new Map<Key, Value>();
@@ -17,6 +19,7 @@ export class RecentMap<Key, Value> {
 
   set(key: Key, value: Value): Value {
     if (2 * this.#young.size >= this.#sizeMax) {
+      this.hasDropped ||= this.#old.size > 0;
       this.#old = this.#young;
       this.#young = new Map();
     }

@@ -2,8 +2,8 @@
  * An ordinary directory of this machine as a `FileTree`. Clients see the files that are in it, and
  * programs on this machine see at once what clients write. Only descriptors are cached.
  *
- * Syncs, and reads that miss the page cache, run on other threads. The process must have a umask of
- * 0, because clients have applied their own.
+ * Syncs, large truncates, and reads that miss the page cache run on other threads. The process must
+ * have a umask of 0, because clients have applied their own.
  */
 import * as fs from "node:fs";
 import type { Clock, Logger, Name } from "@cfs/core";
@@ -13,7 +13,7 @@ import type { RecordMemory } from "../rpc/record-format.ts";
 import { CommitHabit } from "../shares/commit-habit.ts";
 import { andThen, superuser } from "../shares/file-tree.ts";
 import type { FileId, FileStatus, FileTree, Found, Listed, Made, OwnerLocks, StatusChange } from "../shares/file-tree.ts";
-import { isDots } from "../shares/shared-file.ts";
+import { isDots, setIdBits } from "../shares/shared-file.ts";
 import { refusal, statusOf } from "../status.ts";
 import { FileFinder, isOnOwnMount } from "./file-finder.ts";
 import { HostFile } from "./host-file.ts";
@@ -41,6 +41,8 @@ export interface DirectoryTreeParts {
 }
 
 const openFilesMax = 128;
+/** A written file stays open until its sync. Above so many, the first write to a file waits. */
+const writtenFilesMax = 2 * openFilesMax;
 /** An open file keeps its space after a delete, and cannot be executed after a write. */
 const idleMs = 1000;
 /** After so many bytes the disk begins to write, while the client sends more. */
@@ -60,6 +62,8 @@ export class DirectoryTree implements FileTree {
   readonly #syncsNames: boolean;
   readonly #files = new Map<FileId, HostFile>();
   readonly #habit = new CommitHabit();
+  /** The newest sync that no client has asked for. It never fails. */
+  #lastWriteBehind: Promise<void> = Promise.resolve();
   #cancelSweep: (() => void) | null = null;
 
   constructor(parts: DirectoryTreeParts, path: string) {
@@ -172,16 +176,22 @@ export class DirectoryTree implements FileTree {
     }
   }
 
-  change(id: FileId, { sizeBytes, uid = -1, gid = -1, mode, atime, mtime }: StatusChange, caller: Caller): void {
+  change(id: FileId, { sizeBytes, uid = -1, gid = -1, mode, atime, mtime }: StatusChange, caller: Caller): Awaitable<void> {
     const file = this.#file(id);
     file.earlySync = null;
     const fd = sizeBytes === undefined ? file.fd : file.writer;
-    actingAs(caller, () => {
+    const setTimes = (): void => {
+      if (atime !== undefined || mtime !== undefined) checked(calls.fdSetTimes(fd, ...timespecOf(atime), ...timespecOf(mtime)));
+    };
+    const slowSizeBytes = actingAs(caller, () => {
       if (uid !== -1 || gid !== -1) fs.chownSync(pathOf(fd), uid, gid);
       if (mode !== undefined) fs.chmodSync(pathOf(fd), mode);
+      if (sizeBytes !== undefined && isSlowCut(statusOfFd(fd), sizeBytes)) return sizeBytes;
       if (sizeBytes !== undefined) fs.ftruncateSync(fd, sizeBytes);
-      if (atime !== undefined || mtime !== undefined) checked(calls.fdSetTimes(fd, ...timespecOf(atime), ...timespecOf(mtime)));
+      setTimes();
+      return null;
     });
+    return slowSizeBytes === null ? undefined : file.truncate(slowSizeBytes, () => actingAs(caller, setTimes));
   }
 
   readLink(id: FileId): Uint8Array {
@@ -253,15 +263,16 @@ export class DirectoryTree implements FileTree {
     return calls.fdReadCached(file.reader, target, offsetBytes) === target.length ? target.length : file.read(target, offsetBytes);
   }
 
-  write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): number {
+  write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Awaitable<number> {
     const file = this.#file(id);
+    const mustWait = this.#files.size > writtenFilesMax && file.dirtyBytes === 0;
     const { writer } = file;
     const count = actingAs(caller, () => fs.writeSync(writer, data, 0, data.length, offsetBytes));
     file.dirtyBytes += count;
     const isLast = this.#habit.expectsCommitAfter(++file.writeCount);
     file.earlySync = null;
     if (isLast || file.dirtyBytes >= writeBehindBytes) this.#writeBehind(file);
-    return count;
+    return mustWait ? this.#lastWriteBehind.then(() => count) : count;
   }
 
   readonly #onLoss = (): void => void this.lossCount++;
@@ -269,7 +280,7 @@ export class DirectoryTree implements FileTree {
   #writeBehind(file: HostFile): void {
     if (file.isBusy) return;
     file.earlySync = file.sync(this.#onLoss);
-    file.earlySync.catch((reason: unknown) =>
+    this.#lastWriteBehind = file.earlySync.catch((reason: unknown) =>
       this.#parts.logger.error("the disk has lost writes; clients will send them again", { reason: String(reason) }),
     );
   }
@@ -323,6 +334,11 @@ export class DirectoryTree implements FileTree {
     this.#files.clear();
     this.#finder.close();
   }
+}
+
+/** Whether another thread should truncate. Only this one drops set-id bits as the caller would. */
+function isSlowCut({ mode, sizeBytes, allocatedBytes }: FileStatus, newSizeBytes: number): boolean {
+  return Math.min(allocatedBytes, sizeBytes - newSizeBytes) > writeBehindBytes && (mode & setIdBits) === 0;
 }
 
 /** UTIME_OMIT and UTIME_NOW of utimensat(2). */

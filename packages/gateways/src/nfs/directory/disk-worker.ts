@@ -79,7 +79,7 @@ async function run([path, method, args, files]: Question, answer: Answer): Promi
     for (const id of files) await tree.status(id);
     const before = changes.has(method) ? statusesOf(tree, files) : null;
     const result = (tree[method] as (...values: unknown[]) => unknown)(...args);
-    const after = before && statusesOf(tree, files);
+    const after = before === null || result instanceof Promise ? null : statusesOf(tree, files);
     if (after !== null) Object.assign(answer, { before, after });
     answer.value = await result;
   } finally {

@@ -118,7 +118,8 @@ export class FileFinder {
     }
     if (found === id) return fd;
     // So one walk is enough for all files that a local program has deleted or replaced.
-    const wasMissed = place !== undefined && place.walkCount < this.#endedWalkCount;
+    // A file from before the start has no place. One walk can miss it because of a rename.
+    const wasMissed = place === undefined ? this.#endedWalkCount >= 2 && !this.#places.hasDropped : place.walkCount < this.#endedWalkCount;
     const hasSuccessor = found.startsWith(id.slice(0, keyBytes));
     if (wasMissed || hasSuccessor || this.#gone.get(id)) throw refusal("STALE");
     return null;

@@ -4,7 +4,7 @@
  * Invariant: no descriptor is closed while another thread uses it. Syncs of the file run one after
  * the other, because the kernel reports an error to only one of them.
  */
-import { chmodSync, close, closeSync, constants, read } from "node:fs";
+import { chmodSync, close, closeSync, constants, ftruncate, read } from "node:fs";
 import { constants as system } from "node:os";
 import { promisify } from "node:util";
 import { inPool } from "./pool-share.ts";
@@ -12,6 +12,7 @@ import { syncOnRing } from "./sync-ring.ts";
 import { checked, pathOf, reopen, rethrow, statusOfFd } from "./system-calls.ts";
 
 const readAsync = promisify(read);
+const truncateAsync = promisify(ftruncate);
 const closeAsync = promisify(close);
 
 export class HostFile {
@@ -69,6 +70,16 @@ export class HostFile {
 
   async read(target: Uint8Array, offsetBytes: number): Promise<number> {
     return (await this.#use(inPool(() => readAsync(this.reader, target, 0, target.length, offsetBytes)))).bytesRead;
+  }
+
+  /** `finish` runs afterwards, while the file is still open. */
+  truncate(sizeBytes: number, finish: () => void): Promise<void> {
+    return this.#use(
+      inPool(() => truncateAsync(this.writer, sizeBytes)).then(() => {
+        this.earlySync = null;
+        finish();
+      }),
+    );
   }
 
   /** All callers that come during one sync share the next one. */

@@ -24,7 +24,7 @@ const directoryRights = [
   [0x1c, mayWrite | mayExecute],
 ] as const;
 const noData: ReadResult = { lengthBytes: 0, parts: [], release: () => undefined };
-const setIdBits = 0o6000;
+export const setIdBits = 0o6000;
 
 export class SharedFile {
   readonly share: Share;
