@@ -68,7 +68,7 @@ export class LockRegistry {
     if (isReclaim && !this.grace.awaited.has(owner.client)) throw refusal("NO_GRACE");
     if (!isReclaim && this.grace.secondsLeft > 0) throw refusal("GRACE");
     return this.#with(owner, async (holder) => {
-      if (holder.ranges.length >= rangesMax) throw refusal("NOSPC");
+      if (holder.ranges.length >= rangesMax) throw this.#tooMany(owner, `${rangesMax} ranges of one process in one file`);
       await this.grace.remember(owner.client);
       if (!(await holder.locks.set(lock))) return (await this.#conflict(holder, lock)) ?? { ...lock, pid: 0 };
       holder.ranges = withRange(holder.ranges, lock, { ...lock, pid });
@@ -140,6 +140,12 @@ export class LockRegistry {
     }
   }
 
+  /** A client of NFSv4 can only report this as a full disk. */
+  #tooMany({ share }: LockOwner, limit: string): Error {
+    this.#logger.warn("the gateway refuses a lock, because clients hold too many", { share: share.options.name, limit });
+    return refusal("NOSPC");
+  }
+
   #queueOf({ share }: LockOwner): Serial {
     if (!this.#queues.has(share)) this.#queues.set(share, new Serial());
     return this.#queues.get(share) as Serial;
@@ -151,7 +157,8 @@ export class LockRegistry {
     return this.#queueOf(owner).run(async () => {
       let holder = this.#holders.get(keyOf(owner));
       if (holder === undefined) {
-        if (this.#holders.size >= this.#holdersMax) throw refusal("NOSPC");
+        if (this.#holders.size >= this.#holdersMax)
+          throw this.#tooMany(owner, `${this.#holdersMax} pairs of a process and a file; ulimit -Hn can raise it up to 65,536`);
         const { tree } = owner.share;
         holder = {
           owner,
