@@ -14,6 +14,7 @@ import type { InodeNumber } from "@cfs/core";
 import type { Allocate, ClientCommand, Command, SetAttributes } from "./commands.ts";
 import type { KvState } from "./kv-state.ts";
 import { regionBytes } from "./records.ts";
+import { findRun } from "./region-runs.ts";
 import { fileSizeMax } from "./truncate.ts";
 
 /** Regions that one command changes at most. */
@@ -101,7 +102,7 @@ function cutBefore(
   const runs = state.content.runs(ino)?.runs ?? [];
   let wanted = countMax;
   let cut: number | null = null;
-  for (let at = runs.length - 1; at >= 0; at--) {
+  for (let at = Math.min(runs.length - 1, findRun(runs, end)); at >= 0; at--) {
     const run = runs[at] as { readonly begin: number; readonly end: number };
     const from = Math.max(run.begin, first);
     const to = Math.min(run.end, end);

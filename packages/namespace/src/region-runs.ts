@@ -9,7 +9,7 @@ type Runs = RegionRuns["runs"];
 type Run = Runs[number];
 
 /** Index of the first run that ends at or after `index`. */
-function find(runs: Runs, index: number): number {
+export function findRun(runs: Runs, index: number): number {
   let low = 0;
   let high = runs.length;
   while (low < high) {
@@ -22,7 +22,7 @@ function find(runs: Runs, index: number): number {
 
 /** Adds a number that is not in the runs yet. */
 export function addToRuns(runs: Runs, index: number): void {
-  const at = find(runs, index);
+  const at = findRun(runs, index);
   const run = runs[at];
   if (run === undefined || run.begin > index + 1) {
     runs.splice(at, 0, { begin: index, end: index + 1 });
@@ -40,7 +40,7 @@ export function addToRuns(runs: Runs, index: number): void {
 
 /** Takes out a number that is in the runs. */
 export function removeFromRuns(runs: Runs, index: number): void {
-  const at = find(runs, index + 1);
+  const at = findRun(runs, index + 1);
   const run = runs[at] as Run;
   if (run.begin === index) {
     run.begin = index + 1;

@@ -18,8 +18,11 @@ export interface Piece {
   readonly source: ExtentSource | { readonly kind: "hole" };
 }
 
+/** A visit often ends early, so it lists only so many regions at a time. */
+const regionsPerList = 64;
+
 /** Existing region numbers in [begin, end), as a copy: the caller may change regions while it goes over them. */
-export function regionsBetween(content: ContentState, ino: InodeNumber, begin: number, end: number): number[] {
+export function regionsBetween(content: ContentState, ino: InodeNumber, begin: number, end: number, countMax: number = Infinity): number[] {
   const found: number[] = [];
   const runs = content.runs(ino)?.runs ?? [];
   let low = 0;
@@ -31,8 +34,8 @@ export function regionsBetween(content: ContentState, ino: InodeNumber, begin: n
   }
   for (let at = low; at < runs.length; at++) {
     const run = runs[at] as { begin: number; end: number };
-    if (run.begin >= end) break;
-    for (let index = Math.max(run.begin, begin); index < Math.min(run.end, end); index++) found.push(index);
+    if (run.begin >= end || found.length === countMax) break;
+    for (let index = Math.max(run.begin, begin); index < Math.min(run.end, end) && found.length < countMax; index++) found.push(index);
   }
   return found;
 }
@@ -127,15 +130,20 @@ export function visitExtents(
   end: number,
   visit: (offset: number, extent: Extent) => boolean,
 ): void {
-  for (const index of regionsBetween(content, ino, Math.floor(begin / regionBytes), Math.ceil(end / regionBytes))) {
-    const base = index * regionBytes;
-    const extents = content.region(ino, index)?.extents ?? [];
-    for (let next = firstEndingAfter(extents, begin - base); next < extents.length; next++) {
-      const extent = extents[next] as Extent;
-      if (base + extent.offsetBytes >= end) return;
-      const cut = cutExtent(extent, begin - base, end - base);
-      if (!visit(base + cut.offsetBytes, cut)) return;
+  for (let first = Math.floor(begin / regionBytes); ;) {
+    const indexes = regionsBetween(content, ino, first, Math.ceil(end / regionBytes), regionsPerList);
+    for (const index of indexes) {
+      const base = index * regionBytes;
+      const extents = content.region(ino, index)?.extents ?? [];
+      for (let next = firstEndingAfter(extents, begin - base); next < extents.length; next++) {
+        const extent = extents[next] as Extent;
+        if (base + extent.offsetBytes >= end) return;
+        const cut = cutExtent(extent, begin - base, end - base);
+        if (!visit(base + cut.offsetBytes, cut)) return;
+      }
+      first = index + 1;
     }
+    if (indexes.length < regionsPerList) return;
   }
 }
 
