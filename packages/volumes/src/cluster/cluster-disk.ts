@@ -28,10 +28,18 @@ type PieceState = Promise<void> | "free";
 const transferBytesMax = 1 << 20;
 /** Each extent costs a request to the server. */
 const extentsMax = 64;
+/** After so many short holes in a row, block status calls the next `fragmentedBytes` data. */
+const shortHolesMax = 3;
+const shortHoleBytes = 128 << 10;
+const fragmentedBytes = 4 << 20;
+
+const roundDown = (offsetBytes: number): number => Math.floor(offsetBytes / blockBytes) * blockBytes;
+const roundUp = (offsetBytes: number): number => Math.ceil(offsetBytes / blockBytes) * blockBytes;
 
 export class ClusterDisk implements Disk {
   readonly #parts: ClusterDiskParts;
   readonly #image: string;
+  readonly #writerMark: string | null;
   /** By the marks that tie the file to other images: the pieces that are free of them, or soon. */
   #ties = new Map<string, Map<number, PieceState>>();
   readonly #borrowed = new CfsError("AGAIN", "a copy borrows this piece");
@@ -41,6 +49,7 @@ export class ClusterDisk implements Disk {
   constructor(parts: ClusterDiskParts, image: string, writerMark: string | null) {
     this.#parts = parts;
     this.#image = image;
+    this.#writerMark = writerMark;
     parts.files.vfs.guardChanges(parts.file.handle, (marks, offsetBytes) => {
       if (writerMark === null || !marks.includes(writerMark)) throw fenced();
       if (marks.length === 1) return;
@@ -90,11 +99,17 @@ export class ClusterDisk implements Disk {
   async zero(offsetBytes: number, lengthBytes: number): Promise<void> {
     const { files, file } = this.#parts;
     const endBytes = offsetBytes + lengthBytes;
-    // mkfs discards the whole volume, which is one hole.
-    const nextData = async (holder: VolumeFile, limitBytes: number): Promise<number> =>
-      Math.min(await files.next("data", holder, offsetBytes), limitBytes, endBytes - 1);
-    const first = lengthBytes > pieceBytes ? await this.#look(offsetBytes, nextData) : offsetBytes;
-    await this.#change(first, endBytes, pieceBytes, (begin, end) => files.vfs.allocate(file.handle, punchHole, begin, end - begin, root));
+    const punch = (begin: number, end: number): Promise<void> =>
+      this.#change(begin, end, pieceBytes, (from, to) => files.vfs.allocate(file.handle, punchHole, from, to - from, root));
+    if (lengthBytes <= pieceBytes) return punch(offsetBytes, endBytes);
+    // mkfs and fstrim discard terabytes, and most of that is a hole already.
+    for (let at = offsetBytes; at < endBytes && (at = await this.#nextData(at)) < endBytes;) {
+      const end = Math.min(endBytes, (Math.floor(at / pieceBytes) + 1) * pieceBytes);
+      await punch(at, end);
+      at = end;
+    }
+    // A fenced writer must fail, also if it has found nothing to change.
+    if (this.#writerMark === null || (await files.xattrNames(file.ino, this.#writerMark)).length === 0) throw fenced();
   }
 
   /** The caller must ask `takeLoss` afterwards. */
@@ -108,25 +123,45 @@ export class ClusterDisk implements Disk {
   }
 
   async extents(offsetBytes: number, lengthBytes: number, countMax: number): Promise<Extent[]> {
-    const { files } = this.#parts;
     const endBytes = offsetBytes + lengthBytes;
     const extents: Extent[] = [];
     for (let at = offsetBytes; at < endBytes && extents.length < Math.min(countMax, extentsMax);) {
-      const extent = await this.#look(at, async (file, limitBytes) => {
-        const data = await files.next("data", file, at);
-        const holeEnd = Math.floor(data / blockBytes) * blockBytes;
-        const isHole = holeEnd > at;
-        const end = isHole ? holeEnd : Math.ceil(Math.max(data + 1, await files.next("hole", file, data)) / blockBytes) * blockBytes;
-        return { lengthBytes: Math.min(end, endBytes, limitBytes) - at, isHole };
-      });
-      extents.push(extent);
-      at += extent.lengthBytes;
+      const holeEnd = this.#isComplete ? at : roundDown(await this.#nextData(at));
+      const [end, isHole] = holeEnd > at ? [holeEnd, true] : await this.#look(at, (file, limit) => this.#extentAt(file, at, limit));
+      const stop = Math.min(end, endBytes);
+      const before = extents.at(-1)?.isHole === isHole ? (extents.pop() as Extent).lengthBytes : 0;
+      extents.push({ lengthBytes: before + stop - at, isHole });
+      at = stop;
     }
     return extents;
   }
 
   async close(): Promise<void> {
     await this.#parts.file[Symbol.asyncDispose]();
+  }
+
+  /** There is no data between the offset and the result. */
+  async #nextData(offsetBytes: number): Promise<number> {
+    const { files, file, copies } = this.#parts;
+    files.checkLeases();
+    const isComplete = this.#isComplete || (await this.#checkComplete());
+    return isComplete ? files.next("data", file, offsetBytes) : copies.nextData(this.#image, offsetBytes);
+  }
+
+  /** NBD allows to call a hole data. An exact map of a fragmented GiB would take a minute. */
+  async #extentAt(file: VolumeFile, offsetBytes: number, limitBytes: number): Promise<[end: number, isHole: boolean]> {
+    const { files } = this.#parts;
+    const data = await files.next("data", file, offsetBytes);
+    if (roundDown(data) > offsetBytes) return [Math.min(roundDown(data), limitBytes), true];
+    const holeAfter = async (at: number): Promise<number> => roundUp(Math.max(at + 1, await files.next("hole", file, at)));
+    const end = await holeAfter(data);
+    let hole = end;
+    for (let count = 0; count < shortHolesMax; count++) {
+      const next = hole - data < fragmentedBytes ? await files.next("data", file, hole) : Infinity;
+      if (next >= hole + shortHoleBytes) return [Math.min(end, limitBytes), false];
+      hole = await holeAfter(next);
+    }
+    return [Math.min(Math.max(hole, roundUp(data + fragmentedBytes)), limitBytes), false];
   }
 
   /** No step crosses the border of a piece. */
@@ -163,15 +198,21 @@ export class ClusterDisk implements Disk {
     }
   }
 
+  /** An incomplete copy gets its extents in the background. */
+  async #checkComplete(): Promise<boolean> {
+    const { copies } = this.#parts;
+    const source = await copies.sourceOf(this.#image);
+    if (source !== null) copies.completeSoon(source, this.#image);
+    return (this.#isComplete = source === null);
+  }
+
   /** Runs `look` on the file that has the bytes from the offset up to `limitBytes`. */
   #look<T>(offsetBytes: number, look: (file: VolumeFile, limitBytes: number) => Promise<T>): Promise<T> {
     const { files, file, copies } = this.#parts;
     files.checkLeases();
     if (this.#isComplete) return look(file, Infinity);
-    return copies.sourceOf(this.#image).then((source) => {
-      this.#isComplete = source === null;
-      if (source === null) return look(file, Infinity);
-      copies.completeSoon(source, this.#image);
+    return this.#checkComplete().then((isComplete) => {
+      if (isComplete) return look(file, Infinity);
       const piece = Math.floor(offsetBytes / pieceBytes);
       return copies.through(this.#image, piece, (holder) => look(holder, (piece + 1) * pieceBytes));
     });

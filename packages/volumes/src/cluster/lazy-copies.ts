@@ -84,6 +84,18 @@ export class LazyCopies {
     return await look(file);
   }
 
+  /**
+   * The image has no data between the offset and the result, which can be too low. This looks at
+   * the source first: what a writer removes there meanwhile, the copy has by then.
+   */
+  async nextData(image: string, offsetBytes: number): Promise<number> {
+    const source = await this.sourceOf(image);
+    const borrowed = source === null ? Infinity : await unless(gone, () => this.nextData(source, offsetBytes));
+    if (source !== null && borrowed === null && (await this.sourceOf(image)) !== null) throw missing(source, image);
+    await using file = await this.#files.open(image, "read");
+    return Math.min(borrowed ?? Infinity, await this.#files.next("data", file, offsetBytes));
+  }
+
   /** Afterwards the copy does not borrow the piece, also after a crash. */
   async own(copy: string, piece: number): Promise<void> {
     const lender = (): Promise<string | null> => unless(gone, () => this.#lenderOf(copy, piece));
@@ -97,7 +109,7 @@ export class LazyCopies {
       }
       await this.own(source, piece);
       await this.#withFiles(source, copy, async (from, to) => {
-        await this.#share(from, to, piece, 1);
+        await this.#share(from, to, [piece]);
         await using _note = await this.#files.open(`${copy}.${piece}`, "create");
       });
     }
@@ -112,9 +124,13 @@ export class LazyCopies {
       await this.#withFiles(source, copy, async (from, to) => {
         for (let at = await this.#files.next("data", from, 0); at !== Infinity && (await this.sourceOf(copy)) !== null;) {
           if (this.#isClosed) throw new CfsError("INTERRUPTED", "the process stops");
-          const first = Math.floor(at / pieceBytes);
-          await this.#share(from, to, first, piecesPerStep);
-          at = await this.#files.next("data", from, (first + piecesPerStep) * pieceBytes);
+          const pieces: number[] = [];
+          while (at !== Infinity && pieces.length < piecesPerStep) {
+            const piece = Math.floor(at / pieceBytes);
+            pieces.push(piece);
+            at = await this.#files.next("data", from, (piece + 1) * pieceBytes);
+          }
+          await this.#share(from, to, pieces);
         }
         await this.#unmark(copy, sourceMark + source);
       });
@@ -169,9 +185,9 @@ export class LazyCopies {
     if ((await unless(gone, () => this.sourceOf(copy))) !== null) throw missing(source, copy);
   }
 
-  async #share(from: VolumeFile, to: VolumeFile, first: number, count: number): Promise<void> {
+  async #share(from: VolumeFile, to: VolumeFile, pieces: readonly number[]): Promise<void> {
     const { vfs } = this.#files;
-    for (let at = first * pieceBytes; at < (first + count) * pieceBytes; at += pieceBytes)
+    for (const at of pieces.map((piece) => piece * pieceBytes))
       await unless(["EXISTS"], () => vfs.copyRange(from.handle, at, to.handle, at, pieceBytes, root), 1);
     await vfs.sync(to.handle, false);
   }
