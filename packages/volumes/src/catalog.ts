@@ -20,6 +20,7 @@ export interface VolumeParts {
 /** A client that has just closed its connection can seem connected for so long. */
 const leavingMs = 2_000;
 const leavingPollMs = 10;
+const volumesPerStep = 64;
 
 export class Catalog {
   readonly parts: VolumeParts;
@@ -50,7 +51,17 @@ export class Catalog {
 
   async all(): Promise<VolumeRecord[]> {
     const names = (await this.parts.backend.names()).sort();
-    return (await Promise.all(names.map((name) => this.find(name)))).filter((record) => record !== null);
+    return (await this.inSteps(names, (name) => this.find(name))).filter((record) => record !== null);
+  }
+
+  /** Work on thousands of volumes lets the requests of clients run between its steps. */
+  async inSteps<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
+    const results: R[] = [];
+    for (let at = 0; at < items.length; at += volumesPerStep) {
+      if (at > 0) await new Promise<void>((resolve) => void this.parts.clock.after(0, resolve));
+      results.push(...(await Promise.all(items.slice(at, at + volumesPerStep).map(work))));
+    }
+    return results;
   }
 
   /** Runs `work` while nobody else changes the volume. */

@@ -56,9 +56,7 @@ export class Volumes {
   }
 
   async list(): Promise<VolumeInfo[]> {
-    const volumes: VolumeInfo[] = [];
-    for (const record of await this.catalog.all()) volumes.push(await this.#info(record));
-    return volumes;
+    return this.catalog.inSteps(await this.catalog.all(), (record) => this.#info(record));
   }
 
   async describe(name: string): Promise<VolumeInfo> {

@@ -63,13 +63,17 @@ export class BlockSet {
     return block;
   }
 
-  /** The runs of blocks that hold data. */
-  *runs(): Iterable<readonly [begin: number, end: number]> {
+  /** The runs of blocks that hold data. A run goes on across a hole of up to `holeBlocksMax`. */
+  *runs(holeBlocksMax = 0): Iterable<readonly [begin: number, end: number]> {
     const capacity = this.#bits.length * 8;
+    let first = 0;
     for (let begin = 0, end = 0; begin < capacity; begin = end) {
       end = this.runEnd(begin, capacity);
-      if (this.has(begin)) yield [begin, end];
+      if (this.has(begin) || (begin > 0 && end < capacity && end - begin <= holeBlocksMax)) continue;
+      if (first < begin) yield [first, begin];
+      first = end;
     }
+    if (first < capacity) yield [first, capacity];
   }
 
   copy(): BlockSet {

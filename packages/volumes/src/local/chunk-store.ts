@@ -8,6 +8,7 @@ import type { Awaitable } from "@cfs/vfs";
 import type { Disk } from "../backend.ts";
 import type { VolumeRecord } from "../volume-record.ts";
 import type { BlockSet } from "./block-set.ts";
+import { ChunkMap } from "./chunk-map.ts";
 import { Gate } from "../gate.ts";
 
 export interface Chunk {
@@ -18,7 +19,7 @@ export interface Chunk {
 
 export interface Image<C extends Chunk> {
   readonly id: string;
-  readonly chunks: Map<number, C>;
+  readonly chunks: ChunkMap<C>;
   /** Every access to the chunks passes it. */
   readonly gate: Gate;
   writer: Disk | null;
@@ -64,11 +65,8 @@ export class ImageTable<C extends Chunk> {
   put({ chunks }: Image<C>, index: number, chunk: C | null): void {
     const old = chunks.get(index);
     if (old === chunk) return;
-    if (chunk === null) chunks.delete(index);
-    else {
-      chunks.set(index, chunk);
-      chunk.userCount++;
-    }
+    chunks.set(index, chunk);
+    if (chunk !== null) chunk.userCount++;
     if (old !== undefined) this.#release(old);
   }
 
@@ -77,19 +75,25 @@ export class ImageTable<C extends Chunk> {
       if (change.record === null) this.records.delete(change.name);
       else this.records.set(change.name, change.record);
     } else if (change.type === "image") {
-      const chunks = new Map(change.source === null ? [] : this.image(change.source).chunks);
-      for (const chunk of chunks.values()) chunk.userCount++;
+      const chunks = change.source === null ? new ChunkMap<C>() : this.image(change.source).chunks.copy();
+      chunks.forEach((chunk) => void chunk.userCount++);
       this.images.set(change.id, { id: change.id, chunks, gate: new Gate(), writer: null });
     } else {
-      const image = this.image(change.id);
-      for (const index of image.chunks.keys()) this.put(image, index, null);
+      const { chunks } = this.image(change.id);
+      chunks.forEach(this.#release);
+      chunks.clear();
       this.images.delete(change.id);
     }
   }
 
-  /** The changes that make all records and images, without their chunks. */
-  *outline(): Iterable<TableChange> {
-    for (const [name, record] of this.records) yield { type: "record", name, record };
-    for (const id of this.images.keys()) yield { type: "image", id, source: null };
+  /** The changes that make all records and images. An image can begin as a copy of another. */
+  *outline(): Iterable<[change: TableChange, chunks: [index: number, chunk: C | null][]]> {
+    for (const [name, record] of this.records) yield [{ type: "record", name, record }, []];
+    const images = [...this.images.values()];
+    const bases = ChunkMap.basesOf(images.map(({ chunks }) => chunks));
+    for (const [position, { id, chunks }] of images.entries()) {
+      const base = images[bases[position] ?? -1];
+      yield [{ type: "image", id, source: base?.id ?? null }, chunks.changesSince(base?.chunks ?? new ChunkMap())];
+    }
   }
 }

@@ -14,6 +14,7 @@ import { ImageTable } from "./chunk-store.ts";
 import type { Chunk, ChunkStore, Image, TableChange } from "./chunk-store.ts";
 import { DataFile } from "./data-file.ts";
 import { FreeSpace } from "./free-space.ts";
+import { Places } from "./places.ts";
 import { WriteAheadLog } from "./write-ahead-log.ts";
 
 export interface DirectoryParts {
@@ -37,6 +38,8 @@ const changesPerEntry = 10_000;
 /** After so many flushes of a single write, the next write is expected to be one too. */
 const singleFlushesMin = 3;
 const smallBytes = 64 << 10;
+/** The copy of a chunk includes holes of up to so many blocks, because each transfer takes time. */
+const copiedHoleBlocksMax = 8;
 
 export class FileChunks implements ChunkStore<FileChunk> {
   readonly location: string;
@@ -48,7 +51,7 @@ export class FileChunks implements ChunkStore<FileChunk> {
   readonly #slackChanges: number;
   readonly #commits = new Serial();
   readonly #background: Periodic;
-  readonly #freePlaces: number[] = [];
+  readonly #places: Places;
   /** What has happened since the last commit. */
   readonly #changes: MapChange[] = [];
   readonly #left: FileChunk[] = [];
@@ -56,8 +59,9 @@ export class FileChunks implements ChunkStore<FileChunk> {
   #writeCount = 0;
   #singleFlushCount = 0;
   #map!: WriteAheadLog<MapChange[]>;
+  /** The work to replay the log, in changes: now, and after it was last rewritten. */
   #loggedCount = 0;
-  #placeCount = 0;
+  #rewrittenCount = 0;
   #nextCommit: Promise<void> | null = null;
   #failure: CfsError | null = null;
 
@@ -65,7 +69,8 @@ export class FileChunks implements ChunkStore<FileChunk> {
     this.location = directory;
     this.#parts = parts;
     this.#data = data;
-    this.#space = new FreeSpace(parts.io, directory);
+    this.#places = new Places(parts.clock, (first, count) => this.#punch(first * chunkBytes, count * chunkBytes));
+    this.#space = new FreeSpace(parts.io, directory, () => this.#places.step);
     this.#slackChanges = slackChanges;
     this.#background = new Periodic(parts, { intervalMs: 5_000, failure: "the volumes were not flushed" }, async () => {
       if (this.#changes.length > 0) await this.#commitSoon();
@@ -122,7 +127,7 @@ export class FileChunks implements ChunkStore<FileChunk> {
   }
 
   change(change: TableChange): void {
-    this.table.apply(change);
+    this.#apply(change);
     this.#changes.push(change);
   }
 
@@ -147,18 +152,25 @@ export class FileChunks implements ChunkStore<FileChunk> {
       await this.flush();
       await this.#map.seal();
     } finally {
+      await this.#places.ended();
       await this.#map.close();
       await this.#data.close();
     }
   }
 
+  /** A copy is one entry, but its replay visits the whole map. */
+  #apply(change: TableChange): void {
+    this.table.apply(change);
+    if (change.type === "image") this.#loggedCount += this.table.image(change.id).chunks.pageCount;
+  }
+
   #newChunk(): FileChunk {
-    return { userCount: 0, blocks: new BlockSet(this.blocksPerChunk), place: this.#freePlaces.pop() ?? this.#placeCount++ };
+    return { userCount: 0, blocks: new BlockSet(this.blocksPerChunk), place: this.#places.take() };
   }
 
   #place(image: Image<FileChunk>, index: number, chunk: FileChunk | null): void {
     this.table.put(image, index, chunk);
-    this.#changes.push(chunk === null ? [image.id, index] : [image.id, index, chunk.place, chunk.blocks.text]);
+    this.#changes.push(placed(image.id, index, chunk));
   }
 
   /** Returns whether the chunk has new blocks. */
@@ -177,14 +189,15 @@ export class FileChunks implements ChunkStore<FileChunk> {
     kept.set(begin, end, false);
     const chunk = this.#newChunk();
     try {
-      for (const [from, to] of kept.runs()) {
+      for (const [from, to] of kept.runs(copiedHoleBlocksMax)) {
         const bytes = Buffer.allocUnsafe((to - from) * blockBytes);
         await this.read(old, from, bytes);
         await this.#store(chunk, from, bytes);
       }
+      chunk.blocks = kept;
       if (data !== null) await this.#store(chunk, begin, data);
     } catch (reason) {
-      await this.#free([chunk.place]);
+      this.#places.release([chunk.place]);
       throw reason;
     }
     this.#place(image, index, chunk);
@@ -203,19 +216,20 @@ export class FileChunks implements ChunkStore<FileChunk> {
       this.#loggedCount += changes.length;
     }
     this.#changes.splice(0, changes.length);
-    await this.#free(this.#left.splice(0, leftCount).flatMap((chunk) => (--chunk.userCount === 0 ? chunk.place : [])));
+    this.#places.release(this.#left.splice(0, leftCount).flatMap((chunk) => (--chunk.userCount === 0 ? chunk.place : [])));
   }
 
   #isLogLong(): boolean {
-    let neededCount = this.table.records.size;
-    for (const { chunks } of this.table.images.values()) neededCount += 1 + chunks.size;
+    const { records, images } = this.table;
+    const neededCount = Math.max(this.#rewrittenCount, records.size + images.size + this.#places.usedCount);
     return this.#loggedCount > 2 * neededCount + this.#slackChanges || this.#map.sizeBytes > 1_000 * (neededCount + this.#slackChanges);
   }
 
   #wholeMap(): MapChange[] {
-    const changes: MapChange[] = [...this.table.outline()];
-    for (const { id, chunks } of this.table.images.values()) {
-      for (const [index, { place, blocks }] of chunks) changes.push([id, index, place, blocks.text]);
+    const changes: MapChange[] = [];
+    for (const [change, chunks] of this.table.outline()) {
+      changes.push(change);
+      if (change.type === "image") for (const [index, chunk] of chunks) changes.push(placed(change.id, index, chunk));
     }
     return changes;
   }
@@ -227,7 +241,7 @@ export class FileChunks implements ChunkStore<FileChunk> {
     const entries: MapChange[][] = [];
     for (let at = 0; at < changes.length; at += changesPerEntry) entries.push(changes.slice(at, at + changesPerEntry));
     this.#map = await WriteAheadLog.create(this.#parts, old.path, entries).catch(this.#fail);
-    this.#loggedCount = changes.length;
+    this.#loggedCount = this.#rewrittenCount = changes.length;
     await old.close().catch(this.#fail);
     return true;
   }
@@ -239,18 +253,6 @@ export class FileChunks implements ChunkStore<FileChunk> {
     });
     throw this.#failure;
   };
-
-  async #free(places: number[]): Promise<void> {
-    places.sort((one, other) => other - one);
-    let count = 0;
-    for (const [at, place] of places.entries()) {
-      count++;
-      if (places[at + 1] === place - 1) continue;
-      await this.#punch(place * chunkBytes, count * chunkBytes);
-      count = 0;
-    }
-    for (const place of places) this.#freePlaces.push(place);
-  }
 
   /** The map decides what a hole is. So a failure costs only space. */
   async #punch(offsetBytes: number, lengthBytes: number): Promise<void> {
@@ -270,14 +272,18 @@ export class FileChunks implements ChunkStore<FileChunk> {
     this.#map = await WriteAheadLog.open<MapChange[]>(this.#parts.io, `${this.location}/map`, (changes) => {
       for (const change of changes) {
         if (Array.isArray(change)) put(change);
-        else this.table.apply(change);
+        else this.#apply(change);
       }
       for (const chunk of this.#left.splice(0)) chunk.userCount--;
       this.#loggedCount += changes.length;
     });
-    this.#placeCount = Math.max(byPlace.length, Math.ceil(this.#data.sizeBytes / chunkBytes));
-    await this.#free([...new Array(this.#placeCount).keys()].filter((place) => (byPlace[place]?.userCount ?? 0) === 0));
+    const count = Math.max(byPlace.length, Math.ceil(this.#data.sizeBytes / chunkBytes));
+    this.#places.recover(count, (place) => (byPlace[place]?.userCount ?? 0) > 0);
   }
+}
+
+function placed(image: string, index: number, chunk: FileChunk | null): Placed {
+  return chunk === null ? [image, index] : [image, index, chunk.place, chunk.blocks.text];
 }
 
 function hasAll(blocks: BlockSet, begin: number, end: number): boolean {

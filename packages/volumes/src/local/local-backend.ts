@@ -85,7 +85,7 @@ export class LocalBackend<C extends Chunk> implements Backend {
 
   allocatedBytes(id: string): number {
     let count = 0;
-    for (const { blocks } of this.#store.table.images.get(id)?.chunks.values() ?? []) count += blocks.count;
+    this.#store.table.images.get(id)?.chunks.forEach(({ blocks }) => void (count += blocks.count));
     return count * blockBytes;
   }
 

@@ -63,7 +63,7 @@ export class LocalDisk<C extends Chunk> implements Disk {
       if (begin >= end) return this.#writeBytes(offsetBytes, new Uint8Array(lengthBytes));
       await this.#writeBytes(offsetBytes, new Uint8Array(begin * blockBytes - offsetBytes));
       for (let index = Math.floor(begin / blocksPerChunk); index * blocksPerChunk < end; index++) {
-        if (!this.#image.chunks.has(index)) continue;
+        if (this.#image.chunks.get(index) === undefined) continue;
         const base = index * blocksPerChunk;
         await this.#store.zero(this.#image, index, Math.max(0, begin - base), Math.min(blocksPerChunk, end - base));
       }

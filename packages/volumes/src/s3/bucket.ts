@@ -12,6 +12,7 @@ import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
 import { CfsError } from "@cfs/core";
 import type { ObjectStore } from "@cfs/object-store";
+import { allEnded } from "../gate.ts";
 import type { TableChange } from "../local/chunk-store.ts";
 
 type StoredGap = readonly [holderKey: string, holderBlocks: string, blocks: string];
@@ -21,17 +22,18 @@ export interface Manifest {
   readonly generation: number;
   readonly outline: readonly TableChange[];
   readonly objects: readonly (readonly [key: string, blocks: string, ...gaps: StoredGap[]])[];
-  /** `object` is a position in `objects`. */
-  readonly maps: Readonly<Record<string, readonly (readonly [index: number, object: number])[]>>;
+  /** How each image differs from its source in `outline`. `object` is a position in `objects`. */
+  readonly maps: Readonly<Record<string, readonly (readonly [index: number, object: number | null])[]>>;
 }
 
-/** Format 1 is the same without gaps. */
-export const manifestFormat = 2;
+/** Format 2 is the same without sources of images. Format 1 has no gaps either. */
+export const manifestFormat = 3;
 const ownerKey = "volume-owner";
 const manifestPrefix = "volume-manifests/";
 const chunkPrefix = "volume-chunks/";
 /** A new owner skips so many generations. So a late manifest of the old owner is not the newest. */
 const takeOverGap = 1_000;
+const deletesAtOnce = 16;
 
 export function chunkKey(generation: number, number: number): string {
   return `${chunkPrefix}${generation}-${number}`;
@@ -99,15 +101,23 @@ export class Bucket {
     await this.checkOwner();
   }
 
-  /** Deletes the older manifests, and then the chunks that this published one does not need. */
-  async sweep({ generation, objects }: Manifest): Promise<void> {
+  /**
+   * Deletes the older manifests, and then the chunks that this published one does not need. It
+   * leaves the rest to the next sweep when `mustPause` returns true.
+   */
+  async sweep({ generation, objects }: Manifest, mustPause: (deletedCount: number) => boolean): Promise<void> {
     const known = this.#known ?? [...(await this.#keys(manifestPrefix)), ...(await this.#keys(chunkPrefix))];
     const needed = new Set([
       manifestPrefix + generation,
       ...objects.flatMap(([key, , ...gaps]) => [key, ...gaps.map(([holder]) => holder)]),
     ]);
     this.#known = null;
-    for (const key of known) if (!needed.has(key) && generationOf(key) <= generation) await this.#store.delete(key);
+    const garbage = [...known].filter((key) => !needed.has(key) && generationOf(key) <= generation);
+    for (const key of garbage) if (key.startsWith(manifestPrefix)) await this.#store.delete(key);
+    const chunks = garbage.filter((key) => !key.startsWith(manifestPrefix));
+    for (let count = 0; chunks.length > 0 && !mustPause(count); count += deletesAtOnce)
+      await allEnded(chunks.splice(-deletesAtOnce).map((key) => this.#store.delete(key)));
+    for (const key of chunks) needed.add(key);
     this.#known = needed;
   }
 

@@ -20,6 +20,7 @@ import { Bucket } from "./bucket.ts";
 import type { Manifest } from "./bucket.ts";
 import { ChunkObjects, holderOf } from "./chunk-objects.ts";
 import type { ChunkObject, Gap } from "./chunk-objects.ts";
+import { LogSpace } from "./log-space.ts";
 import { blocksPerObject, S3Table } from "./s3-table.ts";
 import type { Checkpoint, Log, LogEntry, S3Chunk } from "./s3-table.ts";
 
@@ -33,7 +34,7 @@ export interface S3Options {
   readonly owner: string;
   /** An empty directory may take the volumes from another one. Default false. */
   readonly mayTakeOver?: boolean;
-  /** Writes wait for a checkpoint when the current log has this size. Default 256 MiB. */
+  /** Writes wait for a checkpoint when the log has about this size. Default 256 MiB. */
   readonly logBytesMax?: number;
   /** A read waits so long for a store that does not answer. Default 20,000. */
   readonly patienceMs?: number;
@@ -42,6 +43,10 @@ export interface S3Options {
 const checkpointMs = 5_000;
 const retryMs = 500;
 const uploadsAtOnce = 8;
+/** A sweep may pause when it has deleted so many more objects than its checkpoint has made. */
+const extraDeletes = 256;
+/** The part of an upload that its deletes count for. */
+const sweepShare = 0.2;
 
 export class S3Chunks implements ChunkStore<S3Chunk> {
   readonly location: string;
@@ -52,6 +57,7 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
   readonly #bucket: Bucket;
   readonly #objects: ChunkObjects;
   readonly #space: FreeSpace;
+  readonly #logSpace: LogSpace;
   readonly #background: Periodic;
   /** Orders appends, syncs and the change to a new log. */
   readonly #logging = new Serial();
@@ -61,6 +67,7 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
   #generation: number;
   #checkpoint: Checkpoint | null = null;
   #uploading: Promise<void> | null = null;
+  #hasUploadFailed = false;
   #takenOver: CfsError | null = null;
 
   private constructor(parts: S3Parts, options: S3Options, bucket: Bucket, manifest: Manifest) {
@@ -71,6 +78,7 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
     this.#bucket = bucket;
     this.#objects = new ChunkObjects(parts.store);
     this.#space = new FreeSpace(parts.io, options.directory);
+    this.#logSpace = new LogSpace(this.#options.logBytesMax);
     this.#generation = manifest.generation;
     const failure = "the upload to S3 failed; the changes stay in the local log";
     this.#background = new Periodic(parts, { intervalMs: checkpointMs, failure }, () => this.upload());
@@ -114,14 +122,22 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
   async write({ id }: Image<S3Chunk>, index: number, begin: number, data: Uint8Array): Promise<void> {
     const entry = { type: "write", id, index, begin, end: begin + data.length / blockBytes } as const;
     for (;;) {
+      const answer = this.#logSpace.ask(id, data.length, this.#log.sizeBytes);
+      if (answer instanceof Promise) {
+        await answer;
+        continue;
+      }
       try {
-        if (this.#log.sizeBytes < this.#options.logBytesMax) return await this.#space.use(data.length, () => this.#append(entry, data));
+        if (answer === "granted") return await this.#space.use(data.length, () => this.#append(entry, data));
       } catch (reason) {
         if (CfsError.from(reason).code !== "NO_SPACE" || this.#isUploaded) throw reason;
       }
-      await this.upload().catch((cause: unknown) => {
+      const uploading = this.upload().catch((cause: unknown) => {
         throw this.#takenOver ?? new CfsError("NO_SPACE", `the log in ${this.#options.directory} is full: ${CfsError.from(cause).text}`);
       });
+      // A new log has space as soon as it begins, but a full disk only after the upload.
+      if (answer === "full") await Promise.race([uploading, this.#logSpace.changed()]);
+      if (answer !== "full" || this.#hasUploadFailed) await uploading;
     }
   }
 
@@ -143,10 +159,14 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
     this.#uploading ??= this.#upload()
       .catch((reason: unknown) => {
         const error = CfsError.from(reason);
+        this.#hasUploadFailed = true;
         if (error.code === "STALE_HANDLE") this.#takenOver = error;
         throw reason;
       })
-      .finally(() => (this.#uploading = null));
+      .finally(() => {
+        this.#uploading = null;
+        this.#logSpace.setProgress(null);
+      });
     return this.#uploading;
   }
 
@@ -181,6 +201,7 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
   async #beginLog(): Promise<void> {
     this.#logs.push(await WriteAheadLog.create(this.#parts, this.#pathOf(this.#generation + 1), []));
     this.#generation++;
+    this.#logSpace.beginLog();
   }
 
   #append(entry: LogEntry, data?: Uint8Array): Promise<void> {
@@ -216,11 +237,16 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
       return this.table.beginCheckpoint(this.#generation - 1);
     });
     const { manifest: manifestOf, uploads } = this.#checkpoint;
+    const uploadCount = uploads.size;
+    // While the store is away, writers get the whole log at once.
+    if (!this.#hasUploadFailed) this.#logSpace.setProgress(0);
+    this.#hasUploadFailed = false;
     const queue = uploads.entries();
     const work = async (): Promise<void> => {
       for (const [object, chunk] of queue) {
         await this.#uploadChunk(object, chunk);
         uploads.delete(object);
+        this.#logSpace.setProgress((1 - sweepShare) * (1 - uploads.size / uploadCount));
       }
     };
     await allEnded(Array.from({ length: uploadsAtOnce }, work));
@@ -233,7 +259,11 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
       await log.close();
       await this.#parts.io.unlink(log.path);
     }
-    await this.#bucket.sweep(manifest);
+    await this.#bucket.sweep(manifest, (count) => {
+      const done = Math.min(1, count / (uploadCount + extraDeletes));
+      this.#logSpace.setProgress(1 - sweepShare * (1 - done));
+      return done === 1 && !this.#isUploaded;
+    });
   }
 
   /** A lost object must not keep the new data of any volume out of the bucket. */

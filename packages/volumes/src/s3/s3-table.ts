@@ -3,6 +3,7 @@
  */
 import { blockBytes } from "../backend.ts";
 import { BlockSet } from "../local/block-set.ts";
+import { ChunkMap } from "../local/chunk-map.ts";
 import { ImageTable } from "../local/chunk-store.ts";
 import type { Chunk, TableChange } from "../local/chunk-store.ts";
 import type { WriteAheadLog } from "../local/write-ahead-log.ts";
@@ -56,10 +57,13 @@ function storedObject({ key, blocks, gaps }: ChunkObject): Manifest["objects"][n
 export class S3Table extends ImageTable<S3Chunk> {
   constructor({ outline, objects, maps }: Manifest) {
     super((chunk) => void chunk.userCount--);
-    for (const change of outline) this.apply(change);
     const chunks = objects.map((stored) => chunkOf(parseObject(stored)));
-    for (const [id, map] of Object.entries(maps))
-      for (const [index, object] of map) this.put(this.image(id), index, chunks[object] as S3Chunk);
+    for (const change of outline) {
+      this.apply(change);
+      if (change.type !== "image") continue;
+      const image = this.image(change.id);
+      for (const [index, object] of maps[change.id] ?? []) this.put(image, index, object === null ? null : (chunks[object] as S3Chunk));
+    }
   }
 
   applyLogged(entry: LogEntry, log: Log, dataAt: number): void {
@@ -90,21 +94,21 @@ export class S3Table extends ImageTable<S3Chunk> {
       positions.set(chunk, objects.length);
       return objects.push(object) - 1;
     };
-    const maps: Record<string, [number, number][]> = {};
-    for (const { id, chunks } of this.images.values())
-      maps[id] = [...chunks].map(([index, chunk]) => [index, positions.get(chunk) ?? add(chunk)]);
-    const outline = [...this.outline()];
+    const maps: Record<string, [number, number | null][]> = {};
+    const outline: TableChange[] = [];
+    for (const [change, chunks] of this.outline()) {
+      outline.push(change);
+      if (change.type === "image") maps[change.id] = chunks.map(([index, chunk]) => [index, chunk && (positions.get(chunk) ?? add(chunk))]);
+    }
     return { manifest: () => ({ format: manifestFormat, generation, outline, objects: objects.map(storedObject), maps }), uploads };
   }
 
   /** From now on only `current` and the objects of the checkpoint are needed. */
   endCheckpoint(current: Log): void {
-    for (const { chunks } of this.images.values()) {
-      for (const chunk of chunks.values()) {
-        chunk.object = chunk.nextObject ?? chunk.object;
-        chunk.nextObject = null;
-        for (const [block, { log }] of chunk.logged) if (log !== current) chunk.logged.delete(block);
-      }
+    for (const chunk of ChunkMap.valuesOf([...this.images.values()].map(({ chunks }) => chunks))) {
+      chunk.object = chunk.nextObject ?? chunk.object;
+      chunk.nextObject = null;
+      for (const [block, { log }] of chunk.logged) if (log !== current) chunk.logged.delete(block);
     }
   }
 }
