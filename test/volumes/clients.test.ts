@@ -58,7 +58,11 @@ test("import and export keep holes, and go on after kill -9", async () => {
   expect(await site.run("cfs", "volume", "export", "db", "out.qcow2", ...site.store)).toMatchObject(resumed);
   await site.must("qemu-img", "compare", "in,1.qcow2", "out.qcow2");
 
+  // A sync for each write would take minutes for a fragmented GiB.
+  writeFileSync(site.path("qemu-img"), `#!/bin/sh\necho "$*" >> calls\nPATH=\${PATH#*:} exec qemu-img "$@"\n`);
+  site.env["PATH"] = `${site.base}:${site.env["PATH"]}`;
   await site.volume("export", "db", "out.img");
+  expect(readFileSync(site.path("calls"), "utf8")).toMatch(/^convert .* -t writeback /m);
   expect(statSync(site.path("out.img")).blocks * 512).toBeLessThan(2 * MiB);
   expect(JSON.parse(await site.volume("import", "out.img", "raw", "--json"))).toMatchObject({ allocatedBytes: MiB + 65536 });
   await site.must("qemu-img", "compare", site.uri("db"), site.uri("raw"));

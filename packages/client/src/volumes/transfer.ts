@@ -34,6 +34,8 @@ interface Copy {
   readonly begin: number;
   readonly end: number;
   readonly note: (offsetBytes: number) => unknown;
+  /** Makes the target durable, and reports each write that has failed. Null: nothing can. */
+  readonly flush: (() => Promise<void>) | null;
 }
 
 const pieceDataBytes = 128 << 20;
@@ -65,9 +67,10 @@ async function copyPieces(copy: Copy, { signal, onProgress, onResume }: Transfer
   let doneBytes = 0;
   onProgress(0, totalBytes);
   for (const { end, dataBytes } of pieces) {
-    // qemu-img ignores a flush that fails at its end. So each write must be durable by itself.
-    const flags = ["-n", "--target-is-zero", "-t", "writethrough", "-W", "-m", "16"];
+    // qemu-img ignores a flush that fails at its end. Without ours, each write must be durable.
+    const flags = ["-n", "--target-is-zero", "-t", copy.flush === null ? "writethrough" : "writeback", "-W", "-m", "16"];
     await qemuImg(["convert", ...flags, rangeOf(copy.source, begin, end), rangeOf(copy.target, begin, end)], signal);
+    await copy.flush?.();
     if (end < copy.end) await copy.note(end);
     begin = end;
     onProgress((doneBytes += dataBytes), totalBytes);
@@ -111,7 +114,7 @@ export async function importVolume(call: CallVerb, name: string, options: Transf
     });
   };
   const target = nbdImage((await call("locate", { exportName })).uri);
-  await copyPieces({ source: fileImage(path, format), target, begin, end, note }, options);
+  await copyPieces({ source: fileImage(path, format), target, begin, end, note, flush: null }, options);
   return note(sizeBytes);
 }
 
@@ -167,8 +170,12 @@ export async function exportVolume(
     await qemuImg(["create", "-f", format, partial, String(content?.sizeBytes)], signal);
   }
   const { sizeBytes, createdAt } = content as NonNullable<typeof content>;
-  await copyPieces({ source: image, target: fileImage(partial, format), begin, end: sizeBytes, note }, options);
-  await sync(partial);
+  // Linux reports a failed write to each descriptor that was open before it. A qcow2 image also has
+  // tables that qemu-img writes at its end, where it ignores errors.
+  await using file = await open(partial);
+  const flush = format === "raw" ? () => file.sync() : null;
+  await copyPieces({ source: image, target: fileImage(partial, format), begin, end: sizeBytes, note, flush }, options);
+  await file.sync();
   mustBeNew(path);
   renameSync(partial, path);
   rmSync(`${partial}.progress`);
