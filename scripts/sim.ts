@@ -17,7 +17,7 @@ import { runPlanted } from "./sim/planted.ts";
 import { runSeeds } from "./sim/many-seeds.ts";
 
 /** Seeds that run for every change, by family: about two minutes on two threads. */
-const ciSeeds: Readonly<Record<string, number>> = { raft: 100, shard: 12, swim: 30, mount: 15, sharded: 2, transaction: 2, cluster: 10 };
+const ciSeeds: Readonly<Record<string, number>> = { raft: 100, shard: 12, swim: 30, mount: 15, sharded: 2, transaction: 6, cluster: 10 };
 
 /** An option that nobody knows is exit code 2, as everything that means nothing. */
 function parsed() {

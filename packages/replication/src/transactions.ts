@@ -204,9 +204,14 @@ export class Transactions implements ShardAccess {
       own.push(id);
       return id;
     };
+    // A shard that has missed the abort of an attempt asks for its fate. Until it hears "aborted",
+    // its locks block all later attempts.
+    const endAttempt = (): void => {
+      for (const id of own.splice(0)) this.#inWork.delete(transactionText(id));
+    };
     let transacted: Result | undefined;
     try {
-      transacted = await this.#follow(begin({ shardCount, nextId }));
+      transacted = await this.#follow(begin({ shardCount, nextId }), endAttempt);
     } finally {
       const decided = transacted?.decision?.id;
       for (const id of own) if (id !== decided) this.#inWork.delete(transactionText(id));
@@ -270,11 +275,13 @@ export class Transactions implements ShardAccess {
     return this.#shard.confirm();
   }
 
-  async #follow<Result>(course: Course<Result>): Promise<Result> {
+  /** A transaction pauses only after an attempt that it has given up. */
+  async #follow<Result>(course: Course<Result>, onPause?: () => void): Promise<Result> {
     let pauseMs = this.#options.pauseMs;
     for (let next = course.next([]); ;) {
       if (next.done === true) return next.value;
       this.#mustBeOpen();
+      if (next.value[0]?.kind === "pause") onPause?.();
       const answers = await Promise.all(next.value.map((ask) => this.#answer(ask, pauseMs)));
       if (next.value[0]?.kind === "pause") pauseMs = Math.min(2 * pauseMs, this.#options.pauseMaxMs);
       next = course.next(answers);

@@ -26,6 +26,8 @@ export const startTime = { sec: 1000, nsec: 0 };
 export interface ClusterOptions {
   readonly shardCount: number;
   readonly compactEntries: number;
+  /** 0 to 1: commands between shards that get no answer. Half of them never arrive. Default 0. */
+  readonly unansweredRate?: number;
   readonly planted?: TransactionBug | null;
   /** An entry was applied for the first time. */
   readonly onEntry?: (node: TransactionNode, shard: number, command: Command) => void;
@@ -161,10 +163,16 @@ export class TransactionCluster implements Patient {
       const { crossing } = command;
       return { ...command, crossing: { ...crossing, commands: encodeCommands(decodeCommands(crossing.commands).slice(0, 1)) } };
     };
+    const run = async (command: Command): Promise<Outcome> => {
+      const send = (): Promise<Outcome> => this.call(shard, ({ transactions }) => transactions.run(sent(command)), from);
+      const { unansweredRate = 0 } = this.#options;
+      if (unansweredRate === 0 || !this.#random.chance(unansweredRate)) return send();
+      if (this.#random.chance(0.5)) await send();
+      throw new CfsError("TIMED_OUT", `the leader of shard ${shard} does not answer`);
+    };
     return {
       read: (wanted) => this.call(shard, ({ transactions }) => transactions.read(wanted), from),
-      run: (command) =>
-        isLost(command) ? Promise.resolve({ errno: 0 }) : this.call(shard, ({ transactions }) => transactions.run(sent(command)), from),
+      run: (command) => (isLost(command) ? Promise.resolve({ errno: 0 }) : run(command)),
       fateOf: (id) => this.call(shard, ({ transactions }) => transactions.fateOf(id), from),
       confirm: () => this.call(shard, ({ transactions }) => transactions.confirm(), from),
     };

@@ -91,7 +91,8 @@ class TransactionRun {
     this.#random = sim.random.fork("run");
     this.#shardCount = this.#random.between(3, 5);
     const compactEntries = this.#random.pick([20, 10_000]);
-    this.cluster = new TransactionCluster(sim, { shardCount: this.#shardCount, compactEntries, planted });
+    const unansweredRate = this.#random.pick([0, 0.3]);
+    this.cluster = new TransactionCluster(sim, { shardCount: this.#shardCount, compactEntries, unansweredRate, planted });
     this.#clients = ["a", "b", "c"].map(
       (digit) => new TransactionClient(sim, this.cluster, digit.repeat(32) as ClientId, this.#shardCount),
     );
