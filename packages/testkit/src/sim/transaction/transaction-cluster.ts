@@ -53,6 +53,8 @@ export class TransactionCluster implements Patient {
   readonly #options: ClusterOptions;
   /** Of each shard, the index of the last entry that anybody has applied. */
   readonly #seen: number[];
+  /** A leader goes on with a call after its caller has given up. Each says whether it still can. */
+  readonly #calls: Set<() => boolean> = new Set();
   /** Of each shard, the number of each client's last command. */
   readonly #seqs: readonly Map<ClientId, number>[];
 
@@ -142,7 +144,12 @@ export class TransactionCluster implements Patient {
       to.process.arrive(() => {
         const led = to.led.get(shard);
         if (led === undefined) return back(to, () => reject(new CfsError("AGAIN", `node ${to.id} does not lead shard ${shard}`)));
-        work(led).then(
+        const { life: ownLife } = to.process;
+        const isRunning = (): boolean => to.process.life === ownLife && to.led.get(shard) === led;
+        this.#calls.add(isRunning);
+        const working = work(led);
+        void Promise.allSettled([working]).then(() => this.#calls.delete(isRunning));
+        working.then(
           (value) => back(to, () => resolve(value)),
           (reason: unknown) => {
             if (!(reason instanceof CfsError)) this.#sim.fail(reason);
@@ -180,6 +187,7 @@ export class TransactionCluster implements Patient {
 
   /** What keeps the cluster from being at rest; null: nothing. */
   unrest(): string | null {
+    if (this.#calls.values().some((isRunning) => isRunning())) return "a leader still works on a call";
     for (const [shard, seen] of this.#seen.entries()) {
       const led = this.leaderOf(shard)?.led.get(shard);
       if (led === undefined) return `shard ${shard} has no leader`;
