@@ -187,7 +187,7 @@ export class TransactionCluster implements Patient {
 
   /** What keeps the cluster from being at rest; null: nothing. */
   unrest(): string | null {
-    if (this.#calls.values().some((isRunning) => isRunning())) return "a leader still works on a call";
+    if ([...this.#calls].some((isRunning) => isRunning())) return "a leader still works on a call";
     for (const [shard, seen] of this.#seen.entries()) {
       const led = this.leaderOf(shard)?.led.get(shard);
       if (led === undefined) return `shard ${shard} has no leader`;
