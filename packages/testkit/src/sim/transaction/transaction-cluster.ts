@@ -148,7 +148,8 @@ export class TransactionCluster implements Patient {
         const isRunning = (): boolean => to.process.life === ownLife && to.led.get(shard) === led;
         this.#calls.add(isRunning);
         const working = work(led);
-        void Promise.allSettled([working]).then(() => this.#calls.delete(isRunning));
+        const forget = (): boolean => this.#calls.delete(isRunning);
+        working.then(forget, forget);
         working.then(
           (value) => back(to, () => resolve(value)),
           (reason: unknown) => {
