@@ -37,8 +37,9 @@ export default defineConfig({
           // Loading the modules again for each file would take minutes.
           isolate: false,
           expect,
-          testTimeout: 30_000,
-          hookTimeout: 30_000,
+          // The limits only end a hang. Some tests compute for 20 s on a slow and busy machine.
+          testTimeout: 120_000,
+          hookTimeout: 120_000,
         },
       },
       {

@@ -46,19 +46,19 @@ test("a broken promise is one line that brings it back, and an exit code", () =>
   const { output, status } = sim("--raft", "--seed", "1", "--bug", "commitByAMinority");
   expect(status).toBe(1);
   expect(output).toMatch(/^pnpm sim --raft --seed 1 --bug commitByAMinority --trace # commit \S+: durable commit: /m);
-}, 60_000);
+});
 
 test("a planted bug that is missed fails the table", () => {
   expect(sim("--raft", "--planted", "--bug", "commitByAMinority", "--count", "3")).toMatchObject({ status: 0 });
   expect(sim("--raft", "--planted", "--bug", "leaseThatNeverEnds", "--count", "1")).toMatchObject({ status: 1 });
-}, 60_000);
+});
 
 test("many seeds on two threads: figures, and 0 broken promises", () => {
   const { output, status } = sim("--raft", "--count", "6", "--workers", "2");
   expect(output).toMatch(/^raft: 6 seeds, .* cluster-hours in .* times real time per core/m);
   expect(output).toMatch(/simulated cluster-hours, 0 broken promises$/m);
   expect(status).toBe(0);
-}, 60_000);
+});
 
 test.each([
   "--count abc",

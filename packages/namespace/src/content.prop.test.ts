@@ -360,7 +360,7 @@ class Game {
     for (const piece of locate(this.world.server, inode, 0, inode.sizeBytes)) {
       expect(piece.offsetBytes, "pieces follow each other").toBe(end);
       end = piece.offsetBytes + piece.lengthBytes;
-      if (piece.source.kind === "hole") continue;
+      if (piece.source.kind === "hole" || piece.source.kind === "reserved") continue;
       this.shelf.symbols(piece.source, piece.lengthBytes).forEach((symbol, index) => found.bytes.set(piece.offsetBytes + index, symbol));
     }
     expect(end).toBe(inode.sizeBytes);
@@ -369,13 +369,12 @@ class Game {
 
   #compareSeek(inode: Inode, file: ModelFile): void {
     if (!inode.hasExtents) return;
-    const data = [...file.bytes]
-      .filter(([offset, symbol]) => symbol !== reservedSymbol && offset < file.sizeBytes)
-      .map(([offset]) => offset)
-      .toSorted((a, b) => a - b);
+    const data = file.dataOffsets();
     const isData = new Set(data);
-    const hasReserved = (begin: number, end: number): boolean =>
-      Array.from({ length: end - begin }, (_, at) => file.bytes.get(begin + at)).includes(reservedSymbol);
+    const hasReserved = (begin: number, end: number): boolean => {
+      for (let at = begin; at < end; at++) if (file.bytes.get(at) === reservedSymbol) return true;
+      return false;
+    };
     for (const offset of [0, 1, 40, 4096, regionBytes - 1, regionBytes, 3 * regionBytes + 11, file.sizeBytes - 1, file.sizeBytes]) {
       if (offset < 0) continue;
       const isPast = offset >= file.sizeBytes;
@@ -385,7 +384,9 @@ class Game {
       let hole = offset;
       // Data that follows a short hole belongs to the run before it.
       for (const at of isData.has(offset) ? data : []) {
-        if (at >= hole && at - hole < 4096 && !hasReserved(hole, at)) hole = at + 1;
+        if (at < hole) continue;
+        if (at - hole >= 4096 || hasReserved(hole, at)) break;
+        hole = at + 1;
       }
       expect(seek(this.world.server, inode, offset, seekHole), `hole after ${offset}`).toBe(isPast ? null : hole);
     }

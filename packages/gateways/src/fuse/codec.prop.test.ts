@@ -309,5 +309,5 @@ describe("bytes that no kernel sends", () => {
     );
     expect(defects).toEqual([]);
     session.close();
-  }, 120_000);
+  });
 });

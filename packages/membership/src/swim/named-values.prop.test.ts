@@ -50,4 +50,4 @@ it("two writers of one version: everybody ends with the same one of both, and no
     }),
     { numRuns: 100, seed: 1 },
   );
-}, 120_000);
+});

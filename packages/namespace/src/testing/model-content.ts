@@ -44,13 +44,19 @@ export class ModelFile {
     this.sizeBytes = Math.max(this.sizeBytes, targetOffset + copied);
   }
 
+  /** Offsets of the bytes that were written, in order. */
+  dataOffsets(): number[] {
+    const offsets: number[] = [];
+    this.bytes.forEach((symbol, offset) => {
+      if (symbol !== reservedSymbol && offset < this.sizeBytes) offsets.push(offset);
+    });
+    return offsets.toSorted((a, b) => a - b);
+  }
+
   /** Bytes that do not read as zero. */
   visible(): Map<number, string> {
-    return new Map(
-      [...this.bytes]
-        .filter(([offset, symbol]) => offset < this.sizeBytes && symbol !== reservedSymbol && symbol !== "v0")
-        .toSorted((a, b) => a[0] - b[0]),
-    );
+    const written = this.dataOffsets().map((offset) => [offset, this.bytes.get(offset) as string] as const);
+    return new Map(written.filter(([, symbol]) => symbol !== "v0"));
   }
 }
 

@@ -96,4 +96,4 @@ test("three mounts and one table agree on each call, also when connections break
   }
   expect(recalled.mock.calls.length).toBeGreaterThan(50);
   expect(bed.rejections).toEqual([]);
-}, 60_000);
+});

@@ -28,7 +28,7 @@ test("a read of many pieces of compressed chunks fits the pool", async () => {
   await Promise.all(Array.from({ length: 1_024 }, (_, at) => bed.punch(ino, 1_024 * at, 1)));
 
   expect(await bed.check()).toEqual([]);
-}, 40_000);
+});
 
 async function readAtOnce(bed: EngineBed, ino: InodeNumber, count: number): Promise<boolean[]> {
   const read = async (): Promise<boolean> => {
@@ -45,7 +45,7 @@ test("many reads of compressed chunks at once fit the pool", async () => {
   const ino = await createWith(bed, Buffer.concat(Array.from({ length: 1_024 }, () => Buffer.alloc(1_024, randomBytes(512)))));
 
   expect(await readAtOnce(bed, ino, 128)).not.toContain(false);
-}, 40_000);
+});
 
 test("many reads that rebuild a fragment fit the pool", async () => {
   await using bed = await EngineBed.start();
@@ -53,7 +53,7 @@ test("many reads that rebuild a fragment fit the pool", async () => {
   for (const { places } of await bed.segments()) await bed.damage(places[0] as FragmentPlace);
 
   expect(await readAtOnce(bed, ino, 128)).not.toContain(false);
-}, 40_000);
+});
 
 test("replies that no mount takes do not use up the pool", async () => {
   await using bed = await EngineBed.start();
@@ -68,7 +68,7 @@ test("replies that no mount takes do not use up the pool", async () => {
   }
   expect(replies.every(({ parts }) => bytes.equals(Buffer.concat(parts)))).toBe(true);
   for (const reply of replies) reply.release();
-}, 40_000);
+});
 
 test("a read holds no buffer while it waits for the bucket", async () => {
   await using bed = await EngineBed.start();
@@ -101,4 +101,4 @@ test("a read holds no buffer while it waits for the bucket", async () => {
   expect(pool.statistics.usedBytes).toBe(0);
   bucket.resolve();
   expect(bed.files.get(ino)?.equals(Buffer.concat((await reading).parts))).toBe(true);
-}, 40_000);
+});

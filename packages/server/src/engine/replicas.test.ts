@@ -110,7 +110,7 @@ test("the leader of the first shard gets the others, and another node takes over
   expect(heir.epoch).toBeGreaterThan(before.epoch);
   await before.over;
   expect(first.driver.holdsLease(firstGroup)).toBe(false);
-}, 60_000);
+});
 
 test("a node that is about to stop hands over at once", async () => {
   const [first, second, third] = await threeNodes();
@@ -118,7 +118,7 @@ test("a node that is about to stop hands over at once", async () => {
   await first.handOver([1, 2, 3]);
   expect(first.driver.status(firstGroup).role).toBe("follower");
   await Promise.any([second, third].map((node) => vi.waitFor(() => lead(node), patience)));
-}, 60_000);
+});
 
 const command = { type: "refuse", errno: 5 } as const;
 
@@ -130,7 +130,7 @@ test("work of an earlier leadership proposes nothing when the node leads again",
   await lead(first);
   await expect(shards.first.run(command)).rejects.toThrow("has lost the leadership");
   await shards.close();
-}, 60_000);
+});
 
 test("a new leader gets a shard in which it is behind, and only the payload that was committed", async () => {
   const [first, second, third] = await threeNodes();
@@ -150,7 +150,7 @@ test("a new leader gets a shard in which it is behind, and only the payload that
   expect(Buffer.from(await shard.readPayload(index)).toString()).toBe("bytes");
   expect(shard.machine.payloadTerm(index)).toBe(term);
   await Promise.all([before.close(), after.close()]);
-}, 60_000);
+});
 
 test("a former voter frees its records and payloads, and can vote again", async () => {
   const [first, second] = await threeNodes();
@@ -177,4 +177,4 @@ test("a former voter frees its records and payloads, and can vote again", async 
   await expect.poll(() => second.machine(2).appliedIndex, patience).toBe(shard.appliedIndex);
   expect([second.machine(2).floor, shards.team.isOver]).toEqual([floor, false]);
   await shards.close();
-}, 60_000);
+});

@@ -55,4 +55,4 @@ test("a mount has more locks and open files than one frame holds", async () => {
   await expect.poll(areOpen, { timeout: 20_000 }).toBe(true);
   expect([...sharing.locks.held()]).toHaveLength(25_000);
   expect(bed.rejections).toEqual([]);
-}, 120_000);
+});

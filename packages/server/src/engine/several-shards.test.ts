@@ -43,7 +43,7 @@ test("segments are numbered, compacted and dropped in the shard of their files",
   }, soon);
   expect((await bed.segments()).map(({ id }) => shardOfSegment(id))).toEqual([0, 1, 2]);
   expect(await bed.check()).toEqual([]);
-}, 60_000);
+});
 
 test("what a lost drive held is rebuilt in all shards", async () => {
   const { bed } = await bedWithFiles(7);
@@ -55,7 +55,7 @@ test("what a lost drive held is rebuilt in all shards", async () => {
   await repairer.drain();
   expect((await bed.segments()).flatMap(({ places }) => places.filter(({ drive }) => drive === lost))).toEqual([]);
   expect(await bed.check()).toEqual([]);
-}, 60_000);
+});
 
 test("a check repairs each shard, and gives a lost directory a name in another one", async () => {
   const { bed, files } = await bedWithFiles();
@@ -74,4 +74,4 @@ test("a check repairs each shard, and gives a lost directory a name in another o
   expect(findings).toContain("usage inodes: the sum is 7, but a recount gives 2");
   expect(top.dirent(rootInode, nameOfLost(lost))).toEqual({ ino: lost, kind: "directory" });
   expect(await bed.check()).toEqual([]);
-}, 60_000);
+});

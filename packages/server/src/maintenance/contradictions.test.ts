@@ -89,7 +89,7 @@ test("both counters of a shared chunk too low by one file: a walk finds it befor
   expect((await onlySegment(bed)).liveBytes).toBe(0);
   expect(bed.engine.shards.first.state.damage.size).toBe(0);
   await expectKept(bed);
-}, 60_000);
+});
 
 test("both counters of a chunk of one file too low: its own table finds it before anything is freed", async () => {
   await using bed = await EngineBed.start();
@@ -104,7 +104,7 @@ test("both counters of a chunk of one file too low: its own table finds it befor
   // The reclaimer looks again where something was applied.
   await bed.create();
   await expectKept(bed);
-}, 60_000);
+});
 
 test("a copy of bytes that nothing counts any more counts both", async () => {
   await using bed = await EngineBed.start();

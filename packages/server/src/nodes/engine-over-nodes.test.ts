@@ -34,7 +34,7 @@ test("a node that reaches no other stores no segment, and its reads wait", async
   await Promise.race([reading, vi.waitFor(() => expect(attempts.mock.calls.length).toBeGreaterThan(1), soon)]);
   for (const { transport, address } of others) (transport as MemoryTransport).heal(address);
   expect(Buffer.concat((await reading).parts).equals(bytes)).toBe(true);
-}, 60_000);
+});
 
 test("any of three nodes can be lost, and what is written meanwhile is safe as well", async () => {
   await using cluster = await ClusterBed.start(3, 600_000);
@@ -54,7 +54,7 @@ test("any of three nodes can be lost, and what is written meanwhile is safe as w
   expect((await bed.segments()).slice(0, 4).map(({ places }) => places)).toEqual(before);
   expect(bed.engine.repairer.progress.problems).toEqual([]);
   expect(await bed.check()).toEqual([]);
-}, 60_000);
+});
 
 test("what a node had that stays away is stored on the others, and the node is used again when it comes back", async () => {
   await using cluster = await ClusterBed.start(4, 200);
@@ -72,7 +72,7 @@ test("what a node had that stays away is stored on the others, and the node is u
   await cluster.write(4);
   expect((await cluster.nodes()).join("")).toContain("2");
   expect(await bed.check()).toEqual([]);
-}, 60_000);
+});
 
 test("the space of a deleted segment comes back when the node that was away does", async () => {
   await using cluster = await ClusterBed.start(3, 600_000);
@@ -94,4 +94,4 @@ test("the space of a deleted segment comes back when the node that was away does
   await vi.waitFor(async () => expect(await bed.segments()).toEqual([]), soon);
   expect(places).toHaveLength(2);
   for (const place of places) expect(await isFreed(bed, place)).toBe(true);
-}, 60_000);
+});

@@ -145,7 +145,7 @@ test("a drive with 20 TB of containers opens", async () => {
   io.list = () => Promise.resolve(names);
   const large = await Containers.open(io, "/d");
   expect((await large.allocate(fragmentBytes)).container).toBe(300_001);
-}, 60_000);
+});
 
 test("fragments that come together share a write and a sync, and its failure", async () => {
   await containers.beginTerm(1);

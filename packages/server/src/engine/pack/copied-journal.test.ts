@@ -31,4 +31,4 @@ test("a copy of bytes in the log is packed too", async () => {
   await vi.waitFor(() => expect([kindsOf(source), kindsOf(target)]).toEqual([["chunk"], ["hole", "chunk"]]), soon);
   expect(state.content.usage().journalLiveBytes).toBe(0);
   expect(await bed.check()).toEqual([]);
-}, 60_000);
+});

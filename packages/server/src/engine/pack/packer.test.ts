@@ -30,7 +30,7 @@ test("a write with more pieces than one segment holds is packed", async () => {
   await vi.waitFor(() => expect(shard.state.usage().journalLiveBytes).toBe(0), patience);
   expect(await bed.segments()).toHaveLength(2);
   expect(await bed.check()).toEqual([]);
-}, 60_000);
+});
 
 test("a payload that no copy provides holds up no other, and is packed when it is back", async () => {
   const lines: string[] = [];
@@ -50,4 +50,4 @@ test("a payload that no copy provides holds up no other, and is packed when it i
   Object.assign(log, whole);
   await expect.poll(() => shards.first.state.usage().journalLiveBytes, patience).toBe(0);
   expect(await bed.check()).toEqual([]);
-}, 60_000);
+});

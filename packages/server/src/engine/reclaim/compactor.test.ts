@@ -29,7 +29,7 @@ test("overwrites of small parts do not hold the rest of their chunks", async () 
   expect(await storedBytes(bed)).toBeLessThan(2.1 * mebi);
   expect(bed.engine.compactor.bytesMoved).toBe(mebi / 2);
   expect(await bed.check()).toEqual([]);
-}, 60_000);
+});
 
 test("the table finds the references to joined chunks without a walk", async () => {
   await using bed = await EngineBed.start();
@@ -39,7 +39,7 @@ test("the table finds the references to joined chunks without a walk", async () 
   expect(segments[0]?.chunks.length).toBe(3);
   expect(await bed.engine.compactor.compact(segments)).toBe(2_000_000);
   expect(await bed.check()).toEqual([]);
-}, 60_000);
+});
 
 test("chunks that other files share are found, moved once, and stay shared", async () => {
   await using bed = await EngineBed.start();
@@ -55,38 +55,34 @@ test("chunks that other files share are found, moved once, and stay shared", asy
   expect(bed.engine.compactor.bytesMoved).toBe(450_000);
   expect(await storedBytes(bed)).toBeLessThan(452_000);
   expect(await bed.check()).toEqual([]);
-}, 60_000);
+});
 
-test.each([1, 2, 3])(
-  "files that change while their segments move keep every byte (seed %i)",
-  async (seed) => {
-    await using bed = await EngineBed.start();
-    const random = seededRandom(seed);
-    const below = (max: number): number => Math.floor(random.next() * max);
-    const files = [await bed.create(), await bed.create(), await bed.create()];
-    const any = () => files[below(files.length)] as InodeNumber;
-    for (const ino of files) await bed.write({ ino, offsetBytes: 0, lengthBytes: 1_500_000 });
-    let isEnd = false;
-    const compacting = (async () => {
-      while (!isEnd) {
-        await bed.engine.compactor.compact(await bed.segments());
-        await setTimeout(1);
-      }
-    })();
-    for (let step = 0; step < 120; step++) {
-      const lengthBytes = 1 + below(60_000);
-      const ino = any();
-      if (step % 3 === 0) await bed.write(...[0, 1, 2].map(() => ({ ino, offsetBytes: below(1_400_000), lengthBytes: 1 + below(20_000) })));
-      else if (step % 3 === 1) {
-        const other = any();
-        if (other !== ino) await bed.copy(ino, below(1_400_000), other, below(1_400_000), Math.min(lengthBytes, 99_000));
-      } else await bed.punch(ino, below(1_400_000), lengthBytes);
-      if (step % 10 === 0) await bed.engine.reclaimer.round();
+test.each([1, 2, 3])("files that change while their segments move keep every byte (seed %i)", async (seed) => {
+  await using bed = await EngineBed.start();
+  const random = seededRandom(seed);
+  const below = (max: number): number => Math.floor(random.next() * max);
+  const files = [await bed.create(), await bed.create(), await bed.create()];
+  const any = () => files[below(files.length)] as InodeNumber;
+  for (const ino of files) await bed.write({ ino, offsetBytes: 0, lengthBytes: 1_500_000 });
+  let isEnd = false;
+  const compacting = (async () => {
+    while (!isEnd) {
+      await bed.engine.compactor.compact(await bed.segments());
+      await setTimeout(1);
     }
-    isEnd = true;
-    await compacting;
-    expect(bed.engine.compactor.segmentsCompacted).toBeGreaterThan(3);
-    expect(await bed.check()).toEqual([]);
-  },
-  60_000,
-);
+  })();
+  for (let step = 0; step < 120; step++) {
+    const lengthBytes = 1 + below(60_000);
+    const ino = any();
+    if (step % 3 === 0) await bed.write(...[0, 1, 2].map(() => ({ ino, offsetBytes: below(1_400_000), lengthBytes: 1 + below(20_000) })));
+    else if (step % 3 === 1) {
+      const other = any();
+      if (other !== ino) await bed.copy(ino, below(1_400_000), other, below(1_400_000), Math.min(lengthBytes, 99_000));
+    } else await bed.punch(ino, below(1_400_000), lengthBytes);
+    if (step % 10 === 0) await bed.engine.reclaimer.round();
+  }
+  isEnd = true;
+  await compacting;
+  expect(bed.engine.compactor.segmentsCompacted).toBeGreaterThan(3);
+  expect(await bed.check()).toEqual([]);
+});

@@ -45,7 +45,7 @@ test("what was found for the compactor stays over later walks until it is taken"
   expect(walk.take(first)).toBeUndefined();
   expect(walk.take(second)).not.toHaveLength(0);
   await walk.close();
-}, 60_000);
+});
 
 test("a suspect that is needed is told, one that is not stays unneeded over later walks, once", async () => {
   await using bed = await EngineBed.start();
@@ -63,4 +63,4 @@ test("a suspect that is needed is told, one that is not stays unneeded over late
   await walked(living);
   expect([walk.takeUnneeded(living), walk.takeUnneeded(dead), walk.takeUnneeded(dead)]).toEqual([false, true, false]);
   await walk.close();
-}, 60_000);
+});

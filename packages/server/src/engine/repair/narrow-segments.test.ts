@@ -42,4 +42,4 @@ test("what 3, 4 and 5 drives got is 4+2 when six are there; in between only what
   await vi.waitFor(() => expect([compactor.narrow.waiting, compactor.narrow.reencoded]).toEqual([0, 4]), soon);
   expect(compactor.bytesReencoded).toBe(1_300_000 * 2 + 900_000 + 700_000);
   expect(await bed.check()).toEqual([]);
-}, 120_000);
+});
