@@ -8,8 +8,10 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { mkdir, open, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { queryMount } from "@cfs/client";
+import { listCfsMounts } from "@cfs/core";
 import { Cluster, programArguments } from "@cfs/testkit";
 import { buildC, runCases } from "@cfs/testkit/posix";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
@@ -313,30 +315,24 @@ test.skipIf(isSkipped)("umount while the server is away says so, can be given up
   expect(mount.isMounted).toBe(false);
 });
 
-/** What `cfs status` says while a mount starts in the place of one that was killed. */
-async function reportsOfNextMount(): Promise<readonly string[]> {
+test.skipIf(isSkipped)("a mount that waits for the session of one that was killed is starting, not dead", async () => {
   const killed = await cluster.mount({ name: "killed" });
   await killed.kill9();
   await killed.detach();
   const next = cluster.mount({ name: "next" });
-  const seen: string[] = [];
+  const seen = new Set<string>();
   let isSettled = false;
   const settle = (): void => void (isSettled = true);
   next.then(settle, settle);
+  // The test asks as `cfs status` does. On a busy machine that command starts too slowly.
   while (!isSettled) {
-    const report = await reported(join(cluster.base, "next"));
-    if (report !== undefined) seen.push(`${report.answer} ${report.status?.state}`);
+    const listed = listCfsMounts().find(({ mountpoint }) => mountpoint === join(cluster.base, "next"));
+    const answer = listed && (await queryMount(listed));
+    if (answer !== undefined) seen.add(answer.kind === "answers" ? answer.status.state : answer.kind);
+    await delay(10);
   }
   await (await next).umount();
-  return seen;
-}
-
-test.skipIf(isSkipped)("a mount that waits for the session of one that was killed is starting, not dead", async () => {
-  const seen: string[] = [];
-  // The start can fall between two calls of `cfs status`.
-  for (let attempt = 0; attempt < 10 && !seen.includes("answers starting"); attempt++) seen.push(...(await reportsOfNextMount()));
-  expect(seen.filter((word) => word !== "answers starting" && word !== "answers connected")).toEqual([]);
-  expect(seen).toContain("answers starting");
+  expect([...seen].filter((state) => state !== "connected")).toEqual(["starting"]);
 });
 
 test.skipIf(isSkipped)("admin shutdown returns when port and drives are free", async () => {
