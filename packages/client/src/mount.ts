@@ -12,14 +12,14 @@ import { stat } from "node:fs/promises";
 import { resolve as resolvePath } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { CfsError, listMounts, mountAt, placeOf, shellWord, silentLogger, SteadyClock, systemClock } from "@cfs/core";
+import { CfsError, listMounts, mountAt, placeOf, shellWord, SteadyClock, systemClock } from "@cfs/core";
 import type { LogLevel, MountEntry } from "@cfs/core";
 import { fuseMount, fuseUnmount } from "@cfs/native";
-import { adminService, localConnectName, serverText, UnaryClient } from "@cfs/rpc";
-import { OwnCertificate } from "./own-certificate.ts";
+import { serverText } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import { holdMount, queryMount, serveControl, startingStatus } from "./control-socket.ts";
 import type { HeldMount } from "./control-socket.ts";
+import { localDrivesOf } from "./server-drives.ts";
 import type { MountFlag } from "./mount-flags.ts";
 import { whoUses } from "./mount-users.ts";
 import type { WorkerConfig, WorkerMessage } from "./worker.ts";
@@ -61,7 +61,6 @@ export interface Mounted {
   readonly ended: Promise<number>;
 }
 
-const connectTimeoutMs = 5_000;
 const startTimeoutMs = 20_000;
 /**
  * A mount stays below 300 MiB, buffers included, also while a million files are walked. The
@@ -160,20 +159,11 @@ function checkProgram(mountpoint: string): void {
  * mount that hides its server's drives is refused.
  */
 async function checkServer({ server, home }: MountOptions, mountpoint: string): Promise<void> {
-  using clock = new SteadyClock(systemClock());
-  const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, home, server, { timeoutMs: connectTimeoutMs });
-  await using client = await UnaryClient.openAny({ clock, security: certificate?.security ?? null }, server, {
-    timeoutMs: connectTimeoutMs,
-  });
-  const { drives } = await client.call(adminService.driveList, {}, { timeoutMs: connectTimeoutMs });
-  if (localConnectName(server) === null) return;
-  const { nodes } = await client.call(adminService.nodeList, {}, { timeoutMs: connectTimeoutMs });
-  const own = drives.filter(({ node }) => node === (nodes.find(({ isSelf }) => isSelf)?.number ?? node));
-  const hidden = own.find(({ path }) => path !== "" && isInside(path, mountpoint));
+  const hidden = (await localDrivesOf(server, home)).find((path) => isInside(path, mountpoint));
   if (hidden === undefined) return;
   throw new CfsError(
     "INVALID",
-    `${mountpoint} contains the drive ${hidden.path} of this server, which a mount there would hide; choose another directory`,
+    `${mountpoint} contains the drive ${hidden} of this server, which a mount there would hide; choose another directory`,
   );
 }
 
