@@ -20,6 +20,13 @@ test("nothing that was answered is lost or changed, whatever happens to power an
 
 /** Found within so many seeds; which one it is changes with every change of driver, raft-ts or faults. */
 const plantedSeedsMax = 300;
+/** The seeds that found them last time. The test prints the present ones. */
+const firstSeedByBug: Readonly<Record<string, number>> = {
+  takeEntryWithoutPayload: 15,
+  countPayloadBeforeDurable: 15,
+  readBeforeApplied: 15,
+  compactBeyondDurable: 38,
+};
 
 /** Chaos reads by quorum; the simulator's families read by lease too. */
 const leaseBugs: ReadonlySet<string> = new Set(["forgetTicksThatAreDue"]);
@@ -27,7 +34,7 @@ const leaseBugs: ReadonlySet<string> = new Set(["forgetTicksThatAreDue"]);
 test("every planted bug is found", { timeout: 600_000 }, async () => {
   const found: string[] = [];
   for (const bug of Object.keys(plantedDriverBugs).filter((name) => !leaseBugs.has(name))) {
-    let seed = 1;
+    let seed = firstSeedByBug[bug] ?? 1;
     for (; seed <= plantedSeedsMax; seed++) {
       const chaos = await Chaos.run({ seed, rules: driverRulesWithBug(bug) });
       if (chaos.violations.length > 0) break;
