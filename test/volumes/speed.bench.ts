@@ -3,6 +3,9 @@
  * The first write runs once. The other figures are medians of three turns.
  *
  *     node test/volumes/speed.bench.ts URI [URI…]
+ *
+ * The URI `rbd:POOL/IMAGE` names an image of Ceph, which fio then reaches without NBD. The script
+ * `src/ceph.sh` makes one.
  */
 import { execFileSync } from "node:child_process";
 
@@ -20,17 +23,14 @@ interface Report {
   readonly jobs: readonly [Record<"read" | "write", { readonly total_ios: number }> & { readonly job_runtime: number }];
 }
 
+function engineFlags(uri: string): string[] {
+  const [, pool, image] = /^rbd:(.+)\/(.+)$/.exec(uri) ?? [];
+  return pool === undefined ? ["--ioengine=nbd", `--uri=${uri}`] : ["--ioengine=rbd", `--pool=${pool}`, `--rbdname=${image}`];
+}
+
 function measure(uri: string, title: string, flags: string): number {
   const text = String(
-    execFileSync("fio", [
-      "--name=step",
-      "--ioengine=nbd",
-      `--uri=${uri}`,
-      "--size=1G",
-      "--randrepeat=0",
-      "--output-format=json",
-      ...flags.split(" "),
-    ]),
+    execFileSync("fio", ["--name=step", ...engineFlags(uri), "--size=1G", "--randrepeat=0", "--output-format=json", ...flags.split(" ")]),
   );
   const [{ read, write, job_runtime: runtimeMs }] = (JSON.parse(text.slice(text.indexOf("{"))) as Report).jobs;
   return Math.round(((read.total_ios + write.total_ios) / runtimeMs) * (title.endsWith("(MB/s)") ? 2 ** 20 / 1000 : 1000));

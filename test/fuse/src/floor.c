@@ -4,6 +4,7 @@
  *     cc -O2 -o floor test/fuse/src/floor.c && sudo ./floor MOUNTPOINT DIRECTORY
  *
  * It shows 10,000 files in the directories a and b, and a file f that drops what is written to it.
+ * Names of more than one letter do not exist. It pretends to create them, and forgets them at once.
  * It offers ACLs and has no write-back cache, as cfs. An fsync makes three durable writes at once
  * to files in DIRECTORY, as the journal does on six drives. It polls, and ends with its unmount.
  */
@@ -24,8 +25,13 @@
 #include <sys/uio.h>
 #include <unistd.h>
 
-enum { ROOT = 1, DIRECTORY_A, DIRECTORY_B, FILE_F };
+enum { ROOT = 1, DIRECTORY_A, DIRECTORY_B, FILE_F, NEW_DIRECTORIES = 1 << 20, NEW_FILES = 1 << 21 };
 enum { FILES_EACH = 5000, COPIES = 3, FRAME_BYTES = 8192, JOURNAL_BYTES = 32 << 20, RING_SLOTS = 4, VALID_SECONDS = 3600 };
+
+struct created {
+  struct fuse_entry_out entry;
+  struct fuse_open_out open;
+};
 
 static int device, ring, copies[COPIES];
 static struct io_uring_params ring_layout;
@@ -33,7 +39,7 @@ static char *queues, *frames;
 static struct io_uring_sqe *submissions;
 static _Alignas(8) char request[(1 << 20) + 8192], page[1 << 20];
 static struct fuse_in_header *const head = (void *)request;
-static __u64 size_of_f;
+static __u64 size_of_f, last_directory = NEW_DIRECTORIES, last_file = NEW_FILES;
 
 static long must(long result, const char *what) {
   if (result < 0) err(1, "%s", what);
@@ -72,7 +78,7 @@ static void reply(int error, void *body, size_t bytes) {
 
 static struct fuse_entry_out entry_of(__u64 node) {
   struct fuse_attr attributes = {.ino = node, .size = node == FILE_F ? size_of_f : 4096, .nlink = 1};
-  attributes.mode = node < FILE_F ? S_IFDIR | 0755 : S_IFREG | 0644;
+  attributes.mode = node < FILE_F || (node > NEW_DIRECTORIES && node < NEW_FILES) ? S_IFDIR | 0755 : S_IFREG | 0644;
   return (struct fuse_entry_out){.nodeid = node, .entry_valid = VALID_SECONDS, .attr_valid = VALID_SECONDS, .attr = attributes};
 }
 
@@ -97,8 +103,17 @@ static void answer(void *body) {
     return REPLY(fuse_init_out, .major = 7, .minor = 31, .max_write = 1 << 20, .max_pages = 256,
                  .flags = FUSE_BIG_WRITES | FUSE_DO_READDIRPLUS | FUSE_POSIX_ACL | FUSE_HANDLE_KILLPRIV_V2 | FUSE_MAX_PAGES | FUSE_ATOMIC_O_TRUNC);
   case FUSE_LOOKUP:
+    if (strlen(body) > 1) return reply(ENOENT, NULL, 0);
     entry = entry_of(*(char *)body == 'f' ? FILE_F : *(char *)body == 'a' ? DIRECTORY_A : DIRECTORY_B);
     return reply(0, &entry, sizeof entry);
+  case FUSE_MKDIR:
+    entry = entry_of(++last_directory);
+    return reply(0, &entry, sizeof entry);
+  case FUSE_CREATE:
+    return REPLY(created, entry_of(++last_file), {.fh = 1, .open_flags = FOPEN_DIRECT_IO});
+  case FUSE_FLUSH:
+    // A pool must see the close of a writer, because that ends locks. ENOSYS would stop them all.
+    return reply(head->nodeid > NEW_FILES ? 0 : ENOSYS, NULL, 0);
   case FUSE_GETATTR:
   case FUSE_SETATTR:
     return REPLY(fuse_attr_out, .attr_valid = VALID_SECONDS, .attr = entry_of(head->nodeid).attr);
