@@ -8,11 +8,13 @@ import { expect, test } from "vitest";
 import { applyCommand } from "./apply.ts";
 import { regionsPerStep, stepsOf } from "./bounded-steps.ts";
 import type { ClientCommand, Command } from "./commands.ts";
+import { lastRegions } from "./content/file-ranges.ts";
 import { MemoryKv } from "./kv/memory-kv.ts";
 import { KvState } from "./kv-state.ts";
 import { locate } from "./queries.ts";
 import { regionBytes } from "./records.ts";
 import type { Inode } from "./records.ts";
+import { rulesVersionMax } from "./rules-version.ts";
 
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } } as const;
 const ino = inodeNumber(1000, 0);
@@ -23,6 +25,7 @@ class Bed {
 
   constructor() {
     this.run({ type: "format", clusterId: "c", shard: 0, shardCount: 1, drives: [], uid: 0, gid: 0, time: change.time });
+    this.run({ type: "raiseRules", version: rulesVersionMax });
     const name = "f" as Name;
     this.run({ type: "makeNode", parent: rootInode, name, ino, kind: "file", mode: 0o644, umask: 0, rdev: 0, target: null, ...change });
   }
@@ -37,14 +40,14 @@ class Bed {
   }
 
   regions(): number {
-    return (this.state.content.runs(ino)?.runs ?? []).reduce((sum, run) => sum + run.end - run.begin, 0);
+    return lastRegions(this.state, ino, Infinity).length;
   }
 
   /** 3,000 regions of data, one byte each, at the end of a hole when `base` is not 0. */
-  fill(base = 0): void {
+  fill(base = 0, stride = 1): void {
     for (let index = 0; index < 3_000; index++) {
       const source = { kind: "payload" } as const;
-      const offsetBytes = base + (index + 1) * regionBytes - 1;
+      const offsetBytes = base + (index * stride + 1) * regionBytes - 1;
       this.run({ type: "write", ino, offsetBytes, lengthBytes: 1, source, setTimes: true, killSetId: false, spill: false, ...change });
     }
   }
@@ -72,9 +75,13 @@ function truncateTo(sizeBytes: number, of: InodeNumber = ino): ClientCommand {
   return { type: "setAttributes", ino: of, sizeBytes, mode: 0o600, ...none, isTouch: false, killSetId: false, ...change };
 }
 
-test.each([0, 2 ** 50])("a dense file is cut from its end, never below what was asked for (data from %i on)", (base) => {
+test.each([
+  [0, 1],
+  [2 ** 50, 1],
+  [0, 3_000],
+])("a file is cut from its end, never below what was asked for (data from %i on, every %i MiB)", (base, stride) => {
   const bed = new Bed();
-  bed.fill(base);
+  bed.fill(base, stride);
   const { sizes, changed } = bed.play(truncateTo(base + 700));
   expect(sizes).toEqual([...sizes].toSorted((a, b) => b - a));
   // The intention comes first.

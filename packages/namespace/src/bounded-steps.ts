@@ -14,7 +14,6 @@ import type { InodeNumber } from "@cfs/core";
 import type { Allocate, ClientCommand, Command, SetAttributes } from "./commands.ts";
 import type { KvState } from "./kv-state.ts";
 import { regionBytes } from "./records.ts";
-import { findRun } from "./region-runs.ts";
 import { fileSizeMax } from "./truncate.ts";
 
 /** Regions that one command changes at most. */
@@ -99,20 +98,6 @@ function cutBefore(
   end: number,
   countMax = regionsPerStep,
 ): number | null {
-  const runs = state.content.runs(ino)?.runs ?? [];
-  let wanted = countMax;
-  let cut: number | null = null;
-  for (let at = Math.min(runs.length - 1, findRun(runs, end)); at >= 0; at--) {
-    const run = runs[at] as { readonly begin: number; readonly end: number };
-    const from = Math.max(run.begin, first);
-    const to = Math.min(run.end, end);
-    if (run.end <= first) break;
-    if (from >= to) continue;
-    if (wanted === 0) return cut;
-    const count = Math.min(to - from, wanted);
-    wanted -= count;
-    cut = to - count;
-    if (cut > from) return cut;
-  }
-  return null;
+  const last = state.findRegions(ino, { begin: first, end, countMax: countMax + 1, isBackward: true });
+  return last.length > countMax ? (last[countMax - 1] as number) : null;
 }

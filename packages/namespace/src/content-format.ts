@@ -1,5 +1,5 @@
 /**
- * Binary form of what says where bytes are: the values of keys E, M, S and J.
+ * Binary form of what says where bytes are: the values of keys E, M, N, S and J.
  *
  * Every record begins with its version: 1, a segment 3, or 4 with a tier. v = varint.
  *
@@ -8,6 +8,8 @@
  *              | 2 |                                                    reserved
  *     region   | count v | gap to the extent before v, length v, source | …
  *     runs     | count v | gap to the run before v, length v | …
+ *              version 2 has nothing more: the file has bitmaps
+ *     bitmap   | 256 bytes, the lowest bit first |
  *     segment  | id v | generation v | k 1 | m 1 | fragmentBytes v | segmentBytes v | k+m places | chunk count v | chunks | liveBytes v |
  *              | isShared 1, from version 3 on |
  *              version 4 has | isEvicted 1 | before the places, and | hasCopy 1 | copy | at its end
@@ -23,7 +25,7 @@
 import { ByteReader, ByteWriter, assert } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { corrupt } from "./record-format.ts";
-import { regionBytes } from "./records.ts";
+import { bitmapBits, regionBytes } from "./records.ts";
 import type {
   BlobCopy,
   ChunkRecord,
@@ -33,11 +35,12 @@ import type {
   FragmentPlace,
   LogRunUse,
   Region,
-  RegionRuns,
+  RegionList,
   Segment,
 } from "./records.ts";
 
 const version = 1;
+const bitmapsVersion = 2;
 const segmentVersion = 3;
 const tieredVersion = 4;
 const placeUnitBytes = 4096;
@@ -96,7 +99,8 @@ export function decodeRegion(bytes: Uint8Array): Region {
   return { extents };
 }
 
-export function encodeRuns(record: RegionRuns): Uint8Array {
+export function encodeRuns(record: RegionList): Uint8Array {
+  if (record === "bitmaps") return Uint8Array.of(bitmapsVersion);
   shared.u8(version).varint(record.runs.length);
   let last = 0;
   for (const run of record.runs) {
@@ -106,7 +110,8 @@ export function encodeRuns(record: RegionRuns): Uint8Array {
   return shared.take();
 }
 
-export function decodeRuns(bytes: Uint8Array): RegionRuns {
+export function decodeRuns(bytes: Uint8Array): RegionList {
+  if (bytes.length === 1 && bytes[0] === bitmapsVersion) return "bitmaps";
   const reader = begin(bytes, "a region run record");
   const runs: { begin: number; end: number }[] = [];
   let last = 0;
@@ -121,6 +126,18 @@ export function decodeRuns(bytes: Uint8Array): RegionRuns {
   }
   reader.end();
   return { runs };
+}
+
+export function encodeBitmap(bitmap: Uint8Array): Uint8Array {
+  return shared.u8(version).raw(bitmap).take();
+}
+
+/** Returns a copy, which the caller may change. */
+export function decodeBitmap(bytes: Uint8Array): Uint8Array {
+  const reader = begin(bytes, "a bitmap of regions");
+  const bitmap = new Uint8Array(reader.raw(bitmapBits / 8));
+  reader.end();
+  return bitmap;
 }
 
 export function writePlace(writer: ByteWriter, place: FragmentPlace): void {

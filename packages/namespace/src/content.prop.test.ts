@@ -34,6 +34,8 @@ const anchors = [
   regionBytes + 100,
   2 * regionBytes - 30,
   5 * regionBytes,
+  2048 * regionBytes - 60,
+  2048 ** 2 * regionBytes - 60,
   ...Array.from({ length: 14 }, (_, index) => index * regionBytes + 10),
 ];
 const lengths = [1, 3, 20, 64, 64, 130, 200];

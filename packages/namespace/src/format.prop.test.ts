@@ -26,7 +26,8 @@ const forms: Readonly<Record<string, Form>> = {
   },
   orphan: { values: arbitrary.clientIds, encode: record.encodeOrphan, decode: record.decodeOrphan },
   region: { values: arbitrary.regions, encode: content.encodeRegion, decode: content.decodeRegion },
-  runs: { values: arbitrary.regionRuns, encode: content.encodeRuns, decode: content.decodeRuns },
+  runs: { values: fc.oneof(arbitrary.regionRuns, fc.constant("bitmaps")), encode: content.encodeRuns, decode: content.decodeRuns },
+  bitmap: { values: fc.uint8Array({ minLength: 256, maxLength: 256 }), encode: content.encodeBitmap, decode: content.decodeBitmap },
   segment: { values: arbitrary.segments, encode: content.encodeSegment, decode: content.decodeSegment },
   logRun: {
     values: fc.record({ run: counts, liveExtents: counts, liveBytes: counts }),

@@ -12,6 +12,7 @@
  *     F|ino8               inline data of a small file    K              who belongs to the cluster
  *                                                          V|node|seq8    a line of a node's audit log
  *     L|index8             payload that a restore brought  Q, Qs          S3 tier: settings, stamps
+ *     N|ino8|level1|n4     bitmap of regions, if M says so
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
@@ -115,6 +116,14 @@ export function runsKey(ino: InodeNumber): KvKey {
   return `M${big8(ino)}`;
 }
 
+export function bitmapKey(ino: InodeNumber, level: number, number: number): KvKey {
+  return `N${big8(ino)}${String.fromCharCode(level)}${big4(number)}`;
+}
+
+export function parseBitmapKey(key: KvKey): { ino: InodeNumber; level: number; number: number } {
+  return { ino: number8(key, 1) as InodeNumber, level: key.charCodeAt(9), number: number4(key, 10) };
+}
+
 export function orphanKey(ino: InodeNumber): KvKey {
   return `O${big8(ino)}`;
 }
@@ -160,6 +169,11 @@ export function parseNumberKey(key: KvKey): number {
 /** All keys of one kind: [letter, next letter). */
 export function kindRange(letter: string): { begin: KvKey; end: KvKey } {
   return { begin: letter, end: String.fromCharCode(letter.charCodeAt(0) + 1) };
+}
+
+/** All regions or all bitmaps of one file. */
+export function fileRange(letter: "E" | "N", ino: InodeNumber): { begin: KvKey; end: KvKey } {
+  return { begin: `${letter}${big8(ino)}`, end: `${letter}${big8(ino + 1)}` };
 }
 
 /** The smallest key after `key`. */

@@ -20,9 +20,9 @@ import type { ScanParts } from "./kv-scan.ts";
 import { ScanWindows } from "./kv-scan.ts";
 import { RecordCache } from "./record-cache.ts";
 import { corrupt, decodeInode, decodeOrphan, encodeInode, encodeOrphan } from "./record-format.ts";
-import type { Dirent, Inode, LogRunUse, Region, RegionRuns, Segment, Session, Superblock, Usage } from "./records.ts";
-import { addToRuns, removeFromRuns } from "./region-runs.ts";
-import type { ContentState, State } from "./state.ts";
+import type { Dirent, Inode, LogRunUse, Region, Segment, Session, Superblock, Usage } from "./records.ts";
+import { RegionLists } from "./region-lists.ts";
+import type { ContentState, RegionSearch, State } from "./state.ts";
 import type { CacheCapacity } from "./generations.ts";
 import { shardOf } from "./placement.ts";
 import { NotCached } from "./state.ts";
@@ -42,8 +42,10 @@ export interface KvStateOptions {
   readonly segments: CacheCapacity;
   /** Values of extended attributes, and inline data. */
   readonly xattrs: CacheCapacity;
-  /** Each of: runs, orphans, zombies, candidates, run of log entriess, sessions. */
+  /** Each of: runs, bitmaps, orphans, zombies, candidates, runs of log entries, sessions. */
   readonly others: CacheCapacity;
+  /** A file with more runs of regions gets bitmaps. All replicas must agree, so only tests set it. */
+  readonly runsMax: number;
 }
 
 export const kvStateDefaults: KvStateOptions = {
@@ -53,6 +55,7 @@ export const kvStateDefaults: KvStateOptions = {
   segments: 8192,
   xattrs: 1024,
   others: 16_384,
+  runsMax: 256,
 };
 
 type KindScanParts = ScanParts & Pick<RecordCache<unknown, unknown>, "emptiness">;
@@ -90,7 +93,7 @@ export class KvState implements State, ContentState {
   readonly #fresh: FreshInodes = new FreshInodes();
   readonly #truncations: RecordCache<InodeNumber, number>;
   readonly #regions: RecordCache<KvKey, Region>;
-  readonly #runs: RecordCache<InodeNumber, RegionRuns>;
+  readonly #regionLists: RegionLists;
   readonly #segments: RecordCache<SegmentId, Segment>;
   readonly #candidates: RecordCache<SegmentId, true>;
   readonly #logRuns: RecordCache<number, LogRunUse>;
@@ -120,7 +123,9 @@ export class KvState implements State, ContentState {
       max.others,
     );
     this.#regions = new RecordCache(kv, { keyOf: sameKey, encode: content.encodeRegion, decode: content.decodeRegion }, max.regions);
-    this.#runs = new RecordCache(kv, { keyOf: keys.runsKey, encode: content.encodeRuns, decode: content.decodeRuns }, max.others);
+    const lists = new RecordCache(kv, { keyOf: keys.runsKey, encode: content.encodeRuns, decode: content.decodeRuns }, max.others);
+    const bitmaps = new RecordCache(kv, { keyOf: sameKey, encode: content.encodeBitmap, decode: content.decodeBitmap }, max.others);
+    this.#regionLists = new RegionLists({ lists, bitmaps, state: this }, max.runsMax);
     this.#segments = new RecordCache(
       kv,
       { keyOf: keys.segmentKey, encode: content.encodeSegment, decode: content.decodeSegment },
@@ -153,7 +158,8 @@ export class KvState implements State, ContentState {
       this.#zombies,
       this.#truncations,
       this.#regions,
-      this.#runs,
+      lists,
+      bitmaps,
       this.#segments,
       this.#candidates,
       this.#logRuns,
@@ -303,23 +309,15 @@ export class KvState implements State, ContentState {
     const key = keys.regionKey(ino, index);
     const isThere = this.#regions.get(key) !== null;
     this.#regions.set(key, region);
-    if (isThere !== (region !== null)) this.#changeRuns(ino, index, region !== null);
+    if (isThere !== (region !== null)) this.#regionLists.note(ino, index, region !== null);
   }
 
   noteRegion(ino: InodeNumber, index: number, isThere: boolean): void {
-    const isNoted = this.#runs.get(ino)?.runs.some(({ begin, end }) => begin <= index && index < end) ?? false;
-    if (isNoted !== isThere) this.#changeRuns(ino, index, isThere);
+    this.#regionLists.mend(ino, index, isThere);
   }
 
-  #changeRuns(ino: InodeNumber, index: number, isThere: boolean): void {
-    const runs = this.#runs.get(ino) ?? { runs: [] };
-    if (isThere) addToRuns(runs.runs, index);
-    else removeFromRuns(runs.runs, index);
-    this.#runs.set(ino, runs.runs.length === 0 ? null : runs);
-  }
-
-  runs(ino: InodeNumber): RegionRuns | null {
-    return this.#runs.get(ino);
+  findRegions(ino: InodeNumber, search: RegionSearch): number[] {
+    return this.#regionLists.find(ino, search);
   }
 
   setZombie(ino: InodeNumber, isZombie: boolean): void {

@@ -9,6 +9,7 @@
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import { isCandidate, liveBytesOf, storedBytesOf } from "./content/accounting.ts";
+import { lastRegions } from "./content/file-ranges.ts";
 import { done, fail } from "./outcome.ts";
 import { isOwnInode } from "./placement.ts";
 import type { Inode, Usage } from "./records.ts";
@@ -46,7 +47,7 @@ export type MendItem =
   | { readonly kind: "segment"; readonly segment: SegmentId; readonly refs: readonly ChunkDelta[] }
   | { readonly kind: "extentBytes"; readonly segment: SegmentId; readonly bytes: readonly ChunkDelta[] }
   | { readonly kind: "logRun"; readonly run: number; readonly extentsDelta: number; readonly bytesDelta: number }
-  /** The runs say of these regions whether they exist; empty ones go. */
+  /** The list says of these regions whether they exist; empty ones go. */
   | { readonly kind: "regions"; readonly ino: InodeNumber; readonly indexes: readonly number[] }
   /** Whether it is an orphan, a zombie, has extents: judged from what there is. */
   | { readonly kind: "marks"; readonly ino: InodeNumber }
@@ -63,6 +64,8 @@ export interface Mend {
 
 /** Items of one command at most: they bound the time of a turn. */
 export const mendItemsMax = 256;
+/** Regions that one item names at most. */
+export const mendIndexesMax = 4096;
 
 type Item<K extends MendItem["kind"]> = MendItem & { readonly kind: K };
 
@@ -168,7 +171,8 @@ function mendLogRun(content: ContentState, { run, extentsDelta, bytesDelta }: It
 
 function mendRegions(content: ContentState, { ino, indexes }: Item<"regions">): void {
   for (const index of indexes) {
-    const region = content.region(ino, index);
+    // A damaged bitmap can name a number that no key of a region can hold.
+    const region = index < 2 ** 32 ? content.region(ino, index) : null;
     if (region?.extents.length === 0) content.setRegion(ino, index, null);
     content.noteRegion(ino, index, region !== null && region.extents.length > 0);
   }
@@ -176,7 +180,7 @@ function mendRegions(content: ContentState, { ino, indexes }: Item<"regions">): 
 
 function mendMarks(state: State, content: ContentState, ino: InodeNumber): void {
   const inode = state.inode(ino);
-  const hasContent = content.runs(ino) !== null;
+  const hasContent = lastRegions(content, ino, 1).length > 0;
   if (inode === null || inode.nlink > 0) state.setOrphan(ino, null);
   content.setZombie(ino, inode === null && hasContent);
   if (inode === null || !hasContent || inode.hasExtents || inode.inlineBytes > 0) return;

@@ -89,6 +89,13 @@ export interface RegionRuns {
   runs: { begin: number; end: number }[];
 }
 
+/** Which regions of a file exist: their runs, or a mark that bitmaps list them. */
+export type RegionList = RegionRuns | "bitmaps";
+
+/** Three levels of such bitmaps cover the 32 bits of a region number (region-bitmaps.ts). */
+export const bitmapBits: number = 2048;
+export const bitmapLevelCount: number = 3;
+
 export interface FragmentPlace {
   /** Index into the drive table of the superblock. */
   readonly drive: number;

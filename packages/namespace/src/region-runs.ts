@@ -1,15 +1,14 @@
 /**
  * Runs of region numbers: which regions of a file exist, as sorted, disjoint, non-adjacent ranges [begin, end).
- *
- * Why runs: a state machine with point reads only must find the next region without asking for every number in between.
  */
 import type { RegionRuns } from "./records.ts";
+import type { RegionSearch } from "./state.ts";
 
 type Runs = RegionRuns["runs"];
 type Run = Runs[number];
 
 /** Index of the first run that ends at or after `index`. */
-export function findRun(runs: Runs, index: number): number {
+function findRun(runs: Runs, index: number): number {
   let low = 0;
   let high = runs.length;
   while (low < high) {
@@ -18,6 +17,25 @@ export function findRun(runs: Runs, index: number): number {
     else high = middle;
   }
   return low;
+}
+
+export function isInRuns(runs: Runs, index: number): boolean {
+  return (runs[findRun(runs, index + 1)]?.begin ?? Infinity) <= index;
+}
+
+export function findInRuns(runs: Runs, { begin, end, countMax, isBackward }: RegionSearch): number[] {
+  const found: number[] = [];
+  const step = isBackward ? -1 : 1;
+  let at = isBackward ? Math.min(findRun(runs, end), runs.length - 1) : findRun(runs, begin + 1);
+  for (; at >= 0 && at < runs.length && found.length < countMax; at += step) {
+    const run = runs[at] as Run;
+    if (isBackward ? run.end <= begin : run.begin >= end) break;
+    const from = Math.max(run.begin, begin);
+    const to = Math.min(run.end, end);
+    const count = Math.min(to - from, countMax - found.length);
+    for (let taken = 0; taken < count; taken++) found.push(isBackward ? to - 1 - taken : from + taken);
+  }
+  return found;
 }
 
 /** Adds a number that is not in the runs yet. */

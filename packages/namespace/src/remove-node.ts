@@ -6,7 +6,7 @@
  */
 import { Accounts } from "./content/accounting.ts";
 import { lessen, sums } from "./counters.ts";
-import { dropRegions } from "./content/file-ranges.ts";
+import { dropRegions, lastRegions } from "./content/file-ranges.ts";
 import type { HandOver, Moment, Reap } from "./commands.ts";
 import { done } from "./outcome.ts";
 import type { Inode } from "./records.ts";
@@ -15,22 +15,13 @@ import type { ApplyContext, ContentState, Outcome, State } from "./state.ts";
 /** A file of up to this many MiB goes in one command; larger ones would hold up the state machine. */
 export const dropAtOnceRegionsMax = 8;
 
-function regionCountUpTo(content: ContentState, inode: Inode, max: number): number {
-  let count = 0;
-  for (const run of content.runs(inode.ino)?.runs ?? []) {
-    count += run.end - run.begin;
-    if (count > max) break;
-  }
-  return count;
-}
-
 function dropContentOf(content: ContentState, inode: Inode): void {
   const usage = content.usage();
   content.setUsage(usage);
   usage.inodes = lessen(content, usage.inodes, 1, sums.inodes);
   usage.allocatedBytes = lessen(content, usage.allocatedBytes, inode.allocatedBytes, sums.allocatedBytes);
   if (!inode.hasExtents) return;
-  const regions = regionCountUpTo(content, inode, dropAtOnceRegionsMax);
+  const regions = lastRegions(content, inode.ino, dropAtOnceRegionsMax + 1).length;
   if (regions > dropAtOnceRegionsMax) {
     content.setZombie(inode.ino, true);
   } else if (regions > 0) {

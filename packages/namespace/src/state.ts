@@ -6,7 +6,7 @@
  * Invariant: applyCommand reads everything that it may need before its first change, so NotCached never leaves half a change.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
-import type { Dirent, Inode, LogRunUse, Region, RegionRuns, Segment, Session, Superblock, Usage } from "./records.ts";
+import type { Dirent, Inode, LogRunUse, Region, Segment, Session, Superblock, Usage } from "./records.ts";
 import type { RecordCopy } from "./transaction/record-copy.ts";
 import type { TransactionBook } from "./transaction/transactions.ts";
 import type { TrustBook } from "./trust/trust-records.ts";
@@ -58,15 +58,26 @@ export interface State {
   contentOf(ino: InodeNumber): ContentState | null;
 }
 
+/** Asks for the regions in [begin, end) that exist. */
+export interface RegionSearch {
+  readonly begin: number;
+  readonly end: number;
+  /** The search ends when it has found so many. */
+  readonly countMax: number;
+  /** The search begins at the end, and returns the highest number first. */
+  readonly isBackward: boolean;
+}
+
 /** What only the server has: where bytes are, who may write, and the sums. Every getter's record is changed only after its change call. */
 export interface ContentState {
   /** Sets or, with null, removes the inline data. It is a record of its own, so that attributes stay small. */
   setInline(ino: InodeNumber, bytes: Uint8Array | null): void;
   region(ino: InodeNumber, index: number): Region | null;
-  /** Sets or, with null, removes; the runs follow. */
+  /** Sets or, with null, removes; the list of regions follows. */
   setRegion(ino: InodeNumber, index: number, region: Region | null): void;
-  runs(ino: InodeNumber): RegionRuns | null;
-  /** The runs say whether the region exists: for mending; setRegion does so by itself. */
+  /** Returns a copy, so the caller may change regions while it goes over their numbers. */
+  findRegions(ino: InodeNumber, search: RegionSearch): number[];
+  /** The list says whether the region exists: for mending; setRegion does so by itself. */
   noteRegion(ino: InodeNumber, index: number, isThere: boolean): void;
   /** The content of `ino` has lost its inode: it stays until DropContent has emptied it. */
   setZombie(ino: InodeNumber, isZombie: boolean): void;

@@ -5,15 +5,15 @@
 import type { InodeNumber } from "@cfs/core";
 import { decodeLogRun, decodeRegion, decodeRuns } from "../content-format.ts";
 import { inodeKey, logRunKey, parseNumberKey, parseRegionKey, regionKey, runsKey, zombieKey } from "../keys.ts";
+import { mendIndexesMax } from "../mend.ts";
 import { decodeInode } from "../record-format.ts";
-import type { Extent, LogRunUse, Region } from "../records.ts";
+import type { Extent, LogRunUse, Region, RegionRuns } from "../records.ts";
 import { regionBytes, runOf } from "../records.ts";
+import { isInRuns } from "../region-runs.ts";
+import { checkBitmaps, checkStrayBitmaps } from "./check-bitmaps.ts";
 import type { CheckRun, ProblemMend } from "./check.ts";
 import { inodeMend } from "./check-tree.ts";
 import { decodeOr, pagesOf } from "./stream.ts";
-
-/** Regions that one item of a mending command looks at. */
-const indexesMax = 4096;
 
 /** Content of one inode number, added up while its regions pass by. */
 interface Content {
@@ -54,16 +54,17 @@ function addExtent(run: CheckRun, content: Content, index: number, extent: Exten
   logRuns.set(logRun, use);
 }
 
+function compareRuns(run: CheckRun, { ino, runs }: Content): void {
+  const value = run.kv.get(runsKey(ino));
+  const stored = value === null ? { runs: [] } : decodeOr(run, { key: runsKey(ino), value }, decodeRuns);
+  // A repair would have to read a record that cannot be decoded. Bitmaps have their own check.
+  if (stored === null || stored === "bitmaps" || JSON.stringify(stored.runs) === JSON.stringify(runs)) return;
+  run.report("region", ino, "the list of regions is wrong", { kind: "regions", ino, indexes: differing(stored.runs, runs) });
+}
+
 function compare(run: CheckRun, content: Content): void {
   const { ino } = content;
-  const runsBytes = run.kv.get(runsKey(ino));
-  const stored = runsBytes === null ? null : decodeOr(run, { key: runsKey(ino), value: runsBytes }, decodeRuns);
-  if (JSON.stringify(stored?.runs ?? []) !== JSON.stringify(content.runs))
-    run.report("region", ino, "the list of regions is wrong", {
-      kind: "regions",
-      ino,
-      indexes: differing(stored?.runs ?? [], content.runs),
-    });
+  compareRuns(run, content);
   const bytes = run.kv.get(inodeKey(ino));
   const isZombie = run.kv.get(zombieKey(ino)) !== null;
   if (bytes === null) {
@@ -90,15 +91,15 @@ function compare(run: CheckRun, content: Content): void {
  * Region numbers that are in one list of runs and not in the other, so many that one command can
  * look at them.
  */
-function differing(a: readonly { begin: number; end: number }[], b: readonly { begin: number; end: number }[]): number[] {
+function differing(a: RegionRuns["runs"], b: RegionRuns["runs"]): number[] {
   const found = new Set<number>();
   for (const [runs, others] of [
     [a, b],
     [b, a],
   ] as const) {
     for (const { begin, end } of runs) {
-      for (let index = begin; index < end && found.size < indexesMax; index++) {
-        if (!others.some((other) => other.begin <= index && index < other.end)) found.add(index);
+      for (let index = begin; index < end && found.size < mendIndexesMax; index++) {
+        if (!isInRuns(others, index)) found.add(index);
       }
     }
   }
@@ -139,12 +140,15 @@ async function checkEmpty(run: CheckRun): Promise<void> {
   }
 }
 
-/** Runs of files that have no region at all; where there is one, `compare` has judged them. */
+/** Bitmaps, and the runs of files without any region. `compare` has judged the other runs. */
 async function checkRuns(run: CheckRun): Promise<void> {
   for await (const page of pagesOf(run.kv, "M")) {
     for (const entry of page) {
       const ino = parseNumberKey(entry.key) as InodeNumber;
-      const runs = decodeOr(run, entry, decodeRuns)?.runs ?? [];
+      const list = decodeOr(run, entry, decodeRuns);
+      if (list === "bitmaps") await checkBitmaps(run, ino);
+      if (list === null || list === "bitmaps") continue;
+      const { runs } = list;
       const [first] = runs;
       if (first === undefined || run.kv.get(regionKey(ino, first.begin)) === null)
         run.report("region", ino, "the list of regions names some that do not exist", {
@@ -198,6 +202,7 @@ export async function checkContent(run: CheckRun): Promise<void> {
   const logRuns = new Map<number, LogRunUse>();
   await checkRegions(run, logRuns);
   await checkRuns(run);
+  await checkStrayBitmaps(run);
   await checkEmpty(run);
   await checkLogRuns(run, logRuns);
   await checkZombies(run);

@@ -1,14 +1,20 @@
 /** All records of one kind in key order, page by page; a record that cannot be decoded is reported and passed over. */
 import { CfsError } from "@cfs/core";
-import type { KvEntry, OrderedKv } from "../kv/ordered-kv.ts";
+import type { KvEntry, KvRange, OrderedKv } from "../kv/ordered-kv.ts";
 import { keyAfter, kindRange } from "../keys.ts";
 import type { CheckRun } from "./check.ts";
 
 const pageEntries = 1000;
 
 /** Pages, not entries: waiting once per entry would cost more than the check itself. */
-export async function* pagesOf(kv: Pick<OrderedKv, "scan">, letter: string): AsyncGenerator<readonly KvEntry[]> {
-  const { begin, end } = kindRange(letter);
+export function pagesOf(kv: Pick<OrderedKv, "scan">, letter: string): AsyncGenerator<readonly KvEntry[]> {
+  return pagesIn(kv, kindRange(letter));
+}
+
+export async function* pagesIn(
+  kv: Pick<OrderedKv, "scan">,
+  { begin, end }: Pick<KvRange, "begin" | "end">,
+): AsyncGenerator<readonly KvEntry[]> {
   for (let at = begin; ;) {
     const page = await kv.scan({ begin: at, end, limit: pageEntries });
     if (page.length > 0) yield page;

@@ -5,6 +5,7 @@ import { expect, test, vi } from "vitest";
 import { KvState } from "../kv-state.ts";
 import { MemoryKv } from "../kv/memory-kv.ts";
 import { regionBytes } from "../records.ts";
+import { findInRuns } from "../region-runs.ts";
 import type { ContentState } from "../state.ts";
 import { Accounts } from "./accounting.ts";
 import { reservedSource } from "./extents.ts";
@@ -22,7 +23,8 @@ test("a truncate drops the last region first, so it never moves the list of runs
 /** The regions that a visit meets before it stops, in a file that has all regions of the runs. */
 function visited(runs: { begin: number; end: number }[], countMax: number): number[] {
   const region = { extents: [{ offsetBytes: 0, lengthBytes: 1, source: reservedSource }] };
-  const content = { runs: () => ({ runs }), region: () => region } as unknown as ContentState;
+  const findRegions: ContentState["findRegions"] = (_ino, search) => findInRuns(runs, search);
+  const content = { findRegions, region: () => region } as unknown as ContentState;
   const found: number[] = [];
   visitExtents(content, 2 as InodeNumber, 0, 2 ** 46, (offset) => found.push(offset / regionBytes) < countMax);
   return found;

@@ -1,7 +1,7 @@
 /**
  * Ranges of a file's content across regions: replace, drop, reserve, look.
  *
- * Invariant: only regions that exist are visited, through the runs, except where bytes come in; so a hole of any size costs nothing.
+ * Invariant: only regions that exist are visited, through their list, except where bytes come in; so a hole of any size costs nothing.
  */
 import type { InodeNumber } from "@cfs/core";
 import { regionBytes } from "../records.ts";
@@ -21,23 +21,9 @@ export interface Piece {
 /** A visit often ends early, so it lists only so many regions at a time. */
 const regionsPerList = 64;
 
-/** Existing region numbers in [begin, end), as a copy: the caller may change regions while it goes over them. */
-export function regionsBetween(content: ContentState, ino: InodeNumber, begin: number, end: number, countMax: number = Infinity): number[] {
-  const found: number[] = [];
-  const runs = content.runs(ino)?.runs ?? [];
-  let low = 0;
-  let high = runs.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if ((runs[middle] as { end: number }).end > begin) high = middle;
-    else low = middle + 1;
-  }
-  for (let at = low; at < runs.length; at++) {
-    const run = runs[at] as { begin: number; end: number };
-    if (run.begin >= end || found.length === countMax) break;
-    for (let index = Math.max(run.begin, begin); index < Math.min(run.end, end) && found.length < countMax; index++) found.push(index);
-  }
-  return found;
+/** The numbers of up to `countMax` regions at the end of a file, the highest first. */
+export function lastRegions(content: ContentState, ino: InodeNumber, countMax: number): number[] {
+  return content.findRegions(ino, { begin: 0, end: Infinity, countMax, isBackward: true });
 }
 
 function spliceRegion(
@@ -84,7 +70,8 @@ export function placeRange(
 export function punchRange(content: ContentState, accounts: Accounts, ino: InodeNumber, begin: number, end: number): void {
   if (begin >= end) return;
   // The last regions go first. Otherwise each one would move all later runs of a sparse file.
-  for (const index of regionsBetween(content, ino, Math.floor(begin / regionBytes), Math.ceil(end / regionBytes)).toReversed()) {
+  const search = { begin: Math.floor(begin / regionBytes), end: Math.ceil(end / regionBytes), countMax: Infinity, isBackward: true };
+  for (const index of content.findRegions(ino, search)) {
     const base = index * regionBytes;
     spliceRegion(content, accounts, ino, index, Math.max(begin - base, 0), Math.min(end - base, regionBytes), null);
   }
@@ -98,13 +85,12 @@ export function dropFrom(content: ContentState, accounts: Accounts, ino: InodeNu
 /** Drops up to `max` regions, the last ones first; returns whether none are left. */
 export function dropRegions(content: ContentState, accounts: Accounts, ino: InodeNumber, max: number): boolean {
   for (let count = 0; count < max; count++) {
-    const run = content.runs(ino)?.runs.at(-1);
-    if (run === undefined) return true;
-    const index = run.end - 1;
+    const [index] = lastRegions(content, ino, 1);
+    if (index === undefined) return true;
     for (const extent of content.region(ino, index)?.extents ?? []) accounts.release(extent.source, extent.lengthBytes);
     content.setRegion(ino, index, null);
   }
-  return (content.runs(ino)?.runs.length ?? 0) === 0;
+  return lastRegions(content, ino, 1).length === 0;
 }
 
 /** Holes in [begin, end) become reserved; what holds data or is reserved stays. */
@@ -132,7 +118,12 @@ export function visitExtents(
   visit: (offset: number, extent: Extent) => boolean,
 ): void {
   for (let first = Math.floor(begin / regionBytes); ;) {
-    const indexes = regionsBetween(content, ino, first, Math.ceil(end / regionBytes), regionsPerList);
+    const indexes = content.findRegions(ino, {
+      begin: first,
+      end: Math.ceil(end / regionBytes),
+      countMax: regionsPerList,
+      isBackward: false,
+    });
     for (const index of indexes) {
       const base = index * regionBytes;
       const extents = content.region(ino, index)?.extents ?? [];

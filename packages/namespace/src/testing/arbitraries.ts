@@ -107,6 +107,11 @@ export const regions: Arbitrary<Region> = fc
     return { extents: extents.filter((extent) => extent.offsetBytes + extent.lengthBytes <= regionBytes) };
   });
 
+/** Numbers beside the borders of bytes and bitmaps, so few that they repeat and form runs. */
+export const regionNumbers: Arbitrary<number> = fc
+  .tuple(fc.constantFrom(3, 8, 2048, 4096, 2048 ** 2, 2 ** 32 - 4), fc.integer({ min: -3, max: 2 }))
+  .map(([border, distance]) => border + distance);
+
 export const regionRuns: Arbitrary<RegionRuns> = fc
   .array(fc.record({ gap: fc.integer({ min: 1, max: 1 << 20 }), length: fc.integer({ min: 1, max: 1 << 20 }) }), { maxLength: 20 })
   .map((list) => {

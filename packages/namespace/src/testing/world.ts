@@ -16,14 +16,15 @@ import type { Command, Moment } from "../commands.ts";
 import { KvState } from "../kv-state.ts";
 import type { KvStateOptions } from "../kv-state.ts";
 import type { Inode } from "../records.ts";
+import { rulesVersionMax } from "../rules-version.ts";
 import { NotCached } from "../state.ts";
 import type { State } from "../state.ts";
 export { ada, bob, kernelAda, root } from "./callers.ts";
 import { PartialState } from "./partial-state.ts";
 
 export const clientId = "000102030405060708090a0b0c0d0e0f" as ClientId;
-/** So small that nearly every read goes to the store. */
-export const tinyCaches: Partial<KvStateOptions> = { inodes: 2, dirents: 2, regions: 2, segments: 2, xattrs: 2, others: 2 };
+/** So small that nearly every read goes to the store, and two runs make bitmaps. */
+export const tinyCaches: Partial<KvStateOptions> = { inodes: 2, dirents: 2, regions: 2, segments: 2, xattrs: 2, others: 2, runsMax: 1 };
 
 /** Types of commands that a client sends, and so runs itself. */
 const clientTypes: ReadonlySet<string> = new Set([
@@ -61,6 +62,7 @@ export class World {
       gid: 0,
       time: this.time(),
     });
+    this.must({ type: "raiseRules", version: rulesVersionMax });
     this.must({ type: "openSession", clientId });
     this.must({ type: "grantInodes", clientId, count: 100_000 });
   }

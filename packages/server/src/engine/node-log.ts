@@ -111,7 +111,7 @@ export function openReplicas(
 }
 
 /** One bound for all shards: what is used most is kept. */
-function sharedCaches(): KvStateOptions {
+function sharedCaches(): Omit<KvStateOptions, "runsMax"> {
   const { inodes, dirents, regions, segments, xattrs, others } = stateCaches;
   return {
     inodes: new Generations(inodes),

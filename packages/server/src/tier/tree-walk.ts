@@ -19,6 +19,7 @@ export interface Visit {
 }
 
 const namesPerVisit = 500;
+const regionsPerTurn = 512;
 
 /** With `policyRoot`, the visit leaves out what has a policy of its own. */
 export async function visit(tier: TierContext, ino: InodeNumber, cookie: number, policyRoot: InodeNumber | null): Promise<Visit> {
@@ -29,13 +30,15 @@ export async function visit(tier: TierContext, ino: InodeNumber, cookie: number,
     policyRoot !== null && one !== policyRoot && state.inode(one)?.xattrNames.includes(policyName) === true;
   const addFile = async (file: InodeNumber): Promise<void> => {
     found.fileCount++;
-    for (const { begin, end } of structuredClone(state.runs(file)?.runs ?? [])) {
-      for (let index = begin; index < end; index++) {
-        if (index % 512 === 511) await pause(tier.clock, 0);
-        tier.mustBeOpen();
+    for (let begin = 0; ; await pause(tier.clock, 0)) {
+      tier.mustBeOpen();
+      const indexes = state.findRegions(file, { begin, end: Infinity, countMax: regionsPerTurn, isBackward: false });
+      for (const index of indexes) {
         for (const segment of [...segmentsOf(state.region(file, index))].flatMap((id) => state.segment(id) ?? []))
           found.segments.push([segment.id, segment.places.length === 0 ? segment.segmentBytes : 0]);
+        begin = index + 1;
       }
+      if (indexes.length < regionsPerTurn) return;
     }
   };
   const kind = isLeftOut(ino) ? null : state.inode(ino)?.kind;

@@ -41,6 +41,8 @@ export interface MountPlan {
   readonly delayMeanUs: number;
   readonly logFileBytes: number;
   readonly compactBytes: number;
+  /** With 0, every file with extents lists its regions in bitmaps. */
+  readonly runsMax: number;
   readonly meanUsBetween: ReadonlyMap<string, number>;
   readonly troubleUs: number;
   /** After the last fault everybody must have been answered within this. */
@@ -86,6 +88,7 @@ export function drawMountPlan(random: SimRandom): MountPlan {
     delayMeanUs: random.pick([50, 300, 3_000]),
     logFileBytes: 1 << 20,
     compactBytes: random.pick([4 << 10, 64 << 10, 1 << 20]),
+    runsMax: random.fork("bitmaps").pick([0, 256]),
     meanUsBetween: drawMeans(random, mountTroubles, 2e6 * 3 ** random.next()),
     troubleUs: random.between(8, 16) * 1e6,
     calmUs: 40e6,

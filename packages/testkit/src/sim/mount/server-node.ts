@@ -151,7 +151,7 @@ export class ServerNode {
     const onMachine = (group: number, machine: NamespaceMachine): void => this.#watch(machine, group - 1);
     const replicas = await Replicas.open(
       { log: groupLog, kv: store, clock: machineClock, random, logger, peers: links, onMachine, ...driving },
-      { self, shardCount: plan.placement.shardCount, caches, compactBytes: plan.compactBytes },
+      { self, shardCount: plan.placement.shardCount, caches: { ...caches, runsMax: plan.runsMax }, compactBytes: plan.compactBytes },
       onFailed,
     );
     this.replicas = replicas;
