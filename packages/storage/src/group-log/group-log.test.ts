@@ -142,6 +142,18 @@ test("no more is moved than was appended, however much is in use", async () => {
   await log.close();
 });
 
+test("a move that is too expensive by its entries does not look at each payload", async () => {
+  const log = await openLog(memory(), { reclaimBytes: 100 * (64 << 10) });
+  await log.append([created(1)]);
+  await log.append([appended(1, 1, 1, 20, { payloadBytes: 100 })]);
+  await log.append([{ ...noUpdate, group: 1, snapshot: snapshotOf("compacted", 20, 1) }]);
+  for (let index = 21; log.fileCount < 4; index += 100) await log.append([appended(1, 1, index, 100)]);
+  let lookCount = 0;
+  await log.reclaim(() => ++lookCount > 0);
+  expect([log.statistics.movedBytes, lookCount]).toEqual([0, 0]);
+  await log.close();
+});
+
 test("a full log moves what is in use as long as that wins files", async () => {
   const fileBytes = 128 << 10;
   const options = { fileBytes, reclaimBytes: 2 * fileBytes, totalBytesMax: 8 * fileBytes };

@@ -100,8 +100,8 @@ export class Reclaimer {
     // What is on its way to them is not known to the groups yet.
     await whenDurable(newest.lastIndex);
     for (const last of newest === oldest ? [oldest] : [newest, oldest]) {
-      const relocation = new Relocation(this.#parts, last.fileId, isInUse);
-      if (!this.#isWorth(relocation.costBytes, files.length)) continue;
+      const relocation = Relocation.plan(this.#parts, last.fileId, isInUse, (costBytes) => this.#isWorth(costBytes, files.length));
+      if (relocation === null) continue;
       await this.#relocate(relocation, last);
       return true;
     }

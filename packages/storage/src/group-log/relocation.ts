@@ -32,25 +32,31 @@ export class Relocation {
   readonly #left: Map<GroupId, Map<number, number[]>> = new Map();
   readonly #placedFileIds: number[] = [];
   /** What it takes, about. */
-  readonly costBytes: number;
+  costBytes = 0;
 
-  constructor(parts: RelocationParts, upToFileId: number, isInUse: PayloadUse) {
+  private constructor(parts: RelocationParts, upToFileId: number) {
     this.#parts = parts;
     this.#upToFileId = upToFileId;
-    let costBytes = 0;
+  }
+
+  /** Returns null as soon as the cost is too high, because a log can have a million payloads. */
+  static plan(parts: RelocationParts, upToFileId: number, isInUse: PayloadUse, isWorth: (costBytes: number) => boolean): Relocation | null {
+    const plan = new Relocation(parts, upToFileId);
     for (const [group, entries] of parts.groups) {
       const head = entries.hasHeadUpTo(upToFileId) ? 4 * recordOverheadBytes : 0;
       let entryBytes = 0;
       for (const { data } of entries.entriesUpTo(upToFileId)) entryBytes += recordOverheadBytes + data.length;
-      if (head + entryBytes > 0) this.#left.set(group, new Map());
-      costBytes += head + entryBytes;
+      if (head + entryBytes > 0) plan.#left.set(group, new Map());
+      plan.costBytes += head + entryBytes;
     }
+    if (!isWorth(plan.costBytes)) return null;
     for (const { fileId, rows } of parts.payloads.placedUpTo(upToFileId, isInUse)) {
-      this.#placedFileIds.push(fileId);
-      for (let at = 0; at < rows.length; at += 2) this.#place(fileId, rows[at] as number, rows[at + 1] as number);
-      costBytes += rows.length * (rowBytes / 2);
+      plan.costBytes += rows.length * (rowBytes / 2);
+      if (!isWorth(plan.costBytes)) return null;
+      plan.#placedFileIds.push(fileId);
+      for (let at = 0; at < rows.length; at += 2) plan.#place(fileId, rows[at] as number, rows[at + 1] as number);
     }
-    this.costBytes = costBytes;
+    return plan;
   }
 
   #place(fileId: number, group: GroupId, index: number): void {
