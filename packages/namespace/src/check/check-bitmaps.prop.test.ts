@@ -51,6 +51,8 @@ function damaged({ kv }: World, ino: InodeNumber, { kind, level, index, anyBit }
   return { key, value: encodeBitmap(bitmap) };
 }
 
+const pastTheLastRegion: Damage = { kind: "any bit", level: 2, index: 0, anyBit: 1024 };
+
 test("missing, stray and wrong bitmaps are repaired", async () => {
   const files = fc.uniqueArray(regionNumbers, { maxLength: 12 });
   await fc.assert(
@@ -70,7 +72,7 @@ test("missing, stray and wrong bitmaps are repaired", async () => {
       world.kv.write(state.encodeDirty());
       expect(await world.kv.scan({ begin: "M", end: "O", limit: 1 })).toEqual([]);
     }),
-    { numRuns: runs(150) },
+    { numRuns: runs(150), examples: [[[0, 2, 4, 6], [pastTheLastRegion]]] },
   );
 });
 
