@@ -114,7 +114,7 @@ export class CachedVfs implements GuardedVfs {
     });
     const lazyAtimes = new LazyAtimes(clock);
     const entries = new Entries({ leases, lazyAtimes }, options);
-    const durability = new Durability({ memoryBytesMax: options.writeBytesMax });
+    const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax });
     const state = (this.#state = new PartialState(options.cache, leases, () => durability.durableSeq));
     const fetcher = new Fetcher({ remote, state, durability, leases });
     const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases);

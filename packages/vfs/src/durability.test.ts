@@ -61,6 +61,12 @@ describe("Durability", () => {
     expect(durability.hasRoom).toBe(true);
   });
 
+  test("takes a lower limit for writes", () => {
+    const durability = new Durability({ memoryBytesMax: 64 << 20, writeCountMax: 2 });
+    const rooms = [1, 2, 3].map(() => durability.submit(4096, 0, false, "payload") > 0 && durability.hasRoom);
+    expect(rooms).toEqual([true, true, false]);
+  });
+
   test("keeps exact sums over many commands", () => {
     const durability = new Durability({ memoryBytesMax: 1 << 30 });
     for (let at = 1; at <= 10_000; at++) {

@@ -19,7 +19,7 @@ export type Burden = "none" | "payload" | "crossing";
  * Each fsync, request and release waits behind the backlog. A slow cluster needs a second or two
  * for so many commands.
  */
-const countsMax: Readonly<Record<Burden, number>> = { none: 8192, payload: 4096, crossing: 128 };
+export const countsMax: Readonly<Record<Burden, number>> = { none: 8192, payload: 4096, crossing: 128 };
 
 interface Waiter {
   readonly seq: number;
@@ -36,6 +36,7 @@ interface Submitted {
 
 export class Durability {
   readonly #memoryBytesMax: number;
+  readonly #writeCountMax: number;
   #epoch = 0;
   #lastSeq = 0;
   #changeSeq = 0;
@@ -51,8 +52,9 @@ export class Durability {
   /** Hears that somebody begins to wait. */
   onWait: (() => void) | null = null;
 
-  constructor(options: { readonly memoryBytesMax: number }) {
+  constructor(options: { readonly memoryBytesMax: number; readonly writeCountMax?: number }) {
     this.#memoryBytesMax = options.memoryBytesMax;
+    this.#writeCountMax = options.writeCountMax ?? countsMax.payload;
   }
 
   get lastSeq(): number {
@@ -95,7 +97,10 @@ export class Durability {
   get hasRoom(): boolean {
     const { none, payload, crossing } = this.#counts;
     return (
-      this.#memoryBytes <= this.#memoryBytesMax && none <= countsMax.none && payload <= countsMax.payload && crossing <= countsMax.crossing
+      this.#memoryBytes <= this.#memoryBytesMax &&
+      none <= countsMax.none &&
+      payload <= this.#writeCountMax &&
+      crossing <= countsMax.crossing
     );
   }
 

@@ -1,5 +1,6 @@
 /** What a mount can be told; every field has a default. */
 import type { AtimeMode } from "./attributes.ts";
+import { countsMax } from "./durability.ts";
 import { cacheBudgetDefaults } from "./partial-state.ts";
 import type { CacheBudgets } from "./partial-state.ts";
 import type { PrefetchOptions } from "./prefetch.ts";
@@ -8,6 +9,8 @@ export interface CachedVfsOptions {
   readonly cache: CacheBudgets;
   /** Memory of commands and payloads that are not durable yet, bytes; past it writers wait. Default 64 MiB. */
   readonly writeBytesMax: number;
+  /** Writes that are not durable yet; past it writers wait. Each sync waits for them. Default 4,096. */
+  readonly writeCountMax: number;
   /** Memory kept for payloads, bytes, at least as much as `writeBytesMax` to be of use. Default 96 MiB. */
   readonly poolBytesMax: number;
   /** When reading changes the access time. Default "relatime". */
@@ -35,6 +38,7 @@ export interface CachedVfsOptions {
 export const cachedVfsDefaults: CachedVfsOptions = {
   cache: cacheBudgetDefaults,
   writeBytesMax: 64 << 20,
+  writeCountMax: countsMax.payload,
   poolBytesMax: 96 << 20,
   atime: "relatime",
   hasDirectoryAtime: true,

@@ -22,8 +22,11 @@ export type StoreChoice = ClusterChoice | DirectoryChoice | { readonly memoryByt
 
 export const withoutServer = "start the server, or name it with --server; without a cluster, use --dir DIRECTORY";
 
+/** All volumes share one session, so a flush of one waits for the backlog of the others. */
+const settings = { atime: "noatime", writeCountMax: 512 } as const;
+
 async function openCluster(stack: AsyncDisposableStack, logger: Logger, choice: ClusterChoice): Promise<Backend> {
-  const connected = await connectGateway(logger, { ...choice, settings: { atime: "noatime" } }).catch((reason: unknown) => {
+  const connected = await connectGateway(logger, { ...choice, settings }).catch((reason: unknown) => {
     const { code, text, details } = CfsError.from(reason);
     throw code === "UNREACHABLE" ? new CfsError(code, text, { cause: reason, details: { next: withoutServer, ...details } }) : reason;
   });
