@@ -1,4 +1,5 @@
 /** What every package of cfs shares: words, errors, assertions, codecs, ports. */
+export { allEnded } from "./all-ended.ts";
 export { assert, AssertionError, invariants, unreachable } from "./assert.ts";
 export { inodeNumber, rootInode, shardKeyCount, shardKeyOf, shownInode } from "./brand.ts";
 export type { Brand, ClientId, ClusterId, DriveId, InodeNumber, Name, NodeId, SegmentId } from "./brand.ts";

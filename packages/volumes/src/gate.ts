@@ -49,10 +49,3 @@ export class Gate {
     }
   }
 }
-
-/**
- * As Promise.all, but it waits for all of them also after a failure, because they borrow buffers.
- */
-export async function allEnded(work: readonly Promise<unknown>[]): Promise<void> {
-  for (const result of await Promise.allSettled(work)) if (result.status === "rejected") throw result.reason;
-}

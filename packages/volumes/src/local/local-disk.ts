@@ -4,11 +4,11 @@
  * Reads and writes of whole blocks run together. A write runs alone if it changes a shared chunk,
  * or a part of a block, which it must read first.
  */
+import { allEnded } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
 import { blockBytes, fenced } from "../backend.ts";
 import type { Disk, Extent } from "../backend.ts";
 import type { Chunk, ChunkStore, Image } from "./chunk-store.ts";
-import { allEnded } from "../gate.ts";
 
 const blockBelow = (offsetBytes: number): number => Math.floor(offsetBytes / blockBytes);
 const blockAbove = (offsetBytes: number): number => Math.ceil(offsetBytes / blockBytes);

@@ -10,9 +10,8 @@
  */
 import { promisify } from "node:util";
 import { gunzip, gzip } from "node:zlib";
-import { CfsError } from "@cfs/core";
+import { allEnded, CfsError } from "@cfs/core";
 import type { ObjectStore } from "@cfs/object-store";
-import { allEnded } from "../gate.ts";
 import type { TableChange } from "../local/chunk-store.ts";
 
 type StoredGap = readonly [holderKey: string, holderBlocks: string, blocks: string];

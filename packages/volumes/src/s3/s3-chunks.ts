@@ -5,14 +5,13 @@
  * the changed chunks as new objects, and then a manifest. Only then it deletes the old log and the
  * old objects. So the bucket alone always has all volumes as they were at one moment.
  */
-import { CfsError, formatBytes, Periodic, Serial } from "@cfs/core";
+import { allEnded, CfsError, formatBytes, Periodic, Serial } from "@cfs/core";
 import type { ObjectStore } from "@cfs/object-store";
 import { blockBytes } from "../backend.ts";
 import { BlockSet } from "../local/block-set.ts";
 import type { ChunkStore, Image, TableChange } from "../local/chunk-store.ts";
 import type { DirectoryParts } from "../local/file-chunks.ts";
 import { FreeSpace } from "../local/free-space.ts";
-import { allEnded } from "../gate.ts";
 import { blocksOf } from "../local/local-disk.ts";
 import { WriteAheadLog } from "../local/write-ahead-log.ts";
 import { randomId } from "../random-id.ts";
