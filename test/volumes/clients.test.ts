@@ -37,14 +37,14 @@ test("import and export keep holes, and go on after kill -9", async () => {
   await using site = await Site.open("file");
   await site.must("qemu-img", "create", "-f", "qcow2", "in,1.qcow2", "20G");
   await site.must("qemu-io", "-t", "unsafe", "-c", "write -P 1 1M 129M", "-c", "write -P 2 19G 64k", "in,1.qcow2");
-  // This qemu-img kills cfs instead of copying the second piece.
-  const killer = `#!/bin/sh\ncase "$*" in convert*'"offset":'[1-9]*) kill -9 $PPID; exit 1;; esac\nPATH=\${PATH#*:} exec qemu-img "$@"\n`;
-  writeFileSync(site.path("qemu-img"), killer, { mode: 0o755 });
+  // This qemu-img notes its calls. With $KILL it kills cfs after it has copied the second piece.
+  const kill = `case "$KILL$*" in 1convert*'"offset":'[1-9]*) kill -9 $PPID;; esac`;
+  writeFileSync(site.path("qemu-img"), `#!/bin/sh\necho "$*" >> calls\nPATH=\${PATH#*:} qemu-img "$@" || exit\n${kill}\n`, { mode: 0o755 });
+  Object.assign(site.env, { PATH: `${site.base}:${site.env["PATH"]}`, TMPDIR: site.base });
   const killed = async (...args: string[]): Promise<void> => {
-    const { PATH } = site.env;
-    Object.assign(site.env, { PATH: `${site.base}:${PATH}`, TMPDIR: site.base });
+    site.env["KILL"] = "1";
     await expect(site.volume(...args)).rejects.toThrow("ended with 255");
-    site.env["PATH"] = PATH;
+    site.env["KILL"] = "";
   };
   const resumed = { code: 0, stderr: expect.stringContaining("goes on at 129 MiB") as string };
 
@@ -58,15 +58,13 @@ test("import and export keep holes, and go on after kill -9", async () => {
   expect(await site.run("cfs", "volume", "export", "db", "out.qcow2", ...site.store)).toMatchObject(resumed);
   await site.must("qemu-img", "compare", "in,1.qcow2", "out.qcow2");
 
-  // A sync for each write would take minutes for a fragmented GiB.
-  writeFileSync(site.path("qemu-img"), `#!/bin/sh\necho "$*" >> calls\nPATH=\${PATH#*:} exec qemu-img "$@"\n`);
-  site.env["PATH"] = `${site.base}:${site.env["PATH"]}`;
   await site.volume("export", "db", "out.img");
-  expect(readFileSync(site.path("calls"), "utf8")).toMatch(/^convert .* -t writeback /m);
   expect(statSync(site.path("out.img")).blocks * 512).toBeLessThan(2 * MiB);
   expect(JSON.parse(await site.volume("import", "out.img", "raw", "--json"))).toMatchObject({ allocatedBytes: MiB + 65536 });
   await site.must("qemu-img", "compare", site.uri("db"), site.uri("raw"));
   expect(await site.api("describe", { name: "db" })).toMatchObject({ snapshots: [] });
+  // A sync for each write would take minutes for a fragmented GiB.
+  expect(new Set(readFileSync(site.path("calls"), "utf8").match(/ -t \w+/g))).toEqual(new Set([" -t writeback"]));
   await site.must("qemu-img", "create", "-f", "qcow2", "-F", "raw", "-b", "/etc/passwd", "thief.img");
   await expect(site.volume("import", "thief.img", "thief")).rejects.toThrow("takes data from /etc/passwd");
 });
@@ -86,4 +84,19 @@ test("an export overwrites no other file, and an import mixes no two images", as
   await expect(site.volume("import", "old", "copy")).rejects.toThrow("qemu-img ended with 1");
   await site.must("mv", "new", "old");
   await expect(site.volume("import", "old", "copy")).rejects.toThrow("a part of another image");
+});
+
+test("an export fails if qemu-img cannot write the tables of a qcow2 image at its end", async () => {
+  await using site = await Site.open("file");
+  writeFileSync(site.path("image"), randomBytes(MiB));
+  await site.volume("import", "image", "db");
+  const failing =
+    '"file":{"driver":"blkdebug","inject-error":[{"event":"l2_update","errno":28,"state":2}],' +
+    '"set-state":[{"event":"write_aio","new_state":2}],"image":{"driver":"file"';
+  const edit = `s/"file":{"driver":"file"\\(.*\\)/${failing}\\1}/`;
+  const script = `#!/bin/bash\nmapfile -t words < <(printf '%s\\n' "$@" | sed '${edit}')\nPATH=\${PATH#*:} exec qemu-img "\${words[@]}"\n`;
+  writeFileSync(site.path("qemu-img"), script, { mode: 0o755 });
+  site.env["PATH"] = `${site.base}:${site.env["PATH"]}`;
+  await expect(site.volume("export", "db", "out.qcow2")).rejects.toThrow("Failed to flush");
+  expect(existsSync(site.path("out.qcow2"))).toBe(false);
 });

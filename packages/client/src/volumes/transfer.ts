@@ -11,10 +11,11 @@ import { open } from "node:fs/promises";
 import { hostname } from "node:os";
 import { basename, dirname } from "node:path";
 import { CfsError } from "@cfs/core";
+import { FlushClient } from "@cfs/gateways/nbd";
 import type { CallVerb } from "@cfs/gateways/volume-api";
 import { blockBytes, splitName } from "@cfs/volumes";
 import type { VolumeInfo } from "@cfs/volumes";
-import { fileImage, nbdImage, qemuImg, rangeOf } from "./qemu-img.ts";
+import { convert, fileImage, nbdAddress, nbdImage, qemuImg, rangeOf } from "./qemu-img.ts";
 import type { ImageFacts, ImageFormat, QemuImage } from "./qemu-img.ts";
 
 export interface TransferOptions {
@@ -34,8 +35,8 @@ interface Copy {
   readonly begin: number;
   readonly end: number;
   readonly note: (offsetBytes: number) => unknown;
-  /** Makes the target durable, and reports each write that has failed. Null: nothing can. */
-  readonly flush: (() => Promise<void>) | null;
+  /** Makes the target durable, and reports each write that has failed. */
+  readonly flush: () => Promise<void>;
 }
 
 const pieceDataBytes = 128 << 20;
@@ -67,10 +68,8 @@ async function copyPieces(copy: Copy, { signal, onProgress, onResume }: Transfer
   let doneBytes = 0;
   onProgress(0, totalBytes);
   for (const { end, dataBytes } of pieces) {
-    // qemu-img ignores a flush that fails at its end. Without ours, each write must be durable.
-    const flags = ["-n", "--target-is-zero", "-t", copy.flush === null ? "writethrough" : "writeback", "-W", "-m", "16"];
-    await qemuImg(["convert", ...flags, rangeOf(copy.source, begin, end), rangeOf(copy.target, begin, end)], signal);
-    await copy.flush?.();
+    await convert(rangeOf(copy.source, begin, end), rangeOf(copy.target, begin, end), signal);
+    await copy.flush();
     if (end < copy.end) await copy.note(end);
     begin = end;
     onProgress((doneBytes += dataBytes), totalBytes);
@@ -113,9 +112,10 @@ export async function importVolume(call: CallVerb, name: string, options: Transf
       details: { next: `stop its writer, then: cfs volume delete ${name}` },
     });
   };
-  const target = nbdImage((await call("locate", { exportName })).uri);
-  await copyPieces({ source: fileImage(path, format), target, begin, end, note, flush: null }, options);
-  return note(sizeBytes);
+  const { uri } = await call("locate", { exportName });
+  using client = await FlushClient.open(nbdAddress(uri), exportName, options.signal);
+  await copyPieces({ source: fileImage(path, format), target: nbdImage(uri), begin, end, note, flush: () => client.flush() }, options);
+  return await note(sizeBytes);
 }
 
 /** 0 unless the note is about the same content. */
@@ -170,10 +170,9 @@ export async function exportVolume(
     await qemuImg(["create", "-f", format, partial, String(content?.sizeBytes)], signal);
   }
   const { sizeBytes, createdAt } = content as NonNullable<typeof content>;
-  // Linux reports a failed write to each descriptor that was open before it. A qcow2 image also has
-  // tables that qemu-img writes at its end, where it ignores errors.
+  // Linux reports a failed write to each descriptor that was open before it.
   await using file = await open(partial);
-  const flush = format === "raw" ? () => file.sync() : null;
+  const flush = (): Promise<void> => file.sync();
   await copyPieces({ source: image, target: fileImage(partial, format), begin, end: sizeBytes, note, flush }, options);
   await file.sync();
   mustBeNew(path);
