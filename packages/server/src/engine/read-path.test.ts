@@ -1,10 +1,10 @@
-/** Reads that could use up the buffer pool. */
+/** Reads of many pieces, and reads that could use up the buffer pool. */
 import { randomBytes } from "node:crypto";
 import { setImmediate } from "node:timers/promises";
 import type { InodeNumber } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
 import { BufferPool, NativePacker } from "@cfs/storage";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { ReadPath } from "./read-path.ts";
 import type { FileRange } from "./read-path.ts";
 import { EngineBed } from "./testing/engine-bed.ts";
@@ -29,6 +29,27 @@ test("a read of many pieces of compressed chunks fits the pool", async () => {
 
   expect(await bed.check()).toEqual([]);
 }, 40_000);
+
+test.each([
+  ["plain", (): Buffer => randomBytes(1 << 20)],
+  ["compressed", (): Buffer => Buffer.from(randomBytes(1 << 19).toString("hex"))],
+])(
+  "%s chunks with many overwritten blocks take one request for each segment",
+  async (_kind, content) => {
+    await using bed = await EngineBed.start();
+    const ino = await createWith(bed, content());
+    const blocks = Array.from({ length: 100 }, (_, count) => ({ ino, offsetBytes: ((count * 37) % 100) * 10_000, lengthBytes: 4096 }));
+    await bed.write(...blocks);
+    await bed.punch(ino, 500_001, 7_000);
+    const read = vi.spyOn(bed.engine.segments, "read");
+
+    expect(await readAtOnce(bed, ino, 1)).toEqual([true]);
+    expect(read).toHaveBeenCalledTimes(2);
+    for (const { places } of await bed.segments()) await bed.damage(places[0] as FragmentPlace);
+    expect(await readAtOnce(bed, ino, 64)).not.toContain(false);
+  },
+  40_000,
+);
 
 async function readAtOnce(bed: EngineBed, ino: InodeNumber, count: number): Promise<boolean[]> {
   const read = async (): Promise<boolean> => {

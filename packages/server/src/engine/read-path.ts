@@ -8,10 +8,12 @@
 import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { locate } from "@cfs/namespace";
-import type { ChunkRecord, ExtentSource, Segment } from "@cfs/namespace";
+import type { ChunkRecord, ExtentSource, Piece, Segment } from "@cfs/namespace";
 import { ByteBudget, cutViews } from "@cfs/storage";
 import type { BufferPool, SegmentPacker, SegmentStore } from "@cfs/storage";
 import type { Shard } from "@cfs/replication";
+import { ScatteredReads } from "./scattered-reads.ts";
+import type { ChunkPart, PayloadPart } from "./scattered-reads.ts";
 import type { Shards } from "./shards.ts";
 
 export interface FileRange {
@@ -32,8 +34,9 @@ const zeros = Buffer.alloc(zeroBytes);
 const nothing = (): void => undefined;
 /** A lookup that lost a race with the packer is made again this often. */
 const attemptsMax = 5;
-/** Fetched at once. Each can hold a buffer of the pool while the others wait for theirs. */
-const runsMax = 512;
+/** A range is scattered if it has so many pieces, and they are smaller than this on average. */
+const scatteredPiecesMin = 4;
+const scatteredPieceBytes = 32 << 10;
 /** Reads under way hold so much of the pool while a rebuild or another node needs more. */
 const busyBytesMax = 16 << 20;
 /** Takes the longest chunk. One for the process: unpacking is synchronous. */
@@ -54,18 +57,25 @@ interface Run {
 export class ReadPath {
   readonly #parts: ReadPathParts;
   readonly #budget = new ByteBudget(busyBytesMax);
+  readonly #scattered: ScatteredReads;
 
   constructor(parts: ReadPathParts) {
     this.#parts = parts;
+    this.#scattered = new ScatteredReads({
+      store: parts.store,
+      budget: this.#budget,
+      unpack: (chunk, stored) => this.#unpack(chunk, stored),
+    });
   }
 
   /** Bytes [offset, offset+length) of the file, cut at its size. */
   async read(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<FileRange> {
     for (let attempt = 1; ; attempt++) {
-      const runs = this.#lookUp(ino, offsetBytes, lengthBytes);
-      if (!Array.isArray(runs)) return runs;
+      const pieces = this.#lookUp(ino, offsetBytes, lengthBytes);
+      if (!Array.isArray(pieces)) return pieces;
       try {
-        const range = await this.#fetch(runs, ino);
+        if (this.#isScattered(pieces)) return await this.#fetchScattered(pieces, ino);
+        const range = await this.#fetch(this.#runs(pieces), ino);
         // A mount may never take its reply, so replies do not get the second half of the pool.
         const { usedBytes, sizeBytes } = this.#parts.pool.statistics;
         return usedBytes > sizeBytes / 2 ? copyOf(range) : range;
@@ -85,17 +95,48 @@ export class ReadPath {
     return this.#fetch(this.#runs([{ offsetBytes: 0, lengthBytes, source }]), null);
   }
 
-  #lookUp(ino: InodeNumber, offsetBytes: number, lengthBytes: number): FileRange | Run[] {
+  #lookUp(ino: InodeNumber, offsetBytes: number, lengthBytes: number): FileRange | Piece[] {
     const { state } = this.#parts.shards.ofInode(ino);
     const inode = state.inode(ino);
     if (!inode) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer exists`);
     const length = Math.min(lengthBytes, inode.sizeBytes - offsetBytes);
     if (length <= 0) return { lengthBytes: 0, parts: [], release: nothing };
     if (inode.inlineBytes > 0) return inlineRange(state.inline(inode) as Uint8Array, offsetBytes, length);
-    return this.#runs(locate(state.content, inode, offsetBytes, length));
+    return locate(state.content, inode, offsetBytes, length);
   }
 
-  #runs(pieces: ReturnType<typeof locate>): Run[] {
+  #isScattered(pieces: readonly Piece[]): boolean {
+    if (pieces.length < scatteredPiecesMin) return false;
+    const lengthBytes = pieces.reduce((sum, piece) => sum + piece.lengthBytes, 0);
+    return lengthBytes < pieces.length * scatteredPieceBytes && !pieces.some((piece) => this.#isEvicted(piece));
+  }
+
+  async #fetchScattered(pieces: readonly Piece[], ino: InodeNumber): Promise<FileRange> {
+    const chunks: ChunkPart[] = [];
+    const payloads: PayloadPart[] = [];
+    let atBytes = 0;
+    for (const { lengthBytes, source } of pieces) {
+      if (source.kind === "log")
+        payloads.push({ entryIndex: source.entryIndex, fromBytes: source.payloadOffsetBytes, lengthBytes, atBytes });
+      else if (source.kind === "chunk") {
+        const { segment, chunk } = this.#chunk(source);
+        chunks.push({ segment, chunk, fromBytes: source.rawOffsetBytes, lengthBytes, atBytes });
+      }
+      atBytes += lengthBytes;
+    }
+    const readPayload = (entryIndex: number): Promise<Uint8Array> => this.#parts.shards.ofInode(ino).readPayload(entryIndex);
+    const bytes = await this.#scattered.read({ lengthBytes: atBytes, chunks, payloads, readPayload });
+    return { lengthBytes: atBytes, parts: [bytes], release: nothing };
+  }
+
+  /** The result is borrowed until the next call. */
+  #unpack({ codec, rawBytes }: ChunkRecord, stored: readonly Uint8Array[]): Uint8Array {
+    const whole = rawBytes <= scratch.length ? scratch.subarray(0, rawBytes) : Buffer.allocUnsafeSlow(rawBytes);
+    this.#parts.packer.unpackChunk(codec, stored, whole);
+    return whole;
+  }
+
+  #runs(pieces: readonly Piece[]): Run[] {
     const runs: Run[] = [];
     for (const { lengthBytes, source } of pieces) {
       if (source.kind !== "chunk") {
@@ -136,7 +177,7 @@ export class ReadPath {
     return costBytes === 0 ? this.#fetchNow(runs, ino) : this.#budget.run(costBytes, () => this.#fetchNow(runs, ino));
   }
 
-  #isEvicted({ source }: Run): boolean {
+  #isEvicted({ source }: Pick<Run, "source">): boolean {
     return source.kind === "chunk" && this.#chunk(source).segment.places.length === 0;
   }
 
@@ -158,22 +199,7 @@ export class ReadPath {
   }
 
   #fetchNow(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
-    if (runs.length > runsMax) return this.#fetchCopies(runs, ino);
-    return runs.length === 1 ? this.#fetchRun(runs[0] as Run, ino) : this.#fetchAll(runs, ino);
-  }
-
-  async #fetchCopies(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
-    const parts: Uint8Array[] = [];
-    for (let at = 0; at < runs.length; at += runsMax) {
-      const range = await this.#fetchAll(runs.slice(at, at + runsMax), ino);
-      parts.push(Buffer.concat(range.parts));
-      range.release();
-    }
-    return { lengthBytes: parts.reduce((sum, { length }) => sum + length, 0), parts, release: nothing };
-  }
-
-  #fetchAll(runs: readonly Run[], ino: InodeNumber | null): Promise<FileRange> {
-    return joined(runs.map((run) => this.#fetchRun(run, ino)));
+    return runs.length === 1 ? this.#fetchRun(runs[0] as Run, ino) : joined(runs.map((run) => this.#fetchRun(run, ino)));
   }
 
   #fetchRun(run: Run, ino: InodeNumber | null): Promise<FileRange> {
@@ -216,14 +242,11 @@ export class ReadPath {
     const { segment, chunk } = this.#chunk(source);
     const reading = store.read(segment, chunk.storedOffsetBytes, chunk.storedBytes);
     // Small pieces are copied. With a whole chunk for each, one read could use up the pool.
-    const isSmall = 4 * lengthBytes <= chunk.rawBytes && chunk.rawBytes <= scratch.length;
-    if (isSmall || segment.places.length === 0) {
+    if (4 * lengthBytes <= chunk.rawBytes || segment.places.length === 0) {
       const stored = await reading;
       try {
-        const whole = isSmall ? scratch.subarray(0, chunk.rawBytes) : Buffer.allocUnsafeSlow(chunk.rawBytes);
-        packer.unpackChunk(chunk.codec, stored.parts, whole);
-        const part = whole.subarray(source.rawOffsetBytes, source.rawOffsetBytes + lengthBytes);
-        return { lengthBytes, parts: [isSmall ? Buffer.from(part) : part], release: nothing };
+        const part = this.#unpack(chunk, stored.parts).subarray(source.rawOffsetBytes, source.rawOffsetBytes + lengthBytes);
+        return { lengthBytes, parts: [Buffer.from(part)], release: nothing };
       } finally {
         stored.release();
       }
