@@ -80,20 +80,16 @@ export class PackQueue {
   /**
    * Takes items of one shard, from the front, until they hold `bytesMax` bytes or `countMax` items;
    * at least one.
-   * `overheadBytes` is counted for each item: a piece may need a gap in front of it and a place in
-   * the segment's table.
    */
-  take(bytesMax: number, countMax: number, overheadBytes: number): PackItem[] {
+  take(bytesMax: number, countMax: number): PackItem[] {
     const taken: PackItem[] = [];
     const [next] = this.#items;
     if (next === undefined) return taken;
     const [shard, items] = next;
     let bytes = 0;
-    let spaceBytes = 0;
     for (let item = items.first; item !== undefined && taken.length < countMax; item = items.first) {
-      if (taken.length > 0 && spaceBytes + item.lengthBytes + overheadBytes > bytesMax) break;
+      if (taken.length > 0 && bytes + item.lengthBytes > bytesMax) break;
       taken.push(item);
-      spaceBytes += item.lengthBytes + overheadBytes;
       bytes += item.lengthBytes;
       items.shift();
     }

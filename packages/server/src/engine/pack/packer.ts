@@ -4,13 +4,17 @@
  * For each write in the log it asks the state which parts still come from that entry, takes their
  * bytes, fills segments with them, and publishes the swap by one command that holds only where the
  * extents are still the current ones. Then the entry's payload is no longer needed.
+ * It takes many writes at once and sorts them by file and offset. So random writes that are
+ * neighbours in a file become neighbours in a segment, and a reader needs fewer requests.
  * A write whose payload cannot be read waits aside, and is tried again later.
  * When it runs: see pack-pace.ts.
  */
+import { allEnded } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { locate } from "@cfs/namespace";
 import type { ExtentSource, KvState, Swap } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
+import { ByteBudget } from "@cfs/storage";
 import { PackPace } from "./pack-pace.ts";
 import type { PackLoad } from "./pack-pace.ts";
 import type { PackItem, PackQueue } from "./pack-queue.ts";
@@ -21,9 +25,12 @@ import type { Piece, SegmentWriter } from "../segment-writer.ts";
 /** Pieces of one segment at most: a segment of 4 KiB writes has 480. */
 const piecesMax = 1024;
 /** Table entry, origin and gap of a piece, at most on the average. */
-const itemOverheadBytes = 512;
+const pieceOverheadBytes = 512;
 /** Segments packed at once. */
 const inParallel = 3;
+/** The writes of one round are in memory together. Only they can be sorted. */
+const roundBytesMax = 32 << 20;
+const roundItemsMax = 8_192;
 
 export interface PackerParts {
   readonly shards: Pick<Shards, "ofInode">;
@@ -69,6 +76,7 @@ interface Gathered {
 export class Packer {
   readonly #parts: PackerParts;
   readonly #pace: PackPace;
+  readonly #segmentTurns = new ByteBudget(inParallel);
   #running: Promise<void> | null = null;
   #cancelTimer: (() => void) | null = null;
   readonly #aside: PackItem[] = [];
@@ -132,33 +140,38 @@ export class Packer {
       });
   }
 
-  /** A few segments at a time, as long as the pace says. */
+  /** One round after the other, as long as the pace says. */
   async #packAll(): Promise<void> {
     const { queue } = this.#parts;
     this.#pace.begin(this.#load());
     while (queue.length > 0 && !this.#isClosed && (this.#urgentCount > 0 || this.#pace.goesOn(this.#load()))) {
-      const count = Math.min(inParallel, Math.ceil(queue.bytes / segmentRawBytesMax));
-      await Promise.all(Array.from({ length: Math.max(1, count) }, () => this.#packOnce()));
+      await allEnded(this.#takeRound().map((items) => this.#pack(items)));
     }
   }
 
-  async #packOnce(): Promise<void> {
+  /** The oldest items of a few shards, by shard. */
+  #takeRound(): PackItem[][] {
+    const { queue } = this.#parts;
+    const shardCount = Math.max(1, Math.min(inParallel, Math.ceil(queue.bytes / segmentRawBytesMax)));
+    const round: PackItem[][] = [];
+    let leftBytes = roundBytesMax;
+    while (round.length < shardCount && queue.length > 0 && leftBytes >= segmentRawBytesMax) {
+      const items = queue.take(leftBytes, roundItemsMax);
+      round.push(items);
+      for (const { lengthBytes } of items) leftBytes -= lengthBytes;
+      this.#urgentCount = Math.max(0, this.#urgentCount - items.length);
+    }
+    return round;
+  }
+
+  async #pack(items: readonly PackItem[]): Promise<void> {
     const { queue, shards, writer } = this.#parts;
-    const items = queue.take(writer.rawBytesMax, piecesMax, itemOverheadBytes);
-    const [first] = items;
-    if (first === undefined) return;
-    this.#urgentCount = Math.max(0, this.#urgentCount - items.length);
-    const shard = shards.ofInode(first.ino);
+    const shard = shards.ofInode((items[0] as PackItem).ino);
     try {
-      const { sources: all, unreadable } = await gather(shard, items);
-      // Later changes can cut an item into many pieces.
-      for (let at = 0; at < all.length; at += piecesMax) {
-        const sources = all.slice(at, at + piecesMax);
-        const stored = await writer.write(sources.map(({ piece }) => piece));
-        const swaps = sources.flatMap((source, index) => swapsOf(source, stored.extents[index] ?? []));
-        await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
-        this.segmentsPacked++;
-      }
+      const { sources, unreadable } = await gather(shard, items);
+      const loads = cutIntoSegments(sources, writer.rawBytesMax);
+      for (let at = 0; at < loads.length && !this.#isClosed; at += inParallel)
+        await allEnded(loads.slice(at, at + inParallel).map((load) => this.#segmentTurns.run(1, () => this.#publish(shard, load))));
       for (const [item, reason] of unreadable) this.#setAside(item, reason);
     } catch (reason) {
       queue.putBack(items);
@@ -167,6 +180,13 @@ export class Packer {
         await new Promise<void>((resolve) => void this.#parts.clock.after(retryStepMs, resolve));
       throw reason;
     }
+  }
+
+  async #publish(shard: Shard, sources: readonly PackSource[]): Promise<void> {
+    const stored = await this.#parts.writer.write(sources.map(({ piece }) => piece));
+    const swaps = sources.flatMap((source, index) => swapsOf(source, stored.extents[index] ?? []));
+    await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
+    this.segmentsPacked++;
   }
 
   #setAside(item: PackItem, reason: unknown): void {
@@ -186,6 +206,23 @@ export class Packer {
   }
 }
 
+/** Sorts the sources by file and offset, and returns those of each segment. */
+function cutIntoSegments(sources: readonly PackSource[], rawBytesMax: number): PackSource[][] {
+  const loads: PackSource[][] = [];
+  let load: PackSource[] = [];
+  let sizeBytes = Infinity;
+  for (const source of sources.toSorted(({ piece: one }, { piece: other }) => one.ino - other.ino || one.offsetBytes - other.offsetBytes)) {
+    const spaceBytes = source.piece.lengthBytes + pieceOverheadBytes;
+    if (sizeBytes + spaceBytes > rawBytesMax || load.length === piecesMax) {
+      loads.push((load = []));
+      sizeBytes = 0;
+    }
+    load.push(source);
+    sizeBytes += spaceBytes;
+  }
+  return loads;
+}
+
 /** The parts of the items that are still current, with their bytes. */
 async function gather(shard: Shard, items: readonly PackItem[]): Promise<Gathered> {
   const live: LiveItem[] = [];
@@ -193,15 +230,24 @@ async function gather(shard: Shard, items: readonly PackItem[]): Promise<Gathere
     const parts = currentParts(shard.state, item);
     if (parts.length > 0) live.push({ item, parts });
   }
+  // Copies of a file make many items of one payload.
+  const indexes = [...new Set(live.map(({ item }) => item.entryIndex))];
+  const reasons = new Map<number, unknown>();
+  const readOne = (index: number): Promise<Uint8Array | undefined> =>
+    shard.readPayload(index).catch((reason: unknown) => void reasons.set(index, reason));
+  const payloads = new Map<number, Uint8Array | undefined>();
+  for (let at = 0; at < indexes.length; at += piecesMax) {
+    const some = indexes.slice(at, at + piecesMax);
+    const read = await shard.readPayloads(some).catch(() => Promise.all(some.map(readOne)));
+    some.forEach((index, position) => payloads.set(index, read[position]));
+  }
   const unreadable = new Map<PackItem, unknown>();
-  const readOne = ({ item }: LiveItem): Promise<Uint8Array | undefined> =>
-    shard.readPayload(item.entryIndex).catch((reason: unknown) => void unreadable.set(item, reason));
-  const payloads = await shard.readPayloads(live.map(({ item }) => item.entryIndex)).catch(() => Promise.all(live.map(readOne)));
   const sources: PackSource[] = [];
-  live.forEach(({ item, parts }, index) => {
-    const bytes = payloads[index];
-    if (bytes !== undefined) for (const part of parts) addSource(sources, item, part, bytes);
-  });
+  for (const { item, parts } of live) {
+    const bytes = payloads.get(item.entryIndex);
+    if (bytes === undefined) unreadable.set(item, reasons.get(item.entryIndex));
+    else for (const part of parts) addSource(sources, item, part, bytes);
+  }
   return { sources, unreadable };
 }
 
