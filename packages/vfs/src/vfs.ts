@@ -113,7 +113,10 @@ export interface DirectoryEntry {
   readonly kind: FileKind;
   /** Where to go on after this entry: 1 to 2^53-1, stable for the life of the entry, also across restarts. */
   readonly cookie: number;
-  /** Null in a plain listing, and for "." and "..", which are never counted as lookups. */
+  /**
+   * Null in a plain listing, for "." and "..", and when the attributes that the server has sent may
+   * be out of date. The caller then looks the name up if it needs them.
+   */
   readonly entry: Entry | null;
 }
 
@@ -228,7 +231,7 @@ export interface Vfs {
   openDirectory(ino: InodeNumber, flags: number, caller: Caller): Awaitable<OpenFile>;
   /**
    * Entries after `cookie` (0 from the start, "." and ".." included) until `take` returns false for one that did not fit.
-   * With `withAttributes`, every entry but "." and ".." that `take` accepted counts one lookup.
+   * With `withAttributes`, every entry with attributes that `take` accepted counts one lookup.
    */
   readDirectory(handle: number, cookie: number, withAttributes: boolean, take: (entry: DirectoryEntry) => boolean): Awaitable<void>;
   releaseDirectory(handle: number): void;

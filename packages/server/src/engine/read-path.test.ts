@@ -33,23 +33,19 @@ test("a read of many pieces of compressed chunks fits the pool", async () => {
 test.each([
   ["plain", (): Buffer => randomBytes(1 << 20)],
   ["compressed", (): Buffer => Buffer.from(randomBytes(1 << 19).toString("hex"))],
-])(
-  "%s chunks with many overwritten blocks take one request for each segment",
-  async (_kind, content) => {
-    await using bed = await EngineBed.start();
-    const ino = await createWith(bed, content());
-    const blocks = Array.from({ length: 100 }, (_, count) => ({ ino, offsetBytes: ((count * 37) % 100) * 10_000, lengthBytes: 4096 }));
-    await bed.write(...blocks);
-    await bed.punch(ino, 500_001, 7_000);
-    const read = vi.spyOn(bed.engine.segments, "read");
+])("%s chunks with many overwritten blocks take one request for each segment", async (_kind, content) => {
+  await using bed = await EngineBed.start();
+  const ino = await createWith(bed, content());
+  const blocks = Array.from({ length: 100 }, (_, count) => ({ ino, offsetBytes: ((count * 37) % 100) * 10_000, lengthBytes: 4096 }));
+  await bed.write(...blocks);
+  await bed.punch(ino, 500_001, 7_000);
+  const read = vi.spyOn(bed.engine.segments, "read");
 
-    expect(await readAtOnce(bed, ino, 1)).toEqual([true]);
-    expect(read).toHaveBeenCalledTimes(2);
-    for (const { places } of await bed.segments()) await bed.damage(places[0] as FragmentPlace);
-    expect(await readAtOnce(bed, ino, 64)).not.toContain(false);
-  },
-  40_000,
-);
+  expect(await readAtOnce(bed, ino, 1)).toEqual([true]);
+  expect(read).toHaveBeenCalledTimes(2);
+  for (const { places } of await bed.segments()) await bed.damage(places[0] as FragmentPlace);
+  expect(await readAtOnce(bed, ino, 64)).not.toContain(false);
+});
 
 async function readAtOnce(bed: EngineBed, ino: InodeNumber, count: number): Promise<boolean[]> {
   const read = async (): Promise<boolean> => {

@@ -108,6 +108,7 @@ class Harness {
     this.#settings = settings;
     this.#remote = this.server.connect();
     this.twin = new VfsTwin(this.#newVfs());
+    this.twin.mayOmitAttributes = settings === tiny;
   }
 
   #newVfs(): CachedVfs {
@@ -322,18 +323,32 @@ describe("the cached vfs answers as the model does", () => {
     ["with a server that crashes and loses what is not durable", (): Harness => new Harness(false, settings, 3)],
     ["with crashes and a cache that holds nearly nothing", (): Harness => new Harness(false, tiny, 2)],
     ["with crashes and several shards", (): Harness => new Harness(false, settings, 3, 4)],
-  ])(
-    "%s",
-    async (_title, newHarness) => {
-      const ops = fc.array(operation, { maxLength: 120, size: "max" });
-      const numRuns = Number(process.env["CFS_PROPERTY_RUNS"] ?? 60);
-      await expect(
-        fc.assert(
-          fc.asyncProperty(ops, (list) => runAll(list, newHarness())),
-          { numRuns },
-        ),
-      ).resolves.toBeUndefined();
-    },
-    120_000,
-  );
+  ])("%s", async (_title, newHarness) => {
+    const ops = fc.array(operation, { maxLength: 120, size: "max" });
+    const numRuns = Number(process.env["CFS_PROPERTY_RUNS"] ?? 60);
+    await expect(
+      fc.assert(
+        fc.asyncProperty(ops, (list) => runAll(list, newHarness())),
+        { numRuns },
+      ),
+    ).resolves.toBeUndefined();
+  });
+});
+
+test("a listing stays right when its own page evicts a changed inode", async () => {
+  const ops: Operation[] = [
+    { type: "make", at: 0, name: "b", kind: "directory" },
+    { type: "make", at: 13, name: "d", kind: "file" },
+    { type: "make", at: 0, name: "a", kind: "file" },
+    { type: "create", at: 0, name: "c" },
+    { type: "create", at: 0, name: "e" },
+    { type: "rename", at: 0, name: "b", to: 0, newName: "a", flags: 2 },
+    { type: "create", at: 0, name: "d" },
+    { type: "remount" },
+    { type: "make", at: 3, name: "a", kind: "directory" },
+    { type: "unlink", at: 0, name: "a", directory: false },
+    { type: "open", node: 10, truncate: true },
+    { type: "lookup", at: 10, name: "b" },
+  ];
+  await expect(runAll(ops, new Harness(false, tiny, 2))).resolves.toBeUndefined();
 });

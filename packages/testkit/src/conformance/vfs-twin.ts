@@ -25,6 +25,8 @@ export function bytesOf(result: ReadResult): Buffer {
 }
 
 export class VfsTwin {
+  /** A cache that evicts changed inodes cannot trust all attributes in a page of a listing. */
+  mayOmitAttributes = false;
   readonly model: ModelFs = new ModelFs();
   readonly inoOf: Map<ModelNode, InodeNumber> = new Map([[this.model.root, rootInode]]);
   readonly open: OpenPair[] = [];
@@ -184,7 +186,7 @@ export class VfsTwin {
       const entry = found.get(name) as DirectoryEntry;
       assert.equal(entry.ino, this.ino(child));
       assert.equal(entry.kind, child.kind);
-      assert.equal(entry.entry === null, !withAttributes);
+      if (!withAttributes || !this.mayOmitAttributes) assert.equal(entry.entry === null, !withAttributes);
       if (entry.entry !== null) this.compareAttributes(child, entry.entry);
     }
   }
