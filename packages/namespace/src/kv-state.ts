@@ -44,7 +44,7 @@ export interface KvStateOptions {
   readonly xattrs: CacheCapacity;
   /** Each of: runs, bitmaps, orphans, zombies, candidates, runs of log entries, sessions. */
   readonly others: CacheCapacity;
-  /** A file with more runs of regions gets bitmaps. All replicas must agree, so only tests set it. */
+  /** A file with more runs gets bitmaps. All replicas must agree, so only tests set it. */
   readonly runsMax: number;
 }
 
@@ -313,7 +313,7 @@ export class KvState implements State, ContentState {
   }
 
   noteRegion(ino: InodeNumber, index: number, isThere: boolean): void {
-    this.#regionLists.mend(ino, index, isThere);
+    this.#regionLists.repair(ino, index, isThere);
   }
 
   findRegions(ino: InodeNumber, search: RegionSearch): number[] {

@@ -60,7 +60,7 @@ export class RegionLists {
   }
 
   /** As `note`, and also removes bitmaps that the file should not have. */
-  mend(ino: InodeNumber, index: number, isThere: boolean): void {
+  repair(ino: InodeNumber, index: number, isThere: boolean): void {
     if (this.#lists.get(ino) !== "bitmaps") this.#bitmaps.removeStrays(ino, index);
     this.note(ino, index, isThere);
   }

@@ -77,7 +77,7 @@ export interface ContentState {
   setRegion(ino: InodeNumber, index: number, region: Region | null): void;
   /** Returns a copy, so the caller may change regions while it goes over their numbers. */
   findRegions(ino: InodeNumber, search: RegionSearch): number[];
-  /** The list says whether the region exists: for mending; setRegion does so by itself. */
+  /** A repair notes in the list whether the region exists. setRegion does so by itself. */
   noteRegion(ino: InodeNumber, index: number, isThere: boolean): void;
   /** The content of `ino` has lost its inode: it stays until DropContent has emptied it. */
   setZombie(ino: InodeNumber, isZombie: boolean): void;

@@ -9,7 +9,7 @@ export interface CachedVfsOptions {
   readonly cache: CacheBudgets;
   /** Memory of commands and payloads that are not durable yet, bytes; past it writers wait. Default 64 MiB. */
   readonly writeBytesMax: number;
-  /** Writes that are not durable yet; past it writers wait. Each sync waits for them. Default 4,096. */
+  /** Writers wait when more writes than this are not durable yet. Default 4,096. */
   readonly writeCountMax: number;
   /** Memory kept for payloads, bytes, at least as much as `writeBytesMax` to be of use. Default 96 MiB. */
   readonly poolBytesMax: number;

@@ -1,7 +1,8 @@
 /**
  * Ranges of a file's content across regions: replace, drop, reserve, look.
  *
- * Invariant: only regions that exist are visited, through their list, except where bytes come in; so a hole of any size costs nothing.
+ * Invariant: only regions that exist are visited, through their list, except where bytes come in.
+ * So a hole of any size costs nothing.
  */
 import type { InodeNumber } from "@cfs/core";
 import { regionBytes } from "../records.ts";
