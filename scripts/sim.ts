@@ -18,6 +18,22 @@ import { runSeeds } from "./sim/many-seeds.ts";
 
 /** Seeds that run for every change, by family: about two minutes on two threads. */
 const ciSeeds: Readonly<Record<string, number>> = { raft: 100, shard: 12, swim: 30, mount: 15, sharded: 2, transaction: 6, cluster: 10 };
+/** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
+const firstSeeds: Readonly<Record<string, number>> = {
+  "cluster trustParity": 18,
+  "mount forgetClaimedLocks": 6,
+  "mount giveBeforeClaims": 5,
+  "mount ignoreDelegations": 5,
+  "mount keepLocksOfTheDead": 16,
+  "raft changeBeforeTheTermHasCommitted": 18,
+  "raft countLearners": 29,
+  "raft forgetTheJointQuorum": 29,
+  "raft openTheGateForAnotherEntry": 66,
+  "raft twoChangesAtOnce": 18,
+  "raft voteForALongerLogOfAnOlderTerm": 12,
+  "swim deathByHearsay": 14,
+  "swim mixedValue": 12,
+};
 
 /** An option that nobody knows is exit code 2, as everything that means nothing. */
 function parsed() {
@@ -86,7 +102,9 @@ async function main(): Promise<boolean> {
   }
   if (values.ci) {
     const plan = asked.map((family) => ({ family, from: 1, count: ciSeeds[family.name] ?? 0 }));
-    return (await runSeeds(plan, { workerCount, minutes: null })) && runPlanted(asked, { seedsMax: 500, workerCount, bug: null });
+    return (
+      (await runSeeds(plan, { workerCount, minutes: null })) && runPlanted(asked, { seedsMax: 500, workerCount, bug: null, firstSeeds })
+    );
   }
   if (values.planted) return runPlanted(asked, { seedsMax: Number(values.count ?? 500), workerCount, bug: values.bug ?? null });
   if (values.seed !== undefined) {

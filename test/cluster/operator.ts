@@ -70,7 +70,7 @@ export class Operator {
   }
 
   async until(isIt: RegExp | ((status: Status) => boolean)): Promise<Status> {
-    for (const endMs = performance.now() + patienceMs; ; await setTimeout(100)) {
+    for (const endMs = performance.now() + patienceMs; ; await setTimeout(300)) {
       const status = await this.status().catch(String);
       if (typeof status !== "string" && (isIt instanceof RegExp ? isIt.test(status.text) : isIt(status))) return status;
       if (performance.now() > endMs) throw new Error(`the status did not become ${String(isIt)}: ${JSON.stringify(status)}`);

@@ -14,6 +14,8 @@ const loopReason = await whyNoDrives("loop");
 if (loopReason !== null) console.warn(`drives that fail with EIO are not tested: ${loopReason}`);
 const replay = replayCommand("test/drives/vanish.test.ts");
 const timeout = 300_000;
+/** Each look starts a program. */
+const patiently = { timeout: 60_000, interval: 1_000 };
 /** One drive alone fails after 8 s, a copy of the state after 10 s, one of the journal after 5 s. */
 const longerThanDeadlinesMs = 12_000;
 
@@ -80,7 +82,7 @@ describe.skipIf(reason !== null || loopReason !== null)("drives that hang under 
         await run.workload.untilProgress(60);
 
         await Promise.all(drives.map((drive) => drive.freeze()));
-        await expect.poll(silentMs, { timeout: 60_000 }).toBeGreaterThan(longerThanDeadlinesMs);
+        await expect.poll(silentMs, patiently).toBeGreaterThan(longerThanDeadlinesMs);
         expect((await status()).warnings[0]).toMatch(/^no drive has answered for \d+ s/);
         await Promise.all(drives.map((drive) => drive.thaw()));
         await run.workload.untilProgress(60);
@@ -88,10 +90,10 @@ describe.skipIf(reason !== null || loopReason !== null)("drives that hang under 
 
         const two = run.pickTwo();
         await Promise.all(two.map((drive) => drive.freeze()));
-        await expect.poll(online, { timeout: 60_000 }).toBe(4);
+        await expect.poll(online, patiently).toBe(4);
         await run.workload.untilProgress(200);
         await Promise.all(two.map((drive) => drive.thaw()));
-        await expect.poll(online, { timeout: 60_000 }).toBe(6);
+        await expect.poll(online, patiently).toBe(6);
         await run.workload.untilProgress(60);
         await run.workload.endWell();
         await run.workload.expectAll(run.mount, "with all drives back");

@@ -29,7 +29,7 @@ interface RepairReport {
   readonly nodeToken?: string;
 }
 
-export const patiently = { timeout: 90_000, interval: 100 } as const;
+export const patiently = { timeout: 90_000, interval: 300 } as const;
 
 export class TierBed {
   readonly cluster: NodeCluster;

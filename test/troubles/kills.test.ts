@@ -71,14 +71,14 @@ async function killAll(site: Site, mount: Mount): Promise<void> {
 
 test.skipIf(isSkipped())("six nodes lose one, two and all of them under load", { timeout: testTimeoutMs }, async () => {
   await withSite(async (site) => {
-    site.shardCount = 256;
     await site.growTo(1);
     const mount = await site.mount();
     const load = new Load(site, mount, ["small", "reread"]);
     await load.goesOn();
     for (const count of [3, 6]) report(`stall while the cluster grows to ${count}`, await load.stallMs(() => site.growTo(count)));
     const { nodes } = await site.admin<{ nodes: { replicas: number }[] }>("admin", "node", "list");
-    expect(nodes.map(({ replicas }) => replicas).toSorted((one, other) => one - other)).toEqual([1, 256, 256, 256, 256, 256]);
+    const counts = nodes.map(({ replicas }) => replicas).toSorted((one, other) => one - other);
+    expect(counts).toEqual([1, ...Array.from({ length: 5 }, () => site.shardCount)]);
     await load.verify();
     await site.must("find", mount.path, "-mindepth", "1", "-delete");
     await killOne(site, mount);

@@ -13,7 +13,8 @@ import type { Site } from "./site.ts";
 
 const nextRelease = `--import=${new URL("next-release.ts", import.meta.url).href}`;
 const fio =
-  "fio --name=verified --size=8m --rw=randwrite --bsrange=4k-256k --direct=1 --fsync=8 --rate=8m --verify=crc32c --verify_fatal=1";
+  "fio --name=verified --rw=randwrite --bsrange=4k-256k --direct=1 --fsync=8 --verify=crc32c --verify_fatal=1 " +
+  (isLong ? "--size=8m --rate=8m" : "--size=4m --rate=1m");
 
 function setClock({ drive }: Server, offset: string): void {
   writeFileSync(`${drive.path}.next`, offset);

@@ -41,7 +41,7 @@ export class Site {
   readonly servers: Server[] = [];
   driveKind: DriveKind = "directory";
   /** Each epoch takes time for each shard. */
-  shardCount: number = isLong ? 256 : 32;
+  readonly shardCount: number = isLong ? 256 : 32;
   /** New servers get these flags. */
   flags: readonly string[] = [];
 

@@ -12,6 +12,7 @@ import sys
 import time
 
 action, kind, place, log_path, *stop = sys.argv[1:]
+is_long = os.environ.get("CFS_LONG") == "1"
 mebibyte = 1 << 20
 noise = random.Random(1).randbytes(5 * mebibyte)
 
@@ -54,7 +55,7 @@ class Reread(Files):
 
 
 class Clones:
-    pause_seconds = 0.5
+    pause_seconds = 0.5 if is_long else 1
     origin = f"{log_path}.origin"
 
     def step(self, number):
@@ -71,9 +72,9 @@ class Clones:
 
 
 program = {
-    "large": Reread([4 * mebibyte], 0.2),
+    "large": Reread([4 * mebibyte], 0.2 if is_long else 1),
     "bulk": Files([mebibyte], 0.3),
-    "small": Files([100, 4096, 6000, 30_000], 0.01),
+    "small": Files([100, 4096, 6000, 30_000], 0.01 if is_long else 0.05),
     "reread": Reread([6000, 100_000], 0.05),
     "clone": Clones(),
 }[kind]

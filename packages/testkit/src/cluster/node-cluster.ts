@@ -35,7 +35,8 @@ const startTimeoutMs = 60_000;
 /** `cfs umount` reports after 60 s what it waits for. */
 const commandTimeoutMs = 90_000;
 const askTimeoutMs = 2_000;
-const lookMs = 50;
+/** Each question costs the servers time, which other tests need. */
+const askMs = 250;
 const reportLines = 25;
 
 /** One server of the testbed. */
@@ -164,7 +165,7 @@ export class NodeCluster implements AsyncDisposable {
       const nodes = await this.list();
       if (isIt(nodes)) return nodes;
       if (performance.now() - begin > startTimeoutMs) throw new Error(`the nodes did not get there: ${JSON.stringify(nodes)}`);
-      await setTimeout(lookMs);
+      await setTimeout(askMs);
     }
   }
 
