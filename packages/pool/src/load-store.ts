@@ -136,7 +136,7 @@ export async function loadStore(config: Config, clock: Clock, logger: Logger): P
   }
   const space = new Space(catalog, drives, config);
   await space.measure();
-  const content = new ContentFiles({ catalog, logger, isOnMissingDrive: (path) => drives.isOnMissingDrive(path) }, files);
+  const content = new ContentFiles({ catalog, logger, drives }, files);
   const [mirror, recovery] = [new Mirror(catalog.tree, drives), new Recovery(catalog, drives, logger)];
   return { config, clock, logger, catalog, content, drives, mirror, space, recovery, buffers: new Buffers() };
 }

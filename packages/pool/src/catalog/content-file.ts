@@ -63,8 +63,13 @@ export class ContentFile {
     this.path = path;
   }
 
-  get isLong(): boolean {
-    return this.#endBytes > 3 * this.#firstBytes + logBytesMin;
+  get sizeBytes(): number {
+    return this.#endBytes;
+  }
+
+  /** On a nearly full drive it is rewritten early, while the new copy still fits beside it. */
+  isLong(freeBytes: number): boolean {
+    return this.#endBytes > Math.min(3 * this.#firstBytes + logBytesMin, Math.max(1.25 * this.#firstBytes, freeBytes));
   }
 
   /** Verifies the file and finds its last commit. */

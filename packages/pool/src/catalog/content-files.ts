@@ -1,5 +1,6 @@
 /** Saves the catalog to all content files. A commit is durable when each working copy has it. */
 import { CfsError, type Logger } from "@cfs/core";
+import type { Drives } from "../drives/drives.ts";
 import { refusal } from "../refusal.ts";
 import type { Catalog } from "./catalog.ts";
 import { ContentFile, framesOf } from "./content-file.ts";
@@ -8,8 +9,7 @@ import { RecordWriter } from "./records.ts";
 export interface ContentFilesParts {
   readonly catalog: Catalog;
   readonly logger: Logger;
-  /** Nothing is written below the empty mount point of a missing drive. */
-  readonly isOnMissingDrive: (path: string) => boolean;
+  readonly drives: Drives;
 }
 
 export class ContentFiles {
@@ -29,7 +29,7 @@ export class ContentFiles {
   }
 
   get #reachable(): ContentFile[] {
-    return this.files.filter(({ path }) => !this.#parts.isOnMissingDrive(path));
+    return this.files.filter(({ path }) => !this.#parts.drives.isOnMissingDrive(path));
   }
 
   async setPaths(paths: readonly string[]): Promise<void> {
@@ -69,9 +69,10 @@ export class ContentFiles {
    * time.
    */
   begin(): (seq: number) => Promise<void> {
-    const { catalog } = this.#parts;
+    const { catalog, drives } = this.#parts;
     const rewrites = this.#rewrites;
-    const due = this.#reachable.filter((file) => (file.problem === null ? file.isLong || rewrites === "all" : rewrites !== "none"));
+    const isLong = (file: ContentFile): boolean => file.isLong(drives.holding(file.path)?.freeBytes ?? Number.POSITIVE_INFINITY);
+    const due = this.#reachable.filter((file) => (file.problem === null ? isLong(file) || rewrites === "all" : rewrites !== "none"));
     const whole = due.length > 0 ? new RecordWriter(catalog, true) : null;
     const changes = new RecordWriter(catalog, false);
     this.#rewrites = "none";
@@ -85,9 +86,14 @@ export class ContentFiles {
       catalog.changedBodies.clear();
       catalog.stripes.changed.clear();
       await Promise.all(this.files.map((file) => this.#save(file, due.includes(file) ? all : null, rewrites === "all" ? null : added)));
+      for (const drive of drives.all) drive.contentBytes = 0;
+      for (const { path, sizeBytes } of this.files) {
+        const drive = drives.holding(path);
+        if (drive !== undefined) drive.contentBytes += sizeBytes;
+      }
       if (this.files.every(({ problem }) => problem !== null)) {
         const problems = this.files.map(({ path, problem }) => `${path}: ${problem}`).join("; ");
-        throw refusal("IO", `no content file can be written (${problems})`, "check these drives, then mount again");
+        throw refusal("IO", `no content file can be written (${problems})`, "check these drives or add a content line, then mount again");
       }
       catalog.seq = seq;
     };
@@ -95,7 +101,7 @@ export class ContentFiles {
 
   async #save(file: ContentFile, all: readonly Buffer[] | null, added: readonly Buffer[] | null): Promise<void> {
     try {
-      if (this.#parts.isOnMissingDrive(file.path)) file.problem = "its drive is missing";
+      if (this.#parts.drives.isOnMissingDrive(file.path)) file.problem = "its drive is missing";
       else if (all !== null) await file.rewrite(all);
       else if (file.problem === null && added !== null) await file.append(added);
     } catch (reason) {

@@ -51,6 +51,8 @@ export class Drive {
   sizeBytesMax: number | null = null;
   /** Accepted from programs, and not yet part of `freeBytes`. */
   pendingBytes = 0;
+  /** The size of the content files on the drive. */
+  contentBytes = 0;
   /** Changes of names, which run after the next commit. */
   names: FileBatch = new FileBatch();
   #lockFd: number | null = null;

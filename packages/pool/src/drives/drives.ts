@@ -78,8 +78,14 @@ export class Drives {
     );
   }
 
+  /** The drive of a content file, unless that is on another disk. */
+  holding(file: string): Drive | undefined {
+    return this.all.find(({ path }) => path !== "" && (isInside(file, path) || file === `${path}.content`));
+  }
+
+  /** Nothing is written below the empty mount point of a missing drive. */
   isOnMissingDrive(file: string): boolean {
-    return this.all.some(({ isOnline, path }) => !isOnline && path !== "" && (isInside(file, path) || file === `${path}.content`));
+    return this.holding(file)?.isOnline === false;
   }
 
   lose(drive: Drive, problem: string): void {

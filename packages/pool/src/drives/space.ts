@@ -23,9 +23,9 @@ const commitBytesMax = 32 << 20;
  */
 const spareCommits = 5;
 
-/** For directories and content files. */
-function usableBytes({ freeBytes, totalBytes }: Drive): number {
-  return Math.max(0, freeBytes - Math.min(totalBytes / 50 + (2 << 20), 4 * 2 ** 30));
+/** Some space stays free for directories, and for a content file to grow and to be rewritten. */
+function usableBytes({ freeBytes, totalBytes, contentBytes }: Drive): number {
+  return Math.max(0, freeBytes - 2 * contentBytes - Math.min(totalBytes / 50 + (2 << 20), 4 * 2 ** 30));
 }
 
 export class Space {

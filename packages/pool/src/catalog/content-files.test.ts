@@ -1,0 +1,47 @@
+/** Needs root, for a tmpfs. The content files of a full pool stay current. */
+import { execSync } from "node:child_process";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { tmpdir } from "node:os";
+import { type Name, rootInode, silentLogger } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
+import { expect, onTestFinished, test } from "vitest";
+import { readConfig } from "../config.ts";
+import { Names } from "../files/names.ts";
+import { closePool, openPool } from "../pool.ts";
+import type { Item } from "./tree.ts";
+
+const caller = { uid: 0, gid: 0, pid: 1, groups: null };
+const node = { kind: "file", mode: 0o644, umask: 0, rdev: 0, target: null } as const;
+
+// Only root can mount a tmpfs.
+test.skipIf(process.geteuid?.() !== 0)("changes of metadata do not fill the drives of a full pool", async () => {
+  const base = mkdtempSync(`${tmpdir()}/cfs-content-`);
+  execSync("for name in d p; do mkdir $name; mount -t tmpfs -o size=40M tmpfs $name; done", { cwd: base });
+  onTestFinished(() => {
+    execSync("umount -l d p", { cwd: base });
+    rmSync(base, { recursive: true });
+  });
+  writeFileSync(`${base}/conf`, "data d d\nparity p/parity\ncontent d/content");
+  const pool = await openPool(readConfig(`${base}/conf`), new ManualClock(), silentLogger, false);
+  onTestFinished(() => closePool(pool).catch(() => undefined));
+  const { catalog, commits, content, files } = pool;
+  const names = new Names(pool, commits, files.bodies);
+  const items: Item[] = [];
+  for (let count = 0; count < 64; count++) {
+    const item = await names.make(rootInode, `${count}` as Name, node, caller, (made) => made);
+    // This makes a catalog of 4 MiB with few files.
+    catalog.tree.setXattr(item.inode.ino, "user.a", new Uint8Array(1 << 16));
+    items.push(item);
+  }
+  content.rewriteAll();
+  await commits.commit();
+  const fill = async (): Promise<void> => {
+    for (;;) await files.write(items[0] as Item, "end", new Uint8Array(1 << 18));
+  };
+  await expect(fill()).rejects.toThrow("NO_SPACE");
+  for (let round = 0; round < 64; round++) {
+    for (const { inode } of items.slice(0, 4)) catalog.tree.changeInode(inode);
+    await commits.commit();
+    expect(content.files.map(({ problem }) => problem)).toEqual([null, null]);
+  }
+});
