@@ -69,3 +69,15 @@ test("an old parity drive that ran alone does not take the pool back", async () 
   expect(bed.shell("cat m/a")).toBe("new");
   await expectHealthy(bed);
 });
+
+test("an import and a drain name the files that they cannot reach", async () => {
+  const bed = await PoolBed.mounted(small);
+  const deep = (top: string): string => `(mkdir ${top}; cd ${top}; for n in {1..21}; do mkdir ${"d".repeat(200)}; cd d*; done; echo 1 > f)`;
+  bed.shell(`${deep("m/own")}; sync m; ${deep("d1/foreign")}`);
+  for (const request of [{ command: "import" }, { command: "drain", drive: "d1" }] as const) {
+    const { findings } = await bed.run(request);
+    expect(findings.map(({ path, problem }) => `${path.slice(0, 9)} ${problem}`)).toEqual([
+      "/foreign/ it is not in the pool, and cannot be examined (ENAMETOOLONG)",
+    ]);
+  }
+});

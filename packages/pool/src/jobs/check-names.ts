@@ -149,13 +149,27 @@ export class NameCheck {
     }
   }
 
+  /** Null if it is gone or out of reach. The pool does not need the names of its own files. */
+  async #examine(path: string): Promise<BigIntStats | null> {
+    try {
+      return await lstat(pathBelow(this.#drive.root, path), { bigint: true });
+    } catch (reason) {
+      const { code = "" } = reason as NodeJS.ErrnoException;
+      const { catalog, mirror } = this.#pool;
+      const item = catalog.tree.at(path);
+      if (code !== "ENOENT" && code !== "ENOTDIR" && (item === undefined || !mirror.drivesOf(item).includes(this.#drive)))
+        this.#job.report(shownPath(`/${path}`), this.#drive.record.name, `it is not in the pool, and cannot be examined (${code})`, false);
+      return null;
+    }
+  }
+
   /** Returns whether old names of the pool were in this directory. */
   async #walk(directory: string): Promise<boolean> {
     const [{ tree }, drive] = [this.#pool.catalog, this.#drive];
     const below: string[] = [];
     let hadOldNames = false;
     await inParallel(await this.#list(directory), 8, async (path) => {
-      const status = this.#isReserved(path) ? null : await statusOf(drive, path);
+      const status = this.#isReserved(path) ? null : await this.#examine(path);
       if (status === null) return;
       if (Number(status.dev) !== drive.device && status.isDirectory())
         return this.#job.report(
