@@ -17,7 +17,7 @@ const none: readonly never[] = [];
 
 export class Item {
   readonly inode: Inode;
-  links: readonly Link[] = none;
+  links: Link[] = [];
   xattrs: Map<string, Uint8Array> | null = null;
   /** Null for a directory. */
   body: Body | null = null;
@@ -150,10 +150,15 @@ export class Tree implements State {
   setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
     const children = this.item(parent).children as Map<Name, Item>;
     const old = children.get(name);
-    if (old !== undefined) old.links = old.links.filter((link) => link.parent !== parent || link.name !== name);
+    // In place, because a file can have very many links.
+    old?.links.splice(
+      old.links.findIndex((link) => link.name === name && link.parent === parent),
+      1,
+    );
     if (dirent === null) return void children.delete(name);
     const item = this.item(dirent.ino);
-    item.links = item.links.length === 0 ? [{ parent, name }] : item.links.concat({ parent, name });
+    if (item.links.length === 0) item.links = [{ parent, name }];
+    else item.links.push({ parent, name });
     children.set(name, item);
   }
 
