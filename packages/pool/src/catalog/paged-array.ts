@@ -6,6 +6,13 @@ export class PagedArray<T> {
   count = 0;
   /** No element has this index or a higher one. */
   end = 0;
+  /** No element has a lower index. */
+  #beginMin = 0;
+
+  /** The lowest index, or `end`. It does not search again where it has found nothing. */
+  begin(): number {
+    return (this.#beginMin = this.indexes(this.#beginMin).next().value ?? this.end);
+  }
 
   get(index: number): T | undefined {
     return this.#pages[Math.floor(index / pageLength)]?.[index % pageLength];
@@ -16,6 +23,7 @@ export class PagedArray<T> {
     this.count += Number(value !== undefined) - Number(page[index % pageLength] !== undefined);
     page[index % pageLength] = value;
     this.end = Math.max(this.end, index + 1);
+    this.#beginMin = Math.min(this.#beginMin, index);
   }
 
   /** The array may change meanwhile. */

@@ -93,7 +93,7 @@ export class Commit {
     const { catalog, config, space, drives } = this.#store;
     const plan = new StripePlan(catalog.stripes, config.blockBytes, space.commitBlocks);
     for (const body of this.#work.dead) {
-      for (const block of body.stripes.indexes()) {
+      for (const block of body.stripes.indexes(body.stripes.begin())) {
         if (plan.drafts.size >= space.commitBlocks && !plan.drafts.has(body.stripes.get(block) as number)) break;
         plan.remove(body, block);
       }
