@@ -2,6 +2,7 @@
 import type { Piece } from "./stripe-format.ts";
 
 export const unitsPerBlock = 64;
+const looseUnitsMin = 4;
 
 /** Which units of one stripe the pieces of one drive use. */
 export class Units {
@@ -26,6 +27,12 @@ export class Units {
     return -1;
   }
 
+  get freeCount(): number {
+    let count = unitsPerBlock;
+    for (const used of this.#used) count -= used;
+    return count;
+  }
+
   get longestGap(): number {
     let longest = 0;
     for (let unit = 0, run = 0; unit < unitsPerBlock; unit++) {
@@ -44,6 +51,14 @@ export class ColumnSpace {
   #emptyMin = 0;
   /** The stripes in which the drive has a piece. */
   stripeCount = 0;
+  /** The stripes with gaps that no repack has looked at since they changed. */
+  readonly loose: Set<number> = new Set();
+
+  setUnits(index: number, { longestGap, freeCount }: Units): void {
+    this.setGap(index, longestGap);
+    if (freeCount >= looseUnitsMin && freeCount < unitsPerBlock) this.loose.add(index);
+    else this.loose.delete(index);
+  }
 
   setGap(index: number, gap: number): void {
     if (index >= this.#fill.length) {

@@ -35,7 +35,7 @@ export class Stripes {
       this.#count(stripe, index);
       for (const piece of stripe.pieces) this.bodyOf(piece).usedBytes += wholePages(piece.lengthBytes);
       for (const column of new Set(stripe.pieces.map((piece) => piece.column)))
-        this.column(column).setGap(index, Units.of(stripe.pieces, column, blockBytes / unitsPerBlock).longestGap);
+        this.column(column).setUnits(index, Units.of(stripe.pieces, column, blockBytes / unitsPerBlock));
     }
   }
 

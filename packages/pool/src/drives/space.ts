@@ -19,7 +19,7 @@ const fileBytesMax = 2 ** 44 - 4096;
 const commitBytesMax = 32 << 20;
 /**
  * A commit takes slots for written blocks, for the stripes that they leave, for gaps and for
- * deletes.
+ * deletes or a repack.
  */
 const spareCommits = 5;
 
@@ -79,6 +79,10 @@ export class Space {
     const { stripes } = this.#catalog;
     if (stripes.records.count > this.#stripesMax + this.commitBlocks) return 0;
     return (this.#stripesMax - stripes.column(drive.record.index).stripeCount) * this.#config.blockBytes - 2 * drive.pendingBytes;
+  }
+
+  isLimitedByParity(drive: Drive): boolean {
+    return this.parityBytesFor(drive) < usableBytes(drive) - drive.pendingBytes;
   }
 
   availableOn(drive: Drive): number {

@@ -69,12 +69,14 @@ export class Bodies {
 
   /**
    * Free space is an estimate until pending writes and deletes are committed. So this asks again
-   * then.
+   * then. It does not wait for later deletes, or if `drive` is given and gains nothing.
    */
-  async whenSettled<T>(find: () => T | undefined): Promise<T | undefined> {
-    for (let count = 0; ; count++) {
+  async whenSettled<T>(find: () => T | undefined, drive: Drive | null = null): Promise<T | undefined> {
+    for (let count = 0, countMax = 2; ; count++) {
       const found = find();
-      if (found !== undefined || (count > 1 && !this.#commits.isDeleting)) return found;
+      if (found !== undefined) return found;
+      if (count === 2) countMax += this.#commits.commitsToFree(drive);
+      if (count === countMax || (count >= 2 && !this.#commits.isFreeing)) return undefined;
       await this.#commits.commit();
     }
   }

@@ -118,8 +118,9 @@ export class FileData {
 
   async #makeSpace(item: Item, growthBytes: number): Promise<void> {
     const body = item.body as Body;
-    if (this.#store.drives.have(body) && (await this.bodies.whenSettled(() => this.#fits(body, growthBytes) || undefined))) return;
-    if (this.#store.drives.have(body) && !this.mayMove(item)) throw noSpace();
+    const { drives } = this.#store;
+    if (drives.have(body) && (await this.bodies.whenSettled(() => this.#fits(body, growthBytes) || undefined, drives.of(body)))) return;
+    if (drives.have(body) && !this.mayMove(item)) throw noSpace();
     await this.bodies.move(item, growthBytes);
   }
 

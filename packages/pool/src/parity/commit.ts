@@ -19,6 +19,7 @@ import { refusal } from "../refusal.ts";
 import type { Store } from "../store.ts";
 import { DataWriter } from "./data-writer.ts";
 import { ParityWriter } from "./parity-writer.ts";
+import type { Move } from "./repack.ts";
 import { StripePlan } from "./stripe-plan.ts";
 
 export interface CommitWork {
@@ -26,6 +27,8 @@ export interface CommitWork {
   /** Stripes whose parity is stale or damaged. */
   readonly reencoded: readonly number[];
   readonly dead: readonly Body[];
+  /** The pieces of a repack. The commit owns their buffers. */
+  readonly moves: readonly Move[];
   /** The commit may go on although more drives are offline than parity covers. */
   readonly isForced: boolean;
 }
@@ -80,7 +83,7 @@ export class Commit {
     await Promise.all([parity.sync(), ...writers.map((writer) => writer.overwriteAndSync())]);
     this.hasFailures = parity.failed.size > 0 || writers.some(({ hasFailures }) => hasFailures);
     if (this.hasFailures) await drives.checkLabels();
-    if (writers.length + this.#work.dead.length > 0 || this.hasFailures) this.#mustBeRecoverable(parity);
+    if (writers.length + this.#work.dead.length + this.#work.moves.length > 0 || this.hasFailures) this.#mustBeRecoverable(parity);
     this.#apply(parity);
     await this.#save(catalog.seq + 1);
     const touched = await this.#updateDrives();
@@ -100,7 +103,12 @@ export class Commit {
     }
     for (const index of this.#work.reencoded) plan.draft(index).mustReencode = true;
     for (const body of this.#work.written) for (const block of body.frozen?.keys() ?? []) plan.remove(body, block);
+    const moves = this.#work.moves
+      .map((move) => ({ ...move, body: catalog.stripes.bodyOf(move.piece) }))
+      .filter(({ body, piece }) => body.frozen?.has(piece.block) !== true);
+    for (const { body, piece } of moves) plan.remove(body, piece.block);
     plan.endRemovals();
+    for (const { index, body, piece, bytes } of moves) plan.addTo(index, body, piece.block, bytes, piece.lengthBytes);
     for (const body of this.#work.written) {
       const isApart = body.isAbsent && drives.of(body).isOnline;
       for (const [block, dirty] of body.frozen ?? []) if (dirty.lengthBytes > 0) plan.add(body, block, dirty, isApart);
@@ -125,6 +133,7 @@ export class Commit {
   #apply(parity: ParityWriter): void {
     const { catalog, drives, buffers } = this.#store;
     catalog.stripes.replace(parity.stripes);
+    for (const { bytes } of this.#work.moves) buffers.give(bytes);
     for (const sizes of this.#sizes.values()) {
       for (const [body, sizeBytes] of sizes) {
         for (const { bytes } of body.frozen?.values() ?? []) buffers.give(bytes);

@@ -8,9 +8,11 @@
  */
 import { CfsError, Serial } from "@cfs/core";
 import type { Body } from "../catalog/body.ts";
+import type { Drive } from "../drives/drive.ts";
 import { refusal } from "../refusal.ts";
 import type { Store } from "../store.ts";
 import { Commit, mayRemove } from "./commit.ts";
+import { type Move, needsRepack, readRepack } from "./repack.ts";
 
 const delayMs = 200;
 const busyDelayMs = 1000;
@@ -19,6 +21,8 @@ const busyRequestsMin = 3;
 /** The pool counts as busy for this long after it has seen such a queue. */
 const busyMs = 50;
 const deadMax = 8192;
+/** A batch of stripes is deleted from and then repacked, and each commit may wait for its turn. */
+const commitsPerBatch = 4;
 
 /** The changes of one commit. Blocks and metadata have a maximum each. */
 interface Load {
@@ -42,6 +46,7 @@ export class Commits {
   #running = noLoad();
   #busyUntilMs = Number.NEGATIVE_INFINITY;
   #isClosed = false;
+  #hasRepacked = false;
   failure: CfsError | null = null;
   /** The longest time that a change has waited for its parity. */
   lagMsMax = 0;
@@ -78,9 +83,35 @@ export class Commits {
     return !this.isReadOnly || (this.failure === null && this.#store.drives.parity.every(({ isOnline }) => isOnline));
   }
 
-  /** Whether further commits would free space. */
   get isDeleting(): boolean {
     return this.#dead(1).length > 0;
+  }
+
+  /** Whether further commits may free space. */
+  get isFreeing(): boolean {
+    return this.isDeleting || this.#toRepack !== undefined;
+  }
+
+  /**
+   * Enough commits to finish the deletes so far and their repacks. Zero if `drive` gains nothing
+   * from them.
+   */
+  commitsToFree(drive: Drive | null): number {
+    const { catalog, drives, space } = this.#store;
+    const dead = this.#dead(Number.POSITIVE_INFINITY);
+    if (drive !== null && !dead.some(({ column }) => column === drive.record.index) && !needsRepack(this.#store, drive)) return 0;
+    const looseCount = drives.data.reduce((sum, { record }) => sum + catalog.stripes.column(record.index).loose.size, 0);
+    const count = dead.reduce((sum, { stripes }) => sum + 1 + stripes.count, looseCount);
+    return commitsPerBatch * Math.ceil(count / space.commitBlocks);
+  }
+
+  /** Repacks and deletes take turns. A missing level must not get stale without need. */
+  get #toRepack(): Drive | undefined {
+    const { catalog, drives } = this.#store;
+    if (this.isReadOnly || drives.needReturn || drives.parity.some(({ isOnline }) => !isOnline)) return undefined;
+    if (this.#hasRepacked && this.isDeleting) return undefined;
+    const looseCount = ({ record }: Drive): number => catalog.stripes.column(record.index).loose.size;
+    return drives.data.filter((drive) => needsRepack(this.#store, drive)).sort((one, other) => looseCount(other) - looseCount(one))[0];
   }
 
   mustBeWritable(): void {
@@ -181,14 +212,17 @@ export class Commits {
   async #run(): Promise<void> {
     try {
       await this.#store.drives.checkLabels();
+      const loose = this.#toRepack;
+      const moves = loose === undefined ? [] : await readRepack(this.#store, loose);
+      this.#hasRepacked = moves.length > 0;
       this.#next = null;
       if (this.failure !== null) throw this.failure;
-      const commit = this.#freeze();
+      const commit = this.#freeze(moves);
       await commit?.run();
       if (commit?.hasFailures === true) this.needsHealing = true;
       this.lagMsMax = Math.max(this.lagMsMax, this.lag.ms);
       this.#running = noLoad();
-      if (commit !== null && this.#isBehindWithDeletes) this.start();
+      if ((commit !== null && this.#isBehindWithDeletes) || this.#toRepack !== undefined) this.start();
     } catch (reason) {
       if (this.failure === null)
         this.#store.logger.error("the pool accepts no more changes", { reason: (reason as Error).stack ?? String(reason) });
@@ -205,10 +239,12 @@ export class Commits {
     return isMuch || (dead.length > 0 && this.#cancelTimer === null);
   }
 
-  #freeze(): Commit | null {
+  #freeze(moves: readonly Move[]): Commit | null {
     const { content, drives } = this.#store;
     const reencoded = !this.mayReencode ? [] : [...this.#reencoded];
-    const work = { written: [...this.#written], reencoded, dead: this.#dead(deadMax), isForced: this.#isForced };
+    // A repack and the deletes share their spare slots.
+    const dead = moves.length > 0 ? [] : this.#dead(deadMax);
+    const work = { written: [...this.#written], reencoded, dead, moves, isForced: this.#isForced };
     this.#written.clear();
     this.#reencoded.clear();
     this.#cancelTimer?.();
@@ -217,7 +253,8 @@ export class Commits {
     this.#waiting = noLoad();
     this.#begun.resolve();
     this.#begun = Promise.withResolvers();
-    const hasWork = work.written.length + reencoded.length + work.dead.length > 0 || drives.data.some(({ names }) => names.resultCount > 0);
+    const hasWork =
+      work.written.length + reencoded.length + dead.length + moves.length > 0 || drives.data.some(({ names }) => names.resultCount > 0);
     return hasWork || content.hasChanges ? new Commit(this.#store, work) : null;
   }
 

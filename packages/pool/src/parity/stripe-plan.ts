@@ -56,7 +56,7 @@ export class StripePlan {
   endRemovals(): void {
     for (const { index, removed } of this.drafts.values())
       for (const column of new Set(removed.map((piece) => piece.column)))
-        this.#stripes.column(column).setGap(index, this.#units(index, column).longestGap);
+        this.#stripes.column(column).setUnits(index, this.#units(index, column));
   }
 
   /** `isApart`: the drive could not take the block, and no older file shall depend on it. */
@@ -67,12 +67,19 @@ export class StripePlan {
     const fits = (index: number | undefined): boolean =>
       index !== undefined && (!isApart || this.draft(index).old === null) && this.#units(index, column).find(count) >= 0;
     const index = candidates.find(fits) ?? (isApart ? this.#end : this.#search(column, count));
+    this.addTo(index, body, block, bytes, lengthBytes);
+    if (count < unitsPerBlock) this.#recent.set(column, index);
+  }
+
+  /** The stripe must have a gap that is long enough. */
+  addTo(index: number, body: Body, block: number, bytes: Uint8Array, lengthBytes: number): void {
+    const { column } = body;
+    const count = Math.ceil(lengthBytes / this.#unitBytes);
     const units = this.#units(index, column);
     const begin = units.find(count);
     assert(begin >= 0, "the chosen stripe has a gap");
     units.use(begin, count);
-    this.#stripes.column(column).setGap(index, units.longestGap);
-    if (count < unitsPerBlock) this.#recent.set(column, index);
+    this.#stripes.column(column).setUnits(index, units);
     const piece = { bodyId: body.id, block, column, atBytes: begin * this.#unitBytes, lengthBytes, crc: 0, isCovered: true };
     this.draft(index).added.push({ piece, bytes });
   }
