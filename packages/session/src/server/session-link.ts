@@ -100,6 +100,8 @@ export class SessionLink {
   readonly #settled: PromiseWithResolvers<void> = Promise.withResolvers<void>();
   #isPaused = false;
   isEnded = false;
+  /** The client is greeting other servers, or it has closed this connection to connect again. */
+  isConnecting = true;
   /** All commands up to this one are applied. */
   durableSeq = 0;
   #acknowledgedSeq = 0;
@@ -123,7 +125,10 @@ export class SessionLink {
       this.#isPaused && !this.isEnded ? this.#pongs.heard(this.heardMs) : "done",
     );
     connection.onFrames = (frames) => this.#receive(frames);
-    connection.onClosed = () => this.#end(false);
+    connection.onClosed = (reason) => {
+      if (!this.isEnded) this.isConnecting = reason === null;
+      this.#end(false);
+    };
   }
 
   /**
@@ -168,6 +173,7 @@ export class SessionLink {
   }
 
   #take(message: ClientMessage, payload: Uint8Array | null): void {
+    this.isConnecting = message.type === "hello";
     if (message.type === "command") return this.#command(message.seq, message.command as ClientCommand, payload);
     if (payload) throw new CfsError("INVALID", `a ${message.type} has no payload`);
     if (message.type === "hello") {

@@ -26,6 +26,8 @@ import { UnlinkedFiles } from "./unlinked-files.ts";
  * somebody waits for what it has.
  */
 export const leaseMs = 3_000;
+/** The same for a client that connects again. One slow server holds it up on all the others. */
+const returnMs = 3 * leaseMs;
 /** How often silent clients are looked for while there are several. */
 const watchMs = 500;
 /** Clients have this long to send what they have before the server stops. */
@@ -71,8 +73,12 @@ interface ActiveSession {
   link: SessionLink | null;
   /** All commands up to this one were applied when its last connection ended. */
   durableSeq: number;
-  /** When it lost its connection; 0 while it has one. */
-  awaySinceMs: number;
+  /** Until when it keeps its session without a connection. */
+  keptUntilMs: number;
+}
+
+function patienceOf({ isConnecting }: SessionLink): number {
+  return isConnecting ? returnMs : leaseMs;
 }
 
 export class SessionServer {
@@ -199,7 +205,7 @@ export class SessionServer {
     const rejections = (before?.rejections ?? []).filter(({ seq }) => seq > hello.durableSeq);
     const sinceMs = before?.sinceMs ?? clock.monotonicMs();
     const seq = this.#lastSeq(hello, before?.durableSeq ?? 0);
-    this.#active.set(clientId, { clientId, hello, sinceMs, rejections, link, durableSeq: seq, awaySinceMs: 0 });
+    this.#active.set(clientId, { clientId, hello, sinceMs, rejections, link, durableSeq: seq, keptUntilMs: 0 });
     this.#watches.start();
     return { seq, rejections, servers: this.#servers, coordinator: this.#coordinator };
   }
@@ -247,7 +253,7 @@ export class SessionServer {
     active.link = null;
     active.durableSeq = Math.max(active.durableSeq, link.durableSeq);
     if (isGoodbye) this.#expire(active);
-    else active.awaySinceMs = this.#parts.clock.monotonicMs();
+    else active.keptUntilMs = this.#parts.clock.monotonicMs() + patienceOf(link);
   }
 
   #expire(active: ActiveSession): void {
@@ -299,17 +305,19 @@ export class SessionServer {
   /** Others go on without a client that has been silent for longer than its lease. */
   #watch(): void | "done" {
     const { clock, sharing, logger } = this.#parts;
-    const untilMs = clock.monotonicMs() - leaseMs;
+    const nowMs = clock.monotonicMs();
     const all = [...this.#active.values()];
     if (all.length + this.#returning.size < 2) return "done";
     // Who came back waits for these: nobody gets anything new before.
     if (all.length > 0) this.#endLate();
-    for (const { clientId, link, awaySinceMs } of all) {
-      const isSilent = link === null ? awaySinceMs <= untilMs : link.heardMs <= untilMs && sharing.isWaitedFor(clientId);
+    for (const { clientId, link, keptUntilMs } of all) {
+      const isSilent = link === null ? keptUntilMs <= nowMs : link.heardMs + patienceOf(link) <= nowMs && sharing.isWaitedFor(clientId);
       if (!isSilent) continue;
-      this.evict(clientId, `this client was silent for ${leaseMs / 1000} s, and others needed what it had`).catch((reason: unknown) => {
-        logger.error("the session of a silent client could not be ended", { clientId, reason: CfsError.from(reason).message });
-      });
+      this.evict(clientId, `this client was silent for ${leaseMs / 1000} s or more, and others needed what it had`).catch(
+        (reason: unknown) => {
+          logger.error("the session of a silent client could not be ended", { clientId, reason: CfsError.from(reason).message });
+        },
+      );
     }
   }
 
@@ -327,15 +335,14 @@ export class SessionServer {
    */
   expectReturn(clientIds: readonly ClientId[]): void {
     this.#parts.sharing.expect(clientIds);
-    const untilMs = this.#parts.clock.monotonicMs() + leaseMs * 3;
+    const untilMs = this.#parts.clock.monotonicMs() + returnMs;
     for (const clientId of clientIds) this.#returning.set(clientId, untilMs);
   }
 
   /** A new client wants a session: those whose clients stayed away for long enough end. */
   #endAbsent(): void {
     const nowMs = this.#parts.clock.monotonicMs();
-    for (const active of [...this.#active.values()])
-      if (active.link === null && nowMs >= active.awaySinceMs + leaseMs) this.#expire(active);
+    for (const active of [...this.#active.values()]) if (active.link === null && nowMs >= active.keptUntilMs) this.#expire(active);
     this.#endLate();
     if (this.#returning.size > 0) {
       throw new CfsError(

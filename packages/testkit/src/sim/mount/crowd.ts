@@ -18,19 +18,20 @@ const nothing = (): void => undefined;
 export class Crowd {
   readonly sim: Simulation;
   readonly servers: ServerGroup;
+  readonly wires: SimWires;
   readonly programs: CrowdProgram[] = [];
   isStopped = false;
   readonly #readRate: number;
   readonly #mounts: readonly MountNode[];
 
-  constructor(seed: number, keepsSessions = true) {
+  constructor(seed: number, keepsSessions = true, serverCounts: readonly number[] = [1, 3]) {
     const sim = (this.sim = new Simulation({ seed }));
     const { random } = sim;
-    const serverCount = random.pick([1, 3]);
+    const serverCount = random.pick(serverCounts);
     const placement = { shardCount: random.between(serverCount, 4), isScattered: true };
     const plan = { ...drawMountPlan(random), serverCount, placement, keepsSessions };
     this.#readRate = random.pick([0, 0, 0.8]);
-    const wires = new SimWires(sim, random, null);
+    const wires = (this.wires = new SimWires(sim, random, null));
     wires.delayMeanUs = random.pick([3_000, 20_000]);
     const parts = { sim, wires, rules: standardMountRules, logger: () => silentLogger, plan };
     const history = { submitted: nothing, promised: nothing };

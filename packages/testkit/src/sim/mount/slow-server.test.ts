@@ -1,0 +1,44 @@
+/** One of three servers is slow to take connections, and a mount connects again. */
+import { rootInode } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import { expect, test, vi } from "vitest";
+
+import { plainFile } from "./crowd-program.ts";
+import { Crowd } from "./crowd.ts";
+import type { Mounted } from "./mount-node.ts";
+import { superuser } from "./mount-user.ts";
+
+/**
+ * The leases of a mount expire, and the server `slow` takes `delayUs` for its next connection.
+ * Another mount needs the leases meanwhile. Returns the number of sessions that the first one lost.
+ */
+async function lostSessions(slow: number, delayUs: number): Promise<number> {
+  const crowd = new Crowd(1, false, [3]);
+  const { sim, wires } = crowd;
+  await crowd.start();
+  const [one, other] = crowd.mounted as [Mounted, Mounted];
+  const { process } = one.node;
+  const connect = wires.connect.bind(wires);
+  const endUs = sim.nowUs + 3e6 + delayUs;
+  vi.spyOn(wires, "connect").mockImplementation(async (client, server, ...rest) => {
+    if (client === process && server === slow && sim.nowUs < endUs)
+      await new Promise<void>((resolve) => process.after(endUs - sim.nowUs, resolve));
+    return connect(client, server, ...rest);
+  });
+  await crowd.finish(one.vfs.makeNode(rootInode, "one" as Name, plainFile, superuser));
+  process.pause();
+  await sim.run(sim.nowUs + 2.6e6);
+  process.resume();
+  await sim.run(sim.nowUs + 0.2e6);
+  await crowd.finish(other.vfs.makeNode(rootInode, "other" as Name, plainFile, superuser));
+  await sim.run(Math.max(sim.nowUs, endUs) + 3e6);
+  return one.lostCount;
+}
+
+test.each([1, 2, 3])("a mount keeps its session while it waits for server %i", async (slow) => {
+  expect(await lostSessions(slow, 6e6)).toBe(0);
+});
+
+test.each([1, 2, 3])("the others do not wait for ever for a mount that waits for server %i", async (slow) => {
+  expect(await lostSessions(slow, 15e6)).toBe(1);
+});
