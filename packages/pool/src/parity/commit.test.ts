@@ -6,6 +6,7 @@ import { execSync } from "node:child_process";
 import { createHash, randomBytes } from "node:crypto";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
+import { dirname } from "node:path";
 import { type Name, rootInode, Serial, silentLogger, systemClock } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -17,6 +18,7 @@ import { closePool, openPool, type Pool } from "../pool.ts";
 import { poolStatus } from "../status.ts";
 
 const caller = { uid: 0, gid: 0, pid: 1, groups: null };
+const node = { kind: "file", mode: 0o644, umask: 0, rdev: 0, target: null } as const;
 const blockBytes = 8192;
 
 async function open(directory: string): Promise<Pool> {
@@ -38,20 +40,20 @@ async function digestOf({ catalog, files }: Pool): Promise<string> {
   return lines.sort().join("\n");
 }
 
+const namesOf = (pool: Pool): Names => new Names(pool, pool.commits, pool.files.bodies);
+
+async function make(pool: Pool, name: string, sizeBytes: number): Promise<void> {
+  const item = await namesOf(pool).make(rootInode, name as Name, node, caller, (made) => made);
+  await pool.files.write(item, 0, randomBytes(sizeBytes));
+}
+
+function unlink(pool: Pool, name: string): void {
+  namesOf(pool).unlink({ parent: rootInode, name: name as Name }, false, caller);
+}
+
 /** Returns the state before the changes, which wait for a commit. */
 async function change(pool: Pool): Promise<string> {
-  const names = new Names(pool, pool.commits, pool.files.bodies);
-  const make = async (name: string, sizeBytes: number): Promise<void> => {
-    const item = await names.make(
-      rootInode,
-      name as Name,
-      { kind: "file", mode: 0o644, umask: 0, rdev: 0, target: null },
-      caller,
-      (made) => made,
-    );
-    await pool.files.write(item, 0, randomBytes(sizeBytes));
-  };
-  for (const name of "abcdefgh") await make(name, 2.3 * 8000);
+  for (const name of "abcdefgh") await make(pool, name, 2.3 * 8000);
   await pool.commits.commit();
   const before = await digestOf(pool);
   const at = (name: string): Item => pool.catalog.tree.at(name) as Item;
@@ -63,8 +65,8 @@ async function change(pool: Pool): Promise<string> {
   await pool.files.write(at("h"), blockBytes + 10, randomBytes(10));
   await pool.files.allocate(at("e"), "punch", 0, 9000, true);
   await pool.files.truncate(at("f"), 0, false);
-  names.unlink({ parent: rootInode, name: "g" as Name }, false, caller);
-  await make("new", 9000);
+  unlink(pool, "g");
+  await make(pool, "new", 9000);
   return before;
 }
 
@@ -74,36 +76,74 @@ async function filesAtRisk(directory: string): Promise<string> {
   return /half written on their drives: (.*)/.exec(problems.join("\n"))?.[1]?.split(", ").sort().join(" ") ?? "";
 }
 
-// Only root can mount a tmpfs.
-test.skipIf(process.geteuid?.() !== 0)("a commit has no write hole", { timeout: 180_000 }, async () => {
+function shell(base: string, script: string): void {
+  execSync(script, { cwd: base, shell: "bash" });
+}
+
+function mountBase(): string {
   const base = mkdtempSync(`${tmpdir()}/cfs-commit-`);
-  const shell = (script: string): unknown => execSync(script, { cwd: base, shell: "bash" });
-  shell(`mount -t tmpfs -o size=128M tmpfs ${base}; mkdir -p ${base}/live/d{1,2,3,4}`);
+  shell(base, `mount -t tmpfs -o size=128M tmpfs ${base}; mkdir -p ${base}/live/d{1,2,3,4}`);
   onTestFinished(() => {
     vi.restoreAllMocks();
-    shell(`umount -l ${base}`);
+    shell(base, `umount -l ${base}`);
     rmSync(base, { recursive: true });
   });
-  const pool = await open(`${base}/live`);
-  const states = [await change(pool), await digestOf(pool)];
+  return base;
+}
+
+/** Runs one commit, and closes the pool. Returns the directory of each copy. */
+async function copySteps(base: string, pool: Pool): Promise<string[]> {
   const [serial, { run }] = [new Serial(), FileBatch.prototype];
-  let count = 0;
+  const steps: string[] = [];
+  const copy = (): void => shell(base, `cp -a --sparse=always live ${steps.push(`${base}/${steps.length + 1}`)}`);
   vi.spyOn(FileBatch.prototype, "run").mockImplementation(function (this: FileBatch) {
-    return serial.run(() => run.call(this).finally(() => this.resultCount > 0 && shell(`cp -a --sparse=always live ${count++}`)));
+    return serial.run(() => run.call(this).finally(() => this.resultCount > 0 && copy()));
   });
   await pool.commits.commit();
   vi.restoreAllMocks();
   await closePool(pool);
+  return steps;
+}
+
+async function digestWithout(step: string, lost: string): Promise<string> {
+  shell(dirname(step), `rm -rf try; cp -a ${step} try; rm -r try/d{${lost}}`);
+  const copy = await open(`${dirname(step)}/try`);
+  const digest = await digestOf(copy);
+  await closePool(copy);
+  return digest;
+}
+
+// Only root can mount a tmpfs.
+test.skipIf(process.geteuid?.() !== 0)("a commit has no write hole", { timeout: 180_000 }, async () => {
+  const base = mountBase();
+  const pool = await open(`${base}/live`);
+  const states = [await change(pool), await digestOf(pool)];
   const [seen, atRisk] = [[] as number[], [] as string[]];
-  for (let step = 0; step < count; step++) {
-    atRisk.push(await filesAtRisk(`${base}/${step}`));
-    for (const lost of ["1,2", "2,4", "3,4"]) {
-      shell(`rm -rf try; cp -a ${step} try; rm -r try/d{${lost}}`);
-      const copy = await open(`${base}/try`);
-      seen.push(states.indexOf(await digestOf(copy)));
-      await closePool(copy);
-    }
+  for (const step of await copySteps(base, pool)) {
+    atRisk.push(await filesAtRisk(step));
+    for (const lost of ["1,2", "2,4", "3,4"]) seen.push(states.indexOf(await digestWithout(step, lost)));
   }
   expect(seen.join("")).toMatch(/^0{30,}1+$/);
   expect([atRisk[0], atRisk[Math.floor(seen.indexOf(1) / 3) - 1], atRisk.at(-1)]).toEqual(["", "/a /b /c /d /e /h", ""]);
+});
+
+// Only root can mount a tmpfs.
+test.skipIf(process.geteuid?.() !== 0)("a repack has no write hole", { timeout: 180_000 }, async () => {
+  const base = mountBase();
+  const pool = await open(`${base}/live`);
+  // Each drive has two files in each of four stripes. Then d1 loses one in each.
+  for (let number = 0; number < 32; number++) await make(pool, `${number}`, 3000);
+  await pool.commits.commit();
+  for (const name of ["0", "8", "16", "24"]) unlink(pool, name);
+  await pool.commits.commit();
+  const before = await digestOf(pool);
+  // The repack has read this piece when the commit replaces it.
+  await pool.files.write(pool.catalog.tree.at("12") as Item, 100, randomBytes(10));
+  const states = [before, await digestOf(pool)];
+  vi.spyOn(pool.space, "commitBlocks", "get").mockReturnValue(4);
+  vi.spyOn(pool.space, "parityBytesFor").mockImplementation(({ record }) => (record.index === 0 ? 0 : 2 ** 40));
+  const seen: number[] = [];
+  for (const step of await copySteps(base, pool)) seen.push(states.indexOf(await digestWithout(step, "1,2")));
+  expect(pool.catalog.stripes.column(0).stripeCount).toBe(2);
+  expect(seen.join("")).toMatch(/^0{10,}1+$/);
 });
