@@ -1,7 +1,7 @@
 //! Calls on names and attributes below a root directory.
 //!
 //! Invariant: no symbolic link below the root is followed, because other users may own the
-//! directories there. Paths are walked name by name, so they may be longer than PATH_MAX.
+//! directories there. Paths are walked in parts, so they may be longer than PATH_MAX.
 
 use crate::batch::{Batch, Memory, checked, failure};
 use libc::{AT_FDCWD, AT_SYMLINK_NOFOLLOW};
@@ -29,6 +29,32 @@ fn open_directory(parent: RawFd, name: &[u8], flags: i32) -> Result<OwnedFd> {
     let fd = checked(unsafe { libc::openat(parent, name.as_ptr(), libc::O_PATH | libc::O_DIRECTORY | libc::O_CLOEXEC | flags) })?;
     // SAFETY: the descriptor is new and has no other owner.
     Ok(unsafe { OwnedFd::from_raw_fd(fd as RawFd) })
+}
+
+/// One call for many names. With a call for each name, a deep tree delays a commit by many seconds.
+fn open_at_once(parent: &OwnedFd, path: &[u8]) -> Result<OwnedFd> {
+    let path = CString::new(path)?;
+    // The fields of `open_how`: flags, mode and resolve.
+    let how = [(libc::O_PATH | libc::O_DIRECTORY | libc::O_CLOEXEC) as u64, 0, libc::RESOLVE_NO_SYMLINKS | libc::RESOLVE_BENEATH];
+    // SAFETY: the path ends with NUL, and the kernel reads as much of `how` as the size says.
+    let fd = checked(unsafe { libc::syscall(libc::SYS_openat2, parent.as_raw_fd(), path.as_ptr(), how.as_ptr(), size_of_val(&how)) })?;
+    // SAFETY: the descriptor is new and has no other owner.
+    Ok(unsafe { OwnedFd::from_raw_fd(fd as RawFd) })
+}
+
+fn walk(root: &[u8], mut path: &[u8]) -> Result<OwnedFd> {
+    let mut directory = open_directory(AT_FDCWD, root, 0)?;
+    while !path.is_empty() {
+        let slash = path[..path.len().min(libc::PATH_MAX as usize - 1)].iter().rposition(|byte| *byte == b'/');
+        let part;
+        (part, path) = path.split_at(slash.map_or(path.len(), |at| at + 1));
+        // Linux before 5.6 and some containers have no openat2.
+        directory = open_at_once(&directory, part).or_else(|_| {
+            let mut names = part.split(|byte| *byte == b'/').filter(|name| !name.is_empty());
+            names.try_fold(directory, |parent, name| open_directory(parent.as_raw_fd(), name, libc::O_NOFOLLOW))
+        })?;
+    }
+    Ok(directory)
 }
 
 impl Place {
@@ -127,14 +153,10 @@ impl<'a> Names<'a> {
         if let Some((_, directory)) = self.0.iter().find(|entry| entry.0 == (root, parent)) {
             return Ok(Place { directory: directory.clone(), name });
         }
-        let mut directory = open_directory(AT_FDCWD, root, 0)?;
-        for step in parent.split(|byte| *byte == b'/').filter(|step| !step.is_empty()) {
-            directory = open_directory(directory.as_raw_fd(), step, libc::O_NOFOLLOW)?;
-        }
+        let directory = Rc::new(walk(root, parent)?);
         if self.0.len() == OPEN_MAX {
             self.0.remove(0);
         }
-        let directory = Rc::new(directory);
         self.0.push(((root, parent), directory.clone()));
         Ok(Place { directory, name })
     }
@@ -177,5 +199,28 @@ impl<'a> Names<'a> {
             }
             _ => panic!("call {code} does not exist"),
         }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use std::os::unix::ffi::OsStrExt;
+
+    #[test]
+    fn a_walk_passes_long_paths_and_no_symbolic_link() {
+        let base = std::env::temp_dir().join(format!("cfs-names-{}", std::process::id()));
+        std::fs::create_dir(&base).unwrap();
+        let (root, mut path) = (base.as_os_str().as_bytes(), String::new());
+        for depth in 0..40 {
+            let directory = Rc::new(walk(root, path.as_bytes()).unwrap());
+            let name = format!("{depth:0255}");
+            let place = |name: &str| Place { directory: directory.clone(), name: CString::new(name).unwrap() };
+            place(&name).make(libc::S_IFDIR | 0o700, 0, c"").unwrap();
+            place("link").make(libc::S_IFLNK, 0, c".").unwrap();
+            assert!(walk(root, format!("{path}link/{name}/").as_bytes()).is_err());
+            path += &format!("{name}/");
+        }
+        std::fs::remove_dir_all(&base).unwrap();
     }
 }
