@@ -7,14 +7,14 @@ import { ManualClock } from "@cfs/core/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { readConfig } from "../config.ts";
 import { Names } from "../files/names.ts";
-import { closePool, openPool } from "../pool.ts";
+import { TreeCalls } from "../files/tree-calls.ts";
+import { closePool, openPool, type Pool } from "../pool.ts";
 import type { Item } from "./tree.ts";
 
 const caller = { uid: 0, gid: 0, pid: 1, groups: null };
 const node = { kind: "file", mode: 0o644, umask: 0, rdev: 0, target: null } as const;
 
-// Only root can mount a tmpfs.
-test.skipIf(process.geteuid?.() !== 0)("changes of metadata do not fill the drives of a full pool", async () => {
+async function smallPool(): Promise<Pool> {
   const base = mkdtempSync(`${tmpdir()}/cfs-content-`);
   execSync("for name in d p; do mkdir $name; mount -t tmpfs -o size=40M tmpfs $name; done", { cwd: base });
   onTestFinished(() => {
@@ -24,6 +24,16 @@ test.skipIf(process.geteuid?.() !== 0)("changes of metadata do not fill the driv
   writeFileSync(`${base}/conf`, "data d d\nparity p/parity\ncontent d/content");
   const pool = await openPool(readConfig(`${base}/conf`), new ManualClock(), silentLogger, false);
   onTestFinished(() => closePool(pool).catch(() => undefined));
+  return pool;
+}
+
+async function fill({ files }: Pool, item: Item): Promise<void> {
+  for (;;) await files.write(item, "end", new Uint8Array(1 << 18));
+}
+
+// Only root can mount a tmpfs.
+test.skipIf(process.geteuid?.() !== 0)("changes of metadata do not fill the drives of a full pool", async () => {
+  const pool = await smallPool();
   const { catalog, commits, content, files } = pool;
   const names = new Names(pool, commits, files.bodies);
   const items: Item[] = [];
@@ -35,13 +45,36 @@ test.skipIf(process.geteuid?.() !== 0)("changes of metadata do not fill the driv
   }
   content.rewriteAll();
   await commits.commit();
-  const fill = async (): Promise<void> => {
-    for (;;) await files.write(items[0] as Item, "end", new Uint8Array(1 << 18));
-  };
-  await expect(fill()).rejects.toThrow("NO_SPACE");
+  await expect(fill(pool, items[0] as Item)).rejects.toThrow("NO_SPACE");
   for (let round = 0; round < 64; round++) {
     for (const { inode } of items.slice(0, 4)) catalog.tree.changeInode(inode);
     await commits.commit();
     expect(content.files.map(({ problem }) => problem)).toEqual([null, null]);
   }
+});
+
+// Only root can mount a tmpfs.
+test.skipIf(process.geteuid?.() !== 0)("a full pool refuses new attributes and links, and accepts other changes", async () => {
+  const pool = await smallPool();
+  const calls = new TreeCalls(pool);
+  const [large, small, link] = ["large", "small", "link"] as [Name, Name, Name];
+  const { ino } = (await calls.makeNode(rootInode, small, node, caller)).attributes;
+  const set = async (name: string, sizeBytes: number): Promise<void> =>
+    calls.setXattr(ino, name, new Uint8Array(sizeBytes), 0, false, caller);
+  await set("user.old", 100);
+  const largeIno = (await calls.makeNode(rootInode, large, node, caller)).attributes.ino;
+  await expect(fill(pool, pool.catalog.tree.item(largeIno))).rejects.toThrow("NO_SPACE");
+  const setMany = async (): Promise<void> => {
+    for (let count = 0; ; count++) await set(`user.${count}`, 1 << 16);
+  };
+  await expect(setMany()).rejects.toThrow("NO_SPACE");
+  await expect(async () => calls.link(ino, rootInode, link, caller)).rejects.toThrow("NO_SPACE");
+  await set("user.old", 100);
+  await calls.removeXattr(ino, "user.old", caller);
+  await calls.rename(rootInode, large, rootInode, link, 0, caller);
+  await calls.unlink(rootInode, link, caller);
+  calls.forget(largeIno, 1);
+  // It waits for the space of the deleted file.
+  await calls.link(ino, rootInode, link, caller);
+  expect(pool.content.files.map(({ problem }) => problem)).toEqual([null, null]);
 });

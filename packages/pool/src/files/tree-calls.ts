@@ -5,6 +5,7 @@ import type { Awaitable, Caller, DirectoryEntry, Entry, NewNode, OpenFile } from
 import { attributesOf, cookieOf, HandleTable, hasPrivileges, isAtimeDue, placeAfter, quickError, readTimeOf } from "@cfs/vfs/rules";
 import type { Item, Tree } from "../catalog/tree.ts";
 import type { Pool } from "../pool.ts";
+import { noSpace } from "./bodies.ts";
 import { Names } from "./names.ts";
 
 interface Listed {
@@ -99,7 +100,7 @@ export class TreeCalls {
   }
 
   link(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
-    return this.admitted(() => {
+    return this.#whenSpace(() => {
       this.names.link(this.tree.item(ino), { parent, name }, caller);
       return this.counted(this.tree.item(ino));
     });
@@ -167,11 +168,13 @@ export class TreeCalls {
   }
 
   setXattr(ino: InodeNumber, name: string, value: Uint8Array | null, flags: number, killSetGid: boolean, caller: Caller): Awaitable<void> {
-    return this.admitted(() => {
+    const change = (): void => {
       this.names.apply({ type: "setXattr", ino, name, value, flags, killSetGid, caller, time: this.pool.clock.wallTime() });
       this.pool.mirror.xattr(this.tree.item(ino), name);
       this.pool.commits.changed(value?.length ?? 0);
-    });
+    };
+    const isGrowing = value !== null && value.length > (this.tree.xattr(ino, name)?.length ?? -1);
+    return isGrowing ? this.#whenSpace(change) : this.admitted(change);
   }
 
   listXattr(ino: InodeNumber, caller: Caller): readonly string[] {
@@ -184,6 +187,15 @@ export class TreeCalls {
 
   protected admitted<T>(change: () => T): Awaitable<T> {
     return this.pool.commits.isFull ? this.pool.commits.whenNotFull().then(change) : change();
+  }
+
+  /** For a change that makes the content files larger. It needs space as a new directory does. */
+  #whenSpace<T>(change: () => T): Awaitable<T> {
+    const { commits, files, space } = this.pool;
+    commits.mustBeWritable();
+    const find = (): unknown => space.choose(0, null);
+    if (find() !== undefined) return this.admitted(change);
+    return files.bodies.whenSettled(find).then((drive) => (drive === undefined ? Promise.reject(noSpace()) : this.admitted(change)));
   }
 
   protected counted(item: Item, ino: InodeNumber = nodeOf(item)): Entry {
