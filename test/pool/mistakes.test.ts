@@ -81,3 +81,16 @@ test("an import and a drain name the files that they cannot reach", async () => 
     ]);
   }
 });
+
+test("a drive grants nothing by an ACL that the pool does not have", async () => {
+  const bed = new PoolBed({ ...small, dataCount: 1 });
+  // XFS shows each ACL under this second name, and a write to that name sets the ACL.
+  bed.shell("touch d1/imported; setfattr -n trusted.SGI_ACL_FILE -v old d1/imported");
+  await bed.mount();
+  await bed.run({ command: "import" });
+  bed.shell("touch m/copied; setfattr -n trusted.SGI_ACL_FILE -v old m/copied");
+  bed.shell("mkdir m/shared m/private; setfacl -d -m u:1234:rwx m/shared; mv m/private m/shared; sync m");
+  expect(bed.shell("getfattr -m - m/imported d1/copied")).toBe("");
+  await bed.run({ command: "replace", drive: "d1", path: bed.newDisk("new") });
+  expect(bed.shell("getfattr -m - new/shared/private")).toBe("");
+});

@@ -6,7 +6,8 @@
  * Invariant: no call replaces or removes a file that is not a body.
  */
 import { constants } from "node:fs";
-import type { FileKind } from "@cfs/namespace";
+import type { InodeNumber } from "@cfs/core";
+import { accessAclName, defaultAclName, type FileKind } from "@cfs/namespace";
 import type { Body } from "../catalog/body.ts";
 import type { Item, Link, Tree } from "../catalog/tree.ts";
 import type { Drive } from "./drive.ts";
@@ -21,6 +22,11 @@ export const typeBits: Readonly<Record<FileKind, number>> = {
   fifo: constants.S_IFIFO,
   socket: constants.S_IFSOCK,
 };
+
+/** XFS shows each ACL under a second name. A write to that name would bring an old ACL back. */
+export function isAclAlias(name: string): boolean {
+  return name === "trusted.SGI_ACL_FILE" || name === "trusted.SGI_ACL_DEFAULT";
+}
 
 const isRoot = process.geteuid?.() === 0;
 
@@ -53,6 +59,9 @@ export class Mirror {
 
   makeDirectory(item: Item, drive: Drive): void {
     drive.names.make(drive.root, this.#tree.pathOf(item.links[0]), typeBits.directory | 0o700);
+    // The drive passes the default ACL of the parent on, also to a directory that was moved there.
+    if (this.#tree.xattr(item.inode.parent as InodeNumber, defaultAclName) !== null)
+      for (const name of [accessAclName, defaultAclName]) if (item.xattrs?.has(name) !== true) this.xattr(item, name, [drive]);
     this.#allXattrs(item, drive);
     this.attributes(item, [drive]);
   }
@@ -117,7 +126,7 @@ export class Mirror {
   }
 
   xattr(item: Item, name: string, drives: readonly Drive[] = this.drivesOf(item)): void {
-    if (item.body === null && item.links.length === 0) return;
+    if ((item.body === null && item.links.length === 0) || isAclAlias(name)) return;
     const value = name === "security.capability" ? null : (item.xattrs?.get(name) ?? null);
     for (const { names, root } of drives) names.setXattr(root, this.#ownPath(item), name, value);
   }

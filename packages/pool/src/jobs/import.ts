@@ -12,7 +12,7 @@ import { FileBatch } from "@cfs/native/files";
 import type { Body } from "../catalog/body.ts";
 import { blankInode, type Item, type Link } from "../catalog/tree.ts";
 import type { Drive } from "../drives/drive.ts";
-import { typeBits } from "../drives/mirror.ts";
+import { isAclAlias, typeBits } from "../drives/mirror.ts";
 import { inParallel } from "../in-parallel.ts";
 import { bytePath, pathBelow, shownPath } from "../paths.ts";
 import type { Pool } from "../pool.ts";
@@ -113,7 +113,8 @@ class Import {
       return Buffer.from(buffer.subarray(0, Math.max(0, (await batch.run())[0] as number)));
     };
     const xattrs = new Map<string, Uint8Array>();
-    for (const name of (await read("")).toString("latin1").split("\0").slice(0, -1)) xattrs.set(name, Uint8Array.from(await read(name)));
+    for (const name of (await read("")).toString("latin1").split("\0").slice(0, -1))
+      if (!isAclAlias(name)) xattrs.set(name, Uint8Array.from(await read(name)));
     this.#pool.buffers.give(buffer);
     return { status, xattrs, target: status.isSymbolicLink() ? await readlink(pathBelow(root, path), "buffer") : null };
   }
