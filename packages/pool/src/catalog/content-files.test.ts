@@ -2,7 +2,7 @@
 import { execSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
-import { type Name, rootInode, silentLogger } from "@cfs/core";
+import { type InodeNumber, type Name, rootInode, silentLogger } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import { expect, onTestFinished, test } from "vitest";
 import { readConfig } from "../config.ts";
@@ -77,4 +77,23 @@ test.skipIf(process.geteuid?.() !== 0)("a full pool refuses new attributes and l
   // It waits for the space of the deleted file.
   await calls.link(ino, rootInode, link, caller);
   expect(pool.content.files.map(({ problem }) => problem)).toEqual([null, null]);
+});
+
+// Only root can mount a tmpfs.
+test.skipIf(process.geteuid?.() !== 0)("a pool that attributes have filled gets their space back", async () => {
+  const calls = new TreeCalls(await smallPool());
+  const make = async (name: string): Promise<InodeNumber> => (await calls.makeNode(rootInode, name as Name, node, caller)).attributes.ino;
+  const inos: InodeNumber[] = [];
+  const makeMany = async (): Promise<void> => {
+    for (;;) {
+      inos.push(await make(`${inos.length}`));
+      await calls.setXattr(inos.at(-1) as InodeNumber, "user.a", new Uint8Array(1 << 16), 0, false, caller);
+    }
+  };
+  await expect(makeMany()).rejects.toThrow("NO_SPACE");
+  for (const [number, ino] of inos.entries()) {
+    await calls.unlink(rootInode, `${number}` as Name, caller);
+    calls.forget(ino, 1);
+  }
+  await make("again");
 });

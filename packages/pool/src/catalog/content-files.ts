@@ -6,6 +6,8 @@ import type { Catalog } from "./catalog.ts";
 import { ContentFile, framesOf } from "./content-file.ts";
 import { RecordWriter } from "./records.ts";
 
+const freedBytesMin = 1 << 20;
+
 export interface ContentFilesParts {
   readonly catalog: Catalog;
   readonly logger: Logger;
@@ -25,7 +27,14 @@ export class ContentFiles {
 
   get hasChanges(): boolean {
     const { tree, changedBodies, header } = this.#parts.catalog;
-    return tree.changed.size + changedBodies.size > 0 || this.#rewrites !== "none" || JSON.stringify(header) !== this.#savedHeader;
+    const mustRewrite = this.#rewrites !== "none" || this.#hasShrunk;
+    return tree.changed.size + changedBodies.size > 0 || mustRewrite || JSON.stringify(header) !== this.#savedHeader;
+  }
+
+  /** A delete adds only a few bytes to a file, so its length does not show that a rewrite helps. */
+  get #hasShrunk(): boolean {
+    const { freedBytes } = this.#parts.catalog.tree;
+    return freedBytes > freedBytesMin && this.files.some(({ problem, sizeBytes }) => problem === null && 4 * freedBytes > sizeBytes);
   }
 
   get #reachable(): ContentFile[] {
@@ -71,7 +80,10 @@ export class ContentFiles {
   begin(): (seq: number) => Promise<void> {
     const { catalog, drives } = this.#parts;
     const rewrites = this.#rewrites;
-    const isLong = (file: ContentFile): boolean => file.isLong(drives.holding(file.path)?.freeBytes ?? Number.POSITIVE_INFINITY);
+    const hasShrunk = this.#hasShrunk;
+    if (hasShrunk) catalog.tree.freedBytes = 0;
+    const isLong = (file: ContentFile): boolean =>
+      hasShrunk || file.isLong(drives.holding(file.path)?.freeBytes ?? Number.POSITIVE_INFINITY);
     const due = this.#reachable.filter((file) => (file.problem === null ? isLong(file) || rewrites === "all" : rewrites !== "none"));
     const whole = due.length > 0 ? new RecordWriter(catalog, true) : null;
     const changes = new RecordWriter(catalog, false);

@@ -79,6 +79,8 @@ export class Tree implements State {
   readonly items: Map<number, Item> = new Map();
   readonly changed: Set<Item> = new Set();
   readonly content = null;
+  /** Of the extended attributes that are gone since the content files were last made short. */
+  freedBytes = 0;
 
   get root(): Item {
     return this.item(rootInode);
@@ -140,6 +142,7 @@ export class Tree implements State {
   }
 
   removeInode(inode: Inode): void {
+    for (const value of this.find(inode.ino)?.xattrs?.values() ?? []) this.freedBytes += value.length;
     this.items.delete(shownInode(inode.ino));
   }
 
@@ -167,6 +170,7 @@ export class Tree implements State {
   }
 
   setXattr(ino: InodeNumber, name: string, value: Uint8Array | null): void {
+    this.freedBytes += Math.max(0, (this.xattr(ino, name)?.length ?? 0) - (value?.length ?? 0));
     if (value === null) this.item(ino).xattrs?.delete(name);
     else (this.item(ino).xattrs ??= new Map()).set(name, value);
   }
