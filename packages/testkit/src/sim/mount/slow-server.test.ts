@@ -39,6 +39,6 @@ test.each([1, 2, 3])("a mount keeps its session while it waits for server %i", a
   expect(await lostSessions(slow, 6e6)).toBe(0);
 });
 
-test.each([1, 2, 3])("the others do not wait for ever for a mount that waits for server %i", async (slow) => {
+test.each([1, 2, 3])("the others do not wait forever for a mount that waits for server %i", async (slow) => {
   expect(await lostSessions(slow, 15e6)).toBe(1);
 });
