@@ -68,7 +68,7 @@ test.each([
   const invalidate = async (what: Invalidation, resolve: () => void): Promise<void> => {
     waitingMax = Math.max(waitingMax, ++waiting);
     await (what.kind === "inode" ? unlocked.promise : Promise.resolve());
-    forgotten.add("ino" in what ? what.ino : what.kind);
+    forgotten.add(what.kind === "namesOf" ? what.kind : "ino" in what ? what.ino : 0);
     waiting--;
     resolve();
   };
@@ -78,5 +78,5 @@ test.each([
   await expect.poll(() => forgotten.size).toBe(inodes.length + 1);
   unlocked.resolve();
   await forgetting;
-  expect([forgotten.has(ino), forgotten.has("names"), waitingMax <= invalidationsMax + 2]).toEqual([true, true, true]);
+  expect([forgotten.has(ino), forgotten.has("namesOf"), waitingMax <= invalidationsMax + 2]).toEqual([true, true, true]);
 });

@@ -105,9 +105,13 @@ function dropPages(parts: SlotForgettingParts, inodes: readonly InodeNumber[]): 
 
 /** These wait for no lock of the kernel, so one turn never holds up the next. */
 async function forgetNamesAndAttributes(parts: SlotForgettingParts, inodes: readonly InodeNumber[]): Promise<void> {
-  for (let at = 0; at <= inodes.length; at += invalidationsMax) {
-    const what = inodes.slice(at, at + invalidationsMax).map((ino): Invalidation => ({ kind: "attributes", ino }));
-    await invalidateAll(parts, at + invalidationsMax > inodes.length ? [...what, { kind: "names" }] : what);
+  for (let at = 0; at < inodes.length; at += invalidationsMax) {
+    const some = inodes.slice(at, at + invalidationsMax);
+    for (const kind of ["attributes", "namesOf"] as const)
+      await invalidateAll(
+        parts,
+        some.map((ino) => ({ kind, ino })),
+      );
   }
 }
 
@@ -115,15 +119,13 @@ function forgetEverythingOf(parts: SlotForgettingParts, slot: number): Promise<u
   const { references, leases } = parts;
   const dropped = dropPages(parts, references.openIn(slot));
   if (!leases.distrust(slot)) return dropped;
-  const closed = references.lookedUpIn(slot).filter((ino) => !references.isOpen(ino));
-  return Promise.all([dropped, forgetNamesAndAttributes(parts, closed)]);
+  return Promise.all([dropped, forgetNamesAndAttributes(parts, references.lookedUpIn(slot))]);
 }
 
 /** All leases have ended. The pages of a closed file go when it is opened again. */
 export async function forgetAllSlots(parts: SlotForgettingParts): Promise<void> {
   const { references } = parts;
-  const names = invalidateAll(parts, [{ kind: "names" }]);
-  await Promise.all([names, dropPages(parts, references.open()), forgetNamesAndAttributes(parts, references.lookedUp())]);
+  await Promise.all([dropPages(parts, references.open()), forgetNamesAndAttributes(parts, references.lookedUp())]);
 }
 
 /** Others will read: what programs wrote through maps has to come. */

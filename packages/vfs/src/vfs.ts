@@ -146,6 +146,8 @@ export type Invalidation =
   | { readonly kind: "attributes"; readonly ino: InodeNumber }
   | { readonly kind: "pages"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
   | { readonly kind: "entry"; readonly parent: InodeNumber; readonly name: Name }
+  /** The names that lead to the inode, and the missing names in it. No other name has changed. */
+  | { readonly kind: "namesOf"; readonly ino: InodeNumber }
   | { readonly kind: "names" };
 
 export interface WriteOptions {

@@ -21,7 +21,7 @@ const high = 0x1_0000_0000;
 const batchMax = 1024;
 
 export function encodeInvalidation(what: Invalidation): Buffer {
-  if (what.kind === "names") return header(outHeaderBytes, notifyCode.increaseEpoch);
+  if (what.kind === "names" || what.kind === "namesOf") return header(outHeaderBytes, notifyCode.increaseEpoch);
   if (what.kind !== "entry") {
     const message = header(outHeaderBytes + 24, notifyCode.invalidateInode);
     write64(message, 16, nodeOf(what.ino));
@@ -62,6 +62,7 @@ function write64(target: Buffer, at: number, value: number): void {
 function keyOf(what: Invalidation): string {
   switch (what.kind) {
     case "names":
+    case "namesOf":
       return "names";
     case "entry":
       return `${what.parent}/${what.name}`;
@@ -113,7 +114,7 @@ export class Invalidator {
     if (this.#isClosed) return Promise.resolve();
     if (what.kind === "entry") return this.#entries.add(what);
     if (what.kind === "inode" || what.kind === "pages") return this.#dropPages(shardKeyOf(what.ino), what);
-    if (what.kind === "names") for (const handle of this.#listings.keys()) this.#listings.set(handle, true);
+    if (what.kind === "names" || what.kind === "namesOf") for (const handle of this.#listings.keys()) this.#listings.set(handle, true);
     return this.#unlocked.add(what);
   }
 

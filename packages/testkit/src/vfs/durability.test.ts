@@ -204,7 +204,10 @@ describe("durability", () => {
     const untouched = await at.make("closed");
     const syncing = Promise.resolve(at.vfs.sync(handle, false));
     const told: string[] = [];
-    at.vfs.onInvalidate = (what) => void told.push("ino" in what ? `${what.kind} ${what.ino}` : what.kind);
+    at.vfs.onInvalidate = (what, done) => {
+      told.push("ino" in what ? `${what.kind} ${what.ino}` : what.kind);
+      done?.();
+    };
     syncing.catch(() => {});
     await at.server.loseSession(at.remote, "fenced");
     await expect(syncing).rejects.toThrow(lost);
@@ -212,7 +215,7 @@ describe("durability", () => {
     expect(() => at.vfs.flush(handle, "")).not.toThrow();
     await expect(at.attributes(untouched)).rejects.toMatchObject({ code: "STALE_HANDLE" });
     expect((await at.read(handle, 0, 10)).length, "what was written is gone").toBe(0);
-    expect(told).toContain("names");
+    expect(told).toContain(`namesOf ${ino}`);
     expect(told).toContain(`inode ${ino}`);
     expect((await at.lookup("old")).attributes.ino).toBe(ino);
     await expect(at.lookup("new")).rejects.toMatchObject({ code: "NOT_FOUND" });
