@@ -9,7 +9,7 @@
  * Invariant: after `close` has resolved everything that was answered is durable, or `close` has
  * thrown.
  */
-import { CfsError, shardKeyOf } from "@cfs/core";
+import { CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Name } from "@cfs/core";
 import { setGid, setUid } from "@cfs/namespace";
 import { Attempts } from "./attempts.ts";
@@ -314,9 +314,8 @@ export class CachedVfs implements GuardedVfs {
   }
 
   isShared(ino: InodeNumber): boolean {
-    const slot = shardKeyOf(ino);
     // A change that has to wait for the lease finds what others did meanwhile.
-    return this.#leases.wasGivenBack(slot) || !this.#leases.mayChange(slot);
+    return this.#leases.wasGivenBack(ino) || !this.#leases.mayChange(ino);
   }
 
   isOpenForWriting(ino: InodeNumber): boolean {

@@ -12,7 +12,6 @@
  * not always by way of the kernel's own inode (O_TRUNC, writes past the page cache), and execve(2)
  * asks for the mode only when what the kernel knows has run out.
  */
-import { shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
 import { attributesOf, hasPrivileges } from "./attributes.ts";
@@ -65,8 +64,8 @@ export class Entries {
    * somebody wants them.
    */
   of(inode: Inode, parent: InodeNumber = inode.ino): Entry {
-    const { attributesMs, entryMs } = this.#leases.validityOf(inode.ino % shardKeyCount);
-    const names = parent % shardKeyCount === inode.ino % shardKeyCount ? entryMs : this.#leases.validityOf(parent % shardKeyCount).entryMs;
+    const { attributesMs, entryMs } = this.#leases.validityOf(inode.ino);
+    const names = parent === inode.ino ? entryMs : this.#leases.validityOf(parent).entryMs;
     const written = this.#kernelOwnsTimes ? this.#written.get(inode.ino) : undefined;
     if (written !== undefined && !inode.isAllocatedStale) written.toldSizeBytes = inode.sizeBytes;
     if (isPrivilegedProgram(inode)) this.#privileged.add(inode.ino);
@@ -82,7 +81,7 @@ export class Entries {
 
   /** See `Vfs.missingNameMs`. */
   missingNameMs(parent: InodeNumber): number {
-    return this.#mayCacheNames() ? this.#leases.validityOf(parent % shardKeyCount).entryMs : 0;
+    return this.#mayCacheNames() ? this.#leases.validityOf(parent).entryMs : 0;
   }
 
   /**

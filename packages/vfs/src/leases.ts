@@ -133,12 +133,13 @@ export class Leases {
     return isEnough && (this.#recalls.size === 0 || this.#mayGoOn(slot, isChange));
   }
 
-  isHeld(slot: number): boolean {
-    return this.#held[slot] !== strength.none;
+  isHeld(ino: number): boolean {
+    return this.#held[ino % shardKeyCount] !== strength.none;
   }
 
   /** Whether a change of the slot runs at once. */
-  mayChange(slot: number): boolean {
+  mayChange(ino: number): boolean {
+    const slot = ino % shardKeyCount;
     return this.#held[slot] === strength.write && !this.#recalls.has(slot);
   }
 
@@ -178,7 +179,8 @@ export class Leases {
    * How long the kernel may keep what it is told of an inode of the slot, and of names in a
    * directory of it.
    */
-  validityOf(slot: number): Validity {
+  validityOf(ino: number): Validity {
+    const slot = ino % shardKeyCount;
     if (this.#held[slot] === strength.none || this.#recalls.has(slot)) return untrusted;
     if (this.isContested(slot)) return untrusted;
     this.#isTrusted[slot] = 1;
@@ -186,7 +188,8 @@ export class Leases {
   }
 
   /** Other mounts use the slot too, or did a moment ago. */
-  isContested(slot: number): boolean {
+  isContested(ino: number): boolean {
+    const slot = ino % shardKeyCount;
     const until = this.#contestedUntilMs.get(slot);
     if (until === undefined) return false;
     if (this.#parts.clock.monotonicMs() < until) return true;
@@ -229,8 +232,8 @@ export class Leases {
   }
 
   /** Whether another mount had the slot since this one knows it. */
-  wasGivenBack(slot: number): boolean {
-    return this.#releasedAt.has(slot);
+  wasGivenBack(ino: number): boolean {
+    return this.#releasedAt.has(ino % shardKeyCount);
   }
 
   /** Whether what was asked when `releaseCount` was `asked` is still true of the slot. */

@@ -7,7 +7,7 @@
  * command submitted so far, of any file: they are ordered, and so what an application did before
  * it, such as removing a name elsewhere, is durable with it.
  */
-import { CfsError, shardKeyOf } from "@cfs/core";
+import { CfsError } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { accessAclName, isAppendOnly, mayRead, mayWrite } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -221,7 +221,7 @@ export class OpenFiles {
     // Where others use the file too, a write that waits for them must not hold pages locked. And a
     // read by way of the page cache ends at the size that the kernel knows: it drops a newer one
     // that comes while it is told to forget the file.
-    const isShared = this.#leases.isContested(shardKeyOf(ino));
+    const isShared = this.#leases.isContested(ino);
     // execve(2) looks at the mode before it opens, and while others may still write. With
     // AUTO_INVAL_DATA its first read by way of the page cache asks again.
     const isExecuted = this.#options.bypassPageCache && (flags & openExecute) !== 0;

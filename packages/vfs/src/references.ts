@@ -77,7 +77,7 @@ export class References {
 
   /** For a claim: the reported files, and those whose lease has ended without a release. */
   reported(leases: Pick<Leases, "isHeld">): readonly InodeNumber[] {
-    for (const ino of this.#open.keys()) if (!leases.isHeld(ino % shardKeyCount)) this.#reported.add(ino);
+    for (const ino of this.#open.keys()) if (!leases.isHeld(ino)) this.#reported.add(ino);
     return [...this.#reported];
   }
 
