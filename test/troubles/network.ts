@@ -74,6 +74,11 @@ export class Network {
     await Promise.all(targets.map((host) => host.must(["nft", rule])));
   }
 
+  /** The source hears at once that the target takes no connection. */
+  async reject(source: Host, target: Host): Promise<void> {
+    await target.must(["nft", `add rule ip faults input ip saddr ${source.address} meta l4proto tcp reject with tcp reset`]);
+  }
+
   allBut(hosts: readonly Host[]): readonly Host[] {
     return this.hosts.filter((host) => !hosts.includes(host));
   }

@@ -6,7 +6,7 @@
  * starts no process while a test measures.
  */
 import { spawnSync } from "node:child_process";
-import { chmodSync, cpSync, mkdirSync, mkdtempSync, readdirSync, realpathSync } from "node:fs";
+import { chmodSync, cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, realpathSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
@@ -31,8 +31,12 @@ export function isSkipped(): boolean {
 export interface Mount {
   readonly host: Host;
   readonly path: string;
-  /** Mounts again, so that nothing is cached. */
-  remount(): Promise<void>;
+  /** Mounts again, so that nothing is cached. `named`: the servers that the command names. */
+  remount(named?: readonly Server[]): Promise<void>;
+  /** Runs a command of cfs on its host, and returns the output whatever the exit code is. */
+  cfs(...args: string[]): Promise<string>;
+  /** How often its log has this message about the server. */
+  logged(message: string, server: Server): number;
 }
 
 export class Site {
@@ -97,11 +101,15 @@ export class Site {
     const cfs = (...args: string[]): Promise<string> => host.must([process.execPath, ...programArguments([...args, path])], environment);
     mkdirSync(path);
     await cfs("mount", "--log", `${path}.log`, "--token", await this.#token("--client", "--grant", "root"));
-    const remount = async (): Promise<void> => {
+    const remount = async (named: readonly Server[] = this.servers): Promise<void> => {
       await cfs("umount");
-      await cfs("mount", "--log", `${path}.log`, "--server", this.servers.map(({ address }) => address).join());
+      await cfs("mount", "--log", `${path}.log`, "--server", named.map(({ address }) => address).join());
     };
-    return { host, path, remount };
+    const ask = async (...args: string[]): Promise<string> =>
+      (await run("nsenter", host.enter([process.execPath, ...programArguments(args)]), { env: environment, timeoutMs: patienceMs })).stdout;
+    const logged = (message: string, { address }: Server): number =>
+      readFileSync(`${path}.log`, "utf8").split(`:"${message}","server":"${address}"`).length - 1;
+    return { host, path, remount, cfs: ask, logged };
   }
 
   /** The server that began to coordinate last. */

@@ -44,6 +44,7 @@ import { defaultPort, flag, formatServers, parseServers, type ServerAddress } fr
  */
 const connectTimeoutMs = 5_000;
 const callTimeoutMs = 15_000;
+const headStartMs = 1_000;
 /** A new drive gets its journal files, and all segments are looked at before something leaves. */
 const driveTimeoutMs = 120_000;
 
@@ -197,13 +198,21 @@ export class AdminClient {
 
 /**
  * Connects, does `work`, and disconnects. An unreachable server fails within a few seconds, naming
- * the address.
+ * the address. `mayAskAny`: then another server of its cluster answers.
  */
-export async function withAdmin<T>(server: ServerAddress, ui: Pick<Ui, "signal">, work: (admin: AdminClient) => Promise<T>): Promise<T> {
+export async function withAdmin<T>(
+  server: ServerAddress,
+  ui: Pick<Ui, "signal">,
+  work: (admin: AdminClient) => Promise<T>,
+  { mayAskAny = false }: { readonly mayAskAny?: boolean } = {},
+): Promise<T> {
   using clock = new SteadyClock(systemClock());
   const options = { timeoutMs: connectTimeoutMs, signal: ui.signal };
   const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, homedir(), server, options);
-  await using client = await UnaryClient.openAny({ clock, security: certificate?.security ?? null }, server, options);
+  const parts = { clock, security: certificate?.security ?? null };
+  await using client = await (mayAskAny
+    ? UnaryClient.openAny(parts, certificate?.cluster ?? server, { ...options, headStartMs })
+    : UnaryClient.openAny(parts, server, options));
   return await work(new AdminClient(client, ui.signal));
 }
 

@@ -250,4 +250,11 @@ export function printClients(clients: readonly Client[], ui: Ui): void {
       shortId(clientId),
     ]),
   );
+  // A server of an older release reports no detours.
+  for (const { host, mountpoint, detours = [] } of clients) {
+    for (const { toNode, relayNode } of detours)
+      ui.print(
+        `  ${ui.paint("yellow", "!")} ${shownText(`${host}:${mountpoint}`)} reaches server ${toNode} only through server ${relayNode}`,
+      );
+  }
 }

@@ -4,12 +4,13 @@ import { hostname } from "node:os";
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, Clock, IdRange, Logger } from "@cfs/core";
-import { addressOf, NetworkTransport, serverText, TransportChoice } from "@cfs/rpc";
-import type { Address, Connection, ServerAddress, TransportOptions } from "@cfs/rpc";
-import { ServerAddresses, SessionClient } from "@cfs/session/client";
+import { serverText, TransportChoice } from "@cfs/rpc";
+import type { ServerAddress, TransportOptions } from "@cfs/rpc";
+import { SessionClient } from "@cfs/session/client";
 import type { SessionClientOptions, SessionClientParts } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
 import type { CachedVfsSettings } from "@cfs/vfs";
+import { ClusterWays } from "./cluster-ways.ts";
 import { DirectReads } from "./direct/direct-reads.ts";
 import { DirectWrites } from "./direct/direct-writes.ts";
 import { PackMemory } from "./direct/pack-memory.ts";
@@ -41,6 +42,7 @@ export interface ConnectedVfs {
   readonly remote: SessionClient;
   readonly reader: DirectReads;
   readonly writer: DirectWrites;
+  readonly ways: Pick<ClusterWays, "detours">;
   /** False when the certificate of this machine does not allow it to act as root. */
   readonly mayBeRoot: boolean;
   /** The users and groups that it may act as. Null: all. */
@@ -81,16 +83,12 @@ export async function connectVfs(
   const memory = new PayloadMemory();
   const choice = await TransportChoice.open({ clock, logger, random: systemRandom() }, options);
   const certificate = await OwnCertificate.keep({ clock, logger }, options.home, options.server, { timeoutMs: connectTimeoutMs });
-  const transport = new NetworkTransport({ clock, pool: memory, choice, security: () => certificate?.security ?? null });
-  const servers = new ServerAddresses([options.server, ...(options.server.others ?? [])], clock);
+  const ways = new ClusterWays({ clock, logger, pool: memory, choice, certificate }, options.server);
   const keeping = options.settings?.isReadOnly === true ? null : keepChanges(logger);
   const remote = await openSession(
     {
-      connect: (signal, wanted) => {
-        const connect = (address: Address): Promise<Connection> => transport.connect(address, { timeoutMs: connectTimeoutMs, signal });
-        return wanted === undefined ? servers.connect(connect) : connect(addressOf(wanted));
-      },
-      onServers: (serving, all) => servers.learn(serving, all),
+      connect: ways.session,
+      onServers: (serving, all) => ways.servers.learn(serving, all),
       clock,
       machineClock,
       logger,
@@ -108,12 +106,13 @@ export async function connectVfs(
     },
   ).catch(async (reason: unknown) => {
     keeping?.end();
+    await ways.close();
     await certificate?.close();
     throw reason;
   });
-  const reader = new DirectReads({ remote, memory, clock, logger, connect: blocksBy(transport) });
+  const reader = new DirectReads({ remote, memory, clock, logger, connect: ways.blocks });
   const packMemory = new PackMemory();
-  const writer = new DirectWrites({ remote, memory, packMemory, clock, logger, connect: blocksBy(transport) });
+  const writer = new DirectWrites({ remote, memory, packMemory, clock, logger, connect: ways.blocks });
   if (options.hasDirectWrites !== false) remote.sender = writer;
   const vfs = new CachedVfs({ remote, reader, clock, logger, slabs: keeping?.kept }, options.settings);
   return {
@@ -121,20 +120,17 @@ export async function connectVfs(
     remote,
     reader,
     writer,
+    ways,
     mayBeRoot: certificate === null || certificate.ids === null,
     ids: certificate?.ids ?? null,
     get isLeftToNext() {
       return remote.state.kind === "connecting" && (remote.undurableCount === 0 || keeping?.kept.isComplete === true);
     },
     async close() {
-      for (const part of [vfs, remote, reader, writer, certificate]) await part?.close();
+      for (const part of [vfs, remote, reader, writer, ways, certificate]) await part?.close();
       keeping?.end();
     },
   };
-}
-
-function blocksBy(transport: NetworkTransport): (address: string, signal: AbortSignal) => Promise<Connection> {
-  return async (address, signal) => transport.connect(addressOf(address), { timeoutMs: connectTimeoutMs, signal, service: "Blocks" });
 }
 
 /**

@@ -16,6 +16,7 @@ import { connect, createServer } from "node:net";
 import type { Server } from "node:net";
 import { CfsError, listCfsMounts, SteadyClock, systemClock } from "@cfs/core";
 import type { Clock, MountEntry } from "@cfs/core";
+import type { Detour } from "@cfs/rpc";
 import type { MountFlag } from "./mount-flags.ts";
 
 export interface MountStatus {
@@ -39,6 +40,8 @@ export interface MountStatus {
   readonly flags: readonly MountFlag[];
   readonly residentBytes: number;
   readonly clientId: string;
+  /** Servers that it reaches only through another one. A mount of an older release has no list. */
+  readonly detours?: readonly Detour[];
 }
 
 export type MountAnswer =
@@ -108,6 +111,7 @@ export function startingStatus(mount: Pick<MountStatus, "mountpoint" | "server" 
     flags,
     residentBytes: process.memoryUsage.rss(),
     clientId: "",
+    detours: [],
   };
 }
 

@@ -9,7 +9,7 @@ import { CfsError, idsOfGrants, Periodic } from "@cfs/core";
 import type { Clock, IdRange, Logger } from "@cfs/core";
 import { addressOf, addressText, clusterSecurity, datesOf, renew, trustService, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity, EnrolOptions, ServerAddress } from "@cfs/rpc";
-import { CredentialStore, isGrant, keyringLabel } from "@cfs/trust";
+import { CredentialStore, isGrant, isLoopback, keyringLabel } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 
 export interface OwnCertificateParts {
@@ -101,6 +101,16 @@ export class OwnCertificate {
     } catch (reason) {
       this.#parts.logger.warn("the saved certificate of this machine cannot be read", { reason: CfsError.from(reason).message });
     }
+  }
+
+  /**
+   * The servers that were named, and then those that the certificate knows on other machines. A
+   * server of this machine stands for itself, because another one may have its port by now.
+   */
+  get cluster(): ServerAddress {
+    if (isLoopback(this.#server.host)) return this.#server;
+    const named = new Set(this.#server.others?.map(addressText));
+    return { ...this.#server, others: this.#servers.slice(1).filter((other) => named.has(addressText(other)) || !isLoopback(other.host)) };
   }
 
   get #servers(): Address[] {

@@ -11,6 +11,8 @@ const callTimeoutMs = 15_000;
 /** A busy cluster needs some seconds for a fail-over, or to give shards to a new server. */
 const patienceMs = 10_000;
 const retryMs = 200;
+/** Then the next server is asked too. */
+const headStartMs = 1_000;
 
 /**
  * The paths of the server's drives if it runs on this machine, otherwise none. Fails at once when
@@ -21,7 +23,7 @@ export async function localDrivesOf(server: ServerAddress, home: string): Promis
   const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, home, server, { timeoutMs: connectTimeoutMs });
   const parts = { clock, security: certificate?.security ?? null };
   for (const endMs = clock.monotonicMs() + patienceMs; ; await delay(retryMs)) {
-    await using client = await UnaryClient.openAny(parts, server, { timeoutMs: connectTimeoutMs });
+    await using client = await UnaryClient.openAny(parts, certificate?.cluster ?? server, { timeoutMs: connectTimeoutMs, headStartMs });
     try {
       const { drives } = await client.call(adminService.driveList, {}, { timeoutMs: callTimeoutMs });
       if (localConnectName(server) === null) return [];

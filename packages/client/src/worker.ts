@@ -10,13 +10,12 @@ import { fileTime, FuseDevice } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { SessionClient } from "@cfs/session/client";
-import type { CachedVfs, CachedVfsSettings } from "@cfs/vfs";
+import type { CachedVfsSettings } from "@cfs/vfs";
 import { startAbortGuard } from "./abort-guard.ts";
 import { connectVfs } from "./connected-vfs.ts";
+import type { ConnectedVfs } from "./connected-vfs.ts";
 import { serveControl, startingStatus } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
-import type { DirectReads } from "./direct/direct-reads.ts";
-import type { DirectWrites } from "./direct/direct-writes.ts";
 import type { CacheMode } from "./mount.ts";
 import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
 import type { MountFlag } from "./mount-flags.ts";
@@ -74,7 +73,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     { clock, machineClock, logger },
     { ...config, name: config.mountpoint, isAlone: config.cacheMode === "writeback", settings: { ...vfsSettings(config), mayCacheNames } },
   );
-  const { vfs, remote, reader, writer } = connected;
+  const { vfs, remote } = connected;
   const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
   const session = new FuseSession(
     { vfs, device, clock, logger },
@@ -89,7 +88,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   session.start();
   await session.ready;
   await setReadAhead(config.mountpoint, readAheadBytes, logger);
-  status = () => mountStatus(config, { remote, reader, writer, vfs, clock, isShutDown: session.isShutDown });
+  status = () => mountStatus(config, connected, clock, session.isShutDown);
   logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
   const ended = session.ended.then(async () => {
     guard.close();
@@ -138,17 +137,8 @@ function isOutOfReach({ state }: SessionClient, clock: Clock): boolean {
 
 const shutDownReason = "a program has shut it down (FS_IOC_SHUTDOWN): every call fails with EIO until it is unmounted and mounted again";
 
-function mountStatus(
-  config: WorkerConfig,
-  {
-    remote,
-    reader,
-    writer,
-    vfs,
-    clock,
-    isShutDown,
-  }: { remote: SessionClient; reader: DirectReads; writer: DirectWrites; vfs: CachedVfs; clock: Clock; isShutDown: boolean },
-): MountStatus {
+function mountStatus(config: WorkerConfig, connected: ConnectedVfs, clock: Clock, isShutDown: boolean): MountStatus {
+  const { remote, reader, writer, vfs, ways } = connected;
   const { state } = remote;
   const waitingSeconds = state.kind === "connecting" ? (clock.monotonicMs() - state.sinceMs) / 1000 : 0;
   return {
@@ -161,6 +151,7 @@ function mountStatus(
     directReadBytes: reader.readBytes,
     directWriteBytes: writer.writtenBytes,
     clientId: remote.clientId,
+    detours: ways.detours,
   };
 }
 

@@ -138,6 +138,8 @@ export interface Client {
   readonly leases: number;
   /** The id of the certificate that it has shown; empty without one, and while it is away. */
   readonly certificate: string;
+  /** The servers that its machine reaches only through another one. */
+  readonly detours: readonly { readonly toNode: number; readonly relayNode: number }[];
 }
 
 export type ClientListRequest = Readonly<Record<never, never>>;

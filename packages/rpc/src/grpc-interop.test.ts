@@ -181,10 +181,10 @@ describe.each(["on this machine", "between machines"])("%s", (where) => {
     expect(observed.aborts.every((reason) => reason instanceof CfsError)).toBe(true);
   });
 
-  test.each(["Session", "Blocks", "Raft", "Drives", "Shards"])(
+  test.each(["Session", "Blocks", "Raft", "Drives", "Shards", "Relay"])(
     "the hot stream %s: batches there and back, and a clean end",
     async (name) => {
-      const client = await stockClient(`cfs.v1.${name}`, name === "Session" || name === "Blocks" ? "client" : "node");
+      const client = await stockClient(`cfs.v1.${name}`, ["Session", "Blocks", "Relay"].includes(name) ? "client" : "node");
       onTestFinished(() => client.close());
       const stream = client["Stream"]?.() as ClientDuplexStream<Reply, Reply>;
       const body = Buffer.concat([

@@ -2,6 +2,11 @@
 export { NetworkTransport } from "./network-transport.ts";
 export { TransportChoice, transportModes } from "./transport-choice.ts";
 export type { ConnectionReport, TransportMode, TransportOptions, TransportUse } from "./transport-choice.ts";
+export { discardConnection, firstToConnect } from "./first-to-connect.ts";
+export { Relay } from "./relay.ts";
+export type { RelayReport } from "./relay.ts";
+export type { Detour } from "./route.ts";
+export { Routes } from "./routes.ts";
 export { limits } from "./limits.ts";
 export { RpcServer } from "./rpc-server.ts";
 export type { Route } from "./rpc-server.ts";

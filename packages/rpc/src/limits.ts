@@ -61,6 +61,8 @@ export const limits = {
   reasonLengthMax: 200,
   /** Sockets of one server: every client and node of a large cluster. */
   connectionsMax: 4096,
+  /** Tunnels of one relay. Each holds at most a window, a message and the low-water mark. */
+  tunnelsMax: 256,
   /** Streams at once on one session: one hot stream and admin calls. */
   streamsPerSessionMax: 256,
   /** A unary message: admin requests and reports. */

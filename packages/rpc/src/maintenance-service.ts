@@ -2,6 +2,7 @@
  * cfs.v1.Maintenance in TypeScript. proto/maintenance.proto explains the methods and the fields.
  */
 import type { Drive, DriveAddRequest, DriveReply } from "./admin-service.ts";
+import type { RelayReport } from "./relay.ts";
 import { messageCodec } from "./schema.ts";
 import type { UnaryMethod } from "./service.ts";
 import type { ConnectionReport } from "./transport-choice.ts";
@@ -31,6 +32,7 @@ export interface ReportReply {
   readonly isAuthorityLocked: boolean;
   readonly connections: readonly ConnectionReport[];
   readonly connectionCount: number;
+  readonly relayed: readonly RelayReport[];
 }
 
 interface Place {

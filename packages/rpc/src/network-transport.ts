@@ -23,6 +23,7 @@ import { StreamConnection } from "./stream-connection.ts";
 import { helloHeader, TransportChoice } from "./transport-choice.ts";
 import { addressText, plainPayloadPool } from "./transport.ts";
 import type { Address, Connection, ConnectOptions, Listener, OnConnection, PayloadPool, StreamService, Transport } from "./transport.ts";
+import { decodeVerdict, socketPair, TunnelEnd } from "./tunnel.ts";
 
 export interface NetworkTransportParts {
   readonly clock: Clock;
@@ -49,8 +50,20 @@ export interface NetworkTransportOptions {
   readonly isLocalPreferred?: boolean;
 }
 
+/** A connection through a relay. */
+export interface RelayedConnection {
+  readonly connection: Connection;
+  /** Resolves when the tunnel has closed. */
+  readonly closed: Promise<void>;
+  /** Ends it at once. Its owner hears the reason. */
+  cut(reason: CfsError): void;
+}
+
 export const defaultKeepAliveMs = 5000;
 export const defaultCloseTimeoutMs = 2000;
+
+/** A fabric would need the direct way. */
+const tunnelChoice = new TransportChoice("comes through a relay");
 
 export class NetworkTransport implements Transport {
   readonly #clock: Clock;
@@ -79,8 +92,43 @@ export class NetworkTransport implements Transport {
     const doing = `cannot connect to ${peer}`;
     return await withDeadline(this.#clock, options, doing, async (onCancel) => {
       const socket = await openSocket({ clock: this.#clock }, address, doing, onCancel);
-      return await this.#openStream({ socket, peer, security }, options.service ?? "Session", onCancel);
+      return (await this.#openStream({ socket, peer, security, choice: this.#choice }, options.service ?? "Session", onCancel)).connection;
     });
+  }
+
+  /**
+   * Connects to `address` through a tunnel of `relay`. If the relay does not reach it either, the
+   * error has the address in its detail `unreached`.
+   */
+  async connectThrough(relay: Address, address: Address, options: ConnectOptions): Promise<RelayedConnection> {
+    const peer = addressText(address);
+    const doing = `cannot connect to ${peer} through ${addressText(relay)}`;
+    const beginMs = this.#clock.monotonicMs();
+    const stream = await this.connect(relay, { ...options, service: "Relay" }).catch((cause: unknown) => {
+      options.signal?.throwIfAborted();
+      const { code, text } = CfsError.from(cause);
+      // Only a revocation says something about the client. The rest is a fault of this relay.
+      throw code === "KEY_REVOKED" ? cause : new CfsError("UNREACHABLE", `${doing}: ${text}`, { cause });
+    });
+    const tunnel = new TunnelEnd({ clock: this.#clock, pool: this.#pool }, stream);
+    const timeoutMs = Math.max(1, options.timeoutMs - (this.#clock.monotonicMs() - beginMs));
+    try {
+      return await withDeadline(this.#clock, { ...options, timeoutMs }, doing, async (onCancel) => {
+        tunnel.send(Buffer.from(peer));
+        const refusal = decodeVerdict(await tunnel.greeting());
+        if (refusal !== null) {
+          const isDown = refusal.code === "UNREACHABLE" || refusal.code === "TIMED_OUT";
+          throw new CfsError("UNREACHABLE", `${doing}: ${refusal.text}`, { details: isDown ? { unreached: peer } : {} });
+        }
+        const [socket, far] = await socketPair();
+        tunnel.join(far);
+        const parts = { socket, peer, security: this.#security(), choice: tunnelChoice };
+        return { ...(await this.#openStream(parts, options.service ?? "Session", onCancel)), closed: tunnel.closed };
+      });
+    } catch (reason) {
+      tunnel.close();
+      throw reason;
+    }
   }
 
   listen(address: Address, onConnection: OnConnection): Promise<Listener> {
@@ -118,12 +166,12 @@ export class NetworkTransport implements Transport {
   }
 
   #openStream(
-    parts: { readonly socket: Socket; readonly peer: string; readonly security: ClientSecurity | null },
+    parts: { readonly socket: Socket; readonly peer: string; readonly security: ClientSecurity | null; readonly choice: TransportChoice },
     service: StreamService,
     onCancel: (run: () => void) => void,
-  ): Promise<Connection> {
-    const { peer, security } = parts;
-    const { promise, resolve, reject } = Promise.withResolvers<Connection>();
+  ): Promise<Omit<RelayedConnection, "closed">> {
+    const { peer, security, choice } = parts;
+    const { promise, resolve, reject } = Promise.withResolvers<Omit<RelayedConnection, "closed">>();
     const call = (): void => {
       const target = {
         ":method": "POST",
@@ -131,12 +179,12 @@ export class NetworkTransport implements Transport {
         ":authority": peer,
         ":path": streamPath(service),
       };
-      const ownHello = this.#choice.hello();
+      const ownHello = choice.hello();
       const stream = session.request({ ...target, "content-type": grpcContentType, te: "trailers", [helloHeader]: ownHello });
       const end = new ClientEnd(stream, session, (refusal, { [helloHeader]: peerHello }) => {
         if (refusal !== null) return session.cut(refusal);
         const meeting = { stream: connection, pool: this.#pool, isServer: false, host: session.host, ownHello, peerHello };
-        resolve(this.#choice.join(meeting).connection);
+        resolve({ connection: choice.join(meeting).connection, cut: (reason) => session.cut(reason) });
       });
       const connection: StreamConnection = new StreamConnection(
         { end, pool: this.#pool, peer, after: (delayMs, run) => this.#clock.after(delayMs, run) },

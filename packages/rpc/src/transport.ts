@@ -113,10 +113,10 @@ export interface Address {
 
 /**
  * What a connection is for: the session of a mount, the Raft groups of two nodes, the drives of
- * another node, or the direct reads of a mount.
+ * another node, the direct reads of a mount, calls between nodes, or a tunnel to another node.
  * On the wire it is the gRPC method /cfs.v1.<Service>/Stream.
  */
-export const streamServices = ["Session", "Raft", "Drives", "Blocks", "Shards"] as const;
+export const streamServices = ["Session", "Raft", "Drives", "Blocks", "Shards", "Relay"] as const;
 export type StreamService = (typeof streamServices)[number];
 
 /** Must set `onFrames` and `onClosed` before it returns, or close the connection. */

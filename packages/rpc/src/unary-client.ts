@@ -10,6 +10,7 @@ import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { constants } from "node:http2";
 import type { ClientHttp2Stream, IncomingHttpHeaders } from "node:http2";
+import { firstToConnect } from "./first-to-connect.ts";
 import { errorOfTrailers } from "./grpc-status.ts";
 import { formatGrpcTimeout } from "./grpc-timeout.ts";
 import { forwardedHeader, grpcContentType, openSession, withDeadline } from "./http2-session.ts";
@@ -42,18 +43,15 @@ export class UnaryClient {
     return new UnaryClient(parts, open);
   }
 
-  /** Of the first one that can be reached. */
-  static async openAny(parts: UnaryClientParts, server: ServerAddress, options: ConnectOptions): Promise<UnaryClient> {
-    let failure: unknown = null;
-    for (const address of [server, ...(server.others ?? [])]) {
-      try {
-        return await UnaryClient.open(parts, address, options);
-      } catch (reason) {
-        options.signal?.throwIfAborted();
-        failure ??= reason;
-      }
-    }
-    throw failure;
+  /** Of the first one that answers. Without `headStartMs`, each has all of its time for itself. */
+  static openAny(parts: UnaryClientParts, server: ServerAddress, options: ConnectOptions & { headStartMs?: number }): Promise<UnaryClient> {
+    return firstToConnect(parts.clock, {
+      ways: [server, ...(server.others ?? [])],
+      headStartMs: options.headStartMs ?? options.timeoutMs,
+      connect: (address, won) =>
+        UnaryClient.open(parts, address, { ...options, signal: AbortSignal.any([won, ...(options.signal ? [options.signal] : [])]) }),
+      discard: (client) => client.close(),
+    });
   }
 
   private constructor(parts: UnaryClientParts, open: OpenSession) {

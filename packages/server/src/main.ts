@@ -125,7 +125,7 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   let onFailed = (reason: CfsError): void => failedEarly.abort(reason);
   let trust: NodeTrust | null = null;
   const parts = { io, store, drives, clock, machineClock, driveClock, random, logger, choice, trust: () => trust };
-  const node = await Node.open(parts, { ...options, shardCount, startedMs }, (reason) => onFailed(reason));
+  const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
   onStateFailed = (directory) =>
     store.directories.length > 0 ? node.stateFailed(directory) : onFailed(new CfsError("IO", "no copy of the state is left"));

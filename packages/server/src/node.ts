@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SteadyClock } from "@cfs/core";
-import { addressOf, adminService, maintenanceService, NetworkTransport, serveUnary } from "@cfs/rpc";
+import { addressOf, adminService, limits, maintenanceService, NetworkTransport, Relay, serveUnary } from "@cfs/rpc";
 import type { Address, AdminService, Client, Connection, Handlers, Route, StreamService, TransportChoice, Transport } from "@cfs/rpc";
 import { encodeCommand, rulesVersionMax } from "@cfs/namespace";
 import type { AbandonableIo, MirroredKv } from "@cfs/storage";
@@ -73,6 +73,8 @@ export interface NodeOptions extends ServiceOptions {
   /** Of a new file system; null: one. An old one must have as many, where it is not null. */
   readonly shardCount: number | null;
   readonly labels: readonly string[];
+  /** Sockets that its listener accepts. Default: `limits`. */
+  readonly connectionsMax?: number;
 }
 
 const logCacheBytes = 8 << 20;
@@ -97,6 +99,7 @@ export class Node {
   readonly #own: OwnDrives;
   readonly #tickets: Tickets;
   readonly #blocks: BlockService;
+  readonly #relay: Relay;
   readonly #transport: Transport;
   readonly #links: PeerLinks;
   readonly #replicas: Replicas;
@@ -124,10 +127,14 @@ export class Node {
     this.#log = log;
     this.#own = own;
     this.#upkeep = upkeep;
+    // The socket of a tunnel takes a descriptor from those that are kept for local connections.
+    const tunnelsMax = Math.min(limits.tunnelsMax, (options.connectionsMax ?? limits.connectionsMax) / 2);
+    this.#relay = new Relay({ clock, pool: payloadPool(parts.io.pool), nodeAt: (address) => this.#nodeAt(address) }, { tunnelsMax });
     this.metrics = new NodeMetrics({
       isServing: () => this.isServing,
       rebuiltBytes: () => upkeep.rebuilder.rebuiltBytes,
       rejections: () => parts.trust()?.check.rejections ?? {},
+      relay: this.#relay,
       clusterText: async () => this.#serving.current?.metrics.text() ?? "",
     });
     this.#tickets = new Tickets({ clock, secret: () => parts.trust()?.gossipKeys[0] ?? null });
@@ -170,6 +177,7 @@ export class Node {
     const failures = new Map<string, CfsError>();
     let onDriveFailed = (driveId: string, reason: CfsError): void => void failures.set(driveId, reason);
     let ownAddress = (): string => "";
+    let relayed = (): Relay["reports"] => [];
     const log = await openNodeLog(
       { io, drives: list, driveClock, random, logger },
       {
@@ -216,6 +224,7 @@ export class Node {
       ...parts,
       log: log.log,
       own,
+      relayed: () => relayed(),
       connectDrives: (other, signal) => node.#connect(other, signal, "Drives"),
     });
     stack.defer(() => upkeep.close());
@@ -223,6 +232,7 @@ export class Node {
     onDriveFailed = (driveId, reason) => upkeep.driveSet.writeFailed(driveId, reason);
     for (const [driveId, reason] of failures) onDriveFailed(driveId, reason);
     ownAddress = () => node.#address;
+    relayed = () => node.#relay.reports;
     // Who needs nobody else serves before anybody can ask.
     if (replicas.isOnlyVoter) await node.#serving.begin();
     stack.move();
@@ -277,6 +287,13 @@ export class Node {
 
   #addressOf(node: number): string | null {
     return this.#links.addressOf(node) ?? this.#replicas.map?.nodes.find(({ number }) => number === node)?.address ?? null;
+  }
+
+  /** The other node that has this address in the table of nodes. */
+  #nodeAt(address: string): number | null {
+    const { map, self } = this.#replicas;
+    const isThere = (node: number): boolean => node !== self && this.#addressOf(node) === address && !this.#links.isDisplaced(node);
+    return map?.nodes.find(({ number, state }) => state !== "removed" && isThere(number))?.number ?? null;
   }
 
   get #callsParts(): ServingCallsParts {
@@ -351,6 +368,7 @@ export class Node {
   accept(connection: Connection, service: StreamService): void {
     if (service === "Session") return this.#serving.accept(connection);
     if (service === "Blocks") return this.#blocks.accept(connection);
+    if (service === "Relay") return this.#relay.accept(connection);
     // A node that is alone has nobody who could come.
     const hasOthers = this.#replicas.self !== 1 || (this.#replicas.map?.nodes.length ?? 0) > 1;
     if (hasOthers && service === "Shards") return this.#serving.streams.accept(connection);

@@ -15,6 +15,7 @@ function openTo(identity: PeerIdentity | null): string[] {
 const ofClients = [
   "Session/Stream",
   "Blocks/Stream",
+  "Relay/Stream",
   "Trust/Enrol",
   "Trust/Renew",
   "Trust/Keyring",

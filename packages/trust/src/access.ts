@@ -11,6 +11,7 @@ export type Access = "anyone" | "renewal" | "enrolled" | "client" | "node" | "ad
 export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Session/Stream": "client",
   "/cfs.v1.Blocks/Stream": "client",
+  "/cfs.v1.Relay/Stream": "client",
   "/cfs.v1.Raft/Stream": "node",
   "/cfs.v1.Drives/Stream": "node",
   "/cfs.v1.Shards/Stream": "node",

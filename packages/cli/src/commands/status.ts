@@ -51,10 +51,10 @@ async function mountReports(): Promise<MountReport[]> {
   );
 }
 
-async function serverReport(address: ServerAddress, ui: Ui): Promise<ServerReport> {
+async function serverReport(address: ServerAddress, mayAskAny: boolean, ui: Ui): Promise<ServerReport> {
   const server = formatServers(address);
   try {
-    return { server, status: await withAdmin(address, ui, (admin) => admin.status()), error: null };
+    return { server, status: await withAdmin(address, ui, (admin) => admin.status(), { mayAskAny }), error: null };
   } catch (reason) {
     ui.signal.throwIfAborted();
     if (!(reason instanceof CfsError)) throw reason;
@@ -113,6 +113,10 @@ function printMount(mount: MountReport, ui: Ui): void {
       `  ${ui.paint("yellow", "!")} the server has been away for ${formatDuration(status.waitingSeconds)}: ${status.reason}; programs wait, and continue when it is back`,
     );
   } else if (status.reason !== "") ui.print(`  ${ui.paint("red", "!")} ${status.reason}`);
+  for (const { server: unreached, relay, seconds } of status.detours ?? []) {
+    const what = `server ${unreached} has not answered directly for ${formatDuration(seconds)}, so the mount reaches it through ${relay}`;
+    ui.print(`  ${ui.paint("yellow", "!")} ${shownText(what)}; check the routes and firewalls between this machine and that server`);
+  }
 }
 
 function printServer({ server, status, error }: ServerReport, ui: Ui): void {
@@ -125,7 +129,7 @@ function printServer({ server, status, error }: ServerReport, ui: Ui): void {
 
 export async function runStatus(named: ServerAddress | undefined, ui: Ui): Promise<boolean> {
   const [mounts, pools] = await Promise.all([mountReports(), named === undefined ? poolReports(ui) : []]);
-  const asked = await Promise.all(serversToAsk(named, mounts).map((address) => serverReport(address, ui)));
+  const asked = await Promise.all(serversToAsk(named, mounts).map((address) => serverReport(address, named === undefined, ui)));
   // A machine that has only pools needs no server.
   const servers = mounts.length === 0 && pools.length > 0 ? asked.filter(({ error }) => error?.code !== "UNREACHABLE") : asked;
   ui.result({ mounts, servers, pools }, () => {

@@ -137,6 +137,7 @@ const client: Client = {
   connectedMs: 61_000,
   certificate: "",
   leases: 12,
+  detours: [{ toNode: 3, relayNode: 2 }],
 };
 
 async function* tierWork(): AsyncGenerator<TierProgress> {

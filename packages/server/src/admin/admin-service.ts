@@ -52,7 +52,10 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
       return scrubs.run(() => scrub(parts, request, drive, signal));
     },
     fsck: (request, { signal }): AsyncIterable<FsckProgress> => checks.run(() => fsck(parts, request, signal)),
-    clientList: async () => ({ clients: status.clients }),
+    clientList: async () => {
+      await status.askNodes();
+      return { clients: status.clients };
+    },
     clientEvict: async ({ client: named }) => {
       const client = clientNamed(status.clients, named);
       await engine.sessions.evict(client.clientId as ClientId, "this client was evicted: cfs admin client evict");

@@ -3,6 +3,7 @@
  * why, what the cluster does about it, and how long that takes. Pure: facts in, sentences out.
  */
 import { formatBytes, formatDuration } from "@cfs/core";
+import type { RelayReport } from "@cfs/rpc";
 import type { DrainDetails, NodeDetails } from "./details.ts";
 
 export interface ServerFacts {
@@ -14,6 +15,10 @@ export interface ServerFacts {
    */
   readonly graceLeftMs: number | null;
   readonly isGivenUp: boolean;
+}
+
+export interface DetourFacts extends RelayReport {
+  readonly relayNode: number;
 }
 
 export interface ClusterFacts extends Pick<NodeDetails, "protection" | "healing" | "drains"> {
@@ -28,6 +33,7 @@ export interface ClusterFacts extends Pick<NodeDetails, "protection" | "healing"
   readonly spareVoters: { readonly nodes: number; readonly domains: number };
   /** Segments wait to be re-encoded, and the drives have no space for the copies. */
   readonly isShortOfSpace: boolean;
+  readonly detours: readonly DetourFacts[];
 }
 
 /** A server that was drained may be off. */
@@ -77,8 +83,23 @@ function drainLine({ node, remainingBytes, hasVotes, isSafe }: DrainDetails): st
   return `server ${node} is being drained: it still ${left}`;
 }
 
-export function clusterNotes({ healing, drains, protection, spareVoters, isShortOfSpace }: ClusterFacts): string[] {
-  const found = drains.map(drainLine);
+/** A line names so many machines. */
+const namedMachinesMax = 3;
+
+/** One line for each server. The cluster itself is healthy, so these are no warnings. */
+function detourLines({ servers, detours }: ClusterFacts): string[] {
+  return servers.flatMap(({ number, address }) => {
+    const all = [...new Set(detours.filter(({ toNode }) => toNode === number).map(({ from }) => from))];
+    const more = all.length > namedMachinesMax ? ` and ${all.length - namedMachinesMax} more` : "";
+    const who = `mounts on ${all.slice(0, namedMachinesMax).join(", ")}${more}`;
+    const next = "check the routes and firewalls between them";
+    return all.length === 0 ? [] : [`${who} reach server ${number} (${address}) only through another server; ${next}`];
+  });
+}
+
+export function clusterNotes(facts: ClusterFacts): string[] {
+  const { healing, drains, protection, spareVoters, isShortOfSpace } = facts;
+  const found = [...drains.map(drainLine), ...detourLines(facts)];
   if (healing !== null) {
     const { doneBytes, remainingBytes, bytesPerSecond, remainingMs } = healing;
     const pace = remainingMs === null ? "" : ` at ${formatBytes(bytesPerSecond)}/s, about ${formatDuration(remainingMs / 1000)} left`;

@@ -17,6 +17,7 @@ const well: HealthFacts = {
   voters: [1, 2, 3],
   spareVoters: { nodes: 1, domains: 1 },
   isShortOfSpace: false,
+  detours: [],
   layout: { k: 4, m: 2 },
   repairQueued: 0,
   reencodeWaiting: 0,
@@ -118,4 +119,12 @@ test("what is by design is a note, and the node is well", () => {
   });
   expect(health).toMatchObject({ level: "ok", warnings: [] });
   expect(health.notes).toHaveLength(3);
+});
+
+test("mounts that need a relay are a note for each server, and the cluster stays healthy", () => {
+  const detours = [1, 2, 3, 4, 4, 5].map((host) => ({ from: `10.0.0.${host}`, certificate: "", toNode: 3, relayNode: 1, tunnels: 1 }));
+  expect(judgeHealth({ ...well, detours })).toMatchObject({
+    level: "ok",
+    notes: [expect.stringMatching(/^mounts on 10.0.0.1, 10.0.0.2, 10.0.0.3 and 2 more reach server 3 \(n3:9400\) only through another/)],
+  });
 });

@@ -16,7 +16,7 @@ import { waitAtMost } from "../wait-at-most.ts";
 import type { NodeDetails, ProtectionDetails } from "./details.ts";
 import { nodesOf } from "./own-calls.ts";
 import { judgeHealth } from "./health.ts";
-import type { ClusterFacts } from "./cluster-health.ts";
+import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
 import type { Health } from "./health.ts";
 import type { Replicas } from "../engine/replicas.ts";
 import { explainSpace } from "./space.ts";
@@ -153,7 +153,13 @@ export class NodeStatus {
       healing: overview.progress,
       drains: nodes.drains,
       isShortOfSpace: overview.summaries.some(({ hasSpace }) => !hasSpace),
+      detours: this.#detours,
     };
+  }
+
+  get #detours(): readonly DetourFacts[] {
+    const { reports } = this.#parts;
+    return reports.nodes.flatMap((relayNode) => reports.of(relayNode)?.relayed.map((report) => ({ ...report, relayNode })) ?? []);
   }
 
   get tier(): TierStatus | null {
@@ -237,8 +243,11 @@ export class NodeStatus {
   get clients(): readonly Client[] {
     const { engine, clock } = this.#parts;
     const { summaries } = engine.overview;
+    const detours = Map.groupBy(this.#detours, ({ certificate }) => certificate);
+    detours.delete("");
     return engine.sessions.sessions.map(({ sinceMs, ...session }) => ({
       ...session,
+      detours: (detours.get(session.certificate) ?? []).map(({ toNode, relayNode }) => ({ toNode, relayNode })),
       leases: summaries.reduce((sum, { leases }) => sum + (leases[session.clientId] ?? 0), 0),
       connectedMs: Math.floor(clock.monotonicMs() - sinceMs),
     }));

@@ -1,4 +1,5 @@
 /** The metrics that every node has, whether it serves or not. */
+import type { Relay } from "@cfs/rpc";
 import { collectDefaultMetrics, Counter, Gauge, Registry } from "prom-client";
 
 export interface NodeMetricsParts {
@@ -6,6 +7,7 @@ export interface NodeMetricsParts {
   readonly rebuiltBytes: () => number;
   /** Connections and calls from other machines, by reason; empty without certificates. */
   readonly rejections: () => Readonly<Record<string, number>>;
+  readonly relay: Pick<Relay, "reports" | "relayedBytes">;
   /** The metrics of the engine; empty while this node does not serve. */
   readonly clusterText: () => Promise<string>;
 }
@@ -41,6 +43,28 @@ export class NodeMetrics {
       collect() {
         rejections.reset();
         for (const [reason, count] of Object.entries(parts.rejections())) rejections.inc({ reason }, count);
+      },
+    });
+    this.#registerRelay(parts.relay);
+  }
+
+  #registerRelay(relay: NodeMetricsParts["relay"]): void {
+    const registers = [this.#registry];
+    const tunnels = new Gauge({
+      name: "cfs_relayed_connections",
+      help: "Connections of mounts that pass this server, because they do not reach another one directly",
+      registers,
+      collect() {
+        tunnels.set(relay.reports.reduce((sum, report) => sum + report.tunnels, 0));
+      },
+    });
+    const bytes = new Counter({
+      name: "cfs_relayed_bytes_total",
+      help: "Bytes that this server has passed between mounts and other servers",
+      registers,
+      collect() {
+        bytes.reset();
+        bytes.inc(relay.relayedBytes);
       },
     });
   }

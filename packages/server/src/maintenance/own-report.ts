@@ -5,7 +5,7 @@
  * seconds, and nobody waits long for them, because a drive may hang.
  */
 import type { Clock } from "@cfs/core";
-import type { ReportReply, ReportRequest, TransportChoice } from "@cfs/rpc";
+import type { RelayReport, ReportReply, ReportRequest, TransportChoice } from "@cfs/rpc";
 import type { Drive, FileGroupLog, MirroredKv } from "@cfs/storage";
 import { directoryBytes } from "../admin/directory-size.ts";
 import type { MeasuredSpace } from "../admin/space.ts";
@@ -21,6 +21,7 @@ export interface OwnReportParts {
   readonly store: Pick<MirroredKv, "directories">;
   readonly isAuthorityLocked: () => boolean;
   readonly choice: TransportChoice;
+  readonly relayed: () => readonly RelayReport[];
   readonly clock: Clock;
 }
 
@@ -49,6 +50,7 @@ export class OwnReport {
       isAuthorityLocked: this.#parts.isAuthorityLocked(),
       connections: [],
       connectionCount: this.#parts.choice.accepted.size,
+      relayed: this.#parts.relayed(),
       ...this.#measured,
     };
   }

@@ -2,7 +2,7 @@
  * The work on drives that every node does, whether it serves or not, and the service "Maintenance"
  * by which the coordinator asks for it.
  */
-import type { Handlers, MaintenanceService } from "@cfs/rpc";
+import type { Handlers, MaintenanceService, RelayReport } from "@cfs/rpc";
 import type { FileGroupLog } from "@cfs/storage";
 import type { EngineParts } from "../engine/engine.ts";
 import type { NodeParts } from "../node.ts";
@@ -12,6 +12,7 @@ import { OwnReport } from "./own-report.ts";
 
 export interface UpkeepParts extends NodeParts, Pick<EngineParts, "own" | "connectDrives"> {
   readonly log: FileGroupLog;
+  readonly relayed: () => readonly RelayReport[];
 }
 
 export interface Upkeep {

@@ -51,3 +51,10 @@ test("a silent server does not hold up the next one, and its late connection is 
   late.resolve({ close: async () => closed.resolve() } as Connection);
   await closed.promise;
 });
+
+test("remembered servers are tried until a server says where all are", async () => {
+  const servers = new ServerAddresses([at(1)], new ManualClock(), [at(1), at(8), at(2)]);
+  expect(await tried(servers, 2)).toBe("1 8 2");
+  servers.learn("n:2", ["n:2", "n:3"]);
+  expect(servers.all).toEqual(["n:2", "n:3", "n:1"]);
+});

@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { addressOf, addressText } from "@cfs/rpc";
+import { addressOf, addressText, discardConnection, firstToConnect } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
 
 /**
@@ -31,11 +31,11 @@ export class ServerAddresses {
   /** Each redirect in a row extends the head start, or a distant server could never be reached. */
   #redirectCount = 0;
 
-  /** At least one. */
-  constructor(told: readonly Address[], clock: Pick<Clock, "after">) {
+  /** `told`: at least one. `remembered`: they are tried until a server says where all are. */
+  constructor(told: readonly Address[], clock: Pick<Clock, "after">, remembered: readonly Address[] = []) {
     this.#clock = clock;
     this.#told = told;
-    this.#all = told;
+    this.#all = [...new Map([...told, ...remembered].map((address) => [addressText(address), address])).values()];
     this.#next = told.map(addressText)[0] ?? "";
   }
 
@@ -55,44 +55,21 @@ export class ServerAddresses {
     return next === undefined ? text : addressText(next);
   }
 
+  /** HOST:PORT of each. */
+  get all(): readonly string[] {
+    return this.#all.map(addressText);
+  }
+
   /** Connects to the coordinator, as far as it is known, or to any that is there. */
   async connect(connectTo: (address: Address) => Promise<Connection>): Promise<Connection> {
-    const begin = this.#next;
-    const first = this.#all.findIndex((address) => addressText(address) === begin);
-    const order = [...this.#all.slice(Math.max(0, first)), ...this.#all.slice(0, Math.max(0, first))];
-    const attempts: Promise<Connection>[] = [];
-    let isOver = false;
-    const attempt = async (address: Address): Promise<Connection> => {
-      const connection = await connectTo(address);
-      if (isOver) return closeSurplus(connection);
-      isOver = true;
-      this.#next = addressText(address);
-      return connection;
-    };
-    let goOn = (): void => undefined;
-    for (const address of order) {
-      if (isOver) break;
-      const turn = Promise.withResolvers<void>();
-      goOn = turn.resolve;
-      const cancel = this.#clock.after(headStartMs * (1 + this.#redirectCount), turn.resolve);
-      const connecting = attempt(address);
-      attempts.push(connecting);
-      connecting.then(
-        () => goOn(),
-        () => turn.resolve(),
-      );
-      await turn.promise;
-      cancel();
-    }
-    return Promise.any(attempts).catch((reason: unknown) => {
-      throw CfsError.from((reason as AggregateError).errors[0]);
+    const first = Math.max(0, this.all.indexOf(this.#next));
+    const { address, connection } = await firstToConnect(this.#clock, {
+      ways: [...this.#all.slice(first), ...this.#all.slice(0, first)],
+      headStartMs: headStartMs * (1 + this.#redirectCount),
+      connect: async (way) => ({ address: way, connection: await connectTo(way) }),
+      discard: (surplus) => discardConnection(surplus.connection),
     });
+    this.#next = addressText(address);
+    return connection;
   }
-}
-
-async function closeSurplus(connection: Connection): Promise<never> {
-  connection.onFrames = () => undefined;
-  connection.onClosed = () => undefined;
-  await connection.close();
-  throw new CfsError("INTERRUPTED", "another server has answered first");
 }

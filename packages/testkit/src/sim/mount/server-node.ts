@@ -171,7 +171,7 @@ export class ServerNode {
       pool: io.pool,
       logger,
     });
-    const services = { Session: serving, Raft: links, Drives: own, Shards: serving.streams, Blocks: blocks };
+    const services = { Session: serving, Raft: links, Drives: own, Shards: serving.streams, Blocks: blocks, Relay: null };
     wires.listen(process, (connection, service) => services[service]?.accept(connection));
   }
 

@@ -1,0 +1,48 @@
+/** How a client finds the servers of its cluster, and on which way it connects to each. */
+import { systemRandom } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import { addressOf, NetworkTransport, Routes } from "@cfs/rpc";
+import type { Address, Connection, Detour, PayloadPool, ServerAddress, TransportChoice } from "@cfs/rpc";
+import { ServerAddresses } from "@cfs/session/client";
+import type { OwnCertificate } from "./own-certificate.ts";
+
+export interface ClusterWaysParts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly pool: PayloadPool;
+  readonly choice: TransportChoice;
+  /** Null: all servers are on this machine. */
+  readonly certificate: OwnCertificate | null;
+}
+
+const timeoutMs = 5_000;
+
+export class ClusterWays {
+  readonly #routes: Routes;
+  readonly servers: ServerAddresses;
+
+  constructor({ certificate, ...parts }: ClusterWaysParts, server: ServerAddress) {
+    const transport = new NetworkTransport({ ...parts, security: () => certificate?.security ?? null });
+    this.servers = new ServerAddresses([server, ...(server.others ?? [])], parts.clock, certificate?.cluster.others);
+    const relays = (): readonly string[] => (certificate === null ? [] : this.servers.all);
+    this.#routes = new Routes({ ...parts, transport, random: systemRandom(), servers: relays });
+  }
+
+  get detours(): readonly Detour[] {
+    return this.#routes.detours;
+  }
+
+  /** To HOST:PORT. Without an address: to the coordinator, as far as it is known. */
+  readonly session = (signal: AbortSignal, wanted?: string): Promise<Connection> => {
+    const connect = (address: Address): Promise<Connection> => this.#routes.connect(address, { timeoutMs, signal });
+    return wanted === undefined ? this.servers.connect(connect) : connect(addressOf(wanted));
+  };
+
+  readonly blocks = async (address: string, signal: AbortSignal): Promise<Connection> =>
+    this.#routes.connect(addressOf(address), { timeoutMs, signal, service: "Blocks" });
+
+  /** The connections belong to their owners. */
+  close(): Promise<void> {
+    return this.#routes.close();
+  }
+}
