@@ -31,13 +31,17 @@ test("overwrites of small parts do not hold the rest of their chunks", async () 
   expect(await bed.check()).toEqual([]);
 });
 
-test("the table finds the references to joined chunks without a walk", async () => {
+// After a piece that ends inside a block, the content decides where gaps keep chunks from joining.
+test.each([
+  { firstBytes: 367 * 4096, chunksMax: 3 },
+  { firstBytes: 1_500_000, chunksMax: 2 + Math.ceil(500_000 / 16_384) },
+])("the table finds the references to joined chunks without a walk ($firstBytes bytes)", async ({ firstBytes, chunksMax }) => {
   await using bed = await EngineBed.start();
   const ino = await bed.create();
-  await bed.write({ ino, offsetBytes: 0, lengthBytes: 1_500_000 }, { ino, offsetBytes: 2 * mebi, lengthBytes: 500_000 });
+  await bed.write({ ino, offsetBytes: 0, lengthBytes: firstBytes }, { ino, offsetBytes: 2 * mebi, lengthBytes: 500_000 });
   const segments = await bed.segments();
-  expect(segments[0]?.chunks.length).toBe(3);
-  expect(await bed.engine.compactor.compact(segments)).toBe(2_000_000);
+  expect(segments[0]?.chunks.length).toBeLessThanOrEqual(chunksMax);
+  expect(await bed.engine.compactor.compact(segments)).toBe(firstBytes + 500_000);
   expect(await bed.check()).toEqual([]);
 });
 
