@@ -11,7 +11,7 @@ export type { LocalListenerHandlers, LocalStreamHandlers } from "./local.ts";
 export { WireSession } from "./wire.ts";
 export type { WireHeaders, WireLoss, WireOptions, WireStream } from "./wire.ts";
 export { encodeRocksWrites, Rocks } from "./rocks.ts";
-export { exitAfter } from "./exit.ts";
+export { exitAfter, guardExit } from "./exit.ts";
 export { hugeMemory, letHeapGrow, populateMemory, trimMemory } from "./memory.ts";
 export { SharedMemory } from "./shared-memory.ts";
 export { fileTime } from "./clock.ts";

@@ -253,6 +253,8 @@ describe("malformed input", () => {
 
 describe("life cycle", () => {
   const module = fileURLToPath(new URL("./pack.ts", import.meta.url));
+  const guard = `(await import(${JSON.stringify(new URL("./exit.ts", import.meta.url).href)})).guardExit();`;
+  const child = { encoding: "utf8", timeout: 20_000, killSignal: "SIGKILL" } as const;
   const script = (rest: string): string => `
     const { packSegment, packOutputBytesMax } = await import(${JSON.stringify(module)});
     const pack = () => packSegment([{ views: [new Uint8Array(2000000).fill(7)], phase: 0, origin: new Uint8Array(0) }],
@@ -261,7 +263,7 @@ describe("life cycle", () => {
 
   test("the process may exit with packs under way", () => {
     const code = script("for (let count = 0; count < 20; count++) pack().catch(() => {}); setImmediate(() => process.exit(7));");
-    const done = spawnSync(process.execPath, ["--conditions=cfs-source", "--input-type=module", "-e", code], { encoding: "utf8" });
+    const done = spawnSync(process.execPath, ["--conditions=cfs-source", "--input-type=module", "-e", guard + code], child);
     expect({ status: done.status, signal: done.signal, stderr: done.stderr }).toEqual({ status: 7, signal: null, stderr: "" });
   });
 
@@ -283,9 +285,7 @@ describe("life cycle", () => {
       for (let count = 0; count < 16; count++) { jobs.push(pack()); globalThis.gc(); }
       const done = await Promise.all(jobs);
       process.exit(done.every((packed) => packed.fragmentBytes === 4096) ? 0 : 1);`);
-    const done = spawnSync(process.execPath, ["--expose-gc", "--conditions=cfs-source", "--input-type=module", "-e", code], {
-      encoding: "utf8",
-    });
+    const done = spawnSync(process.execPath, ["--expose-gc", "--conditions=cfs-source", "--input-type=module", "-e", guard + code], child);
     expect({ status: done.status, signal: done.signal, stderr: done.stderr }).toEqual({ status: 0, signal: null, stderr: "" });
   });
 });

@@ -39,24 +39,30 @@ for (const signal of ["SIGINT", "SIGTERM"] as const) {
   });
 }
 
-async function loadProgram(): Promise<typeof runCli> {
+/** Null when the checkout is not set up, which has been reported then. */
+async function loadProgram(): Promise<typeof runCli | null> {
   try {
-    return (await import("./program.ts")).runCli;
+    const [program, { guardExit }] = await Promise.all([import("./program.ts"), import("@cfs/client")]);
+    guardExit();
+    return program.runCli;
   } catch (reason) {
     const failure = setupFailure(reason);
     if (failure === null) throw reason;
     if (process.argv.includes("--json")) process.stdout.write(`${JSON.stringify({ error: failure }, null, 2)}\n`);
     else process.stderr.write(`cfs: ${failure.code}: ${failure.message}\n  ${failure.next}\n`);
-    return process.exit(1);
+    return null;
   }
 }
 
 const run = await loadProgram();
-const { writeToStderr } = await import("@cfs/core");
-process.exitCode = await run(process.argv.slice(2), {
-  stdout: terminal(process.stdout),
-  stderr: terminal(process.stderr, writeToStderr),
-  env: process.env,
-  signal: interrupted.signal,
-  nowMs: () => performance.now(),
-});
+if (run === null) process.exitCode = 1;
+else {
+  const { writeToStderr } = await import("@cfs/core");
+  process.exitCode = await run(process.argv.slice(2), {
+    stdout: terminal(process.stdout),
+    stderr: terminal(process.stderr, writeToStderr),
+    env: process.env,
+    signal: interrupted.signal,
+    nowMs: () => performance.now(),
+  });
+}

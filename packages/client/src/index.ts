@@ -1,4 +1,5 @@
 /** A mount: session with the server, vfs and FUSE; the composition root of `cfs mount`. */
+export { guardExit } from "@cfs/native";
 export { enrolMachine } from "./enrol-machine.ts";
 export { OwnCertificate } from "./own-certificate.ts";
 export { queryMount } from "./control-socket.ts";

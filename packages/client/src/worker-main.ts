@@ -9,10 +9,11 @@ import { flushCompileCache } from "node:module";
 import { totalmem } from "node:os";
 import { writeToStderr } from "@cfs/core";
 import { notifyThreadsMax } from "@cfs/gateways/fuse";
-import { fuseUnmount, letHeapGrow } from "@cfs/native";
+import { fuseUnmount, guardExit, letHeapGrow } from "@cfs/native";
 import { failureMessage, startWorker } from "./worker.ts";
 import type { Worker, WorkerConfig } from "./worker.ts";
 
+guardExit();
 // Before the first use of the pool: invalidations that wait in the kernel must not take all of it.
 process.env["UV_THREADPOOL_SIZE"] = String(notifyThreadsMax + 4);
 

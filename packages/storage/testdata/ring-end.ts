@@ -5,6 +5,7 @@
  */
 import { Worker } from "node:worker_threads";
 
+import { guardExit } from "@cfs/native";
 import { openDurable, RingIo } from "@cfs/storage";
 import type { RingIoOptions } from "@cfs/storage";
 
@@ -39,6 +40,7 @@ if (manner === "worker") {
   if (manner === "exit") {
     setImmediate(() => {
       console.log("done");
+      guardExit();
       process.exit(0);
     });
   } else {

@@ -3,6 +3,7 @@
  * without a payload with a fragment, and any other one with an empty frame.
  */
 import { X509Certificate } from "node:crypto";
+import { guardExit } from "@cfs/client";
 import { CfsError } from "@cfs/core";
 import { type Connection, RpcServer, type ServerSecurity, TransportChoice } from "@cfs/rpc";
 import { benchParts, cpuSeconds, Fragments, type PeerOrder, type PeerReply } from "./transport-parts.ts";
@@ -42,4 +43,5 @@ async function answer({ listen }: PeerOrder): Promise<PeerReply> {
 }
 
 process.on("message", (order: PeerOrder) => void answer(order).then((reply) => process.send?.(reply)));
+guardExit();
 process.on("disconnect", () => process.exit(0));

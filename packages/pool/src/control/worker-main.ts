@@ -7,7 +7,7 @@ import { appendFileSync } from "node:fs";
 import { flushCompileCache } from "node:module";
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError, jsonLogger, type Logger, systemClock, writeToStderr } from "@cfs/core";
-import { fileTime } from "@cfs/native";
+import { fileTime, guardExit } from "@cfs/native";
 import { type Config, readConfig } from "../config.ts";
 import { loadStore } from "../load-store.ts";
 import { lockDrives, openPool } from "../pool.ts";
@@ -18,6 +18,7 @@ import { type Answer, errorEvent, type Event } from "./messages.ts";
 import { Service } from "./service.ts";
 import { resetPool } from "./reset.ts";
 
+guardExit();
 const clock = systemClock(fileTime);
 const stopped = new AbortController();
 /** After umount(8) the old process still has the drives for its last commit. */
