@@ -148,6 +148,7 @@ export class Node {
       clock,
       logger,
       onFailed,
+      hasFailed: () => this.fatal !== null,
       random: parts.random,
       clusterId: parts.drives.clusterId,
       isScattered: options.isScattered ?? false,

@@ -34,6 +34,8 @@ export interface ServingParts<Service extends Served>
   readonly addressOf: (node: number) => string | null;
   /** The node cannot go on. */
   readonly onFailed: (reason: CfsError) => void;
+  /** It is about to end. Its errors would reach programs, which can wait for the next server. */
+  readonly hasFailed?: () => boolean;
 }
 
 /** A node leaves an epoch whose coordinator has been silent for so long. */
@@ -245,13 +247,15 @@ export class Serving<Service extends Served> {
 
   /** The other nodes need no lease: a mount trusts them only while the coordinator answers too. */
   #certaintyOf(team: Team): Certainty {
-    const { driver } = this.#parts.replicas;
+    const { replicas, hasFailed = () => false } = this.#parts;
+    const { driver } = replicas;
     return {
       get isCertain() {
-        return !team.isOver && (!team.isCoordinator || driver.holdsLease(firstGroup));
+        return !team.isOver && !hasFailed() && (!team.isCoordinator || driver.holdsLease(firstGroup));
       },
       async confirm() {
         team.mustLast();
+        if (hasFailed()) throw new CfsError("UNREACHABLE", "the server cannot continue");
         await driver.readIndex(firstGroup);
       },
     };

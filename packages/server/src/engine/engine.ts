@@ -6,7 +6,7 @@
  * served before everything that was committed is applied, so what clients see is what was
  * acknowledged.
  */
-import { CfsError, Serial } from "@cfs/core";
+import { CfsError, errnoByCode, Serial } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SegmentId } from "@cfs/core";
 import { listLogRuns, listRegions, regionBytes } from "@cfs/namespace";
 import type { FragmentPlace, KvState, ListedRegion, Segment } from "@cfs/namespace";
@@ -211,7 +211,10 @@ export class Engine {
       planner: new ReadPlanner({ shards, store, ...directReads }),
       reader: new PatientReader({
         reader: { read: (ino, offsetBytes, lengthBytes) => (this.tier ?? this.reads).read(ino, offsetBytes, lengthBytes) },
-        isNodeAway: () => !this.#isClosed && others.isAnyAway,
+        isNodeAway: () => others.isAnyAway,
+        // This command changes nothing.
+        writeLog: async (ino) => shards.ofInode(ino).run({ type: "refuse", errno: errnoByCode.IO }),
+        isClosed: () => this.#isClosed,
         clock,
       }),
       writer: this.writer,
