@@ -14,7 +14,9 @@ const realPorts = new Set(["packages/core/src/system.ts"]);
  * Walks over a whole store, page by page, that stand beside the rules they decode with; only
  * drivers call them.
  */
-const waitingScans = new Set(["kv-scan.ts", "state-scans.ts", "all-dirents.ts"].map((name) => `packages/namespace/src/${name}`));
+const waitingScans = new Set(
+  ["kv-scan.ts", "state-scans.ts", "all-dirents.ts", "name-search.ts"].map((name) => `packages/namespace/src/${name}`),
+);
 /** The key-value interface, and the recount of the whole state, which reads it page by page. */
 const waitingFolders: readonly string[] = ["packages/namespace/src/kv/", "packages/namespace/src/check/"];
 const rootPackages = new Set(["server", "client", "pool", "cli", "testkit", "native"]);

@@ -94,13 +94,13 @@ export class Site {
     if (count > 1) await this.settled();
   }
 
-  async mount(): Promise<Mount> {
+  async mount(grants: readonly string[] = ["root"]): Promise<Mount> {
     const host = await this.network.addHost();
     const environment = this.#environmentOf(host);
     const path = join(this.base, `mount-${host.address}`);
     const cfs = (...args: string[]): Promise<string> => host.must([process.execPath, ...programArguments([...args, path])], environment);
     mkdirSync(path);
-    await cfs("mount", "--log", `${path}.log`, "--token", await this.#token("--client", "--grant", "root"));
+    await cfs("mount", "--log", `${path}.log`, "--token", await this.#token("--client", ...grants.flatMap((grant) => ["--grant", grant])));
     const remount = async (named: readonly Server[] = this.servers): Promise<void> => {
       await cfs("umount");
       await cfs("mount", "--log", `${path}.log`, "--server", named.map(({ address }) => address).join());

@@ -5,6 +5,7 @@
 import { formatBytes, formatCount, formatDuration, shownText } from "@cfs/core";
 import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/rpc";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
+import { clientName, clientState, printWaits } from "./mount-waits.ts";
 import type { Style, Ui } from "./output.ts";
 import { lagText } from "./tier-status.ts";
 
@@ -207,6 +208,7 @@ export function printStatus(address: string, status: StatusReply, ui: Ui): void 
   if (details.sessions.length === 0) return;
   ui.print();
   printClients(details.sessions, ui);
+  printWaits(status.waits, details.sessions, ui);
 }
 
 /** Counts the connections that have the same transport for the same reason. */
@@ -242,19 +244,19 @@ export function printConnections(status: StatusReply, ui: Ui): void {
 export function printClients(clients: readonly Client[], ui: Ui): void {
   ui.table(
     [{ title: "mount" }, { title: "state" }, { title: "from" }, { title: "since" }, { title: "client" }],
-    clients.map(({ host, mountpoint, isConnected, peer, connectedMs, clientId }) => [
-      shownText(`${host}:${mountpoint}`),
-      isConnected ? "connected" : "away",
-      peer,
-      formatDuration(connectedMs / 1000),
-      shortId(clientId),
+    clients.map((client) => [
+      clientName(client),
+      clientState(client),
+      client.peer,
+      formatDuration(client.connectedMs / 1000),
+      shortId(client.clientId),
     ]),
   );
   // A server of an older release reports no detours.
   for (const { host, mountpoint, detours = [] } of clients) {
     for (const { toNode, relayNode } of detours)
       ui.print(
-        `  ${ui.paint("yellow", "!")} ${shownText(`${host}:${mountpoint}`)} reaches server ${toNode} only through server ${relayNode}`,
+        `  ${ui.paint("yellow", "!")} ${clientName({ host, mountpoint })} reaches server ${toNode} only through server ${relayNode}`,
       );
   }
 }

@@ -52,6 +52,10 @@ export class DirentCache implements GenerationMember {
     return this.#dirtyCount;
   }
 
+  get dirtyDirectories(): InodeNumber[] {
+    return [...this.#dirty.keys()];
+  }
+
   get cleanCount(): number {
     return this.#youngCount + this.#oldCount;
   }

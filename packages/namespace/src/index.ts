@@ -42,6 +42,8 @@ export {
   listTruncations,
   listZombies,
 } from "./state-scans.ts";
+export { directoriesOf, nameIn } from "./name-search.ts";
+export type { SearchBudget } from "./name-search.ts";
 export type { ListedRegion } from "./state-scans.ts";
 export { NotCached } from "./state.ts";
 export type { ApplyContext, ContentState, Missing, Outcome, State } from "./state.ts";

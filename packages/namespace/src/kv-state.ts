@@ -215,6 +215,11 @@ export class KvState implements State, ContentState {
     return { kv: this.#kv, windows: this.windows, dirtyBetween: (begin, end) => this.#dirents.dirtyBetween(parent, begin, end) };
   }
 
+  /** The directories with entries that the store does not have yet. */
+  changedDirectories(): InodeNumber[] {
+    return this.#dirents.dirtyDirectories;
+  }
+
   #findShard(superblock: Superblock | null): void {
     this.#shard = superblock?.shard ?? 0;
     this.#shardCount = superblock?.shardCount ?? 1;

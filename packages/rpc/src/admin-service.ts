@@ -5,6 +5,7 @@
  * with a stock client that knows only the file, and admin-service.test.ts compares the table with
  * it.
  */
+import type { ClientEvictReply, ClientEvictRequest, ClientListReply, ClientListRequest, Wait } from "./client-messages.ts";
 import { messageCodec } from "./schema.ts";
 import type { MessageCodec } from "./schema.ts";
 import type { ServerStreamMethod, UnaryMethod } from "./service.ts";
@@ -57,6 +58,7 @@ export interface StatusReply {
   readonly drives: readonly Drive[];
   /** What needs an operator, worst first; empty when all is well. */
   readonly warnings: readonly string[];
+  readonly waits: readonly Wait[];
   /** Figures of every part, for people and dashboards. */
   readonly details: JsonObject;
 }
@@ -122,40 +124,6 @@ export interface FsckProgress {
   /** Problems found since the last message, one sentence each. */
   readonly findings: readonly string[];
   readonly isDone: boolean;
-}
-
-/** A mount that has a session with the server. */
-export interface Client {
-  /** 32 hex digits. */
-  readonly clientId: string;
-  readonly host: string;
-  readonly mountpoint: string;
-  /** Its address; empty while it is away. */
-  readonly peer: string;
-  readonly isConnected: boolean;
-  readonly connectedMs: number;
-  /** Parts of the tree that it works on without asking. */
-  readonly leases: number;
-  /** The id of the certificate that it has shown; empty without one, and while it is away. */
-  readonly certificate: string;
-  /** The servers that its machine reaches only through another one. */
-  readonly detours: readonly { readonly toNode: number; readonly relayNode: number }[];
-}
-
-export type ClientListRequest = Readonly<Record<never, never>>;
-
-export interface ClientListReply {
-  readonly clients: readonly Client[];
-}
-
-export interface ClientEvictRequest {
-  /** The id or its beginning, a mount point, or HOST:MOUNTPOINT. */
-  readonly client: string;
-}
-
-export interface ClientEvictReply {
-  /** null when the server sent none. */
-  readonly client: Client | null;
 }
 
 export type NodeState = "NODE_UNKNOWN" | "NODE_UP" | "NODE_DOWN";

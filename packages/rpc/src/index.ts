@@ -45,9 +45,6 @@ export type { DriveErrors, MaintenanceService, RebuildRequest, ReportReply, Repo
 export { adminService } from "./admin-service.ts";
 export type {
   AdminService,
-  Client,
-  ClientEvictReply,
-  ClientListReply,
   Drive,
   DriveListReply,
   DriveReply,
@@ -65,6 +62,7 @@ export type {
   ShutdownReply,
   StatusReply,
 } from "./admin-service.ts";
+export type { Client, ClientEvictReply, ClientListReply, Wait } from "./client-messages.ts";
 export { MemoryTransport } from "./memory-transport.ts";
 export { localConnectName } from "./local-socket.ts";
 export { pidSpace } from "./pid-space.ts";

@@ -11,6 +11,7 @@ import type { AbandonableIo, MirroredKv } from "@cfs/storage";
 import { driveWarnings } from "./admin/health.ts";
 import type { Health } from "./admin/health.ts";
 import { ownCalls } from "./admin/own-calls.ts";
+import { withVisibleWaits } from "./admin/waits.ts";
 import { JournalMarks } from "./cluster/journal-marks.ts";
 import { Members } from "./cluster/members.ts";
 import type { MembersParts } from "./cluster/members.ts";
@@ -318,7 +319,7 @@ export class Node {
 
   /** The services Admin and Maintenance. `onShutdown`: somebody asks the node to stop. */
   routes(onShutdown: () => void): readonly Route[] {
-    const [calls, trust] = [this.#calls(onShutdown), this.#parts.trust()];
+    const [calls, trust] = [withVisibleWaits(this.#calls(onShutdown)), this.#parts.trust()];
     return [
       ...serveUnary(this.#parts, adminService, trust === null ? calls : auditedCalls(calls, trust.audit)),
       ...serveUnary(this.#parts, maintenanceService, this.#upkeep.handlers),

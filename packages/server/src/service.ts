@@ -8,6 +8,7 @@ import { maintenanceService } from "@cfs/rpc";
 import type { AbandonableIo } from "@cfs/storage";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { NodeStatus } from "./admin/node-status.ts";
+import { Waits } from "./admin/waits.ts";
 import { ownVersion } from "./admin/version.ts";
 import type { Served } from "./cluster/duty.ts";
 import type { Beat } from "./cluster/epoch-calls.ts";
@@ -96,6 +97,7 @@ export async function openService(
   const tier = new TierHost({ ...parts, engine, clusterId, startedMs, pool: parts.io.pool, drivePath: () => open[0]?.path ?? "" });
   atStop("the S3 tier", () => tier.close());
   await tier.start();
+  const waits = new Waits({ shards: engine.shards, sharing: engine.sharing, clock, logger });
   const built = (admin: Service["admin"], metrics: Metrics): Service => {
     // They end first, because the other parts wait for them.
     atStop("calls to other nodes", () => nodeCalls.close());
@@ -125,7 +127,7 @@ export async function openService(
     { ...parts, engine, tier, drives, nodes, reports, keeper, open },
     { clusterId, nodeId, version: ownVersion(), startedMs },
   );
-  const calls = adminHandlers({ engine, tier, drives, nodes, status, book, clock, logger });
+  const calls = adminHandlers({ engine, tier, drives, nodes, status, waits, book, clock, logger });
   return built({ status, calls }, new Metrics(engine, { drives, status }));
 }
 

@@ -3,6 +3,7 @@ import { CfsError, shownText } from "@cfs/core";
 import type { EnrolmentRecord } from "@cfs/rpc";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
+import { printWaits } from "../mount-waits.ts";
 import type { Ui } from "../output.ts";
 import { formatAddress } from "../parse.ts";
 import { printClients } from "../server-status.ts";
@@ -10,12 +11,13 @@ import { newCommand } from "./command.ts";
 import { printEnrolments } from "../trust-tables.ts";
 
 export async function runClientList({ server }: ServerFlags, ui: Ui): Promise<void> {
-  const [{ clients }, certificates] = await withAdmin(server, ui, (admin) =>
+  const [{ clients, waits }, certificates] = await withAdmin(server, ui, (admin) =>
     Promise.all([admin.clientList(), unlessAlone(admin.enrolmentList())]),
   );
-  ui.result({ clients, certificates }, () => {
+  ui.result({ clients, waits, certificates }, () => {
     if (clients.length === 0) ui.print(`nobody has mounted ${formatAddress(server)}`);
     else printClients(clients, ui);
+    printWaits(waits, clients, ui);
     if (certificates.length === 0) return;
     ui.print();
     printEnrolments(certificates, ui);
@@ -51,8 +53,11 @@ export async function runClientEvict(named: string, { server }: ServerFlags, ui:
 function listCommand(ui: Ui): Command {
   return newCommand({
     name: "list",
-    description: "list the mounts that use a server",
-    examples: [["cfs admin client list", "who has mounted the file system, from where, and since when"]],
+    description: "list the mounts that use a server, and who waits for whom",
+    examples: [
+      ["cfs admin client list", "who has mounted the file system, from where, and since when"],
+      ["cfs admin client list --json", "the same for scripts; `waits` has the leases and locks that mounts wait for"],
+    ],
   })
     .addOption(serverOption())
     .action(async (flags: ServerFlags) => runClientList(flags, ui));

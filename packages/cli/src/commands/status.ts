@@ -5,10 +5,11 @@
  */
 import { type MountAnswer, type MountStatus, queryMount } from "@cfs/client";
 import { CfsError, formatBytes, formatCount, formatDuration, listCfsMounts, shellWord, shownText } from "@cfs/core";
-import type { StatusReply } from "@cfs/rpc";
+import type { StatusReply, Wait } from "@cfs/rpc";
 import type { Command } from "commander";
 import { defaultServer, serverOption, withAdmin } from "../admin-client.ts";
 import { describeFailure, exitCodes, type Failure } from "../exit.ts";
+import { printWaits } from "../mount-waits.ts";
 import type { Ui } from "../output.ts";
 import { formatServers, parseServers, type ServerAddress } from "../parse.ts";
 import { poolReports, printPool } from "../pool-reports.ts";
@@ -119,6 +120,13 @@ function printMount(mount: MountReport, ui: Ui): void {
   }
 }
 
+/** What the mount waits for, and who waits for it. */
+function printWaitsOf({ status: own }: MountReport, servers: readonly ServerReport[], ui: Ui): void {
+  const concerns = ({ waiter, holders }: Wait): boolean => [waiter, ...holders].some((id) => id === own?.clientId);
+  const status = servers.find((server) => server.status?.waits.some(concerns))?.status ?? null;
+  if (status !== null) printWaits(status.waits.filter(concerns), detailsOf(status).sessions, ui);
+}
+
 function printServer({ server, status, error }: ServerReport, ui: Ui): void {
   if (status !== null) printServerLine(server, status, ui);
   else
@@ -134,7 +142,10 @@ export async function runStatus(named: ServerAddress | undefined, ui: Ui): Promi
   const servers = mounts.length === 0 && pools.length > 0 ? asked.filter(({ error }) => error?.code !== "UNREACHABLE") : asked;
   ui.result({ mounts, servers, pools }, () => {
     if (mounts.length + pools.length === 0) ui.print("no cfs mounts on this machine");
-    for (const mount of mounts) printMount(mount, ui);
+    for (const mount of mounts) {
+      printMount(mount, ui);
+      printWaitsOf(mount, servers, ui);
+    }
     for (const server of servers) printServer(server, ui);
     for (const pool of pools) printPool(pool, ui);
   });
@@ -149,7 +160,7 @@ export function statusCommand(ui: Ui, ended: Ended): Command {
   const option = serverOption();
   return newCommand({
     name: "status",
-    description: "show the mounts of this machine, their servers, and pools",
+    description: "show the mounts of this machine, what they wait for, their servers, and pools",
     examples: [
       ["cfs status", "all mounts of this machine and their servers"],
       ["cfs status --server 10.0.0.5:9400", "only this server"],

@@ -1,8 +1,20 @@
 /** Handlers of the admin service with fixed answers, for the tests of calls. */
 import { CfsError } from "@cfs/core";
-import type { AdminService, Client, Drive, FsckProgress, Node, ScrubProgress, StatusReply } from "../admin-service.ts";
+import type { AdminService, Drive, FsckProgress, Node, ScrubProgress, StatusReply } from "../admin-service.ts";
+import type { Client, Wait } from "../client-messages.ts";
 import type { Handlers } from "../service.ts";
 import type { TierProgress, TierReply } from "../tier-messages.ts";
+
+const wait: Wait = {
+  waiter: "0123456789abcdef0123456789abcdef",
+  holders: ["fedcba9876543210fedcba9876543210"],
+  kind: "lock",
+  mode: "write",
+  waitedMs: 12_000,
+  inode: 2 ** 40,
+  path: "/größe",
+  isPathPublic: true,
+};
 
 export const drive: Drive = {
   driveId: "00112233445566778899aabbccddeeff",
@@ -31,6 +43,7 @@ export const status: StatusReply = {
   connections: 3,
   drives: [drive],
   warnings: ["data is not redundant: one drive"],
+  waits: [wait],
   details: { journal: { entries: 5, isFull: false, note: null, sizes: [1, "two", { three: 3 }] } },
 };
 
@@ -85,7 +98,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
       yield { ...fsckProgress("link counts"), isDone: true };
     },
     async clientList() {
-      return { clients: [client] };
+      return { clients: [client], waits: [wait] };
     },
     async clientEvict() {
       return { client };
@@ -137,6 +150,7 @@ const client: Client = {
   connectedMs: 61_000,
   certificate: "",
   leases: 12,
+  isSuspended: false,
   detours: [{ toNode: 3, relayNode: 2 }],
 };
 

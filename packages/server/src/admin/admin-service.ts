@@ -19,6 +19,7 @@ import { fsck } from "../maintenance/fsck.ts";
 import { scrub } from "../maintenance/scrub.ts";
 import { clientNamed } from "./client-named.ts";
 import type { NodeStatus } from "./node-status.ts";
+import type { Waits } from "./waits.ts";
 import { tierHandlers } from "../tier/tier-host.ts";
 import type { TierHost } from "../tier/tier-host.ts";
 
@@ -27,6 +28,7 @@ export interface AdminParts {
   readonly drives: ClusterDrives;
   readonly nodes: ClusterNodes;
   readonly status: NodeStatus;
+  readonly waits: Waits;
   readonly tier: TierHost;
   readonly book: NodeBook;
   readonly clock: Clock;
@@ -39,7 +41,10 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
   const checks = new Exclusive("a check of the file system");
   return {
     ...tierHandlers(parts.tier),
-    status: () => status.report(),
+    status: async () => {
+      const [report, waits] = await Promise.all([status.report(), parts.waits.report()]);
+      return { ...report, waits };
+    },
     driveList: async () => {
       await status.askNodes();
       return { drives: drives.members };
@@ -53,8 +58,8 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
     },
     fsck: (request, { signal }): AsyncIterable<FsckProgress> => checks.run(() => fsck(parts, request, signal)),
     clientList: async () => {
-      await status.askNodes();
-      return { clients: status.clients };
+      const [waits] = await Promise.all([parts.waits.report(), status.askNodes()]);
+      return { clients: status.clients, waits };
     },
     clientEvict: async ({ client: named }) => {
       const client = clientNamed(status.clients, named);

@@ -65,7 +65,7 @@ export class NodeStatus {
     return Math.floor(this.#parts.clock.monotonicMs() - this.#options.startedMs);
   }
 
-  async report(): Promise<StatusReply> {
+  async report(): Promise<Omit<StatusReply, "waits">> {
     await this.#refresh();
     const { engine, drives } = this.#parts;
     const { report } = engine.capacity;
@@ -246,6 +246,7 @@ export class NodeStatus {
     const detours = Map.groupBy(this.#detours, ({ certificate }) => certificate);
     detours.delete("");
     return engine.sessions.sessions.map(({ sinceMs, ...session }) => ({
+      isSuspended: false,
       ...session,
       detours: (detours.get(session.certificate) ?? []).map(({ toNode, relayNode }) => ({ toNode, relayNode })),
       leases: summaries.reduce((sum, { leases }) => sum + (leases[session.clientId] ?? 0), 0),

@@ -29,6 +29,10 @@ export class Delegations {
     return true;
   }
 
+  holderOf(file: LockedFile): ClientId | null {
+    return this.#byFile.get(fileKey(file))?.session ?? null;
+  }
+
   /** Runs a request of the session at once, or when no other session has the delegation. */
   whenOwn(session: ClientId, file: LockedFile, work: () => void): void {
     const delegation = this.#byFile.get(fileKey(file));

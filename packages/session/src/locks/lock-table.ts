@@ -59,6 +59,12 @@ export class LockTable {
     return file === undefined ? null : conflictIn(file, request);
   }
 
+  /** The sessions with a lock that stands in the way. */
+  holdersAgainst(request: LockRequest): ClientId[] {
+    const held = this.heldOn(request).filter((lock) => keyOf(lock.owner) !== keyOf(request.owner) && stands(lock, lock.type, request));
+    return [...new Set(held.map(({ owner }) => owner.session))];
+  }
+
   /** Takes the lock when nobody stands in the way. */
   tryLock(request: LockRequest): boolean {
     const file = this.#file(request);

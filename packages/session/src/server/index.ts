@@ -8,3 +8,4 @@ export type { SessionInfo, SessionServerParts } from "./session-server.ts";
 export { Sharing } from "./sharing.ts";
 export { UnlinkedFiles } from "./unlinked-files.ts";
 export { openSessionIn } from "./shard-logs.ts";
+export type { SharingWait } from "../locks/lock-waits.ts";

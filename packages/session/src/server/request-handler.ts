@@ -274,8 +274,14 @@ export class RequestHandler {
     const { sharing } = this.#parts;
     const done = (): void => send({ errno: 0, body: nothing }, [], null);
     if (lock.action === "wait") {
-      const cancel = sharing.lock(clientId, lock, (error) => (error === undefined ? done() : sendError(send, error)));
+      const endWait = sharing.lockWaits.begin(requestOf(clientId, lock), this.#parts.clock.monotonicMs());
+      const cancel = sharing.lock(clientId, lock, (error) => {
+        endWait();
+        if (error === undefined) done();
+        else sendError(send, error);
+      });
       return () => {
+        endWait();
         cancel();
         sendError(send, new CfsError("INTERRUPTED", "nobody waits for the lock any more"));
       };

@@ -13,6 +13,8 @@ import { LockTable } from "../locks/lock-table.ts";
 import type { ClientMessage } from "../format/session-format.ts";
 import type { LockMessage } from "../format/lease-format.ts";
 import type { LockedFile, LockRequest } from "../locks/lock-table.ts";
+import { LockWaits } from "../locks/lock-waits.ts";
+import type { SharingWait } from "../locks/lock-waits.ts";
 
 /** Slots for new directories that go with each range of inode numbers. */
 const freshSlots = 64;
@@ -21,6 +23,7 @@ export class Sharing {
   readonly leases: LeaseTable = new LeaseTable();
   readonly locks: LockTable = new LockTable();
   readonly delegations: Delegations = new Delegations();
+  readonly lockWaits: LockWaits = new LockWaits(this.locks, this.delegations);
   /** Who has a file open, of those who named it when they gave up the lease on it. */
   readonly #openFiles: Map<InodeNumber, Set<ClientId>> = new Map();
   /** Clients from before the start that may still come back. */
@@ -167,6 +170,11 @@ export class Sharing {
       isCancelled = true;
       cancel();
     };
+  }
+
+  /** Requests that wait. The oldest `countMax` are among them. */
+  waits(nowMs: number, countMax: number): SharingWait[] {
+    return this.lockWaits.list(nowMs, countMax);
   }
 
   /** Somebody waits for something that the session has. */

@@ -1,0 +1,113 @@
+/**
+ * Which mount waits for which other one, on all nodes of an epoch. Every node that serves answers,
+ * and the coordinator asks when somebody wants a report.
+ *
+ * Invariant: a report comes within about two seconds, and one search for paths runs at a time.
+ */
+import { CfsError, shardKeyCount } from "@cfs/core";
+import type { Clock, InodeNumber, Logger } from "@cfs/core";
+import type { AdminService, CallContext, Handlers, Wait } from "@cfs/rpc";
+import type { Sharing, SharingWait } from "@cfs/session/server";
+import type { Shards } from "../engine/shards.ts";
+import type { Called } from "../engine/team.ts";
+import { waitAtMost } from "../wait-at-most.ts";
+import { PathSearch } from "./path-search.ts";
+import type { FoundPath } from "./path-search.ts";
+
+export interface WaitsParts {
+  readonly shards: Shards;
+  readonly sharing: Pick<Sharing, "waits">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface WaitsCalls {
+  waits(): readonly SharingWait[];
+}
+
+/** Shorter waits are the ordinary turns of mounts that share something. */
+const waitedMsMin = 250;
+/** A report has the longest ones. */
+const waitsMax = 100;
+const holdersMax = 8;
+/** For the answers of the nodes, and again for the paths. */
+const patienceMs = 1_000;
+const pathKeptMs = 10_000;
+/** Directory entries that the search reads for one path, and for all paths of a report. */
+const pathEntriesMax = 200_000;
+const reportEntriesMax = 500_000;
+
+function longest(waits: readonly SharingWait[]): SharingWait[] {
+  return waits
+    .filter(({ waitedMs }) => waitedMs >= waitedMsMin)
+    .toSorted((one, other) => other.waitedMs - one.waitedMs)
+    .slice(0, waitsMax)
+    .map((wait) => ({ ...wait, holders: wait.holders.slice(0, holdersMax), waitedMs: Math.floor(wait.waitedMs) }));
+}
+
+export class Waits {
+  readonly #parts: WaitsParts;
+  readonly #callsOf: (node: number) => Called<WaitsCalls>;
+  readonly #search: PathSearch;
+  /** By the key of a wait. Each search removes the old ones. */
+  readonly #paths = new Map<number, { readonly found: FoundPath | null; readonly atMs: number }>();
+  #searching: Promise<void> | null = null;
+
+  constructor(parts: WaitsParts) {
+    this.#parts = parts;
+    this.#search = new PathSearch(parts.shards);
+    // A node of an older release never answers it.
+    this.#callsOf = parts.shards.team.offer<WaitsCalls>(
+      { waits: () => longest(parts.sharing.waits(parts.clock.monotonicMs(), waitsMax)) },
+      ["waits"],
+    );
+  }
+
+  /** The longest first. It has all paths, so `withVisibleWaits` must filter it. */
+  async report(): Promise<readonly Wait[]> {
+    const { shards, clock } = this.#parts;
+    const all: SharingWait[] = [];
+    const ask = async (node: number): Promise<unknown> => all.push(...(await this.#callsOf(node).waits()));
+    await waitAtMost(clock, patienceMs, Promise.allSettled(shards.team.nodes.map(ask)));
+    const waits = longest(all);
+    this.#searching ??= this.#findPaths(waits).finally(() => (this.#searching = null));
+    await waitAtMost(clock, patienceMs, this.#searching);
+    return waits.map(({ key, ...wait }) => {
+      const { path = "", isPublic = false } = this.#paths.get(key)?.found ?? {};
+      return { ...wait, inode: key < shardKeyCount ? 0 : key, path, isPathPublic: isPublic };
+    });
+  }
+
+  async #findPaths(waits: readonly SharingWait[]): Promise<void> {
+    const { clock, logger } = this.#parts;
+    for (const [key, { atMs }] of this.#paths) if (clock.monotonicMs() > atMs + pathKeptMs) this.#paths.delete(key);
+    let entriesLeft = reportEntriesMax;
+    for (const { key } of waits) {
+      if (this.#paths.has(key) || entriesLeft <= 0) continue;
+      const budget = { entries: pathEntriesMax };
+      const searching = key < shardKeyCount ? this.#search.ofSlot(key, budget) : this.#search.ofInode(key as InodeNumber, budget);
+      const found = await searching.catch((reason: unknown) => {
+        logger.debug("the path of a wait was not found", { key, reason: CfsError.from(reason).message });
+        return null;
+      });
+      entriesLeft -= pathEntriesMax - budget.entries;
+      this.#paths.set(key, { found, atMs: clock.monotonicMs() });
+    }
+  }
+}
+
+/**
+ * A machine without the grant `root` learns only paths that every user may see. The node that was
+ * asked applies this, because the coordinator does not know who is behind a call that is passed on.
+ */
+export function withVisibleWaits<Calls extends Pick<Handlers<AdminService>, "status" | "clientList">>(calls: Calls): Calls {
+  const visible =
+    <Request, Reply extends { readonly waits: readonly Wait[] }>(call: (request: Request, context: CallContext) => Promise<Reply>) =>
+    async (request: Request, context: CallContext): Promise<Reply> => {
+      const reply = await call(request, context);
+      const { identity } = context;
+      if (identity === null || identity.role === "node" || identity.grants.includes("root")) return reply;
+      return { ...reply, waits: reply.waits.map((wait) => (wait.isPathPublic ? wait : { ...wait, path: "" })) };
+    };
+  return { ...calls, status: visible(calls.status), clientList: visible(calls.clientList) };
+}
