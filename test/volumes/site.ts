@@ -75,7 +75,7 @@ export class Site {
   /** Takes from a killed gateway what it would lose with its machine. */
   async loseKeptChanges(): Promise<void> {
     const [flag, server = ""] = this.store;
-    const script = 'for file in /dev/shm/cfs-*/*.changes; do head -c 4096 "$file" | grep -qaF "$0" && rm "$file"; done';
+    const script = 'for file in /dev/shm/cfs-*/*.kept; do head -c 4096 "$file" | grep -qaF "$0" && rm "$file"; done';
     if (flag === "--server") await this.run("sh", "-c", script, server);
   }
 

@@ -7,7 +7,7 @@ import type { ClientId, Clock, IdRange, Logger } from "@cfs/core";
 import { serverText, TransportChoice } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import { SessionClient } from "@cfs/session/client";
-import type { SessionClientOptions, SessionClientParts } from "@cfs/session/client";
+import type { ReplayParts, SessionClientOptions, SessionClientParts } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
 import type { CachedVfsSettings } from "@cfs/vfs";
 import { ClusterWays } from "./cluster-ways.ts";
@@ -96,6 +96,7 @@ export async function connectVfs(
       give: (buffer) => memory.release(buffer),
       newClientId: () => randomBytes(16).toString("hex") as ClientId,
       kept: keeping?.kept ?? null,
+      ids: certificate?.ids ?? null,
     },
     {
       server: serverText(options.server),
@@ -114,7 +115,10 @@ export async function connectVfs(
   const packMemory = new PackMemory();
   const writer = new DirectWrites({ remote, memory, packMemory, clock, logger, connect: ways.blocks });
   if (options.hasDirectWrites !== false) remote.sender = writer;
-  const vfs = new CachedVfs({ remote, reader, clock, logger, slabs: keeping?.kept }, options.settings);
+  const vfs = new CachedVfs(
+    { remote, reader, clock, logger, slabs: keeping?.kept, isShared: options.isAlone !== true, ids: certificate?.ids ?? null },
+    options.settings,
+  );
   return {
     vfs,
     remote,
@@ -137,7 +141,7 @@ export async function connectVfs(
  * What a mount left that was killed here comes first. A client that died elsewhere keeps its
  * session for its lease: the next one waits for the end of it.
  */
-async function openSession(parts: SessionClientParts, options: SessionClientOptions): Promise<SessionClient> {
+async function openSession(parts: SessionClientParts & ReplayParts, options: SessionClientOptions): Promise<SessionClient> {
   const startMs = parts.clock.monotonicMs();
   for (let isFirst = true; ; isFirst = false) {
     try {

@@ -16,7 +16,11 @@ import { KeptChanges, keptMemoryBytes, replayKept } from "@cfs/session/client";
 import type { ReplayParts, SessionClientOptions } from "@cfs/session/client";
 
 const memoryFileSystems: ReadonlySet<number> = new Set([0x0102_1994, 0x8584_58f6]);
-const suffix = ".changes";
+/**
+ * The first release removes a file with its suffix that it cannot read, so this one has another.
+ */
+const suffix = ".kept";
+const firstSuffix = ".changes";
 const turnAttemptsMax = 200;
 const turnRetryMs = 10;
 
@@ -73,7 +77,7 @@ export async function replayLeft(parts: ReplayParts, options: SessionClientOptio
     const shared = takeOver(path);
     if (shared === null) continue;
     try {
-      if (await replayKept(path, shared.memory, parts, options)) rmSync(path, { force: true });
+      if (await replayKept(path, shared, parts, options)) rmSync(path, { force: true });
     } finally {
       shared.unlock();
     }
@@ -99,7 +103,7 @@ export async function takeTurn(): Promise<SharedMemory | null> {
 function leftFiles(): readonly string[] {
   try {
     const directory = openDirectory();
-    return readdirSync(directory).flatMap((name) => (name.endsWith(suffix) ? [`${directory}/${name}`] : []));
+    return readdirSync(directory).flatMap((name) => (name.endsWith(suffix) || name.endsWith(firstSuffix) ? [`${directory}/${name}`] : []));
   } catch (reason) {
     // Then nothing was kept either: `keepChanges` says why.
     if (reason instanceof Error) return [];

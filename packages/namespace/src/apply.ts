@@ -1,9 +1,11 @@
 /**
- * The namespace state machine: one command in, one outcome out, and the state has changed, or nothing has.
+ * The namespace state machine: one command in, one outcome out, and the state has changed, or
+ * nothing has.
  *
- * Pure and synchronous. Invariant: everything that a command may read is read before its first change, so that a partial state can
- * throw NotCached without harm; a failed command has changed nothing. Nothing of the command is kept by reference but numbers,
- * strings and frozen sources: its byte fields may be views of a network buffer.
+ * Pure and synchronous. Invariant: everything that a command may read is read before its first
+ * change, so that a partial state can throw NotCached without harm; a failed command has changed
+ * nothing. Nothing of the command is kept by reference but numbers, strings and frozen sources: its
+ * byte fields may be views of a network buffer.
  */
 import { unreachable } from "@cfs/core";
 import { allocate } from "./allocate.ts";
@@ -19,7 +21,7 @@ import { mend } from "./mend.ts";
 import { handOver, reap } from "./remove-node.ts";
 import { rename } from "./rename.ts";
 import type { ApplyContext, Outcome, State } from "./state.ts";
-import { closeSession, format, grantInodes, openSession, raiseRules, setDrive, setNode } from "./system.ts";
+import { closeSession, format, grantInodes, openSession, raiseRules, setDrive, setNode, setSuspension } from "./system.ts";
 import { decide, finish, forget, prepare } from "./transaction/apply-transaction.ts";
 import { intendTruncate } from "./truncate.ts";
 import { changeTrust } from "./trust/apply-trust.ts";
@@ -63,6 +65,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return openSession(state, command.clientId);
     case "closeSession":
       return closeSession(state, command.clientId);
+    case "setSuspension":
+      return setSuspension(state, command);
     case "grantInodes":
       return grantInodes(state, command);
     case "writeSegment":

@@ -1,6 +1,7 @@
 /**
- * Binary form of the commands that only a server makes. Type numbers and rules as in command-format.ts; layouts of their parts in
- * content-format.ts (place, chunk, source) and system-format.ts (drive, node).
+ * Binary form of the commands that only a server makes. Type numbers and rules as in
+ * command-format.ts; layouts of their parts in content-format.ts (place, chunk, source) and
+ * system-format.ts (drive, node).
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import { readMoment, readWrite, writeMoment, writeWrite } from "./command-parts.ts";
@@ -17,7 +18,7 @@ import {
 } from "./content-format.ts";
 import { readMend, writeMend } from "./mend-format.ts";
 import { corrupt, readClientId, readId, readInodeNumber } from "./record-format.ts";
-import { readDrive, readLoneDrive, readNode, writeDrive, writeNode } from "./system-format.ts";
+import { readDrive, readLoneDrive, readNode, readSuspension, writeDrive, writeNode, writeSuspension } from "./system-format.ts";
 import {
   readCrossing,
   readFlag,
@@ -56,6 +57,7 @@ const typeNumbers = {
   changeTrust: 60,
   raiseRules: 61,
   changeTier: 62,
+  setSuspension: 63,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
 const setDriveOfOneNode = 40;
@@ -156,6 +158,9 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
     case "closeSession":
       writer.latin1(command.clientId);
       return undefined;
+    case "setSuspension":
+      writer.latin1(command.clientId).u8(command.suspension === null ? 0 : 1);
+      return command.suspension === null ? undefined : writeSuspension(writer, command.suspension);
     case "grantInodes":
       writer.latin1(command.clientId).varint(command.count);
       return undefined;
@@ -214,6 +219,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return { type: "openSession", clientId: readClientId(reader) };
     case typeNumbers.closeSession:
       return { type: "closeSession", clientId: readClientId(reader) };
+    case typeNumbers.setSuspension:
+      return { type: "setSuspension", clientId: readClientId(reader), suspension: readFlag(reader) ? readSuspension(reader) : null };
     case typeNumbers.grantInodes:
       return { type: "grantInodes", clientId: readClientId(reader), count: reader.varint() };
     case typeNumbers.writeSegment:

@@ -1,13 +1,14 @@
 /**
- * The commands: every change of the state is one of these, and carries all that decides its outcome.
+ * The commands: every change of the state is one of these, and carries all that decides its
+ * outcome.
  *
- * Invariant: the same commands on the same state give the same state and the same results, on a client's partial copy and on
- * the server (except content and allocatedBytes, which only the server has). Encodings are in command-format.ts.
- * Times are those of the client that made the command.
+ * Invariant: the same commands on the same state give the same state and the same results, on a
+ * client's partial copy and on the server (except content and allocatedBytes, which only the server
+ * has). Encodings are in command-format.ts. Times are those of the client that made the command.
  */
 import type { Mend } from "./mend.ts";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
-import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord } from "./records.ts";
+import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord, Suspension } from "./records.ts";
 import type { Crossing, TransactionId } from "./transaction/transactions.ts";
 import type { ChangeTrust } from "./trust/trust-records.ts";
 import type { ChangeTier } from "./tier/change-tier.ts";
@@ -15,7 +16,10 @@ import type { ChangeTier } from "./tier/change-tier.ts";
 export interface Caller {
   readonly uid: number;
   readonly gid: number;
-  /** Null: the kernel has judged already, and nothing is refused here; set-id bits still follow uid and gid. */
+  /**
+   * Null: the kernel has judged already, and nothing is refused here; set-id bits still follow uid
+   * and gid.
+   */
   readonly groups: readonly number[] | null;
 }
 
@@ -32,7 +36,9 @@ interface Change {
 export interface MakeNode extends Change {
   readonly type: "makeNode";
   readonly parent: InodeNumber;
-  /** Null makes an orphan without a name (O_TMPFILE); the server records it as open by the session. */
+  /**
+   * Null makes an orphan without a name (O_TMPFILE); the server records it as open by the session.
+   */
   readonly name: Name | null;
   /** From the session's grant. */
   readonly ino: InodeNumber;
@@ -81,7 +87,10 @@ export interface SetAttributes extends Change {
   readonly mtime: Moment | null;
   /** Null: `time`. */
   readonly ctime: Moment | null;
-  /** True when atime or mtime is "now" or comes from a kernel's cache: then write access is enough, ownership is not asked for. */
+  /**
+   * True when atime or mtime is "now" or comes from a kernel's cache: then write access is enough,
+   * ownership is not asked for.
+   */
   readonly isTouch: boolean;
   readonly killSetId: boolean;
 }
@@ -104,7 +113,10 @@ export interface SetXattr extends Change {
   readonly killSetGid: boolean;
 }
 
-/** Bytes of a write: in the command (inline), beside it in the log (payload), or already in a segment (the server rewrites payload to chunks). */
+/**
+ * Bytes of a write: in the command (inline), beside it in the log (payload), or already in a
+ * segment (the server rewrites payload to chunks).
+ */
 export type WriteSource =
   | { readonly kind: "inline"; readonly bytes: Uint8Array }
   | { readonly kind: "payload" }
@@ -133,7 +145,10 @@ export interface Allocate extends Change {
   readonly lengthBytes: number;
 }
 
-/** Shares extents; the source must hold no inline data (the vfs writes those instead). Ranges do not overlap in one file. */
+/**
+ * Shares extents; the source must hold no inline data (the vfs writes those instead). Ranges do not
+ * overlap in one file.
+ */
 export interface CopyRange extends Change {
   readonly type: "copyRange";
   readonly source: InodeNumber;
@@ -151,14 +166,20 @@ export interface Reap {
 
 /* From here on only the server makes commands. */
 
-/** A file without links that its session does not need any more stays for another one, which has it open. */
+/**
+ * A file without links that its session does not need any more stays for another one, which has it
+ * open.
+ */
 export interface HandOver {
   readonly type: "handOver";
   readonly ino: InodeNumber;
   readonly clientId: ClientId;
 }
 
-/** The server could not carry out a client's command, for want of space: it changes nothing, and its sequence number is used. */
+/**
+ * The server could not carry out a client's command, for want of space: it changes nothing, and its
+ * sequence number is used.
+ */
 export interface Refuse {
   readonly type: "refuse";
   readonly errno: number;
@@ -173,6 +194,13 @@ export interface OpenSession {
 export interface CloseSession {
   readonly type: "closeSession";
   readonly clientId: ClientId;
+}
+
+/** Suspends a session, or with null lets it go on. Only with `rulesWithSuspension`. */
+export interface SetSuspension {
+  readonly type: "setSuspension";
+  readonly clientId: ClientId;
+  readonly suspension: Suspension | null;
 }
 
 /** Gives the session the next `count` inode counts. */
@@ -193,7 +221,10 @@ export interface NewSegment {
   readonly chunks: readonly ChunkShape[];
 }
 
-/** A large write that went straight to a segment: the segment appears and the writes point at it, at once. */
+/**
+ * A large write that went straight to a segment: the segment appears and the writes point at it, at
+ * once.
+ */
 export interface WriteSegment {
   readonly type: "writeSegment";
   readonly segment: NewSegment;
@@ -201,7 +232,10 @@ export interface WriteSegment {
   readonly writes: readonly Write[];
 }
 
-/** One swap of the packer or the compactor: where [offset, offset+length) still comes from `from`, it comes from `to`. */
+/**
+ * One swap of the packer or the compactor: where [offset, offset+length) still comes from `from`,
+ * it comes from `to`.
+ */
 export interface Swap {
   readonly ino: InodeNumber;
   readonly offsetBytes: number;
@@ -238,7 +272,10 @@ export interface DropContent {
   readonly regionsMax: number;
 }
 
-/** A truncate to `sizeBytes` begins that takes several commands; null: there is none. The command that reaches the size ends it. */
+/**
+ * A truncate to `sizeBytes` begins that takes several commands; null: there is none. The command
+ * that reaches the size ends it.
+ */
 export interface IntendTruncate {
   readonly type: "intendTruncate";
   readonly ino: InodeNumber;
@@ -313,6 +350,7 @@ export type Command =
   | Refuse
   | OpenSession
   | CloseSession
+  | SetSuspension
   | GrantInodes
   | WriteSegment
   | Publish

@@ -1,10 +1,12 @@
 /**
- * The records of the namespace as they live in memory. Encodings are in record-format.ts, keys in keys.ts.
+ * The records of the namespace as they live in memory. Encodings are in record-format.ts, keys in
+ * keys.ts.
  *
- * Records are mutable and owned by the State that returned them: only `applyCommand` changes them, and only after it told
- * the State (changeInode and its like), because the State may have to copy or encode them.
+ * Records are mutable and owned by the State that returned them: only `applyCommand` changes them,
+ * and only after it told the State (changeInode and its like), because the State may have to copy
+ * or encode them.
  */
-import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { ClientId, FileLock, InodeNumber, Name, SegmentId } from "@cfs/core";
 
 /** The numbers are on disk: never changed. */
 export const fileKinds = ["file", "directory", "symlink", "character", "block", "fifo", "socket"] as const;
@@ -48,11 +50,17 @@ export interface Inode {
   readonly target: Uint8Array | null;
   /** Bytes of inline data, 0 to 4096; 0 when the content is in extents or empty. */
   inlineBytes: number;
-  /** The inline data, where a mount has loaded it. Read it with `State.inline`. It is replaced, never changed in place. */
+  /**
+   * The inline data, where a mount has loaded it. Read it with `State.inline`. It is replaced,
+   * never changed in place.
+   */
   inline: Uint8Array | null;
   /** True once content went to extents; then inlineBytes is 0 until a truncate to 0. */
   hasExtents: boolean;
-  /** Sorted names of extended attributes; their values are records of their own. Replaced, never changed in place. */
+  /**
+   * Sorted names of extended attributes; their values are records of their own. Replaced, never
+   * changed in place.
+   */
   xattrNames: readonly string[];
 }
 
@@ -141,15 +149,24 @@ export interface Segment {
   /** k+m places in fragment order; none when the segment is evicted. */
   places: FragmentPlace[];
   chunks: ChunkRecord[];
-  /** What chunks store of the bytes that extents point at: accounting.ts, liveBytesOf. 0 when and only when no extent points here. */
+  /**
+   * What chunks store of the bytes that extents point at: accounting.ts, liveBytesOf. 0 when and
+   * only when no extent points here.
+   */
   liveBytes: number;
-  /** Places in files that the segment's own table does not tell may point here: more than one did at some time, for all that is known. */
+  /**
+   * Places in files that the segment's own table does not tell may point here: more than one did at
+   * some time, for all that is known.
+   */
   isShared: boolean;
   /** Present when the store has confirmed an upload. */
   readonly copy?: BlobCopy;
 }
 
-/** Payloads of the log are counted by runs of this many entries: a payload stays as long as an extent points into its run. */
+/**
+ * Payloads of the log are counted by runs of this many entries: a payload stays as long as an
+ * extent points into its run.
+ */
 export const entriesPerRun: number = 1024;
 
 export function runOf(entryIndex: number): number {
@@ -171,6 +188,22 @@ export interface Session {
   grants: { begin: number; end: number }[];
   /** The last commands that failed, oldest first: who asks again hears the same. */
   failures: { readonly seq: number; readonly errno: number }[];
+  /** Only in the first shard, and only while the session is suspended. */
+  readonly suspension?: Suspension;
+}
+
+/**
+ * The mount has been silent, and others may have taken what it had. Nobody waits for it at the
+ * start of an epoch, and it must check its unsent changes before they count.
+ */
+export interface Suspension {
+  /** Seconds since 1970. */
+  readonly sinceSec: number;
+  /** For people. Empty if the mount has not been here since the epoch began. */
+  readonly host: string;
+  readonly mountpoint: string;
+  /** Others may have had locks that exclude its own on these files, and on no other. */
+  readonly takenLocks: readonly Pick<FileLock, "ino" | "kind">[] | "all";
 }
 
 /** So many failures of one session are remembered, for commands that come again. */
@@ -192,7 +225,10 @@ export type NodeState = "ok" | "draining" | "removed";
 
 /** A server of the cluster. */
 export interface NodeRecord {
-  /** From 1, in the order of joining, and never used again. Also the number of its replica in every Raft group. */
+  /**
+   * From 1, in the order of joining, and never used again. Also the number of its replica in every
+   * Raft group.
+   */
   readonly number: number;
   readonly id: string;
   /** HOST:PORT, where others reach it. */
@@ -224,7 +260,10 @@ export interface Usage {
   inodes: number;
   /** Sum of allocatedBytes of all inodes. */
   allocatedBytes: number;
-  /** Sums over segments: stored bytes that extents point at, and of all chunks; raw bytes of fragments with headers. */
+  /**
+   * Sums over segments: stored bytes that extents point at, and of all chunks; raw bytes of
+   * fragments with headers.
+   */
   segmentLiveBytes: number;
   segmentStoredBytes: number;
   fragmentBytes: number;

@@ -9,13 +9,15 @@
 import { CfsError } from "@cfs/core";
 
 /** This release knows all rules from version 1 up to this one. */
-export const rulesVersionMax: number = 4;
+export const rulesVersionMax: number = 5;
 /** The first version with the S3 tier. */
 export const rulesWithTier: number = 2;
 /** The first version in which a transaction may have several commands. */
 export const rulesWithSeries: number = 3;
 /** The first version in which bitmaps may list the regions of a file. */
 export const rulesWithBitmaps: number = 4;
+/** The first version in which the session of a silent mount is suspended, and does not end. */
+export const rulesWithSuspension: number = 5;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

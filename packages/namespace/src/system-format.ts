@@ -3,9 +3,11 @@
  *
  * Every record begins with its version: 1 for usage, 2 for sessions, 4 for the superblock. Before
  * version 2 the superblock has no shards, and the session no failures. Before version 3 there is
- * one node, which is not in the table. Before version 4 the rules version is 1. v = varint.
+ * one node, which is not in the table. Before version 4 the rules version is 1. A suspended session
+ * has version 3, and its suspension at the end. v = varint.
  *
  *     session     | clientId | seq v | count v | begin v, end v | … | count v | seq v, errno v | …
+ *     suspension  | sinceSec v | host | mountpoint | count + 1 v, or 0 for all files | kind 1: 0 fcntl, 1 flock, ino v | …
  *     superblock  | formatVersion v | clusterId | shard v | shardCount v | nextInodeCount v | nextSegment v | mapEpoch v |
  *                 | node count v | nodes | drive count v | drives | rulesVersion v |
  *     node        | number v | id | address | state 1 | label count v | labels |
@@ -14,13 +16,15 @@
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
 import { readList } from "./content-format.ts";
-import { corrupt, readClientId } from "./record-format.ts";
-import type { DriveRecord, DriveState, NodeRecord, NodeState, Session, Superblock, Usage } from "./records.ts";
+import { corrupt, readClientId, readInodeNumber } from "./record-format.ts";
+import type { DriveRecord, DriveState, NodeRecord, NodeState, Session, Superblock, Suspension, Usage } from "./records.ts";
 
 const version = 1;
 const versionWithMore = 2;
 const versionWithNodes = 3;
 const versionWithRules = 4;
+const versionWithSuspension = 3;
+const lockKinds = ["range", "whole"] as const;
 const shared = new ByteWriter(1024);
 /** The numbers are on disk: never changed. */
 const driveStates: readonly DriveState[] = ["ok", "failed", "draining", "removed"];
@@ -36,11 +40,30 @@ function begin(bytes: Uint8Array, what: string, versionMax: number = version): {
 }
 
 export function encodeSession(session: Session): Uint8Array {
-  shared.u8(versionWithMore).latin1(session.clientId).varint(session.seq).varint(session.grants.length);
+  const { suspension } = session;
+  shared.u8(suspension === undefined ? versionWithMore : versionWithSuspension);
+  shared.latin1(session.clientId).varint(session.seq).varint(session.grants.length);
   for (const grant of session.grants) shared.varint(grant.begin).varint(grant.end);
   shared.varint(session.failures.length);
   for (const { seq, errno } of session.failures) shared.varint(seq).varint(errno);
+  if (suspension !== undefined) writeSuspension(shared, suspension);
   return shared.take();
+}
+
+export function writeSuspension(writer: ByteWriter, { sinceSec, host, mountpoint, takenLocks }: Suspension): void {
+  writer.varint(sinceSec).utf8(host).utf8(mountpoint);
+  writer.varint(takenLocks === "all" ? 0 : takenLocks.length + 1);
+  if (takenLocks !== "all") for (const { kind, ino } of takenLocks) writer.u8(lockKinds.indexOf(kind)).varint(ino);
+}
+
+export function readSuspension(reader: ByteReader): Suspension {
+  const [sinceSec, host, mountpoint, count] = [reader.varint(), reader.utf8(), reader.utf8(), reader.varint()];
+  if (count === 0) return { sinceSec, host, mountpoint, takenLocks: "all" };
+  const takenLocks = readList(reader, count - 1, () => ({
+    kind: lockKinds[reader.u8()] ?? corrupt("the kind of a lock is out of range"),
+    ino: readInodeNumber(reader),
+  }));
+  return { sinceSec, host, mountpoint, takenLocks };
 }
 
 function readGrant(reader: ByteReader): { begin: number; end: number } {
@@ -50,14 +73,15 @@ function readGrant(reader: ByteReader): { begin: number; end: number } {
 }
 
 export function decodeSession(bytes: Uint8Array): Session {
-  const { reader, found } = begin(bytes, "a session record", versionWithMore);
+  const { reader, found } = begin(bytes, "a session record", versionWithSuspension);
   const clientId = readClientId(reader);
   const seq = reader.varint();
   const grants = readList(reader, reader.varint(), readGrant);
   const failures =
     found >= versionWithMore ? readList(reader, reader.varint(), () => ({ seq: reader.varint(), errno: reader.varint() })) : [];
+  const rest = found >= versionWithSuspension ? { suspension: readSuspension(reader) } : {};
   reader.end();
-  return { clientId, seq, grants, failures };
+  return { clientId, seq, grants, failures, ...rest };
 }
 
 export function writeDrive(writer: ByteWriter, drive: DriveRecord): void {

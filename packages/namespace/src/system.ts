@@ -1,12 +1,14 @@
 /**
- * What only the server decides about itself: format, sessions and their grants of inode numbers, the tables of nodes and drives.
+ * What only the server decides about itself: format, sessions and their grants of inode numbers,
+ * the tables of nodes and drives.
  *
- * Invariant: inode counts, numbers of nodes and indexes of drives are given out once and never again.
+ * Invariant: inode counts, numbers of nodes and indexes of drives are given out once and never
+ * again.
  */
 import { rootInode } from "@cfs/core";
 import { firstSegmentOf, shardCountMax, shardOf } from "./placement.ts";
 import type { ClientId } from "@cfs/core";
-import type { Format, GrantInodes, RaiseRules, SetDrive, SetNode } from "./commands.ts";
+import type { Format, GrantInodes, RaiseRules, SetDrive, SetNode, SetSuspension } from "./commands.ts";
 import { mustKnowRules } from "./rules-version.ts";
 import { firstCount, grantAfter } from "./number-ranges.ts";
 import { addInode } from "./make-node.ts";
@@ -15,7 +17,10 @@ import type { DriveRecord } from "./records.ts";
 import type { Outcome, State } from "./state.ts";
 
 export const formatVersion = 1;
-/** Counts of one grant: enough for a million creates a second, few enough to lose when a session ends. */
+/**
+ * Counts of one grant: enough for a million creates a second, few enough to lose when a session
+ * ends.
+ */
 export const grantCountMax = 1_000_000;
 /** Inode counts are numbers of 53 bits less the 16 of the slot. */
 const inodeCountMax: number = 2 ** 37 - 1;
@@ -69,6 +74,14 @@ export function closeSession(state: State, clientId: ClientId): Outcome {
   return done;
 }
 
+export function setSuspension(state: State, { clientId, suspension }: SetSuspension): Outcome {
+  const session = state.content?.session(clientId) ?? null;
+  if (state.content === null || session === null) return fail("NOT_FOUND");
+  const { seq, grants, failures } = session;
+  state.content.setSession(clientId, { clientId, seq, grants, failures, ...(suspension === null ? {} : { suspension }) });
+  return done;
+}
+
 export function grantInodes(state: State, command: GrantInodes): Outcome {
   const { content } = state;
   if (content === null || command.count < 1 || command.count > grantCountMax) return fail("INVALID");
@@ -100,7 +113,9 @@ export function setDrive(state: State, command: SetDrive): Outcome {
   return done;
 }
 
-/** Replaces the record of its number, or adds one at the end of the table. A node has one number. */
+/**
+ * Replaces the record of its number, or adds one at the end of the table. A node has one number.
+ */
 export function setNode(state: State, command: SetNode): Outcome {
   const superblock = state.content?.superblock() ?? null;
   const { node } = command;

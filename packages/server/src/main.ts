@@ -39,7 +39,7 @@ export interface ServerOptions
   extends
     TransportOptions,
     Omit<NodeTrustOptions, "clusterId" | "nodeId">,
-    Pick<NodeOptions, "acceptsOldDrives" | "nodeGraceMs" | "rebuildBytesPerSecond"> {
+    Pick<NodeOptions, "acceptsOldDrives" | "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond"> {
   /** One directory per drive. New and empty ones make a new cluster, when all of them are. */
   readonly data: readonly string[];
   readonly listen: Address;

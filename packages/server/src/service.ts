@@ -61,7 +61,7 @@ export interface ServiceParts {
   readonly fatal: () => string | null;
 }
 
-export interface ServiceOptions extends Pick<EngineOptions, "nodeGraceMs" | "rebuildBytesPerSecond">, ShardsOptions {
+export interface ServiceOptions extends Pick<EngineOptions, "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond">, ShardsOptions {
   /** When the process began, on `clock`. */
   readonly startedMs: number;
 }
@@ -88,8 +88,10 @@ export async function openService(
   const nodeCalls = new NodeCalls({ ...parts, security: () => parts.trust()?.security ?? null });
   const rebuildAt: EngineParts["rebuildAt"] = (node, request) =>
     node === self ? upkeep.rebuilder.rebuild(request) : nodeCalls.call(node, maintenanceService.rebuild, request, rebuildTimeoutMs);
+  const onConflict: EngineParts["onConflict"] = ({ certificate, host, path, result }) =>
+    parts.trust()?.audit.reject({ who: `client ${certificate.slice(0, 8)} on ${host}`, did: "late change", object: path, result });
   const engine = await Engine.open(
-    { ...parts, drives: open, rebuildAt },
+    { ...parts, drives: open, rebuildAt, onConflict },
     { ...options, clusterId, rootUid: process.getuid?.() ?? 0, rootGid: process.getgid?.() ?? 0 },
   );
   atStop("the engine", () => engine.close());

@@ -5,15 +5,16 @@
  * So a call waits only for what is not cached; a change is answered before it is durable, and sync
  * waits for durability. This file only joins the parts: names and attributes (tree.ts), handles
  * (open-files.ts), bytes (file-content.ts, file-ranges.ts), listings (directory-listing.ts), and
- * what the session reports.
+ * what the session reports (session-events.ts).
  * Invariant: after `close` has resolved everything that was answered is durable, or `close` has
  * thrown.
  */
 import { CfsError } from "@cfs/core";
-import type { Clock, InodeNumber, Logger, Name } from "@cfs/core";
+import type { Clock, IdRange, InodeNumber, Logger, Name } from "@cfs/core";
 import { setGid, setUid } from "@cfs/namespace";
 import { Attempts } from "./attempts.ts";
 import { CommandRunner } from "./command-runner.ts";
+import { Conflicts } from "./conflicts.ts";
 import { DirectoryListing } from "./directory-listing.ts";
 import { Durability } from "./durability.ts";
 import { Entries } from "./entries.ts";
@@ -22,6 +23,7 @@ import { FileLocks } from "./file-locks.ts";
 import { FileContent } from "./file-content.ts";
 import { FileRanges } from "./file-ranges.ts";
 import { InodeNumbers } from "./inode-numbers.ts";
+import { LateChanges } from "./late-changes.ts";
 import { LazyAtimes } from "./lazy-atimes.ts";
 import { Leases } from "./leases.ts";
 import { OpenFiles } from "./open-files.ts";
@@ -32,9 +34,11 @@ import { type Slabs, WriteMemory } from "./write-memory.ts";
 import { WriteRuns } from "./write-runs.ts";
 import { DirectoryPrefetch } from "./prefetch.ts";
 import { References } from "./references.ts";
-import type { DataReader, Rejection, Remote, RemoteListener } from "./remote.ts";
+import type { DataReader, Remote } from "./remote.ts";
 import { Seals } from "./seals.ts";
-import { dropSlot, forgetAllSlots, forgetSlot } from "./slot-forgetting.ts";
+import { SendWindow } from "./send-window.ts";
+import { sessionEvents } from "./session-events.ts";
+import { dropSlot, forgetSlot } from "./slot-forgetting.ts";
 import type { SlotForgettingParts } from "./slot-forgetting.ts";
 import { SpaceGate } from "./space-gate.ts";
 import { Tree } from "./tree.ts";
@@ -66,6 +70,12 @@ export interface CachedVfsParts {
   readonly logger: Logger;
   /** Memory for the bytes of writes that are on their way. Default: ordinary memory. */
   readonly slabs?: Slabs | undefined;
+  /** The users and groups that the server lets this machine act as. Default: all. */
+  readonly ids?: IdRange | null;
+  /** Other mounts may wait for this one, so its backlog is limited in time too. Default false. */
+  readonly isShared?: boolean;
+  /** The remote has commands of a mount that was killed, up to `lastSeq`. */
+  readonly inherited?: { readonly durableSeq: number; readonly lastSeq: number };
 }
 
 /** What a mount holds in memory, for metrics. */
@@ -82,14 +92,15 @@ export interface CachedVfsHoldings {
 
 export class CachedVfs implements GuardedVfs {
   onInvalidate: ((what: Invalidation, done?: () => void) => void) | null = null;
+  /** Late changes of this mount that were not applied as they were made. */
+  readonly conflicts: Conflicts;
   readonly #remote: Remote;
-  readonly #logger: Logger;
+  readonly #late: LateChanges;
   readonly #options: CachedVfsOptions;
   readonly #durability: Durability;
   readonly #lazyAtimes: LazyAtimes;
   readonly #state: PartialState;
   readonly #fetcher: Fetcher;
-  readonly #numbers: InodeNumbers;
   readonly #pool: WriteMemory;
   readonly #references: References;
   readonly #tree: Tree;
@@ -110,11 +121,13 @@ export class CachedVfs implements GuardedVfs {
       clock,
       take: (wanted) => remote.takeLeases(wanted),
       release: (lease) => remote.releaseLease(lease, lease.mode === "none" ? dropSlot(this.#forgetting, lease.slot) : []),
-      forget: (slot, keep, gate) => forgetSlot(this.#forgetting, slot, keep, gate),
+      // Before late changes the kernel was told to forget everything, and it has got nothing since.
+      forget: (slot, keep, gate) => (this.#late.isPending ? Promise.resolve() : forgetSlot(this.#forgetting, slot, keep, gate)),
     });
     const lazyAtimes = new LazyAtimes(clock);
     const entries = new Entries({ leases, lazyAtimes }, options);
-    const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax });
+    const window = parts.isShared === true ? new SendWindow(clock) : null;
+    const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax, window });
     const state = (this.#state = new PartialState(options.cache, leases, () => durability.durableSeq));
     const fetcher = new Fetcher({ remote, state, durability, leases });
     const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases);
@@ -142,12 +155,10 @@ export class CachedVfs implements GuardedVfs {
       invalidate: (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done)),
     };
     this.#remote = remote;
-    this.#logger = logger;
     this.#options = options;
     this.#durability = durability;
     this.#lazyAtimes = lazyAtimes;
     this.#fetcher = fetcher;
-    this.#numbers = numbers;
     this.#pool = pool;
     this.#references = references;
     this.#tree = tree;
@@ -163,32 +174,27 @@ export class CachedVfs implements GuardedVfs {
     fetcher.namePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, namePrefetchOptions(options));
     fetcher.inlinePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, inlinePrefetchOptions(options));
     durability.onWait = () => remote.hurry();
-    lazyAtimes.onDue = () => {
-      content.sendAtimes().catch((reason: unknown) => logger.warn("access times were not sent", { reason: CfsError.from(reason).message }));
+    this.#listenToParts(seals, logger);
+    const { errors } = this.#open;
+    const conflicts = (this.conflicts = new Conflicts({ remote, state, errors, clock, logger }));
+    const late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids: parts.ids ?? null });
+    this.#late = late;
+    if (parts.inherited !== undefined) durability.inherit(parts.inherited);
+    const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
+    remote.listener = sessionEvents({ forgetting: this.#forgetting, numbers, locks, errors, late, conflicts, logger, invalidate });
+  }
+
+  #listenToParts(seals: Seals, logger: Logger): void {
+    this.#lazyAtimes.onDue = () => {
+      this.#content
+        .sendAtimes()
+        .catch((reason: unknown) => logger.warn("access times were not sent", { reason: CfsError.from(reason).message }));
     };
-    entries.onStaleAttributes = (ino, done) => {
+    this.#entries.onStaleAttributes = (ino, done) => {
       if (this.onInvalidate === null) done?.();
       else this.onInvalidate({ kind: "attributes", ino }, done);
     };
     seals.onRefusedPages = (ino) => this.onInvalidate?.({ kind: "inode", ino });
-    remote.listener = this.#listener();
-  }
-
-  #listener(): RemoteListener {
-    const leases = this.#leases;
-    return {
-      onLeases: (granted, isFresh) => {
-        leases.granted(granted);
-        if (isFresh) this.#numbers.addSlots(granted);
-      },
-      onClaimed: () => leases.voidAnswers(),
-      onRecall: (lease) => leases.recall(lease),
-      onLeasesExpired: () => this.#onLeasesExpired(),
-      claim: () => ({ leases: leases.claim(), openFiles: this.#references.reported(leases) }),
-      onProgress: (progress) => this.#durability.progress(progress),
-      onRejected: (rejection) => this.#onRejected(rejection),
-      onSessionLost: (message) => this.#onSessionLost(message),
-    };
   }
 
   get holdings(): CachedVfsHoldings {
@@ -258,7 +264,15 @@ export class CachedVfs implements GuardedVfs {
   }
 
   read(handle: number, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
-    return this.#content.read(this.#open.files.get(handle), offsetBytes, lengthBytes, wait);
+    const { suspensionCount } = this.#late;
+    const result = this.#content.read(this.#open.files.get(handle), offsetBytes, lengthBytes, wait);
+    if (!(result instanceof Promise)) return result;
+    return result.then((read) => {
+      if (suspensionCount === this.#late.suspensionCount) return read;
+      // It has the new bytes, but ends at the size from before the suspension.
+      read.release();
+      return this.read(handle, offsetBytes, lengthBytes, wait);
+    });
   }
 
   write(handle: number, offsetBytes: number, data: Uint8Array, options: WriteOptions): Awaitable<number> {
@@ -364,7 +378,7 @@ export class CachedVfs implements GuardedVfs {
   }
 
   lacksName(parent: InodeNumber, name: Name, caller: Caller): boolean {
-    return this.#tree.lacksName(parent, name, caller);
+    return !this.#late.isPending && this.#tree.lacksName(parent, name, caller);
   }
 
   missingNameMs(parent: InodeNumber): number {
@@ -372,7 +386,7 @@ export class CachedVfs implements GuardedVfs {
   }
 
   lacksXattr(ino: InodeNumber, name: string): boolean {
-    return this.#tree.lacksXattr(ino, name);
+    return !this.#late.isPending && this.#tree.lacksXattr(ino, name);
   }
 
   getXattr(ino: InodeNumber, name: string): Awaitable<Uint8Array> {
@@ -433,59 +447,11 @@ export class CachedVfs implements GuardedVfs {
   }
 
   async #close(): Promise<void> {
+    // A late change may still give a name to a file without one.
+    if (this.#late.isPending) await this.#durability.whenDurable();
     if (!this.#options.isReadOnly) this.#references.reapAll();
     this.#lazyAtimes.close();
     await Promise.all([this.#pool.close(), this.#fetcher.namePrefetch?.close(), this.#fetcher.inlinePrefetch?.close()]);
     await this.syncAll();
-  }
-
-  #onRejected({ seq, errno, message, ino }: Rejection): void {
-    this.#logger.error("the server rejected a change that the mount had already confirmed", { seq, errno, message, ino });
-    const error = CfsError.fromErrno(errno, `${message} (inode ${ino})`, { details: { seq, ino } });
-    // A write has changed no names. To forget them, the kernel unmounts what is mounted on them.
-    if (!this.#durability.addsContent(seq)) this.onInvalidate?.({ kind: "names" });
-    if (ino === 0) {
-      this.#open.errors.latchAnywhere(error);
-      this.#state.voidAll(this.#durability.lastSeq);
-      return;
-    }
-    this.#open.errors.latch(ino, error);
-    this.#state.voidInode(ino, this.#durability.lastSeq);
-    this.onInvalidate?.({ kind: "inode", ino });
-  }
-
-  /**
-   * Whatever was not durable never happened: errors for those who have files open, and nothing
-   * cached is true any more.
-   */
-  #onSessionLost(message: string): void {
-    const error = new CfsError("IO", `the session with the server has ended: ${message}`);
-    this.#logger.error("session lost", { message, undurableBytes: this.#durability.memoryBytes });
-    if (!this.#durability.isAllDurable) {
-      for (const ino of this.#state.changedAfter(this.#durability.durableSeq)) this.#open.errors.latch(ino, error);
-      this.#open.errors.latchAnywhere(error);
-    }
-    this.#locks.loseAll();
-    this.#durability.reset(error);
-    this.#numbers.reset();
-    this.#state.orphans.clear();
-    this.#leases.clear();
-    this.#state.voidAll(0);
-    this.#forgetAll();
-  }
-
-  #forgetAll(): void {
-    forgetAllSlots(this.#forgetting).catch(() => undefined); // It never rejects.
-  }
-
-  /**
-   * Others may change everything now. What was submitted is sent when the server is back, or is
-   * reported as lost.
-   */
-  #onLeasesExpired(): void {
-    this.#logger.warn("the server has been away for longer than the lease, dropping all caches");
-    this.#leases.clear();
-    this.#state.voidAll(this.#durability.lastSeq);
-    this.#forgetAll();
   }
 }

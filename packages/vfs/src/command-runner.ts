@@ -1,14 +1,18 @@
 /**
- * Runs commands: on the partial state first, then, with the next sequence number, into the session to the server.
+ * Runs commands: on the partial state first, then, with the next sequence number, into the session
+ * to the server.
  *
- * Invariant: a command is submitted if and only if it succeeded on the partial state, in the same synchronous stretch; so the order of
- * submission is the order of application. The one exception is a reap of an inode that is no longer cached.
+ * Invariant: a command is submitted if and only if it succeeded on the partial state, in the same
+ * synchronous stretch; so the order of submission is the order of application. The one exception is
+ * a reap of an inode that is no longer cached.
  */
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
 import { applyCommand, homeShardOf, isAtimeUpdate, NotCached, shardOf } from "@cfs/namespace";
 import type { ApplyContext, ClientCommand, Moment, Write } from "@cfs/namespace";
 import { NotLeased } from "./leases.ts";
 import type { Attempts } from "./attempts.ts";
+import { beginBasis, noteSeen } from "./basis.ts";
+import type { Basis, GrowingBasis } from "./basis.ts";
 import type { Durability } from "./durability.ts";
 import type { InodeNumbers, NewPlace } from "./inode-numbers.ts";
 import type { PartialState } from "./partial-state.ts";
@@ -28,7 +32,9 @@ export interface CommandRunnerParts {
 }
 
 const noPayload: readonly Uint8Array[] = Object.freeze([]);
-/** On this side it says only that somebody has the file open; the server puts in the session's own. */
+/**
+ * On this side it says only that somebody has the file open; the server puts in the session's own.
+ */
 const context: ApplyContext = { clientId: "0".repeat(32) as ClientId, payloadIndex: null };
 
 export class CommandRunner {
@@ -43,6 +49,8 @@ export class CommandRunner {
   /** The home shard of the command that runs, and whether the command has used another one. */
   #home = 0;
   #isCrossing = false;
+  /** Of the command that runs; null at all other times. */
+  #basis: GrowingBasis | null = null;
   /** Called after every change with the inodes that lost their last name. */
   onOrphans: (orphans: readonly InodeNumber[]) => void = () => {};
 
@@ -59,6 +67,8 @@ export class CommandRunner {
 
   #use(ino: InodeNumber): void {
     this.#isCrossing ||= shardOf(ino, this.#remote.placement.shardCount) !== this.#home;
+    const inode = this.#basis === null ? null : this.#state.peekInode(ino)?.inode;
+    if (inode && this.#basis !== null) noteSeen(this.#basis, inode);
   }
 
   get isReadOnly(): boolean {
@@ -96,24 +106,35 @@ export class CommandRunner {
     return promise;
   }
 
+  /** Runs a step that redoes a late change. The memory of that change is counted already. */
+  redo(step: () => void): Awaitable<void> {
+    return this.#attempts.runAhead(() => this.#finish(step()));
+  }
+
   /** See `Vfs.withdraw`. */
   withdraw(change: Promise<unknown>): void {
     this.#withdrawals.get(change)?.();
   }
 
-  /** Back-pressure: holds a result back while the memory of what is on its way is over its budget. */
+  /**
+   * Back-pressure: holds a result back while the memory of what is on its way is over its budget.
+   */
   #held<T>(result: Awaitable<T>): Awaitable<T> {
     if (result instanceof Promise) return result.then((value) => (this.#durability.hasRoom ? value : this.#whenRoom(value)));
     return this.#durability.hasRoom ? result : this.#whenRoom(result);
   }
 
-  /** Applies and submits, inside a step. Throws NotCached before any change, or a CfsError that names the command. */
+  /**
+   * Applies and submits, inside a step. Throws NotCached before any change, or a CfsError that
+   * names the command.
+   */
   apply(command: ClientCommand, payload: PooledPayload | null = null, spaceBytes = 0): void {
     this.#home = homeShardOf(command, this.#remote.placement.shardCount);
     this.#isCrossing = false;
     if (command.type === "makeNode") this.#use(command.ino);
+    const basis = (this.#basis = beginBasis(this.#state, command));
     this.#applyAs(command, this.#durability.lastSeq + 1);
-    this.#submit(command, payload, spaceBytes);
+    this.#submit(command, payload, spaceBytes, basis);
   }
 
   /** Applies a write as a part of the last command. The caller appends its bytes to that one. */
@@ -129,6 +150,7 @@ export class CommandRunner {
     try {
       ({ errno } = applyCommand(this.#state, command, context));
     } finally {
+      this.#basis = null;
       this.#state.isChanging = false;
     }
     if (errno !== 0) throw quickErrorOf(errno, describe(command));
@@ -152,7 +174,9 @@ export class CommandRunner {
     }
   }
 
-  /** Reaps an orphan. Never waits: when the inode is not cached, there is nothing here to change. */
+  /**
+   * Reaps an orphan. Never waits: when the inode is not cached, there is nothing here to change.
+   */
   reap(ino: InodeNumber): void {
     const command = { type: "reap", ino } as const;
     try {
@@ -167,11 +191,11 @@ export class CommandRunner {
     this.#state.settle();
   }
 
-  #submit(command: ClientCommand, payload: PooledPayload | null, spaceBytes: number): void {
+  #submit(command: ClientCommand, payload: PooledPayload | null, spaceBytes: number, basis?: Basis): void {
     const memoryBytes = payload?.memoryBytes ?? ownBytesOf(command);
     const burden = payload === null ? (this.#isCrossing ? "crossing" : "none") : "payload";
     const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden);
-    this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, this.#isCrossing, payload?.buffer);
+    this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, this.#isCrossing, payload?.buffer, basis);
   }
 
   #finish<T>(result: T): T {

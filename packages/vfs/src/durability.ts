@@ -1,15 +1,21 @@
 /**
- * What was submitted and what is durable: sequence numbers, those who wait for them, and the budgets of what is on its way.
+ * What was submitted and what is durable: sequence numbers, those who wait for them, and the
+ * budgets of what is on its way.
  *
- * Invariant: sequence numbers are given out without gaps; a waiter for seq n is released by the first progress that covers n, in order.
- * Memory held by commands that are not durable is bounded: past `memoryBytesMax` those who submit wait for progress.
- * A lost session rejects every waiter and begins again at sequence number 1.
+ * Invariant: sequence numbers are given out without gaps; a waiter for seq n is released by the
+ * first progress that covers n, in order. Memory held by commands that are not durable is bounded:
+ * past `memoryBytesMax` those who submit wait for progress. A lost session rejects every waiter and
+ * begins again at sequence number 1.
  */
 import { assert, Fifo } from "@cfs/core";
 import type { CfsError } from "@cfs/core";
 import type { Progress } from "./remote.ts";
+import type { SendWindow } from "./send-window.ts";
 
-/** What a queued command costs beside its payload, roughly: the command, its record in the queues of the session. */
+/**
+ * What a queued command costs beside its payload, roughly: the command, its record in the queues of
+ * the session.
+ */
 const commandMemoryBytes = 1024;
 
 /** What makes a command slow: it has a payload, or it needs several shards. */
@@ -22,7 +28,7 @@ export type Burden = "none" | "payload" | "crossing";
 export const countsMax: Readonly<Record<Burden, number>> = { none: 8192, payload: 4096, crossing: 128 };
 
 interface Waiter {
-  readonly seq: number;
+  seq: number;
   readonly resolve: () => void;
   readonly reject: (reason: CfsError) => void;
 }
@@ -37,6 +43,7 @@ interface Submitted {
 export class Durability {
   readonly #memoryBytesMax: number;
   readonly #writeCountMax: number;
+  readonly #window: SendWindow | null;
   #epoch = 0;
   #lastSeq = 0;
   #changeSeq = 0;
@@ -52,7 +59,8 @@ export class Durability {
   /** Hears that somebody begins to wait. */
   onWait: (() => void) | null = null;
 
-  constructor(options: { readonly memoryBytesMax: number; readonly writeCountMax?: number }) {
+  constructor(options: { readonly memoryBytesMax: number; readonly writeCountMax?: number; readonly window?: SendWindow | null }) {
+    this.#window = options.window ?? null;
     this.#memoryBytesMax = options.memoryBytesMax;
     this.#writeCountMax = options.writeCountMax ?? countsMax.payload;
   }
@@ -98,6 +106,7 @@ export class Durability {
     const { none, payload, crossing } = this.#counts;
     return (
       this.#memoryBytes <= this.#memoryBytesMax &&
+      this.#memoryBytes <= (this.#window?.bytes ?? Infinity) &&
       none <= countsMax.none &&
       payload <= this.#writeCountMax &&
       crossing <= countsMax.crossing
@@ -119,6 +128,7 @@ export class Durability {
     this.#spaceBytes += spaceBytes;
     this.#submitted.push(item);
     this.#last = item;
+    this.#window?.submitted(seq, this.#memoryBytes);
     return seq;
   }
 
@@ -152,6 +162,7 @@ export class Durability {
     this.#availableBytes = progress.availableBytes;
     if (progress.durableSeq <= this.#durableSeq) return;
     this.#durableSeq = progress.durableSeq;
+    this.#window?.progress(this.#durableSeq);
     for (let item = this.#submitted.first; item !== undefined && item.seq <= this.#durableSeq; item = this.#submitted.first) {
       this.#memoryBytes -= item.memoryBytes;
       this.#spaceBytes -= item.spaceBytes;
@@ -169,6 +180,17 @@ export class Durability {
     this.#releaseRoomWaiters();
   }
 
+  /** Goes on with the numbers of a mount that was killed. */
+  inherit({ durableSeq, lastSeq }: { readonly durableSeq: number; readonly lastSeq: number }): void {
+    this.#durableSeq = durableSeq;
+    this.#lastSeq = this.#changeSeq = lastSeq;
+  }
+
+  /** Newer commands have replaced those that the waiters wait for. */
+  postponeWaiters(): void {
+    for (const waiter of this.#durableWaiters) waiter.seq = this.#lastSeq;
+  }
+
   /** News about free space that did not come with progress. */
   setAvailable(availableBytes: number): void {
     this.#availableBytes = availableBytes;
@@ -179,6 +201,7 @@ export class Durability {
     const waiters = [...this.#durableWaiters.takeAll(), ...this.#roomWaiters];
     this.#submitted.takeAll();
     this.#roomWaiters = [];
+    this.#window?.reset();
     this.#epoch++;
     this.#lastSeq = 0;
     this.#changeSeq = 0;

@@ -65,10 +65,15 @@ export class FileLocks {
     for (const holder of [...this.#owners.values()].flat()) if (holder.state === "granted") holder.state = "lost";
   }
 
+  /** Another mount has taken the locks on the file while this one was silent. */
+  lose({ ino, kind }: Pick<FileLock, "ino" | "kind">): void {
+    for (const holder of this.#owners.get(ino) ?? []) if (holder.state === "granted" && holder.owner.kind === kind) holder.state = "lost";
+  }
+
   /** A program that trusts a lost lock must not overwrite what the next holder wrote. */
   refuseIfLost({ ino, handle }: Pick<FileHandle, "ino" | "handle">): void {
     if (this.#owners.get(ino)?.some(({ state, handles }) => state === "lost" && handles.has(handle)))
-      throw new CfsError("IO", `the lock on inode ${ino} ended with the session; close the file and open it again`);
+      throw new CfsError("IO", `this mount has lost its lock on inode ${ino}; close the file and open it again`);
   }
 
   /** Whether a program of this mount has a lock on the file. */

@@ -25,3 +25,6 @@ export type {
 } from "./vfs.ts";
 export type { DataReader, FileVersion } from "./remote.ts";
 export type { Claim } from "./remote.ts";
+export type { Basis, SeenInode } from "./basis.ts";
+export type { Conflict, Conflicts } from "./conflicts.ts";
+export type { LateChange, LateList } from "./remote.ts";

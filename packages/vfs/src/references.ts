@@ -29,6 +29,8 @@ export class References {
   readonly #reported: Set<InodeNumber> = new Set();
   /** Unused orphans whose reaps would break up a series of unlinks across shards. */
   readonly #deferred: InodeNumber[] = [];
+  /** Not null while late changes may still use a file without a name: the closes since then. */
+  #heldCloses: InodeNumber[] | null = null;
   /** The last handle of a file that the server knows of is closed. */
   onClosed: (ino: InodeNumber) => void = () => {};
 
@@ -102,6 +104,21 @@ export class References {
       return;
     }
     this.#open.delete(ino);
+    this.#closed(ino);
+  }
+
+  /** No file is reaped until the result is called. */
+  holdReaps(): () => void {
+    const closes: InodeNumber[] = (this.#heldCloses = []);
+    return () => {
+      this.#heldCloses = null;
+      for (const ino of closes) if (!this.#open.has(ino)) this.#closed(ino);
+      for (const ino of [...this.#state.orphans]) this.#reapIfUnused(ino);
+    };
+  }
+
+  #closed(ino: InodeNumber): void {
+    if (this.#heldCloses !== null) return void this.#heldCloses.push(ino);
     if (!this.#reported.delete(ino)) return this.#reapIfUnused(ino);
     // The server reaps an orphan when it hears of the close, whatever the kernel still knows.
     if (this.#state.orphans.has(ino)) this.#commands.reap(ino);
@@ -132,6 +149,7 @@ export class References {
   }
 
   #isUnusedOrphan(ino: InodeNumber): boolean {
+    if (this.#heldCloses !== null) return false;
     return this.#state.orphans.size > 0 && this.#state.orphans.has(ino) && !this.#open.has(ino) && this.#lookups.get(ino) === 0;
   }
 }

@@ -8,6 +8,7 @@
  */
 import type { FileLock, GrantedLease, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLease, SlotLease } from "@cfs/core";
 import type { ClientCommand, Inode, Moment, NamedDirent, Placement } from "@cfs/namespace";
+import type { Basis } from "./basis.ts";
 import type { Awaitable, FileSystemStatistics, ReadResult, VfsWait } from "./vfs.ts";
 
 export interface ListedEntry extends NamedDirent {
@@ -18,11 +19,17 @@ export interface ListedEntry extends NamedDirent {
 export interface Progress {
   /** Everything up to here is on stable storage as the contract says. */
   readonly durableSeq: number;
-  /** How many more payload bytes the server can take before its reserve; the client subtracts what is not yet durable. */
+  /**
+   * How many more payload bytes the server can take before its reserve; the client subtracts what
+   * is not yet durable.
+   */
   readonly availableBytes: number;
 }
 
-/** A command that the server could not carry out though the client's copy said yes: no space, or a failed drive set. */
+/**
+ * A command that the server could not carry out though the client's copy said yes: no space, or a
+ * failed drive set.
+ */
 export interface Rejection {
   readonly seq: number;
   readonly errno: number;
@@ -37,6 +44,30 @@ export interface Claim {
   readonly openFiles: readonly InodeNumber[];
 }
 
+/** A command that a suspended session has left unapplied. Nobody sends it under its old number. */
+export interface LateChange {
+  readonly command: ClientCommand;
+  /** Null if an older release has made the command. */
+  readonly basis: Basis | null;
+  readonly payload: readonly Uint8Array[];
+  /** Frees the payload. */
+  readonly release: () => void;
+  /**
+   * Takes it off the list. To be called in the step that submits its replacement. `isPayloadTaken`:
+   * that command has got `release`.
+   */
+  done(isPayloadTaken: boolean): void;
+}
+
+export interface LateList {
+  /**
+   * In their order. Another suspension can add some at the front, and a lost session empties it.
+   */
+  readonly changes: Iterable<LateChange> & { readonly first: LateChange | undefined };
+  /** The list is empty. Until this call, progress stays below the first late change. */
+  finish(): void;
+}
+
 export interface RemoteListener {
   /** This mount may use these slots from now on. `isFresh`: nobody has used them before. */
   onLeases(leases: readonly GrantedLease[], isFresh: boolean): void;
@@ -46,10 +77,19 @@ export interface RemoteListener {
   onRecall(lease: GrantedLease): void;
   /** The connection was gone for so long that others may have the slots now. */
   onLeasesExpired(): void;
+  /** The server has given all leases to others. With `hasLate`, `onResumed` follows. */
+  onSuspended?(hasLate: boolean): void;
+  /** The session goes on. It may come again before the list is finished. */
+  onResumed?(late: LateList): void;
+  /** Another mount has had a lock on the file that excludes those of this one. */
+  onLockLost?(file: Pick<FileLock, "ino" | "kind">): void;
   claim(): Claim;
   onProgress(progress: Progress): void;
   onRejected(rejection: Rejection): void;
-  /** The session is lost (fenced or forgotten by the server): everything cached and unacknowledged is void. */
+  /**
+   * The session is lost (fenced or forgotten by the server): everything cached and unacknowledged
+   * is void.
+   */
   onSessionLost(message: string): void;
 }
 
@@ -78,24 +118,42 @@ export interface Remote {
     release: (() => void) | null,
     isCrossing?: boolean,
     buffer?: Uint8Array,
+    basis?: Basis,
   ): void;
+  /** Has the server note that a late change was not applied as it was made. */
+  reportConflict?(path: string, result: string): void;
   /** Null while no write is open. A remote that never keeps one open leaves it out. */
   readonly openWrite?: OpenWrite | null;
-  /** Somebody waits for durability: what was submitted goes out now. Without it a small command may wait a few milliseconds for company. */
+  /**
+   * Somebody waits for durability: what was submitted goes out now. Without it a small command may
+   * wait a few milliseconds for company.
+   */
   hurry(): void;
-  /** In ascending order of the slots. Resolves when this mount has all of them, which the listener hears before. */
+  /**
+   * In ascending order of the slots. Resolves when this mount has all of them, which the listener
+   * hears before.
+   */
   takeLeases(leases: readonly SlotLease[]): Promise<void>;
-  /** Gives a lease back, but for what its mode says, behind everything submitted. The files are those of the slot that are open here. */
+  /**
+   * Gives a lease back, but for what its mode says, behind everything submitted. The files are
+   * those of the slot that are open here.
+   */
   releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[]): void;
   /** The last handle of a file that was named in a release is closed. */
   closed(ino: InodeNumber): void;
-  /** Resolves when the lock is held; fails with AGAIN where `waits` is false, with DEADLOCK, or with INTERRUPTED. */
+  /**
+   * Resolves when the lock is held; fails with AGAIN where `waits` is false, with DEADLOCK, or with
+   * INTERRUPTED.
+   */
   lock(lock: FileLock, waits: boolean, wait?: VfsWait): Promise<void>;
   unlock(lock: FileLock): Promise<void>;
   /** The lock that stands in the way, or null. */
   testLock(lock: FileLock): Promise<FileLock | null>;
 
-  /** Inode counts [begin, end) for new files of a shard, one grant at a time; waits for the server when it has none left. */
+  /**
+   * Inode counts [begin, end) for new files of a shard, one grant at a time; waits for the server
+   * when it has none left.
+   */
   takeGrant(shard: number): Promise<{ readonly begin: number; readonly end: number }>;
 
   /** Default of `lease`: to read. */
@@ -107,7 +165,10 @@ export interface Remote {
     withInline: boolean,
     lease?: RecordLease,
   ): Promise<{ readonly dirent: NamedDirent; readonly inode: Inode | null } | null>;
-  /** Entries after `cookie` in cookie order (see namespace/cookie.ts), about `limit` of them, entries of one cookie never split. */
+  /**
+   * Entries after `cookie` in cookie order (see namespace/cookie.ts), about `limit` of them,
+   * entries of one cookie never split.
+   */
   fetchDirectory(
     parent: InodeNumber,
     cookie: number,
@@ -115,13 +176,19 @@ export interface Remote {
     withInline: boolean,
     lease?: RecordLease,
   ): Promise<{ readonly entries: readonly ListedEntry[]; readonly isEnd: boolean }>;
-  /** Names that came into the directory since the mark, or all. Needs a lease to read, and waits for nothing submitted. */
+  /**
+   * Names that came into the directory since the mark, or all. Needs a lease to read, and waits for
+   * nothing submitted.
+   */
   fetchNewNames(parent: InodeNumber, since: NamesMark): Promise<NewNamesAnswer>;
   fetchXattr(ino: InodeNumber, name: string): Promise<Uint8Array | null>;
   read(ino: InodeNumber, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult>;
   /** SEEK_DATA 3, SEEK_HOLE 4. */
   seek(ino: InodeNumber, offsetBytes: number, whence: number): Promise<number>;
-  /** How many bytes of the range fallocate has set aside: they can be written when no space is left otherwise. */
+  /**
+   * How many bytes of the range fallocate has set aside: they can be written when no space is left
+   * otherwise.
+   */
   promisedBytes(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<number>;
   statistics(): Promise<FileSystemStatistics>;
 }

@@ -65,6 +65,12 @@ function parseGrace(text: string): number {
   throw new UsageError(`"${text}" is not a time to wait for a server; say 1s to 168h`);
 }
 
+function parseEvictAfter(text: string): number {
+  const keepMs = parseDuration(text);
+  if (keepMs >= 1_000 && keepMs <= 8_760 * 3_600_000) return keepMs;
+  throw new UsageError(`"${text}" is not a time to wait for a mount; say 1s to 8760h`);
+}
+
 function parseRate(text: string): number {
   const bytes = parseSize(text);
   if (bytes >= 64 << 10) return bytes;
@@ -97,6 +103,7 @@ const configSchema = {
   authoritySecret: single(parsePath),
   strictAudit: single(parseSwitch),
   rebuildAfter: single(parseGrace),
+  evictAfter: single(parseEvictAfter),
   rebuildRate: single(parseRate),
   transport: single(parseTransport),
   privateNetwork: single(parseSwitch),
@@ -116,6 +123,7 @@ export interface ServerStartFlags extends BucketFlags, TransportFlags {
   readonly authoritySecret?: string;
   readonly strictAudit?: true;
   readonly rebuildAfter?: number;
+  readonly evictAfter?: number;
   readonly rebuildRate?: number;
   readonly config?: string;
 }
@@ -165,6 +173,7 @@ export function serverOptions(flags: ServerStartFlags, kind: "init" | "join" | "
     labels: flags.label ?? file.labels ?? [],
     authoritySecret: flags.authoritySecret ?? file.authoritySecret ?? null,
     isAuditStrict: flags.strictAudit ?? file.strictAudit,
+    sessionKeepMs: flags.evictAfter ?? file.evictAfter,
     nodeGraceMs: flags.rebuildAfter ?? file.rebuildAfter,
     rebuildBytesPerSecond: flags.rebuildRate ?? file.rebuildRate,
     transport: flags.transport ?? file.transport,
@@ -286,6 +295,11 @@ export function withServerFlags(command: Command): Command {
       "--rebuild-after <duration>",
       "how long a server may be down before the others rebuild its data (default: 10m)",
       flag(parseGrace),
+    )
+    .option(
+      "--evict-after <duration>",
+      "how long a mount may be away before its unsent changes are lost (default: 24h)",
+      flag(parseEvictAfter),
     )
     .option("--rebuild-rate <size>", "bytes per second that a rebuild may write for each server (default: 200M)", flag(parseRate))
     .option(

@@ -20,6 +20,7 @@ import type {
   Segment,
   Session,
   Superblock,
+  Suspension,
 } from "../records.ts";
 
 import type { RecordCopy } from "../transaction/record-copy.ts";
@@ -168,14 +169,29 @@ const nodes: Arbitrary<NodeRecord> = fc.record({
   labels: fc.array(fc.string(), { maxLength: 3 }),
   state: fc.constantFrom("ok" as const, "draining" as const, "removed" as const),
 });
-export const sessions: Arbitrary<Session> = fc.record({
-  clientId: clientIds,
-  seq: safe,
-  grants: fc.array(
-    fc.record({ begin: fc.nat(), length: fc.integer({ min: 1, max: 1000 }) }).map(({ begin, length }) => ({ begin, end: begin + length })),
+const suspensions: Arbitrary<Suspension> = fc.record({
+  sinceSec: safe,
+  host: fc.string(),
+  mountpoint: fc.string(),
+  takenLocks: fc.oneof(
+    fc.constant("all" as const),
+    fc.array(fc.record({ kind: fc.constantFrom("range" as const, "whole" as const), ino: inodeNumbers }), { maxLength: 3 }),
   ),
-  failures: fc.array(fc.record({ seq: safe, errno: safe }), { maxLength: 4 }),
 });
+export const sessions: Arbitrary<Session> = fc.record(
+  {
+    clientId: clientIds,
+    seq: safe,
+    grants: fc.array(
+      fc
+        .record({ begin: fc.nat(), length: fc.integer({ min: 1, max: 1000 }) })
+        .map(({ begin, length }) => ({ begin, end: begin + length })),
+    ),
+    failures: fc.array(fc.record({ seq: safe, errno: safe }), { maxLength: 4 }),
+    suspension: suspensions,
+  },
+  { requiredKeys: ["clientId", "seq", "grants", "failures"] },
+);
 export const superblocks: Arbitrary<Superblock> = fc.record({
   formatVersion: safe,
   clusterId: fc.string(),
@@ -338,6 +354,7 @@ export const commands: Arbitrary<Command> = fc.oneof(
   }),
   fc.record({ type: fc.constant("reap" as const), ino: inodeNumbers }),
   fc.record({ type: fc.constantFrom("openSession" as const, "closeSession" as const), clientId: clientIds }),
+  fc.record({ type: fc.constant("setSuspension" as const), clientId: clientIds, suspension: fc.option(suspensions) }),
   fc.record({ type: fc.constant("grantInodes" as const), clientId: clientIds, count: safe }),
   fc.record({ type: fc.constant("writeSegment" as const), segment: newSegments, writes: fc.array(writes, { maxLength: 3 }) }),
   fc.record({

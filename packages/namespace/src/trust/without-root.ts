@@ -12,6 +12,7 @@ import { mayActAs } from "@cfs/core";
 import type { ClientId, IdRange, InodeNumber, Name } from "@cfs/core";
 import { accessAclName, defaultAclName, parseAcl } from "../acl.ts";
 import type { ClientCommand, SetAttributes, SetFlags, SetXattr } from "../commands.ts";
+import { makesLostFound } from "../lost-found.ts";
 import { mayExecute, mayRead, mayWrite, sticky } from "../permission.ts";
 import type { Inode } from "../records.ts";
 import { inodeFlag } from "../records.ts";
@@ -54,6 +55,7 @@ export function needsRoot(parts: WithoutRootParts, command: ClientCommand): stri
   const judge = new Judge(parts);
   switch (command.type) {
     case "makeNode":
+      if (makesLostFound(command)) return null;
       if (judge.isOther(command.caller.uid) || judge.isOther(command.caller.gid)) return "a new file of another user or group";
       if (command.kind === "character" || command.kind === "block") return "a device file";
       return judge.use(command.parent, mayWrite | mayExecute);

@@ -246,7 +246,6 @@ export class NodeStatus {
     const detours = Map.groupBy(this.#detours, ({ certificate }) => certificate);
     detours.delete("");
     return engine.sessions.sessions.map(({ sinceMs, ...session }) => ({
-      isSuspended: false,
       ...session,
       detours: (detours.get(session.certificate) ?? []).map(({ toNode, relayNode }) => ({ toNode, relayNode })),
       leases: summaries.reduce((sum, { leases }) => sum + (leases[session.clientId] ?? 0), 0),

@@ -12,6 +12,7 @@ import { listLogRuns, listRegions, regionBytes } from "@cfs/namespace";
 import type { FragmentPlace, KvState, ListedRegion, Segment } from "@cfs/namespace";
 import type { Connection, RebuildRequest } from "@cfs/rpc";
 import { SessionServer, Sharing } from "@cfs/session/server";
+import type { ConflictReport } from "@cfs/session/server";
 import { NativePacker } from "@cfs/storage";
 import type { Ballast, DrivePresence, FileGroupLog, FragmentDrive, Io, SegmentPacker, SegmentStore } from "@cfs/storage";
 import type { OtherNodes } from "../nodes/other-nodes.ts";
@@ -82,6 +83,8 @@ export interface EngineParts {
   readonly connectDrives: (node: number, signal: AbortSignal) => Promise<Connection>;
   /** Has a node rebuild a fragment on one of its own drives. */
   readonly rebuildAt: (node: number, request: RebuildRequest) => Promise<FragmentPlace>;
+  /** A mount has reported a late change that it could not apply. */
+  readonly onConflict?: (report: ConflictReport) => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -99,6 +102,8 @@ export interface EngineOptions {
    * minutes.
    */
   readonly nodeGraceMs?: number | undefined;
+  /** After so long the session of a silent mount ends. Default: 24 hours. */
+  readonly sessionKeepMs?: number | undefined;
   /** What a rebuild may write in a second, for each node that takes data. Default: 200 MiB. */
   readonly rebuildBytesPerSecond?: number | undefined;
 }
@@ -142,7 +147,7 @@ export class Engine {
   private constructor(
     parts: EngineParts,
     built: { reserved: ReservedSpace; table: DriveTable; capacity: Capacity },
-    { clusterId, rebuildBytesPerSecond = rebuildBytesPerSecondDefault }: EngineOptions,
+    { clusterId, sessionKeepMs, rebuildBytesPerSecond = rebuildBytesPerSecondDefault }: EngineOptions,
   ) {
     const { io, shards, clock, logger } = parts;
     const { log, figures } = parts.log;
@@ -192,16 +197,17 @@ export class Engine {
     this.inspection = new Inspection(shards);
     this.allShards = new AllShards(this);
     this.overview = new Overview({ engine: this, reserved, clock, logger });
-    this.sessions = this.#openSessions();
+    this.sessions = this.#openSessions(sessionKeepMs);
   }
 
-  #openSessions(): SessionServer {
+  #openSessions(sessionKeepMs: number | undefined): SessionServer {
     const { shards, sharing, others, capacity, figures, segments: store } = this;
     const { io, clock, random, logger, directReads } = this.#parts;
     return new SessionServer({
       others: otherServers({
         shards,
         sessions: () => this.sessions,
+        sharing,
         usages: () => this.overview.usages(),
         addressOf: directReads.addressOf,
       }),
@@ -226,6 +232,8 @@ export class Engine {
       figures,
       onApplied: (command, entryIndex) => this.packQueue.addApplied(shards, command, entryIndex),
       endSession: (clientId) => this.reclaimer.endSession(clientId),
+      sessionKeepMs,
+      onConflict: this.#parts.onConflict,
     });
   }
 
@@ -275,6 +283,7 @@ export class Engine {
     await this.overview.start();
     // The time of the mounts begins when all nodes are ready for them.
     this.sessions.expectReturn(clientIds);
+    await this.sessions.skipSuspended();
   }
 
   /**

@@ -198,7 +198,7 @@ export class TierNode {
   async #figures({ isStoreUp, isUrgent, isWanted }: Parameters<TierNodeCalls["tierFigures"]>[0]): Promise<NodeFigures> {
     this.#admission.isStoreUp = isStoreUp;
     this.#isUrgent = isUrgent;
-    this.#admission.mountCount = Math.max(1, this.tier.engine.sessions.sessions.length);
+    this.#admission.mountCount = Math.max(1, this.tier.engine.sessions.sessions.filter(({ isSuspended }) => !isSuspended).length);
     await waitAtMost(this.tier.clock, figuresWaitMs, Promise.allSettled([this.#inventory.refresh(isWanted)]));
     const { uploadedBytes, downloadedBytes, reads, writes } = this.tier.bucket;
     const traffic = { uploadedBytes, downloadedBytes, failedRequests: reads.failureCount + writes.failureCount };

@@ -86,6 +86,7 @@ export class Connections {
     const helloMs = this.#parts.machineClock.monotonicMs();
     const welcomed = (welcome: Welcome): void => {
       lane.durableSeq = welcome.seq;
+      lane.applied = welcome.applied;
       lane.answeredMs = helloMs;
       resolve(welcome);
     };

@@ -9,6 +9,7 @@ import type { Clock } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import type { ClientCommand, Moment, Write } from "@cfs/namespace";
 import type { OpenWrite } from "@cfs/vfs";
+import { decodeBasis } from "./kept-basis.ts";
 import { decodeClientMessage } from "../format/session-format.ts";
 import type { KeptChange, KeptChanges } from "./kept-changes.ts";
 import { commandFrame } from "./unsettled-commands.ts";
@@ -32,14 +33,15 @@ function grownWrite(first: Write, lengthBytes: number, laterNs: number): Write {
 }
 
 /** The command of a process that has ended, with all that was appended to it. */
-export function keptCommand({ seq, head, payload, laterNs }: KeptChange): UnsettledCommand {
+export function keptCommand({ seq, head, payload, laterNs, basis, fate, record }: KeptChange): UnsettledCommand {
   const message = decodeClientMessage(head);
   if (message.type !== "command") throw new CfsError("STALE_HANDLE", `kept change ${seq} is no command`);
   const first = message.command as ClientCommand;
   const [part] = payload;
   const command = first.type === "write" && part !== undefined && payload.length === 1 ? grownWrite(first, part.length, laterNs) : first;
   const slot = homeShardOf(command, shardKeyCount);
-  return { seq, kept: null, frame: commandFrame(seq, command, payload), release: null, slot, isCrossing: true, spaceBytes: 0 };
+  const rest = { basis: basis.length === 0 ? null : decodeBasis(basis), fate, release: null, isCrossing: true, spaceBytes: 0 };
+  return { seq, kept: record, frame: commandFrame(seq, command, payload), slot, ...rest };
 }
 
 export class GrowingWrite implements OpenWrite {

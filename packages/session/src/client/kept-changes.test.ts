@@ -1,6 +1,7 @@
 import { describe, expect, test } from "vitest";
 import type { ClientId } from "@cfs/core";
 import { isFoundLongAgo, KeptChanges, keptMemoryBytes, readKept } from "./kept-changes.ts";
+import type { KeptRecord } from "./kept-changes.ts";
 
 const by = { clientId: "a".repeat(32) as ClientId, server: "127.0.0.1:9400", mountpoint: "/mnt/ü", sessionVersion: 4 };
 
@@ -78,10 +79,10 @@ describe("kept changes", () => {
   test("any number of them pass through little memory, and a reader finds those on their way at each moment", () => {
     const region = new Region();
     const kept = begun(region);
-    const onTheirWay: [seq: number, kept: number | null][] = [];
+    const onTheirWay: [seq: number, kept: KeptRecord | null][] = [];
     for (let seq = 1; seq <= 40_000; seq++) {
       onTheirWay.push([seq, kept.add(seq, new Uint8Array(1 + ((seq * 37) % 900)), [])]);
-      while (onTheirWay.length > 200 + (seq % 50)) kept.release((onTheirWay.shift() as [number, number])[1]);
+      while (onTheirWay.length > 200 + (seq % 50)) kept.release((onTheirWay.shift() as [number, KeptRecord])[1]);
       if (seq % 997 === 0) expect(seqs(region)).toEqual(onTheirWay.map(([one]) => one));
     }
     expect(region.reservedBytes).toBeLessThan(4 << 20);
@@ -113,7 +114,7 @@ describe("kept changes", () => {
     const region = new Region();
     begun(region).add(1, new Uint8Array(10), [Buffer.from("x")]);
     const words = new Uint32Array(region.memory);
-    words[(4096 + 28) >>> 2] = 0xffff_ffff;
+    words[(4096 + 36) >>> 2] = 0xffff_ffff;
     expect(() => readKept(region.memory)).toThrow("CORRUPT");
     words[4096 >>> 2] = 0;
     expect(() => readKept(region.memory)).toThrow("CORRUPT");

@@ -5,11 +5,15 @@
  * Layout of the memory, numbers are u32, little-endian:
  *   | header, 4096 bytes | two areas for records, 80 MiB each | slabs with the payloads of writes, 96 MiB |
  *   header: | magic | version | has records | begin | end | length of the text | found | text: JSON of KeptBy |
- *   record: | its bytes, a multiple of 8 | bytes of the head | seq, lower half | upper half | parts | later ns | offset, length of each part | head |
+ *   record: | its bytes, a multiple of 8 | bytes of the head | seq, lower half | upper half | parts | later ns |
+ *           | fate | bytes of the basis | offset, length of each part | head | basis |
+ * Version 1 has neither fate nor basis.
  * Records fill one area; once that has grown, and the other is free again, they go on there. A
  * record of 0 bytes sends the reader to the other area.
  * The last record may grow: its only part gets longer, and its time is `later ns` behind the time
  * in its head (growing-write.ts).
+ * The fate is 0, or 1 for a record that later ones replace, or the rank of a late change: no server
+ * has applied it, whatever its number says. Late changes are redone in the order of their ranks.
  * Invariant: a process may end between any two stores. `begin`, `end` and `has records` are stored
  * last, so what they span is whole. What is kept is always a run of commands without a gap: when
  * one finds no room, those after it are not kept either until all of them are durable.
@@ -33,7 +37,19 @@ export interface KeptChange {
   readonly payload: readonly Uint8Array[];
   /** The command is so many nanoseconds newer than its head says. */
   readonly laterNs: number;
+  /** Encoded; empty if an older release has kept the change. */
+  readonly basis: Uint8Array;
+  readonly fate: number;
+  readonly record: KeptRecord;
 }
+
+/** Where a record begins, and where the next one does. */
+export interface KeptRecord {
+  readonly begin: number;
+  readonly end: number;
+}
+
+export const fates = { plain: 0, replaced: 1, rankMax: 0x7fff_ffff } as const;
 
 /** Memory whose pages have to be reserved before they are touched. */
 export interface KeptMemory {
@@ -43,13 +59,15 @@ export interface KeptMemory {
 }
 
 const magic = 0x4b53_4643;
-const version = 1;
+const version = 2;
 const headerBytes = 4096;
 const textAt = 28;
-const recordHeadBytes = 24;
+const recordHeadBytes = 32;
+const firstRecordHeadBytes = 24;
 /** Words of a record. */
 const laterWord = 5;
-const firstLengthWord = 7;
+const fateWord = 6;
+const firstLengthWord = 9;
 /** More than the heads of all that a mount may have on its way (vfs: writeBytesMax). */
 const areaBytes = 80 << 20;
 /** As much as the vfs pools (poolBytesMax). */
@@ -59,6 +77,7 @@ const growthBytes = 1 << 20;
 /** An area that holds more is left as soon as the other is free, so that both stay small. */
 const leftAtBytes = (1 << 20) - (16 << 10);
 
+const noBasis: Uint8Array = new Uint8Array(0);
 const word = { magic: 0, version: 1, hasRecords: 2, begin: 3, end: 4, textBytes: 5, foundSec: 6 } as const;
 
 export class KeptChanges {
@@ -81,6 +100,20 @@ export class KeptChanges {
   static over(region: KeptMemory): KeptChanges | null {
     const kept = new KeptChanges(region);
     return region.reserve(0, headerBytes) && kept.#grow(0, growthBytes) ? kept : null;
+  }
+
+  /** Goes on with what a process has left. Null for version 1, whose records have no fate. */
+  static resume(region: KeptMemory): KeptChanges | null {
+    const kept = new KeptChanges(region);
+    if (kept.#words[word.version] !== version) return null;
+    if (kept.#words[word.hasRecords] !== 1) {
+      kept.#clear();
+      return kept;
+    }
+    kept.#begin = kept.#words[word.begin] as number;
+    kept.#end = kept.#words[word.end] as number;
+    kept.#isEmpty = false;
+    return kept;
   }
 
   private constructor(region: KeptMemory) {
@@ -126,22 +159,26 @@ export class KeptChanges {
   }
 
   /** Keeps a change until `release` is called with what this returns, in the same order. */
-  add(seq: number, head: Uint8Array, payload: readonly Uint8Array[]): number | null {
+  add(seq: number, head: Uint8Array, payload: readonly Uint8Array[], basis: Uint8Array = noBasis): KeptRecord | null {
     let copiedBytes = 0;
     for (const part of payload) if (!this.holds(part)) copiedBytes += part.length;
-    const bytes = (recordHeadBytes + 8 * payload.length + head.length + copiedBytes + 7) & ~7;
+    const bytes = (recordHeadBytes + 8 * payload.length + head.length + basis.length + copiedBytes + 7) & ~7;
     const at = this.#missing > 0 ? null : this.#place(bytes);
     if (at === null) {
       this.#missing++;
       return null;
     }
-    this.#write(headerBytes + at, bytes, { seq, head, payload });
+    this.#write(headerBytes + at, bytes, { seq, head, payload, basis });
     this.#lastWord = (headerBytes + at) >>> 2;
     this.#end = at + bytes;
     this.#store(word.end, this.#end);
     if (this.#isEmpty) this.#store(word.hasRecords, 1);
     this.#isEmpty = false;
-    return this.#end;
+    return { begin: at, end: this.#end };
+  }
+
+  setFate({ begin }: KeptRecord, fate: number): void {
+    this.#store(((headerBytes + begin) >>> 2) + fateWord, fate);
   }
 
   /** Whether these bytes are kept without a copy. Only then a payload can grow. */
@@ -155,12 +192,12 @@ export class KeptChanges {
     this.#store(this.#lastWord + firstLengthWord, lengthBytes);
   }
 
-  release(kept: number | null): void {
-    if (kept === null) this.#missing--;
-    else if (kept === this.#end) this.#clear();
+  release(record: KeptRecord | null): void {
+    if (record === null) this.#missing--;
+    else if (record.end === this.#end) this.#clear();
     else {
-      this.#begin = kept;
-      this.#store(word.begin, kept);
+      this.#begin = record.end;
+      this.#store(word.begin, record.end);
     }
   }
 
@@ -199,7 +236,7 @@ export class KeptChanges {
     return true;
   }
 
-  #write(at: number, bytes: number, { seq, head, payload }: Omit<KeptChange, "laterNs">): void {
+  #write(at: number, bytes: number, { seq, head, payload, basis }: Pick<KeptChange, "seq" | "head" | "payload" | "basis">): void {
     const words = this.#words;
     let next = at >>> 2;
     words[next++] = bytes;
@@ -208,9 +245,12 @@ export class KeptChanges {
     words[next++] = Math.floor(seq / 0x1_0000_0000);
     words[next++] = payload.length;
     words[next++] = 0;
+    words[next++] = fates.plain;
+    words[next++] = basis.length;
     const headAt = at + recordHeadBytes + 8 * payload.length;
     this.#bytes.set(head, headAt);
-    let copyAt = headAt + head.length;
+    this.#bytes.set(basis, headAt + head.length);
+    let copyAt = headAt + head.length + basis.length;
     for (const part of payload) {
       const isHere = this.holds(part);
       words[next++] = isHere ? part.byteOffset : copyAt;
@@ -228,7 +268,7 @@ export class KeptChanges {
  */
 export function readKept(memory: ArrayBuffer): { readonly by: KeptBy; readonly changes: readonly KeptChange[] } | null {
   const words = new Uint32Array(memory, 0, memory.byteLength >>> 2);
-  if (words[word.magic] !== magic || words[word.version] !== version) return null;
+  if (words[word.magic] !== magic || (words[word.version] !== version && words[word.version] !== 1)) return null;
   const by = JSON.parse(Buffer.from(view(memory, textAt, words[word.textBytes] as number)).toString()) as KeptBy;
   const changes: KeptChange[] = [];
   if (words[word.hasRecords] !== 1) return { by, changes };
@@ -243,7 +283,7 @@ export function readKept(memory: ArrayBuffer): { readonly by: KeptBy; readonly c
       at = (1 - areaOf(at)) * areaBytes;
       continue;
     }
-    changes.push(readRecord(memory, words, headerBytes + at));
+    changes.push(readRecord(memory, words, { begin: at, end: at + bytes }));
     at += bytes;
     if (at >= 2 * areaBytes) throw damaged(`a record ends at ${at}`);
   }
@@ -263,13 +303,18 @@ export function isFoundLongAgo(memory: ArrayBuffer, nowSec: number): boolean {
   return foundSec !== 0 && nowSec - foundSec > 86_400;
 }
 
-function readRecord(memory: ArrayBuffer, words: Uint32Array, at: number): KeptChange {
-  const [, headBytes = 0, lower = 0, upper = 0, parts = 0, laterNs = 0] = words.subarray(at >>> 2, (at + recordHeadBytes) >>> 2);
-  const partsAt = (at + recordHeadBytes) >>> 2;
-  const payload = Array.from({ length: parts }, (_, index) =>
-    view(memory, words[partsAt + 2 * index] as number, words[partsAt + 2 * index + 1] as number),
-  );
-  return { seq: upper * 0x1_0000_0000 + lower, head: view(memory, at + recordHeadBytes + 8 * parts, headBytes), payload, laterNs };
+function readRecord(memory: ArrayBuffer, words: Uint32Array, record: KeptRecord): KeptChange {
+  const at = headerBytes + record.begin;
+  const partsAt = (at + (words[word.version] === 1 ? firstRecordHeadBytes : recordHeadBytes)) >>> 2;
+  const [, headBytes = 0, lower = 0, upper = 0, parts = 0, laterNs = 0, fate = 0, basisBytes = 0] = words.subarray(at >>> 2, partsAt);
+  const payload = Array.from({ length: parts }, (_, index) => {
+    const part = view(memory, words[partsAt + 2 * index] as number, words[partsAt + 2 * index + 1] as number);
+    // The record that replaces this one must not point into it.
+    return part.byteOffset < headerBytes + 2 * areaBytes ? part.slice() : part;
+  });
+  const headAt = 4 * partsAt + 8 * parts;
+  const [head, basis] = [view(memory, headAt, headBytes), view(memory, headAt + headBytes, basisBytes)];
+  return { seq: upper * 0x1_0000_0000 + lower, head, payload, laterNs, basis, fate, record };
 }
 
 function view(memory: ArrayBuffer, offset: number, length: number): Uint8Array {

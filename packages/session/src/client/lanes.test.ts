@@ -17,7 +17,17 @@ function twoLanes() {
   return {
     lanes,
     command: (seq: number, slot: number, isCrossing = false) =>
-      lanes.command({ seq, slot, isCrossing, frame: { head: Uint8Array.of(seq), payload: [] }, kept: null, release: null, spaceBytes: 0 }),
+      lanes.command({
+        seq,
+        slot,
+        isCrossing,
+        frame: { head: Uint8Array.of(seq), payload: [] },
+        kept: null,
+        basis: null,
+        fate: 0,
+        release: null,
+        spaceBytes: 0,
+      }),
     /** Returns what has left since the last call. */
     durable: (slot: number, seq: number): string[] => {
       lanes.of(slot).durableSeq = seq;

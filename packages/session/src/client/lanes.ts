@@ -33,6 +33,8 @@ export class Lane {
   sentSeq = 0;
   /** The commands of this lane up to this one are durable. */
   durableSeq = 0;
+  /** From the welcome: the last command that each shard of this server had applied. */
+  applied: readonly { readonly shard: number; readonly seq: number }[] = [];
   /** The server has answered what was sent at this time; null before its welcome. */
   answeredMs: number | null = null;
   /**
@@ -120,7 +122,7 @@ export class Lanes {
   }
 
   /** Tells each server what the mount has there. Others get the rest, and must see all changes. */
-  claim({ leases, openFiles }: Claim, locks: readonly LockMessage[]): void {
+  claim({ leases, openFiles }: Claim, locks: readonly LockMessage[], isResuming = false): void {
     for (const lane of this.list) {
       lane.openClaims++;
       const own = {
@@ -128,7 +130,7 @@ export class Lanes {
         openFiles: openFiles.filter((ino) => this.of(ino) === lane),
         locks: locks.filter((lock) => this.ofLock(lock) === lane),
       };
-      this.send(lane, { type: "claim", ...own }, "all");
+      this.send(lane, { type: "claim", ...own, ...(isResuming ? { isResuming } : {}) }, "all");
     }
   }
 

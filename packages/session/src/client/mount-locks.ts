@@ -188,6 +188,17 @@ export class MountLocks {
     this.#table.drop(ownSession);
   }
 
+  /** Other mounts have taken the locks on these files. Returns those on which this one had any. */
+  lose(files: readonly LockedFile[]): LockedFile[] {
+    const locked = files.filter((file) => this.#table.heldOn(file).length > 0);
+    for (const file of locked) this.#table.takeFrom(ownSession, file);
+    return locked;
+  }
+
+  get lockedFiles(): LockedFile[] {
+    return [...new Map([...this.#table.held()].map(({ ino, kind }) => [fileKey({ ino, kind }), { ino, kind }])).values()];
+  }
+
   claim(): LockMessage[] {
     return [...this.#table.held()].map(({ owner, ...lock }) => ({ ...lock, owner: owner.id, action: "try" as const }));
   }

@@ -2,23 +2,29 @@
  * Brings to the server what a mount had on its way when its process was killed (kept-changes.ts),
  * under the name of the client that is gone, and ends its session: nobody waits for it any more.
  *
- * What another mount did meanwhile comes before: then the server knows the old client no more, and
- * the changes are given up with a word in the log.
+ * If the server has suspended the session meanwhile, a vfs of its own redoes the changes as late
+ * ones. If the session has ended, they are given up with a word in the log.
  */
 import { CfsError } from "@cfs/core";
-import { sessionVersion } from "../format/session-format.ts";
-import { isFoundLongAgo, readKept } from "./kept-changes.ts";
-import type { KeptBy, KeptChange } from "./kept-changes.ts";
+import type { IdRange } from "@cfs/core";
+import { CachedVfs } from "@cfs/vfs";
+import { sessionVersion, sessionVersionMin } from "../format/session-format.ts";
+import { isFoundLongAgo, KeptChanges, readKept } from "./kept-changes.ts";
+import type { KeptBy, KeptChange, KeptMemory } from "./kept-changes.ts";
 import { SessionClient } from "./session-client.ts";
 import type { SessionClientOptions, SessionClientParts } from "./session-parts.ts";
 
-export type ReplayParts = Omit<SessionClientParts, "newClientId" | "kept">;
+export interface ReplayParts extends Omit<SessionClientParts, "newClientId" | "kept"> {
+  /** The users and groups that this machine may act as. Null: all. */
+  readonly ids: IdRange | null;
+}
 
 /**
  * True when the memory, which is that of `path`, is of no use any more. Throws when the server
  * cannot take the changes now: it is tried again.
  */
-export async function replayKept(path: string, memory: ArrayBuffer, parts: ReplayParts, options: SessionClientOptions): Promise<boolean> {
+export async function replayKept(path: string, region: KeptMemory, parts: ReplayParts, options: SessionClientOptions): Promise<boolean> {
+  const { memory } = region;
   let left: ReturnType<typeof readKept>;
   try {
     left = readKept(memory);
@@ -37,8 +43,9 @@ export async function replayKept(path: string, memory: ArrayBuffer, parts: Repla
     return isForgotten;
   }
   try {
-    if (by.sessionVersion !== sessionVersion) throw new CfsError("STALE_HANDLE", "they were made by another release of cfs");
-    await bring(by, changes, parts, options);
+    if (by.sessionVersion < sessionVersionMin || by.sessionVersion > sessionVersion)
+      throw new CfsError("STALE_HANDLE", "they were made by another release of cfs");
+    await bring(by, changes, { ...parts, kept: KeptChanges.resume(region) }, options);
     if (changes.length > 0) parts.logger.info("changes of a mount that was killed are on the server", fields);
   } catch (reason) {
     const error = CfsError.from(reason);
@@ -48,31 +55,23 @@ export async function replayKept(path: string, memory: ArrayBuffer, parts: Repla
   return true;
 }
 
-async function bring(by: KeptBy, changes: readonly KeptChange[], parts: ReplayParts, options: SessionClientOptions): Promise<void> {
-  const client = await SessionClient.open(
-    { ...parts, newClientId: () => by.clientId, kept: null },
-    { ...options, mountpoint: by.mountpoint },
-    changes,
-  );
+async function bring(
+  by: KeptBy,
+  changes: readonly KeptChange[],
+  parts: ReplayParts & Pick<SessionClientParts, "kept">,
+  options: SessionClientOptions,
+): Promise<void> {
+  const { clock, logger, ids } = parts;
+  const remote = await SessionClient.open({ ...parts, newClientId: () => by.clientId }, { ...options, mountpoint: by.mountpoint }, changes);
   try {
-    await new Promise<void>((resolve, reject) => {
-      const onProgress = (): void => {
-        if (client.undurableCount === 0) resolve();
-      };
-      client.listener = {
-        // It changes what its client was allowed to change, and reads nothing.
-        onLeases: () => undefined,
-        onRecall: (lease) => client.releaseLease(lease, []),
-        onLeasesExpired: () => undefined,
-        claim: () => ({ leases: [], openFiles: [] }),
-        onProgress,
-        onRejected: ({ seq, message }) =>
-          parts.logger.error("the server refused a change of a mount that was killed", { seq, reason: message }),
-        onSessionLost: (message) => reject(new CfsError("STALE_HANDLE", message)),
-      };
-      onProgress();
+    const inherited = { durableSeq: remote.durableSeq, lastSeq: changes.at(-1)?.seq ?? 0 };
+    const vfs = new CachedVfs({ remote, clock, logger, ids, inherited });
+    await Promise.resolve(vfs.whenDurable()).catch((reason: unknown) => {
+      throw new CfsError("STALE_HANDLE", CfsError.from(reason).text);
     });
+    // The log has named each conflict and each rejected change, and no program is left to hear it.
+    await vfs.close().catch(() => undefined);
   } finally {
-    await client.close();
+    await remote.close();
   }
 }

@@ -48,6 +48,8 @@ async function connected(kept: KeptChanges | null = null) {
             availableBytes: 1,
             placement,
             map: { epoch: 1, others: [], servers: [] },
+            isSuspended: false,
+            applied: [],
           });
       }
     };
@@ -60,6 +62,7 @@ async function connected(kept: KeptChanges | null = null) {
     give: () => undefined,
     newClientId: () => "a".repeat(32) as ClientId,
     kept,
+    ids: null,
   };
   const options = { server: "server:1", host: "host", mountpoint: "/mnt", retryMs: 100, isAlone: false };
   const client = await SessionClient.open(parts, options);
@@ -143,7 +146,7 @@ test("leases that were on their way when the mount made a claim without them are
   await clock.run(50);
   expect(heard.at(-1)?.type).toBe("claim");
   expect(leased).toEqual([]);
-  say({ type: "leased", leases: [] }, reply(2, 5));
+  say({ type: "leased", leases: [], lostLocks: [] }, reply(2, 5));
   await taking[1];
   expect(leased.map(({ slot }) => slot)).toEqual([5]);
   await listener.close();
@@ -162,11 +165,11 @@ test.each([
 });
 
 test("the next mount ends the session of one that was killed, also when nothing was on its way", async () => {
-  const memory = new ArrayBuffer(keptMemoryBytes);
-  const kept = KeptChanges.over({ memory, reserve: () => true, release: () => undefined });
+  const region = { memory: new ArrayBuffer(keptMemoryBytes), reserve: () => true, release: () => undefined };
+  const kept = KeptChanges.over(region);
   const { heard, listener, parts, options, clock } = await connected(kept);
   heard.length = 0;
-  const replayed = replayKept("/dev/shm/left", memory, parts, options);
+  const replayed = replayKept("/dev/shm/left", region, parts, options);
   await clock.run(2_000);
   expect(await replayed).toBe(true);
   expect(heard.filter(({ type }) => type === "hello" || type === "goodbye")).toMatchObject([
@@ -188,13 +191,13 @@ function growWrite(client: SessionClient, buffer: Uint8Array): ClientMessage {
 }
 
 test("a write that was growing when its mount was killed arrives with all that was appended", async () => {
-  const memory = new ArrayBuffer(keptMemoryBytes);
-  const kept = KeptChanges.over({ memory, reserve: () => true, release: () => undefined });
+  const region = { memory: new ArrayBuffer(keptMemoryBytes), reserve: () => true, release: () => undefined };
+  const kept = KeptChanges.over(region);
   const { heard, say, client, listener, parts, options } = await connected(kept);
   const grown = growWrite(client, kept?.allocate(64) as Uint8Array);
   // The clock of the killed mount stands still, so only the next mount can send the write.
   const clock = new ManualClock();
-  const replayed = replayKept("/dev/shm/left", memory, { ...parts, clock }, options);
+  const replayed = replayKept("/dev/shm/left", region, { ...parts, clock }, options);
   await clock.run(100);
   expect(heard.filter(({ type }) => type === "command")).toMatchObject([grown]);
   say({ type: "progress", durableSeq: 1, availableBytes: 1 });
@@ -239,7 +242,7 @@ test.each([false, true])("the answer to a claim is void after the leases have ex
   clock.advance(10_000);
   client.checkLeases();
   if (claimsAgain) say({ type: "pong", sentMs: clock.monotonicMs() });
-  say({ type: "leased", leases: [{ slot: 4, mode: "write", number: 1 }] });
+  say({ type: "leased", leases: [{ slot: 4, mode: "write", number: 1 }], lostLocks: [] });
   await clock.run(50);
   expect(leased).toEqual([]);
   await listener.close();
@@ -258,7 +261,7 @@ test("an answer with a void lease is not cached, although a valid lease arrives 
     return { type: "reply", id, errno: 0, leases: [{ slot: 4, mode: "write", number: id }], body: encodeInodeReply(null, false) };
   };
   // Another mount may create the inode between the claim and the second lease.
-  say(reply(1), { type: "leased", leases: [] }, reply(2));
+  say(reply(1), { type: "leased", leases: [], lostLocks: [] }, reply(2));
   await taking;
   await clock.run(50);
   expect(heard.flatMap((message) => (message.type === "request" ? message.request.kind : []))).toEqual(["inode", "lease", "inode"]);

@@ -4,40 +4,50 @@
  * Invariant: what was submitted is kept, bytes included, until the server says that it is durable;
  * after a reconnect everything that the server does not have is sent again in order, before
  * anything new. Requests that were not answered are sent again behind it. While the server is away,
- * calls wait and `state` says since when. When the server no longer knows the session, the listener
- * is told, everything that waits fails with STALE_HANDLE, and a new session under a new client id
- * begins: what was not durable is gone, the mount goes on.
+ * calls wait and `state` says since when.
+ *
+ * A session that was suspended meanwhile goes on in three steps. The mount claims its locks, the
+ * coordinator resumes the session, and the vfs redoes the commands that no server has applied.
+ *
+ * When the server no longer knows the session, the listener is told, everything that waits fails
+ * with STALE_HANDLE, and a new session under a new client id begins: what was not durable is gone.
  */
-import { CfsError, ChurnMap, Periodic, shardKeyCount } from "@cfs/core";
-import type { ClientId, ErrorCode, FileLock, GrantedLease, InodeNumber } from "@cfs/core";
+import { CfsError, Periodic, shardKeyCount } from "@cfs/core";
+import type { ClientId, FileLock, GrantedLease, InodeNumber } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
+import { encodeBasis } from "./kept-basis.ts";
 import { closedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
 import type { ClientCommand, Placement } from "@cfs/namespace";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { Request } from "../format/session-format.ts";
-import type { Remote, RemoteListener, VfsWait } from "@cfs/vfs";
+import type { Basis, Remote, RemoteListener, VfsWait } from "@cfs/vfs";
 import { Connections, leaseMs } from "./connections.ts";
 import type { Welcome } from "./connections.ts";
 import { FreeSpace } from "./free-space.ts";
 import { GrowingWrite, keptCommand } from "./growing-write.ts";
+import { fates } from "./kept-changes.ts";
 import type { KeptChange } from "./kept-changes.ts";
 import { isHeld } from "./lanes.ts";
 import type { Lane, Lanes } from "./lanes.ts";
+import { LeaseClock } from "./lease-clock.ts";
 import { MountLocks } from "./mount-locks.ts";
 import type { SegmentSender } from "./packed-writes.ts";
+import { Reconnects } from "./reconnects.ts";
 import { servedElsewhere } from "./server-addresses.ts";
 import type { SessionClientOptions, SessionClientParts, SessionState } from "./session-parts.ts";
 import { SessionQueries } from "./session-queries.ts";
-import type { Answer, Waiting } from "./session-queries.ts";
+import type { Answer } from "./session-queries.ts";
 import { commandFrame, UnsettledCommands } from "./unsettled-commands.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
+import { WaitingRequests } from "./waiting-requests.ts";
 
 /** How often the server is asked for a sign of life, milliseconds. */
 const pingMs = 1_000;
-/** The server does not know this machine any more: to ask again would not change that. */
-const finalCodes: ReadonlySet<ErrorCode> = new Set(["KEY_EXPIRED", "KEY_REVOKED", "KEY_REJECTED"]);
-const nothing: Uint8Array = new Uint8Array(0);
+/**
+ * What the vfs needs to redo late commands. All other requests must see their effects, and wait.
+ */
+const forLateCommands: ReadonlySet<Request["kind"]> = new Set(["inode", "dirent", "xattr", "lease", "grant", "allot", "store"]);
 
 /**
  * A new mount tries for so long to reach the other servers, once the coordinator has admitted it.
@@ -56,27 +66,29 @@ export class SessionClient extends SessionQueries implements Remote {
   #connections: Connections | null = null;
   /** Null until all servers have welcomed this client. */
   #lanes: Lanes | null = null;
-  #state: SessionState;
+  readonly #reconnects: Reconnects;
   #clientId: ClientId;
   /** The server welcomed this client id before. */
   #isReturning = false;
   readonly #unsettled: UnsettledCommands;
   readonly #space: FreeSpace;
-  readonly #waiting = new ChurnMap<number, Waiting>();
-  #nextRequest = 1;
+  readonly #requests: WaitingRequests = new WaitingRequests({
+    send: (id, request) => this.#sendRequest(id, request),
+    cancel: (id, request) => this.#lanes?.send(this.#lanes.ofRequest(request), { type: "cancel", id }, "crossing"),
+    give: this.give,
+  });
+  /** From a welcome that names a suspension, or finds late commands, until `resumed`. */
+  #isResuming = false;
   #durableSeq = 0;
   #availableBytes = 0;
   readonly #locks: MountLocks = new MountLocks({
     ask: (lock, wait) => this.ask({ kind: "lock", lock }, wait, true),
     test: (lock) => super.testLock(lock),
-    tell: (lock) => this.#inOrder()?.request(this.#nextRequest++, { kind: "lock", lock }),
-    isLeased: () => this.#parts.machineClock.monotonicMs() <= this.#leasedUntilMs,
+    tell: (lock) => this.#inOrder()?.request(this.#requests.nextId(), { kind: "lock", lock }),
+    isLeased: () => this.#leaseClock.isRunning,
   });
   readonly #pings: Periodic;
-  #welcomedMs = Number.NEGATIVE_INFINITY;
-  /** Until when leases count, on the monotonic clock. */
-  #leasedUntilMs = 0;
-  #isExpired = false;
+  readonly #leaseClock: LeaseClock;
   /** Other servers can take over. */
   hasOthers = false;
 
@@ -86,17 +98,18 @@ export class SessionClient extends SessionQueries implements Remote {
    * been submitted.
    */
   onLeaving: () => Promise<void> = () => Promise.resolve();
-  #reconnecting: Promise<void> | null = null;
 
-  private constructor(parts: SessionClientParts, options: SessionClientOptions) {
+  private constructor(parts: SessionClientParts, options: SessionClientOptions, left: readonly KeptChange[]) {
     super(parts.give);
     this.#parts = parts;
     this.#options = options;
     this.#unsettled = new UnsettledCommands(parts.kept);
+    this.#leaseClock = new LeaseClock(parts.machineClock);
     this.#space = new FreeSpace(parts.clock);
     this.#pings = new Periodic(parts, { intervalMs: pingMs, failure: "asking the server for a sign of life failed" }, () => this.#ping());
-    this.#clientId = this.#newClient();
-    this.#state = { kind: "connecting", sinceMs: parts.clock.monotonicMs(), lastError: "" };
+    this.#clientId = left.length > 0 ? parts.newClientId() : this.#newClient();
+    if (left.length > 0) this.#goOnWith(left);
+    this.#reconnects = new Reconnects({ ...parts, ...options, connect: () => this.#connect(), onShutOut: (why) => this.#shutOut(why) });
   }
 
   /**
@@ -105,9 +118,8 @@ export class SessionClient extends SessionQueries implements Remote {
    * when the server has given that one up.
    */
   static async open(parts: SessionClientParts, options: SessionClientOptions, left: readonly KeptChange[] = []): Promise<SessionClient> {
-    const client = new SessionClient(parts, options);
-    if (left.length > 0) client.#goOnWith(left);
-    for (let untilMs: number | null = null; ; await client.#pause(options.retryMs)) {
+    const client = new SessionClient(parts, options, left);
+    for (let untilMs: number | null = null; ; await client.#reconnects.pause()) {
       try {
         await client.#connect();
         return client;
@@ -119,14 +131,10 @@ export class SessionClient extends SessionQueries implements Remote {
     }
   }
 
-  #pause(delayMs: number): Promise<void> {
-    return new Promise((resolve) => void this.#parts.clock.after(delayMs, resolve));
-  }
-
   #goOnWith(left: readonly KeptChange[]): void {
     this.#isReturning = true;
     this.#durableSeq = (left[0] as KeptChange).seq - 1;
-    for (const change of left) this.#unsettled.add(keptCommand(change));
+    this.#unsettled.inherit(left.map(keptCommand));
   }
 
   #newClient(): ClientId {
@@ -137,7 +145,7 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   get state(): SessionState {
-    return this.#state;
+    return this.#reconnects.state;
   }
 
   get clientId(): ClientId {
@@ -189,9 +197,9 @@ export class SessionClient extends SessionQueries implements Remote {
       case "recallDelegation":
         return this.#locks.recalled(message.file);
       case "leased":
-        lane.openClaims--;
-        this.listener?.onClaimed?.();
-        return this.#leased(lane, message.leases, false);
+        return this.#claimed(lane, message);
+      case "resumed":
+        return this.#resumed();
       case "leaving":
         return this.#leave(lane);
       case "servers":
@@ -199,7 +207,7 @@ export class SessionClient extends SessionQueries implements Remote {
         this.#parts.onServers?.(message.serving, message.all);
         return lane.answeredMs === null ? this.#connections?.end(servedElsewhere(message.serving)) : undefined;
       case "pong":
-        return this.#lanes !== null && this.#renew(this.#lanes) ? this.#claim() : undefined;
+        return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#claim() : undefined;
       default:
         return this.#rejected(message);
     }
@@ -212,42 +220,66 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   /** The claim comes behind the commands: others get what it does not name, and must see them. */
-  #welcome(lanes: Lanes, { clusterId, availableBytes, placement }: Welcome): void {
+  #welcome(lanes: Lanes, { clusterId, availableBytes, placement, isSuspended }: Welcome): void {
     this.openWrite?.end();
     this.#clusterId = clusterId;
     this.placement = placement;
     const wasHere = this.#isReturning;
     this.checkLeases();
+    if (isSuspended) this.#withdrawUnapplied(lanes);
+    this.#isResuming = isSuspended || this.#unsettled.hasLate;
     this.#isReturning = true;
-    this.#welcomedMs = this.#parts.clock.monotonicMs();
-    this.#state = { kind: "connected" };
+    this.#reconnects.connected();
     this.#progress(lanes, lanes.first, availableBytes);
-    this.#renew(lanes);
+    this.#leaseClock.renew(lanes);
     this.#lanes = lanes;
     // The server needs one ping before the writes can delay the others (server/pongs.ts).
-    this.#askForLife();
-    for (const command of this.#unsettled.all) lanes.command(command);
+    this.#leaseClock.ping(lanes);
+    for (const command of this.#unsettled.plain) lanes.command(command);
     // Files stay open when a session is lost, so the next session names them too.
-    if (wasHere || this.listener !== null) this.#claim();
-    for (const [id, { request }] of this.#waiting.entries()) lanes.request(id, request);
+    if (wasHere || this.listener !== null || isSuspended) this.#claim(isSuspended);
+    this.#requests.sendRest();
     this.checkLeases();
     this.#pings.start();
   }
 
-  /**
-   * Any server can end the session, so leases count from the oldest answer. Returns true when they
-   * had ended and count again.
-   */
-  #renew({ list }: Lanes): boolean {
-    this.#leasedUntilMs = Math.max(this.#leasedUntilMs, Math.min(...list.map(({ answeredMs }) => answeredMs ?? 0)) + leaseMs);
-    if (!this.#isExpired || this.#parts.machineClock.monotonicMs() > this.#leasedUntilMs) return false;
-    this.#isExpired = false;
-    return true;
+  /** Others may have changed what these commands rely on. */
+  #withdrawUnapplied({ list }: Lanes): void {
+    const applied = new Map(list.flatMap((lane) => lane.applied.map(({ shard, seq }) => [shard, seq] as const)));
+    this.#unsettled.withdraw(({ seq, slot }) => seq <= (applied.get(slot % this.placement.shardCount) ?? 0));
+    this.#parts.logger.warn("the server had suspended this session", { lateChanges: this.#unsettled.late.length });
+    this.listener?.onSuspended?.(this.#unsettled.hasLate);
+  }
+
+  #claimed(lane: Lane, { leases, lostLocks }: ServerMessage & { type: "leased" }): void {
+    lane.openClaims--;
+    const named = lostLocks === "all" ? this.#locks.lockedFiles.filter((file) => this.#lanes?.ofLock(file) === lane) : lostLocks;
+    for (const file of this.#locks.lose(named)) this.listener?.onLockLost?.(file);
+    this.listener?.onClaimed?.();
+    this.#leased(lane, leases, false);
+    if (this.#isResuming && this.#lanes?.list.every(({ openClaims }) => openClaims === 0) === true)
+      this.#lanes.send(this.#lanes.first, { type: "resume" }, "none");
+  }
+
+  #resumed(): void {
+    this.#isResuming = false;
+    if (this.#unsettled.hasLate) this.listener?.onResumed?.({ changes: this.#unsettled.late, finish: () => this.#finishLate() });
+    this.#requests.sendRest();
+  }
+
+  #finishLate(): void {
+    this.#unsettled.hasLate = false;
+    if (this.#lanes !== null) this.#progress(this.#lanes, null, this.#availableBytes);
+    this.#requests.sendRest();
+  }
+
+  reportConflict(path: string, result: string): void {
+    this.#lanes?.send(this.#lanes.first, { type: "conflict", path, result }, "none");
   }
 
   #ping(): void {
     this.checkLeases();
-    this.#askForLife();
+    if (this.#lanes !== null) this.#leaseClock.ping(this.#lanes);
     this.#locks.tick();
   }
 
@@ -255,25 +287,16 @@ export class SessionClient extends SessionQueries implements Remote {
    * To be called before cached state is used after a pause: the leases may have ended meanwhile.
    */
   checkLeases(): void {
-    if (this.#isExpired || !this.#isReturning || this.#parts.machineClock.monotonicMs() <= this.#leasedUntilMs) return;
-    this.#isExpired = true;
+    if (!this.#isReturning || !this.#leaseClock.expire()) return;
     this.listener?.onLeasesExpired();
-    if (this.hasOthers) this.#leaveSilent();
-    else this.#askForLife();
+    if (this.#lanes === null) return;
+    // A server that stands still does not say so: another one serves by now, or will soon.
+    if (this.hasOthers) this.#connections?.end(new CfsError("TIMED_OUT", `a server has said nothing for ${leaseMs / 1000} s`));
+    else this.#leaseClock.ping(this.#lanes);
   }
 
-  /** A server that stands still does not say so: another one serves by now, or will soon. */
-  #leaveSilent(): void {
-    if (this.#lanes !== null) this.#connections?.end(new CfsError("TIMED_OUT", `a server has said nothing for ${leaseMs / 1000} s`));
-  }
-
-  #askForLife(): void {
-    const sentMs = Math.floor(this.#parts.machineClock.monotonicMs());
-    for (const lane of this.#lanes?.list ?? []) this.#lanes?.send(lane, { type: "ping", sentMs }, "none");
-  }
-
-  #claim(): void {
-    this.#inOrder()?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, this.#locks.claim());
+  #claim(isResuming = false): void {
+    this.#inOrder()?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, this.#locks.claim(), isResuming);
   }
 
   #rejected(message: ServerMessage & { type: "rejected" }): void {
@@ -290,22 +313,20 @@ export class SessionClient extends SessionQueries implements Remote {
 
   /** Nothing of the old session counts any more; the next hello begins a new one. */
   #lost(reason: string): void {
-    if (this.#state.kind === "closed" || this.#goodbye) return;
+    if (this.state.kind === "closed" || this.#goodbye) return;
     this.#parts.logger.error("the session has ended; starting a new one", { reason, undurableCommands: this.undurableCount });
     this.#lanes = null;
     this.openWrite?.end();
     this.#clientId = this.#newClient();
     this.#isReturning = false;
     this.#durableSeq = 0;
-    const error = new CfsError("STALE_HANDLE", reason);
-    for (const waiting of this.#waiting.values()) waiting.reject(error);
-    this.#waiting.clear();
+    this.#requests.rejectAll(new CfsError("STALE_HANDLE", reason));
     this.#unsettled.drop();
     this.#locks.lost();
     this.listener?.onSessionLost(reason);
   }
 
-  #progress(lanes: Lanes, from: Lane, reportedBytes: number): void {
+  #progress(lanes: Lanes, from: Lane | null, reportedBytes: number): void {
     const isSpread = lanes.list.length > 1;
     const settledSeq = this.#unsettled.settle(({ seq, slot, spaceBytes }) => {
       const lane = lanes.of(slot);
@@ -314,7 +335,7 @@ export class SessionClient extends SessionQueries implements Remote {
       return true;
     });
     this.#durableSeq = Math.max(this.#durableSeq, settledSeq);
-    this.#availableBytes = isSpread ? this.#space.left(from, reportedBytes) : reportedBytes;
+    this.#availableBytes = isSpread && from !== null ? this.#space.left(from, reportedBytes) : reportedBytes;
     lanes.advance();
     this.listener?.onProgress({ durableSeq: this.#durableSeq, availableBytes: this.#availableBytes });
   }
@@ -326,37 +347,9 @@ export class SessionClient extends SessionQueries implements Remote {
   #disconnected(reason: CfsError): void {
     this.#lanes = null;
     this.#locks.disconnected();
-    // No server will confirm these interruptions any more.
-    for (const { wait } of [...this.#waiting.values()]) if (wait?.isInterrupted === true) wait.onInterrupt?.();
-    if (this.#goodbye || this.#state.kind === "closed") {
-      this.#goodbye?.();
-      return;
-    }
-    if (this.#state.kind === "connected") {
-      this.#parts.logger.warn("the server is away; operations wait", { reason: reason.message });
-      this.#state = { kind: "connecting", sinceMs: this.#parts.clock.monotonicMs(), lastError: reason.text };
-      this.#reconnecting ??= this.#reconnect();
-    }
-  }
-
-  async #reconnect(): Promise<void> {
-    const { clock } = this.#parts;
-    while (this.#state.kind === "connecting" && !this.#goodbye) {
-      // A server that welcomes this client and ends the connection at once is not asked in a loop.
-      const pauseMs = this.#welcomedMs + this.#options.retryMs - clock.monotonicMs();
-      await (pauseMs > 0 ? this.#pause(pauseMs) : Promise.resolve());
-      if (this.state.kind === "closed") break;
-      try {
-        await this.#connect();
-        this.#parts.logger.info("the server is back", { durableSeq: this.#durableSeq });
-      } catch (reason) {
-        if (finalCodes.has(CfsError.from(reason).code)) return this.#shutOut(CfsError.from(reason));
-        const sinceMs = this.#state.kind === "connecting" ? this.#state.sinceMs : this.#parts.clock.monotonicMs();
-        if (this.#state.kind === "connecting") this.#state = { kind: "connecting", sinceMs, lastError: CfsError.from(reason).text };
-        await this.#pause(this.#options.retryMs);
-      }
-    }
-    this.#reconnecting = null;
+    this.#requests.disconnected();
+    if (this.#goodbye) this.#goodbye();
+    else this.#reconnects.disconnected(reason);
   }
 
   /** This machine has no access any more: everything fails from now on, until the unmount. */
@@ -364,7 +357,7 @@ export class SessionClient extends SessionQueries implements Remote {
     this.#parts.logger.error("the server rejects this machine; every call fails from now on", { reason: reason.message });
     this.#lost(reason.text);
     this.#closedBy = reason;
-    this.#state = { kind: "closed" };
+    this.#reconnects.state = { kind: "closed" };
   }
 
   #closedBy: CfsError = new CfsError("STALE_HANDLE", "the mount is closing");
@@ -382,17 +375,19 @@ export class SessionClient extends SessionQueries implements Remote {
     release: (() => void) | null,
     isCrossing = true,
     buffer?: Uint8Array,
+    basis: Basis | null = null,
   ): void {
-    if (this.#state.kind === "closed") {
+    if (this.state.kind === "closed") {
       release?.();
       throw this.#closedBy;
     }
     this.openWrite?.end();
     const frame = commandFrame(seq, command, payload);
     // Whoever is answered after this keeps the change, also when this process is killed.
-    const kept = this.#parts.kept?.add(seq, frame.head, payload) ?? null;
+    const kept = this.#parts.kept?.add(seq, frame.head, payload, basis === null ? undefined : encodeBasis(basis)) ?? null;
     const spaceBytes = command.type === "write" || command.type === "allocate" ? command.lengthBytes : 0;
-    const unsettled = { seq, kept, frame, release, slot: homeShardOf(command, shardKeyCount), isCrossing, spaceBytes };
+    const slot = homeShardOf(command, shardKeyCount);
+    const unsettled = { seq, kept, frame, release, slot, isCrossing, spaceBytes, basis, fate: fates.plain };
     this.#unsettled.add(unsettled, command);
     if (buffer === undefined || command.type !== "write" || this.#parts.kept?.holds(buffer) === false)
       return this.#send(unsettled, command);
@@ -410,46 +405,29 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   protected ask(request: Request, wait?: VfsWait, isServers = false): Promise<Answer> {
-    if (this.#state.kind === "closed") return Promise.reject(this.#closedBy);
-    if (wait?.isInterrupted === true) return Promise.reject(new CfsError("INTERRUPTED", "the operation was interrupted"));
-    return new Promise((resolve, reject) => {
-      const id = this.#nextRequest++;
-      this.#waiting.set(id, { request, wait, resolve, reject });
-      if (wait !== undefined) {
-        wait.onInterrupt = () => {
-          if (isServers && this.#lanes !== null)
-            return this.#lanes.send(this.#lanes.ofRequest(request), { type: "cancel", id }, "crossing");
-          // The reply may still come: it is dropped when it does.
-          if (this.#waiting.delete(id)) reject(new CfsError("INTERRUPTED", "the operation was interrupted"));
-        };
-      }
-      const isOfContent = request.kind === "read" || request.kind === "plan" || request.kind === "seek";
-      const isFree = isOfContent ? !this.#unsettled.change(request.ino) : isHeld(request);
-      if (isFree && this.#lanes?.ofRequest(request).openClaims === 0) this.#lanes.requestAhead(id, request);
-      else this.#inOrder()?.request(id, request);
-    });
+    if (this.state.kind === "closed") return Promise.reject(this.#closedBy);
+    return this.#requests.ask(request, wait, isServers);
+  }
+
+  #sendRequest(id: number, request: Request): boolean {
+    const lanes = this.#lanes;
+    if (lanes === null || this.#isResuming || (this.#unsettled.hasLate && !forLateCommands.has(request.kind))) return false;
+    const isOfContent = request.kind === "read" || request.kind === "plan" || request.kind === "seek";
+    const isFree = isOfContent ? !this.#unsettled.change(request.ino) : isHeld(request);
+    if (isFree && lanes.ofRequest(request).openClaims === 0) lanes.requestAhead(id, request);
+    else this.#inOrder()?.request(id, request);
+    return true;
   }
 
   #reply(lane: Lane, message: ServerMessage & { type: "reply" }, payload: Uint8Array): void {
-    const waiting = this.#waiting.get(message.id);
-    if (!waiting) {
-      if (payload.length > 0) this.give(payload);
-      return;
-    }
-    this.#waiting.delete(message.id);
-    if (message.leases.length > 0) this.#leased(lane, message.leases, waiting.request.kind === "grant");
-    if (message.errno === 0) {
-      // The head is borrowed for this callback, and what is decoded of it may be kept.
-      waiting.resolve({ body: message.body.length === 0 ? nothing : Buffer.from(message.body), payload });
-      return;
-    }
-    if (payload.length > 0) this.give(payload);
-    waiting.reject(CfsError.fromErrno(message.errno, Buffer.from(message.body).toString("utf8")));
+    this.#requests.answer(message, payload, ({ kind }) => {
+      if (message.leases.length > 0) this.#leased(lane, message.leases, kind === "grant");
+    });
   }
 
   /** After the leases have ended here, a claim frees all that are on their way. */
   #leased(lane: Lane, leases: readonly GrantedLease[], isFresh: boolean): void {
-    if (lane.openClaims === 0 && !this.#isExpired) this.listener?.onLeases(leases, isFresh);
+    if (lane.openClaims === 0 && !this.#leaseClock.isExpired) this.listener?.onLeases(leases, isFresh);
   }
 
   releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[]): void {
@@ -478,7 +456,7 @@ export class SessionClient extends SessionQueries implements Remote {
    * durable before.
    */
   async close(): Promise<void> {
-    if (this.#state.kind === "closed") return;
+    if (this.state.kind === "closed") return;
     this.openWrite?.end();
     if (this.#lanes !== null) {
       const gone = new Promise<void>((resolve) => {
@@ -488,10 +466,9 @@ export class SessionClient extends SessionQueries implements Remote {
       this.#lanes.send(this.#lanes.first, { type: "goodbye" }, "all");
       await gone;
     }
-    this.#state = { kind: "closed" };
+    this.#reconnects.state = { kind: "closed" };
     await Promise.all([this.#pings.close(), this.#connections?.close()]);
-    await this.#reconnecting;
-    for (const waiting of this.#waiting.values()) waiting.reject(new CfsError("STALE_HANDLE", "the mount is closing"));
-    this.#waiting.clear();
+    await this.#reconnects.attempts;
+    this.#requests.rejectAll(new CfsError("STALE_HANDLE", "the mount is closing"));
   }
 }

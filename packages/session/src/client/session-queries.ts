@@ -21,14 +21,6 @@ export interface Answer {
   readonly payload: Uint8Array;
 }
 
-/** A request that has no answer yet. */
-export interface Waiting {
-  readonly request: Request;
-  readonly wait: VfsWait | undefined;
-  resolve(answer: Answer): void;
-  reject(reason: unknown): void;
-}
-
 export abstract class SessionQueries {
   /**
    * `isServers`: when it is interrupted, the server is asked, and its answer counts: it may have

@@ -1,16 +1,26 @@
-/** Commands that the server has not reported as durable yet, in order, with their bytes. */
+/**
+ * Commands that the server has not reported as durable yet, in order, with their bytes.
+ *
+ * A command that a suspended session has left unapplied is **late**. It is never sent again. The
+ * vfs checks it and submits other commands in its place (vfs: late-changes.ts).
+ * Invariant: a late command stays here until the vfs has redone all of them, and no command behind
+ * it settles before that. So no fsync returns early, and a killed mount leaves the rest behind.
+ */
 import { Fifo } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Frame } from "@cfs/rpc";
-import { encodeClientMessage } from "../format/session-format.ts";
+import type { Basis, LateChange } from "@cfs/vfs";
+import { decodeClientMessage, encodeClientMessage } from "../format/session-format.ts";
+import type { ClientMessage } from "../format/session-format.ts";
 import { UnappliedWrites } from "../unapplied-writes.ts";
-import type { KeptChanges } from "./kept-changes.ts";
+import { fates } from "./kept-changes.ts";
+import type { KeptChanges, KeptRecord } from "./kept-changes.ts";
 
 export interface UnsettledCommand {
   readonly seq: number;
   /** Its place in the memory that outlives this process; null: it is not there. */
-  readonly kept: number | null;
+  readonly kept: KeptRecord | null;
   /** Only a write that grows replaces it, before it is sent. */
   frame: Frame;
   /** Of the inode that it names first: the server of that shard gets it. */
@@ -19,8 +29,12 @@ export interface UnsettledCommand {
   readonly isCrossing: boolean;
   /** The free space that it may take. */
   spaceBytes: number;
-  /** Frees the memory of its payload. */
-  readonly release: (() => void) | null;
+  /** Frees the memory of its payload. The command that replaces it takes this over. */
+  release: (() => void) | null;
+  /** What the mount saw when it made the command; null if an older release made it. */
+  readonly basis: Basis | null;
+  /** As in its kept record (kept-changes.ts). Only a plain command is sent. */
+  fate: number;
 }
 
 export function commandFrame(seq: number, command: ClientCommand, payload: readonly Uint8Array[]): Frame {
@@ -31,6 +45,12 @@ export class UnsettledCommands {
   readonly #kept: KeptChanges | null;
   readonly #commands: Fifo<UnsettledCommand> = new Fifo();
   #changes: UnappliedWrites = new UnappliedWrites();
+  /** The late commands that are not redone yet, by rank. */
+  readonly late: Fifo<LateChange> = new Fifo();
+  /** The lowest rank that a late command has had. */
+  #rank: number = fates.rankMax;
+  /** Late commands exist, or the vfs has not yet finished with them. */
+  hasLate = false;
 
   constructor(kept: KeptChanges | null) {
     this.#kept = kept;
@@ -40,14 +60,60 @@ export class UnsettledCommands {
     return this.#commands.length;
   }
 
-  get all(): Iterable<UnsettledCommand> {
-    return this.#commands;
+  /** Those that a server may still need. */
+  get plain(): UnsettledCommand[] {
+    return [...this.#commands].filter(({ fate }) => fate === fates.plain);
   }
 
-  /** Only a replay, which reads nothing, leaves `command` out. */
-  add(unsettled: UnsettledCommand, command?: ClientCommand): void {
+  add(unsettled: UnsettledCommand, command: ClientCommand): void {
     this.#commands.push(unsettled);
-    if (command !== undefined) this.#changes.add(unsettled.seq, command);
+    this.#changes.add(unsettled.seq, command);
+  }
+
+  /** Takes over what a killed mount has left. It reads nothing, so it needs no `change`. */
+  inherit(left: readonly UnsettledCommand[]): void {
+    for (const unsettled of left) this.#commands.push(unsettled);
+    const late = left.filter(({ fate }) => fate > fates.replaced).toSorted((one, other) => one.fate - other.fate);
+    this.#rank = late[0]?.fate ?? this.#rank;
+    this.#prependLate(late);
+  }
+
+  /**
+   * The session was suspended. The commands that are not applied may replace late ones, so they
+   * come before all that are late already. The last one gets its rank first: a kill leaves no gap.
+   */
+  withdraw(isApplied: (command: UnsettledCommand) => boolean): void {
+    const late = this.plain.filter((command) => !isApplied(command));
+    for (const command of late.toReversed()) this.#setFate(command, --this.#rank);
+    this.#prependLate(late);
+  }
+
+  #prependLate(late: readonly UnsettledCommand[]): void {
+    this.late.unshift(late.map((unsettled) => this.#lateChangeOf(unsettled)));
+    this.hasLate ||= late.length > 0;
+  }
+
+  #lateChangeOf(unsettled: UnsettledCommand): LateChange {
+    const { frame, basis } = unsettled;
+    const { command } = decodeClientMessage(frame.head) as ClientMessage & { readonly type: "command" };
+    return {
+      command: command as ClientCommand,
+      basis,
+      payload: frame.payload,
+      release: unsettled.release ?? ((): void => undefined),
+      done: (isPayloadTaken) => {
+        this.late.shift();
+        if (isPayloadTaken) unsettled.release = null;
+        // If its replacement has found no room there, the next mount must redo it after a kill.
+        if (this.#kept?.isComplete === false) unsettled.fate = fates.replaced;
+        else this.#setFate(unsettled, fates.replaced);
+      },
+    };
+  }
+
+  #setFate(command: UnsettledCommand, fate: number): void {
+    command.fate = fate;
+    if (command.kept !== null) this.#kept?.setFate(command.kept, fate);
   }
 
   /** Whether any of them may change the bytes of the file. */
@@ -58,7 +124,8 @@ export class UnsettledCommands {
   /** Drops the durable commands at the front. Returns the last of them, or 0. */
   settle(isDurable: (command: UnsettledCommand) => boolean): number {
     let seq = 0;
-    for (let first = this.#commands.first; first !== undefined && isDurable(first); first = this.#commands.first) {
+    for (let first = this.#commands.first; first !== undefined; first = this.#commands.first) {
+      if (first.fate === fates.plain ? !isDurable(first) : this.hasLate) break;
       // Before its memory is used again.
       this.#kept?.release(first.kept);
       first.release?.();
@@ -73,5 +140,7 @@ export class UnsettledCommands {
   drop(): void {
     for (const { release } of this.#commands.takeAll()) release?.();
     this.#changes = new UnappliedWrites();
+    this.late.takeAll();
+    this.hasLate = false;
   }
 }

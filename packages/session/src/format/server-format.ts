@@ -1,7 +1,9 @@
 /**
  * The messages that a server sends in a session. session-format.ts has those of the client.
  *
- *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation
+ *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation, resumed
+ *
+ * A client of version 12 ignores the fields that version 13 has added at the end of a message.
  */
 import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
 import type { GrantedLease } from "@cfs/core";
@@ -23,7 +25,15 @@ export type ServerMessage =
       /** How the file system is divided. */
       readonly placement: Placement;
       readonly map: ShardMap;
+      /** Only the coordinator says so. Others may have taken what the client had. */
+      readonly isSuspended: boolean;
+      /**
+       * The last command in each shard of this server, if the client has not seen it acknowledged.
+       */
+      readonly applied: readonly { readonly shard: number; readonly seq: number }[];
     }
+  /** The answer to `resume`: the session is not suspended any more, also after a crash. */
+  | { readonly type: "resumed" }
   | { readonly type: "progress"; readonly durableSeq: number; readonly availableBytes: number }
   | { readonly type: "rejected"; readonly seq: number; readonly errno: number; readonly ino: number; readonly message: string }
   /** `leases`: what the session may use from now on. */
@@ -37,8 +47,11 @@ export type ServerMessage =
   /** The session gives the lease back, but for what `mode` says. */
   | { readonly type: "recall"; readonly lease: GrantedLease }
   | { readonly type: "recallDelegation"; readonly file: LockedFile }
-  /** The answer to a claim: what the session has of it, with new numbers. */
-  | { readonly type: "leased"; readonly leases: readonly GrantedLease[] }
+  /**
+   * The answer to a claim: what the session has of it, with new numbers, and where it has lost its
+   * locks.
+   */
+  | { readonly type: "leased"; readonly leases: readonly GrantedLease[]; readonly lostLocks: readonly LockedFile[] | "all" }
   | { readonly type: "pong"; readonly sentMs: number }
   /** The server is about to stop, and waits a moment for what the client has. */
   | { readonly type: "leaving" }
@@ -66,7 +79,13 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
         .varint(message.availableBytes)
         .varint(message.placement.shardCount)
         .u8(message.placement.isScattered ? 1 : 0);
-      return writeMap(writer, message.map).take();
+      writeMap(writer, message.map)
+        .u8(message.isSuspended ? 1 : 0)
+        .varint(message.applied.length);
+      for (const { shard, seq } of message.applied) writer.varint(shard).varint(seq);
+      return writer.take();
+    case "resumed":
+      return writer.u8(11).take();
     case "progress":
       return writer.u8(2).varint(message.durableSeq).varint(message.availableBytes).take();
     case "rejected":
@@ -77,8 +96,12 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
       return writeLease(writer.u8(5), message.lease).take();
     case "pong":
       return writer.u8(6).varint(message.sentMs).take();
-    case "leased":
-      return writeLeases(writer.u8(7), message.leases).take();
+    case "leased": {
+      const { leases, lostLocks } = message;
+      writeLeases(writer.u8(7), leases).varint(lostLocks === "all" ? 0 : lostLocks.length + 1);
+      if (lostLocks !== "all") for (const file of lostLocks) writeLockedFile(writer, file);
+      return writer.take();
+    }
     case "leaving":
       return writer.u8(8).take();
     case "servers":
@@ -105,7 +128,12 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
         availableBytes: reader.varint(),
         placement: { shardCount: Math.max(1, reader.varint()), isScattered: reader.u8() === 1 },
         map: readMap(reader),
+        isSuspended: reader.u8() === 1,
+        applied: readList(reader, reader.varint(), () => ({ shard: reader.varint(), seq: reader.varint() })),
       };
+    case 11:
+      reader.end();
+      return { type: "resumed" };
     case 2:
       return { type: "progress", durableSeq: reader.varint(), availableBytes: reader.varint() };
     case 3:
@@ -122,8 +150,10 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
       return { type: "recall", lease: readLease(reader) };
     case 6:
       return { type: "pong", sentMs: reader.varint() };
-    case 7:
-      return { type: "leased", leases: readLeases(reader) };
+    case 7: {
+      const [leases, count] = [readLeases(reader), reader.varint()];
+      return { type: "leased", leases, lostLocks: count === 0 ? "all" : readList(reader, count - 1, readLockedFile) };
+    }
     case 8:
       reader.end();
       return { type: "leaving" };

@@ -76,7 +76,18 @@ const clientMessage: fc.Arbitrary<ClientMessage> = fc.oneof(
     isAlone: fc.boolean(),
     epoch: fc.maxSafeNat(),
   }),
-  fc.record({ type: fc.constant("claim" as const), leases: fc.array(lease), openFiles: fc.array(ino), locks: fc.array(lock) }),
+  fc.record(
+    {
+      type: fc.constant("claim" as const),
+      leases: fc.array(lease),
+      openFiles: fc.array(ino),
+      locks: fc.array(lock),
+      isResuming: fc.constant(true as const),
+    },
+    { requiredKeys: ["type", "leases", "openFiles", "locks"] },
+  ),
+  fc.record({ type: fc.constant("resume" as const) }),
+  fc.record({ type: fc.constant("conflict" as const), path: fc.string(), result: fc.string() }),
   fc.record({ type: fc.constant("release" as const), lease, openFiles: fc.array(ino) }),
   fc.record({ type: fc.constant("closed" as const), ino }),
   fc.record({ type: fc.constant("cancel" as const), id: count }),
@@ -86,6 +97,7 @@ const clientMessage: fc.Arbitrary<ClientMessage> = fc.oneof(
   fc.record({ type: fc.constant("settled" as const) }),
 );
 const errno = fc.integer({ min: 0, max: 65_535 });
+const lockedFile = fc.record({ kind: fc.constantFrom("range" as const, "whole" as const), ino });
 const serverMessage: fc.Arbitrary<ServerMessage> = fc.oneof(
   fc.record({
     type: fc.constant("welcome" as const),
@@ -95,17 +107,24 @@ const serverMessage: fc.Arbitrary<ServerMessage> = fc.oneof(
     availableBytes: count,
     placement: fc.record({ shardCount: fc.integer({ min: 1, max: 4096 }), isScattered: fc.boolean() }),
     map: fc.record({ epoch: fc.maxSafeNat(), others: fc.constant(["a:1", "b:2"]), servers: fc.array(fc.nat(2)) }),
+    isSuspended: fc.boolean(),
+    applied: fc.array(fc.record({ shard: count, seq: count })),
   }),
   fc.record({ type: fc.constant("progress" as const), durableSeq: count, availableBytes: count }),
   fc.record({ type: fc.constant("rejected" as const), seq: count, errno, ino: count, message: fc.string() }),
   fc.record({ type: fc.constant("reply" as const), id: count, errno, leases: fc.array(lease), body: fc.uint8Array() }),
   fc.record({ type: fc.constant("recall" as const), lease }),
-  fc.record({ type: fc.constant("leased" as const), leases: fc.array(lease) }),
+  fc.record({
+    type: fc.constant("leased" as const),
+    leases: fc.array(lease),
+    lostLocks: fc.oneof(fc.constant("all" as const), fc.array(lockedFile)),
+  }),
+  fc.record({ type: fc.constant("resumed" as const) }),
   fc.record({ type: fc.constant("pong" as const), sentMs: count }),
   fc.record({ type: fc.constant("leaving" as const) }),
   fc.record({
     type: fc.constant("recallDelegation" as const),
-    file: fc.record({ kind: fc.constantFrom("range" as const, "whole" as const), ino }),
+    file: lockedFile,
   }),
   fc.record({ type: fc.constant("servers" as const), serving: fc.string(), all: fc.array(fc.string()) }),
 );

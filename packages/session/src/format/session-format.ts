@@ -1,7 +1,8 @@
 /**
  * The messages of a client session: what stands in the head of each frame of the hot stream.
  *
- * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed, lists
+ * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed, lists,
+ *                                      resume, conflict
  * Server to client:  server-format.ts
  * Leases and locks have formats of their own (lease-format.ts); docs/internals/leases.md says what
  * they are for. A command's payload (the bytes of a write) and the bytes of a read travel as the
@@ -28,7 +29,19 @@ import {
 } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
 
-export const sessionVersion = 12;
+export const sessionVersion = 13;
+/** The oldest version that a server takes. A silent mount of this version loses its session. */
+export const sessionVersionMin = 12;
+
+/** Throws NOT_SUPPORTED unless a server takes a client of this version. */
+export function mustKnowVersion(version: number): void {
+  if (version >= sessionVersionMin && version <= sessionVersion) return;
+  const older = version < sessionVersionMin ? "this machine" : "the servers";
+  throw new CfsError(
+    "NOT_SUPPORTED",
+    `the client speaks session version ${version}, this server ${sessionVersionMin} to ${sessionVersion}; upgrade cfs on ${older}`,
+  );
+}
 
 /** The most entries that one directory page may ask for. */
 export const pageEntriesMax = 4096;
@@ -104,7 +117,13 @@ export type ClientMessage =
       readonly leases: readonly SlotLease[];
       readonly openFiles: readonly InodeNumber[];
       readonly locks: readonly LockMessage[];
+      /** The welcome has said that the session is suspended, so others may have taken its locks. */
+      readonly isResuming?: true;
     }
+  /** All servers have answered the claim of a suspended session. Only for the coordinator. */
+  | { readonly type: "resume" }
+  /** A late change was not applied as it was made. The coordinator notes it for people. */
+  | { readonly type: "conflict"; readonly path: string; readonly result: string }
   /**
    * The lease with this number goes, but for what `kept` says; these files of the slot are open
    * here.
@@ -169,7 +188,12 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       return writer.u8(4).take();
     case "claim":
       writeLeases(writer.u8(5), message.leases);
-      return writeLocks(writeInodes(writer, message.openFiles), message.locks).take();
+      writeLocks(writeInodes(writer, message.openFiles), message.locks);
+      return (message.isResuming === true ? writer.u8(1) : writer).take();
+    case "resume":
+      return writer.u8(13).take();
+    case "conflict":
+      return writer.u8(14).utf8(message.path).utf8(message.result).take();
     case "lists":
       return writeLocks(writeInodes(writer.u8(12), message.openFiles), message.locks).take();
     case "release":
@@ -305,8 +329,13 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
     case 5: {
       const leases = readLeases(reader);
       const openFiles = readInodes(reader);
-      return { type: "claim", leases, openFiles, locks: readList(reader, reader.varint(), readLock) };
+      const claim = { type: "claim", leases, openFiles, locks: readList(reader, reader.varint(), readLock) } as const;
+      return reader.remaining > 0 && reader.u8() === 1 ? { ...claim, isResuming: true } : claim;
     }
+    case 13:
+      return { type: "resume" };
+    case 14:
+      return { type: "conflict", path: reader.utf8(), result: reader.utf8() };
     case 12:
       return { type: "lists", openFiles: readInodes(reader), locks: readList(reader, reader.varint(), readLock) };
     case 6:

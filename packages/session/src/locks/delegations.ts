@@ -8,7 +8,7 @@
  * Source: RFC 8881, section 10.4.2.
  */
 import type { ClientId } from "@cfs/core";
-import { fileKey } from "./lock-table.ts";
+import { fileKey, parseKey } from "./lock-table.ts";
 import type { LockedFile } from "./lock-table.ts";
 
 interface Delegation {
@@ -57,7 +57,17 @@ export class Delegations {
     for (const work of delegation.waiting) work();
   }
 
+  has(session: ClientId, file: LockedFile): boolean {
+    return this.#byFile.get(fileKey(file))?.session === session;
+  }
+
+  /** The files on which a request waits until the session gives its delegation back. */
+  blockedBy(session: ClientId): LockedFile[] {
+    const blocked = [...this.#byFile].filter(([, delegation]) => delegation.session === session && delegation.waiting.length > 0);
+    return blocked.map(([key]) => parseKey(key));
+  }
+
   isWaitedFor(session: ClientId): boolean {
-    return [...this.#byFile.values()].some((delegation) => delegation.session === session && delegation.waiting.length > 0);
+    return this.blockedBy(session).length > 0;
   }
 }

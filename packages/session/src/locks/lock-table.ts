@@ -133,6 +133,28 @@ export class LockTable {
     for (const [key, file] of changed) this.#serve(file, parseKey(key));
   }
 
+  /** The session loses all its locks on the file. */
+  takeFrom(session: ClientId, where: LockedFile): void {
+    const file = this.#files.get(fileKey(where));
+    if (file !== undefined && removeFrom(file, session)) this.#serve(file, where);
+  }
+
+  /** Whether a lock of the session excludes the request. */
+  blocks(session: ClientId, request: LockRequest): boolean {
+    const owned = this.#files.get(fileKey(request))?.owned.values() ?? [];
+    return [...owned].some(({ owner, ranges }) => owner.session === session && ranges.some((one) => stands(one, one.type, request)));
+  }
+
+  /** The files on which a request waits for a lock of the session. */
+  blockedBy(session: ClientId): LockedFile[] {
+    const blocked = [...this.#files].filter(([, { queue }]) => queue.some(({ request }) => this.blocks(session, request)));
+    return blocked.map(([key]) => parseKey(key));
+  }
+
+  hasAny(session: ClientId): boolean {
+    return [...this.#files.values()].some(({ owned }) => [...owned.values()].some(({ owner }) => owner.session === session));
+  }
+
   /** Somebody waits for a lock of the session. */
   isWaitedFor(session: ClientId): boolean {
     return [...this.#files.values()].some(
@@ -224,7 +246,7 @@ export function fileKey({ ino, kind }: LockedFile): string {
   return `${kind} ${ino}`;
 }
 
-function parseKey(key: string): LockedFile {
+export function parseKey(key: string): LockedFile {
   const [kind, ino] = key.split(" ");
   return { kind: kind as LockKind, ino: Number(ino) as InodeNumber };
 }

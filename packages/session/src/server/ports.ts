@@ -18,6 +18,8 @@ import type {
 import type { Allotment } from "../format/allotment-format.ts";
 import type { ShardMap } from "../format/map-format.ts";
 import type { PlanPiece } from "../format/plan-format.ts";
+import type { LockedFile } from "../locks/lock-table.ts";
+import type { TakenLocks } from "../locks/suspended-locks.ts";
 
 /** One command for the log. */
 export interface Proposal {
@@ -75,10 +77,14 @@ export interface OtherServers {
   readonly map: ShardMap;
   /** Asks the coordinator. */
   hasSession(clientId: ClientId): Promise<boolean>;
-  /** Has the coordinator end the session. */
-  endSession(clientId: ClientId, why: string): Promise<unknown>;
+  /** Calls `SessionServer.suspend` on the coordinator. */
+  suspendSession(clientId: ClientId, why: string): Promise<unknown>;
+  /** Calls `Suspensions.noteTaken` on the coordinator. */
+  noteTaken(clientIds: readonly ClientId[], file: LockedFile): Promise<unknown>;
   /** Calls `SessionServer.fence` on the others. */
-  fence(clientId: ClientId, why: string): Promise<unknown>;
+  fence(clientId: ClientId, why: string, isSuspended: boolean): Promise<unknown>;
+  /** Calls `Sharing.suspend` on the others. */
+  suspended(clientId: ClientId, takenLocks: TakenLocks): Promise<unknown>;
   /** Calls `SessionServer.forget` on the others. */
   forget(clientId: ClientId): Promise<unknown>;
   read(wanted: Missing): Promise<RecordCopy>;

@@ -9,7 +9,7 @@ import { shardOf } from "@cfs/namespace";
 import type { KvState, Placement } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
 import { encodeServerMessage } from "../format/server-format.ts";
-import { decodeClientMessage, sessionVersion } from "../format/session-format.ts";
+import { decodeClientMessage, mustKnowVersion } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import type { FileReader } from "./ports.ts";
@@ -93,7 +93,7 @@ export class ReadOnlySessions {
     else if (clientId === null) throw new CfsError("INVALID", "a session begins with hello");
     else if (message.type === "request") this.#answer(connection, clientId, message);
     else if (message.type === "claim")
-      this.#sharing.leases.claim(clientId, message.leases, (leases) => this.#send(connection, { type: "leased", leases }));
+      this.#sharing.leases.claim(clientId, message.leases, (leases) => this.#send(connection, { type: "leased", leases, lostLocks: [] }));
     else if (message.type === "release") this.#sharing.leases.release(clientId, message.lease);
     else if (message.type === "command") refuse();
     else if (message.type === "goodbye") {
@@ -105,7 +105,7 @@ export class ReadOnlySessions {
 
   #welcome(connection: Connection, { version, clientId, isReturning, isAlone }: Message<"hello">): void {
     const { clusterId, placement } = this.#parts;
-    if (version !== sessionVersion) throw new CfsError("NOT_SUPPORTED", "use the same release of cfs for the mount and the restore");
+    mustKnowVersion(version);
     if (isReturning && !this.#clients.has(clientId))
       throw new CfsError("STALE_HANDLE", "the file system is being restored from its bucket");
     if (squashedTo(connection.identity) !== null || isAlone || (!isReturning && this.#clients.size >= sessionsMax))
@@ -113,7 +113,17 @@ export class ReadOnlySessions {
     this.#clients.add(clientId);
     this.#connections.set(connection, clientId);
     const map = { epoch: 0, others: [], servers: [] };
-    this.#send(connection, { type: "welcome", version, clusterId, seq: 0, availableBytes, placement, map });
+    this.#send(connection, {
+      type: "welcome",
+      version,
+      clusterId,
+      seq: 0,
+      availableBytes,
+      placement,
+      map,
+      isSuspended: false,
+      applied: [],
+    });
   }
 
   #answer(connection: Connection, clientId: ClientId, { id, request }: Message<"request">): void {

@@ -42,9 +42,12 @@ async function linked() {
   const send = ({ head }: Frame): void => void sent.push(decodeServerMessage(head));
   const connection = { identity: null, send, pause, flush: nothing } as unknown as Connection;
   const link = new SessionLink({ ...parts, handler: new RequestHandler(parts) }, connection, {
-    admit: () => Promise.resolve({ seq: 0, rejections: [], servers: [], coordinator: "" }),
+    admit: () => Promise.resolve({ seq: 0, rejections: [], isSuspended: false, servers: [], coordinator: "" }),
     onEnded: nothing,
+    onClosed: nothing,
     onRejected: nothing,
+    onConflict: nothing,
+    resume: () => Promise.resolve(),
     onDropped: (reason) => expect.unreachable(reason),
   });
   const say = (message: ClientMessage, payload = new Uint8Array(0)): void =>

@@ -12,39 +12,26 @@ import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import { closedReplyId } from "../format/reply-format.ts";
 import { encodeServerMessage } from "../format/server-format.ts";
-import { decodeClientMessage, sessionVersion } from "../format/session-format.ts";
+import { decodeClientMessage } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import type { AllotmentRequest, PackedMessage } from "../format/allotment-format.ts";
 import { ListsAhead } from "../format/long-lists.ts";
 import { Allotments } from "./allotments.ts";
+import { mustBeOfClient, mustFitPayload } from "./client-commands.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { CommandQueueParts } from "./command-queue.ts";
 import { Pongs } from "./pongs.ts";
 import type { MountSegments, OtherServers, SessionFigures } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
 import { RootSquash, squashedTo } from "./root-squash.ts";
-import { logAt } from "./shard-logs.ts";
+import { appliedAfter, logAt } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
 
 /** The connection is paused while more payload than this waits. */
 const queuedBytesMax = 24 << 20;
 /** So many replies leave before the turn ends: the mount works on them while the server goes on. */
 const repliesPerMessage = 4;
-/** What a client may send: everything else is the server's own. */
-const clientCommands: ReadonlySet<string> = new Set([
-  "makeNode",
-  "link",
-  "unlink",
-  "rename",
-  "setAttributes",
-  "setXattr",
-  "setFlags",
-  "write",
-  "allocate",
-  "copyRange",
-  "reap",
-]);
 
 const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OUT];
 
@@ -65,6 +52,7 @@ export interface Admission {
   /** The last command of the client that the log has. */
   readonly seq: number;
   readonly rejections: readonly Rejected[];
+  readonly isSuspended: boolean;
   /** Where the servers of the cluster are. */
   readonly servers: readonly string[];
   readonly coordinator: string;
@@ -73,8 +61,11 @@ export interface Admission {
 export interface LinkOwner {
   admit(hello: Hello): Promise<Admission>;
   onEnded(isGoodbye: boolean): void;
+  onClosed(): void;
   onRejected(rejected: Rejected): void;
   onDropped(reason: string): void;
+  resume(clientId: ClientId): Promise<void>;
+  onConflict(conflict: ClientMessage & { readonly type: "conflict" }): void;
 }
 
 export class SessionLink {
@@ -93,6 +84,8 @@ export class SessionLink {
   #isGreeted = false;
   /** The client had a connection before, and has not yet named what it has. */
   #isBack = false;
+  /** A client that comes back gives its late changes new numbers, and never sends the old ones. */
+  #maySkip = false;
   #clientId: ClientId | null = null;
   #queue: CommandQueue | null = null;
   #lastSeq = 0;
@@ -106,7 +99,9 @@ export class SessionLink {
   durableSeq = 0;
   #acknowledgedSeq = 0;
   #heardMs: number;
-  #ending: Promise<void> = Promise.resolve();
+  /** After the end: no command is under way. The close can take seconds longer on a dead link. */
+  #drained: Promise<void> = Promise.resolve();
+  #closed: Promise<void> = Promise.resolve();
   /** The command whose way to durability is timed; 0 for none. */
   #timedSeq = 0;
   #timedMs = 0;
@@ -203,6 +198,10 @@ export class SessionLink {
         return this.#lists.add(message);
       case "claim":
         return queue.request(() => this.#claim(message, clientId));
+      case "resume":
+        return queue.request(() => this.#resume(clientId));
+      case "conflict":
+        return this.#owner.onConflict(message);
       case "release":
         return queue.request(() => sharing.release(clientId, message));
       case "closed":
@@ -235,7 +234,15 @@ export class SessionLink {
     const isBack = this.#isBack;
     this.#isBack = false;
     this.#voidNumber = this.#parts.sharing.leases.lastNumber;
-    this.#parts.sharing.claim(clientId, message, isBack, (leases) => this.#send({ type: "leased", leases }));
+    this.#parts.sharing.claim(clientId, message, isBack, (leases, lostLocks) => this.#send({ type: "leased", leases, lostLocks }));
+  }
+
+  #resume(clientId: ClientId): void {
+    if (this.isEnded) return;
+    this.#owner.resume(clientId).then(
+      () => this.#send({ type: "resumed" }),
+      (reason: unknown) => this.drop(CfsError.from(reason)),
+    );
   }
 
   /**
@@ -284,7 +291,8 @@ export class SessionLink {
     const { space, shards } = this.#parts;
     this.#clientId = message.clientId;
     this.#isBack = message.isReturning;
-    const { seq, rejections, servers, coordinator } = await this.#owner.admit(message);
+    this.#maySkip = message.isReturning;
+    const { seq, rejections, isSuspended, servers, coordinator } = await this.#owner.admit(message);
     if (this.isEnded) return;
     this.#lastSeq = seq;
     this.#queue = this.#openQueue(message.clientId);
@@ -296,12 +304,14 @@ export class SessionLink {
     for (const rejected of rejections) this.#send(rejected);
     this.#send({
       type: "welcome",
-      version: sessionVersion,
+      version: message.version,
       clusterId,
       seq: isHeld ? message.durableSeq : seq,
       availableBytes: space.windowBytes ?? space.availableBytes,
       placement,
       map: this.#parts.others.map,
+      isSuspended,
+      applied: appliedAfter(shards, message.clientId, message.durableSeq),
     });
     if (isHeld) this.#durable(seq);
     if (servers.length > 1) this.tellServers(servers, coordinator);
@@ -331,20 +341,14 @@ export class SessionLink {
 
   #command(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
     const [queue, clientId] = this.#greeted();
-    if (!clientCommands.has(command.type)) throw new CfsError("NOT_PERMITTED", `a client may not send ${command.type}`);
+    mustBeOfClient(command);
     if (seq <= this.#lastSeq) {
       // Sent again after a reconnect, though it had arrived.
       if (payload) this.#parts.pool.release(payload);
       return;
     }
     this.#mustBeNext(seq, command);
-    const wantsPayload = command.type === "write" && command.source.kind === "payload";
-    if (
-      wantsPayload !== (payload !== null) ||
-      (command.type === "write" && (command.source.kind === "extents" || (payload && payload.length !== command.lengthBytes)))
-    ) {
-      throw new CfsError("INVALID", `command ${seq}: the payload does not fit the command`);
-    }
+    mustFitPayload(seq, command, payload);
     this.#lastSeq = seq;
     this.#count(seq, command.type, payload?.length ?? 0);
     queue.command(seq, command, payload, this.#squash?.refusalOf(command, clientId) ?? null);
@@ -354,7 +358,7 @@ export class SessionLink {
     const { shards, others } = this.#parts;
     logAt(shards, homeShardOf(command, shards.list.length));
     // The numbers in between may have gone to other servers.
-    if (seq <= this.#lastSeq || (seq !== this.#lastSeq + 1 && others.map.others.length === 0))
+    if (seq <= this.#lastSeq || (seq !== this.#lastSeq + 1 && !this.#maySkip && others.map.others.length === 0))
       throw new CfsError("INVALID", `command ${seq} came after command ${this.#lastSeq}`);
   }
 
@@ -463,7 +467,8 @@ export class SessionLink {
     if (this.isEnded) return;
     this.isEnded = true;
     this.#settled.resolve();
-    this.#ending = this.#finish(isGoodbye);
+    this.#drained = this.#finish(isGoodbye);
+    this.#closed = this.#drained.then(() => this.#connection.close()).then(() => this.#owner.onClosed());
   }
 
   async #finish(isGoodbye: boolean): Promise<void> {
@@ -471,27 +476,17 @@ export class SessionLink {
     this.#cancels.clear();
     this.#allotments.close();
     await this.#queue?.close();
-    await this.#connection.close();
     this.#owner.onEnded(isGoodbye);
   }
 
-  /**
-   * The client came back on another connection. Resolves when nothing of this one is under way any
-   * more.
-   */
-  async replaced(): Promise<void> {
-    if (!this.isEnded) this.drop(new CfsError("BUSY", "the client came back on another connection"));
-    await this.#ending;
-  }
-
-  /** The session ends: what was not durable is lost, and the client hears so. */
-  async evicted(why: string): Promise<void> {
-    if (!this.isEnded) this.drop(new CfsError("STALE_HANDLE", why));
-    await this.#ending;
+  /** Tells the client why, and resolves when nothing of this connection is under way any more. */
+  async fenced(error: CfsError): Promise<void> {
+    if (!this.isEnded) this.drop(error);
+    await this.#drained;
   }
 
   async close(): Promise<void> {
     this.#end(false);
-    await this.#ending;
+    await this.#closed;
   }
 }

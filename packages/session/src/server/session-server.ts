@@ -1,16 +1,17 @@
 /**
  * The sessions of all mounts with this server: who may have one, and how it ends.
  *
- * A client that lost its connection keeps its session, with leases, locks and open files, for the
- * lease time. When it comes back with the same id it goes on where the log has it; what it sends
- * again is recognised by its sequence number.
- * The coordinator admits and ends sessions for all servers.
+ * A client that lost its connection keeps its leases for the lease time. When it comes back with
+ * the same id it goes on where the log has it; what it sends again is recognised by its sequence
+ * number. If it stays silent, its session is suspended: others go on, and its work waits for it.
+ * The coordinator admits, suspends and ends sessions for all servers.
  * Invariant: of one client, commands of one connection at a time are on their way to the log.
  */
 import { CfsError, Periodic, Serial } from "@cfs/core";
 import type { ClientId, Random } from "@cfs/core";
+import { rulesWithSuspension } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
-import { sessionVersion } from "../format/session-format.ts";
+import { mustKnowVersion, sessionVersion, sessionVersionMin } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
 import type { FilePlanner, FileReader } from "./ports.ts";
@@ -18,12 +19,13 @@ import { RequestHandler } from "./request-handler.ts";
 import { SessionLink } from "./session-link.ts";
 import type { Admission, SessionLinkParts } from "./session-link.ts";
 import { logAt, openSessionIn } from "./shard-logs.ts";
+import { keepMsDefault, Suspensions } from "./suspensions.ts";
 import { UnlinkedFiles } from "./unlinked-files.ts";
 
 /**
- * A client that lost its connection keeps its session for this long, and longer while there is no
- * other: until then nothing can have changed. One that is connected and says nothing keeps it until
- * somebody waits for what it has.
+ * A client that lost its connection keeps its leases for this long, and longer while there is no
+ * other: until then nothing can have changed. One that is connected and says nothing keeps them
+ * until somebody waits for what it has.
  */
 export const leaseMs = 3_000;
 /** The same for a client that connects again. One slow server holds it up on all the others. */
@@ -46,6 +48,15 @@ export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "
   readonly planner?: FilePlanner;
   /** Reaps what a session has left in the shards of this node, and ends it there. */
   readonly endSession: (clientId: ClientId) => Promise<void>;
+  /** For so long a suspended session waits for its mount. Default: 24 hours. */
+  readonly sessionKeepMs?: number | undefined;
+  readonly onConflict?: ((report: ConflictReport) => void) | undefined;
+}
+
+/** What a mount says about a late change that it could not apply. */
+export interface ConflictReport extends Pick<SessionInfo, "clientId" | "host" | "certificate"> {
+  readonly path: string;
+  readonly result: string;
 }
 
 export interface SessionInfo {
@@ -56,6 +67,8 @@ export interface SessionInfo {
   /** The id of its certificate; empty without one, or while it is away. */
   readonly certificate: string;
   readonly isConnected: boolean;
+  /** It has been silent, and nobody waits for it. Its unsent changes count when it comes back. */
+  readonly isSuspended: boolean;
   readonly sinceMs: number;
   /** Slots that it may use. */
   readonly leases: number;
@@ -66,14 +79,16 @@ type Rejected = ServerMessage & { readonly type: "rejected" };
 
 interface ActiveSession {
   readonly clientId: ClientId;
-  readonly hello: Hello;
+  readonly hello: Pick<Hello, "host" | "mountpoint" | "isAlone" | "version">;
+  /** From the fence until the next hello. The log says so for longer: until the client resumes. */
+  isSuspended: boolean;
   readonly sinceMs: number;
   /** Sent to the client, which has not yet said that it got them: sent again when it comes back. */
   rejections: Rejected[];
   link: SessionLink | null;
   /** All commands up to this one were applied when its last connection ended. */
   durableSeq: number;
-  /** Until when it keeps its session without a connection. */
+  /** Until when it keeps its leases without a connection. */
   keptUntilMs: number;
 }
 
@@ -93,6 +108,9 @@ export class SessionServer {
   readonly #returning: Map<ClientId, number> = new Map();
   /** Sessions that are about to end: their clients must not come back to them. */
   readonly #ending: Map<ClientId, Promise<unknown>> = new Map();
+  /** Sessions that are about to be suspended: their clients must wait until all servers know. */
+  readonly #suspending: Map<ClientId, Promise<unknown>> = new Map();
+  readonly suspensions: Suspensions;
   /** One client is admitted after the other. */
   readonly #admissions: Serial = new Serial();
   /** Goes on while there are several clients. */
@@ -113,18 +131,28 @@ export class SessionServer {
     const options = { intervalMs: watchMs, failure: "looking for silent clients failed" };
     this.#watches = new Periodic(parts, options, () => this.#watch());
     this.#linkParts = { ...parts, handler: new RequestHandler(parts), unlinked: new UnlinkedFiles(parts) };
+    this.suspensions = new Suspensions({
+      ...parts,
+      keepMs: parts.sessionKeepMs ?? keepMsDefault,
+      away: () => this.sessions.filter(({ isSuspended }) => isSuspended).map(({ clientId }) => clientId),
+      end: (clientId, why) => this.#evict(clientId, why),
+    });
+    parts.sharing.suspendedLocks.record = (clientIds, file, recorded) => {
+      parts.others.noteTaken(clientIds, file).then(recorded, (reason: unknown) => this.#postpone("a lock changes hands", reason));
+    };
     parts.sharing.leases.onRecall = (clientId, lease) => this.#active.get(clientId)?.link?.recall({ type: "recall", lease });
     parts.sharing.delegations.onRecall = (clientId, file) => this.#active.get(clientId)?.link?.recall({ type: "recallDelegation", file });
   }
 
   get sessions(): readonly SessionInfo[] {
-    return [...this.#active.values()].map(({ clientId, hello, sinceMs, link }) => ({
+    return [...this.#active.values()].map(({ clientId, hello, sinceMs, link, isSuspended }) => ({
       clientId,
       host: hello.host,
       mountpoint: hello.mountpoint,
       peer: link?.peer ?? "",
       certificate: link?.certificate ?? "",
       isConnected: link !== null,
+      isSuspended,
       sinceMs,
       leases: this.#parts.sharing.leases.countOf(clientId),
     }));
@@ -141,10 +169,21 @@ export class SessionServer {
     const link = new SessionLink(this.#linkParts, connection, {
       admit: (hello) => this.#admissions.run(() => this.#admit(link, hello)),
       onEnded: (isGoodbye) => this.#ended(link, isGoodbye),
+      onClosed: () => this.#links.delete(link),
       onRejected: (rejected) => this.#noteRejection(link, rejected),
       onDropped: (reason) => this.#reportDropped(link, reason),
+      resume: (clientId) => this.suspensions.resume(clientId),
+      onConflict: (conflict) => this.#reportConflict(link, conflict),
     });
     this.#links.add(link);
+  }
+
+  #reportConflict(link: SessionLink, { path, result }: Pick<ConflictReport, "path" | "result">): void {
+    const active = this.#activeOf(link);
+    if (active === null) return;
+    const report = { clientId: active.clientId, host: active.hello.host, certificate: link.certificate, path, result };
+    this.#parts.logger.warn("a late change of a client conflicts with the work of another one", report);
+    this.#parts.onConflict?.(report);
   }
 
   #reportDropped({ peer }: SessionLink, reason: string): void {
@@ -173,28 +212,27 @@ export class SessionServer {
     const { clock, others, sharing } = this.#parts;
     const { clientId } = hello;
     if (this.#isClosed) throw new CfsError("UNREACHABLE", "the server is stopping");
-    if (hello.version !== sessionVersion) {
-      throw new CfsError(
-        "NOT_SUPPORTED",
-        `the client speaks session version ${hello.version}, this server ${sessionVersion}; use the same release of cfs on both sides`,
-      );
-    }
+    mustKnowVersion(hello.version);
     if (hello.epoch !== (others.isCoordinator ? 0 : others.map.epoch)) {
       link.tellServers(this.#servers, this.#coordinator);
       throw new CfsError("AGAIN", "the client does not have the present shard map");
     }
+    this.#mustNotBeSuspending(clientId);
     if (others.isCoordinator) {
-      if (!this.#active.has(clientId) && !this.#returning.has(clientId)) this.#endAbsent();
+      if (!this.has(clientId) && !this.#returning.has(clientId)) this.#suspendAbsent();
       this.#mustFit(hello);
     } else if (!(await others.hasSession(clientId))) throw new CfsError("AGAIN", "the coordinator does not know this client");
     const before = this.#active.get(clientId);
     // What it still had under way has been applied when its old connection has ended: only then the
     // last command is known.
-    await before?.link?.replaced();
+    await before?.link?.fenced(new CfsError("BUSY", "the client came back on another connection"));
     const first = others.isCoordinator ? logAt(this.#parts.shards, 0) : null;
     if (first !== null && !hello.isReturning && !this.#ending.has(clientId)) await openSessionIn(first, clientId);
+    const isSuspended = first !== null && this.suspensions.of(clientId) !== null;
+    if (isSuspended && hello.version === sessionVersionMin) this.#evict(clientId, "this client cannot check its late changes");
     if (this.#ending.has(clientId) || first?.state.session(clientId) === null)
-      throw new CfsError("STALE_HANDLE", `the server no longer knows client ${clientId}: it was away for longer than its lease`);
+      throw new CfsError("STALE_HANDLE", `the server no longer knows client ${clientId}: it was evicted, or away for too long`);
+    this.#mustNotBeSuspending(clientId);
     if (link.isEnded) throw new CfsError("UNREACHABLE", "the client closed the connection");
     // No mount can reach this node before the coordinator takes mounts.
     if (!others.isCoordinator && !this.#hasAdmitted) this.expectReturn([...this.#returning.keys()]);
@@ -205,14 +243,22 @@ export class SessionServer {
     const rejections = (before?.rejections ?? []).filter(({ seq }) => seq > hello.durableSeq);
     const sinceMs = before?.sinceMs ?? clock.monotonicMs();
     const seq = this.#lastSeq(hello, before?.durableSeq ?? 0);
-    this.#active.set(clientId, { clientId, hello, sinceMs, rejections, link, durableSeq: seq, keptUntilMs: 0 });
+    this.#active.set(clientId, { clientId, hello, isSuspended: false, sinceMs, rejections, link, durableSeq: seq, keptUntilMs: 0 });
     this.#watches.start();
-    return { seq, rejections, servers: this.#servers, coordinator: this.#coordinator };
+    return { seq, rejections, isSuspended, servers: this.#servers, coordinator: this.#coordinator };
   }
 
-  /** Whether the client was admitted, and its session has not begun to end. */
+  #mustNotBeSuspending(clientId: ClientId): void {
+    if (this.#suspending.has(clientId)) throw new CfsError("AGAIN", "the session of this client is being suspended");
+  }
+
+  /** Whether the client was admitted, and has not been fenced since. */
   has(clientId: ClientId): boolean {
-    return this.#active.has(clientId);
+    return this.#active.get(clientId)?.isSuspended === false;
+  }
+
+  get #present(): ActiveSession[] {
+    return [...this.#active.values()].filter(({ isSuspended }) => !isSuspended);
   }
 
   /**
@@ -230,7 +276,7 @@ export class SessionServer {
    * to be alone.
    */
   #mustFit(hello: Hello): void {
-    const others = [...this.#active.values()].filter(({ clientId }) => clientId !== hello.clientId);
+    const others = this.#present.filter(({ clientId }) => clientId !== hello.clientId);
     const alone = hello.isAlone ? others[0] : others.find((other) => other.hello.isAlone);
     if (alone !== undefined) {
       const { host, mountpoint } = alone.hello;
@@ -247,53 +293,53 @@ export class SessionServer {
   }
 
   #ended(link: SessionLink, isGoodbye: boolean): void {
-    this.#links.delete(link);
     const active = this.#activeOf(link);
     if (active === null) return;
     active.link = null;
     active.durableSeq = Math.max(active.durableSeq, link.durableSeq);
-    if (isGoodbye) this.#expire(active);
-    else active.keptUntilMs = this.#parts.clock.monotonicMs() + patienceOf(link);
+    if (!isGoodbye) active.keptUntilMs = this.#parts.clock.monotonicMs() + patienceOf(link);
+    else if (this.#parts.others.isCoordinator) this.#end(active.clientId, "its mount has gone");
   }
 
-  #expire(active: ActiveSession): void {
-    if (this.#active.get(active.clientId) !== active) return;
-    this.#end(active.clientId, "its mount has gone");
-  }
-
+  /** Only on the coordinator. */
   #end(clientId: ClientId, why: string): void {
     if (this.#ending.has(clientId)) return;
-    const { others, logger } = this.#parts;
-    const fenced = this.fence(clientId, why);
-    const ending = Promise.all([
-      fenced,
-      others.isCoordinator ? this.#finish(clientId, why, fenced) : others.endSession(clientId, why),
-    ]).then(
+    const ending = this.#finish(clientId, why).then(
       () => this.#ending.delete(clientId),
-      (reason: unknown) =>
-        logger.warn("the session of a client ends in the next epoch", { clientId, reason: CfsError.from(reason).message }),
+      (reason: unknown) => this.#postpone(`the session of client ${clientId} ends`, reason),
     );
     this.#ending.set(clientId, ending);
+  }
+
+  /** Calls to the log and to other servers fail only at the end of an epoch. */
+  #postpone(what: string, reason: unknown): void {
+    this.#parts.logger.warn(`${what} in the next epoch`, { reason: CfsError.from(reason).message });
   }
 
   /**
    * Others get what the session had when no server works for it any more, and its end is in the
    * log. Else the client could come back after a crash, with changes that they have not seen.
    */
-  async #finish(clientId: ClientId, why: string, fenced: Promise<void>): Promise<void> {
+  async #finish(clientId: ClientId, why: string): Promise<void> {
     const { others, shards } = this.#parts;
-    await Promise.all([fenced, others.fence(clientId, why)]);
+    await Promise.all([this.fence(clientId, why, false), this.#suspending.get(clientId), others.fence(clientId, why, false)]);
     const first = logAt(shards, 0);
     await first.whenRoom(0);
     await first.run({ type: "closeSession", clientId });
     await Promise.all([this.forget(clientId), others.forget(clientId)]);
   }
 
-  /** Resolves when no command of the client is under way on this node, and none can come. */
-  async fence(clientId: ClientId, why: string): Promise<void> {
-    this.#active.delete(clientId);
+  /**
+   * Resolves when no command of the client is under way on this node, and none can come before its
+   * next hello.
+   */
+  async fence(clientId: ClientId, why: string, isSuspended: boolean): Promise<void> {
+    const active = this.#active.get(clientId);
+    if (!isSuspended) this.#active.delete(clientId);
+    else if (active !== undefined) active.isSuspended = true;
     this.#returning.delete(clientId);
-    await Promise.all([...this.#links].filter((link) => link.clientId === clientId).map((link) => link.evicted(why)));
+    const error = new CfsError(isSuspended ? "AGAIN" : "STALE_HANDLE", why);
+    await Promise.all([...this.#links].filter((link) => link.clientId === clientId).map((link) => link.fenced(error)));
   }
 
   /** The first shard has ended the session: frees what it had on this node. */
@@ -304,29 +350,78 @@ export class SessionServer {
 
   /** Others go on without a client that has been silent for longer than its lease. */
   #watch(): void | "done" {
-    const { clock, sharing, logger } = this.#parts;
-    const nowMs = clock.monotonicMs();
-    const all = [...this.#active.values()];
+    const nowMs = this.#parts.clock.monotonicMs();
+    const all = this.#present;
     if (all.length + this.#returning.size < 2) return "done";
     // Who came back waits for these: nobody gets anything new before.
-    if (all.length > 0) this.#endLate();
+    if (all.length > 0) this.#suspendLate();
     for (const { clientId, link, keptUntilMs } of all) {
-      const isSilent = link === null ? keptUntilMs <= nowMs : link.heardMs + patienceOf(link) <= nowMs && sharing.isWaitedFor(clientId);
-      if (!isSilent) continue;
-      this.evict(clientId, `this client was silent for ${leaseMs / 1000} s or more, and others needed what it had`).catch(
-        (reason: unknown) => {
-          logger.error("the session of a silent client could not be ended", { clientId, reason: CfsError.from(reason).message });
-        },
-      );
+      const isSilent = link === null ? keptUntilMs <= nowMs : link.heardMs + patienceOf(link) <= nowMs && this.#isInTheWay(clientId);
+      if (isSilent) this.#suspend(clientId, `this client was silent for ${leaseMs / 1000} s or more`);
     }
   }
 
-  /** Ends a session at once: its locks and leases are free. */
+  /** A lock call that does not wait must get the lock of a silent client too. */
+  #isInTheWay(clientId: ClientId): boolean {
+    const { sharing } = this.#parts;
+    return sharing.isWaitedFor(clientId) || (this.#maySuspend(clientId) && sharing.locks.hasAny(clientId));
+  }
+
+  #maySuspend(clientId: ClientId): boolean {
+    const rulesVersion = this.#parts.shards.list.find((log) => log !== null)?.state.superblock()?.rulesVersion ?? 1;
+    return rulesVersion >= rulesWithSuspension && this.#active.get(clientId)?.hello.version !== sessionVersionMin;
+  }
+
+  /**
+   * Frees the leases of a silent client. Its session ends if it, or a server, is too old for that.
+   */
+  async suspend(clientId: ClientId, why: string): Promise<void> {
+    this.#suspend(clientId, why);
+    await Promise.all([this.#suspending.get(clientId), this.#ending.get(clientId)]);
+  }
+
+  #suspend(clientId: ClientId, why: string): void {
+    if (this.#ending.has(clientId) || this.#suspending.has(clientId)) return;
+    const { others } = this.#parts;
+    if (others.isCoordinator && !this.#maySuspend(clientId)) return this.#evict(clientId, why);
+    const fenced = this.fence(clientId, why, true);
+    const everywhere = others.isCoordinator ? this.#suspendEverywhere(clientId, why, fenced) : others.suspendSession(clientId, why);
+    const suspending = Promise.all([fenced, everywhere]).then(
+      () => this.#suspending.delete(clientId),
+      (reason: unknown) => this.#postpone(`the session of client ${clientId} is suspended`, reason),
+    );
+    this.#suspending.set(clientId, suspending);
+  }
+
+  /** As at the end of a session, the log must know before others get anything. */
+  async #suspendEverywhere(clientId: ClientId, why: string, fenced: Promise<void>): Promise<void> {
+    const { others, sharing, logger, clock } = this.#parts;
+    await Promise.all([fenced, others.fence(clientId, why, true)]);
+    const isNew = this.suspensions.of(clientId) === null;
+    await this.suspensions.suspend(clientId, this.#active.get(clientId)?.hello ?? { host: "", mountpoint: "" });
+    const suspension = this.suspensions.of(clientId);
+    if (suspension === null || this.#ending.has(clientId)) return;
+    const { host, mountpoint, takenLocks } = suspension;
+    if (isNew) logger.warn("the session of a client is suspended until it comes back", { clientId, host, mountpoint, why });
+    if (!this.#active.has(clientId)) {
+      const hello = { host, mountpoint, isAlone: false, version: sessionVersion };
+      const away = { rejections: [], link: null, durableSeq: 0, keptUntilMs: 0 };
+      this.#active.set(clientId, { clientId, hello, isSuspended: true, sinceMs: clock.monotonicMs(), ...away });
+    }
+    sharing.suspend(clientId, takenLocks);
+    await others.suspended(clientId, takenLocks);
+  }
+
+  /** Ends a session at once: its locks and leases are free. Only on the coordinator. */
   async evict(clientId: ClientId, why: string): Promise<void> {
+    this.#evict(clientId, why);
+    await this.#ending.get(clientId);
+  }
+
+  #evict(clientId: ClientId, why: string): void {
     const { host, mountpoint = "" } = this.#active.get(clientId)?.hello ?? {};
     if (host !== undefined) this.#parts.logger.warn("the session of a client was ended", { clientId, host, mountpoint, why });
     this.#end(clientId, why);
-    await this.#ending.get(clientId);
   }
 
   /**
@@ -339,11 +434,18 @@ export class SessionServer {
     for (const clientId of clientIds) this.#returning.set(clientId, untilMs);
   }
 
-  /** A new client wants a session: those whose clients stayed away for long enough end. */
-  #endAbsent(): void {
+  /** All nodes serve. The coordinator tells them for which sessions they need not wait. */
+  async skipSuspended(): Promise<void> {
+    const suspended = [...this.#returning.keys()].filter((clientId) => this.suspensions.of(clientId) !== null);
+    await Promise.all(suspended.map((clientId) => this.suspend(clientId, "this client was away when the epoch began")));
+  }
+
+  /** Another client wants a session: those whose clients stayed away for long enough make room. */
+  #suspendAbsent(): void {
     const nowMs = this.#parts.clock.monotonicMs();
-    for (const active of [...this.#active.values()]) if (active.link === null && nowMs >= active.keptUntilMs) this.#expire(active);
-    this.#endLate();
+    for (const { clientId, link, keptUntilMs } of this.#present)
+      if (link === null && nowMs >= keptUntilMs) this.#suspend(clientId, "its mount has gone");
+    this.#suspendLate();
     if (this.#returning.size > 0) {
       throw new CfsError(
         "AGAIN",
@@ -352,11 +454,11 @@ export class SessionServer {
     }
   }
 
-  /** Clients from before the start that did not come back in time lose their sessions. */
-  #endLate(): void {
+  /** Clients from before the start that did not come back in time hold nobody up any more. */
+  #suspendLate(): void {
     const nowMs = this.#parts.clock.monotonicMs();
     for (const [clientId, untilMs] of [...this.#returning]) {
-      if (nowMs >= untilMs) this.#end(clientId, "this client did not reach all servers in time");
+      if (nowMs >= untilMs) this.#suspend(clientId, "this client did not reach all servers in time");
     }
   }
 
@@ -373,8 +475,8 @@ export class SessionServer {
 
   async close(): Promise<void> {
     this.#isClosed = true;
-    await this.#watches.close();
+    await Promise.all([this.#watches.close(), this.suspensions.close()]);
     await Promise.all([...this.#links].map((link) => link.close()));
-    await Promise.all(this.#ending.values());
+    await Promise.all([...this.#ending.values(), ...this.#suspending.values()]);
   }
 }

@@ -23,3 +23,14 @@ export function logAt<Log>({ list }: Pick<ShardLogs<Log>, "list">, shard: number
 export function openSessionIn(log: Pick<ShardLog, "state" | "run">, clientId: ClientId): Promise<unknown> | null {
   return log.state.session(clientId) === null ? log.run({ type: "openSession", clientId }) : null;
 }
+
+/**
+ * The last command of the client in each shard of this node that has a later one than `afterSeq`.
+ */
+export function appliedAfter(
+  { list }: ShardLogs,
+  clientId: ClientId,
+  afterSeq: number,
+): { readonly shard: number; readonly seq: number }[] {
+  return list.map((log, shard) => ({ shard, seq: log?.state.session(clientId)?.seq ?? 0 })).filter(({ seq }) => seq > afterSeq);
+}

@@ -9,7 +9,9 @@ import { CfsError, shardKeyOf } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, SlotLease } from "@cfs/core";
 import { LeaseTable } from "../leases/lease-table.ts";
 import { Delegations } from "../locks/delegations.ts";
-import { LockTable } from "../locks/lock-table.ts";
+import { fileKey, LockTable } from "../locks/lock-table.ts";
+import { SuspendedLocks } from "../locks/suspended-locks.ts";
+import type { TakenLocks } from "../locks/suspended-locks.ts";
 import type { ClientMessage } from "../format/session-format.ts";
 import type { LockMessage } from "../format/lease-format.ts";
 import type { LockedFile, LockRequest } from "../locks/lock-table.ts";
@@ -24,6 +26,7 @@ export class Sharing {
   readonly locks: LockTable = new LockTable();
   readonly delegations: Delegations = new Delegations();
   readonly lockWaits: LockWaits = new LockWaits(this.locks, this.delegations);
+  readonly suspendedLocks: SuspendedLocks = new SuspendedLocks(this.locks, this.delegations);
   /** Who has a file open, of those who named it when they gave up the lease on it. */
   readonly #openFiles: Map<InodeNumber, Set<ClientId>> = new Map();
   /** Clients from before the start that may still come back. */
@@ -44,16 +47,28 @@ export class Sharing {
     client: ClientId,
     claim: ClientMessage & { readonly type: "claim" },
     isBack: boolean,
-    granted: (leases: readonly GrantedLease[]) => void,
+    granted: (leases: readonly GrantedLease[], lostLocks: TakenLocks) => void,
   ): void {
+    const lostLocks = isBack ? this.suspendedLocks.claim(client, claim.isResuming === true) : [];
     this.#forgetOpen(client);
     for (const ino of claim.openFiles) this.#noteOpen(client, ino);
     if (isBack) {
-      const locks = claim.locks.map((lock) => requestOf(client, lock));
+      const lost = new Set(lostLocks === "all" ? claim.locks.map(fileKey) : lostLocks.map(fileKey));
+      const locks = claim.locks.filter((lock) => !lost.has(fileKey(lock))).map((lock) => requestOf(client, lock));
       this.locks.claim(client, locks);
       this.delegations.drop(client);
     }
-    this.leases.claim(client, claim.leases, granted);
+    this.leases.claim(client, claim.leases, (leases) => granted(leases, lostLocks));
+    this.#settled(client);
+  }
+
+  /**
+   * The client is silent, and none of its commands is under way. Its leases have ended on its own
+   * clock, so they are free. It keeps its open files, and its locks until somebody wants them.
+   */
+  suspend(client: ClientId, takenLocks: TakenLocks): void {
+    this.leases.drop(client);
+    this.suspendedLocks.suspend(client, !this.#expected.has(client), takenLocks);
     this.#settled(client);
   }
 
@@ -145,13 +160,15 @@ export class Sharing {
   }
 
   /** Runs a lock request when the table is right about the locks of all others on the file. */
-  whenLocksKnown(client: ClientId, file: LockedFile, work: () => void): void {
-    this.whenSettled(() => this.delegations.whenOwn(client, file, work));
+  whenLocksKnown(client: ClientId, lock: LockMessage, work: () => void): void {
+    const whenOwn = (): void => this.delegations.whenOwn(client, lock, work);
+    this.whenSettled(() => this.suspendedLocks.whenFree(requestOf(client, lock), lock.action === "unlock", whenOwn));
   }
 
   /** Lets the client decide on the locks of the file, if nobody else uses them. */
   delegate(client: ClientId, file: LockedFile): boolean {
-    return this.#expected.size === 0 && this.locks.isOnlyUser(client, file) && this.delegations.grant(client, file);
+    const areAllKnown = this.#expected.size === 0 && !this.suspendedLocks.mayHaveLocks(file);
+    return areAllKnown && this.locks.isOnlyUser(client, file) && this.delegations.grant(client, file);
   }
 
   /** Calls `done` when the lock is held, or with DEADLOCK. The result takes the wait back. */
@@ -187,6 +204,7 @@ export class Sharing {
     this.leases.drop(client);
     this.locks.drop(client);
     this.delegations.drop(client);
+    this.suspendedLocks.drop(client);
     this.#forgetOpen(client);
     this.#settled(client);
   }

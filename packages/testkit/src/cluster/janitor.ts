@@ -33,7 +33,7 @@ grep -F " $base/" /proc/mounts | grep -F ' ext4 ' | while read -r _ path _; do f
 stop
 unmount
 stop
-for changes in /dev/shm/cfs-*/*.changes; do
+for changes in /dev/shm/cfs-*/*.kept /dev/shm/cfs-*/*.changes; do
   if head -c 4096 "$changes" 2>/dev/null | grep -qaF "$base/"; then rm -f "$changes"; fi
 done
 for attempt in {1..100}; do

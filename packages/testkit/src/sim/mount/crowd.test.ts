@@ -90,7 +90,7 @@ test("an unlinked file that two other mounts have open goes with the last close"
   expect(await fileCount()).toBe(before - 1);
 });
 
-test("a file that stays open when its mount gets a new session survives an unlink by another mount", async () => {
+test("a file that stays open while its mount is suspended survives an unlink by another mount", async () => {
   const { crowd, one, other, parent, ino } = await withFile(false);
   const [first] = crowd.mounted;
   await crowd.finish(one.syncAll());
@@ -98,7 +98,7 @@ test("a file that stays open when its mount gets a new session survives an unlin
   await crowd.finish(other.setAttributes(ino, { mode: 0o600 }, superuser));
   first?.node.process.resume();
   await crowd.sim.run(crowd.sim.nowUs + 3e6);
-  expect(first?.lostCount).toBe(1);
+  expect(first?.suspensionCount).toBe(1);
   await crowd.finish(other.unlink(parent, name, superuser));
   await crowd.finish(other.syncAll());
   expect((await crowd.finish(one.getAttributes(ino))).attributes.nlink).toBe(0);

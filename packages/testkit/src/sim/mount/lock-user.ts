@@ -77,14 +77,28 @@ export class LockUser {
       await vfs.lock(handle, range, true);
       await vfs.unlock(handle, range);
     }
+    const suspensions = watch.suspensionsOf(session.clientId);
     await vfs.lock(handle, range, true);
-    const seen = { clientId: session.clientId, ino, range };
+    const seen = { clientId: session.clientId, ino, range, suspensions };
     sim.note(node.process.id, "has a lock", ino, range.kind, range.type, range.begin, range.end);
     watch.enter(seen);
     await this.#pause(keptMeanUs);
+    if (watch.hasRival(seen) && (await this.#mayChange(handle))) watch.trusted(seen);
     watch.leave(seen);
     await vfs.unlock(handle, range);
     await vfs.release(handle);
+  }
+
+  /** A copy of no bytes passes all checks of a change, and changes nothing. */
+  async #mayChange(handle: number): Promise<boolean> {
+    this.#mount.session.checkLeases();
+    try {
+      await this.#mount.vfs.copyRange(handle, 0, handle, 0, 0, superuser);
+      return true;
+    } catch (reason) {
+      if (reason instanceof CfsError && reason.code === "IO") return false;
+      throw reason;
+    }
   }
 
   #pause(meanUs: number): Promise<void> {

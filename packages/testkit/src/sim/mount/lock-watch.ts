@@ -3,7 +3,8 @@
  * the server serves them in the order in which they were asked for.
  *
  * A mount that stands still may believe in a lock after its session has ended: then it does not
- * count any more.
+ * count any more. Nor does one that was taken from a suspended session, but then its mount must
+ * refuse changes under it.
  */
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
@@ -16,6 +17,8 @@ export interface SeenLock {
   readonly clientId: ClientId;
   readonly ino: InodeNumber;
   readonly range: LockRange;
+  /** `suspensionsOf` its session when the program asked for it. */
+  readonly suspensions: number;
 }
 
 export class LockWatch {
@@ -23,6 +26,11 @@ export class LockWatch {
   readonly #fail: (reason: Error) => void;
   readonly #held: Set<SeenLock> = new Set();
   readonly #ended: Set<ClientId> = new Set();
+  readonly #suspensions: Map<ClientId, number> = new Map();
+  /** Locks that were held at the same time as one that excludes them. */
+  readonly #rivals: Map<SeenLock, SeenLock[]> = new Map();
+  /** Those of them under which their mount has allowed a change afterwards. */
+  readonly #trusted: Set<SeenLock> = new Set();
 
   /** `fail` ends the run, also where somebody would catch what is thrown. */
   constructor(fail: (reason: Error) => void) {
@@ -33,10 +41,33 @@ export class LockWatch {
   enter(lock: SeenLock): void {
     if (this.#ended.has(lock.clientId)) return;
     this.checkCount++;
-    for (const other of this.#held)
-      if (excludes(lock, other))
+    for (const other of [...this.#held].filter((one) => excludes(lock, one))) {
+      if (!this.mayBeTaken(lock) && !this.mayBeTaken(other))
         throw new SafetyViolation("exclusion", `${wordsOf(lock)} was given while somebody else has ${wordsOf(other)}`);
+      this.#rivals.set(lock, [...(this.#rivals.get(lock) ?? []), other]);
+      this.#rivals.set(other, [...(this.#rivals.get(other) ?? []), lock]);
+    }
     this.#held.add(lock);
+  }
+
+  suspensionsOf(clientId: ClientId): number {
+    return this.#suspensions.get(clientId) ?? 0;
+  }
+
+  mayBeTaken({ clientId, suspensions }: SeenLock): boolean {
+    return this.suspensionsOf(clientId) > suspensions;
+  }
+
+  hasRival(lock: SeenLock): boolean {
+    return this.#rivals.has(lock);
+  }
+
+  /** The mount has allowed a change under a lock that had a rival before that change began. */
+  trusted(lock: SeenLock): void {
+    this.checkCount++;
+    const rival = this.#rivals.get(lock)?.find((other) => this.#trusted.has(other) || !this.mayBeTaken(other));
+    if (rival !== undefined) throw new SafetyViolation("taken locks", `${wordsOf(lock)} is valid again after ${wordsOf(rival)}`);
+    this.#trusted.add(lock);
   }
 
   leave(lock: SeenLock): void {
@@ -49,7 +80,13 @@ export class LockWatch {
   }
 
   /** Looks at the order of whole write locks, of which only one can be held at a time. */
-  observe({ locks }: Sharing): void {
+  observe(sharing: Sharing): void {
+    const { locks } = sharing;
+    const suspend = sharing.suspend.bind(sharing);
+    sharing.suspend = (client, takenLocks) => {
+      this.#suspensions.set(client, this.suspensionsOf(client) + 1);
+      suspend(client, takenLocks);
+    };
     const queues = new Map<InodeNumber, { readonly session: ClientId }[]>();
     const lock = locks.lock.bind(locks);
     const drop = locks.drop.bind(locks);

@@ -3,8 +3,9 @@
  *
  * A mount is answered before its change is durable. So when a session ends, the commands that the
  * log did not get of it never happened; what its mount saw after the first of them says nothing.
- * Each shard can lose other commands, and the history watches which ones it applies.
- * Everything else must fit one order of all mounts, as if there had been no crash at all.
+ * Each shard can lose other commands, and the history watches which ones it applies. The same holds
+ * for the late commands of a suspended session, which others replace (late-watch.ts). Everything
+ * else must fit one order of all mounts, as if there had been no crash at all.
  */
 import type { ClientId } from "@cfs/core";
 
@@ -31,19 +32,25 @@ interface Commands {
   readonly homes: number[];
   /** By shard: the last one that it has applied. */
   readonly applied: Map<number, number>;
-  /** So many are applied without a gap. */
+  /** Late ones: they are never applied under their number. */
+  readonly withdrawn: Set<number>;
+  /** So many are applied or withdrawn without a gap. */
   count: number;
 }
 
-function isApplied({ homes, applied }: Commands, seq: number): boolean {
-  return seq <= (applied.get(homes[seq - 1] ?? -1) ?? 0);
+function isApplied({ homes, applied, withdrawn }: Commands, seq: number): boolean {
+  return !withdrawn.has(seq) && seq <= (applied.get(homes[seq - 1] ?? -1) ?? 0);
+}
+
+function advance(commands: Commands): void {
+  while (commands.withdrawn.has(commands.count + 1) || isApplied(commands, commands.count + 1)) commands.count++;
 }
 
 export class MountHistory {
   checkCount = 0;
   answeredCount = 0;
   readonly #history: History<Input, Output> = new History();
-  readonly #deeds: Deed[] = [];
+  #deeds: Deed[] = [];
   readonly #sessions: Map<ClientId, Commands> = new Map();
 
   call(mount: number, clientId: ClientId, input: Input): Deed {
@@ -60,7 +67,7 @@ export class MountHistory {
   }
 
   #of(clientId: ClientId): Commands {
-    const commands: Commands = this.#sessions.get(clientId) ?? { homes: [], applied: new Map(), count: 0 };
+    const commands: Commands = this.#sessions.get(clientId) ?? { homes: [], applied: new Map(), withdrawn: new Set(), count: 0 };
     this.#sessions.set(clientId, commands);
     return commands;
   }
@@ -72,7 +79,26 @@ export class MountHistory {
   applied(clientId: ClientId, shard: number, seq: number): void {
     const commands = this.#of(clientId);
     commands.applied.set(shard, Math.max(seq, commands.applied.get(shard) ?? 0));
-    while (isApplied(commands, commands.count + 1)) commands.count++;
+    advance(commands);
+  }
+
+  isApplied(clientId: ClientId, seq: number): boolean {
+    return isApplied(this.#of(clientId), seq);
+  }
+
+  isWithdrawn(clientId: ClientId, seq: number): boolean {
+    return this.#of(clientId).withdrawn.has(seq);
+  }
+
+  /** The mount has heard that its session was suspended. Returns the commands that are late now. */
+  withdraw(clientId: ClientId): number[] {
+    const commands = this.#of(clientId);
+    const late = commands.homes.map((_, at) => at + 1).filter((seq) => !commands.withdrawn.has(seq) && !isApplied(commands, seq));
+    for (const seq of late) commands.withdrawn.add(seq);
+    advance(commands);
+    const sawLate = (deed: Deed): boolean => deed.clientId === clientId && deed.ownSeq === 0 && deed.seenSeq >= (late[0] ?? Infinity);
+    this.#deeds = this.#deeds.filter((deed) => !sawLate(deed));
+    return late;
   }
 
   /** Everything of the client up to `seq` is durable, as it was told. */

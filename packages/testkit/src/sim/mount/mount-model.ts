@@ -14,6 +14,8 @@ export type Input =
   | { readonly kind: "read"; readonly file: number }
   | { readonly kind: "size"; readonly file: number }
   | { readonly kind: "create"; readonly name: number; readonly value: number }
+  /** A file comes from lost+found, and replaces what has the name. */
+  | { readonly kind: "place"; readonly name: number; readonly value: number }
   | { readonly kind: "unlink"; readonly name: number }
   | { readonly kind: "rename"; readonly name: number; readonly to: number }
   | { readonly kind: "lookup"; readonly name: number }
@@ -61,6 +63,7 @@ function stepNames(state: string, input: Exclude<Input, { readonly file: number 
   const found = state.charCodeAt(input.name) || 0;
   if (input.kind === "lookup") return { after: state, output: found };
   if (input.kind === "listed") return { after: state, output: found === 0 ? 0 : 1 };
+  if (input.kind === "place") return { after: withChar(state, input.name, input.value), output: done };
   if (input.kind === "create")
     return found === 0 ? { after: withChar(state, input.name, input.value), output: done } : { after: state, output: exists };
   if (found === 0) return { after: state, output: missing };

@@ -5,9 +5,8 @@
  * mount that is killed comes back as another client, as after kill -9 on a machine whose memory was
  * lost too.
  */
-import { assert, CfsError, SteadyClock } from "@cfs/core";
+import { CfsError, SteadyClock } from "@cfs/core";
 import type { ClientId, Logger } from "@cfs/core";
-import { homeShardOf } from "@cfs/namespace";
 import { addressOf } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
 import { ServerAddresses, SessionClient } from "@cfs/session/client";
@@ -17,10 +16,11 @@ import { SimClock } from "../engine/sim-clock.ts";
 import { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
-import { SafetyViolation } from "../violation.ts";
+import type { LateWatch } from "./late-watch.ts";
 import type { MountHistory } from "./mount-history.ts";
 import type { MountPlan } from "./mount-plan.ts";
 import type { MountRules } from "./mount-rules.ts";
+import { watchSession } from "./session-watch.ts";
 import type { SimWires } from "./sim-connection.ts";
 import { simSender } from "./sim-sender.ts";
 
@@ -34,6 +34,8 @@ export interface MountNodeParts {
   readonly logger: (who: number) => Logger;
   readonly plan: MountPlan;
   readonly history: Pick<MountHistory, "submitted" | "promised">;
+  /** Without it, nothing checks late changes. */
+  readonly late?: LateWatch;
   /** Once for each life. */
   readonly onMounted: (mount: Mounted) => void;
 }
@@ -47,12 +49,21 @@ export interface Mounted {
   /** The last command of the present session. */
   lastSeq: number;
   /**
-   * Changes were lost with a session: a sync "must" say so, and after one that was under way
-   * already the next one "may".
+   * Changes were lost with a session, or in conflict: a sync "must" say so, and after one that was
+   * under way already the next one "may".
    */
   tellsLoss: "must" | "may" | "no";
   /** Sessions that this life has lost. */
   lostCount: number;
+  /** How often it has heard that its session was suspended. */
+  suspensionCount: number;
+  /** Redos of late changes that have found a conflict. */
+  conflictCount: number;
+  /** The last command of the present session that replaces a late one. */
+  redoneSeq: number;
+  /** A program begins a call. */
+  onCall: () => void;
+  /** Not for the commands that replace late ones. */
   onSubmit: (clientId: ClientId, seq: number) => void;
 }
 
@@ -97,9 +108,13 @@ export class MountNode {
       lastSeq: 0,
       tellsLoss: "no",
       lostCount: 0,
+      suspensionCount: 0,
+      conflictCount: 0,
+      redoneSeq: 0,
+      onCall: () => undefined,
       onSubmit: () => undefined,
     };
-    watch(mounted, this.#parts);
+    watchSession(mounted, this.#parts);
     this.mounted = mounted;
     sim.note(process.id, "is mounted", session.clientId);
     this.#parts.onMounted(mounted);
@@ -137,50 +152,4 @@ export class MountNode {
       }
     }
   }
-}
-
-/**
- * Notes which commands are sent, what is promised to be durable, and what is lost with a session.
- */
-function watch(mounted: Mounted, { sim, history, plan }: MountNodeParts): void {
-  const { session } = mounted;
-  const submit = session.submit.bind(session);
-  session.submit = (seq, command, ...rest) => {
-    mounted.lastSeq = seq;
-    history.submitted(session.clientId, homeShardOf(command, session.placement.shardCount));
-    if (command.type !== "reap") mounted.onSubmit(session.clientId, seq);
-    submit(seq, command, ...rest);
-    const open = session.openWrite;
-    if (open === null) return;
-    const append = open.append.bind(open);
-    open.append = (data, time) => {
-      mounted.onSubmit(session.clientId, seq);
-      append(data, time);
-    };
-  };
-  const { listener } = session;
-  assert(listener !== null, "the vfs listens");
-  let durableSeq = 0;
-  session.listener = {
-    ...listener,
-    onProgress: (progress) => {
-      durableSeq = progress.durableSeq;
-      try {
-        history.promised(session.clientId, durableSeq);
-      } catch (reason) {
-        sim.fail(reason);
-      }
-      listener.onProgress(progress);
-    },
-    onRejected: ({ seq, message }) =>
-      sim.fail(new SafetyViolation("no errors", `command ${seq} of mount ${mounted.node.process.id}: ${message}`)),
-    onSessionLost: (message) => {
-      if (plan.keepsSessions) sim.fail(new SafetyViolation("sessions last", `mount ${mounted.node.process.id}: ${message}`));
-      if (mounted.lastSeq > durableSeq) mounted.tellsLoss = "must";
-      mounted.lastSeq = 0;
-      durableSeq = 0;
-      mounted.lostCount++;
-      listener.onSessionLost(message);
-    },
-  };
 }

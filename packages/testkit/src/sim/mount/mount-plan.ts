@@ -4,7 +4,17 @@ import type { Placement } from "@cfs/namespace";
 import type { SimRandom } from "../engine/sim-random.ts";
 import { drawMeans } from "../nemesis.ts";
 
-export const mountTroubles = ["killServer", "losePower", "break", "breakAll", "killMount", "pauseMount", "pauseServer", "delay"] as const;
+export const mountTroubles = [
+  "killServer",
+  "losePower",
+  "break",
+  "breakAll",
+  "killMount",
+  "pauseMount",
+  "pauseServer",
+  "delay",
+  "outage",
+] as const;
 const clusterTroubles = [...mountTroubles, "partition", "cutLink", "drain"] as const;
 const serverTroubles = ["killServer", "losePower", "pauseServer", "partition", "cutLink", "drain"] as const;
 export type MountTrouble = (typeof mountTroubles)[number] | "partition" | "cutLink" | "drain";
@@ -22,6 +32,10 @@ export interface MountPlan {
   readonly mountCount: number;
   /** Only servers fail, so no mount may lose its session. */
   readonly keepsSessions: boolean;
+  /** After so long the session of a silent mount ends. Without it, none may end. */
+  readonly sessionKeepMs?: number;
+  /** At the end of the trouble, one mount stays away for so long; 0: none does. */
+  readonly longOutageUs: number;
   readonly fileCount: number;
   /** What is written at once: small files lie in their inode, others in the log. */
   readonly recordBytes: number;
@@ -66,6 +80,19 @@ const standstills: Partial<MountPlan> = {
   ]),
 };
 
+/**
+ * One in three aims at mounts that lose their network with many unsent changes, for up to an hour.
+ */
+function outages(random: SimRandom): Partial<MountPlan> {
+  return {
+    syncRate: random.pick([0, 0.02]),
+    fileCount: random.between(2, 6),
+    troubleUs: 24e6,
+    longOutageUs: 1e6 * 3_600 ** random.next(),
+    meanUsBetween: new Map([["outage", 3e6], ...drawMeans(random, ["killServer", "break", "pauseMount"], 6e6)]),
+  };
+}
+
 export function drawMountPlan(random: SimRandom): MountPlan {
   const plan: MountPlan = {
     placement: { shardCount: 1, isScattered: false },
@@ -74,6 +101,7 @@ export function drawMountPlan(random: SimRandom): MountPlan {
     graceMs: 600_000,
     victim: null,
     keepsSessions: false,
+    longOutageUs: 0,
     packedRecordsMin: 0,
     wrongSegmentRate: 0,
     burstRate: 0,
@@ -93,7 +121,9 @@ export function drawMountPlan(random: SimRandom): MountPlan {
     troubleUs: random.between(8, 16) * 1e6,
     calmUs: 40e6,
   };
-  return random.fork("standstills").chance(1 / 3) ? { ...plan, ...standstills } : plan;
+  const own = random.fork("outages");
+  const kind = own.pick([{}, standstills, outages(own)]);
+  return { ...plan, ...kind, ...(own.chance(0.15) && !("longOutageUs" in kind) ? { sessionKeepMs: 1_000 } : {}) };
 }
 
 /** Every directory is in another shard than its parent. */
@@ -124,6 +154,7 @@ export function drawClusterPlan(random: SimRandom): MountPlan {
     thinkMeanUs: own.pick([100_000, 200_000, 600_000]),
     burstRate: 0.85,
     keepsSessions,
+    longOutageUs: 0,
     meanUsBetween: drawMeans(
       own,
       (keepsSessions ? serverTroubles : clusterTroubles).filter((kind) => !rebuilds || kind !== "breakAll"),

@@ -16,8 +16,10 @@ import type { RunOptions, RunOutcome } from "../family.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
 import { SafetyViolation } from "../violation.ts";
+import { LateWatch } from "./late-watch.ts";
 import { LockUser } from "./lock-user.ts";
 import { LockWatch } from "./lock-watch.ts";
+import { checkLostFound } from "./lost-found-check.ts";
 import { MountHistory } from "./mount-history.ts";
 import { MountNode } from "./mount-node.ts";
 import type { Mounted } from "./mount-node.ts";
@@ -30,6 +32,7 @@ import { ServerGroup } from "./server-group.ts";
 import { SimWires } from "./sim-connection.ts";
 
 const beginMaxUs = 30e6;
+const workInOutageUs = 6e6;
 const stepUs = 250_000;
 
 export async function runMount(
@@ -73,15 +76,20 @@ class MountRun {
   readonly #users: Map<MountNode, MountUser> = new Map();
   readonly #lockUsers: Map<MountNode, readonly LockUser[]> = new Map();
   readonly #locks: LockWatch;
+  readonly #late: LateWatch;
+  /** The mounts whose network is away. */
+  readonly #cutOff: Set<number> = new Set();
+  #areApart: (one: number, other: number) => boolean = () => false;
   #epoch = 0;
   #places: Places | null = null;
-  #phase: "begin" | "trouble" | "calm" = "begin";
+  #phase: "begin" | "trouble" | "outage" | "calm" = "begin";
 
   constructor(sim: Simulation, rules: MountRules, plan: MountPlan) {
     this.#sim = sim;
     this.#locks = new LockWatch((reason) => sim.fail(reason));
     this.#random = sim.random.fork("trouble");
     this.#plan = plan;
+    this.#late = new LateWatch({ history: this.history, places: () => this.#places as Places, recordBytes: plan.recordBytes });
     this.#wires = new SimWires(sim, sim.random.fork("wires"), rules.reorder);
     const parts = { sim, wires: this.#wires, rules, plan: this.#plan, logger: (who: number) => this.#logger(who) };
     this.#servers = new ServerGroup({
@@ -98,6 +106,7 @@ class MountRun {
           ...parts,
           random: sim.random.fork(`mount ${id}`),
           history: this.history,
+          late: this.#late,
           onMounted: (mount) => this.#mounted(mount),
         },
         id,
@@ -136,7 +145,7 @@ class MountRun {
   }
 
   get checkCount(): number {
-    return this.history.checkCount + this.#locks.checkCount;
+    return this.history.checkCount + this.#locks.checkCount + this.#late.checkCount;
   }
 
   #logger(who: number): Logger {
@@ -159,6 +168,7 @@ class MountRun {
     this.#wires.delayMeanUs = this.#plan.delayMeanUs;
     for (const [kind, meanUs] of this.#plan.meanUsBetween) this.#later(kind as MountTrouble, meanUs);
     await this.#sim.run(this.#sim.nowUs + this.#plan.troubleUs);
+    await this.#longOutage();
     await this.#calm();
     await this.#lookAgain();
     await this.#until(calmUs, () => this.#servers.unsettled);
@@ -269,6 +279,9 @@ class MountRun {
       case "partition":
       case "cutLink":
         return this.#partition(kind, server.process.id);
+      case "outage":
+        this.#setCutOff(mount, true);
+        return this.#undo(random.pick([1e6, 4e6, 8e6]), () => this.#setCutOff(mount, false));
       case "drain":
         return this.#servers.toggleDrain(server.process.id);
       case "delay":
@@ -288,8 +301,38 @@ class MountRun {
     this.#sim.note(0, kind, [...side].join());
     const areApart = (one: number, other: number): boolean =>
       kind === "cutLink" ? one !== other && side.has(one) && side.has(other) : side.has(one) !== side.has(other);
-    this.#wires.partition((one, other) => areApart(one, other) && !(keepsSessions && Math.max(one, other) > serverCount));
-    this.#undo(random.pick([500_000, 3_000_000, 12_000_000]), () => this.#wires.partition(() => false));
+    this.#setApart((one, other) => areApart(one, other) && !(keepsSessions && Math.max(one, other) > serverCount));
+    this.#undo(random.pick([500_000, 3_000_000, 12_000_000]), () => this.#setApart(() => false));
+  }
+
+  #setApart(areApart: (one: number, other: number) => boolean): void {
+    this.#areApart = areApart;
+    this.#wires.partition((one, other) => this.#cutOff.has(one) || this.#cutOff.has(other) || areApart(one, other));
+  }
+
+  #setCutOff({ process }: MountNode, isCutOff: boolean): void {
+    if (isCutOff) this.#cutOff.add(process.id);
+    else this.#cutOff.delete(process.id);
+    this.#setApart(this.#areApart);
+  }
+
+  /** The others work for some seconds. Then the mount that is away sleeps, and only time passes. */
+  async #longOutage(): Promise<void> {
+    const { longOutageUs } = this.#plan;
+    if (longOutageUs === 0) return;
+    const [mount, endUs] = [this.#random.pick(this.#mounts), this.#sim.nowUs + longOutageUs];
+    this.#phase = "outage";
+    this.#sim.note(0, "long outage", mount.process.id, longOutageUs);
+    this.#cutOff.clear();
+    this.#setCutOff(mount, true);
+    await this.#sim.run(Math.min(endUs, this.#sim.nowUs + workInOutageUs));
+    this.#stopPrograms();
+    if (mount.process.isUp) mount.process.pause();
+    await this.#sim.run(endUs);
+  }
+
+  #stopPrograms(): void {
+    for (const user of [...this.#users.values(), ...[...this.#lockUsers.values()].flat()]) user.stop();
   }
 
   #endMount(mount: MountNode): void {
@@ -312,7 +355,7 @@ class MountRun {
     this.#wires.partition(() => false);
     for (const { process } of [...this.#servers.list, ...this.#mounts]) if (process.state === "paused") process.resume();
     for (const node of [...this.#servers.list, ...this.#mounts]) if (node.process.state === "down") node.start();
-    for (const user of [...this.#users.values(), ...[...this.#lockUsers.values()].flat()]) user.stop();
+    this.#stopPrograms();
     await this.#until(this.#plan.calmUs, () => {
       for (const mount of this.#mounts) {
         if (this.#users.get(mount)?.isIdle !== true) return `mount ${mount.process.id} waits`;
@@ -338,6 +381,8 @@ class MountRun {
     const look = async (): Promise<void> => {
       for (let file = 0; file < this.#plan.fileCount; file++) await user.act({ kind: "read", file });
       for (let name = 0; name < nameCount; name++) await user.act({ kind: "lookup", name });
+      const kept = this.#late.kept.filter(({ clientId, seq }) => this.history.isApplied(clientId, seq));
+      await checkLostFound((first.mounted as Mounted).vfs, kept);
     };
     await this.#within(this.#plan.calmUs, "a new mount reads", look());
   }

@@ -25,7 +25,7 @@ const recordsMax = 24;
 const readBytesMax = 1 << 20;
 
 /** Programs on real mounts list the names as well (test/mounts). */
-type Drawn = Exclude<Input, { readonly kind: "listed" }>;
+type Drawn = Exclude<Input, { readonly kind: "listed" | "place" }>;
 
 /** What all mounts work on. */
 export interface Places {
@@ -109,6 +109,7 @@ export class MountUser {
     session.checkLeases();
     const deed = history.call(node.process.id, session.clientId, input);
     this.#deed = deed;
+    this.#mount.onCall();
     const { lostCount } = this.#mount;
     try {
       const output = await this.#do(input);
@@ -184,23 +185,23 @@ export class MountUser {
   /** Waits until everything is durable; fails when something was lost, and only then. */
   async sync(): Promise<void> {
     const { sim, history } = this.#parts;
-    const { session, vfs, node, lastSeq, lostCount, tellsLoss } = this.#mount;
+    const { session, vfs, node, lastSeq, lostCount, tellsLoss, conflictCount } = this.#mount;
     const { clientId } = session;
     try {
       await vfs.syncAll();
     } catch (reason) {
       sim.note(node.process.id, "sync fails", CfsError.from(reason).message);
       const isLostNow = this.#mount.lostCount !== lostCount;
-      if (tellsLoss === "no" && !isLostNow)
+      if (tellsLoss === "no" && !isLostNow && this.#mount.conflictCount === conflictCount)
         throw new SafetyViolation("no errors", `sync failed on mount ${node.process.id}: ${CfsError.from(reason).message}`);
       this.#mount.tellsLoss = isLostNow ? "may" : "no";
       return;
     }
-    if (tellsLoss === "must")
+    if (tellsLoss === "must" || this.#mount.conflictCount !== conflictCount)
       throw new SafetyViolation("losses are reported", `mount ${node.process.id} lost changes, and sync says nothing of it`);
     if (this.#mount.lostCount !== lostCount) return;
     this.#mount.tellsLoss = "no";
-    history.promised(clientId, lastSeq);
+    history.promised(clientId, Math.max(lastSeq, this.#mount.redoneSeq));
   }
 }
 

@@ -36,7 +36,9 @@ export const plantedMountBugs: Readonly<Record<string, Partial<MountRules>>> = {
   /** The leases of a client stay when its session ends. */
   keepLeasesOfTheDead: { sharing: ({ leases }) => void (leases.drop = nothing) },
   /** So do its locks. */
-  keepLocksOfTheDead: { sharing: ({ locks }) => void (locks.drop = nothing) },
+  keepLocksOfTheDead: { sharing: ({ locks }) => void (locks.drop = locks.takeFrom = nothing) },
+  /** A lock is valid again although another mount has had it. */
+  reviveTakenLocks: { sharing: reviveTakenLocks },
   /** A wait for a lease outlives the connection that it came by. */
   waitForTheGone: { sharing: waitForTheGone },
   /** A lock is granted whoever has it. */
@@ -56,6 +58,8 @@ export const plantedMountBugs: Readonly<Record<string, Partial<MountRules>>> = {
   takeOldAnswers: { session: takeOldAnswers },
   /** A mount takes for durable what it has only sent. */
   trustTheWire: { session: trustTheWire },
+  /** A late change overwrites a newer one: the mount has not noted what it saw. */
+  overwriteNewerChanges: { session: forgetWhatWasSeen },
 };
 
 export function mountRulesWithBug(bug: string): MountRules {
@@ -175,4 +179,15 @@ function trustTheWire(session: SessionClient): void {
     submit(seq, ...rest);
     queueMicrotask(() => session.listener?.onProgress({ durableSeq: seq, availableBytes: session.availableBytes }));
   };
+}
+
+function reviveTakenLocks({ suspendedLocks }: Sharing): void {
+  const claim = suspendedLocks.claim.bind(suspendedLocks);
+  suspendedLocks.claim = (...what) => claim(...what) && [];
+}
+
+function forgetWhatWasSeen(session: SessionClient): void {
+  const submit = session.submit.bind(session);
+  session.submit = (seq, command, payload, release, isCrossing, buffer, basis) =>
+    submit(seq, command, payload, release, isCrossing, buffer, basis && { ...basis, inodes: [] });
 }

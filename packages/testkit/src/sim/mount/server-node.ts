@@ -223,7 +223,10 @@ export class ServerNode {
     rules.shards(shards, sharing);
     rules.sharing(sharing);
     observe(shards, sharing);
-    const engine = await Engine.open({ ...parts, sharing }, { clusterId, rootUid: 0, rootGid: 0, clientIds, nodeGraceMs: plan.graceMs });
+    const engine = await Engine.open(
+      { ...parts, sharing },
+      { clusterId, rootUid: 0, rootGid: 0, clientIds, nodeGraceMs: plan.graceMs, sessionKeepMs: plan.sessionKeepMs },
+    );
     rules.engine(engine);
     return { engine, book: shards.team.isCoordinator ? new NodeBook(shards.first) : null, isBusy: false, close: () => engine.close() };
   }

@@ -10,9 +10,9 @@ import { superuser } from "./mount-user.ts";
 
 /**
  * The leases of a mount expire, and the server `slow` takes `delayUs` for its next connection.
- * Another mount needs the leases meanwhile. Returns the number of sessions that the first one lost.
+ * Another mount needs the leases meanwhile. Returns how often the first one was suspended.
  */
-async function lostSessions(slow: number, delayUs: number): Promise<number> {
+async function suspensions(slow: number, delayUs: number): Promise<number> {
   const crowd = new Crowd(1, false, [3]);
   const { sim, wires } = crowd;
   await crowd.start();
@@ -32,13 +32,13 @@ async function lostSessions(slow: number, delayUs: number): Promise<number> {
   await sim.run(sim.nowUs + 0.2e6);
   await crowd.finish(other.vfs.makeNode(rootInode, "other" as Name, plainFile, superuser));
   await sim.run(Math.max(sim.nowUs, endUs) + 3e6);
-  return one.lostCount;
+  return one.suspensionCount;
 }
 
-test.each([1, 2, 3])("a mount keeps its session while it waits for server %i", async (slow) => {
-  expect(await lostSessions(slow, 6e6)).toBe(0);
+test.each([1, 2, 3])("a mount is not suspended while it waits for server %i", async (slow) => {
+  expect(await suspensions(slow, 6e6)).toBe(0);
 });
 
 test.each([1, 2, 3])("the others do not wait forever for a mount that waits for server %i", async (slow) => {
-  expect(await lostSessions(slow, 15e6)).toBe(1);
+  expect(await suspensions(slow, 15e6)).toBe(1);
 });

@@ -1,0 +1,46 @@
+/**
+ * Until when the leases of a mount count. They end here before any server gives them to others.
+ *
+ * It uses the clock of the machine, which also runs while the process stands still.
+ */
+import type { Clock } from "@cfs/core";
+import { leaseMs } from "./connections.ts";
+import type { Lanes } from "./lanes.ts";
+
+export class LeaseClock {
+  readonly #clock: Pick<Clock, "monotonicMs">;
+  #untilMs = 0;
+  /** The mount has noticed the end, and uses no lease until `renew` says so. */
+  isExpired = false;
+
+  constructor(machineClock: Pick<Clock, "monotonicMs">) {
+    this.#clock = machineClock;
+  }
+
+  get isRunning(): boolean {
+    return this.#clock.monotonicMs() <= this.#untilMs;
+  }
+
+  /** Returns true once for each time that the leases end. */
+  expire(): boolean {
+    if (this.isExpired || this.isRunning) return false;
+    this.isExpired = true;
+    return true;
+  }
+
+  /**
+   * Any server can suspend the session, so leases count from the oldest answer. Returns true when
+   * they had ended and count again.
+   */
+  renew({ list }: Lanes): boolean {
+    this.#untilMs = Math.max(this.#untilMs, Math.min(...list.map(({ answeredMs }) => answeredMs ?? 0)) + leaseMs);
+    if (!this.isExpired || !this.isRunning) return false;
+    this.isExpired = false;
+    return true;
+  }
+
+  ping(lanes: Lanes): void {
+    const sentMs = Math.floor(this.#clock.monotonicMs());
+    for (const lane of lanes.list) lanes.send(lane, { type: "ping", sentMs }, "none");
+  }
+}

@@ -1,0 +1,69 @@
+/** Whether a mount is connected, and its attempts to connect again. They go on without a limit. */
+import { CfsError } from "@cfs/core";
+import type { Clock, ErrorCode, Logger } from "@cfs/core";
+import type { SessionState } from "./session-parts.ts";
+
+/** The server does not know this machine any more: to ask again would not change that. */
+const finalCodes: ReadonlySet<ErrorCode> = new Set(["KEY_EXPIRED", "KEY_REVOKED", "KEY_REJECTED"]);
+
+export interface ReconnectsParts {
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly retryMs: number;
+  /** Calls `connected` before it resolves. */
+  readonly connect: () => Promise<void>;
+  readonly onShutOut: (reason: CfsError) => void;
+}
+
+export class Reconnects {
+  readonly #parts: ReconnectsParts;
+  state: SessionState;
+  #connectedMs = Number.NEGATIVE_INFINITY;
+  /** Null while no attempts are made. */
+  attempts: Promise<void> | null = null;
+
+  constructor(parts: ReconnectsParts) {
+    this.#parts = parts;
+    this.state = { kind: "connecting", sinceMs: parts.clock.monotonicMs(), lastError: "" };
+  }
+
+  connected(): void {
+    this.#connectedMs = this.#parts.clock.monotonicMs();
+    this.state = { kind: "connected" };
+  }
+
+  disconnected(reason: CfsError): void {
+    if (this.state.kind !== "connected") return;
+    this.#parts.logger.warn("the server is away; operations wait", { reason: reason.message });
+    this.state = { kind: "connecting", sinceMs: this.#parts.clock.monotonicMs(), lastError: reason.text };
+    this.attempts ??= this.#reconnect();
+  }
+
+  pause(delayMs: number = this.#parts.retryMs): Promise<void> {
+    return new Promise((resolve) => void this.#parts.clock.after(delayMs, resolve));
+  }
+
+  get #isAway(): boolean {
+    return this.state.kind === "connecting";
+  }
+
+  async #reconnect(): Promise<void> {
+    const { clock, logger, retryMs } = this.#parts;
+    while (this.#isAway) {
+      // A server that welcomes this client and ends the connection at once is not asked in a loop.
+      const pauseMs = this.#connectedMs + retryMs - clock.monotonicMs();
+      await (pauseMs > 0 ? this.pause(pauseMs) : Promise.resolve());
+      if (!this.#isAway) break;
+      try {
+        await this.#parts.connect();
+        logger.info("the server is back");
+      } catch (reason) {
+        const error = CfsError.from(reason);
+        if (finalCodes.has(error.code)) return this.#parts.onShutOut(error);
+        if (this.state.kind === "connecting") this.state = { ...this.state, lastError: error.text };
+        await this.pause();
+      }
+    }
+    this.attempts = null;
+  }
+}

@@ -1,0 +1,92 @@
+/** The requests of a mount that have no answer yet. Each can be sent again on a new connection. */
+import { CfsError, ChurnMap } from "@cfs/core";
+import type { VfsWait } from "@cfs/vfs";
+import type { ServerMessage } from "../format/server-format.ts";
+import type { Request } from "../format/session-format.ts";
+import type { Answer } from "./session-queries.ts";
+
+interface Waiting {
+  readonly request: Request;
+  readonly wait: VfsWait | undefined;
+  /** It has left on the present connections. */
+  isSent: boolean;
+  resolve(answer: Answer): void;
+  reject(reason: unknown): void;
+}
+
+export interface WaitingRequestsParts {
+  /** Returns false if the request cannot leave now. `sendRest` offers it again. */
+  readonly send: (id: number, request: Request) => boolean;
+  /** Asks the server to give up a request that it has. */
+  readonly cancel: (id: number, request: Request) => void;
+  /** Takes back the memory of a received payload. */
+  readonly give: (buffer: Uint8Array) => void;
+}
+
+const nothing: Uint8Array = new Uint8Array(0);
+
+export class WaitingRequests {
+  readonly #parts: WaitingRequestsParts;
+  readonly #waiting = new ChurnMap<number, Waiting>();
+  #lastId = 0;
+
+  constructor(parts: WaitingRequestsParts) {
+    this.#parts = parts;
+  }
+
+  nextId(): number {
+    return ++this.#lastId;
+  }
+
+  /** See `SessionQueries.ask`. */
+  ask(request: Request, wait: VfsWait | undefined, isServers: boolean): Promise<Answer> {
+    if (wait?.isInterrupted === true) return Promise.reject(interrupted());
+    return new Promise((resolve, reject) => {
+      const id = this.nextId();
+      const waiting = { request, wait, isSent: false, resolve, reject };
+      this.#waiting.set(id, waiting);
+      if (wait !== undefined) {
+        wait.onInterrupt = () => {
+          if (isServers && waiting.isSent) this.#parts.cancel(id, request);
+          // The reply may still come: it is dropped when it does.
+          else if (this.#waiting.delete(id)) reject(interrupted());
+        };
+      }
+      waiting.isSent = this.#parts.send(id, request);
+    });
+  }
+
+  sendRest(): void {
+    for (const [id, waiting] of this.#waiting.entries()) waiting.isSent ||= this.#parts.send(id, waiting.request);
+  }
+
+  /** `onKnown` runs before the answer is handed out, and not for a reply that nobody waits for. */
+  answer({ id, errno, body }: ServerMessage & { type: "reply" }, payload: Uint8Array, onKnown: (request: Request) => void): void {
+    const waiting = this.#waiting.get(id);
+    if (waiting !== undefined) {
+      this.#waiting.delete(id);
+      onKnown(waiting.request);
+      // The head is borrowed for this callback, and what is decoded of it may be kept.
+      if (errno === 0) return waiting.resolve({ body: body.length === 0 ? nothing : Buffer.from(body), payload });
+      waiting.reject(CfsError.fromErrno(errno, Buffer.from(body).toString("utf8")));
+    }
+    if (payload.length > 0) this.#parts.give(payload);
+  }
+
+  disconnected(): void {
+    for (const waiting of [...this.#waiting.values()]) {
+      waiting.isSent = false;
+      // No server will confirm this interruption any more.
+      if (waiting.wait?.isInterrupted === true) waiting.wait.onInterrupt?.();
+    }
+  }
+
+  rejectAll(error: CfsError): void {
+    for (const waiting of this.#waiting.values()) waiting.reject(error);
+    this.#waiting.clear();
+  }
+}
+
+function interrupted(): CfsError {
+  return new CfsError("INTERRUPTED", "the operation was interrupted");
+}

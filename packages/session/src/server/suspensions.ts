@@ -1,0 +1,96 @@
+/**
+ * The suspended sessions, as the first shard stores them. Only the coordinator uses this.
+ *
+ * A suspended session ends when its mount has been away for too long, or when there are too many.
+ */
+import { CfsError, formatDuration, Periodic, Serial } from "@cfs/core";
+import type { ClientId, Clock, Logger } from "@cfs/core";
+import type { Suspension } from "@cfs/namespace";
+import { fileKey } from "../locks/lock-table.ts";
+import type { LockedFile } from "../locks/lock-table.ts";
+import { takenLocksMax } from "../locks/suspended-locks.ts";
+import type { ShardLogs } from "./ports.ts";
+import { logAt } from "./shard-logs.ts";
+
+export const keepMsDefault: number = 24 * 3_600_000;
+/** With the sessions that are not suspended, they must fit the list that begins an epoch. */
+const suspendedMax = 2_048;
+const expiryCheckMs = 60_000;
+
+export interface SuspensionsParts {
+  readonly shards: ShardLogs;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  /** For so long a suspended session waits for its mount. */
+  readonly keepMs: number;
+  /** The suspended sessions whose mounts are still away. */
+  readonly away: () => readonly ClientId[];
+  readonly end: (clientId: ClientId, why: string) => void;
+}
+
+export class Suspensions {
+  readonly #parts: SuspensionsParts;
+  /** Each change replaces a whole record, so it must see the one before it. */
+  readonly #changes: Serial = new Serial();
+  readonly #expiry: Periodic;
+
+  constructor(parts: SuspensionsParts) {
+    this.#parts = parts;
+    const options = { intervalMs: Math.min(expiryCheckMs, parts.keepMs), failure: "looking for old sessions failed" };
+    this.#expiry = new Periodic(parts, options, () => this.#expire());
+  }
+
+  of(clientId: ClientId): Suspension | null {
+    return logAt(this.#parts.shards, 0).state.session(clientId)?.suspension ?? null;
+  }
+
+  /** A session that is suspended already keeps its record. */
+  async suspend(clientId: ClientId, { host, mountpoint }: Pick<Suspension, "host" | "mountpoint">): Promise<void> {
+    const sinceSec = Math.max(0, this.#parts.clock.wallTime().sec);
+    await this.#change(clientId, (before) => before ?? { sinceSec, host, mountpoint, takenLocks: [] });
+    this.#expiry.start();
+  }
+
+  resume(clientId: ClientId): Promise<void> {
+    return this.#change(clientId, () => null);
+  }
+
+  /** Another session is about to get a lock on the file. */
+  async noteTaken(clientIds: readonly ClientId[], file: LockedFile): Promise<void> {
+    for (const clientId of clientIds) await this.#change(clientId, (before) => before && withTaken(before, file));
+  }
+
+  #change(clientId: ClientId, change: (before: Suspension | null) => Suspension | null): Promise<void> {
+    return this.#changes.run(async () => {
+      const first = logAt(this.#parts.shards, 0);
+      const before = this.of(clientId);
+      const suspension = change(before);
+      if (suspension === before || first.state.session(clientId) === null) return;
+      await first.whenRoom(0);
+      const { errno } = await first.run({ type: "setSuspension", clientId, suspension });
+      // The session may have ended meanwhile. Any other failure ends the epoch.
+      if (errno !== 0 && first.state.session(clientId) !== null) throw CfsError.fromErrno(errno, "the log did not take a suspension");
+    });
+  }
+
+  #expire(): void | "done" {
+    const { clock, keepMs, away, end } = this.#parts;
+    const nowSec = clock.wallTime().sec;
+    const all = away().map((clientId) => ({ clientId, awayMs: (nowSec - (this.of(clientId)?.sinceSec ?? nowSec)) * 1000 }));
+    for (const [rank, { clientId, awayMs }] of all.toSorted((one, other) => one.awayMs - other.awayMs).entries()) {
+      if (awayMs >= keepMs) end(clientId, `this client was away for ${formatDuration(awayMs / 1000)}, which is longer than --evict-after`);
+      else if (rank >= suspendedMax) end(clientId, `more than ${suspendedMax} clients were away, and this one for the longest time`);
+    }
+    return all.length === 0 ? "done" : undefined;
+  }
+
+  close(): Promise<void> {
+    return this.#expiry.close();
+  }
+}
+
+function withTaken(suspension: Suspension, file: LockedFile): Suspension {
+  const { takenLocks } = suspension;
+  if (takenLocks === "all" || takenLocks.some((one) => fileKey(one) === fileKey(file))) return suspension;
+  return { ...suspension, takenLocks: takenLocks.length < takenLocksMax ? [...takenLocks, file] : "all" };
+}

@@ -1,0 +1,115 @@
+/** Late changes that were not applied as they were made, as people hear of them. */
+import { CfsError, rootInode } from "@cfs/core";
+import type { Clock, InodeNumber, Logger, Name } from "@cfs/core";
+import type { LatchedErrors } from "./latched-errors.ts";
+import type { PartialState } from "./partial-state.ts";
+import type { Remote } from "./remote.ts";
+
+export interface Place {
+  /** 0 if nobody knows it. */
+  readonly parent: InodeNumber | 0;
+  readonly name: Name;
+}
+
+/** What the redo of a late change has found. */
+export interface Finding {
+  /** The descriptors of this inode get the error; 0 for none. */
+  readonly ino: InodeNumber | 0;
+  readonly place: Place;
+  readonly reason: string;
+  /** The path of its data; null for a change without data. */
+  readonly keptAt: string | null;
+}
+
+export interface Conflict {
+  /** From the root of the file system. "…" stands for directories whose names are unknown. */
+  readonly path: string;
+  readonly reason: string;
+  readonly keptAt: string | null;
+  /** Seconds since 1970. */
+  readonly atSec: number;
+}
+
+export interface ConflictsParts {
+  readonly remote: Pick<Remote, "reportConflict">;
+  readonly state: PartialState;
+  readonly errors: LatchedErrors;
+  readonly clock: Pick<Clock, "wallTime">;
+  readonly logger: Logger;
+}
+
+const recentMax = 100;
+/** A path of the longest names stays far below the largest message. */
+const depthMax = 64;
+
+export class Conflicts {
+  readonly #parts: ConflictsParts;
+  /** Where the inodes were that late changes may name, and the directories above them. */
+  readonly #places: Map<InodeNumber, Place> = new Map();
+  /** Since the mount began. */
+  count = 0;
+  /** The last ones, oldest first. */
+  readonly recent: Conflict[] = [];
+
+  constructor(parts: ConflictsParts) {
+    this.#parts = parts;
+  }
+
+  /**
+   * Notes the names of these inodes before the cache is dropped. Later no server could tell them:
+   * a file does not know its names, and another mount may remove it.
+   */
+  notePlaces(inodes: readonly InodeNumber[]): void {
+    const all = new Map<InodeNumber | 0, Place>();
+    for (const directory of inodes.length === 0 ? [] : this.#parts.state.directories())
+      for (const { ino, name } of directory.names()) all.set(ino, { parent: directory.ino, name });
+    for (const first of inodes) {
+      for (let ino: InodeNumber | 0 = first, depth = 0; ino !== 0 && depth < depthMax; depth++) {
+        const place: Place | undefined = all.get(ino);
+        if (place !== undefined) this.#places.set(ino, place);
+        ino = place?.parent ?? 0;
+      }
+    }
+  }
+
+  notePlace(ino: InodeNumber, place: Place): void {
+    this.#places.set(ino, place);
+  }
+
+  forgetPlaces(): void {
+    if (this.#places.size > 0) this.#places.clear();
+  }
+
+  placeOf(ino: InodeNumber): Place {
+    return this.#places.get(ino) ?? { parent: 0, name: `inode-${ino}` as Name };
+  }
+
+  /** fsync of the file, and of its directory, fails once. */
+  report({ ino, place, reason, keptAt }: Finding): void {
+    const { remote, errors, clock, logger } = this.#parts;
+    const path = this.#pathOf(place);
+    const result = keptAt === null ? reason : `${reason}; the data of this mount is in ${keptAt}`;
+    logger.error("a late change conflicts with the work of another mount", { path, result });
+    remote.reportConflict?.(path, result);
+    const error = new CfsError("IO", `${path}: ${result}`);
+    errors.latchAnywhere(error);
+    for (const one of [ino, place.parent]) if (one !== 0) errors.latch(one, error);
+    this.count++;
+    if (this.recent.push({ path, reason, keptAt, atSec: clock.wallTime().sec }) > recentMax) this.recent.shift();
+  }
+
+  #pathOf(place: Place): string {
+    const names: Name[] = [];
+    for (let at: Place | undefined = place; at !== undefined && names.length < depthMax;) {
+      names.unshift(at.name);
+      if (at.parent === rootInode) return `/${textOf(names)}`;
+      at = at.parent === 0 ? undefined : this.#places.get(at.parent);
+    }
+    return `…/${textOf(names)}`;
+  }
+}
+
+/** Names are bytes, and people expect UTF-8. */
+export function textOf(names: readonly Name[]): string {
+  return Buffer.from(names.join("/"), "latin1").toString("utf8");
+}
