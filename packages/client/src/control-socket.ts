@@ -16,10 +16,12 @@ import { connect, createServer } from "node:net";
 import type { Server } from "node:net";
 import { CfsError, listCfsMounts, SteadyClock, systemClock } from "@cfs/core";
 import type { Clock, MountEntry } from "@cfs/core";
-import type { Detour } from "@cfs/rpc";
 import type { MountFlag } from "./mount-flags.ts";
+import { troublesOf } from "./session-troubles.ts";
+import type { SessionTroubles } from "./session-troubles.ts";
 
-export interface MountStatus {
+/** A mount of an older release reports no troubles. */
+export interface MountStatus extends Partial<SessionTroubles> {
   readonly mountpoint: string;
   readonly server: string;
   readonly pid: number;
@@ -40,8 +42,6 @@ export interface MountStatus {
   readonly flags: readonly MountFlag[];
   readonly residentBytes: number;
   readonly clientId: string;
-  /** Servers that it reaches only through another one. A mount of an older release has no list. */
-  readonly detours?: readonly Detour[];
 }
 
 export type MountAnswer =
@@ -111,7 +111,7 @@ export function startingStatus(mount: Pick<MountStatus, "mountpoint" | "server" 
     flags,
     residentBytes: process.memoryUsage.rss(),
     clientId: "",
-    detours: [],
+    ...troublesOf([]),
   };
 }
 
@@ -197,7 +197,7 @@ async function ask(path: string, timeoutMs: number, clock: Clock): Promise<Mount
 
 function hold(path: string, timeoutMs: number, clock: Clock): Promise<HeldMount> {
   return new Promise((resolve) => {
-    const socket = connect(path);
+    const socket = connect(path).setEncoding("utf8");
     let text = "";
     const give = (answer: MountAnswer): void => {
       cancelTimer();
@@ -210,8 +210,8 @@ function hold(path: string, timeoutMs: number, clock: Clock): Promise<HeldMount>
       else give({ kind: code === "ENOENT" || code === "ECONNREFUSED" || code === "ENOTDIR" ? "dead" : "silent" });
     });
     socket.on("end", () => give({ kind: "silent" }));
-    socket.on("data", (chunk) => {
-      text += chunk.toString("utf8");
+    socket.on("data", (chunk: string) => {
+      text += chunk;
       if (!text.endsWith("\n")) return;
       const status = statusIn(text);
       if (status === null) return give({ kind: "silent" });

@@ -8,3 +8,4 @@ export { cacheModes, checkMountpoint, mountCfs, unmountCfs } from "./mount.ts";
 export { isOwnFlag, mountFlags } from "./mount-flags.ts";
 export type { MountFlag } from "./mount-flags.ts";
 export type { CacheMode, Mounted, MountOptions, UnmountOptions } from "./mount.ts";
+export type { SessionTroubles } from "./session-troubles.ts";

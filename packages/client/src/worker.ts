@@ -14,6 +14,7 @@ import type { CachedVfsSettings } from "@cfs/vfs";
 import { startAbortGuard } from "./abort-guard.ts";
 import { connectVfs } from "./connected-vfs.ts";
 import type { ConnectedVfs } from "./connected-vfs.ts";
+import { troublesOf } from "./session-troubles.ts";
 import { serveControl, startingStatus } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
 import type { CacheMode } from "./mount.ts";
@@ -138,7 +139,7 @@ function isOutOfReach({ state }: SessionClient, clock: Clock): boolean {
 const shutDownReason = "a program has shut it down (FS_IOC_SHUTDOWN): every call fails with EIO until it is unmounted and mounted again";
 
 function mountStatus(config: WorkerConfig, connected: ConnectedVfs, clock: Clock, isShutDown: boolean): MountStatus {
-  const { remote, reader, writer, vfs, ways } = connected;
+  const { remote, reader, writer, vfs } = connected;
   const { state } = remote;
   const waitingSeconds = state.kind === "connecting" ? (clock.monotonicMs() - state.sinceMs) / 1000 : 0;
   return {
@@ -151,7 +152,7 @@ function mountStatus(config: WorkerConfig, connected: ConnectedVfs, clock: Clock
     directReadBytes: reader.readBytes,
     directWriteBytes: writer.writtenBytes,
     clientId: remote.clientId,
-    detours: ways.detours,
+    ...troublesOf([connected]),
   };
 }
 

@@ -15,6 +15,7 @@ import { formatServers, parseServers, type ServerAddress } from "../parse.ts";
 import { poolReports, printPool } from "../pool-reports.ts";
 import type { Ended } from "../program.ts";
 import { detailsOf, printServerLine } from "../server-status.ts";
+import { printTroubles } from "../session-troubles.ts";
 import { newCommand } from "./command.ts";
 
 interface MountReport {
@@ -114,10 +115,7 @@ function printMount(mount: MountReport, ui: Ui): void {
       `  ${ui.paint("yellow", "!")} the server has been away for ${formatDuration(status.waitingSeconds)}: ${status.reason}; programs wait, and continue when it is back`,
     );
   } else if (status.reason !== "") ui.print(`  ${ui.paint("red", "!")} ${status.reason}`);
-  for (const { server: unreached, relay, seconds } of status.detours ?? []) {
-    const what = `server ${unreached} has not answered directly for ${formatDuration(seconds)}, so the mount reaches it through ${relay}`;
-    ui.print(`  ${ui.paint("yellow", "!")} ${shownText(what)}; check the routes and firewalls between this machine and that server`);
-  }
+  printTroubles(status, ui);
 }
 
 /** What the mount waits for, and who waits for it. */

@@ -9,6 +9,7 @@ import { CfsError, formatBytes, formatCount, jsonLogger, shownText } from "@cfs/
 import type { LogLevel } from "@cfs/core";
 import { fromNodeError } from "../node-error.ts";
 import type { Ui } from "../output.ts";
+import { printTroubles } from "../session-troubles.ts";
 import { formatServers, UsageError } from "../parse.ts";
 import type { ServerAddress } from "../parse.ts";
 import { jsonSchema } from "./config-schema.ts";
@@ -131,8 +132,9 @@ async function ask(flags: NfsFlags, disconnected?: string): Promise<GatewayRepor
 }
 
 export async function listClients(flags: NfsFlags, ui: Ui): Promise<void> {
-  const { clients } = await ask(flags);
-  ui.result({ clients }, () => {
+  const { clients, detours, conflictCount, conflicts } = await ask(flags);
+  ui.result({ clients, detours, conflictCount, conflicts }, () => {
+    printTroubles({ detours, conflictCount, conflicts }, ui);
     if (clients.length === 0) return ui.print("no client is connected");
     const counts = ["connections", "calls", "locks", "received", "sent"].map((title) => ({ title, align: "right" as const }));
     ui.table(

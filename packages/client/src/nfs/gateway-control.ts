@@ -10,9 +10,10 @@ import type { ListenOptions } from "node:net";
 import { json } from "node:stream/consumers";
 import { CfsError } from "@cfs/core";
 import type { NfsReport } from "@cfs/gateways/nfs";
+import type { SessionTroubles } from "../session-troubles.ts";
 import type { GatewayConfig } from "./gateway-config.ts";
 
-export interface GatewayReport extends NfsReport {
+export interface GatewayReport extends NfsReport, SessionTroubles {
   readonly pid: number;
   readonly undurableBytes: number;
 }
@@ -88,6 +89,8 @@ function metricsOf({ calls, clients, ...report }: GatewayReport): string {
     grace_seconds: report.graceSeconds,
     buffer_bytes: report.bufferBytes,
     undurable_bytes: report.undurableBytes,
+    conflicts_total: report.conflictCount,
+    detours: report.detours.length,
   })
     .flatMap(([name, samples]) => [
       `# TYPE cfs_nfs_${name} ${name.endsWith("_total") ? "counter" : "gauge"}\n`,

@@ -94,7 +94,7 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
   );
   owner.defer(() => server.close());
   await serveControl(owner, config, {
-    report: () => ({ ...server.report(), pid: process.pid, undurableBytes: stores.undurableBytes }),
+    report: () => ({ ...server.report(), ...stores.troubles, pid: process.pid, undurableBytes: stores.undurableBytes }),
     disconnect: (address) => server.disconnect(address),
   });
   const unannounced = config.usesPortmapper ? await server.announce() : null;

@@ -16,6 +16,8 @@ import { serverText } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
 import { CachedVfs } from "@cfs/vfs";
 import type { Remote, RemoteListener, Vfs } from "@cfs/vfs";
+import { troublesOf } from "../session-troubles.ts";
+import type { SessionTroubles } from "../session-troubles.ts";
 import { connectVfs } from "../connected-vfs.ts";
 import type { ConnectedVfs } from "../connected-vfs.ts";
 import type { GatewayConfig, ShareConfig, StoreConfig, StoredSource } from "./gateway-config.ts";
@@ -68,6 +70,10 @@ export class StoreRegistry {
   }
 
   /** What clients have written to stores, and is not durable yet. */
+  get troubles(): SessionTroubles {
+    return troublesOf([...this.#clusters.values()]);
+  }
+
   get undurableBytes(): number {
     return this.#vfsList.reduce((sum, vfs) => sum + vfs.holdings.undurableBytes, 0);
   }

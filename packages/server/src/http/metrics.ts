@@ -88,6 +88,8 @@ export class Metrics {
       figures.commit,
     );
     this.#gauge("cfs_sessions_count", "Connected mounts", () => sessions.sessions.filter(({ isConnected }) => isConnected).length);
+    const suspendedCount = (): number => sessions.sessions.filter(({ isSuspended }) => isSuspended).length;
+    this.#gauge("cfs_sessions_suspended_count", "Silent mounts whose sessions are kept", suspendedCount);
   }
 
   #addJournal(): void {
