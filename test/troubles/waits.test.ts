@@ -48,5 +48,11 @@ test.skipIf(isSkipped())("the reports show who waits for whom on all nodes", { t
     await site.must("touch", stop);
     expect((await Promise.all([holding, waiting])).map(({ code }) => code)).toEqual([0, 0]);
     expect((await list()).waits).toEqual([]);
+
+    await site.must("sh", "-c", 'echo early > "$0"; sync "$0"', join(holder.path, "news"));
+    await site.network.isolate([holder.host]);
+    await site.must("cat", join(waiter.path, "news"));
+    await site.until("the silent mount is suspended", async () => (await list()).clients.some(({ isSuspended }) => isSuspended));
+    await site.network.heal();
   });
 });
