@@ -41,6 +41,9 @@ export interface LateRedoParts extends LostFoundParts {
 type ContentChange = Write | Allocate | CopyRange | SetAttributes | SetXattr;
 type Named = Pick<Link, "parent" | "name">;
 
+/** With id-mapped mounts, the kernel names the caller only when it makes an inode. */
+const unknownId = 0xffff_ffff;
+
 function keyOf({ parent, name }: Named): string {
   return `${parent}/${name}`;
 }
@@ -202,8 +205,14 @@ export class LateRedo {
     return finding;
   }
 
-  #shelter(name: Name, caller: Caller): Shelter {
-    return this.#changing(() => this.#lostFound.shelter(name, caller));
+  /** If the kernel has not said who made the change, the owner of the inode gets the data. */
+  #userOf(ino: InodeNumber, caller: Caller): Caller {
+    const { uid, gid } = caller.uid === unknownId ? (this.#seen(ino) ?? { uid: 0, gid: 0 }) : caller;
+    return { uid, gid, groups: null };
+  }
+
+  #shelter(ino: InodeNumber, name: Name, caller: Caller): Shelter {
+    return this.#changing(() => this.#lostFound.shelter(name, this.#userOf(ino, caller)));
   }
 
   #noteSheltered(ino: InodeNumber, meant: Named, shelter: Shelter, reason: string): void {
@@ -230,7 +239,7 @@ export class LateRedo {
       return void this.#find(0, late, "the link was not made, because another mount has deleted the file");
     const refusal = this.#try(command);
     if (refusal !== null) {
-      const shelter = this.#shelter(name ?? ("unnamed" as Name), caller);
+      const shelter = this.#shelter(ino, name ?? ("unnamed" as Name), caller);
       const there = { parent: shelter.parent, caller: { ...caller, groups: null } };
       this.#parts.commands.apply(name === null ? { ...command, ...there } : { ...command, ...there, name: shelter.name });
       if (name !== null) this.#noteSheltered(ino, { parent, name }, shelter, refusal);
@@ -263,7 +272,7 @@ export class LateRedo {
     const refusal = isFree ? this.#try(command) : "another mount has changed or replaced what has this name";
     if (isExchange) return refusal === null ? undefined : void this.#find(ino, late, `it was not exchanged: ${refusal}`);
     if (refusal !== null) {
-      const shelter = this.#shelter(meant.name, late.caller);
+      const shelter = this.#shelter(ino, meant.name, late.caller);
       this.#parts.commands.apply({
         ...command,
         newParent: shelter.parent,
@@ -312,8 +321,8 @@ export class LateRedo {
     if (copy !== null) return copy;
     const place = this.#parts.conflicts.placeOf(ino);
     const reason = `another mount has ${this.#inode(ino) === null ? "deleted or replaced" : "changed"} the file`;
-    const shelter = this.#shelter(place.name, caller);
-    const made = this.#changing(() => this.#lostFound.makeFile(shelter, ino, this.#seen(ino), caller));
+    const shelter = this.#shelter(ino, place.name, caller);
+    const made = this.#changing(() => this.#lostFound.makeFile(shelter, ino, this.#seen(ino), this.#userOf(ino, caller)));
     this.#changed.add(ino);
     this.#copies.set(ino, made);
     this.#find(ino, place, reason, shelter.path);

@@ -16,7 +16,9 @@ import type { ClientCommand, Command, Write } from "@cfs/namespace";
 import type { PayloadPool } from "@cfs/rpc";
 import type { NumberedWrite } from "../format/allotment-format.ts";
 import type { Committed, OnApplied, Proposal, PushedSegment, SegmentWriter, ShardLog, ShardLogs, Space, StoredSegment } from "./ports.ts";
-import { logAt, logOf, openSessionIn } from "./shard-logs.ts";
+import { commandOf, commandsOf } from "./queue-item.ts";
+import type { Item } from "./queue-item.ts";
+import { logAt, logOf, openSessionIn, whenFilesExist } from "./shard-logs.ts";
 import { runSteps } from "./stepped-command.ts";
 import { UnappliedWrites } from "../unapplied-writes.ts";
 import type { ByteRange } from "../unapplied-writes.ts";
@@ -24,19 +26,6 @@ import type { UnlinkedFiles } from "./unlinked-files.ts";
 import { groupWriteBytesMin, WriteGroups } from "./write-groups.ts";
 import type { PayloadWrite, PlacedWrites, WriteGroup } from "./write-groups.ts";
 import { fullError, WriteSpace } from "./write-space.ts";
-
-type Item =
-  | { readonly kind: "packed"; readonly writes: readonly NumberedWrite[]; readonly take: () => PushedSegment }
-  | { readonly kind: "group"; readonly group: WriteGroup }
-  | { readonly kind: "command"; readonly seq: number; readonly command: ClientCommand; readonly payload: Uint8Array | null }
-  | {
-      readonly kind: "judged";
-      readonly seq: number;
-      readonly command: ClientCommand;
-      readonly payload: Uint8Array | null;
-      readonly why: Promise<CfsError | null>;
-    }
-  | { readonly kind: "request"; readonly passesAtimes: boolean; readonly holdsBack?: true; readonly answer: () => void };
 
 export interface CommandQueueParts {
   readonly shards: ShardLogs;
@@ -76,11 +65,6 @@ interface Barrier {
 }
 
 const itemBytes = 1024;
-
-function commandOf(item: Exclude<Item, { readonly kind: "request" }>): ClientCommand {
-  if (item.kind === "packed") return (item.writes[0] as NumberedWrite).command;
-  return item.kind === "group" ? (item.group.writes[0] as PayloadWrite).command : item.command;
-}
 
 export class CommandQueue {
   readonly #parts: CommandQueueParts;
@@ -249,7 +233,8 @@ export class CommandQueue {
       if (room !== null) await room;
       // The client may have come back elsewhere, and sends the command again.
       if (this.#isClosed) return;
-      const opened = item.kind === "request" ? null : this.#openSessions(commandOf(item));
+      const opened =
+        item.kind === "request" ? null : (this.#openSessions(commandOf(item)) ?? whenFilesExist(this.#parts.shards, commandsOf(item)));
       if (opened !== null) {
         await opened;
       } else if (item.kind === "judged") {

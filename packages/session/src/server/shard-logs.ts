@@ -2,6 +2,7 @@
 import { CfsError } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
+import type { ClientCommand } from "@cfs/namespace";
 import type { ShardLog, ShardLogs } from "./ports.ts";
 
 /** Null when another node serves it. */
@@ -33,4 +34,20 @@ export function appliedAfter(
   afterSeq: number,
 ): { readonly shard: number; readonly seq: number }[] {
   return list.map((log, shard) => ({ shard, seq: log?.state.session(clientId)?.seq ?? 0 })).filter(({ seq }) => seq > afterSeq);
+}
+
+/**
+ * A file below lost+found is made by a transaction, which its own shard may finish after the client
+ * has heard of it. Locks do not hold writes back, so these wait here. Null if none has to.
+ */
+export function whenFilesExist(shards: ShardLogs, commands: readonly { readonly command: ClientCommand }[]): Promise<void> | null {
+  for (const { command } of commands) {
+    if (command.type !== "write" && command.type !== "allocate" && command.type !== "copyRange") continue;
+    for (const ino of command.type === "copyRange" ? [command.source, command.target] : [command.ino]) {
+      const log = findLog(shards, ino);
+      const unlocked = log?.whenUnlocked(ino) ?? null;
+      if (unlocked !== null && log?.state.inode(ino) === null) return unlocked;
+    }
+  }
+  return null;
 }

@@ -23,6 +23,8 @@ export class CrowdProgram {
   readonly #vfs: Vfs;
   readonly #random: SimRandom;
   readonly #directories: readonly InodeNumber[];
+  /** Then fsync may report a conflict, and another mount may have deleted an open file. */
+  readonly #wasSuspended: () => boolean;
 
   readonly #calls: Readonly<Record<string, (vfs: Vfs) => unknown>> = {
     create: async (vfs) => {
@@ -56,7 +58,8 @@ export class CrowdProgram {
     },
   };
 
-  constructor(vfs: Vfs, random: SimRandom, directories: readonly InodeNumber[]) {
+  constructor(vfs: Vfs, random: SimRandom, directories: readonly InodeNumber[], wasSuspended: () => boolean) {
+    this.#wasSuspended = wasSuspended;
     this.#vfs = vfs;
     this.#random = random;
     this.#directories = directories;
@@ -69,7 +72,8 @@ export class CrowdProgram {
     try {
       await this.#calls[name]?.(this.#vfs);
     } catch (reason) {
-      if (!(reason instanceof CfsError) || !lostRaces.includes(reason.code)) throw reason;
+      if (!(reason instanceof CfsError)) throw reason;
+      if (!lostRaces.includes(reason.code) && !(reason.code === "IO" && this.#wasSuspended())) throw reason;
     }
     this.call = null;
   }
@@ -95,6 +99,7 @@ export class CrowdProgram {
     try {
       await this.#vfs.getAttributes(ino);
     } catch (reason) {
+      if (this.#wasSuspended()) throw reason;
       throw new SafetyViolation("no errors", `an open file has gone: ${CfsError.from(reason).message}`);
     }
   }

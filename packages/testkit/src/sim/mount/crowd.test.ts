@@ -34,6 +34,31 @@ test.each(Array.from({ length: seedCount }, (_, at) => at + 1))("all calls retur
   await expect(crowd.finish(crowd.servers.check())).resolves.toBeUndefined();
 });
 
+test.each(Array.from({ length: seedCount / 2 }, (_, at) => at + 1))(
+  "all calls return after outages (seed %i)",
+  { timeout: 120_000 },
+  async (seed) => {
+    const crowd = new Crowd(seed, false);
+    const { sim } = crowd;
+    await crowd.start();
+    await crowd.runPrograms();
+    for (let round = 0; round < 4; round++) {
+      // A short pause lets the next outage begin during a redo.
+      await sim.run(sim.nowUs + sim.random.pick([300_000, 600_000, 2e6]));
+      crowd.cutOff(sim.random.pick(crowd.mounted));
+      await sim.run(sim.nowUs + 5e6);
+      crowd.cutOff(null);
+    }
+    crowd.isStopped = true;
+    await crowd.untilNone(() => crowd.programs.flatMap(({ call }) => call ?? []));
+    for (const { vfs } of crowd.mounted) await crowd.finish(vfs.whenDurable());
+    const reasons = crowd.mounted.flatMap(({ vfs }) => vfs.conflicts.recent.map(({ reason }) => reason));
+    expect(reasons.filter((reason) => reason.includes("is lost"))).toEqual([]);
+    await crowd.settled();
+    await expect(crowd.finish(crowd.servers.check())).resolves.toBeUndefined();
+  },
+);
+
 /** The first mount has made a file, and has it open. */
 async function withFile(keepsSessions = true) {
   const crowd = new Crowd(1, keepsSessions);

@@ -29,7 +29,7 @@ export class Crowd {
     const { random } = sim;
     const serverCount = random.pick(serverCounts);
     const placement = { shardCount: random.between(serverCount, 4), isScattered: true };
-    const plan = { ...drawMountPlan(random), serverCount, placement, keepsSessions };
+    const plan = { ...drawMountPlan(random), serverCount, placement, keepsSessions, sessionKeepMs: undefined };
     this.#readRate = random.pick([0, 0, 0.8]);
     const wires = (this.wires = new SimWires(sim, random, null));
     wires.delayMeanUs = random.pick([3_000, 20_000]);
@@ -61,7 +61,14 @@ export class Crowd {
     return this.untilNone(() => [this.servers.unsettled ?? []].flat());
   }
 
-  async start(): Promise<void> {
+  /** Cuts the network of one mount, or with null lets all have theirs. */
+  cutOff(mount: Mounted | null): void {
+    const id = mount?.node.process.id;
+    this.wires.partition((one, other) => one === id || other === id);
+  }
+
+  async start(keepsChanges = false): Promise<void> {
+    for (const mount of this.#mounts) mount.keepsChanges = keepsChanges;
     for (const server of this.servers.list) server.start();
     await this.settled();
     for (const mount of this.#mounts) mount.start();
@@ -85,9 +92,10 @@ export class Crowd {
     return (await this.finish(made)).attributes.ino;
   }
 
-  async #work({ vfs, session, node }: Mounted, directories: readonly InodeNumber[]): Promise<void> {
+  async #work(mount: Mounted, directories: readonly InodeNumber[]): Promise<void> {
+    const { vfs, session, node } = mount;
     const random = this.sim.random.fork(`program ${this.programs.length}`);
-    const program = new CrowdProgram(vfs, random, directories);
+    const program = new CrowdProgram(vfs, random, directories, () => mount.suspensionCount > 0);
     this.programs.push(program);
     while (!this.isStopped) {
       session.checkLeases();

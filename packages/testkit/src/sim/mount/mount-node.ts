@@ -3,13 +3,13 @@
  *
  * There is no kernel: its calls are those of MountUser, and nothing is kept outside of the vfs. A
  * mount that is killed comes back as another client, as after kill -9 on a machine whose memory was
- * lost too.
+ * lost too, unless `keepsChanges` is set.
  */
 import { CfsError, SteadyClock } from "@cfs/core";
 import type { ClientId, Logger } from "@cfs/core";
 import { addressOf } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
-import { ServerAddresses, SessionClient } from "@cfs/session/client";
+import { KeptChanges, keptMemoryBytes, replayKept, ServerAddresses, SessionClient } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
 
 import { SimClock } from "../engine/sim-clock.ts";
@@ -70,6 +70,9 @@ export interface Mounted {
 export class MountNode {
   readonly process: SimProcess;
   mounted: Mounted | null = null;
+  /** The next life sends what this one has left, as from /dev/shm. No history watches that. */
+  keepsChanges = false;
+  #left: ArrayBuffer | null = null;
   readonly #parts: MountNodeParts;
 
   constructor(parts: MountNodeParts, id: number) {
@@ -128,24 +131,27 @@ export class MountNode {
       Array.from({ length: Math.min(8, this.#parts.plan.serverCount) }, (_, at) => ({ host: "server", port: at + 1 })),
       clock,
     );
+    const parts = {
+      connect: (signal: AbortSignal, wanted?: string): Promise<Connection> => {
+        const connect = ({ port }: Address): Promise<Connection> => wires.connect(process, port, "Session", signal);
+        return wanted === undefined ? servers.connect(connect) : connect(addressOf(wanted));
+      },
+      onServers: (serving: string, all: readonly string[]) => servers.learn(serving, all),
+      clock,
+      machineClock,
+      logger,
+      give: () => undefined,
+      ids: null,
+    };
+    const newClientId = (): ClientId => Buffer.from(names.bytes(new Uint8Array(16))).toString("hex") as ClientId;
+    const options = { server: "server:1", host: `host${process.id}`, mountpoint: "/mnt", retryMs, isAlone: false };
+    const pages = { reserve: () => true, release: () => undefined };
     for (;;) {
       try {
-        return await SessionClient.open(
-          {
-            connect: (signal, wanted) => {
-              const connect = ({ port }: Address): Promise<Connection> => wires.connect(process, port, "Session", signal);
-              return wanted === undefined ? servers.connect(connect) : connect(addressOf(wanted));
-            },
-            onServers: (serving, all) => servers.learn(serving, all),
-            clock,
-            machineClock,
-            logger,
-            give: () => undefined,
-            newClientId: () => Buffer.from(names.bytes(new Uint8Array(16))).toString("hex") as ClientId,
-            kept: null,
-          },
-          { server: "server:1", host: `host${process.id}`, mountpoint: "/mnt", retryMs, isAlone: false },
-        );
+        if (this.#left !== null) await replayKept("kept", { ...pages, memory: this.#left }, parts, options);
+        this.#left = this.keepsChanges ? new ArrayBuffer(keptMemoryBytes) : null;
+        const kept = this.#left === null ? null : KeptChanges.over({ ...pages, memory: this.#left });
+        return await SessionClient.open({ ...parts, newClientId, kept }, options);
       } catch (reason) {
         if (!(reason instanceof CfsError)) throw reason;
         await new Promise<void>((resolve) => void clock.after(retryMs, resolve));

@@ -33,7 +33,7 @@ export interface MountPlan {
   /** Only servers fail, so no mount may lose its session. */
   readonly keepsSessions: boolean;
   /** After so long the session of a silent mount ends. Without it, none may end. */
-  readonly sessionKeepMs?: number;
+  readonly sessionKeepMs?: number | undefined;
   /** At the end of the trouble, one mount stays away for so long; 0: none does. */
   readonly longOutageUs: number;
   readonly fileCount: number;
