@@ -7,7 +7,7 @@
  * reaped. So the programs of this mount see their changes in order, as always.
  */
 import { CfsError } from "@cfs/core";
-import type { Logger } from "@cfs/core";
+import type { InodeNumber, Logger } from "@cfs/core";
 import type { Attempts } from "./attempts.ts";
 import type { Conflicts } from "./conflicts.ts";
 import type { Durability } from "./durability.ts";
@@ -34,6 +34,8 @@ export class LateChanges {
   /** Lets the other steps run again. Null while they do. */
   #open: (() => void) | null = null;
   #running: Promise<void> | null = null;
+  /** Empty while no change is late. */
+  readonly #lockedByOthers: Set<InodeNumber> = new Set();
   suspensionCount = 0;
 
   constructor(parts: LateChangesParts) {
@@ -50,6 +52,11 @@ export class LateChanges {
     if (hasLate) this.#hold();
   }
 
+  /** The new holder relies on what it has read, also if it has not changed the file yet. */
+  lockTaken(ino: InodeNumber): void {
+    if (this.isPending) this.#lockedByOthers.add(ino);
+  }
+
   #hold(): void {
     if (this.#open !== null) return;
     const { attempts, references } = this.#parts;
@@ -58,6 +65,7 @@ export class LateChanges {
     attempts.gate = promise;
     this.#open = () => {
       this.#open = attempts.gate = null;
+      this.#lockedByOthers.clear();
       resolve();
       reap();
     };
@@ -75,7 +83,7 @@ export class LateChanges {
 
   async #redoAll(late: LateList): Promise<void> {
     const { durability, conflicts, logger } = this.#parts;
-    const redo = new LateRedo(this.#parts);
+    const redo = new LateRedo(this.#parts, this.#lockedByOthers);
     let count = 0;
     while (late.changes.first !== undefined) {
       const [{ epoch }, { first }] = [durability, late.changes];

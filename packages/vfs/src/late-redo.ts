@@ -51,6 +51,7 @@ function keyOf({ parent, name }: Named): string {
 export class LateRedo {
   readonly #parts: LateRedoParts;
   readonly #lostFound: LostFound;
+  readonly #lockedByOthers: ReadonlySet<InodeNumber>;
   /** Inodes that were found to differ from a basis. A later change may hide that in their times. */
   readonly #changed: Set<InodeNumber> = new Set();
   /**
@@ -65,7 +66,9 @@ export class LateRedo {
   /** The change that is being redone. */
   #change!: LateChange;
 
-  constructor(parts: LateRedoParts) {
+  /** `lockedByOthers` can grow while the redo runs. */
+  constructor(parts: LateRedoParts, lockedByOthers: ReadonlySet<InodeNumber>) {
+    this.#lockedByOthers = lockedByOthers;
     this.#parts = parts;
     this.#lostFound = new LostFound(parts);
   }
@@ -103,7 +106,7 @@ export class LateRedo {
       if (seen.nlink > 0) state.orphans.delete(seen.ino);
       else if (state.peekInode(seen.ino)?.inode?.nlink === 0) state.orphans.add(seen.ino);
       const inode = this.#inode(seen.ino);
-      if (inode === null || !isAsSeen(inode, seen)) this.#changed.add(seen.ino);
+      if (inode === null || !isAsSeen(inode, seen) || this.#lockedByOthers.has(seen.ino)) this.#changed.add(seen.ino);
     }
     return this.#redo(command) === true;
   }
@@ -320,7 +323,8 @@ export class LateRedo {
     const copy = known === undefined ? null : this.#inode(known);
     if (copy !== null) return copy;
     const place = this.#parts.conflicts.placeOf(ino);
-    const reason = `another mount has ${this.#inode(ino) === null ? "deleted or replaced" : "changed"} the file`;
+    const did = this.#inode(ino) === null ? "deleted or replaced" : this.#lockedByOthers.has(ino) ? "locked" : "changed";
+    const reason = `another mount has ${did} the file`;
     const shelter = this.#shelter(ino, place.name, caller);
     const made = this.#changing(() => this.#lostFound.makeFile(shelter, ino, this.#seen(ino), this.#userOf(ino, caller)));
     this.#changed.add(ino);

@@ -81,8 +81,11 @@ export interface RemoteListener {
   onSuspended?(hasLate: boolean): void;
   /** The session goes on. It may come again before the list is finished. */
   onResumed?(late: LateList): void;
-  /** Another mount has had a lock on the file that excludes those of this one. */
-  onLockLost?(file: Pick<FileLock, "ino" | "kind">): void;
+  /**
+   * Another mount has had a lock on the file that excludes those of this one, which may have
+   * released them since.
+   */
+  onLockTaken?(file: Pick<FileLock, "ino" | "kind">, wasHeld: boolean): void;
   claim(): Claim;
   onProgress(progress: Progress): void;
   onRejected(rejection: Rejection): void;

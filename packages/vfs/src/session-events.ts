@@ -41,7 +41,9 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
       late.suspended(hasLate);
     },
     onResumed: (list) => late.redo(list),
-    onLockLost: (file) => {
+    onLockTaken: (file, wasHeld) => {
+      late.lockTaken(file.ino);
+      if (!wasHeld) return;
       logger.error("another mount has taken a lock of this one; changes through its descriptors fail", { ...file });
       locks.lose(file);
     },

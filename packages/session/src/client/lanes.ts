@@ -24,6 +24,8 @@ import type { UnsettledCommand } from "./unsettled-commands.ts";
 /** Which earlier commands of other lanes a frame waits for. */
 export type Order = "none" | "crossing" | "all";
 
+export type ClaimFlags = Pick<ClientMessage & { readonly type: "claim" }, "isResuming" | "hasLate">;
+
 export class Lane {
   readonly connection: Connection;
   readonly frames: OutgoingFrames;
@@ -122,7 +124,7 @@ export class Lanes {
   }
 
   /** Tells each server what the mount has there. Others get the rest, and must see all changes. */
-  claim({ leases, openFiles }: Claim, locks: readonly LockMessage[], isResuming = false): void {
+  claim({ leases, openFiles }: Claim, locks: readonly LockMessage[], flags: ClaimFlags = {}): void {
     for (const lane of this.list) {
       lane.openClaims++;
       const own = {
@@ -130,7 +132,7 @@ export class Lanes {
         openFiles: openFiles.filter((ino) => this.of(ino) === lane),
         locks: locks.filter((lock) => this.ofLock(lock) === lane),
       };
-      this.send(lane, { type: "claim", ...own, ...(isResuming ? { isResuming } : {}) }, "all");
+      this.send(lane, { type: "claim", ...own, ...flags }, "all");
     }
   }
 

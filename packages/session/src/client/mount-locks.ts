@@ -188,11 +188,11 @@ export class MountLocks {
     this.#table.drop(ownSession);
   }
 
-  /** Other mounts have taken the locks on these files. Returns those on which this one had any. */
-  lose(files: readonly LockedFile[]): LockedFile[] {
-    const locked = files.filter((file) => this.#table.heldOn(file).length > 0);
-    for (const file of locked) this.#table.takeFrom(ownSession, file);
-    return locked;
+  /** Another mount has taken the locks on the file. Returns whether this one still had any. */
+  lose(file: LockedFile): boolean {
+    const wasHeld = this.#table.heldOn(file).length > 0;
+    this.#table.takeFrom(ownSession, file);
+    return wasHeld;
   }
 
   get lockedFiles(): LockedFile[] {

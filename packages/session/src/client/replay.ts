@@ -66,6 +66,8 @@ async function bring(
   try {
     const inherited = { durableSeq: remote.durableSeq, lastSeq: changes.at(-1)?.seq ?? 0 };
     const vfs = new CachedVfs({ remote, clock, logger, ids, inherited });
+    // The welcome has come before the vfs.
+    if (remote.hasLate) remote.listener?.onSuspended?.(true);
     await Promise.resolve(vfs.whenDurable()).catch((reason: unknown) => {
       throw new CfsError("STALE_HANDLE", CfsError.from(reason).text);
     });

@@ -165,6 +165,10 @@ export class SessionClient extends SessionQueries implements Remote {
     return this.#availableBytes;
   }
 
+  get hasLate(): boolean {
+    return this.#unsettled.hasLate;
+  }
+
   /** Commands that are not yet durable. */
   get undurableCount(): number {
     return this.#unsettled.count;
@@ -195,7 +199,8 @@ export class SessionClient extends SessionQueries implements Remote {
       case "recall":
         return this.listener?.onRecall(message.lease);
       case "recallDelegation":
-        return this.#locks.recalled(message.file);
+        // `redone` ends all delegations.
+        return this.#unsettled.hasLate ? undefined : this.#locks.recalled(message.file);
       case "leased":
         return this.#claimed(lane, message);
       case "resumed":
@@ -254,7 +259,7 @@ export class SessionClient extends SessionQueries implements Remote {
   #claimed(lane: Lane, { leases, lostLocks }: ServerMessage & { type: "leased" }): void {
     lane.openClaims--;
     const named = lostLocks === "all" ? this.#locks.lockedFiles.filter((file) => this.#lanes?.ofLock(file) === lane) : lostLocks;
-    for (const file of this.#locks.lose(named)) this.listener?.onLockLost?.(file);
+    for (const file of named) this.listener?.onLockTaken?.(file, this.#locks.lose(file));
     this.listener?.onClaimed?.();
     this.#leased(lane, leases, false);
     if (this.#isResuming && this.#lanes?.list.every(({ openClaims }) => openClaims === 0) === true)
@@ -269,6 +274,7 @@ export class SessionClient extends SessionQueries implements Remote {
 
   #finishLate(): void {
     this.#unsettled.hasLate = false;
+    for (const lane of this.#inOrder()?.list ?? []) this.#lanes?.send(lane, { type: "redone" }, "all");
     if (this.#lanes !== null) this.#progress(this.#lanes, null, this.#availableBytes);
     this.#requests.sendRest();
   }
@@ -296,7 +302,11 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   #claim(isResuming = false): void {
-    this.#inOrder()?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, this.#locks.claim(), isResuming);
+    const { hasLate } = this.#unsettled;
+    this.#inOrder()?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, this.#locks.claim(), {
+      ...(isResuming && { isResuming }),
+      ...(hasLate && { hasLate }),
+    });
   }
 
   #rejected(message: ServerMessage & { type: "rejected" }): void {

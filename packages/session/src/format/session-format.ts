@@ -2,7 +2,7 @@
  * The messages of a client session: what stands in the head of each frame of the hot stream.
  *
  * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed, lists,
- *                                      resume, conflict
+ *                                      resume, conflict, redone
  * Server to client:  server-format.ts
  * Leases and locks have formats of their own (lease-format.ts); docs/internals/leases.md says what
  * they are for. A command's payload (the bytes of a write) and the bytes of a read travel as the
@@ -119,7 +119,11 @@ export type ClientMessage =
       readonly locks: readonly LockMessage[];
       /** The welcome has said that the session is suspended, so others may have taken its locks. */
       readonly isResuming?: true;
+      /** It has late changes. Locks that it has released since stay until `redone`. */
+      readonly hasLate?: true;
     }
+  /** All late changes have been sent. */
+  | { readonly type: "redone" }
   /** All servers have answered the claim of a suspended session. Only for the coordinator. */
   | { readonly type: "resume" }
   /** A late change was not applied as it was made. The coordinator notes it for people. */
@@ -189,7 +193,9 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
     case "claim":
       writeLeases(writer.u8(5), message.leases);
       writeLocks(writeInodes(writer, message.openFiles), message.locks);
-      return (message.isResuming === true ? writer.u8(1) : writer).take();
+      return writer.u8((message.isResuming === true ? 1 : 0) | (message.hasLate === true ? 2 : 0)).take();
+    case "redone":
+      return writer.u8(15).take();
     case "resume":
       return writer.u8(13).take();
     case "conflict":
@@ -330,8 +336,12 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       const leases = readLeases(reader);
       const openFiles = readInodes(reader);
       const claim = { type: "claim", leases, openFiles, locks: readList(reader, reader.varint(), readLock) } as const;
-      return reader.remaining > 0 && reader.u8() === 1 ? { ...claim, isResuming: true } : claim;
+      // Version 12 has no flags.
+      const flags = reader.remaining > 0 ? reader.u8() : 0;
+      return { ...claim, ...((flags & 1) === 0 ? {} : { isResuming: true }), ...((flags & 2) === 0 ? {} : { hasLate: true }) };
     }
+    case 15:
+      return { type: "redone" };
     case 13:
       return { type: "resume" };
     case 14:

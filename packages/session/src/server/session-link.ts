@@ -198,6 +198,8 @@ export class SessionLink {
         return this.#lists.add(message);
       case "claim":
         return queue.request(() => this.#claim(message, clientId));
+      case "redone":
+        return queue.request(() => sharing.redone(clientId));
       case "resume":
         return queue.request(() => this.#resume(clientId));
       case "conflict":

@@ -29,6 +29,8 @@ export class Sharing {
   readonly suspendedLocks: SuspendedLocks = new SuspendedLocks(this.locks, this.delegations);
   /** Who has a file open, of those who named it when they gave up the lease on it. */
   readonly #openFiles: Map<InodeNumber, Set<ClientId>> = new Map();
+  /** What clients have claimed that still redo late changes. */
+  readonly #claimedLocks: Map<ClientId, readonly LockRequest[]> = new Map();
   /** Clients from before the start that may still come back. */
   readonly #expected: Set<ClientId> = new Set();
   #waiting: (() => void)[] = [];
@@ -55,11 +57,24 @@ export class Sharing {
     if (isBack) {
       const lost = new Set(lostLocks === "all" ? claim.locks.map(fileKey) : lostLocks.map(fileKey));
       const locks = claim.locks.filter((lock) => !lost.has(fileKey(lock))).map((lock) => requestOf(client, lock));
-      this.locks.claim(client, locks);
-      this.delegations.drop(client);
+      this.#claimedLocks.set(client, locks);
+      if (claim.hasLate === true) for (const lock of locks) this.locks.tryLock(lock);
+      else this.redone(client);
     }
     this.leases.claim(client, claim.leases, (leases) => granted(leases, lostLocks));
     this.#settled(client);
+  }
+
+  /**
+   * Frees the locks that the last claim has not named. Their next holder must see what was changed
+   * under them, so this waits for the late changes of the client.
+   */
+  redone(client: ClientId): void {
+    const locks = this.#claimedLocks.get(client);
+    if (locks === undefined) return;
+    this.#claimedLocks.delete(client);
+    this.locks.claim(client, locks);
+    this.delegations.drop(client);
   }
 
   /**
@@ -205,6 +220,7 @@ export class Sharing {
     this.locks.drop(client);
     this.delegations.drop(client);
     this.suspendedLocks.drop(client);
+    this.#claimedLocks.delete(client);
     this.#forgetOpen(client);
     this.#settled(client);
   }

@@ -4,7 +4,8 @@
  *  - late changes last: each one is applied, or lies below lost+found, or had no data. What was not
  *    applied is reported.
  *  - later work stays: none of them overwrites or removes what another mount has done since.
- *  - no false conflicts: all are applied if no other mount has changed anything meanwhile.
+ *  - no false conflicts: all are applied if no other mount has changed anything meanwhile, or
+ *    taken a lock.
  *
  * It judges by the commands of all mounts, and never by the basis that a mount has noted. The
  * commands that replace late ones join the history at the moment of their redo.
@@ -67,6 +68,8 @@ export class LateWatch {
   readonly #late: Map<ClientId, Submitted[]> = new Map();
   /** What a name's file was created with. */
   readonly #values: Map<InodeNumber, number> = new Map();
+  /** Clients that have lost a lock to another one. */
+  readonly unlocked: Set<ClientId> = new Set();
   #now = 0;
 
   constructor(parts: LateWatchParts) {
@@ -102,7 +105,8 @@ export class LateWatch {
     }
     const own = objectsOf(late.command).join();
     const isInPlace = own === "" || replacements.some(({ command }) => objectsOf(command).join() === own);
-    if (!isInPlace && !this.#wasAnyChangedSince(late)) throw violation("no false conflicts", late, "was not applied");
+    if (!isInPlace && !this.unlocked.has(clientId) && !this.#wasAnyChangedSince(late))
+      throw violation("no false conflicts", late, "was not applied");
     const { command } = late;
     const hasData = (one: Submitted): boolean =>
       command.type === "makeNode"

@@ -314,6 +314,43 @@ describe.each([1, 3])("the locks of a silent mount, with %i servers", (serverCou
     expect(await afterOutage(lockOf("range", "read", 0, 9), lockOf("range", "write", 9, 9), restart)).toEqual([false, true]);
   });
 
+  /** The far mount has appended under a lock, and released that, all without its network. */
+  async function writtenUnderLock() {
+    const bed = await begun(serverCount);
+    const { crowd, mount, far, near, run } = bed;
+    const [own, lock] = [await run(() => far.open("d/a")), lockOf("whole", "write")];
+    await run(() => mount.vfs.lock(own, lock, false));
+    await run(() => far.append("d/a", "1").then(() => mount.vfs.syncAll()));
+    crowd.cutOff(mount);
+    await run(() => far.append("d/a", "2"));
+    const unlocked = mount.vfs.unlock(own, lock);
+    return { ...bed, lock, unlocked, handle: await run(() => near.open("d/a")) };
+  }
+
+  test("a late write does not appear under the lock of another mount", async () => {
+    const { crowd, near, run, tree, syncError, lock, handle } = await writtenUnderLock();
+    await run(() => near.vfs.lock(handle, lock, false));
+    crowd.cutOff(null);
+    expect(String(await syncError())).toContain("another mount has locked the file");
+    expect(await tree()).toMatchObject({ "d/a": "A1", "kept/a": "..2" });
+  });
+
+  test("a mount that asks for the lock during the redo gets it after the late write", async () => {
+    const { crowd, mount, near, run, lock, handle } = await writtenUnderLock();
+    const { listener } = mount.session;
+    let [redo, isResumed] = [(): void => undefined, false];
+    mount.session.listener = listener && {
+      ...listener,
+      onResumed: (late) => ([redo, isResumed] = [() => listener.onResumed?.(late), true]),
+    };
+    crowd.cutOff(null);
+    await crowd.untilNone(() => (isResumed ? [] : ["the return"]));
+    const read = Promise.resolve(near.vfs.lock(handle, lock, true)).then(() => near.tree("d/a"));
+    await crowd.sim.run(crowd.sim.nowUs + 1e6);
+    redo();
+    expect(await run(() => read)).toEqual({ "d/a": "A12" });
+  });
+
   test("stay if the lock of the other mount does not exclude them", async () => {
     expect(await afterOutage(lockOf("whole", "read"), lockOf("whole", "read"), "never")).toEqual([true, true]);
     expect(await afterOutage(lockOf("range", "write", 0, 9), lockOf("range", "write", 10, 19), "after")).toEqual([true, true]);

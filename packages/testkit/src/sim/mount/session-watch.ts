@@ -40,6 +40,10 @@ export function watchSession(mounted: Mounted, parts: MountNodeParts): void {
       else checked(parts, () => late?.finished(session.clientId));
       listener.onSuspended?.(hasLate);
     },
+    onLockTaken: (...what) => {
+      late?.unlocked.add(session.clientId);
+      listener.onLockTaken?.(...what);
+    },
     onResumed: (list) => listener.onResumed?.(late === undefined ? list : watchedList(list, mounted, { ...parts, late }, redo)),
     onSessionLost: (message) => {
       if (plan.keepsSessions || plan.sessionKeepMs === undefined)
