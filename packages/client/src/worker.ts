@@ -4,7 +4,7 @@
  */
 import { CfsError, jsonLogger, SteadyClock, systemClock } from "@cfs/core";
 import type { Clock, ErrorCode, LogLevel } from "@cfs/core";
-import { FuseSession, setReadAhead, minorThatForgetsNames } from "@cfs/gateways/fuse";
+import { FuseSession, setReadAhead } from "@cfs/gateways/fuse";
 import type { SessionOptions } from "@cfs/gateways/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
@@ -69,10 +69,10 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   const starting = { ...config, server: serverText(config.server) };
   let status = (): MountStatus => startingStatus(starting);
   const control = await serveControl(config.mountpoint, "serving", () => status());
-  const mayCacheNames = (): boolean => config.cacheMode === "writeback" || (session.negotiated?.minor ?? 0) >= minorThatForgetsNames;
+  const mayMapDirect = (): boolean => session.negotiated?.flags.includes("directIoAllowMmap") === true;
   const connected = await connectVfs(
     { clock, machineClock, logger },
-    { ...config, name: config.mountpoint, isAlone: config.cacheMode === "writeback", settings: { ...vfsSettings(config), mayCacheNames } },
+    { ...config, name: config.mountpoint, isAlone: config.cacheMode === "writeback", settings: { ...vfsSettings(config), mayMapDirect } },
   );
   const { vfs, remote } = connected;
   const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });

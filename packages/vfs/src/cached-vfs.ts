@@ -215,6 +215,10 @@ export class CachedVfs implements GuardedVfs {
     this.#references.forget(ino, count);
   }
 
+  lookupCount(ino: InodeNumber): number {
+    return this.#references.lookupCount(ino);
+  }
+
   getAttributes(ino: InodeNumber, isExact = true): Awaitable<Entry> {
     return this.#tree.getAttributes(ino, isExact);
   }

@@ -175,7 +175,7 @@ export class DirectoryListing {
     const { name, ino, kind } = entry;
     const cookie = cookieOf(entry.cookie, next);
     const withEntry = listing.withAttributes && inode !== null;
-    if (!listing.take({ name, ino, kind, cookie, entry: withEntry ? this.#entries.of(inode, listing.directory.ino) : null })) return false;
+    if (!listing.take({ name, ino, kind, cookie, entry: withEntry ? this.#entries.of(inode) : null })) return false;
     if (withEntry) this.#references.addLookup(ino);
     listing.cookie = entry.cookie;
     return true;

@@ -22,7 +22,6 @@ import type { Awaitable, Entry } from "./vfs.ts";
 export interface EntriesOptions {
   /** A kernel's write-back cache may hold what was not written yet. */
   readonly kernelOwnsTimes: boolean;
-  readonly mayCacheNames: () => boolean;
 }
 
 /** A file that somebody has open for writing. */
@@ -41,7 +40,6 @@ export class Entries {
   readonly #leases: Pick<Leases, "validityOf">;
   readonly #lazyAtimes: LazyAtimes;
   readonly #kernelOwnsTimes: boolean;
-  readonly #mayCacheNames: () => boolean;
   readonly #written: Map<InodeNumber, Written> = new Map();
   /** Inodes that the kernel has seen with privileges. */
   readonly #privileged: Set<InodeNumber> = new Set();
@@ -50,22 +48,20 @@ export class Entries {
 
   constructor(
     parts: { readonly leases: Pick<Leases, "validityOf">; readonly lazyAtimes: LazyAtimes },
-    { kernelOwnsTimes, mayCacheNames }: EntriesOptions,
+    { kernelOwnsTimes }: EntriesOptions,
   ) {
     this.#leases = parts.leases;
     this.#lazyAtimes = parts.lazyAtimes;
     this.#kernelOwnsTimes = kernelOwnsTimes;
-    this.#mayCacheNames = mayCacheNames;
   }
 
   /**
-   * `parent`: the directory that the name stands in which leads there. While only the server knows
-   * the allocated bytes, and for what gives privileges, the kernel must ask for attributes when
-   * somebody wants them.
+   * Whoever removes or moves a name changes its inode, so the lease on the inode covers its names.
+   * While only the server knows the allocated bytes, and for what gives privileges, the kernel must
+   * ask for attributes when somebody wants them.
    */
-  of(inode: Inode, parent: InodeNumber = inode.ino): Entry {
+  of(inode: Inode): Entry {
     const { attributesMs, entryMs } = this.#leases.validityOf(inode.ino);
-    const names = parent === inode.ino ? entryMs : this.#leases.validityOf(parent).entryMs;
     const written = this.#kernelOwnsTimes ? this.#written.get(inode.ino) : undefined;
     if (written !== undefined && !inode.isAllocatedStale) written.toldSizeBytes = inode.sizeBytes;
     if (isPrivilegedProgram(inode)) this.#privileged.add(inode.ino);
@@ -74,14 +70,14 @@ export class Entries {
       attributes: written === undefined ? attributes : { ...attributes, allocatedBytes: Math.max(blockBytes, attributes.allocatedBytes) },
       validity: {
         attributesMs: inode.isAllocatedStale || hasPrivileges(inode) ? 0 : attributesMs,
-        entryMs: this.#mayCacheNames() ? Math.min(entryMs, names) : 0,
+        entryMs,
       },
     };
   }
 
   /** See `Vfs.missingNameMs`. */
   missingNameMs(parent: InodeNumber): number {
-    return this.#mayCacheNames() ? this.#leases.validityOf(parent).entryMs : 0;
+    return this.#leases.validityOf(parent).entryMs;
   }
 
   /**

@@ -57,6 +57,7 @@ export interface OpenFilesParts {
 export interface OpenFilesOptions {
   readonly bypassPageCache: boolean;
   readonly kernelOwnsTimes: boolean;
+  readonly mayMapDirect: () => boolean;
 }
 
 export type Created = { readonly entry: Entry; readonly file: OpenFile };
@@ -113,16 +114,16 @@ export class OpenFiles {
         if (caller.groups === null && !needsNoCheck(found, flags, caller))
           throw quickError("STALE_HANDLE", `another mount has just created inode ${found.ino} under this name`);
         const file = this.#openInode(found, flags, caller);
-        return this.#created(this.#tree.find(parent, name, caller), parent, file);
+        return this.#created(this.#tree.find(parent, name, caller), file);
       }
-      return this.#created(inode, parent, this.#handleOf(inode, flags & ~openTruncate, caller));
+      return this.#created(inode, this.#handleOf(inode, flags & ~openTruncate, caller));
     });
   }
 
   createUnnamed(parent: InodeNumber, node: NewNode, flags: number, caller: Caller): Awaitable<Created> {
     return this.#commands.change(() => {
       const inode = this.#tree.make(parent, null, node, caller);
-      return this.#created(inode, parent, this.#handleOf(inode, flags & ~openTruncate, caller));
+      return this.#created(inode, this.#handleOf(inode, flags & ~openTruncate, caller));
     });
   }
 
@@ -227,7 +228,9 @@ export class OpenFiles {
     const isExecuted = this.#options.bypassPageCache && (flags & openExecute) !== 0;
     const keepCache = this.#hasPages(ino) && !mustSeeReads && !isExecuted;
     const mustClearSetId = canWrite(opened) && this.#entries.mayShowPrivileges(inode);
-    const direct = (this.#options.bypassPageCache && !isExecuted) || ((appendsHere || isShared) && !mustClearSetId);
+    // mmap(2) needs a descriptor that can read.
+    const mayBeDirect = (flags & openAccessMask) === openWriteOnly || this.#options.mayMapDirect();
+    const direct = mayBeDirect && ((this.#options.bypassPageCache && !isExecuted) || ((appendsHere || isShared) && !mustClearSetId));
     return { handle: opened.handle, keepCache, direct, mustSeeWrites, mustSeeClose: this.#locks.areOn(ino) };
   }
 
@@ -243,9 +246,9 @@ export class OpenFiles {
     return hasPages;
   }
 
-  #created(inode: Inode, parent: InodeNumber, file: OpenFile): Created {
+  #created(inode: Inode, file: OpenFile): Created {
     this.#references.addLookup(inode.ino);
-    return { entry: this.#entries.of(inode, parent), file };
+    return { entry: this.#entries.of(inode), file };
   }
 }
 

@@ -83,6 +83,10 @@ export class References {
     return [...this.#reported];
   }
 
+  lookupCount(ino: InodeNumber): number {
+    return this.#lookups.get(ino);
+  }
+
   addLookup(ino: InodeNumber): void {
     this.#lookups.add(ino, 1);
   }

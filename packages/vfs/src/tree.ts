@@ -90,7 +90,7 @@ export class Tree {
   }
 
   lookup(parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
-    return this.#attempts.run(() => this.#counted(this.find(parent, name, caller), parent));
+    return this.#attempts.run(() => this.#counted(this.find(parent, name, caller)));
   }
 
   withdraw(change: Promise<unknown>): void {
@@ -171,7 +171,7 @@ export class Tree {
   }
 
   makeNode(parent: InodeNumber, name: Name, node: NewNode, caller: Caller): Awaitable<Entry> {
-    return this.#commands.change(() => this.#counted(this.make(parent, name, node, caller), parent));
+    return this.#commands.change(() => this.#counted(this.make(parent, name, node, caller)));
   }
 
   /** The new inode, inside a change. `name` null: without a name. */
@@ -196,7 +196,7 @@ export class Tree {
   link(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
     return this.#commands.change(() => {
       this.#commands.apply({ type: "link", ino, parent, name, caller, time: this.#commands.now() });
-      return this.#counted(this.inodeOf(ino), parent);
+      return this.#counted(this.inodeOf(ino));
     });
   }
 
@@ -262,9 +262,9 @@ export class Tree {
     });
   }
 
-  #counted(inode: Inode, parent: InodeNumber): Entry {
+  #counted(inode: Inode): Entry {
     this.#references.addLookup(inode.ino);
-    return this.#entries.of(inode, parent);
+    return this.#entries.of(inode);
   }
 }
 

@@ -29,10 +29,10 @@ export interface CachedVfsOptions {
   /** Reads and writes of files pass by the page cache of the front end's kernel; maps still use it. Default false. */
   readonly bypassPageCache: boolean;
   /**
-   * False when the front end's kernel cannot invalidate all names, and other mounts may change them:
-   * then it must ask for every name each time. Default: true.
+   * False when the front end's kernel cannot map a file that was opened for direct access (before
+   * Linux 6.6). Default: true.
    */
-  readonly mayCacheNames: () => boolean;
+  readonly mayMapDirect: () => boolean;
 }
 
 export const cachedVfsDefaults: CachedVfsOptions = {
@@ -46,7 +46,7 @@ export const cachedVfsDefaults: CachedVfsOptions = {
   isReadOnly: false,
   kernelOwnsTimes: false,
   bypassPageCache: false,
-  mayCacheNames: () => true,
+  mayMapDirect: () => true,
 };
 
 export type CachedVfsSettings = Partial<Omit<CachedVfsOptions, "cache">> & { readonly cache?: Partial<CacheBudgets> };

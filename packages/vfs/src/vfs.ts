@@ -176,6 +176,11 @@ export interface Vfs {
   lookup(parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry>;
   /** Gives back `count` lookups of an inode. Never fails. */
   forget(ino: InodeNumber, count: number): void;
+  /**
+   * How many lookups of the inode were not given back. A Vfs that invalidates names must have this
+   * method: the front end remembers the names in its kernel only then.
+   */
+  lookupCount?(ino: InodeNumber): number;
   /** With `isExact` false, `allocatedBytes` may be an estimate, which needs no request. */
   getAttributes(ino: InodeNumber, isExact?: boolean): Awaitable<Entry>;
   setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry>;

@@ -43,13 +43,22 @@ function isAwaited(code: number, awaited: Awaited): boolean {
   return awaited !== "none" && (awaited === "all" ? all : names).has(code);
 }
 
-/** How the answer to a change waits; null when it only waits for its result, whatever happens. */
-export function waitOfChange<T>(vfs: Vfs, code: number, awaited: Awaited, result: Awaitable<T>): AwaitedChange<T> | null {
+/**
+ * How the answer to a change waits; null when it only waits for its result, whatever happens.
+ * `call` is what the Vfs returned, and `result` what the session made of it.
+ */
+export function waitOfChange<T>(
+  vfs: Vfs,
+  code: number,
+  awaited: Awaited,
+  call: Awaitable<unknown>,
+  result: Awaitable<T>,
+): AwaitedChange<T> | null {
   const mustBeDurable = isAwaited(code, awaited);
-  const mayBeWithdrawn = result instanceof Promise && names.has(code);
+  const mayBeWithdrawn = call instanceof Promise && names.has(code);
   if (!mustBeDurable && !mayBeWithdrawn) return null;
   const change = new AwaitedChange(result, () => (mustBeDurable ? vfs.whenDurable() : undefined));
-  if (mayBeWithdrawn) change.onInterrupt = () => vfs.withdraw(result);
+  if (mayBeWithdrawn) change.onInterrupt = () => vfs.withdraw(call);
   return change;
 }
 

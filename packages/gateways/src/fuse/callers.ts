@@ -17,13 +17,13 @@ let isProcOfOurNamespace: boolean | null = null;
  * both are the same.
  */
 function isOurProc(): boolean {
-  isProcOfOurNamespace ??= /^NSpid:\s*\d+$/m.test(readStatus("self") ?? "");
+  isProcOfOurNamespace ??= /^NSpid:\s*\d+$/m.test(readProc("self", "status") ?? "");
   return isProcOfOurNamespace;
 }
 
-function readStatus(thread: number | "self"): string | null {
+function readProc(thread: number | "self", file: "status" | "stack"): string | null {
   try {
-    return readFileSync(`/proc/${thread}/status`, "latin1");
+    return readFileSync(`/proc/${thread}/${file}`, "latin1");
   } catch {
     // No /proc, or one that hides the processes of others.
     return null;
@@ -31,7 +31,7 @@ function readStatus(thread: number | "self"): string | null {
 }
 
 function statusOf(threadId: number): string | null {
-  return threadId > 0 && isOurProc() ? readStatus(threadId) : null;
+  return threadId > 0 && isOurProc() ? readProc(threadId, "status") : null;
 }
 
 /**
@@ -74,6 +74,16 @@ function hasCapability(threadId: number, bit: bigint): boolean | null {
     // Its namespaces are hidden from this process.
     return null;
   }
+}
+
+/**
+ * Whether the thread waits for us while it resolves a path, so that it holds no lock of a
+ * directory. Only root may read the stack, and only a thread that sleeps has a whole one.
+ */
+export function isWalkingPath(threadId: number): boolean | null {
+  const stack = threadId > 0 && isOurProc() ? readProc(threadId, "stack") : null;
+  if (stack === null || !/fuse_.*(syscall|ret_from_fork)/s.test(stack)) return null;
+  return /link_path_walk|(path|filename)_(lookup|parent)at/.test(stack);
 }
 
 /**

@@ -9,6 +9,7 @@ import type { Awaitable, Caller, Invalidation, Vfs, VfsWait } from "@cfs/vfs";
 import type { DirectWrites } from "./direct-writes.ts";
 import type { Presented } from "./encode.ts";
 import type { PagePool } from "./direntries.ts";
+import type { KernelNames } from "./kernel-names.ts";
 import type { Replies } from "./replies.ts";
 import type { Request } from "./request.ts";
 
@@ -24,8 +25,7 @@ export type Undo<T> = (vfs: Vfs, value: T) => void;
 export interface Context {
   readonly vfs: Vfs;
   readonly replies: Replies;
-  /** The kernel has read the last page of this open directory (invalidate.ts). */
-  listed(handle: number, isOpen: boolean): void;
+  readonly names: KernelNames;
   readonly pages: PagePool;
   readonly presented: Presented | null;
   readonly isReadOnly: boolean;
@@ -50,6 +50,8 @@ export interface Context {
   shutDown(): void;
   readonly directWrites: DirectWrites;
   answer<T>(request: Request, result: Awaitable<T>, reply: ReplyWith<T>, undo: Undo<T> | null, wait?: Wait): void;
+  /** The same, but `convert` gets the result first, even if the reply has to wait. */
+  answerAs<T>(request: Request, result: Awaitable<T>, convert: (value: T) => T, reply: ReplyWith<T>, undo: Undo<T> | null): void;
 }
 
 /** Tells the Vfs that nobody waits for a request any more. */

@@ -47,14 +47,21 @@ export class DirectoryPage {
     this.#presented = presented;
   }
 
-  /** A function of its own, to be handed to the Vfs. False: this entry did not fit. */
+  hasRoomFor(name: string): boolean {
+    return !this.#isReleased && this.#lengthBytes + this.#bytesOf(name) <= this.#limitBytes;
+  }
+
+  #bytesOf(name: string): number {
+    return (this.#withAttributes ? entryOutBytes : 0) + ((direntBytes + name.length + 7) & ~7);
+  }
+
+  /** False: this entry did not fit. */
   readonly take = (entry: DirectoryEntry): boolean => {
-    if (this.#isReleased) return false;
     const { name, ino, cookie, kind } = entry;
+    if (!this.hasRoomFor(name)) return false;
     const headBytes = this.#withAttributes ? entryOutBytes : 0;
-    const bytes = headBytes + ((direntBytes + name.length + 7) & ~7);
+    const bytes = this.#bytesOf(name);
     const begin = this.#lengthBytes;
-    if (begin + bytes > this.#limitBytes) return false;
     let at = begin >>> 2;
     if (this.#withAttributes) {
       if (entry.entry === null) {

@@ -11,4 +11,3 @@ export { FuseSession } from "./session.ts";
 export type { SessionParts, SessionStatistics } from "./session.ts";
 export { deviceOfMount, setReadAhead } from "./readahead.ts";
 export { notifyThreadsMax } from "./invalidate.ts";
-export { minorThatForgetsNames } from "./protocol.ts";

@@ -97,6 +97,7 @@ function wishedFlags(wish: InitWish): InitFlagName[] {
     "handleKillprivV2",
     "setxattrExtended",
     "initExtended",
+    "hasExpireOnly",
     "directIoAllowMmap",
     "hasResend",
   ];

@@ -3,25 +3,27 @@
  *
  * Message: fuse_out_header with the code in place of the error and unique 0, then
  * fuse_notify_inval_inode_out | node number 8 | offset 8 | length 8 | (length 0: to the end; offset -1: attributes alone) or
- * fuse_notify_inval_entry_out | parent 8 | name length 4 | flags 4 |, name, NUL. Nothing more for all names (FUSE_NOTIFY_INC_EPOCH, Linux 6.16).
+ * fuse_notify_inval_entry_out | parent 8 | name length 4 | flags 4 |, name, NUL.
  *
  * The kernel takes locks for it that may be free only once another request is answered. So messages
  * are written on another thread, one batch at a time, and no request may wait for an invalidation
  * but those that docs/internals/fuse.md names. What is asked for twice while waiting is sent once.
  */
-import { Fifo, shardKeyOf } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import { Fifo } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import type { Invalidation } from "@cfs/vfs";
 import type { Device } from "./device.ts";
 import { nodeOf } from "./encode.ts";
-import { notifyCode, outHeaderBytes } from "./protocol.ts";
+import { expireOnly, notifyCode, outHeaderBytes } from "./protocol.ts";
 
 const high = 0x1_0000_0000;
 /** Messages per write on the other thread, so that one batch stays small. */
 const batchMax = 1024;
 
-export function encodeInvalidation(what: Invalidation): Buffer {
-  if (what.kind === "names" || what.kind === "namesOf") return header(outHeaderBytes, notifyCode.increaseEpoch);
+/** What one message can invalidate. */
+export type Notice = Exclude<Invalidation, { readonly kind: "names" | "namesOf" }>;
+
+function encodeNotice(what: Notice, canExpireNames: boolean): Buffer {
   if (what.kind !== "entry") {
     const message = header(outHeaderBytes + 24, notifyCode.invalidateInode);
     write64(message, 16, nodeOf(what.ino));
@@ -35,6 +37,7 @@ export function encodeInvalidation(what: Invalidation): Buffer {
   const message = header(outHeaderBytes + 16 + what.name.length + 1, notifyCode.invalidateEntry);
   write64(message, 16, nodeOf(what.parent));
   message.writeUInt32LE(what.name.length, 24);
+  message.writeUInt32LE(canExpireNames ? expireOnly : 0, 28);
   message.write(what.name, 32, "latin1");
   return message;
 }
@@ -59,11 +62,8 @@ function write64(target: Buffer, at: number, value: number): void {
   target.writeUInt32LE(Math.floor(value / high), at + 4);
 }
 
-function keyOf(what: Invalidation): string {
+function keyOf(what: Notice): string {
   switch (what.kind) {
-    case "names":
-    case "namesOf":
-      return "names";
     case "entry":
       return `${what.parent}/${what.name}`;
     case "pages":
@@ -74,105 +74,115 @@ function keyOf(what: Invalidation): string {
   }
 }
 
+export const pageThreadsMax = 32;
+const nameThreadsMax = 16;
 /**
  * Writes that may wait in the kernel at once. Each needs a descriptor and a thread of libuv's pool.
  */
-export const notifyThreadsMax = 32;
+export const notifyThreadsMax: number = pageThreadsMax + nameThreadsMax;
 
 /**
- * What can wait for different locks of the kernel has different queues:
+ * What can wait for different locks of the kernel has different queues and threads:
  * - INVAL_ENTRY waits for the lock of a directory, whose holder may wait for pages of a file.
- * - Pages stay locked while their request waits for the lease on their slot. Another mount may keep
- *   that slot until this one has given back a second slot. So each slot has its own queue.
- * - Attributes and the epoch of names wait for nothing.
+ * - Pages stay locked while their request waits for the lease on their file. Another mount may keep
+ *   that lease until this one has given back a second one. So each file has its own queue.
+ * - Attributes wait for nothing.
  */
 export class Invalidator {
-  readonly #device: Pick<Device, "notify">;
+  /** The kernel knows FUSE_EXPIRE_ONLY. Without it, a name is detached. */
+  canExpireNames = false;
+  readonly #pageThreads: Threads;
+  readonly #nameThreads: Threads;
   readonly #entries: Queue;
-  readonly #unlocked: Queue;
-  /** By slot, while they have work. */
-  readonly #pages: Map<number, Queue> = new Map();
-  readonly #waitingForThread: Fifo<() => void> = new Fifo();
-  #threadCount = 0;
-  /**
-   * Open directories whose last page the kernel may still be reading. True: names expired since.
-   */
-  readonly #listings: Map<number, boolean> = new Map();
+  readonly #attributes: Queue;
+  /** By file, while they have work. */
+  readonly #pages: Map<InodeNumber, Queue> = new Map();
   #isClosed = false;
 
   constructor(device: Pick<Device, "notify">) {
-    this.#device = device;
-    this.#entries = new Queue(device);
-    this.#unlocked = new Queue(device);
+    this.#pageThreads = new Threads(device, pageThreadsMax);
+    this.#nameThreads = new Threads(device, nameThreadsMax);
+    this.#entries = new Queue((notices) => this.#send(this.#nameThreads, notices));
+    const ownThread = new Threads(device, 1);
+    this.#attributes = new Queue((notices) => this.#send(ownThread, notices));
   }
 
   /**
    * Resolves when the kernel has forgotten; never rejects: what the kernel does not know, it need
    * not forget.
    */
-  invalidate(what: Invalidation): Promise<void> {
+  invalidate(what: Notice): Promise<void> {
     if (this.#isClosed) return Promise.resolve();
     if (what.kind === "entry") return this.#entries.add(what);
-    if (what.kind === "inode" || what.kind === "pages") return this.#dropPages(shardKeyOf(what.ino), what);
-    if (what.kind === "names" || what.kind === "namesOf") for (const handle of this.#listings.keys()) this.#listings.set(handle, true);
-    return this.#unlocked.add(what);
+    if (what.kind === "attributes") return this.#attributes.add(what);
+    const send = (notices: readonly Notice[]): Promise<void> => this.#send(this.#pageThreads, notices);
+    const queue = this.#pages.get(what.ino) ?? new Queue(send, () => this.#pages.delete(what.ino));
+    this.#pages.set(what.ino, queue);
+    return queue.add(what);
   }
 
   /** In turns, because there may be millions. */
   async invalidateInodes(inodes: readonly InodeNumber[]): Promise<void> {
-    for (let at = 0; at < inodes.length; at += batchMax)
-      await Promise.all(inodes.slice(at, at + batchMax).map((ino) => this.invalidate({ kind: "inode", ino })));
-  }
-
-  /**
-   * The kernel asks for the next page of a directory, or closes it. It stamps the names of a page
-   * with the epoch at which it reads the reply, and that may be after they were invalidated
-   * (fuse_direntplus_link in fs/fuse/readdir.c). Such names are invalidated again here.
-   */
-  listed(handle: number, isOpen: boolean): void {
-    if (this.#listings.get(handle) === true) this.#unlocked.add({ kind: "names" }).catch(() => undefined); // It never rejects.
-    if (isOpen) this.#listings.set(handle, false);
-    else this.#listings.delete(handle);
-  }
-
-  #dropPages(slot: number, what: Invalidation): Promise<void> {
-    const queue = this.#pages.get(slot) ?? new Queue({ notify: (messages) => this.#notify(messages) }, () => this.#pages.delete(slot));
-    this.#pages.set(slot, queue);
-    return queue.add(what);
-  }
-
-  async #notify(messages: Uint8Array): ReturnType<Device["notify"]> {
-    while (this.#threadCount === notifyThreadsMax) await new Promise<void>((resolve) => this.#waitingForThread.push(resolve));
-    this.#threadCount++;
-    try {
-      return await this.#device.notify(messages);
-    } finally {
-      this.#threadCount--;
-      this.#waitingForThread.shift()?.();
+    for (let at = 0; at < inodes.length; at += batchMax) {
+      const notices = inodes.slice(at, at + batchMax).map((ino): Notice => ({ kind: "inode", ino }));
+      await this.#send(this.#pageThreads, notices);
     }
+  }
+
+  /** It waits for the lock of no other directory. `onStart` is called when it has a thread. */
+  expireNames(parent: InodeNumber, names: readonly Name[], onStart: () => void): Promise<void> {
+    const notices = names.map((name): Notice => ({ kind: "entry", parent, name }));
+    return this.#send(this.#nameThreads, notices, onStart);
+  }
+
+  #send(threads: Threads, notices: readonly Notice[], onStart?: () => void): Promise<void> {
+    return threads.run(async (device) => {
+      onStart?.();
+      if (!this.#isClosed) await device.notify(Buffer.concat(notices.map((what) => encodeNotice(what, this.canExpireNames))));
+    });
   }
 
   close(): void {
     this.#isClosed = true;
-    for (const queue of [this.#entries, this.#unlocked, ...this.#pages.values()]) queue.close();
+  }
+}
+
+/** Limits how many writes wait in the kernel at once. */
+class Threads {
+  readonly #device: Pick<Device, "notify">;
+  readonly #waiting: Fifo<() => void> = new Fifo();
+  #freeCount: number;
+
+  constructor(device: Pick<Device, "notify">, count: number) {
+    this.#device = device;
+    this.#freeCount = count;
+  }
+
+  async run(write: (device: Pick<Device, "notify">) => Promise<void>): Promise<void> {
+    while (this.#freeCount === 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
+    this.#freeCount--;
+    try {
+      await write(this.#device);
+    } finally {
+      this.#freeCount++;
+      this.#waiting.shift()?.();
+    }
   }
 }
 
 class Queue {
-  readonly #device: Pick<Device, "notify">;
+  readonly #send: (notices: readonly Notice[]) => Promise<void>;
   readonly #onIdle: (() => void) | null;
-  readonly #waiting = new Map<string, Invalidation>();
+  readonly #waiting = new Map<string, Notice>();
   #running: Promise<void> | null = null;
   #next: Promise<void> | null = null;
-  #isClosed = false;
 
-  constructor(device: Pick<Device, "notify">, onIdle: (() => void) | null = null) {
+  constructor(send: (notices: readonly Notice[]) => Promise<void>, onIdle: (() => void) | null = null) {
     this.#onIdle = onIdle;
-    this.#device = device;
+    this.#send = send;
   }
 
-  add(what: Invalidation): Promise<void> {
-    if (this.#isClosed) return Promise.resolve();
+  add(what: Notice): Promise<void> {
     this.#waiting.set(keyOf(what), what);
     if (this.#running === null) {
       this.#running = this.#run();
@@ -192,18 +202,11 @@ class Queue {
   async #run(): Promise<void> {
     // Leaves the caller's turn first, so that all it asks for goes in one batch.
     await Promise.resolve();
-    const messages = [...this.#waiting.values()].map(encodeInvalidation);
+    const notices = [...this.#waiting.values()];
     this.#waiting.clear();
-    for (let from = 0; from < messages.length && !this.#isClosed; from += batchMax) {
-      await this.#device.notify(Buffer.concat(messages.slice(from, from + batchMax)));
-    }
+    for (let from = 0; from < notices.length; from += batchMax) await this.#send(notices.slice(from, from + batchMax));
     if (this.#next !== null) return;
     this.#running = null;
     this.#onIdle?.();
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    this.#waiting.clear();
   }
 }

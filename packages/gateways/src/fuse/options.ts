@@ -1,7 +1,8 @@
 /** Options of a session: what each means, its unit, default and range. */
+import { release } from "node:os";
 import { CfsError, type IdRange } from "@cfs/core";
 import type { Awaited } from "./awaited-change.ts";
-import { isDying } from "./callers.ts";
+import { isDying, isWalkingPath } from "./callers.ts";
 import type { DeviceLayout } from "./device.ts";
 import type { Presented } from "./encode.ts";
 import { inHeaderBytes, writeInBytes } from "./protocol.ts";
@@ -59,6 +60,10 @@ export interface SessionOptions {
    * Default: as /proc says.
    */
   readonly isDying?: (threadId: number) => boolean | null;
+  /** Whether a thread is resolving a path; null when it cannot be seen. Default: as /proc says. */
+  readonly isWalkingPath?: (threadId: number) => boolean | null;
+  /** Default: as uname(2) reports it. */
+  readonly kernelRelease?: string;
   /**
    * The server has been away for so long that the session releases interrupted callers that it
    * cannot see. Default: never.
@@ -109,6 +114,8 @@ export function completeOptions(options: SessionOptions, layout: DeviceLayout): 
     allowedIds: options.allowedIds ?? null,
     pendingMax,
     isDying: options.isDying ?? isDying,
+    isWalkingPath: options.isWalkingPath ?? isWalkingPath,
+    kernelRelease: options.kernelRelease ?? release(),
     isOutOfReach: options.isOutOfReach ?? (() => false),
     beforeRequests: options.beforeRequests ?? (() => undefined),
     trace: options.trace ?? process.env["CFS_FUSE_TRACE"] !== undefined,

@@ -156,9 +156,12 @@ export const fsyncDataOnly = 0x1;
 /** fuse_setxattr_in.setxattr_flags */
 export const setxattrKillSetGid = 0x1;
 
-export const notifyCode = { invalidateInode: 2, invalidateEntry: 3, resend: 7, increaseEpoch: 8 } as const;
-/** FUSE_NOTIFY_INC_EPOCH came with protocol 7.44, in Linux 6.16. */
-export const minorThatForgetsNames = 44;
+/** fuse_rename2_in.flags */
+export const renameExchange = 0x2;
+
+export const notifyCode = { invalidateInode: 2, invalidateEntry: 3, resend: 7 } as const;
+/** fuse_notify_inval_entry_out.flags */
+export const expireOnly = 0x1;
 
 /** open(2) flags of Linux on x86-64 and arm64 that matter here. */
 export const openFlag = {

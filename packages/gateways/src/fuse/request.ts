@@ -84,6 +84,11 @@ export class Request {
     return inodeOfNode(this.#word(4), this.#word(5));
   }
 
+  /** The same as the kernel numbers it, and not checked. */
+  get node(): number {
+    return this.#word(5) * high + this.#word(4);
+  }
+
   /** Body fields, by byte offset. The dispatcher has checked that the fixed part is there. */
   u32(offset: number): number {
     return this.#words[(this.#begin + offset) >>> 2] as number;

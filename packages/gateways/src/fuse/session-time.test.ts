@@ -242,8 +242,8 @@ describe("invalidation", () => {
     const bench = begin();
     let open = (): void => undefined;
     bench.kernel.holdNotify = new Promise((resolve) => (open = resolve));
-    const inode = { kind: "inode", ino: 65_536 as never } as const;
-    const other = { kind: "inode", ino: 131_072 as never } as const;
+    const inode = { kind: "attributes", ino: 65_536 as never } as const;
+    const other = { kind: "attributes", ino: 131_072 as never } as const;
     const first = bench.session.invalidate(inode);
     await turn();
     const rest = [bench.session.invalidate(other), bench.session.invalidate(inode), bench.session.invalidate(other)];

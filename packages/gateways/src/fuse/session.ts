@@ -9,18 +9,19 @@
  * flush at the end of the turn in which they settle.
  * Source: Documentation/filesystems/fuse of the kernel, and its fs/fuse/dev.c for INTERRUPT.
  */
-import { CfsError, ChurnMap, type Clock, type IdRange, type InodeNumber, type Logger, mayActAs, nobodyId } from "@cfs/core";
-import type { Awaitable, Caller, Invalidation, Vfs } from "@cfs/vfs";
+import { CfsError, ChurnMap, type Clock, type InodeNumber, type Logger } from "@cfs/core";
+import type { Awaitable, Invalidation, Vfs } from "@cfs/vfs";
 import { waitOfChange } from "./awaited-change.ts";
-import { idsOf, unnamedId } from "./callers.ts";
 import type { Context, Operation, ReplyWith, Undo, Wait } from "./context.ts";
 import type { Device } from "./device.ts";
 import { DirectWrites } from "./direct-writes.ts";
 import { PagePool } from "./direntries.ts";
+import { nodeOf } from "./encode.ts";
 import { errno, errnoOf } from "./errno.ts";
 import { decodeInit, encodeInit, negotiate, type Negotiated } from "./init.ts";
 import { Interrupts } from "./interrupts.ts";
 import { encodeResend, Invalidator } from "./invalidate.ts";
+import { KernelNames } from "./kernel-names.ts";
 import { attributeOperations } from "./operations/attributes.ts";
 import { directoryOperations } from "./operations/directories.ts";
 import { fileOperations } from "./operations/files.ts";
@@ -31,6 +32,7 @@ import { completeOptions, type SessionOptions } from "./options.ts";
 import { inHeaderBytes, type InitFlagName, initOutBytes, minorThatJudgesFlags, opcode } from "./protocol.ts";
 import { Replies } from "./replies.ts";
 import { Request } from "./request.ts";
+import { RequestCallers } from "./request-callers.ts";
 
 export interface SessionParts {
   readonly vfs: Vfs;
@@ -56,6 +58,7 @@ interface Pending {
   readonly low: number;
   readonly upper: number;
   readonly name: string;
+  readonly node: number;
   readonly wait: Wait | null;
   readonly threadId: number;
   readonly isGivenUpByTheDying: boolean;
@@ -80,11 +83,6 @@ function keyOf(low: number, upper: number): number {
   return (upper & 0x7fff_ffff) * 0x1_0000_0000 + low;
 }
 
-/** A user or group that the machine has no grant for. No kernel has judged what nobody may do. */
-function squashed(ids: IdRange, uid: number, gid: number, pid: number): Caller {
-  return { uid: mayActAs(ids, uid) ? uid : nobodyId, gid: mayActAs(ids, gid) ? gid : nobodyId, pid, groups: [] };
-}
-
 export class FuseSession {
   /** What was negotiated; rejects when the session ends before. */
   readonly ready: Promise<Negotiated>;
@@ -95,6 +93,7 @@ export class FuseSession {
   readonly ended: Promise<number>;
   readonly #vfs: Vfs;
   readonly #device: Device;
+  readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #options: Required<SessionOptions>;
   readonly #replies: Replies;
@@ -108,7 +107,6 @@ export class FuseSession {
   #context: Context;
   readonly #readyResolvers = Promise.withResolvers<Negotiated>();
   readonly #endedResolvers = Promise.withResolvers<number>();
-  #caller: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
   #state: "starting" | "serving" | "ended" = "starting";
   #negotiated: Negotiated | null = null;
   #isInBatch = false;
@@ -123,6 +121,7 @@ export class FuseSession {
   constructor(parts: SessionParts, options: SessionOptions = {}) {
     this.#vfs = parts.vfs;
     this.#device = parts.device;
+    this.#clock = parts.clock;
     this.#logger = parts.logger;
     this.#options = completeOptions(options, parts.device.layout);
     const presented = this.#options.presented;
@@ -151,11 +150,19 @@ export class FuseSession {
   }
 
   #makeContext(flags: readonly InitFlagName[]): Context {
-    const { presented, readOnly, defaultPermissions, maxReadBytes } = this.#options;
+    const { presented, readOnly, defaultPermissions, maxReadBytes, isWalkingPath, kernelRelease } = this.#options;
+    const callers = new RequestCallers(this.#vfs, this.#options);
+    const hasRequestIn = (directory: InodeNumber): boolean =>
+      [...this.#pending.values()].some(({ node, name }) => node === nodeOf(directory) && name !== "GETATTR");
+    this.#invalidator.canExpireNames = flags.includes("hasExpireOnly");
     return {
       vfs: this.#vfs,
       replies: this.#replies,
       pages: new PagePool(),
+      names: new KernelNames(
+        { vfs: this.#vfs, invalidator: this.#invalidator, clock: this.#clock, isWalkingPath, hasRequestIn },
+        { canExpire: flags.includes("hasExpireOnly"), isAlone: flags.includes("writebackCache"), kernelRelease },
+      ),
       presented,
       isReadOnly: readOnly,
       hasDefaultPermissions: defaultPermissions,
@@ -163,21 +170,26 @@ export class FuseSession {
       hasExtendedSetxattr: flags.includes("setxattrExtended"),
       maxReadBytes,
       isJudgedForFlags: (this.#negotiated?.minor ?? 0) >= minorThatJudgesFlags,
-      invalidate: (what) => this.#invalidator.invalidate(what),
+      invalidate: (what) => this.invalidate(what),
       invalidateAll: () => this.#invalidator.invalidateInodes(this.#vfs.knownToKernel()),
-      listed: (handle, isOpen) => this.#invalidator.listed(handle, isOpen),
       shutDown: () => this.#shutDown(),
       directWrites: this.#directWrites,
-      caller: (request) => this.#callerOf(request),
-      changer: (request, ino) => this.#changerOf(request, ino),
-      storedUid: (uid) => presented?.uid ?? uid,
-      storedGid: (gid) => presented?.gid ?? gid,
+      caller: (request) => callers.callerOf(request),
+      changer: (request, ino) => callers.changerOf(request, ino),
+      storedUid: (uid) => callers.storedUid(uid),
+      storedGid: (gid) => callers.storedGid(gid),
       answer: (request, result, reply, undo, wait) => {
-        const change = undo === null ? waitOfChange(this.#vfs, request.opcode, this.#options.awaited, result) : null;
+        const change = undo === null ? waitOfChange(this.#vfs, request.opcode, this.#options.awaited, result, result) : null;
         this.#answer(request, change?.result ?? result, reply, undo, change ?? wait ?? null);
+      },
+      answerAs: (request, call, convert, reply, undo) => {
+        const result = call instanceof Promise ? call.then(convert) : convert(call);
+        const change = undo === null ? waitOfChange(this.#vfs, request.opcode, this.#options.awaited, call, result) : null;
+        this.#answer(request, change?.result ?? result, reply, undo, change);
       },
     };
   }
+
   get negotiated(): Negotiated | null {
     return this.#negotiated;
   }
@@ -197,7 +209,7 @@ export class FuseSession {
   }
 
   async #forget(what: Invalidation, done: (() => void) | undefined): Promise<void> {
-    await this.#invalidator.invalidate(what);
+    await this.invalidate(what);
     done?.();
   }
 
@@ -206,7 +218,8 @@ export class FuseSession {
    * invalidate.ts.
    */
   invalidate(what: Invalidation): Promise<void> {
-    return this.#invalidator.invalidate(what);
+    if (what.kind === "names") return this.#context.names.expire("all");
+    return what.kind === "namesOf" ? this.#context.names.expire(what.ino) : this.#invalidator.invalidate(what);
   }
 
   statistics(): SessionStatistics {
@@ -363,25 +376,6 @@ export class FuseSession {
     if (pending.isGivenUpByTheDying) this.#answerError(pending, errno.EINTR);
   }
 
-  #callerOf(request: Request): Caller {
-    const { uid, gid, pid } = request;
-    const last = this.#caller;
-    const storedUid = this.#context.storedUid(uid);
-    const storedGid = this.#context.storedGid(gid);
-    const ids = this.#options.allowedIds;
-    if (ids !== null && !(mayActAs(ids, storedUid) && mayActAs(ids, storedGid))) return squashed(ids, storedUid, storedGid, pid);
-    if (last.uid === storedUid && last.gid === storedGid && last.pid === pid) return last;
-    this.#caller = { uid: storedUid, gid: storedGid, pid, groups: null };
-    return this.#caller;
-  }
-
-  #changerOf(request: Request, ino: InodeNumber): Caller {
-    const caller = this.#callerOf(request);
-    if (request.uid !== unnamedId || !this.#vfs.mayHaveSetId(ino)) return caller;
-    const ids = idsOf(request.pid);
-    return ids === null ? caller : { ...caller, uid: this.#context.storedUid(ids.uid), gid: this.#context.storedGid(ids.gid) };
-  }
-
   #answer<T>(request: Request, result: Awaitable<T>, reply: ReplyWith<T>, undo: Undo<T> | null, wait: Wait | null): void {
     const low = request.uniqueLow;
     const upper = request.uniqueHigh;
@@ -390,7 +384,8 @@ export class FuseSession {
       return;
     }
     const name = operations[request.opcode]?.name ?? "";
-    const pending: Pending = { low, upper, name, wait, threadId: request.pid, isGivenUpByTheDying: undo !== null, isAnswered: false };
+    const { node, pid: threadId } = request;
+    const pending: Pending = { low, upper, name, node, wait, threadId, isGivenUpByTheDying: undo !== null, isAnswered: false };
     this.#pending.set(keyOf(low, upper), pending);
     if (this.#pending.size >= this.#options.pendingMax && !this.#isPaused) {
       this.#isPaused = true;

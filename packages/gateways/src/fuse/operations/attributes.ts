@@ -14,14 +14,16 @@ const replyAttributes: ReplyWith<Entry> = (replies, low, upper, entry) => replie
 const replyBytes: ReplyWith<Uint8Array> = (replies, low, upper, bytes) => replies.bytes(low, upper, bytes);
 
 function getAttributes(context: Context, request: Request): void {
-  context.answer(request, context.vfs.getAttributes(request.ino), replyAttributes, undoNothing);
+  const { ino, pid } = request;
+  const result = context.names.gated(ino, pid, context.vfs.getAttributes(ino));
+  context.answerAs(request, result, (entry) => context.names.attributes(entry), replyAttributes, undoNothing);
 }
 
 function statx(context: Context, request: Request): void {
   const reply: ReplyWith<Entry> = (replies, low, upper, entry) => {
     encodeStatx(replies.words, replies.open(low, upper, statxOutBytes), entry, context.presented);
   };
-  context.answer(request, context.vfs.getAttributes(request.ino), reply, undoNothing);
+  context.answerAs(request, context.vfs.getAttributes(request.ino), (entry) => context.names.attributes(entry), reply, undoNothing);
 }
 
 /**
@@ -58,7 +60,8 @@ function setAttributes(context: Context, request: Request): void {
   if (change.uid !== undefined) change = { ...change, uid: context.storedUid(change.uid) };
   if (change.gid !== undefined) change = { ...change, gid: context.storedGid(change.gid) };
   if (change.sizeBytes !== undefined && request.u32(0) & setattrValid.handle) change = { ...change, handle: request.u64(8) };
-  context.answer(request, context.vfs.setAttributes(request.ino, change, caller), replyAttributes, null);
+  const result = context.vfs.setAttributes(request.ino, change, caller);
+  context.answerAs(request, result, (entry) => context.names.attributes(entry), replyAttributes, null);
 }
 
 function readSymlink(context: Context, request: Request): void {

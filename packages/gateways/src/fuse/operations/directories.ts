@@ -1,5 +1,5 @@
 /** Operations on open directories. */
-import type { OpenFile } from "@cfs/vfs";
+import type { DirectoryEntry, OpenFile } from "@cfs/vfs";
 import { undoNothing, type Context, type Operation, type ReplyWith, type Undo } from "../context.ts";
 import { DirectoryPage } from "../direntries.ts";
 import { opcode, openReply } from "../protocol.ts";
@@ -28,15 +28,20 @@ function list(context: Context, request: Request, withAttributes: boolean): void
   const limitBytes = Math.min(request.u32(16), pageBytesMax);
   const cookie = request.u64(8);
   const handle = request.u64(0);
-  context.listed(handle, true);
+  const { ino, pid } = request;
   const page = new DirectoryPage(context.pages, limitBytes, withAttributes, context.presented);
   const giveUp = (): void => {
     giveBack(context.vfs, { kind: "entries", inodes: page.inodes });
     page.release();
   };
+  const take = (listed: DirectoryEntry): boolean => {
+    if (listed.entry === null || !page.hasRoomFor(listed.name)) return page.take(listed);
+    const entry = context.names.present(ino, listed.name, listed.entry, pid);
+    return page.take(entry === listed.entry ? listed : { ...listed, entry });
+  };
   let done;
   try {
-    done = context.vfs.readDirectory(handle, cookie, withAttributes, page.take);
+    done = context.vfs.readDirectory(handle, cookie, withAttributes, take);
   } catch (reason) {
     giveUp();
     throw reason;
@@ -55,7 +60,6 @@ function rethrowAfter(action: () => void, reason: unknown): never {
 }
 
 function release(context: Context, request: Request): void {
-  context.listed(request.u64(0), false);
   context.vfs.releaseDirectory(request.u64(0));
   context.replies.empty(request.uniqueLow, request.uniqueHigh);
 }

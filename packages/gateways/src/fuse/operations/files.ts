@@ -88,8 +88,11 @@ function create(context: Context, request: Request): void {
   const flags = request.u32(0);
   const node = newNode("file", request.u32(4), request.u32(8));
   const caller = context.caller(request);
-  const created = context.vfs.create(request.ino, request.name(16), node, vfsFlags(context, flags), caller);
-  context.answer(request, created, replyCreated(context, flags), null);
+  const { ino, pid } = request;
+  const name = request.name(16);
+  const created = context.vfs.create(ino, name, node, vfsFlags(context, flags), caller);
+  const named = ({ entry, file }: Created): Created => ({ entry: context.names.present(ino, name, entry, pid), file });
+  context.answerAs(request, created, named, replyCreated(context, flags), null);
 }
 
 /** TMPFILE has CREATE's body; its name means nothing. */

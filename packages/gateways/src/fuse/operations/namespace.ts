@@ -1,8 +1,8 @@
 /** Operations on names: lookup, make, link, remove, rename. */
-import { CfsError } from "@cfs/core";
-import type { Entry, FileKind, NewNode } from "@cfs/vfs";
+import { CfsError, type InodeNumber, type Name } from "@cfs/core";
+import type { Awaitable, Entry, FileKind, NewNode } from "@cfs/vfs";
 import type { Context, Operation, ReplyWith, Undo } from "../context.ts";
-import { opcode, typeBitsByKind } from "../protocol.ts";
+import { opcode, renameExchange, typeBitsByKind } from "../protocol.ts";
 import type { Request } from "../request.ts";
 
 export const replyEntry: ReplyWith<Entry> = (replies, low, upper, entry) => replies.entry(low, upper, entry);
@@ -25,15 +25,31 @@ export function newNode(kind: FileKind, mode: number, umask: number, rdev = 0, t
 
 /** Names "." and ".." come only from an NFS export and mean the inode itself and its parent. */
 function lookup(context: Context, request: Request): void {
+  const { vfs, names } = context;
+  const { ino, pid } = request;
   const name = request.name(0);
   const caller = context.caller(request);
-  if (context.vfs.lacksName(request.ino, name, caller))
-    context.replies.noEntry(request.uniqueLow, request.uniqueHigh, context.vfs.missingNameMs?.(request.ino) ?? 0);
-  else context.answer(request, context.vfs.lookup(request.ino, name, caller), replyEntry, forgetEntry);
+  if (vfs.lacksName(ino, name, caller))
+    context.replies.noEntry(request.uniqueLow, request.uniqueHigh, names.missing(ino, name, vfs.missingNameMs?.(ino) ?? 0));
+  else context.answerAs(request, vfs.lookup(ino, name, caller), (entry) => names.found(ino, name, entry, pid), replyEntry, forgetEntry);
+}
+
+function answerNewName(context: Context, request: Request, name: Name, made: Awaitable<Entry>): void {
+  const { ino, pid } = request;
+  context.answerAs(request, made, (entry) => context.names.present(ino, name, entry, pid), replyEntry, null);
+}
+
+function makeNamed(context: Context, request: Request, name: Name, node: NewNode): void {
+  answerNewName(context, request, name, context.vfs.makeNode(request.ino, name, node, context.caller(request)));
+}
+
+function forgetLookups({ vfs, names }: Context, ino: InodeNumber, count: number): void {
+  vfs.forget(ino, count);
+  names.forgotten(ino);
 }
 
 function forget(context: Context, request: Request): void {
-  context.vfs.forget(request.ino, request.u64(0));
+  forgetLookups(context, request.ino, request.u64(0));
 }
 
 /** fuse_batch_forget_in: | count 4 | padding 4 |, then pairs of node number 8 and lookups 8. */
@@ -41,22 +57,20 @@ function batchForget(context: Context, request: Request): void {
   const count = request.u32(0);
   if (count * 16 > request.bodyBytes - 8)
     throw new CfsError("CORRUPT", `FUSE BATCH_FORGET of ${count} inodes in ${request.bodyBytes} bytes`);
-  for (let at = 8; at < 8 + count * 16; at += 16) context.vfs.forget(request.inode(at), request.u64(at + 8));
+  for (let at = 8; at < 8 + count * 16; at += 16) forgetLookups(context, request.inode(at), request.u64(at + 8));
 }
 
 /** fuse_mknod_in: | mode 4 | rdev 4 | umask 4 | padding 4 |, name. */
 function makeNode(context: Context, request: Request): void {
   const mode = request.u32(0);
   const node = newNode(kindOf(mode), mode, request.u32(8), request.u32(4));
-  const entry = context.vfs.makeNode(request.ino, request.name(16), node, context.caller(request));
-  context.answer(request, entry, replyEntry, null);
+  makeNamed(context, request, request.name(16), node);
 }
 
 /** fuse_mkdir_in: | mode 4 | umask 4 |, name. */
 function makeDirectory(context: Context, request: Request): void {
   const node = newNode("directory", request.u32(0), request.u32(4));
-  const entry = context.vfs.makeNode(request.ino, request.name(8), node, context.caller(request));
-  context.answer(request, entry, replyEntry, null);
+  makeNamed(context, request, request.name(8), node);
 }
 
 /** Name, then target. */
@@ -65,21 +79,20 @@ function makeSymlink(context: Context, request: Request): void {
   const target = request.text(request.next);
   if (target.length === 0) throw new CfsError("NOT_FOUND", "an empty symlink target");
   const node = newNode("symlink", 0o777, 0, 0, Buffer.from(target, "latin1"));
-  context.answer(request, context.vfs.makeNode(request.ino, name, node, context.caller(request)), replyEntry, null);
+  makeNamed(context, request, name, node);
 }
 
 /** fuse_link_in: | old node number 8 |, name; the header names the new parent. */
 function link(context: Context, request: Request): void {
-  const entry = context.vfs.link(request.inode(0), request.ino, request.name(8), context.caller(request));
-  context.answer(request, entry, replyEntry, null);
+  const name = request.name(8);
+  answerNewName(context, request, name, context.vfs.link(request.inode(0), request.ino, name, context.caller(request)));
 }
 
-function unlink(context: Context, request: Request): void {
-  context.answer(request, context.vfs.unlink(request.ino, request.name(0), context.caller(request)), replyEmpty, null);
-}
-
-function removeDirectory(context: Context, request: Request): void {
-  context.answer(request, context.vfs.removeDirectory(request.ino, request.name(0), context.caller(request)), replyEmpty, null);
+function remove(context: Context, request: Request, call: "unlink" | "removeDirectory"): void {
+  const { ino } = request;
+  const name = request.name(0);
+  const done = context.vfs[call](ino, name, context.caller(request));
+  context.answerAs(request, done, () => context.names.removed(ino, name), replyEmpty, null);
 }
 
 /**
@@ -88,8 +101,10 @@ function removeDirectory(context: Context, request: Request): void {
 function renameAt(context: Context, request: Request, namesAt: number, flags: number): void {
   const name = request.name(namesAt);
   const newName = request.name(request.next);
-  const done = context.vfs.rename(request.ino, name, request.inode(0), newName, flags, context.caller(request));
-  context.answer(request, done, replyEmpty, null);
+  const [parent, newParent] = [request.ino, request.inode(0)];
+  const done = context.vfs.rename(parent, name, newParent, newName, flags, context.caller(request));
+  const moveNames = (): void => context.names.renamed(parent, name, newParent, newName, (flags & renameExchange) !== 0);
+  context.answerAs(request, done, moveNames, replyEmpty, null);
 }
 
 export const namespaceOperations: Readonly<Record<number, Operation>> = {
@@ -100,8 +115,8 @@ export const namespaceOperations: Readonly<Record<number, Operation>> = {
   [opcode.mkdir]: { name: "MKDIR", bodyBytesMin: 10, mutates: true, run: makeDirectory },
   [opcode.symlink]: { name: "SYMLINK", bodyBytesMin: 4, mutates: true, run: makeSymlink },
   [opcode.link]: { name: "LINK", bodyBytesMin: 10, mutates: true, run: link },
-  [opcode.unlink]: { name: "UNLINK", bodyBytesMin: 2, mutates: true, run: unlink },
-  [opcode.rmdir]: { name: "RMDIR", bodyBytesMin: 2, mutates: true, run: removeDirectory },
+  [opcode.unlink]: { name: "UNLINK", bodyBytesMin: 2, mutates: true, run: (context, request) => remove(context, request, "unlink") },
+  [opcode.rmdir]: { name: "RMDIR", bodyBytesMin: 2, mutates: true, run: (context, request) => remove(context, request, "removeDirectory") },
   [opcode.rename]: { name: "RENAME", bodyBytesMin: 12, mutates: true, run: (context, request) => renameAt(context, request, 8, 0) },
   [opcode.rename2]: {
     name: "RENAME2",

@@ -1,0 +1,76 @@
+/**
+ * Keeps path walks out of a directory whose old names the kernel cannot expire yet.
+ *
+ * Before the kernel uses a cached name, it checks the permissions of the directory. If it has no
+ * valid attributes, it sends a GETATTR, and holds no lock for it. The gate delays that reply.
+ *
+ * A thread that holds the lock of the directory sends the same GETATTR, and the expiry waits for
+ * that thread. So the gate asks /proc which kind of thread it has. If /proc does not tell, threads
+ * wait until the expiry has stalled. Then they pass one at a time, the newest first, because the
+ * older ones came while another thread had the lock.
+ * Source: may_lookup() and may_create() in fs/namei.c, fuse_permission() in fs/fuse/dir.c.
+ */
+import type { Clock } from "@cfs/core";
+
+export interface WalkGateParts {
+  readonly clock: Clock;
+  /** Null when it cannot be seen. */
+  readonly isWalkingPath: (threadId: number) => boolean | null;
+  /** Another request for the directory waits for the Vfs, so that one may hold the lock. */
+  readonly hasOtherRequest: () => boolean;
+}
+
+interface Held {
+  readonly threadId: number;
+  readonly pass: () => void;
+}
+
+export const checkMs = 10;
+/** The expiry has stalled after so many checks without progress. */
+export const stallChecks = 10;
+
+export class WalkGate {
+  readonly #parts: WalkGateParts;
+  readonly #walkers: Held[] = [];
+  readonly #unknown: Held[] = [];
+  #quietChecks = 0;
+  #cancelCheck: (() => void) | null = null;
+  #isOpen = false;
+
+  constructor(parts: WalkGateParts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves when the thread may have the attributes of the directory. */
+  pass(threadId: number): Promise<void> {
+    return new Promise((pass) => (this.#isOpen ? pass() : this.#sort({ threadId, pass })));
+  }
+
+  /** The kernel has expired some names. */
+  progressed(): void {
+    this.#quietChecks = 0;
+  }
+
+  open(): void {
+    this.#isOpen = true;
+    this.#cancelCheck?.();
+    for (const { pass } of [...this.#walkers.splice(0), ...this.#unknown.splice(0)]) pass();
+  }
+
+  #sort(held: Held): void {
+    const isWalking = this.#parts.isWalkingPath(held.threadId);
+    if (isWalking === false) return held.pass();
+    (isWalking === true ? this.#walkers : this.#unknown).push(held);
+    if (isWalking === null) this.#cancelCheck ??= this.#parts.clock.after(checkMs, () => this.#check());
+  }
+
+  #check(): void {
+    this.#cancelCheck = null;
+    // A thread that was still running has a stack now.
+    for (const held of this.#unknown.splice(0)) this.#sort(held);
+    this.#quietChecks = this.#unknown.length === 0 || this.#parts.hasOtherRequest() ? 0 : this.#quietChecks + 1;
+    if (this.#quietChecks < stallChecks) return;
+    this.#quietChecks = 0;
+    this.#unknown.pop()?.pass();
+  }
+}
