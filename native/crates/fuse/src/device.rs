@@ -15,6 +15,9 @@ pub const REPLY_WORDS: usize = 4;
 const PARTS_MAX: usize = 1023;
 /// A batch ends once it holds this much, so that a burst of large writes touches few slots.
 const BATCH_BYTES_MAX: usize = 8 << 20;
+const NOTIFY_STORE: u32 = 4;
+/// fuse_out_header and fuse_notify_store_out.
+const STORE_HEAD_BYTES: usize = 40;
 
 #[derive(Debug, PartialEq, Eq)]
 pub struct Batch {
@@ -157,12 +160,28 @@ impl Notifier {
                 break;
             }
             let (message, after) = rest.split_at(length);
-            // SAFETY: the slice is readable for its length.
-            let result = retry(|| unsafe { libc::write(self.fd.as_raw_fd(), message.as_ptr().cast(), message.len()) });
+            let result = match <[u8; STORE_HEAD_BYTES]>::try_from(message) {
+                Ok(head) if head[4..8] == NOTIFY_STORE.to_ne_bytes() => self.raise_size(head),
+                // SAFETY: the slice is readable for its length.
+                _ => retry(|| unsafe { libc::write(self.fd.as_raw_fd(), message.as_ptr().cast(), message.len()) }),
+            };
             results.push(result.err().unwrap_or(0));
             rest = after;
         }
         results
+    }
+
+    /// Sends a FUSE_NOTIFY_STORE of one byte that the kernel cannot read. The kernel raises the size of the file first, and then
+    /// fails with EFAULT before it changes a page (fuse_notify_store). A real byte could overwrite what a program has just written.
+    fn raise_size(&self, mut head: [u8; STORE_HEAD_BYTES]) -> Result<(), c_int> {
+        head[..4].copy_from_slice(&(STORE_HEAD_BYTES as u32 + 1).to_ne_bytes());
+        let vectors =
+            [iovec { iov_base: head.as_mut_ptr().cast(), iov_len: head.len() }, iovec { iov_base: std::ptr::null_mut(), iov_len: 1 }];
+        // SAFETY: writev only reads, and the kernel reports an address that it cannot read as EFAULT.
+        match retry(|| unsafe { libc::writev(self.fd.as_raw_fd(), vectors.as_ptr(), 2) }) {
+            Err(libc::EFAULT) => Ok(()),
+            result => result,
+        }
     }
 }
 

@@ -4,12 +4,13 @@
  * Invariant: each request is answered exactly once. An answer that comes by a promise keeps only the request's unique number,
  * since the slot is used again.
  */
-import type { InodeNumber } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
 import type { Awaitable, Caller, Invalidation, Vfs, VfsWait } from "@cfs/vfs";
 import type { DirectWrites } from "./direct-writes.ts";
 import type { Presented } from "./encode.ts";
 import type { PagePool } from "./direntries.ts";
 import type { KernelNames } from "./kernel-names.ts";
+import type { KernelSizes } from "./kernel-sizes.ts";
 import type { Replies } from "./replies.ts";
 import type { Request } from "./request.ts";
 
@@ -24,8 +25,10 @@ export type Undo<T> = (vfs: Vfs, value: T) => void;
 
 export interface Context {
   readonly vfs: Vfs;
+  readonly clock: Clock;
   readonly replies: Replies;
   readonly names: KernelNames;
+  readonly sizes: KernelSizes;
   readonly pages: PagePool;
   readonly presented: Presented | null;
   readonly isReadOnly: boolean;
@@ -42,7 +45,7 @@ export interface Context {
   storedGid(gid: number): number;
   /** The kernel has judged who may set which inode flag (Linux 5.13). */
   readonly isJudgedForFlags: boolean;
-  /** Resolves when the kernel has forgotten, and written back what it held. Only LSEEK and IOCTL may wait for it: docs/internals/fuse.md. */
+  /** Resolves when the kernel has forgotten, and written back what it held. Few replies may wait for it: docs/internals/fuse.md. */
   invalidate(what: Invalidation): Promise<void>;
   /** The same for everything that the kernel knows. */
   invalidateAll(): Promise<void>;

@@ -20,10 +20,25 @@ const high = 0x1_0000_0000;
 /** Messages per write on the other thread, so that one batch stays small. */
 const batchMax = 1024;
 
-/** What one message can invalidate. */
-export type Notice = Exclude<Invalidation, { readonly kind: "names" | "namesOf" }>;
+/** What one message can say: an invalidation, or that a file has at least this size. */
+export type Notice =
+  | Exclude<Invalidation, { readonly kind: "names" | "namesOf" }>
+  | { readonly kind: "size"; readonly ino: InodeNumber; readonly sizeBytes: number };
+
+/**
+ * fuse_notify_store_out | node number 8 | offset 8 | length 4 | padding 4 |, for the last byte of
+ * the file. The byte itself is left out, so no page changes (Notifier in native/crates/fuse).
+ */
+function encodeSize(ino: InodeNumber, sizeBytes: number): Buffer {
+  const message = header(outHeaderBytes + 24, notifyCode.store);
+  write64(message, 16, nodeOf(ino));
+  write64(message, 24, sizeBytes - 1);
+  message.writeUInt32LE(1, 32);
+  return message;
+}
 
 function encodeNotice(what: Notice, canExpireNames: boolean): Buffer {
+  if (what.kind === "size") return encodeSize(what.ino, what.sizeBytes);
   if (what.kind !== "entry") {
     const message = header(outHeaderBytes + 24, notifyCode.invalidateInode);
     write64(message, 16, nodeOf(what.ino));
@@ -68,6 +83,7 @@ function keyOf(what: Notice): string {
       return `${what.parent}/${what.name}`;
     case "pages":
       return `${what.ino} from ${what.offsetBytes} for ${what.lengthBytes}`;
+    case "size":
     case "inode":
     case "attributes":
       return `${what.ino} ${what.kind}`;

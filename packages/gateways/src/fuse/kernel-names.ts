@@ -10,11 +10,13 @@
 import { setImmediate } from "node:timers/promises";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Awaitable, Entry, Vfs } from "@cfs/vfs";
+import type { KernelSizes } from "./kernel-sizes.ts";
 import { NameExpiry, type NameExpiryParts } from "./name-expiry.ts";
 import { type NameRecord, NameTable } from "./name-table.ts";
 
 export interface KernelNamesParts extends NameExpiryParts {
   readonly vfs: Pick<Vfs, "lookupCount">;
+  readonly sizes: Pick<KernelSizes, "told">;
 }
 
 export interface KernelNamesOptions {
@@ -81,8 +83,9 @@ export class KernelNames {
     return this.#expiresLoosely ? 0 : this.#add(directory, name, directory, Math.min(validMs, missingMsMax));
   }
 
-  /** The kernel must not cache the attributes of a directory whose gate is closed. */
+  /** All attributes pass here. Those of a directory whose gate is closed must not be cached. */
   attributes(entry: Entry): Entry {
+    this.#parts.sizes.told(entry.attributes.ino, entry.attributes.sizeBytes);
     const gate = this.#tracked?.expiry.gateOf(entry.attributes.ino) ?? null;
     return gate === null ? entry : { attributes: entry.attributes, validity: { ...entry.validity, attributesMs: 0 } };
   }

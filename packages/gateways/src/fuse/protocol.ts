@@ -156,10 +156,12 @@ export const fsyncDataOnly = 0x1;
 /** fuse_setxattr_in.setxattr_flags */
 export const setxattrKillSetGid = 0x1;
 
+/** fuse_getattr_in.getattr_flags: a read or a seek asks through an open file. */
+export const getattrHandle = 0x1;
 /** fuse_rename2_in.flags */
 export const renameExchange = 0x2;
 
-export const notifyCode = { invalidateInode: 2, invalidateEntry: 3, resend: 7 } as const;
+export const notifyCode = { invalidateInode: 2, invalidateEntry: 3, store: 4, resend: 7 } as const;
 /** fuse_notify_inval_entry_out.flags */
 export const expireOnly = 0x1;
 

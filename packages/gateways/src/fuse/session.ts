@@ -22,6 +22,7 @@ import { decodeInit, encodeInit, negotiate, type Negotiated } from "./init.ts";
 import { Interrupts } from "./interrupts.ts";
 import { encodeResend, Invalidator } from "./invalidate.ts";
 import { KernelNames } from "./kernel-names.ts";
+import { KernelSizes } from "./kernel-sizes.ts";
 import { attributeOperations } from "./operations/attributes.ts";
 import { directoryOperations } from "./operations/directories.ts";
 import { fileOperations } from "./operations/files.ts";
@@ -152,17 +153,20 @@ export class FuseSession {
   #makeContext(flags: readonly InitFlagName[]): Context {
     const { presented, readOnly, defaultPermissions, maxReadBytes, isWalkingPath, kernelRelease } = this.#options;
     const callers = new RequestCallers(this.#vfs, this.#options);
+    const sizes = new KernelSizes({ vfs: this.#vfs, invalidator: this.#invalidator });
     const hasRequestIn = (directory: InodeNumber): boolean =>
       [...this.#pending.values()].some(({ node, name }) => node === nodeOf(directory) && name !== "GETATTR");
     this.#invalidator.canExpireNames = flags.includes("hasExpireOnly");
     return {
       vfs: this.#vfs,
+      clock: this.#clock,
       replies: this.#replies,
       pages: new PagePool(),
       names: new KernelNames(
-        { vfs: this.#vfs, invalidator: this.#invalidator, clock: this.#clock, isWalkingPath, hasRequestIn },
+        { vfs: this.#vfs, sizes, invalidator: this.#invalidator, clock: this.#clock, isWalkingPath, hasRequestIn },
         { canExpire: flags.includes("hasExpireOnly"), isAlone: flags.includes("writebackCache"), kernelRelease },
       ),
+      sizes,
       presented,
       isReadOnly: readOnly,
       hasDefaultPermissions: defaultPermissions,

@@ -4,7 +4,7 @@ import type { AttributeChange, Caller, Entry, FileSystemStatistics, Time } from 
 import { idsOf, unnamedId } from "../callers.ts";
 import { undoNothing, type Context, type Operation, type ReplyWith } from "../context.ts";
 import { encodeStatx } from "../encode.ts";
-import { opcode, setattrValid, setxattrKillSetGid, statfsOutBytes, statxOutBytes } from "../protocol.ts";
+import { getattrHandle, opcode, setattrValid, setxattrKillSetGid, statfsOutBytes, statxOutBytes } from "../protocol.ts";
 import type { Request } from "../request.ts";
 import { replyEmpty } from "./namespace.ts";
 import { withSetIdRules } from "./set-id.ts";
@@ -13,9 +13,12 @@ const replyAttributes: ReplyWith<Entry> = (replies, low, upper, entry) => replie
 
 const replyBytes: ReplyWith<Uint8Array> = (replies, low, upper, bytes) => replies.bytes(low, upper, bytes);
 
+/** fuse_getattr_in: | flags 4 | padding 4 | handle 8 |. */
 function getAttributes(context: Context, request: Request): void {
   const { ino, pid } = request;
-  const result = context.names.gated(ino, pid, context.vfs.getAttributes(ino));
+  const needsSize = request.bodyBytes >= 4 && (request.u32(0) & getattrHandle) !== 0 && !context.hasWritebackCache;
+  const found = context.vfs.getAttributes(ino);
+  const result = needsSize ? context.sizes.whenKnown(found) : context.names.gated(ino, pid, found);
   context.answerAs(request, result, (entry) => context.names.attributes(entry), replyAttributes, undoNothing);
 }
 

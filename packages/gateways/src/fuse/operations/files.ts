@@ -58,6 +58,7 @@ function open(context: Context, request: Request): void {
   let file = context.vfs.open(ino, vfsFlags(context, flags), caller);
   if (killSetId) file = killSetIdThen(context, file, ino, caller);
   const reply: ReplyWith<OpenFile> = (replies, low, upper, opened) => {
+    if ((flags & openFlag.truncate) !== 0) context.sizes.told(ino, 0);
     replies.file(low, upper, opened, replyFlags(context, opened, flags), "file");
   };
   // Truncation lasts, so such an open is not given up halfway.
@@ -113,11 +114,11 @@ function read(context: Context, request: Request): void {
   if ((request.u32(20) & directLockOwner) === 0) context.directWrites.cached(request.ino, offsetBytes, length);
   const wait = new Wait();
   const result = context.vfs.read(request.u64(0), offsetBytes, length, wait);
-  if (!(result instanceof Promise)) {
-    context.replies.data(request.uniqueLow, request.uniqueHigh, result, length);
-    return;
-  }
-  const reply: ReplyWith<ReadResult> = (replies, low, upper, data) => replies.data(low, upper, data, length);
+  const { ino } = request;
+  const reply: ReplyWith<ReadResult> = (replies, low, upper, data) => {
+    if (data.lengthBytes < length) context.sizes.told(ino, offsetBytes + data.lengthBytes);
+    replies.data(low, upper, data, length);
+  };
   context.answer(request, result, reply, undoRead, wait);
 }
 
@@ -141,6 +142,26 @@ function writeOptions(context: Context, request: Request, appends: boolean): Wri
   return (flags & writeKillSetId) === 0 ? plain : { ...plain, killSetId: true, caller: context.changer(request, request.ino) };
 }
 
+const pageBytes = 4096;
+/** Only for kernels with larger pages, where the writer itself has locked what we wait for. */
+const dropMsMax = 100;
+
+/**
+ * An append through the page cache has put its bytes where the kernel thought that the file ends.
+ * The writer keeps a last partial page locked, so the reply waits only for whole pages.
+ */
+async function dropAppendedPages(context: Context, ino: InodeNumber, offsetBytes: number, writing: Awaitable<number>): Promise<number> {
+  const count = await writing;
+  const lengthBytes = count - ((offsetBytes + count) % pageBytes);
+  if (lengthBytes >= pageBytes) {
+    const late = Promise.withResolvers<void>();
+    const cancel = context.clock.after(dropMsMax, late.resolve);
+    await Promise.race([context.invalidate({ kind: "pages", ino, offsetBytes, lengthBytes }), late.promise]).finally(cancel);
+  }
+  context.invalidate({ kind: "pages", ino, offsetBytes, lengthBytes: 0 }).catch(() => undefined); // It never rejects.
+  return count;
+}
+
 /** fuse_write_in: | handle 8 | offset 8 | size 4 | write flags 4 | lock owner 8 | flags 4 | padding 4 |, data. */
 function write(context: Context, request: Request): void {
   const handle = request.u64(0);
@@ -151,7 +172,9 @@ function write(context: Context, request: Request): void {
   const appends = appendsToShared(context, request);
   const options = writeOptions(context, request, appends);
   const written = context.vfs.write(handle, offsetBytes, data, options);
-  const seen = isDirect ? context.directWrites.answer(ino, appends ? null : offsetBytes, written) : written;
+  let seen = written;
+  if (isDirect) seen = context.directWrites.answer(ino, appends ? null : offsetBytes, written);
+  else if (appends) seen = dropAppendedPages(context, ino, offsetBytes, written);
   // One that passes by the page cache is not followed by an FSYNC: its flags say that its caller waits for the drives.
   const isAwaited = !options.fromPageCache && (request.u32(32) & openFlag.dataSync) !== 0;
   const awaited = isAwaited ? new AwaitedChange(seen, () => context.vfs.sync(handle, true)) : null;
@@ -171,6 +194,7 @@ function flush(context: Context, request: Request): void {
 function release(context: Context, request: Request): void {
   const released = context.vfs.release(request.u64(0));
   context.directWrites.released(request.ino);
+  context.sizes.released(request.ino);
   context.answer(request, released, replyEmpty, null);
 }
 

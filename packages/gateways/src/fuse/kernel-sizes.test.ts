@@ -1,0 +1,26 @@
+/** When the size in the kernel is raised before a reply. */
+import { inodeNumber } from "@cfs/core";
+import type { Attributes, Entry } from "@cfs/vfs";
+import { expect, test } from "vitest";
+import { KernelSizes } from "./kernel-sizes.ts";
+
+const ino = inodeNumber(2, 1);
+const entryOf = (sizeBytes: number): Entry => ({ attributes: { ino, sizeBytes } as Attributes, validity: { attributesMs: 0, entryMs: 0 } });
+
+test.each([
+  [true, [5, 9, 7]],
+  [false, []],
+])("only a size that the kernel may lack is sent, and before the reply (shared: %s)", async (isShared, wanted) => {
+  const raised: number[] = [];
+  const sizes = new KernelSizes({
+    vfs: { isShared: () => isShared },
+    invalidator: {
+      invalidate: (what) =>
+        new Promise((resolve) => setImmediate(() => resolve(void raised.push("sizeBytes" in what ? what.sizeBytes : 0)))),
+    },
+  });
+  for (const sizeBytes of [0, 5, 5, 9, 8]) await sizes.whenKnown(entryOf(sizeBytes));
+  sizes.told(ino, 3);
+  await sizes.whenKnown(entryOf(7));
+  expect(raised).toEqual(wanted);
+});
