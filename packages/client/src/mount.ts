@@ -61,7 +61,8 @@ export interface Mounted {
   readonly ended: Promise<number>;
 }
 
-const startTimeoutMs = 20_000;
+/** A small or emulated machine needs half a minute to load the program. */
+const startTimeoutMs = 60_000;
 /**
  * A mount stays below 300 MiB, buffers included, also while a million files are walked. The
  * collector is left in peace until the heap and the buffers that hang on it reach the initial size:

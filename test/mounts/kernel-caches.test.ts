@@ -1,0 +1,59 @@
+/**
+ * The kernel of a mount forgets what another mount has changed, and nothing else. Needs root,
+ * /dev/fuse and Python.
+ */
+import { execFileSync } from "node:child_process";
+import { existsSync, readFileSync } from "node:fs";
+import { writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { Cluster } from "@cfs/testkit";
+import type { ClusterMount } from "@cfs/testkit";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
+import { isLong, whySkipped } from "../settings.ts";
+
+describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another mount", () => {
+  let cluster: Cluster;
+  let here: ClusterMount;
+  let there: ClusterMount;
+
+  beforeAll(async () => {
+    cluster = await Cluster.start({ drives: 3 });
+    [here, there] = await Promise.all([cluster.mount({ name: "here" }), cluster.mount({ name: "there" })]);
+  });
+  afterAll(() => cluster.destroy());
+
+  async function expectRight(program: string, name: string, ...args: readonly (string | number)[]): Promise<void> {
+    const paths = [here, there].map(({ path }) => join(path, name));
+    const { stdout, stderr } = await cluster.run("python3", [
+      join(import.meta.dirname, "src", program),
+      name,
+      ...paths,
+      ...args.map(String),
+    ]);
+    expect(stdout + stderr).toBe("right\n");
+  }
+
+  test("a working directory, a running program and an inner mount stay", () => expectRight("names.py", "stay"));
+
+  test("a cached name follows the other mount, however the kernel got it", () => expectRight("names.py", "follow"));
+
+  test("no name is stale in a directory whose lock is always taken", () => expectRight("names.py", "locked", isLong ? 100 : 8));
+
+  test("a descriptor reads all that was appended", () => expectRight("content.py", "grow", isLong ? 2_000 : 150));
+
+  test("a descriptor follows cuts and extensions", () => expectRight("content.py", "resize", isLong ? 2_000 : 60));
+
+  test("they also stay when all leases end", async () => {
+    const [ready, pipe] = [join(cluster.base, "ready"), join(cluster.base, "pipe")];
+    execFileSync("mkfifo", [pipe]);
+    const checked = expectRight("names.py", "outage", ready, pipe);
+    await Promise.race([checked, vi.waitUntil(() => existsSync(ready), 60_000)]);
+    process.kill(cluster.serverPid, "SIGSTOP");
+    try {
+      await expect.poll(() => readFileSync(here.logPath, "utf8")).toContain("longer than the lease");
+    } finally {
+      process.kill(cluster.serverPid, "SIGCONT");
+    }
+    await Promise.all([checked, writeFile(pipe, "")]);
+  });
+});

@@ -1,0 +1,99 @@
+/**
+ * Mounts on Linux 6.1, which cannot expire names and cannot map files that were opened for direct
+ * access. Needs root, User-Mode Linux, a C compiler and Python. CFS_LONG=1 runs all POSIX cases.
+ */
+import { copyFileSync, readdirSync } from "node:fs";
+import { basename, join } from "node:path";
+import { Guest, programArguments, whyNoGuests } from "@cfs/testkit";
+import { buildC, judge, listCases, parseResult } from "@cfs/testkit/posix";
+import type { CaseResult } from "@cfs/testkit/posix";
+import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { isLong } from "../settings.ts";
+
+const whyNot = whyNoGuests();
+if (whyNot !== null) console.warn(`mounts on an old kernel are not tested: ${whyNot}`);
+
+const longMs = 3_600_000;
+const needsWritableRoot = "rmdir/mount-point-is-busy-or-root";
+const scale = isLong ? 10 : 1;
+let guest: Guest;
+
+async function start(): Promise<void> {
+  guest = await Guest.boot({ modules: ["fuse", "loop"], memoryMiB: 2048, coreNumber: 0 });
+  const cfs = [process.execPath, ...programArguments([])].join(" ");
+  const script = `export NODE_COMPILE_CACHE=${process.env["NODE_COMPILE_CACHE"] ?? "/tmp/cache"}
+    mkdir -p /dev/shm drive /mnt/{a,b,uncached}; mount -t tmpfs shm /dev/shm; mkfifo ready; exec 4<>ready
+    truncate -s 8G $SHARED/disk; mkfs.ext4 -q -O ^has_journal $SHARED/disk; mount -o loop $SHARED/disk drive; mkdir drive/data
+    ${cfs} server start --data drive/data --json >ready 2>$SHARED/server.log & read <ready
+    for name in a b; do ${cfs} mount --log $SHARED/$name.log /mnt/$name; done
+    ${cfs} mount --log $SHARED/uncached.log --cache-mode none /mnt/uncached`;
+  await guest.must(script, 300_000);
+}
+
+/** Builds a program of another test, and returns its path in the guest. */
+function program(name: string, folder: string, files: readonly string[], flags: readonly string[] = []): string {
+  const built = buildC({ name, flags, sources: files.map((file) => join(import.meta.dirname, "..", folder, file)) });
+  const path = join(guest.directory, basename(built));
+  copyFileSync(built, path);
+  return path;
+}
+
+function python(script: string, args: string): Promise<string> {
+  return guest.must(`python3 ${join(import.meta.dirname, "src", script)} ${args}`, longMs);
+}
+
+async function failedCases(): Promise<string[]> {
+  const files = readdirSync(join(import.meta.dirname, "../posix/cases")).sort();
+  const cases = program("posix-cases", "posix/cases", files, isLong ? ["-DCASE_SECONDS_MAX=400"] : []);
+  const names = listCases(cases).filter((name, at) => name !== needsWritableRoot && (isLong || name.startsWith("mmap/") || at % 8 === 0));
+  const results = new Map<string, CaseResult>();
+  const failed = (): string[] => names.filter((name) => judge(results.get(name), "cfs", name).type === "fail");
+  // Some cases give another process 100 ms, which a guest on a busy machine can miss.
+  for (let attempt = 0; attempt < 3 && failed().length > 0; attempt++) {
+    const { stdout } = await guest.run(`mkdir /mnt/a/${attempt}; ${cases} /mnt/a/${attempt} ${failed().join(" ")}`, longMs);
+    for (const result of stdout.trim().split("\n").map(parseResult)) results.set(result.name, result);
+  }
+  console.log(`Linux 6.1: ${names.filter((name) => results.get(name)?.status === "pass").length} of ${names.length} cases pass`);
+  return failed().map((name) => `${name}: ${results.get(name)?.detail}`);
+}
+
+describe.skipIf(whyNot !== null)("on Linux 6.1", { timeout: longMs }, () => {
+  beforeAll(start, 400_000);
+  afterAll(() => guest?.close());
+
+  test.each(["a", "uncached"])("shared maps and SQLite's WAL work on mount %s", async (name) => {
+    expect(await python("content.py", `maps /mnt/{${name},b}/maps-${name} 1`)).toBe("right\n");
+  });
+
+  test.each(["grow", "resize", "append"])("a descriptor sees what another mount does: %s", async (name) => {
+    expect(await python("content.py", `${name} /mnt/{a,b}/${name} ${20 * scale}`)).toBe("right\n");
+  });
+
+  test.each(["stay", "follow"])("names %s", async (name) => {
+    expect(await python("names.py", `${name} /mnt/{a,b}/${name}`)).toBe("right\n");
+  });
+
+  test("all mounts append to one file, and change one SQLite database", async () => {
+    expect(await python("append.py", `${30 * scale} /mnt/{a,b,uncached}/lines`)).toContain("all lines are there");
+    expect(await python("sqlite.py", `${3 * scale} /mnt/{a,b,uncached}/base.db`)).toContain("all rows are there");
+  });
+
+  test("two mounts hold one file as a model holds it", async () => {
+    const exerciser = program("exerciser", "differential/src", ["story.h", "story.c", "exerciser.c"]);
+    expect(await guest.must(`${exerciser} /mnt/a/file 7 ${150 * scale} also /mnt/b/file`, longMs)).toContain("right after");
+  });
+
+  test.runIf(isLong)("two mounts and a local file system answer alike", async () => {
+    const differential = program("differential", "differential/src", ["story.h", "tree.h", "story.c", "tree.c", "differential.c"]);
+    const script = `mkdir drive/steps /mnt/a/steps; ${differential} /tmp/drive/steps /mnt/a/steps:/mnt/b/steps 7 3000`;
+    expect(await guest.must(script, longMs)).toContain("equal after");
+  });
+
+  test.runIf(isLong)("two mounts deliver to one Maildir that is read meanwhile", async () => {
+    expect(await python("maildir.py", "25 /mnt/{a,b,b,a,uncached}/Maildir")).toContain("all messages are there");
+  });
+
+  test("the POSIX cases pass", async () => {
+    expect(await failedCases()).toEqual([]);
+  });
+});
