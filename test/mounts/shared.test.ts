@@ -68,6 +68,10 @@ describe.skipIf(reason !== null)("several mounts", () => {
     expect(existsSync(name)).toBe(true);
   });
 
+  test.skipIf(missingPrograms(["python3"]).length > 0)("keep the pages of files that nobody changes", async () => {
+    expect(await said("python3", [python("cached-pages.py"), ...paths("").slice(0, 2)])).toBe("closed: 64 of 64\nmapped: 64 of 64\n");
+  });
+
   test("and a local disk answer alike, step by step", async () => {
     const program = buildC({ name: "differential", sources: ["story.h", "tree.h", "story.c", "tree.c", "differential.c"].map(source) });
     await using reference = openReferenceDirectory();

@@ -27,6 +27,17 @@ export { countedMs, SteadyTime } from "./steady-time.ts";
 export type { CountedMs } from "./steady-time.ts";
 export { jsonLogger, logLevels, systemClock, systemRandom, writeToStderr } from "./system.ts";
 export type { LogLevel } from "./system.ts";
-export { lockEndMax } from "./lease.ts";
-export type { FileLock, GrantedLease, LeaseMode, RecordLease, SlotLease } from "./lease.ts";
+export { isLeaseToWrite, isSlotKey, leaseStrength, lockEndMax, slotOfKey } from "./lease.ts";
+export type {
+  FileLock,
+  GrantedLease,
+  HeldMode,
+  Lease,
+  LeaseKey,
+  LeaseMode,
+  Recall,
+  RecordLease,
+  ReleaseDetails,
+  WantedLease,
+} from "./lease.ts";
 export type { NamesMark, NewNamesAnswer } from "./new-names.ts";

@@ -7,7 +7,7 @@
  * ever answered inside the call.
  */
 import { assert, CfsError } from "@cfs/core";
-import type { ClientId, GrantedLease, InodeNumber } from "@cfs/core";
+import type { ClientId, GrantedLease, InodeNumber, Recall, ReleaseDetails } from "@cfs/core";
 import type { ClientCommand, Placement } from "@cfs/namespace";
 import type { Request } from "@cfs/session";
 import { SessionQueries } from "@cfs/session/client";
@@ -107,8 +107,12 @@ export class MemoryRemote extends SessionQueries implements Remote {
     if (this.#pending.delete(item)) item.reject(new CfsError("INTERRUPTED", "the operation was interrupted"));
   }
 
-  releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[]): void {
-    this.#note(() => this.#server.sharing.release(this.clientId, { type: "release", lease, openFiles }));
+  keepLeases(leases: readonly GrantedLease[]): void {
+    this.#note(() => this.#server.sharing.leases.keep(this.clientId, leases));
+  }
+
+  releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[], details: ReleaseDetails = { kept: [], isAhead: false }): void {
+    this.#note(() => this.#server.sharing.release(this.clientId, { type: "release", lease, openFiles, details }));
   }
 
   closed(ino: InodeNumber): void {
@@ -116,7 +120,7 @@ export class MemoryRemote extends SessionQueries implements Remote {
   }
 
   /** Called by the server. */
-  recalled(lease: GrantedLease): void {
+  recalled(lease: Recall): void {
     this.listener?.onRecall(lease);
   }
 

@@ -8,7 +8,7 @@ import { expect, test } from "vitest";
 import { Attempts } from "./attempts.ts";
 import { Leases, NotLeased } from "./leases.ts";
 import { MustWait } from "./must-wait.ts";
-import { allLeased } from "./testing/all-leased.ts";
+import { allLeased, idleParts } from "./testing/all-leased.ts";
 
 /** Holds so many inodes, the ones that were fetched last; a fetch takes a turn of the loop. */
 class SmallCache {
@@ -86,20 +86,18 @@ test("what one operation needs and the cache never holds is an error, and the ne
 test("an operation that has leases takes the others in their order before it fetches what they are for", async () => {
   const log: string[] = [];
   const leases: Leases = new Leases({
-    clock: systemClock(),
+    ...idleParts(systemClock()),
     take: async (wanted) => {
-      log.push(`take ${wanted.map(({ slot }) => slot).join()}`);
+      log.push(`take ${wanted.map(({ key }) => key % 65_536).join()}`);
       leases.granted(wanted.map((one) => ({ ...one, number: log.length })));
     },
-    forget: () => Promise.resolve(),
-    release: () => undefined,
   });
   const attempts = new Attempts((missing) => {
     log.push(`fetch ${missing.kind}`);
     return Promise.resolve();
   }, leases);
   const steps = [
-    new NotLeased(5, "write", { kind: "xattr", ino: inodeNumber(1, 5), name: "user.x" }),
+    new NotLeased("write", { kind: "xattr", ino: inodeNumber(1, 5), name: "user.x" }),
     // Leased when the step ran, and given back right after it.
     new NotCached({ kind: "inode", ino: inodeNumber(1, 2), withInline: false }),
     new NotCached({ kind: "inode", ino: inodeNumber(1, 2), withInline: false }),

@@ -13,12 +13,13 @@
  * An operation that has leases pinned waits for no turn, and for other leases only in their order:
  * other mounts may wait for what it has.
  */
-import { CfsError, shardKeyCount } from "@cfs/core";
+import { CfsError } from "@cfs/core";
 import { NotCached } from "@cfs/namespace";
 import type { Missing } from "@cfs/namespace";
-import { NotLeased, Operation } from "./leases.ts";
+import { inodeOfRecord, NotLeased } from "./leases.ts";
 import type { Leases } from "./leases.ts";
 import { MustWait } from "./must-wait.ts";
+import { Operation } from "./pins.ts";
 import type { Awaitable } from "./vfs.ts";
 
 /**
@@ -105,22 +106,22 @@ export class Attempts {
    * be given back at once.
    */
   #willChange(reason: Reason): boolean {
-    return reason instanceof NotLeased && this.#leases.isWriter(reason.slot);
+    return reason instanceof NotLeased && this.#leases.isWriter(reason.ino);
   }
 
-  /** However it waits for its lease: the slot must not be kept back for the pages that it holds. */
+  /** However it waits for its lease: that must not be kept back for the pages that it holds. */
   #waitSafely(reason: Reason, operation: Operation, attempt: number, isAhead: boolean): Promise<void> {
     const wait = (): Promise<void> => this.#waitFor(reason, operation, attempt, isAhead);
-    return reason instanceof NotLeased && reason.holdsPages ? this.#leases.waitWithPages(reason.slot, wait) : wait();
+    return reason instanceof NotLeased && reason.holdsPages ? this.#leases.waitWithPages(reason.ino, wait) : wait();
   }
 
   async #waitFor(reason: Reason, operation: Operation, attempt: number, isAhead: boolean): Promise<void> {
     if (reason instanceof MustWait) return reason.until();
     if (reason instanceof NotLeased && !this.#comesAlong(reason, operation, attempt)) return this.#leases.acquire(operation, reason);
     if (operation.pinned.size === 0) while (this.#turn !== null && !isAhead) await this.#turn;
-    else if (!operation.pinned.has(slotOf(reason.missing))) {
+    else if (!operation.hasPinned(inodeOfRecord(reason.missing))) {
       // Its lease may be gone by now, and a fetch would wait for it out of order.
-      return this.#leases.acquire(operation, new NotLeased(slotOf(reason.missing), "read", reason.missing));
+      return this.#leases.acquire(operation, new NotLeased("read", reason.missing));
     }
     // A fetch for a change joins no prefetch, which would wait for the gate.
     await this.#fetch(reason.missing, isAhead || (reason instanceof NotLeased && reason.mode === "write"));
@@ -130,9 +131,9 @@ export class Attempts {
    * Whether a fetch is enough. Not for an operation that has leases already, which others may wait
    * for, or that somebody else was faster than.
    */
-  #comesAlong({ missing, mode, slot }: NotLeased, { pinned }: Operation, attempt: number): boolean {
+  #comesAlong({ missing, mode, ino }: NotLeased, { pinned }: Operation, attempt: number): boolean {
     const isFetched = mode === "read" || missing.kind !== "xattr";
-    return isFetched && pinned.size === 0 && attempt < attemptsBeforePin && !this.#leases.isRecalled(slot);
+    return isFetched && pinned.size === 0 && attempt < attemptsBeforePin && !this.#leases.isRecalled(ino);
   }
 
   /**
@@ -162,10 +163,6 @@ export class Attempts {
   }
 }
 
-function slotOf(missing: Missing): number {
-  return (missing.kind === "dirent" ? missing.parent : missing.ino) % shardKeyCount;
-}
-
 type Reason = NotCached | NotLeased | MustWait;
 
 /** Rethrows everything else. */
@@ -176,7 +173,7 @@ function reasonToWait(reason: unknown): Reason {
 
 function toChange(reason: Reason): Reason {
   if (!(reason instanceof NotLeased)) return reason;
-  const changed = new NotLeased(reason.slot, "write", reason.missing);
+  const changed = new NotLeased("write", reason.missing);
   changed.holdsPages = reason.holdsPages;
   return changed;
 }

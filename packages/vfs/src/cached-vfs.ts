@@ -38,7 +38,7 @@ import type { DataReader, Remote } from "./remote.ts";
 import { Seals } from "./seals.ts";
 import { SendWindow } from "./send-window.ts";
 import { sessionEvents } from "./session-events.ts";
-import { dropSlot, forgetSlot } from "./slot-forgetting.ts";
+import { forgetLease, givingBack } from "./slot-forgetting.ts";
 import type { SlotForgettingParts } from "./slot-forgetting.ts";
 import { SpaceGate } from "./space-gate.ts";
 import { Tree } from "./tree.ts";
@@ -117,12 +117,11 @@ export class CachedVfs implements GuardedVfs {
   constructor(parts: CachedVfsParts, settings: CachedVfsSettings = {}) {
     const { remote, clock, logger } = parts;
     const options = withDefaults(settings);
-    const leases = new Leases({
-      clock,
+    const leases: Leases = new Leases({
+      ...givingBack(clock, () => this.#forgetting),
       take: (wanted) => remote.takeLeases(wanted),
-      release: (lease) => remote.releaseLease(lease, lease.mode === "none" ? dropSlot(this.#forgetting, lease.slot) : []),
       // Before late changes the kernel was told to forget everything, and it has got nothing since.
-      forget: (slot, keep, gate) => (this.#late.isPending ? Promise.resolve() : forgetSlot(this.#forgetting, slot, keep, gate)),
+      forget: (key, keep, gate) => (this.#late.isPending ? Promise.resolve() : forgetLease(this.#forgetting, key, keep, gate)),
     });
     const lazyAtimes = new LazyAtimes(clock);
     const entries = new Entries({ leases, lazyAtimes }, options);
@@ -146,6 +145,7 @@ export class CachedVfs implements GuardedVfs {
     this.#leases = leases;
     this.#locks = locks;
     this.#forgetting = {
+      remote,
       state,
       durability,
       references,

@@ -4,11 +4,11 @@
  * Invariant: an answer is taken in only when it was asked in this session and the state still accepts it (partial-state.ts);
  * a refused answer is no error, the step asks again.
  */
-import { shardKeyCount, shardKeyOf } from "@cfs/core";
 import type { InodeNumber, Name, RecordLease } from "@cfs/core";
 import type { Missing } from "@cfs/namespace";
 import type { Durability } from "./durability.ts";
 import { KeptNames } from "./kept-names.ts";
+import { inodeOfRecord } from "./leases.ts";
 import type { Leases } from "./leases.ts";
 import type { PartialState } from "./partial-state.ts";
 import type { DirectoryPrefetch } from "./prefetch.ts";
@@ -18,7 +18,7 @@ import type { ListedEntry, Remote } from "./remote.ts";
 export interface Question {
   readonly seq: number;
   readonly epoch: number;
-  /** How many slots had been given back (leases.ts). */
+  /** How many leases had been given back (leases.ts). */
   readonly releases: number;
 }
 
@@ -32,7 +32,7 @@ export interface FetcherParts {
   readonly remote: Remote;
   readonly state: PartialState;
   readonly durability: Durability;
-  readonly leases: Pick<Leases, "releaseCount" | "isTrueSince" | "isHeld" | "isContested" | "isPinned">;
+  readonly leases: Pick<Leases, "releaseCount" | "isTrueSince" | "isHeld" | "isContested" | "isPinned" | "isWriter" | "fetches">;
 }
 
 export class Fetcher {
@@ -67,19 +67,21 @@ export class Fetcher {
     return { seq: this.#durability.lastSeq, epoch: this.#durability.epoch, releases: this.#leases.releaseCount };
   }
 
-  /** Whether the answer is still true of the slot of this inode. */
+  /** Whether the answer is still true of this inode. */
   mayTake(question: Question, ino: InodeNumber): boolean {
     return this.#isLeasedSince(question, ino) && this.#state.accepts(question.seq);
   }
 
   #isLeasedSince({ epoch, releases }: Question, ino: InodeNumber): boolean {
-    return epoch === this.#durability.epoch && this.#leases.isTrueSince(ino % shardKeyCount, releases);
+    return epoch === this.#durability.epoch && this.#leases.isTrueSince(ino, releases);
   }
 
-  /** `forChange`: with a lease to write. Nothing is fetched beside it then, because others wait for the slot. */
+  /** `forChange`: with a lease to write. Nothing is fetched beside it then, because others wait for the lease. */
   fetch(missing: Missing, forChange = false): Promise<void> {
     const key = forChange ? `${keyOf(missing)} to change` : keyOf(missing);
-    return this.#inFlight.get(key) ?? (forChange ? null : this.#prefetched(missing)) ?? this.#start(key, missing, forChange);
+    const fetched = this.#inFlight.get(key) ?? (forChange ? null : this.#prefetched(missing)) ?? this.#start(key, missing, forChange);
+    if (!forChange && this.#leases.isHeld(inodeOfRecord(missing))) this.#leases.fetches(fetched);
+    return fetched;
   }
 
   /** One page of a listing; not taken into the state. It may lack the newest access times. */
@@ -89,7 +91,7 @@ export class Fetcher {
     if (!isSettled && !durability.isAllDurable && !this.#state.accepts(durability.seqBeforeAtimes)) await durability.whenDurable();
     const question = isSettled ? this.#askSettled() : { ...this.ask(), seq: durability.seqBeforeAtimes };
     const { entries, isEnd } = await this.#remote.fetchDirectory(parent, cookie, limit, withInline, isSettled ? "held" : "read");
-    // It may have passed the release of a slot. A later lease must not make those inodes true.
+    // It may have passed the release of a lease. A later lease must not make those inodes true.
     return { question, entries: isSettled ? entries.map((entry) => this.#trueEntry(entry, question)) : entries, isEnd };
   }
 
@@ -101,23 +103,25 @@ export class Fetcher {
     return true;
   }
 
-  /** Without the inode, where its slot was given back since the entry was asked for. */
+  /** Without the inode, where its lease was given back since the entry was asked for. */
   #trueEntry(entry: ListedEntry, { releases }: Question): ListedEntry {
-    return entry.inode === null || this.#leases.isTrueSince(entry.ino % shardKeyCount, releases) ? entry : { ...entry, inode: null };
+    return entry.inode === null || this.#leases.isTrueSince(entry.ino, releases) ? entry : { ...entry, inode: null };
   }
 
   #prefetched(missing: Missing): Promise<void> | null {
     if (missing.kind === "dirent") {
-      const slot = shardKeyOf(missing.parent);
-      if (this.#leases.isContested(slot)) return this.#leases.isHeld(slot) ? this.#keptNames.noteMiss(missing.parent) : null;
-      return this.namePrefetch?.noteMiss(missing.parent, () => missing.name) ?? null;
+      const { parent, name } = missing;
+      const isContested = this.#leases.isContested(parent);
+      if (isContested && !this.#leases.isHeld(parent)) return null;
+      // A writer mostly asks for names that are not there. What a reader learns outlasts the turn.
+      if (isContested && this.#leases.isWriter(parent)) return this.#keptNames.noteMiss(parent);
+      return this.namePrefetch?.noteMiss(parent, () => name) ?? null;
     }
     if (missing.kind !== "inode" || !missing.withInline) return null;
     const known = this.#state.peekInode(missing.ino);
     if (known === undefined || known.parent === 0 || this.inlinePrefetch === null) return null;
-    // An operation with a pin must not wait for the lease on another slot.
-    const slot = shardKeyOf(missing.ino);
-    if (slot !== shardKeyOf(known.parent) && this.#leases.isPinned(slot)) return null;
+    // An operation with a pin must not wait for the lease on the directory.
+    if (this.#leases.isPinned(missing.ino) || !this.#leases.isHeld(known.parent)) return null;
     return this.inlinePrefetch.noteMiss(known.parent, () => known.cookie);
   }
 
@@ -128,28 +132,33 @@ export class Fetcher {
   }
 
   /**
-   * A record that is missing while its slot is leased was changed by no command on its way: such
-   * records are kept. So the answer needs to know the durable commands only, and is quick. The same
-   * holds for what the server knows about an unchanged inode: inline data, and its allocated bytes.
+   * A record that is missing was changed by no command on its way: such records are kept. So the
+   * answer needs to know the durable commands only, and is quick. The same holds for what the
+   * server knows about an unchanged inode: inline data, and its allocated bytes.
    */
-  #isSettled(missing: Missing): boolean {
-    if (missing.kind === "xattr") return false;
-    return missing.kind === "inode" ? this.#isUnchanged(missing.ino, "seq") : this.#keepsChanges(missing.parent);
+  #leaseFor(missing: Missing, forChange: boolean): RecordLease {
+    if (missing.kind === "xattr") return "read";
+    const ino = inodeOfRecord(missing);
+    if (!forChange && this.#leases.isHeld(ino))
+      return (missing.kind === "inode" ? this.#isUnchanged(ino, "seq") : this.#keepsChanges(ino)) ? "held" : "read";
+    // The release of a contested lease may still wait behind commands.
+    const isAhead = !this.#leases.isContested(ino) && this.#state.inUse(ino)?.length === 0;
+    if (forChange) return isAhead ? "writeAhead" : "write";
+    return isAhead ? "readAhead" : "read";
   }
 
   #isUnchanged(ino: InodeNumber, by: "seq" | "changeSeq"): boolean {
     return (this.#state.peekInode(ino)?.[by] ?? 0) <= this.#durability.durableSeq && this.#keepsChanges(ino);
   }
 
-  /** The cache has all records of the slot that commands on their way have changed. */
+  /** The cache has all records of the inode that commands on their way have changed. */
   #keepsChanges(ino: InodeNumber): boolean {
-    return this.#leases.isHeld(shardKeyOf(ino)) && this.#state.accepts(this.#durability.durableSeq);
+    return this.#leases.isHeld(ino) && this.#state.accepts(this.#durability.durableSeq);
   }
 
   async #fetchOne(missing: Missing, forChange: boolean): Promise<void> {
-    const isSettled = !forChange && this.#isSettled(missing);
-    const question = isSettled ? this.#askSettled() : this.ask();
-    const lease = forChange ? "write" : isSettled ? "held" : "read";
+    const lease = this.#leaseFor(missing, forChange);
+    const question = lease === "read" || lease === "write" ? this.ask() : this.#askSettled();
     switch (missing.kind) {
       case "inode": {
         const inode = await this.#remote.fetchInode(missing.ino, missing.withInline, lease);
@@ -160,7 +169,7 @@ export class Fetcher {
       case "dirent": {
         const found = await this.#fetchDirent(missing.parent, missing.name, lease);
         if (!this.mayTake(question, missing.parent)) break;
-        const isTrue = found !== null && this.#leases.isTrueSince(found.dirent.ino % shardKeyCount, question.releases);
+        const isTrue = found !== null && this.#leases.isTrueSince(found.dirent.ino, question.releases);
         const learnt = found === null ? null : { dirent: found.dirent, inode: isTrue ? found.inode : null };
         this.#state.learnDirent(missing.parent, missing.name, learnt, question.seq);
         break;

@@ -9,7 +9,6 @@
  * sends them by SETATTR (`kernelOwnsTimes`): a page that is written back after utimensat(2) must
  * not undo it.
  */
-import { shardKeyCount, shardKeyOf } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { capabilityName, fileSizeMax, fitsInline, needsSpill, setGid, setUid } from "@cfs/namespace";
 import type { Inode, Moment, Write } from "@cfs/namespace";
@@ -126,12 +125,8 @@ export class FileContent {
     return memoryResult(known, length);
   }
 
-  /**
-   * A new access time where the mode of the mount asks for one, and nobody else reads the file at
-   * the same time.
-   */
   touchAtime(inode: Inode): void {
-    if (!this.isAtimeDue(inode) || !this.#leases.allows(inode.ino % shardKeyCount, true)) return;
+    if (!this.isAtimeDue(inode) || !this.#leases.allows(inode.ino, true)) return;
     const now = readTimeOf(inode, this.#commands.now());
     if (this.#options.hasLazyAtimes && this.#lazyAtimes.keep(inode, now)) return;
     this.#applyAtime(inode, now);
@@ -144,18 +139,18 @@ export class FileContent {
     cached.changeSeq = changeSeq;
   }
 
+  /** The mode of the mount asks for a new access time, and no other mount may read the inode. */
   isAtimeDue(inode: Inode): boolean {
     const { atime, hasDirectoryAtime } = this.#options;
     if (atime === "noatime" || this.#commands.isReadOnly || (inode.kind === "directory" && !hasDirectoryAtime)) return false;
-    return isAtimeDue(this.#lazyAtimes.shown(inode), atime, this.#commands.now());
+    return this.#leases.mayChange(inode.ino) && isAtimeDue(this.#lazyAtimes.shown(inode), atime, this.#commands.now());
   }
 
   /** Inside a step: the server gets an access time that only this mount knows. */
   sendAtime(inode: Inode): void {
     const { ino } = inode;
     const atime = inode.nlink > 0 ? this.#lazyAtimes.of(inode) : null;
-    if (atime !== null && !this.#leases.allows(shardKeyOf(ino), true))
-      throw new NotLeased(shardKeyOf(ino), "write", { kind: "inode", ino, withInline: false });
+    if (atime !== null && !this.#leases.allows(ino, true)) throw new NotLeased("write", { kind: "inode", ino, withInline: false });
     this.#lazyAtimes.drop(ino);
     if (atime !== null) this.#applyAtime(inode, atime);
   }
@@ -229,6 +224,7 @@ export class FileContent {
     // The kernel asks for this with every write of an ordinary user, and such writes do not join.
     const killSetId = options.killSetId && (inode.mode & (setUid | setGid)) !== 0;
     this.writeBytes(inode, offsetBytes, data, options.caller ?? file.caller, killSetId, setTimes);
+    this.#leases.wrote(inode.ino, data.length);
     return data.length;
   }
 
@@ -315,9 +311,9 @@ export class FileContent {
     reading: Promise<ReadResult>,
   ): Promise<ReadResult> {
     // The kernel keeps the bytes: they must be its own before another mount may change them.
-    const end = this.#leases.hold(inode.ino % shardKeyCount);
+    const end = this.#leases.hold(inode.ino);
     reading.then(end, end);
-    if (this.#leases.wasGivenBack(shardKeyOf(inode.ino))) this.#noteRead(inode.ino, reading);
+    if (this.#leases.wasGivenBack(inode.ino)) this.#noteRead(inode.ino, reading);
     this.#touch(file, inode);
     const result = await reading;
     const sizeBytes = this.#state.peekInode(file.ino)?.inode?.sizeBytes ?? offsetBytes + lengthBytes;

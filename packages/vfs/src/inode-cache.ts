@@ -13,12 +13,16 @@ import { SlotIndex } from "./slot-index.ts";
 
 export interface CachedInode {
   readonly ino: InodeNumber;
+  /** An inode that is dropped and fetched again gets another one. */
+  readonly id: number;
   /** Null: known not to exist. */
   inode: Inode | null;
   /** The last command that changed it, 0 for what was only fetched. */
   seq: number;
   /** The same without new access times. */
   changeSeq: number;
+  /** The last command that read or changed it. */
+  usedSeq: number;
   isUsed: boolean;
   isInlineUsed: boolean;
   /** The kernel may have pages of it, all of them from the time since it is here. */
@@ -51,6 +55,9 @@ export class InodeCache {
   readonly #inlineHand: ClockHand<CachedInode>;
   #changed: CachedInode[] = [];
   #inlineBytes = 0;
+  #lastId = 0;
+  /** The last command that used an inode which is not here any more. */
+  evictedSeq = 0;
   /** After a sweep that found nothing to evict, the next one waits until the cache has grown to this. */
   #sweepAt = 0;
 
@@ -68,11 +75,12 @@ export class InodeCache {
     return this.#inlineBytes;
   }
 
-  /** The record, null when known not to exist; throws NotCached. */
-  get(ino: InodeNumber): Inode | null {
+  /** The record, null when known not to exist; throws NotCached. `seq`: the command that reads it, or 0. */
+  get(ino: InodeNumber, seq: number): Inode | null {
     const entry = this.#entries.get(ino);
     if (entry === undefined) throw new NotCached({ kind: "inode", ino, withInline: false });
     entry.isUsed = true;
+    if (seq > 0) entry.usedSeq = seq;
     return entry.inode;
   }
 
@@ -163,8 +171,8 @@ export class InodeCache {
     this.#evict(entry);
   }
 
-  dropSlot(slot: number): void {
-    for (const ino of this.#slots.in(slot)) this.drop(ino);
+  inSlot(slot: number): InodeNumber[] {
+    return this.#slots.in(slot);
   }
 
   /** `lastSeq` is 0 for a new session, which has no changes yet. */
@@ -174,6 +182,7 @@ export class InodeCache {
       this.#dropped.clear();
       this.#prunedSeq = 0;
     }
+    this.evictedSeq = lastSeq;
     this.#entries.clear();
     this.#slots.clear();
     this.#inlined.clear();
@@ -200,9 +209,11 @@ export class InodeCache {
   #insert(ino: InodeNumber, inode: Inode | null, seq: number): CachedInode {
     const entry = {
       ino,
+      id: ++this.#lastId,
       inode,
       seq,
       changeSeq: seq,
+      usedSeq: seq,
       hasPages: false,
       isDense: false,
       isUsed: true,
@@ -218,7 +229,7 @@ export class InodeCache {
   }
 
   #stamp(entry: CachedInode, seq: number): void {
-    entry.seq = entry.changeSeq = seq;
+    entry.seq = entry.changeSeq = entry.usedSeq = seq;
     this.#changed.push(entry);
   }
 
@@ -233,6 +244,7 @@ export class InodeCache {
   }
 
   #evict(entry: CachedInode): void {
+    this.evictedSeq = Math.max(this.evictedSeq, entry.usedSeq);
     this.#entries.delete(entry.ino);
     this.#slots.delete(entry.ino);
     this.#inlined.delete(entry.ino);

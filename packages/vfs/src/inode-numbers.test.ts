@@ -27,7 +27,7 @@ function place(kind: NewPlace["kind"], parent: InodeNumber, name = "a"): NewPlac
 }
 
 function fresh(slot: number): GrantedLease {
-  return { slot, mode: "write", number: 1 };
+  return { key: slot, mode: "write", number: 1 };
 }
 
 test("gives every number once, asks early for more, and never runs dry while the server answers", async () => {

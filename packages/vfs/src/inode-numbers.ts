@@ -92,7 +92,7 @@ export class InodeNumbers {
 
   /** Slots that this mount may use and nobody else has used before. */
   addSlots(leases: readonly GrantedLease[]): void {
-    for (const { slot } of leases) this.#of(slot % this.#remote.placement.shardCount).slots.push(slot);
+    for (const { key: slot } of leases) this.#of(slot % this.#remote.placement.shardCount).slots.push(slot);
   }
 
   /** The node with this number exists now. */

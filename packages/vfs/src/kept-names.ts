@@ -1,9 +1,10 @@
 /**
  * Knows which names are free in directories that this mount and others change in turns.
  *
- * Without it, each new file would cost a question to the server, because what is cached of a slot
- * goes with its lease. The set of all names that a directory may have stays here over the turns of
- * others. In the next turn it only lacks what came in meanwhile, which one short answer brings.
+ * Without it, each new file would cost a question to the server, because what is cached of a
+ * directory goes with its lease. The set of all names that a directory may have stays here over the
+ * turns of others. In the next turn it only lacks what came in meanwhile, which one short answer
+ * brings.
  * Invariant: a set holds the cookie of every name that existed at its mark. Names that are gone may
  * stay in it: then the server is asked.
  */

@@ -76,8 +76,8 @@ export class NameCache {
     this.#remove(ino);
   }
 
-  dropSlot(slot: number): void {
-    for (const ino of this.#slots.in(slot)) this.drop(ino);
+  inSlot(slot: number): InodeNumber[] {
+    return this.#slots.in(slot);
   }
 
   #remove(ino: InodeNumber): void {

@@ -1,5 +1,5 @@
 /**
- * Decides which requests for pages go on while the kernel forgets a slot, and notes what they fill.
+ * Decides which requests for pages go on while the kernel forgets files, and notes what they fill.
  * slot-forgetting.ts explains the rounds.
  */
 import { MustWait } from "./must-wait.ts";
@@ -12,6 +12,8 @@ const pageBytes = 4096;
 
 export class PageGate {
   #filled: Pages[] = [];
+  /** A request has passed. A read may still be on its way to the server then. */
+  wasPassed = false;
   #admitted: readonly Pages[] | "all" = "all";
   #changed: PromiseWithResolvers<void> = Promise.withResolvers();
 
@@ -21,6 +23,7 @@ export class PageGate {
       const { promise } = this.#changed;
       throw new MustWait(() => promise);
     }
+    this.wasPassed = true;
     this.#filled.push(pages);
   }
 

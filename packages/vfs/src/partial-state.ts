@@ -7,11 +7,11 @@
  *  2. A record whose last command is not durable is not evicted: fetching it again would have to wait for that command.
  *  3. An answer to a fetch is refused when a record changed after the question has been evicted or dropped since (`accepts`):
  *     it could bring an old form back. The asker asks again.
- *  4. Records of a slot are here only while this mount has a lease on it (leases.ts): every getter asks.
+ *  4. Records of an inode are here only while a lease covers it (leases.ts): every getter asks.
  * Content (extents) lives on the server only: `content` is null.
  */
-import { shardKeyCount } from "@cfs/core";
-import type { ClientId, InodeNumber, Name } from "@cfs/core";
+import { isSlotKey } from "@cfs/core";
+import type { ClientId, InodeNumber, LeaseKey, Name } from "@cfs/core";
 import { NotCached } from "@cfs/namespace";
 import type { Dirent, Inode, Missing, NamedDirent, State } from "@cfs/namespace";
 import type { CookieSet } from "./cookie-set.ts";
@@ -21,6 +21,7 @@ import type { CachedInode } from "./inode-cache.ts";
 import { NameCache } from "./name-cache.ts";
 import { NotLeased } from "./leases.ts";
 import type { Leases } from "./leases.ts";
+import { ProvenNames } from "./proven-names.ts";
 import type { ListedEntry } from "./remote.ts";
 import { XattrCache } from "./xattr-cache.ts";
 
@@ -56,19 +57,21 @@ export class PartialState implements State {
   /** Is notified of each inode that a command reads. */
   onUse: (ino: InodeNumber) => void = () => undefined;
   isOpen: (ino: InodeNumber) => boolean = () => false;
-  readonly #leases: Pick<Leases, "allows">;
+  readonly #leases: Pick<Leases, "allows" | "isHeld" | "made">;
   readonly #durableSeq: () => number;
   readonly #inodes: InodeCache;
   readonly #names: NameCache;
   readonly #xattrs: XattrCache;
+  readonly #proven: ProvenNames;
   /** Inodes that lost their last name in commands since `takeNewOrphans`. */
   #newOrphans: InodeNumber[] = [];
   #staleBefore = 0;
 
-  constructor(budgets: CacheBudgets, leases: Pick<Leases, "allows">, durableSeq: () => number) {
+  constructor(budgets: CacheBudgets, leases: Pick<Leases, "allows" | "isHeld" | "made">, durableSeq: () => number) {
     this.#leases = leases;
     this.#durableSeq = durableSeq;
     this.#inodes = new InodeCache(budgets);
+    this.#proven = new ProvenNames(this.#inodes);
     this.#names = new NameCache(budgets.names);
     this.#xattrs = new XattrCache(budgets.xattrBytes);
   }
@@ -79,9 +82,9 @@ export class PartialState implements State {
   }
 
   inode(ino: InodeNumber): Inode | null {
-    if (!this.#leases.allows(ino % shardKeyCount, this.isChanging)) this.#refuse(ino, { kind: "inode", ino, withInline: false });
+    if (!this.#leases.allows(ino, this.isChanging)) this.#refuse({ kind: "inode", ino, withInline: false });
     if (this.isChanging) this.onUse(ino);
-    const inode = this.#inodes.get(ino);
+    const inode = this.#inodes.get(ino, this.isChanging ? this.stampSeq : 0);
     // Another mount has unlinked it, and needs no lease to reap it.
     return inode?.nlink === 0 && !this.orphans.has(ino) && !this.isOpen(ino) ? null : inode;
   }
@@ -99,6 +102,7 @@ export class PartialState implements State {
   }
 
   addInode(inode: Inode): void {
+    this.#leases.made(inode.ino);
     this.#inodes.add(inode, this.stampSeq);
     if (inode.kind === "directory") this.#names.addComplete(inode.ino, this.stampSeq);
   }
@@ -115,12 +119,15 @@ export class PartialState implements State {
   }
 
   dirent(parent: InodeNumber, name: Name): Dirent | null {
-    if (!this.#leases.allows(parent % shardKeyCount, this.isChanging)) this.#refuse(parent, { kind: "dirent", parent, name });
+    if (!this.#leases.allows(parent, this.isChanging)) this.#refuse({ kind: "dirent", parent, name });
     const directory = this.directory(parent);
     const known = directory?.get(name);
     if (known !== undefined) return known.ino === 0 ? null : (known as Dirent);
     if (directory?.excludes(name) === true) return null;
-    throw new NotCached({ kind: "dirent", parent, name });
+    const proven = this.#proven.get(parent, name);
+    if (proven === null) throw new NotCached({ kind: "dirent", parent, name });
+    this.#names.learn(parent, name, proven, 0);
+    return proven;
   }
 
   setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
@@ -130,7 +137,7 @@ export class PartialState implements State {
   }
 
   xattr(ino: InodeNumber, name: string): Uint8Array | null {
-    if (!this.#leases.allows(ino % shardKeyCount, this.isChanging)) this.#refuse(ino, { kind: "xattr", ino, name });
+    if (!this.#leases.allows(ino, this.isChanging)) this.#refuse({ kind: "xattr", ino, name });
     const inode = this.#inodes.peek(ino)?.inode;
     if (inode?.xattrNames.includes(name) === false) return null;
     return this.#xattrs.get(ino, name);
@@ -163,7 +170,7 @@ export class PartialState implements State {
 
   /** As `inode`, but null where that would throw. */
   leasedInode(ino: InodeNumber): Inode | null {
-    return this.#leases.allows(ino % shardKeyCount, false) ? (this.#inodes.peek(ino)?.inode ?? null) : null;
+    return this.#leases.allows(ino, false) ? (this.#inodes.peek(ino)?.inode ?? null) : null;
   }
 
   peekInode(ino: InodeNumber): CachedInode | undefined {
@@ -230,17 +237,44 @@ export class PartialState implements State {
     this.#refuseBefore(Math.max(this.#inodes.settle(durableSeq), this.#names.settle(durableSeq), this.#xattrs.settle(durableSeq)));
   }
 
-  /** The lease on the slot is given back: nothing of it may be used any more. `lastSeq`: the last command submitted. */
-  dropSlot(slot: number, lastSeq: number): void {
-    this.#inodes.dropSlot(slot);
-    this.#names.dropSlot(slot);
-    this.#xattrs.dropSlot(slot);
-    this.#refuseBefore(lastSeq);
+  /** The inodes of the slot of which something is cached. */
+  inSlot(slot: number): InodeNumber[] {
+    return [...new Set([this.#inodes, this.#names, this.#xattrs].flatMap((cache) => cache.inSlot(slot)))];
+  }
+
+  /** The cached inodes under the key that commands on their way use. Null if there may be others. */
+  inUse(key: LeaseKey): InodeNumber[] | null {
+    const durableSeq = this.#durableSeq();
+    if (Math.max(this.#inodes.evictedSeq, this.#staleBefore) > durableSeq) return null;
+    return (isSlotKey(key) ? this.#inodes.inSlot(key) : [key as InodeNumber]).filter((ino) => this.isInUse(ino));
+  }
+
+  isInUse(ino: InodeNumber): boolean {
+    return (this.#inodes.peek(ino)?.usedSeq ?? 0) > this.#durableSeq();
+  }
+
+  /** The last command that changed what is cached of the inode. */
+  #seqOf(ino: InodeNumber): number {
+    return Math.max(this.#inodes.peek(ino)?.seq ?? 0, this.#names.get(ino)?.changedSeq ?? 0, this.#xattrs.seqOf(ino));
+  }
+
+  /** The lease on the key has ended: drops the records that no other lease covers. */
+  dropUnleased(key: LeaseKey): void {
+    const dropped = (isSlotKey(key) ? this.inSlot(key) : [key as InodeNumber]).filter((ino) => !this.#leases.isHeld(ino));
+    for (const ino of dropped) this.#refuseBefore(this.#seqOf(ino));
+    for (const ino of dropped) this.#inodes.drop(ino);
+    for (const ino of dropped) {
+      const names = this.#names.get(ino);
+      if (names !== undefined) this.#proven.keep(names);
+      this.#names.drop(ino);
+      this.#xattrs.drop(ino);
+    }
   }
 
   /** Forgets what is known of one inode, because the server holds something else. `lastSeq`: the last command submitted. */
   voidInode(ino: InodeNumber, lastSeq: number): void {
     const parent = this.#inodes.peek(ino)?.parent ?? 0;
+    this.#proven.clear();
     for (const one of parent === 0 ? [ino] : [ino, parent]) {
       this.#inodes.drop(one);
       this.#names.drop(one);
@@ -252,13 +286,14 @@ export class PartialState implements State {
   /** Forgets everything but the list of orphans. */
   voidAll(lastSeq: number): void {
     this.#inodes.clear(lastSeq);
+    this.#proven.clear();
     this.#names.clear();
     this.#xattrs.clear();
     this.#staleBefore = lastSeq;
   }
 
-  #refuse(ino: InodeNumber, missing: Missing): never {
-    throw new NotLeased(ino % shardKeyCount, this.isChanging ? "write" : "read", missing);
+  #refuse(missing: Missing): never {
+    throw new NotLeased(this.isChanging ? "write" : "read", missing);
   }
 
   #refuseBefore(seq: number): void {

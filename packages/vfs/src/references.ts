@@ -25,7 +25,7 @@ export class References {
   readonly #durability: Durability;
   readonly #lookups: CountTable = new CountTable();
   readonly #open: Map<InodeNumber, number> = new Map();
-  /** Open files that the server knows of, because their slot was given back meanwhile. */
+  /** Open files that the server knows of, because their lease was given back meanwhile. */
   readonly #reported: Set<InodeNumber> = new Set();
   /** Unused orphans whose reaps would break up a series of unlinks across shards. */
   readonly #deferred: InodeNumber[] = [];
@@ -68,13 +68,9 @@ export class References {
     return this.open().filter((ino) => ino % shardKeyCount === slot);
   }
 
-  /**
-   * The files of the slot that are open here: from now on the server hears when they are closed.
-   */
-  reportOpen(slot: number): readonly InodeNumber[] {
-    const open = this.openIn(slot);
+  /** From now on the server hears when these open files are closed. */
+  report(open: readonly InodeNumber[]): void {
     for (const ino of open) this.#reported.add(ino);
-    return open;
   }
 
   /** For a claim: the reported files, and those whose lease has ended without a release. */

@@ -6,7 +6,19 @@
  * and their progress may come before its answer. While the server is away, calls wait; what was
  * submitted and is not yet durable is sent again after a reconnect, and takes effect once.
  */
-import type { FileLock, GrantedLease, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLease, SlotLease } from "@cfs/core";
+import type {
+  FileLock,
+  GrantedLease,
+  InodeNumber,
+  Lease,
+  Name,
+  NamesMark,
+  NewNamesAnswer,
+  Recall,
+  RecordLease,
+  ReleaseDetails,
+  WantedLease,
+} from "@cfs/core";
 import type { ClientCommand, Inode, Moment, NamedDirent, Placement } from "@cfs/namespace";
 import type { Basis } from "./basis.ts";
 import type { Awaitable, FileSystemStatistics, ReadResult, VfsWait } from "./vfs.ts";
@@ -40,7 +52,7 @@ export interface Rejection {
 
 /** What a mount has when it comes back to a server that was started anew. */
 export interface Claim {
-  readonly leases: readonly SlotLease[];
+  readonly leases: readonly Lease[];
   readonly openFiles: readonly InodeNumber[];
 }
 
@@ -69,12 +81,12 @@ export interface LateList {
 }
 
 export interface RemoteListener {
-  /** This mount may use these slots from now on. `isFresh`: nobody has used them before. */
+  /** This mount has these leases from now on. `isFresh`: nobody has used them before. */
   onLeases(leases: readonly GrantedLease[], isFresh: boolean): void;
   /** A server has answered a claim. Its answers to earlier requests may have void leases. */
   onClaimed?(): void;
-  /** Another mount wants the slot: the lease goes back, but for what its mode says. */
-  onRecall(lease: GrantedLease): void;
+  /** Another mount wants what the lease covers, or a part of it. */
+  onRecall(recall: Recall): void;
   /** The connection was gone for so long that others may have the slots now. */
   onLeasesExpired(): void;
   /** The server has given all leases to others. With `hasLate`, `onResumed` follows. */
@@ -132,16 +144,15 @@ export interface Remote {
    * wait a few milliseconds for company.
    */
   hurry(): void;
+  /** One after the other. Resolves when this mount has all, which the listener hears before. */
+  takeLeases(leases: readonly WantedLease[]): Promise<void>;
+  /** Leases on inodes that this mount is making. */
+  keepLeases(leases: readonly GrantedLease[]): void;
   /**
-   * In ascending order of the slots. Resolves when this mount has all of them, which the listener
-   * hears before.
+   * Gives a lease back, but for what its mode says: behind everything submitted, unless the details
+   * say otherwise. The files are open here, and no lease covers them any more.
    */
-  takeLeases(leases: readonly SlotLease[]): Promise<void>;
-  /**
-   * Gives a lease back, but for what its mode says, behind everything submitted. The files are
-   * those of the slot that are open here.
-   */
-  releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[]): void;
+  releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[], details?: ReleaseDetails): void;
   /** The last handle of a file that was named in a release is closed. */
   closed(ino: InodeNumber): void;
   /**

@@ -5,8 +5,9 @@ import { expect, test } from "vitest";
 import { Attempts } from "./attempts.ts";
 import { Leases } from "./leases.ts";
 import { PageGate } from "./page-gate.ts";
-import { forgetAllSlots, forgetSlot, invalidationsMax } from "./slot-forgetting.ts";
+import { forgetAllSlots, forgetLease, invalidationsMax } from "./slot-forgetting.ts";
 import type { SlotForgettingParts } from "./slot-forgetting.ts";
+import { idleParts } from "./testing/all-leased.ts";
 import type { Invalidation } from "./vfs.ts";
 
 const ino = inodeNumber(9, 4);
@@ -28,9 +29,8 @@ test.each([
     }
   };
   const leases: Leases = new Leases({
-    clock,
-    take: () => Promise.resolve(),
-    forget: (slot, keep, gate) => forgetSlot(parts, slot, keep, gate),
+    ...idleParts(clock),
+    forget: (slot, keep, gate) => forgetLease(parts, slot, keep, gate),
     release: () => (leftCount = cached.size),
   });
   const invalidate = (what: Invalidation, resolve: () => void): unknown => drop(what).then(resolve);
@@ -38,7 +38,7 @@ test.each([
   const attempts = new Attempts(() => Promise.resolve(), leases);
   const read = async (reader: number): Promise<void> => {
     await pause((reader * readMs) / 3);
-    for (let offsetBytes = reader << 24; leases.isHeld(4); offsetBytes += stepBytes) {
+    for (let offsetBytes = reader << 24; leases.isHeld(ino); offsetBytes += stepBytes) {
       const page = Math.floor(offsetBytes / lockBytes);
       const fill = (): Promise<void> => {
         cached.add(page);
@@ -49,17 +49,17 @@ test.each([
       await locks.get(page);
     }
   };
-  leases.granted([{ slot: 4, mode: "read", number: 1 }]);
+  leases.granted([{ key: 4, mode: "read", number: 1 }]);
   const reading = Promise.all([0, 1, 2].map(read));
   await clock.run(readMs);
-  leases.recall({ slot: 4, mode: "none", number: 1 });
+  leases.recall({ key: 4, mode: "none", number: 1 });
   await clock.run(100 * readMs);
   expect(leftCount).toBe(0);
   await reading;
 });
 
 test.each([
-  ["a recall", (parts: SlotForgettingParts) => forgetSlot(parts, 4, "none", new PageGate())],
+  ["a recall", (parts: SlotForgettingParts) => forgetLease(parts, 4, "none", new PageGate())],
   ["the end of all leases", forgetAllSlots],
 ])("after %s, few invalidations of 100,000 inodes wait at a time, and a locked page stops no other", async (_what, forget) => {
   const inodes = Array.from({ length: 100_000 }, (_, count) => inodeNumber(count + 10, 4));
@@ -73,7 +73,7 @@ test.each([
     resolve();
   };
   const references = { open: () => [ino], openIn: () => [ino], isOpen: () => false, lookedUp: () => inodes, lookedUpIn: () => inodes };
-  const parts = { clock: new ManualClock(), leases: { distrust: () => true }, references, invalidate };
+  const parts = { clock: new ManualClock(), leases: { isTrusted: () => true }, references, invalidate };
   const forgetting = forget(parts as unknown as SlotForgettingParts);
   await expect.poll(() => forgotten.size).toBe(inodes.length + 1);
   unlocked.resolve();

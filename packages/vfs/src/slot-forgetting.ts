@@ -1,6 +1,6 @@
 /**
- * Gives a slot back: the kernel forgets what it may not keep of it, then nothing of it is cached
- * here any more.
+ * Gives a slot or an inode back: the kernel forgets what it may not keep of it, then nothing of it
+ * is cached here any more.
  *
  * To forget pages the kernel waits until nobody holds them locked, and it holds some locked while a
  * request for them waits for its answer. So these requests are answered meanwhile, and what they
@@ -11,16 +11,21 @@
  * request that needs a lease which this mount gets only after it gave this one back. Then nobody
  * waits for the kernel (docs/internals/leases.md).
  */
-import type { Clock, InodeNumber, LeaseMode } from "@cfs/core";
+import { isSlotKey } from "@cfs/core";
+import type { Clock, GrantedLease, InodeNumber, LeaseKey, LeaseMode, ReleaseDetails } from "@cfs/core";
 import type { Durability } from "./durability.ts";
 import type { Entries } from "./entries.ts";
 import type { Leases } from "./leases.ts";
 import type { PageGate } from "./page-gate.ts";
 import type { PartialState } from "./partial-state.ts";
+import type { GivingBack } from "./recalls.ts";
 import type { References } from "./references.ts";
+import type { Remote } from "./remote.ts";
+import type { SlotContents } from "./slot-splits.ts";
 import type { Invalidation } from "./vfs.ts";
 
 export interface SlotForgettingParts {
+  readonly remote: Pick<Remote, "keepLeases" | "releaseLease">;
   readonly state: PartialState;
   readonly durability: Durability;
   readonly references: References;
@@ -44,11 +49,36 @@ const stallMsMax = 2_000;
 /** The kernel may know millions of inodes, and an invalidation on its way takes about 1 KiB. */
 export const invalidationsMax = 2_048;
 
-export async function forgetSlot(parts: SlotForgettingParts, slot: number, keep: LeaseMode, gate: PageGate): Promise<void> {
+/** `partsOf`: the parts exist only after the leases do. */
+export function givingBack(clock: Clock, partsOf: () => SlotForgettingParts): GivingBack {
+  return {
+    clock,
+    isOpen: (ino) => partsOf().references.isOpen(ino as InodeNumber),
+    contentsOf: (slot) => contentsOf(partsOf(), slot),
+    knownToKernel: (slot) => partsOf().references.lookedUpIn(slot),
+    forgetClosed: (inos) => forgetNamesAndAttributes(partsOf(), inos as readonly InodeNumber[]),
+    forget: (key, keep, gate) => forgetLease(partsOf(), key, keep, gate),
+    keep: (leases) => partsOf().remote.keepLeases(leases),
+    release: (lease, details) => release(partsOf(), lease, details),
+  };
+}
+
+function contentsOf({ state, references, entries }: SlotForgettingParts, slot: number): SlotContents {
+  const [open, cached] = [references.openIn(slot), state.inSlot(slot)];
+  const changed = cached.filter((ino) => state.isInUse(ino));
+  const existing = cached.filter((ino) => state.peekInode(ino)?.inode !== null);
+  return { open, cached: existing, written: [...open.filter((ino) => entries.isOpenForWriting(ino)), ...changed] };
+}
+
+function openOf({ references }: SlotForgettingParts, key: LeaseKey): readonly InodeNumber[] {
+  return isSlotKey(key) ? references.openIn(key) : [key as InodeNumber].filter((ino) => references.isOpen(ino));
+}
+
+export async function forgetLease(parts: SlotForgettingParts, key: LeaseKey, keep: LeaseMode, gate: PageGate): Promise<void> {
   gate.takeFilled();
-  const done = keep === "none" ? forgetEverythingOf(parts, slot) : invalidateAll(parts, writtenOf(parts, slot));
+  const done = keep === "none" ? forgetEverythingOf(parts, key) : invalidateAll(parts, writtenOf(parts, key));
   let roundMs = 0;
-  if (done === null || !(await forget(parts, slot, done, () => (roundMs += patienceMs))) || keep !== "none") return;
+  if (done === null || !(await forget(parts, key, done, () => (roundMs += patienceMs))) || keep !== "none") return;
   for (let pages = gate.takeFilled(); pages.length > 0; pages = gate.takeFilled()) {
     const stallMs = Math.min(Math.max(2 * roundMs, stallMsMin), stallMsMax);
     const onWait = (): void => {
@@ -58,23 +88,28 @@ export async function forgetSlot(parts: SlotForgettingParts, slot: number, keep:
     };
     roundMs = 0;
     gate.admit([]);
-    if (!(await forget(parts, slot, invalidateAll(parts, pages), onWait))) return;
+    if (!(await forget(parts, key, invalidateAll(parts, pages), onWait))) return;
   }
 }
 
 /**
- * Drops the records of the slot, and returns its open files. The lease must end in the same
- * synchronous step: an answer that came in between would stay in the cache.
+ * Drops the records that no lease covers any more, and names the open files among them. The lease
+ * must end in the same synchronous step: an answer that came in between would stay in the cache.
  */
-export function dropSlot({ state, durability, references }: SlotForgettingParts, slot: number): readonly InodeNumber[] {
-  state.dropSlot(slot, durability.lastSeq);
-  return references.reportOpen(slot);
+function release(parts: SlotForgettingParts, lease: GrantedLease, { kept, isAhead }: ReleaseDetails): void {
+  const { state, leases, references, remote } = parts;
+  const writable = new Set(kept.filter(({ mode }) => mode === "write").map(({ key }) => key));
+  const isUnused = state.inUse(lease.key)?.every((ino) => writable.has(ino)) === true;
+  if (lease.mode === "none") state.dropUnleased(lease.key);
+  const open = lease.mode === "none" ? openOf(parts, lease.key).filter((ino) => !leases.isHeld(ino)) : [];
+  references.report(open);
+  remote.releaseLease(lease, open, { kept, isAhead: isAhead && isUnused });
 }
 
-/** False when the kernel cannot do it before the slot is given back. */
+/** False when the kernel cannot do it before the lease is given back. */
 async function forget(
   { leases, clock }: SlotForgettingParts,
-  slot: number,
+  key: LeaseKey,
   forgotten: Promise<unknown> | null,
   onWait: () => void,
 ): Promise<boolean> {
@@ -85,7 +120,7 @@ async function forget(
   while (!isDone) {
     await Promise.race([done, new Promise<void>((resolve) => clock.after(patienceMs, resolve))]);
     if (isDone) break;
-    if (leases.isBlocked(slot)) return false;
+    if (leases.isBlocked(key)) return false;
     onWait();
   }
   return true;
@@ -115,11 +150,11 @@ async function forgetNamesAndAttributes(parts: SlotForgettingParts, inodes: read
   }
 }
 
-function forgetEverythingOf(parts: SlotForgettingParts, slot: number): Promise<unknown> | null {
+function forgetEverythingOf(parts: SlotForgettingParts, key: LeaseKey): Promise<unknown> | null {
   const { references, leases } = parts;
-  const dropped = dropPages(parts, references.openIn(slot));
-  if (!leases.distrust(slot)) return dropped;
-  return Promise.all([dropped, forgetNamesAndAttributes(parts, references.lookedUpIn(slot))]);
+  const dropped = dropPages(parts, openOf(parts, key));
+  if (!leases.isTrusted(key)) return dropped;
+  return Promise.all([dropped, forgetNamesAndAttributes(parts, isSlotKey(key) ? references.lookedUpIn(key) : [key as InodeNumber])]);
 }
 
 /** All leases have ended. The pages of a closed file go when it is opened again. */
@@ -129,9 +164,8 @@ export async function forgetAllSlots(parts: SlotForgettingParts): Promise<void> 
 }
 
 /** Others will read: what programs wrote through maps has to come. */
-function writtenOf({ references, entries }: SlotForgettingParts, slot: number): Invalidation[] {
-  return references
-    .openIn(slot)
-    .filter((ino) => entries.isOpenForWriting(ino))
+function writtenOf(parts: SlotForgettingParts, key: LeaseKey): Invalidation[] {
+  return openOf(parts, key)
+    .filter((ino) => parts.entries.isOpenForWriting(ino))
     .map((ino) => ({ kind: "inode", ino }));
 }

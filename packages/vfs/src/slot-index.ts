@@ -1,28 +1,27 @@
 /**
- * Which inodes of a cache are in which slot: when a slot is given back, what is cached of it goes,
- * and nothing else is looked at.
+ * Which inodes are in which slot: when a slot is given back, nothing of other slots is looked at.
  */
-import { shardKeyOf } from "@cfs/core";
+import { slotOfKey } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 
-export class SlotIndex {
-  readonly #slots: Map<number, Set<InodeNumber>> = new Map();
+export class SlotIndex<Ino extends number = InodeNumber> {
+  readonly #slots: Map<number, Set<Ino>> = new Map();
 
-  add(ino: InodeNumber): void {
-    const slot = shardKeyOf(ino);
+  add(ino: Ino): void {
+    const slot = slotOfKey(ino);
     const inos = this.#slots.get(slot);
     if (inos === undefined) this.#slots.set(slot, new Set([ino]));
     else inos.add(ino);
   }
 
-  delete(ino: InodeNumber): void {
-    const slot = shardKeyOf(ino);
+  delete(ino: Ino): void {
+    const slot = slotOfKey(ino);
     const inos = this.#slots.get(slot);
     if (inos?.delete(ino) === true && inos.size === 0) this.#slots.delete(slot);
   }
 
   /** A copy: members may go while it is looked at. */
-  in(slot: number): InodeNumber[] {
+  in(slot: number): Ino[] {
     return [...(this.#slots.get(slot) ?? [])];
   }
 

@@ -6,7 +6,6 @@
  * Invariants: fetches stay within a window at the front of the walk. Only directories with a
  * lease are fetched, so no other mount has to give anything back.
  */
-import { shardKeyOf } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { FetchedPage, Fetcher } from "./fetcher.ts";
 import type { Leases } from "./leases.ts";
@@ -88,8 +87,7 @@ export class WalkAhead {
 
   #isWanted(ino: InodeNumber): boolean {
     const { leases, state } = this.#parts;
-    const slot = shardKeyOf(ino);
-    return leases.isHeld(slot) && !leases.isContested(slot) && !this.#inFlight.has(ino) && state.directory(ino)?.isComplete !== true;
+    return leases.isHeld(ino) && !leases.isContested(ino) && !this.#inFlight.has(ino) && state.directory(ino)?.isComplete !== true;
   }
 
   async #fetch(ino: InodeNumber): Promise<void> {

@@ -51,6 +51,11 @@ export class XattrCache {
     if (this.#entries.get(ino)?.values.has(name) !== true) this.#put(ino, name, value === null ? null : ownedBytes(value));
   }
 
+  /** The last command that changed a value of the inode, as far as that is cached. */
+  seqOf(ino: InodeNumber): number {
+    return this.#entries.get(ino)?.seq ?? 0;
+  }
+
   drop(ino: InodeNumber): void {
     const entry = this.#entries.get(ino);
     if (entry === undefined) return;
@@ -59,8 +64,8 @@ export class XattrCache {
     this.#slots.delete(ino);
   }
 
-  dropSlot(slot: number): void {
-    for (const ino of this.#slots.in(slot)) this.drop(ino);
+  inSlot(slot: number): InodeNumber[] {
+    return this.#slots.in(slot);
   }
 
   clear(): void {

@@ -7,7 +7,7 @@
  * lane nothing waits.
  */
 import { Fifo, shardKeyCount } from "@cfs/core";
-import type { FileLock, InodeNumber } from "@cfs/core";
+import type { FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
 import type { Claim } from "@cfs/vfs";
 import type { Connection, Frame } from "@cfs/rpc";
 import type { LockMessage } from "../format/lease-format.ts";
@@ -19,12 +19,16 @@ import { OutgoingFrames } from "./outgoing-frames.ts";
 import type { OutgoingFramesParts } from "./outgoing-frames.ts";
 import { PackedWrites } from "./packed-writes.ts";
 import type { Packable } from "./packed-writes.ts";
+import { PassingReleases } from "./passing-releases.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
 
 /** Which earlier commands of other lanes a frame waits for. */
 export type Order = "none" | "crossing" | "all";
 
 export type ClaimFlags = Pick<ClientMessage & { readonly type: "claim" }, "isResuming" | "hasLate">;
+
+/** So many leases or files fit into one frame, with space to spare. */
+const listLengthMax = 32_768;
 
 export class Lane {
   readonly connection: Connection;
@@ -46,6 +50,9 @@ export class Lane {
   openClaims = 0;
   /** Messages `closed` that were sent here, and that the server has not confirmed. */
   openCloses = 0;
+  /** Those that still wait in the mount. */
+  heldCloses = 0;
+  readonly releases: PassingReleases = new PassingReleases();
 
   constructor(parts: OutgoingFramesParts, connection: Connection) {
     this.connection = connection;
@@ -104,7 +111,7 @@ export class Lanes {
       case "grant":
         return this.of(request.shard);
       case "lease":
-        return this.of(request.leases[0]?.slot ?? 0);
+        return this.of(request.leases[0]?.key ?? 0);
       default:
         return this.of("parent" in request ? request.parent : request.ino);
     }
@@ -128,7 +135,7 @@ export class Lanes {
     for (const lane of this.list) {
       lane.openClaims++;
       const own = {
-        leases: leases.filter(({ slot }) => this.of(slot) === lane),
+        leases: leases.filter(({ key }) => this.of(key) === lane),
         openFiles: openFiles.filter((ino) => this.of(ino) === lane),
         locks: locks.filter((lock) => this.ofLock(lock) === lane),
       };
@@ -142,8 +149,31 @@ export class Lanes {
    */
   closed(ino: InodeNumber): void {
     const frame = { head: encodeClientMessage({ type: "closed", ino }), payload: [] };
+    this.of(ino).heldCloses++;
     this.#held.push({ lane: this.of(ino), frame, order: "crossing", seq: 0, packable: null, isClose: true });
     this.advance();
+  }
+
+  /** The frame leaves with the command that makes the inode, or with the release that follows. */
+  keep(leases: readonly GrantedLease[]): void {
+    const frame = { head: encodeClientMessage({ type: "keep", leases }), payload: [] };
+    const lane = this.of(leases[0]?.key ?? 0);
+    if (this.#held.length === 0) lane.writes.pass(frame, true);
+    else this.#hold({ lane, frame, order: "crossing", seq: 0, packable: null });
+  }
+
+  /** It passes no claim, and no close of a file that it names as open. */
+  release(lease: GrantedLease, openFiles: readonly InodeNumber[], { kept, isAhead }: ReleaseDetails): void {
+    const lane = this.of(lease.key);
+    const passesClose = openFiles.length > 0 && lane.openCloses + lane.heldCloses > 0;
+    const isShort = kept.length + openFiles.length <= listLengthMax;
+    if (isAhead && isShort && !passesClose && lane.openClaims === 0 && lane.releases.mayPass(lease.key)) {
+      const head = encodeClientMessage({ type: "release", lease, openFiles, details: { kept, isAhead } });
+      return lane.frames.sendAhead({ head, payload: [] });
+    }
+    for (let at = 0; at < kept.length; at += listLengthMax) this.keep(kept.slice(at, at + listLengthMax));
+    lane.releases.sentInOrder(lease.key);
+    this.send(lane, { type: "release", lease, openFiles, details: { kept: [], isAhead: false } }, "all");
   }
 
   confirmClose(lane: Lane): void {
@@ -193,7 +223,7 @@ export class Lanes {
     if (this.#held.length === 0) return;
     for (let next = this.#held.first; next !== undefined && this.#mayGo(next.lane, next.order); next = this.#held.first) {
       this.#held.shift();
-      if (next.isClose === true) next.lane.openCloses++;
+      if (next.isClose === true) [next.lane.heldCloses, next.lane.openCloses] = [next.lane.heldCloses - 1, next.lane.openCloses + 1];
       if (next.seq === 0) next.lane.writes.pass(next.frame, false);
       else this.#sendCommand(next);
     }
@@ -210,7 +240,7 @@ export class Lanes {
 
 /** The vfs knows that no command on its way has changed what it asks for. */
 export function isHeld(request: Request): boolean {
-  return "lease" in request && request.lease === "held";
+  return "lease" in request && request.lease !== "read" && request.lease !== "write";
 }
 
 function orderOf(request: Request): Order {

@@ -135,11 +135,11 @@ test("a machine that the server rejects for good gets an error for every call, a
 
 test("leases that were on their way when the mount made a claim without them are void", async () => {
   const { clock, heard, leased, say, client, listener } = await connected();
-  const taking = [client.takeLeases([{ slot: 4, mode: "write" }]), client.takeLeases([{ slot: 5, mode: "write" }])];
+  const taking = [client.takeLeases([{ key: 4, mode: "write" }]), client.takeLeases([{ key: 5, mode: "write" }])];
   clock.advance(10_000);
   client.checkLeases();
   const reply = (id: number, slot: number): ServerMessage => {
-    return { type: "reply", id, errno: 0, leases: [{ slot, mode: "write", number: id }], body: new Uint8Array(0) };
+    return { type: "reply", id, errno: 0, leases: [{ key: slot, mode: "write", number: id }], body: new Uint8Array(0) };
   };
   say({ type: "pong", sentMs: clock.monotonicMs() }, reply(1, 4));
   await taking[0];
@@ -148,7 +148,7 @@ test("leases that were on their way when the mount made a claim without them are
   expect(leased).toEqual([]);
   say({ type: "leased", leases: [], lostLocks: [] }, reply(2, 5));
   await taking[1];
-  expect(leased.map(({ slot }) => slot)).toEqual([5]);
+  expect(leased.map(({ key }) => key)).toEqual([5]);
   await listener.close();
 });
 
@@ -242,7 +242,7 @@ test.each([false, true])("the answer to a claim is void after the leases have ex
   clock.advance(10_000);
   client.checkLeases();
   if (claimsAgain) say({ type: "pong", sentMs: clock.monotonicMs() });
-  say({ type: "leased", leases: [{ slot: 4, mode: "write", number: 1 }], lostLocks: [] });
+  say({ type: "leased", leases: [{ key: 4, mode: "write", number: 1 }], lostLocks: [] });
   await clock.run(50);
   expect(leased).toEqual([]);
   await listener.close();
@@ -256,9 +256,9 @@ test("an answer with a void lease is not cached, although a valid lease arrives 
   Promise.resolve(vfs.getAttributes(65_540 as InodeNumber)).catch(() => undefined);
   say({ type: "pong", sentMs: clock.monotonicMs() });
   await clock.run(50);
-  const taking = client.takeLeases([{ slot: 4, mode: "write" }]);
+  const taking = client.takeLeases([{ key: 4, mode: "write" }]);
   const reply = (id: number): ServerMessage => {
-    return { type: "reply", id, errno: 0, leases: [{ slot: 4, mode: "write", number: id }], body: encodeInodeReply(null, false) };
+    return { type: "reply", id, errno: 0, leases: [{ key: 4, mode: "write", number: id }], body: encodeInodeReply(null, false) };
   };
   // Another mount may create the inode between the claim and the second lease.
   say(reply(1), { type: "leased", leases: [], lostLocks: [] }, reply(2));

@@ -13,10 +13,10 @@
  * with STALE_HANDLE, and a new session under a new client id begins: what was not durable is gone.
  */
 import { CfsError, Periodic, shardKeyCount } from "@cfs/core";
-import type { ClientId, FileLock, GrantedLease, InodeNumber } from "@cfs/core";
+import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import { encodeBasis } from "./kept-basis.ts";
-import { closedReplyId } from "../format/reply-format.ts";
+import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
 import type { ClientCommand, Placement } from "@cfs/namespace";
 import type { ServerMessage } from "../format/server-format.ts";
@@ -192,6 +192,7 @@ export class SessionClient extends SessionQueries implements Remote {
   #take(lane: Lane, message: Exclude<ServerMessage, Welcome>, payload: Uint8Array): void {
     switch (message.type) {
       case "reply":
+        if (message.id === releasedReplyId) return lane.releases.confirm();
         return message.id === closedReplyId ? this.#lanes?.confirmClose(lane) : this.#reply(lane, message, payload);
       case "progress":
         lane.durableSeq = Math.max(lane.durableSeq, message.durableSeq);
@@ -440,9 +441,12 @@ export class SessionClient extends SessionQueries implements Remote {
     if (lane.openClaims === 0 && !this.#leaseClock.isExpired) this.listener?.onLeases(leases, isFresh);
   }
 
-  releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[]): void {
-    const lanes = this.#inOrder();
-    lanes?.send(lanes.of(lease.slot), { type: "release", lease, openFiles }, "all");
+  keepLeases(leases: readonly GrantedLease[]): void {
+    this.#inOrder()?.keep(leases);
+  }
+
+  releaseLease(lease: GrantedLease, openFiles: readonly InodeNumber[], details: ReleaseDetails = { kept: [], isAhead: false }): void {
+    this.#inOrder()?.release(lease, openFiles, details);
   }
 
   closed(ino: InodeNumber): void {

@@ -1,5 +1,5 @@
 /** What a mount asks of its server, and how the answers are read. Each can be asked again. */
-import type { FileLock, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLease, SlotLease } from "@cfs/core";
+import type { FileLock, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLease, WantedLease } from "@cfs/core";
 import type { Inode, NamedDirent } from "@cfs/namespace";
 import { decodeAllotment } from "../format/allotment-format.ts";
 import type { Allotment } from "../format/allotment-format.ts";
@@ -34,7 +34,7 @@ export abstract class SessionQueries {
     this.give = give;
   }
 
-  async takeLeases(leases: readonly SlotLease[]): Promise<void> {
+  async takeLeases(leases: readonly WantedLease[]): Promise<void> {
     // Each slot may have another server.
     for (const lease of leases) await this.ask({ kind: "lease", leases: [lease] });
   }

@@ -1,13 +1,27 @@
 /**
  * Leases and locks in the messages of a session. v = varint.
  *
- *     lease   | slot u16 | mode u8: 0 none, 1 read, 2 write | number v |
+ *     lease   | slot u16 | bits u8 | count of the inode v, only with bit 2 | number v |
  *     leases  | count v | lease … |
+ *     details | is ahead u8 | leases |
  *     lock    | action u8 | kind u8 | ino v | type u8: 1 read, 2 write | begin v | end v | owner u64 as 16 hex digits | pid v |
  *     file    | kind u8 | ino v |
+ *
+ * Bits 0 and 1 are the mode: 0 none, 1 read, 2 write. Bit 3 marks an urgent request. Bits 4 and 5
+ * are the kind of a recall: 1 split, 2 unused. Sessions of version 12 use the mode only.
  */
-import { CfsError, shardKeyCount } from "@cfs/core";
-import type { ByteReader, ByteWriter, FileLock, GrantedLease, InodeNumber, LeaseMode, SlotLease } from "@cfs/core";
+import { CfsError, isSlotKey, shardKeyCount, slotOfKey } from "@cfs/core";
+import type {
+  ByteReader,
+  ByteWriter,
+  FileLock,
+  GrantedLease,
+  InodeNumber,
+  LeaseMode,
+  Recall,
+  ReleaseDetails,
+  WantedLease,
+} from "@cfs/core";
 import { readList } from "@cfs/namespace";
 
 /**
@@ -23,6 +37,13 @@ export interface LockMessage extends FileLock {
 export type LockedFile = Pick<FileLock, "ino" | "kind">;
 
 const modes: readonly LeaseMode[] = ["none", "read", "write"];
+const modeMask = 3;
+const inodeFlag = 4;
+const urgentFlag = 8;
+const recallKinds = [null, "split", "unused"] as const;
+const recallKindShift = 4;
+/** All slots, and more inodes than a mount keeps leases on. */
+const leasesMax = 2 * shardKeyCount;
 const actions: readonly LockAction[] = ["test", "try", "wait", "unlock", "delegate", "giveBack"];
 const kinds = ["range", "whole"] as const;
 const types = ["read", "write"] as const;
@@ -33,25 +54,45 @@ function pick<T>(values: readonly T[], index: number, what: string): T {
   return value;
 }
 
-export function writeLease(writer: ByteWriter, { slot, mode, number }: GrantedLease): ByteWriter {
-  return writer.u16(slot).u8(modes.indexOf(mode)).varint(number);
+/** A lease in any of its roles. Where it is asked for or claimed, its number does not count. */
+type AnyLease = WantedLease & Partial<Recall>;
+
+export function writeLease(writer: ByteWriter, { key, mode, number = 0, kind, isUrgent }: AnyLease): ByteWriter {
+  const flags = (isSlotKey(key) ? 0 : inodeFlag) | (isUrgent === true ? urgentFlag : 0);
+  writer.u16(slotOfKey(key)).u8(modes.indexOf(mode) | flags | (recallKinds.indexOf(kind ?? null) << recallKindShift));
+  if (!isSlotKey(key)) writer.varint(Math.floor(key / shardKeyCount));
+  return writer.varint(number);
 }
 
-export function readLease(reader: ByteReader): GrantedLease {
-  return { slot: reader.u16(), mode: pick(modes, reader.u8(), "lease mode"), number: reader.varint() };
+export function readLease(reader: ByteReader): WantedLease & Recall {
+  const [slot, bits] = [reader.u16(), reader.u8()];
+  const key = (bits & inodeFlag) === 0 ? slot : reader.varint() * shardKeyCount + slot;
+  if (!Number.isSafeInteger(key)) throw new CfsError("CORRUPT", `session message with a lease on inode ${key}`);
+  const lease = { key, mode: pick(modes, bits & modeMask, "lease mode"), number: reader.varint() };
+  const kind = pick(recallKinds, bits >>> recallKindShift, "kind of recall");
+  if (kind !== null) return { ...lease, kind };
+  return (bits & urgentFlag) === 0 ? lease : { ...lease, isUrgent: true };
 }
 
-/** Where a lease is asked for or claimed, its number does not count. */
-export function writeLeases(writer: ByteWriter, leases: readonly (SlotLease & { readonly number?: number })[]): ByteWriter {
+export function writeLeases(writer: ByteWriter, leases: readonly AnyLease[]): ByteWriter {
   writer.varint(leases.length);
-  for (const { slot, mode, number = 0 } of leases) writeLease(writer, { slot, mode, number });
+  for (const lease of leases) writeLease(writer, lease);
   return writer;
 }
 
-export function readLeases(reader: ByteReader): GrantedLease[] {
+export function readLeases(reader: ByteReader): (WantedLease & GrantedLease)[] {
   const count = reader.varint();
-  if (count > shardKeyCount) throw new CfsError("CORRUPT", `session message with ${count} leases`);
+  if (count > leasesMax) throw new CfsError("CORRUPT", `session message with ${count} leases`);
   return readList(reader, count, readLease);
+}
+
+export function writeReleaseDetails(writer: ByteWriter, details: ReleaseDetails | undefined): ByteWriter {
+  return details === undefined ? writer : writeLeases(writer.u8(details.isAhead ? 1 : 0), details.kept);
+}
+
+/** They end their message. A session of version 12 sends none. */
+export function readReleaseDetails(reader: ByteReader): { readonly details?: ReleaseDetails } {
+  return reader.remaining === 0 ? {} : { details: { isAhead: reader.u8() === 1, kept: readLeases(reader) } };
 }
 
 export function writeInodes(writer: ByteWriter, inos: readonly InodeNumber[]): ByteWriter {

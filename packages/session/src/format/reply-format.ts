@@ -9,6 +9,8 @@ import type { Inode, NamedDirent } from "@cfs/namespace";
 
 /** An empty reply with this id confirms the message `closed`. Requests count from 1. */
 export const closedReplyId = 0;
+/** Confirms a release that has details and is not ahead. */
+export const releasedReplyId: number = Number.MAX_SAFE_INTEGER;
 
 /** One for the process: encoding is synchronous. */
 const shared = new ByteWriter(8192);

@@ -6,7 +6,7 @@
  * A client of version 12 ignores the fields that version 13 has added at the end of a message.
  */
 import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
-import type { GrantedLease } from "@cfs/core";
+import type { GrantedLease, Recall } from "@cfs/core";
 import { readList } from "@cfs/namespace";
 import type { Placement } from "@cfs/namespace";
 import { readLease, readLeases, readLockedFile, writeLease, writeLeases, writeLockedFile } from "./lease-format.ts";
@@ -45,7 +45,7 @@ export type ServerMessage =
       readonly body: Uint8Array;
     }
   /** The session gives the lease back, but for what `mode` says. */
-  | { readonly type: "recall"; readonly lease: GrantedLease }
+  | { readonly type: "recall"; readonly lease: Recall }
   | { readonly type: "recallDelegation"; readonly file: LockedFile }
   /**
    * The answer to a claim: what the session has of it, with new numbers, and where it has lost its

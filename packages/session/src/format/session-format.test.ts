@@ -16,7 +16,7 @@ const name = fc.string({
   maxLength: 255,
 }) as unknown as fc.Arbitrary<Name>;
 const lease = fc.record({
-  slot: fc.integer({ min: 0, max: 65_535 }),
+  key: fc.oneof(fc.nat(65_535), fc.maxSafeNat()),
   mode: fc.constantFrom("none" as const, "read" as const, "write" as const),
   number: count,
 });
@@ -90,6 +90,13 @@ const clientMessage: fc.Arbitrary<ClientMessage> = fc.oneof(
   fc.record({ type: fc.constantFrom("resume" as const, "redone" as const) }),
   fc.record({ type: fc.constant("conflict" as const), path: fc.string(), result: fc.string() }),
   fc.record({ type: fc.constant("release" as const), lease, openFiles: fc.array(ino) }),
+  fc.record({
+    type: fc.constant("release" as const),
+    lease,
+    openFiles: fc.array(ino),
+    details: fc.record({ isAhead: fc.boolean(), kept: fc.array(lease) }),
+  }),
+  fc.record({ type: fc.constant("keep" as const), leases: fc.array(lease) }),
   fc.record({ type: fc.constant("closed" as const), ino }),
   fc.record({ type: fc.constant("cancel" as const), id: count }),
   fc.record({ type: fc.constant("ping" as const), sentMs: count }),
@@ -120,6 +127,7 @@ const serverMessage: fc.Arbitrary<ServerMessage> = fc.oneof(
     leases: fc.array(lease),
     lostLocks: fc.oneof(fc.constant("all" as const), fc.array(lockedFile)),
   }),
+  fc.record({ type: fc.constant("recall" as const), lease: lease.map((one) => ({ ...one, kind: "split" as const })) }),
   fc.record({ type: fc.constant("resumed" as const) }),
   fc.record({ type: fc.constant("pong" as const), sentMs: count }),
   fc.record({ type: fc.constant("leaving" as const) }),

@@ -2,7 +2,7 @@
  * The messages of a client session: what stands in the head of each frame of the hot stream.
  *
  * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed, lists,
- *                                      resume, conflict, redone
+ *                                      resume, conflict, redone, keep
  * Server to client:  server-format.ts
  * Leases and locks have formats of their own (lease-format.ts); docs/internals/leases.md says what
  * they are for. A command's payload (the bytes of a write) and the bytes of a read travel as the
@@ -11,7 +11,7 @@
  * connection.
  */
 import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
-import type { ClientId, GrantedLease, InodeNumber, Name, NamesMark, RecordLease, SlotLease } from "@cfs/core";
+import type { ClientId, GrantedLease, InodeNumber, Lease, Name, NamesMark, RecordLease, ReleaseDetails, WantedLease } from "@cfs/core";
 import { decodeCommand, writeCommand, readList } from "@cfs/namespace";
 import type { Command } from "@cfs/namespace";
 import { readPacked, writePacked } from "./allotment-format.ts";
@@ -21,11 +21,13 @@ import {
   readLease,
   readLeases,
   readLock,
+  readReleaseDetails,
   writeInodes,
   writeLease,
   writeLeases,
   writeLock,
   writeLocks,
+  writeReleaseDetails,
 } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
 
@@ -82,8 +84,8 @@ export type Request =
   | { readonly kind: "grant"; readonly shard: number }
   /** How many bytes of a range fallocate has set aside. */
   | { readonly kind: "promised"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
-  /** In ascending order of the slots; answered when the session has all of them. */
-  | { readonly kind: "lease"; readonly leases: readonly SlotLease[] }
+  /** Answered when the session has all of them. */
+  | { readonly kind: "lease"; readonly leases: readonly WantedLease[] }
   | { readonly kind: "lock"; readonly lock: LockMessage };
 
 export type ClientMessage =
@@ -114,7 +116,7 @@ export type ClientMessage =
    */
   | {
       readonly type: "claim";
-      readonly leases: readonly SlotLease[];
+      readonly leases: readonly Lease[];
       readonly openFiles: readonly InodeNumber[];
       readonly locks: readonly LockMessage[];
       /** The welcome has said that the session is suspended, so others may have taken its locks. */
@@ -132,7 +134,14 @@ export type ClientMessage =
    * The lease with this number goes, but for what `kept` says; these files of the slot are open
    * here.
    */
-  | { readonly type: "release"; readonly lease: GrantedLease; readonly openFiles: readonly InodeNumber[] }
+  | {
+      readonly type: "release";
+      readonly lease: GrantedLease;
+      readonly openFiles: readonly InodeNumber[];
+      readonly details?: ReleaseDetails;
+    }
+  /** Leases on inodes that the client has made, or whose slot it releases next. */
+  | { readonly type: "keep"; readonly leases: readonly GrantedLease[] }
   /** A part of the lists of the claim or release that follows (long-lists.ts). */
   | { readonly type: "lists"; readonly openFiles: readonly InodeNumber[]; readonly locks: readonly LockMessage[] }
   /** The last handle of a file that was named in a release or a claim is closed. */
@@ -203,7 +212,9 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
     case "lists":
       return writeLocks(writeInodes(writer.u8(12), message.openFiles), message.locks).take();
     case "release":
-      return writeInodes(writeLease(writer.u8(6), message.lease), message.openFiles).take();
+      return writeReleaseDetails(writeInodes(writeLease(writer.u8(6), message.lease), message.openFiles), message.details).take();
+    case "keep":
+      return writeLeases(writer.u8(20), message.leases).take();
     case "closed":
       return writer.u8(7).varint(message.ino).take();
     case "cancel":
@@ -224,7 +235,7 @@ interface RecordFlags {
   readonly lease: RecordLease;
 }
 
-const recordLeases: readonly RecordLease[] = ["read", "write", "held"];
+const recordLeases: readonly RecordLease[] = ["read", "write", "held", "readAhead", "writeAhead"];
 
 function flagsOf({ withInline, lease }: RecordFlags): number {
   return (withInline ? 1 : 0) | (recordLeases.indexOf(lease) << 1);
@@ -349,7 +360,9 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
     case 12:
       return { type: "lists", openFiles: readInodes(reader), locks: readList(reader, reader.varint(), readLock) };
     case 6:
-      return { type: "release", lease: readLease(reader), openFiles: readInodes(reader) };
+      return { type: "release", lease: readLease(reader), openFiles: readInodes(reader), ...readReleaseDetails(reader) };
+    case 20:
+      return { type: "keep", leases: readLeases(reader) };
     case 7:
       return { type: "closed", ino: reader.varint() as InodeNumber };
     case 8:

@@ -1,11 +1,148 @@
-/** Leases of mounts that come back one after the other. */
-import type { ClientId, GrantedLease } from "@cfs/core";
+/** Who gets which lease, and who is asked to give way. */
+import { inodeNumber } from "@cfs/core";
+import type { ClientId, GrantedLease, HeldMode, LeaseKey, LeaseMode, Recall } from "@cfs/core";
 import { expect, test } from "vitest";
 import { LeaseTable } from "./lease-table.ts";
 
-test("two mounts that read a slot both keep it over a restart of the server", () => {
+const [ada, bob, old] = ["a", "b", "c"].map((letter) => letter.repeat(32)) as [ClientId, ClientId, ClientId];
+const slot = 4;
+const file = (number: number): LeaseKey => inodeNumber(number, slot);
+
+class Bed {
+  readonly table = new LeaseTable();
+  #recalls: (Recall & { readonly session: ClientId })[] = [];
+
+  constructor() {
+    this.table.knowsInodes = (session) => session !== old;
+    this.table.onRecall = (session, recall) => this.#recalls.push({ session, ...recall });
+  }
+
+  /** The result is filled when the request is granted. */
+  ask(session: ClientId, key: LeaseKey, mode: HeldMode, isUrgent = false): GrantedLease[] {
+    const granted: GrantedLease[] = [];
+    this.table.request(session, isUrgent ? { key, mode, isUrgent } : { key, mode }, (leases) => granted.push(...leases));
+    return granted;
+  }
+
+  recalls(): readonly Recall[] {
+    return this.#recalls.splice(0);
+  }
+
+  release(session: ClientId, key: LeaseKey, mode: LeaseMode = "none"): void {
+    this.table.release(session, { key, mode, number: this.table.lastNumber });
+  }
+
+  /** Ada and Bob have split the slot. Ada keeps files 1 to `count`, and Bob reads file 1,000. */
+  static split(count: number, mode: HeldMode): Bed {
+    const bed = new Bed();
+    bed.ask(ada, file(1), "write");
+    bed.ask(bob, file(1_000), "read");
+    const kept = Array.from({ length: count }, (_, at) => ({ key: file(at + 1), mode, number: 1 }));
+    bed.table.keep(ada, kept);
+    bed.release(ada, slot);
+    bed.recalls();
+    return bed;
+  }
+}
+
+test("a session that is alone gets the whole slot, to write", () => {
+  expect(new Bed().ask(ada, file(1), "read")).toMatchObject([{ key: slot, mode: "write" }]);
+});
+
+test("the holder of a slot splits it, and then gives back only the inode that is wanted", () => {
+  const bed = new Bed();
+  bed.ask(ada, file(1), "write");
+  const granted = bed.ask(bob, file(2), "write");
+  expect(bed.recalls()).toMatchObject([{ session: ada, key: slot, kind: "split" }]);
+  for (const number of [1, 2]) bed.table.keep(ada, [{ key: file(number), mode: "write", number: 1 }]);
+  bed.release(ada, slot);
+  expect([bed.recalls(), granted]).toEqual([[{ session: ada, key: file(2), mode: "none", number: 1 }], []]);
+  bed.release(ada, file(2));
+  expect(granted).toMatchObject([{ key: file(2), mode: "write" }]);
+  expect([bed.table.held(ada, file(1)), bed.table.held(ada, file(2))]).toEqual(["write", "none"]);
+});
+
+test("a slot is whole again when the others have left", () => {
+  const bed = Bed.split(2, "write");
+  bed.table.drop(bob);
+  expect(bed.ask(ada, file(3), "read")).toMatchObject([{ key: slot, mode: "write" }]);
+});
+
+test("a request does not wait behind one for another inode", () => {
+  const bed = Bed.split(2, "write");
+  bed.table.nowMs = () => 7;
+  expect([bed.ask(bob, file(1), "read"), bed.ask(bob, file(3), "write")]).toMatchObject([[], [{ key: file(3) }]]);
+  expect(bed.table.waits()).toEqual([{ waiter: bob, holders: [ada], key: file(1), ino: file(1), mode: "read", sinceMs: 7 }]);
+  expect([bed.table.isWaitedFor(ada), bed.table.isWaitedFor(bob)]).toEqual([true, false]);
+});
+
+test("a mount of version 12 gets and gives back whole slots", () => {
+  const bed = Bed.split(2, "write");
+  const granted = bed.ask(old, file(9), "write");
+  expect(bed.recalls().map(({ key }) => key)).toEqual([file(1), file(2), file(1_000)]);
+  for (const key of [file(1), file(2)]) bed.release(ada, key);
+  bed.release(bob, file(1_000));
+  expect(granted).toMatchObject([{ key: slot, mode: "write" }]);
+  bed.ask(ada, file(1), "read");
+  expect(bed.recalls()).toEqual([{ session: old, key: slot, mode: "read", number: granted[0]?.number }]);
+});
+
+test("only an urgent request passes one for the whole slot, which then recalls its lease too", () => {
+  const bed = Bed.split(1, "write");
+  bed.ask(old, file(9), "write");
+  bed.recalls();
+  expect([bed.ask(bob, file(2), "write"), bed.ask(ada, file(2), "write", true)]).toMatchObject([[], [{ key: file(2) }]]);
+  expect(bed.recalls()).toMatchObject([{ session: ada, key: file(2), mode: "none" }]);
+});
+
+test("a holder is asked to split although its whole slot is recalled", () => {
+  const bed = new Bed();
+  bed.table.claim(ada, [{ key: slot, mode: "read" }], () => undefined);
+  bed.ask(old, file(9), "write");
+  bed.ask(bob, file(2), "write", true);
+  expect(bed.recalls().map(({ kind }) => kind)).toEqual([undefined, "split"]);
+});
+
+test.each([
+  { mode: "read", count: 160, asked: 4 },
+  { mode: "write", count: 160, asked: 14 },
+] as const)("others give up unused leases for a session that sweeps through a slot: %j", ({ mode, count, asked }) => {
+  const bed = Bed.split(count, "write");
+  let number = 0;
+  while (number < count && !bed.recalls().some(({ kind }) => kind === "unused")) bed.ask(bob, file(++number), mode);
+  expect(number).toBe(asked);
+});
+
+test("a session that changes one file after the other may write all that only it reads", () => {
+  const bed = Bed.split(160, "read");
+  for (const number of [1, 201, 202, 203, 204, 205]) bed.table.tryTake(bob, file(number), "read");
+  for (const number of [201, 202, 203, 204]) bed.ask(bob, file(number), "write");
+  expect([bed.table.held(bob, file(205)), bed.table.held(bob, file(1))]).toEqual(["write", "read"]);
+});
+
+test("a lease that is on its way to a session survives its split", () => {
+  const bed = Bed.split(1, "read");
+  const [newer] = bed.ask(ada, file(1), "write");
+  bed.table.keep(ada, [{ key: file(1), mode: "read", number: 1 }]);
+  expect(bed.ask(ada, file(1), "write")).toEqual([newer]);
+});
+
+test("a session that has lost its leases cannot keep any", () => {
+  const bed = Bed.split(1, "read");
+  bed.table.drop(ada);
+  bed.table.keep(ada, [{ key: file(1), mode: "write", number: 1 }]);
+  expect(bed.table.countOf(ada)).toBe(0);
+});
+
+test("mounts keep what does not conflict over a restart of the server", () => {
   const table = new LeaseTable();
   const kept: GrantedLease[] = [];
-  for (const name of ["a", "b"]) table.claim(name.repeat(32) as ClientId, [{ slot: 4, mode: "read" }], (leases) => kept.push(...leases));
-  expect(kept.map(({ mode }) => mode)).toEqual(["read", "read"]);
+  table.claim(ada, [{ key: slot, mode: "read" }], (leases) => kept.push(...leases));
+  const wanted = [
+    { key: slot, mode: "read" },
+    { key: file(1), mode: "read" },
+    { key: file(2), mode: "write" },
+  ] as const;
+  table.claim(bob, wanted, (leases) => kept.push(...leases));
+  expect(kept.map(({ key }) => key)).toEqual([slot, slot, file(1)]);
 });

@@ -1,74 +1,107 @@
 /**
- * Which session may use which slot: the leases of one shard, as its leader keeps them. Pure.
+ * Which session may use which slots and inodes: the leases that one server keeps. Pure.
  *
- * A slot is read by any number of sessions, or written by one. Requests are served in the order in
- * which they came; a holder that stands in the way is asked to give way (`onRecall`), and does so
- * by `release`. A session that asks to read a slot that nobody else uses may write it as well: most
- * slots are only ever used by one.
+ * An inode is read by any number of sessions, or written by one. A request for an inode gets its
+ * whole slot if nobody stands in the way, and may write it if nobody else uses it: most slots are
+ * only ever used by one session. Requests for the same thing are served in the order in which they
+ * came. A holder that stands in the way is asked to give way (`onRecall`), and does so by `keep`
+ * and `release`.
  * Invariants:
- *  1. A session that may write a slot is the only one that has a lease on it.
+ *  1. A session that may write an inode is the only one that has a lease which covers it.
  *  2. No request waits if its session has the lease, even a recalled one. The mount may need the
- *     answer before it can release the slot.
+ *     answer before it can release the lease.
+ *  3. An urgent request never waits for a request for the whole slot.
  */
-import { assert, shardKeyCount } from "@cfs/core";
-import type { ClientId, GrantedLease, LeaseMode, SlotLease } from "@cfs/core";
+import { isSlotKey, leaseStrength, shardKeyCount, slotOfKey } from "@cfs/core";
+import type { ClientId, GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, LeaseMode, Recall, WantedLease } from "@cfs/core";
+import { SlotLeases } from "./slot-leases.ts";
+import { Sweep } from "./sweeps.ts";
 
-export type HeldMode = Exclude<LeaseMode, "none">;
-
-interface Waiting {
-  readonly session: ClientId;
+/** A request that waits. */
+export interface LeaseWait {
+  readonly waiter: ClientId;
+  /** Empty while it only waits behind other requests. */
+  readonly holders: readonly ClientId[];
+  readonly key: LeaseKey;
+  /** 0 if a whole slot was asked for. */
+  readonly ino: InodeNumber | 0;
   readonly mode: HeldMode;
+  /** By `LeaseTable.nowMs`. */
+  readonly sinceMs: number;
+}
+
+interface Wanted {
+  readonly session: ClientId;
+  /** Always a slot for a session that takes whole slots only. */
+  readonly key: LeaseKey;
+  readonly mode: HeldMode;
+  readonly isUrgent: boolean;
+}
+
+interface Waiting extends Wanted {
+  readonly ino: InodeNumber | 0;
+  readonly sinceMs: number;
   readonly granted: (lease: GrantedLease) => void;
 }
 
+/** It exists while it has a lease or a request. */
 interface Slot {
-  readonly holders: Map<ClientId, GrantedLease>;
+  readonly number: number;
+  readonly leases: SlotLeases;
   readonly queue: Waiting[];
-  /** Holders that were asked, and what they may keep: asked again only to give up more. */
-  readonly recalled: Map<ClientId, LeaseMode>;
+  sweeps: Map<ClientId, Sweep> | null;
 }
 
-const strength: Readonly<Record<LeaseMode, number>> = { none: 0, read: 1, write: 2 };
+/** So many leases of a sweep come with one reply. */
+const widenedMax = 4_096;
 
 export class LeaseTable {
   readonly #slots: Map<number, Slot> = new Map();
-  readonly #bySession: Map<ClientId, Set<number>> = new Map();
+  /** The slots in which each session has a lease. */
+  readonly #bySession: Map<ClientId, Set<Slot>> = new Map();
+  /** The slots that have requests. */
+  readonly #awaited: Set<Slot> = new Set();
   #lastNumber = 0;
   /** Where the next search for a slot that nobody uses begins. */
   #cursor = 0;
   /** A reader that is alone in a slot does not get the lease to write. */
   isReadOnly = false;
-  /** The session is asked to give the lease back, but for what its mode says now. */
-  onRecall: (session: ClientId, lease: GrantedLease) => void = () => undefined;
+  nowMs: () => number = () => 0;
+  /** False for a mount of session version 12: it only ever gets and gives back whole slots. */
+  knowsInodes: (session: ClientId) => boolean = () => true;
+  onRecall: (session: ClientId, recall: Recall) => void = () => undefined;
 
   /**
-   * Calls `granted` when the session may use the slot, at once where nobody stands in the way. The
-   * result takes the request back; it does nothing after that.
+   * Calls `granted` when the session may use the key, at once where nobody stands in the way. More
+   * leases may come along. The result takes the request back; it does nothing after that.
    */
-  request(session: ClientId, slot: number, mode: HeldMode, granted: (lease: GrantedLease) => void): () => void {
-    const taken = this.tryTake(session, slot, mode);
+  request(session: ClientId, lease: WantedLease, granted: (leases: readonly GrantedLease[]) => void): () => void {
+    const wanted = this.#wanted(session, lease);
+    const slot = this.#slot(wanted.key);
+    const widens = this.#noteSweep(slot, wanted);
+    const grant = (one: GrantedLease): void => granted(widens && !isSlotKey(one.key) ? [one, ...this.#widen(slot, session)] : [one]);
+    const taken = this.tryTake(session, wanted.key, wanted.mode);
     if (taken !== null) {
-      granted(taken);
+      grant(taken);
       return () => undefined;
     }
-    const state = this.#slot(slot);
-    const waiting = { session, mode, granted };
-    state.queue.push(waiting);
-    this.#pump(slot, state);
+    const ino = isSlotKey(lease.key) ? 0 : (lease.key as InodeNumber);
+    const waiting: Waiting = { ...wanted, ino, sinceMs: this.nowMs(), granted: grant };
+    slot.queue.push(waiting);
+    this.#pump(slot);
     return () => {
-      const at = state.queue.indexOf(waiting);
+      const at = slot.queue.indexOf(waiting);
       if (at < 0) return;
-      state.queue.splice(at, 1);
-      this.#pump(slot, state);
+      slot.queue.splice(at, 1);
+      this.#pump(slot);
     };
   }
 
-  /** Takes the lease when nobody stands in the way, else null: nobody is asked to give way. */
-  tryTake(session: ClientId, slot: number, mode: HeldMode): GrantedLease | null {
-    const state = this.#slot(slot);
-    const held = covering(state, session, mode);
-    if (held !== null) return held;
-    return state.queue.length === 0 && isCompatible(state, session, mode) ? this.#grant(slot, state, session, mode) : null;
+  /** Takes a lease when nobody stands in the way, else null: nobody is asked to give way. */
+  tryTake(session: ClientId, key: LeaseKey, mode: HeldMode): GrantedLease | null {
+    const wanted = this.#wanted(session, { key, mode });
+    const slot = this.#slot(key);
+    return slot.leases.covering(session, wanted.key, mode) ?? (isFree(slot, wanted) ? this.#grant(slot, wanted) : null);
   }
 
   /**
@@ -84,24 +117,40 @@ export class LeaseTable {
     const ownCount = Math.floor(shardKeyCount / shardCount);
     for (let step = 0; step < ownCount && taken.length < count; step++) {
       this.#cursor = (this.#cursor + 1) % ownCount;
-      const slot = this.#cursor * shardCount + residue;
-      if (!this.#slots.has(slot)) taken.push(this.#grant(slot, this.#slot(slot), session, "write"));
+      const key = this.#cursor * shardCount + residue;
+      if (!this.#slots.has(key)) taken.push(this.#number(this.#slot(key), session, { key, mode: "write" }));
     }
     return taken;
+  }
+
+  /**
+   * The session has given itself these leases on inodes: it is about to release their slot, or it
+   * has made them. A newer lease that is on its way to the session stays.
+   */
+  keep(session: ClientId, leases: readonly GrantedLease[]): void {
+    const changed = new Set<Slot>();
+    for (const lease of leases) {
+      const slot = this.#slots.get(slotOfKey(lease.key));
+      if (slot === undefined || slot.leases.countOf(session) === 0 || isSlotKey(lease.key) || lease.mode === "none") continue;
+      if (lease.number < (slot.leases.get(session, lease.key)?.number ?? 0)) continue;
+      this.#set(slot, session, lease);
+      // Somebody has asked for the number of a new file before the file was there.
+      this.#recall(slot, { session, key: lease.key, mode: lease.mode, isUrgent: false });
+      changed.add(slot);
+    }
+    for (const slot of changed) this.#pump(slot);
   }
 
   /**
    * The session gives the lease with this number back, but for what its mode says. An older one
    * than it has means nothing.
    */
-  release(session: ClientId, { slot, mode, number }: GrantedLease): void {
-    const state = this.#slots.get(slot);
-    const held = state?.holders.get(session);
-    if (state === undefined || held === undefined || number < held.number) return;
-    state.recalled.delete(session);
-    if (mode === "none") this.#remove(slot, state, session);
-    else if (strength[mode] < strength[held.mode]) state.holders.set(session, { ...held, mode });
-    this.#pump(slot, state);
+  release(session: ClientId, { key, mode, number }: GrantedLease): void {
+    const slot = this.#slots.get(slotOfKey(key));
+    const held = slot?.leases.get(session, key);
+    if (slot === undefined || held === undefined || number < held.number) return;
+    this.#set(slot, session, leaseStrength[mode] < leaseStrength[held.mode] ? { ...held, mode } : held);
+    this.#pump(slot);
   }
 
   /**
@@ -109,30 +158,23 @@ export class LeaseTable {
    * what it has gets new numbers, but never more than it names: others may be about to name the
    * same slot. Calls `granted` before anything is recalled again.
    */
-  claim(session: ClientId, wanted: readonly SlotLease[], granted: (leases: readonly GrantedLease[]) => void): void {
-    const named = new Set(wanted.filter(({ mode }) => mode !== "none").map(({ slot }) => slot));
-    const before = [...(this.#bySession.get(session) ?? [])];
-    for (const slot of before) if (!named.has(slot)) this.#remove(slot, this.#slot(slot), session);
+  claim(session: ClientId, wanted: readonly Lease[], granted: (leases: readonly GrantedLease[]) => void): void {
+    const changed = this.#removeAll(session);
     const leases: GrantedLease[] = [];
-    for (const { slot, mode } of wanted) {
-      const state = this.#slot(slot);
-      if (mode === "none" || !isCompatible(state, session, mode)) continue;
-      leases.push(this.#note(slot, state, session, mode));
+    for (const { key, mode } of wanted) {
+      const slot = this.#slot(key);
+      changed.add(slot);
+      if (mode !== "none" && slot.leases.inTheWay(session, key, mode).length === 0) leases.push(this.#number(slot, session, { key, mode }));
     }
     granted(leases);
-    for (const slot of new Set([...before, ...named])) this.#pump(slot, this.#slot(slot));
+    for (const slot of changed) this.#pump(slot);
   }
 
-  /** The session has ended. */
+  /** The session loses its leases and its requests. */
   drop(session: ClientId): void {
-    for (const slot of [...(this.#bySession.get(session) ?? [])]) this.#remove(slot, this.#slot(slot), session);
-    this.#bySession.delete(session);
-    for (const [slot, state] of [...this.#slots]) {
-      state.recalled.delete(session);
-      const rest = state.queue.filter((waiting) => waiting.session !== session);
-      state.queue.splice(0, state.queue.length, ...rest);
-      this.#pump(slot, state);
-    }
+    const changed = new Set([...this.#removeAll(session), ...this.#awaited]);
+    for (const { queue } of this.#awaited) queue.splice(0, queue.length, ...queue.filter((waiting) => waiting.session !== session));
+    for (const slot of changed) this.#pump(slot);
   }
 
   /** Of the newest lease. */
@@ -140,83 +182,159 @@ export class LeaseTable {
     return this.#lastNumber;
   }
 
-  held(session: ClientId, slot: number): LeaseMode {
-    return this.#slots.get(slot)?.holders.get(session)?.mode ?? "none";
+  /** What the session may do with the slot or the inode. */
+  held(session: ClientId, key: LeaseKey): LeaseMode {
+    const leases = this.#slots.get(slotOfKey(key))?.leases;
+    return (leases?.covering(session, key, "write") ?? leases?.covering(session, key, "read"))?.mode ?? "none";
   }
 
-  /** Somebody waits until the session gives a slot back. */
+  /** Who waits for whom, and for what. */
+  waits(): LeaseWait[] {
+    return [...this.#awaited].flatMap(({ queue, leases }) =>
+      queue.map(({ session, key, ino, mode, sinceMs }) => {
+        return { waiter: session, holders: leases.inTheWay(session, key, mode), key, ino, mode, sinceMs };
+      }),
+    );
+  }
+
+  /** Somebody waits until the session gives a lease back. */
   isWaitedFor(session: ClientId): boolean {
-    return [...(this.#bySession.get(session) ?? [])].some((slot) => this.#slots.get(slot)?.recalled.has(session) === true);
+    return this.waits().some(({ holders }) => holders.includes(session));
   }
 
-  /** How many slots the session may use. */
+  /** How many leases the session has. */
   countOf(session: ClientId): number {
-    return this.#bySession.get(session)?.size ?? 0;
+    let count = 0;
+    for (const { leases } of this.#bySession.get(session) ?? []) count += leases.countOf(session);
+    return count;
+  }
+
+  #wanted(session: ClientId, { key, mode, isUrgent }: WantedLease): Wanted {
+    const own = this.knowsInodes(session) ? key : slotOfKey(key);
+    return { session, key: own, mode: mode === "write" ? "write" : "read", isUrgent: isUrgent === true };
+  }
+
+  /** Asks others to make way for a sweep. True: the reply should bring more leases along. */
+  #noteSweep(slot: Slot, { session, key, mode }: Wanted): boolean {
+    const { leases } = slot;
+    const foreignCount = leases.foreignInodeCount(session);
+    if (foreignCount === 0 || isSlotKey(key) || leases.covering(session, key, mode) !== null) return false;
+    // Such a lease comes along with a listing.
+    if (mode === "read" && leases.inTheWay(session, key, mode).length === 0) return false;
+    const sweep = (slot.sweeps ??= new Map<ClientId, Sweep>()).get(session) ?? new Sweep();
+    slot.sweeps.set(session, sweep);
+    const step = sweep.note(key, mode, foreignCount, this.nowMs());
+    for (const other of step === "clear" ? leases.inTheWay(session, slot.number, mode) : [])
+      if (this.knowsInodes(other)) this.onRecall(other, { key: slot.number, mode: leftBy(mode), number: 0, kind: "unused" });
+    if (step === "none" || mode === "read") return false;
+    // Only its leases on inodes show which ones the session may want next.
+    const whole = leases.get(session, slot.number);
+    if (whole !== undefined) this.onRecall(session, { ...whole, mode: "none", kind: "split" });
+    return true;
+  }
+
+  /** The session may write the inodes that only it reads. */
+  #widen(slot: Slot, session: ClientId): GrantedLease[] {
+    const widened: GrantedLease[] = [];
+    for (const { key, mode } of slot.leases.of(session)) {
+      if (widened.length === widenedMax) break;
+      if (mode === "read" && isFree(slot, { session, key, mode: "write", isUrgent: false }))
+        widened.push(this.#number(slot, session, { key, mode: "write" }));
+    }
+    return widened;
   }
 
   /** Serves the queue as far as holders allow, and asks those that do not. */
-  #pump(slot: number, state: Slot): void {
-    while (state.queue.length > 0) {
-      const at = Math.max(
-        0,
-        state.queue.findIndex(({ session, mode }) => covering(state, session, mode) !== null),
-      );
-      const next = state.queue[at] as Waiting;
-      if (!isCompatible(state, next.session, next.mode)) {
-        this.#recall(state, next);
-        return;
-      }
-      state.queue.splice(at, 1);
-      next.granted(covering(state, next.session, next.mode) ?? this.#grant(slot, state, next.session, next.mode));
+  #pump(slot: Slot): void {
+    const { queue, leases } = slot;
+    for (let next = nextOf(slot); next !== undefined; next = nextOf(slot)) {
+      queue.splice(queue.indexOf(next), 1);
+      next.granted(leases.covering(next.session, next.key, next.mode) ?? this.#grant(slot, next));
     }
-    if (state.holders.size === 0) this.#slots.delete(slot);
+    for (const waiting of firstOf(queue)) this.#recall(slot, waiting);
+    if (queue.length > 0) this.#awaited.add(slot);
+    else this.#awaited.delete(slot);
+    if (queue.length === 0 && leases.isEmpty && this.#slots.get(slot.number) === slot) this.#slots.delete(slot.number);
   }
 
-  #recall(state: Slot, next: Waiting): void {
-    const mode: LeaseMode = next.mode === "read" ? "read" : "none";
-    for (const [holder, held] of [...state.holders]) {
-      if (holder === next.session || strength[held.mode] <= strength[mode]) continue;
-      const asked = state.recalled.get(holder);
-      if (asked !== undefined && strength[asked] <= strength[mode]) continue;
-      state.recalled.set(holder, mode);
-      this.onRecall(holder, { ...held, mode });
-    }
+  #recall({ leases }: Slot, { session, key, mode }: Wanted): void {
+    for (const other of leases.inTheWay(session, key, mode))
+      for (const recall of leases.recalls(other, key, leftBy(mode), this.knowsInodes(other))) this.onRecall(other, recall);
   }
 
-  #grant(slot: number, state: Slot, session: ClientId, wanted: HeldMode): GrantedLease {
-    const isAlone = state.queue.length === 0 && [...state.holders.keys()].every((holder) => holder === session);
-    return this.#note(slot, state, session, isAlone && !this.isReadOnly ? "write" : wanted);
+  /** The whole slot, unless others have split it or would have to do so. */
+  #grant(slot: Slot, { session, key, mode }: Wanted): GrantedLease {
+    const allows = (whole: HeldMode): boolean =>
+      slot.leases.inTheWay(session, slot.number, whole).length === 0 &&
+      slot.queue.every((waiting) => waiting.session === session || (whole === "read" && waiting.mode === "read"));
+    if (!this.isReadOnly && allows("write")) return this.#number(slot, session, { key: slot.number, mode: "write" });
+    const isWhole = allows(mode) && slot.leases.foreignInodeCount(session) === 0;
+    return this.#number(slot, session, { key: isWhole ? slot.number : key, mode });
   }
 
-  #note(slot: number, state: Slot, session: ClientId, mode: HeldMode): GrantedLease {
-    assert(isCompatible(state, session, mode), "who may write a slot is alone with it");
-    const lease = { slot, mode, number: ++this.#lastNumber };
-    state.holders.set(session, lease);
-    state.recalled.delete(session);
-    let slots = this.#bySession.get(session);
-    if (slots === undefined) this.#bySession.set(session, (slots = new Set()));
-    slots.add(slot);
+  #number(slot: Slot, session: ClientId, { key, mode }: Lease): GrantedLease {
+    const lease = { key, mode, number: ++this.#lastNumber };
+    this.#set(slot, session, lease);
     return lease;
   }
 
-  #remove(slot: number, state: Slot, session: ClientId): void {
-    state.holders.delete(session);
-    this.#bySession.get(session)?.delete(slot);
+  #set(slot: Slot, session: ClientId, lease: GrantedLease): void {
+    slot.leases.set(session, lease);
+    const slots = this.#bySession.get(session) ?? new Set();
+    this.#bySession.set(session, slots);
+    if (slot.leases.countOf(session) > 0) slots.add(slot);
+    else if (slots.delete(slot)) slot.sweeps?.delete(session);
   }
 
-  #slot(slot: number): Slot {
-    let state = this.#slots.get(slot);
-    if (state === undefined) this.#slots.set(slot, (state = { holders: new Map(), queue: [], recalled: new Map() }));
-    return state;
+  /** Returns the slots in which the session had leases. */
+  #removeAll(session: ClientId): Set<Slot> {
+    const slots = this.#bySession.get(session) ?? new Set();
+    this.#bySession.delete(session);
+    for (const { leases, sweeps } of slots) {
+      leases.drop(session);
+      sweeps?.delete(session);
+    }
+    return slots;
+  }
+
+  #slot(key: LeaseKey): Slot {
+    const number = slotOfKey(key);
+    let slot = this.#slots.get(number);
+    if (slot === undefined) this.#slots.set(number, (slot = { number, leases: new SlotLeases(number), queue: [], sweeps: null }));
+    return slot;
   }
 }
 
-function covering({ holders }: Slot, session: ClientId, mode: HeldMode): GrantedLease | null {
-  const held = holders.get(session);
-  return held !== undefined && strength[held.mode] >= strength[mode] ? held : null;
+/** What others may keep beside a lease of this mode. */
+function leftBy(mode: HeldMode): LeaseMode {
+  return mode === "read" ? "read" : "none";
 }
 
-function isCompatible({ holders }: Slot, session: ClientId, mode: HeldMode): boolean {
-  for (const [holder, held] of holders) if (holder !== session && (mode === "write" || held.mode === "write")) return false;
-  return true;
+function overlap(one: LeaseKey, other: LeaseKey): boolean {
+  return one === other || isSlotKey(one) || isSlotKey(other);
+}
+
+/** No lease and no request stands in the way. */
+function isFree({ leases, queue }: Slot, { session, key, mode }: Wanted): boolean {
+  return queue.every((waiting) => !overlap(waiting.key, key)) && leases.inTheWay(session, key, mode).length === 0;
+}
+
+/** The requests that wait for no other request. */
+function firstOf(queue: readonly Waiting[]): Waiting[] {
+  const first = new Map<LeaseKey, Waiting>();
+  let isBehindSlot = false;
+  for (const waiting of queue) {
+    const isFirst = isSlotKey(waiting.key) ? first.size === 0 : !first.has(waiting.key) && (waiting.isUrgent || !isBehindSlot);
+    if (isFirst) first.set(waiting.key, waiting);
+    isBehindSlot ||= isSlotKey(waiting.key);
+  }
+  return [...first.values()];
+}
+
+/** A request that can be served now. */
+function nextOf({ queue, leases }: Slot): Waiting | undefined {
+  return (
+    queue.find(({ session, key, mode }) => leases.covering(session, key, mode) !== null) ??
+    firstOf(queue).find(({ session, key, mode }) => leases.inTheWay(session, key, mode).length === 0)
+  );
 }

@@ -3,7 +3,7 @@
  *
  * Invariant: no mount gets a lease to write. So its programs get EROFS, and it sends no command.
  */
-import { CfsError } from "@cfs/core";
+import { isLeaseToWrite, CfsError } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Random } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
 import type { KvState, Placement } from "@cfs/namespace";
@@ -172,5 +172,5 @@ function isForChange(request: Request): boolean {
   if (request.kind === "lease") return request.leases.some(({ mode }) => mode === "write");
   // This also refuses delegations, which this server could not recall.
   if (request.kind === "lock") return request.lock.type === "write" && request.lock.action !== "unlock" && request.lock.action !== "test";
-  return request.kind === "grant" || ("lease" in request && request.lease === "write");
+  return request.kind === "grant" || ("lease" in request && isLeaseToWrite(request.lease));
 }

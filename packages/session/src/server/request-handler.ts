@@ -2,7 +2,7 @@
  * Answers the requests of a session: reads of metadata and data. Each looks at the state in the
  * turn in which it is called.
  */
-import { assert, CfsError, shardKeyOf, unreachable } from "@cfs/core";
+import { assert, CfsError, isLeaseToWrite, unreachable } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
 import { listDirectory, nameCookie, promisedBytes, seek } from "@cfs/namespace";
 import { encodePlan } from "../format/plan-format.ts";
@@ -103,6 +103,13 @@ export class RequestHandler {
     }
   }
 
+  /** No command that came before has changed what is asked for: the answer waits for none. */
+  needsNoOrder(request: Request, clientId: ClientId): boolean {
+    if (request.kind === "names" || request.kind === "grant") return true;
+    if (!("lease" in request) || request.lease === "read" || request.lease === "write") return false;
+    return request.lease !== "held" || this.#parts.sharing.mayRead(clientId, request.kind === "inode" ? request.ino : request.parent);
+  }
+
   #answer(request: Request, clientId: ClientId, send: SendReply): (() => void) | null {
     const { space, sharing } = this.#parts;
     switch (request.kind) {
@@ -175,8 +182,8 @@ export class RequestHandler {
   }
 
   /**
-   * Calls `run` when the session may use the slot of the inode, with the lease if it is new. The
-   * result ends the wait.
+   * Calls `run` when the session may use the inode, with the leases that are new. The result ends
+   * the wait.
    */
   #whenLeased({ ino, lease = "read" }: Wanted, clientId: ClientId, send: SendReply, run: (leases: Leases) => void): (() => void) | null {
     const { sharing } = this.#parts;
@@ -188,8 +195,8 @@ export class RequestHandler {
           sendError(send, reason, leases);
         }
       });
-    if (lease === "write" || !sharing.mayRead(clientId, ino))
-      return sharing.take(clientId, [{ slot: shardKeyOf(ino), mode: lease === "write" ? "write" : "read" }], safely);
+    if (isLeaseToWrite(lease) || !sharing.mayRead(clientId, ino))
+      return sharing.take(clientId, [{ key: ino, mode: isLeaseToWrite(lease) ? "write" : "read" }], safely);
     safely(noLeases);
     return null;
   }

@@ -93,7 +93,7 @@ test("a slow reply does not carry a lease that a claim has freed", async () => {
   say({ type: "claim", leases: [], openFiles: [], locks: [] });
   await clock.run(1);
   say({ type: "request", id: 2, request });
-  expect(sent).toMatchObject([{ type: "leased" }, { id: 1, leases: [] }, { id: 2, leases: [{ slot: 4 }] }]);
+  expect(sent).toMatchObject([{ type: "leased" }, { id: 1, leases: [] }, { id: 2, leases: [{ key: 4 }] }]);
 });
 
 test("the server confirms a close", async () => {

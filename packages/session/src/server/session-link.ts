@@ -3,14 +3,14 @@
  *
  * Invariants: a command is proposed at most once, in sequence; progress is reported only for what
  * is durable. A release of a lease counts when everything that the client sent before it has been
- * applied.
+ * applied, unless it says that it is ahead.
  */
 import { CfsError, errnoByCode, Periodic } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
-import { closedReplyId } from "../format/reply-format.ts";
+import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { encodeServerMessage } from "../format/server-format.ts";
 import { decodeClientMessage } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
@@ -187,7 +187,7 @@ export class SessionLink {
         return this.#packed(message);
       case "request":
         if (message.request.kind === "allot" || message.request.kind === "store") return this.#allotment(message.id, message.request);
-        if (this.#isHeld(message.request, clientId)) return this.#answer(message, clientId);
+        if (this.#parts.handler.needsNoOrder(message.request, clientId)) return this.#answer(message, clientId);
         if (message.request.kind === "read" || message.request.kind === "plan")
           return queue.read(message.request, () => this.#answer(message, clientId));
         if (message.request.kind === "seek")
@@ -205,7 +205,14 @@ export class SessionLink {
       case "conflict":
         return this.#owner.onConflict(message);
       case "release":
-        return queue.request(() => sharing.release(clientId, message));
+        if (message.details?.isAhead === true) return sharing.release(clientId, message);
+        return queue.request(() => {
+          sharing.release(clientId, message);
+          if (message.details !== undefined)
+            this.#send({ type: "reply", id: releasedReplyId, errno: 0, leases: [], body: new Uint8Array(0) });
+        });
+      case "keep":
+        return queue.request(() => sharing.leases.keep(clientId, message.leases));
       case "closed":
         // The client may have opened the file again, and unlinked it then.
         return queue.between(() => {
@@ -223,13 +230,6 @@ export class SessionLink {
       default:
         return queue.request(() => this.#end(true));
     }
-  }
-
-  /** No command that came before has changed what is asked for: the answer waits for none. */
-  #isHeld(request: Request, clientId: ClientId): boolean {
-    if (request.kind === "names" || request.kind === "grant") return true;
-    if (request.kind === "inode") return request.lease === "held" && this.#parts.sharing.mayRead(clientId, request.ino);
-    return "lease" in request && request.lease === "held" && this.#parts.sharing.mayRead(clientId, request.parent);
   }
 
   #claim(message: ClientMessage & { readonly type: "claim" }, clientId: ClientId): void {

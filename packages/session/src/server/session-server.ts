@@ -140,6 +140,8 @@ export class SessionServer {
     parts.sharing.suspendedLocks.record = (clientIds, file, recorded) => {
       parts.others.noteTaken(clientIds, file).then(recorded, (reason: unknown) => this.#postpone("a lock changes hands", reason));
     };
+    parts.sharing.leases.nowMs = () => parts.clock.monotonicMs();
+    parts.sharing.leases.knowsInodes = (clientId) => this.#active.get(clientId)?.hello.version !== sessionVersionMin;
     parts.sharing.leases.onRecall = (clientId, lease) => this.#active.get(clientId)?.link?.recall({ type: "recall", lease });
     parts.sharing.delegations.onRecall = (clientId, file) => this.#active.get(clientId)?.link?.recall({ type: "recallDelegation", file });
   }

@@ -5,7 +5,7 @@ import { Sharing } from "./sharing.ts";
 
 const ada = "a".repeat(32) as ClientId;
 const bob = "b".repeat(32) as ClientId;
-const wanted = [{ slot: 4, mode: "write" }] as const;
+const wanted = [{ key: 4, mode: "write" }] as const;
 const nothing = (): void => undefined;
 
 test("who gave up waiting for a holder gets no lease from it", () => {

@@ -1,12 +1,12 @@
 /**
- * What mounts share beside the namespace: leases on slots, locks, and files that are open without a
+ * What mounts share beside the namespace: leases, locks, and files that are open without a
  * name. None of it is in the log.
  *
  * After a start the clients from before it have some time to come back and claim what they had
  * (`expect`); until then nobody else gets anything. docs/internals/leases.md has the rules.
  */
-import { CfsError, shardKeyOf } from "@cfs/core";
-import type { ClientId, GrantedLease, InodeNumber, SlotLease } from "@cfs/core";
+import { CfsError } from "@cfs/core";
+import type { ClientId, GrantedLease, InodeNumber, WantedLease } from "@cfs/core";
 import { LeaseTable } from "../leases/lease-table.ts";
 import { Delegations } from "../locks/delegations.ts";
 import { fileKey, LockTable } from "../locks/lock-table.ts";
@@ -98,30 +98,31 @@ export class Sharing {
     else this.#waiting.push(work);
   }
 
-  /** Whether the session may read the slot already. */
+  /** Whether the session may read the inode already. */
   mayRead(client: ClientId, ino: InodeNumber): boolean {
-    return this.leases.held(client, shardKeyOf(ino)) !== "none";
+    return this.leases.held(client, ino) !== "none";
   }
 
   /**
-   * Takes the leases one after the other, in ascending order of the slots, and calls `granted` with
-   * all of them. The result ends the wait: nobody would hear of what is granted after that.
+   * Takes the leases one after the other, and calls `granted` with all of them. The result ends the
+   * wait: nobody would hear of what is granted after that.
    */
-  take(client: ClientId, wanted: readonly SlotLease[], granted: (leases: readonly GrantedLease[]) => void): () => void {
-    const sorted = wanted.toSorted((one, other) => one.slot - other.slot);
+  take(client: ClientId, wanted: readonly WantedLease[], granted: (leases: readonly GrantedLease[]) => void): () => void {
     const taken: GrantedLease[] = [];
+    let takenCount = 0;
     let cancel = (): void => undefined;
     let isCancelled = false;
     const next = (): void => {
-      const lease = sorted[taken.length];
+      const lease = wanted[takenCount];
       if (isCancelled) return;
       if (lease === undefined) return granted(taken);
-      const { length } = taken;
-      const giveUp = this.leases.request(client, lease.slot, lease.mode === "write" ? "write" : "read", (one) => {
-        taken.push(one);
+      const before = takenCount;
+      const giveUp = this.leases.request(client, lease, (leases) => {
+        taken.push(...leases);
+        takenCount++;
         next();
       });
-      if (taken.length === length) cancel = giveUp;
+      if (takenCount === before) cancel = giveUp;
     };
     this.whenSettled(next);
     return () => {
@@ -130,17 +131,18 @@ export class Sharing {
     };
   }
 
-  /** A lease to read the slot of an entry that is listed, where nobody stands in the way. */
+  /** A lease to read an entry that is listed, where nobody stands in the way. */
   tryRead(client: ClientId, ino: InodeNumber): GrantedLease | null {
-    return this.#expected.size > 0 ? null : this.leases.tryTake(client, shardKeyOf(ino), "read");
+    return this.#expected.size > 0 ? null : this.leases.tryTake(client, ino, "read");
   }
 
   freshSlots(client: ClientId, shard: number, shardCount: number): readonly GrantedLease[] {
     return this.#expected.size > 0 ? [] : this.leases.takeUnused(client, freshSlots, { residue: shard, shardCount });
   }
 
-  release(client: ClientId, { lease, openFiles }: ClientMessage & { readonly type: "release" }): void {
+  release(client: ClientId, { lease, openFiles, details }: ClientMessage & { readonly type: "release" }): void {
     for (const ino of openFiles) this.#noteOpen(client, ino);
+    this.leases.keep(client, details?.kept ?? []);
     this.leases.release(client, lease);
   }
 

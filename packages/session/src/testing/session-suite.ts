@@ -26,7 +26,7 @@ type Case = (mount: Mount, sessions: SessionsUnderTest) => Promise<void>;
 
 const gone = 9_999 as InodeNumber;
 const slot = shardKeyOf(rootInode);
-const toWrite = [{ slot, mode: "write" }] as const;
+const toWrite = [{ key: slot, mode: "write" }] as const;
 
 const commands: Readonly<Record<string, Case>> = {
   "the names that came after a mark are known, and all of them without one": async (mount) => {

@@ -35,13 +35,13 @@ export class SuiteMount {
 
   #leased(leases: readonly GrantedLease[]): void {
     this.#held.push(...leases);
-    for (const { slot, mode } of leases) if (slot === shardKeyOf(rootInode)) this.heard.push(`may ${mode}`);
+    for (const { key: slot, mode } of leases) if (slot === shardKeyOf(rootInode)) this.heard.push(`may ${mode}`);
   }
 
   #recalled(lease: GrantedLease): void {
     this.heard.push(`recall ${lease.mode}`);
     this.beforeRelease();
-    this.#held = this.#held.filter(({ slot }) => slot !== lease.slot);
+    this.#held = this.#held.filter(({ key: slot }) => slot !== lease.key);
     if (lease.mode !== "none") this.#held.push(lease);
     this.remote.releaseLease(lease, []);
   }

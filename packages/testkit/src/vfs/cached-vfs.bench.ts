@@ -5,7 +5,7 @@
  * Run: node --conditions=cfs-source packages/testkit/src/vfs/cached-vfs.bench.ts [count]
  */
 import { rootInode, silentLogger, shardKeyOf } from "@cfs/core";
-import type { Clock, InodeNumber, SlotLease, Name } from "@cfs/core";
+import type { Clock, InodeNumber, Lease, Name } from "@cfs/core";
 import type { Inode, Placement } from "@cfs/namespace";
 import { CachedVfs } from "@cfs/vfs";
 import type { Awaitable, Caller, Remote, RemoteListener } from "@cfs/vfs";
@@ -48,13 +48,14 @@ class SinkRemote implements Remote {
     this.listener?.onProgress({ durableSeq: this.#seq, availableBytes: 2 ** 45 });
   }
 
-  async takeLeases(leases: readonly SlotLease[]): Promise<void> {
+  async takeLeases(leases: readonly Lease[]): Promise<void> {
     this.listener?.onLeases(
       leases.map((lease) => ({ ...lease, number: 1 })),
       false,
     );
   }
 
+  keepLeases(): void {}
   releaseLease(): void {}
 
   closed(): void {}
@@ -74,7 +75,7 @@ class SinkRemote implements Remote {
   }
 
   async fetchInode(ino: InodeNumber): Promise<Inode | null> {
-    await this.takeLeases([{ slot: shardKeyOf(ino), mode: "write" }]);
+    await this.takeLeases([{ key: shardKeyOf(ino), mode: "write" }]);
     return {
       ino,
       generation: 1,

@@ -98,3 +98,20 @@ function textOf(result: ReadResult): Buffer {
   result.release();
   return bytes;
 }
+
+/** A mount keeps a lease for its turn, which takes time. */
+export async function whileTimePasses(mounts: readonly Mounted[], work: Promise<void>): Promise<void> {
+  let isDone = false;
+  const done = work.finally(() => (isDone = true));
+  while (!isDone) {
+    for (const { clock } of mounts) clock.advance(1);
+    await turn();
+  }
+  await done;
+}
+
+export function withTwo(work: (one: Mounted, other: Mounted) => Promise<void>, settings: CachedVfsSettings = {}): Promise<void> {
+  const server = new MemoryServer();
+  const mounts = [new Mounted({ server, settings }), new Mounted({ server })] as const;
+  return whileTimePasses(mounts, work(...mounts));
+}

@@ -2,21 +2,10 @@
 import { setImmediate } from "node:timers/promises";
 import { rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
-import type { CachedVfsSettings, Invalidation } from "@cfs/vfs";
+import type { Invalidation } from "@cfs/vfs";
 import { expect, test } from "vitest";
 import { MemoryServer } from "../memory-server.ts";
-import { Mounted, newDirectory, root } from "./fixture.ts";
-
-/** A mount keeps a lease for its turn, which takes time. */
-async function whileTimePasses(mounts: readonly Mounted[], work: Promise<void>): Promise<void> {
-  let isDone = false;
-  const done = work.finally(() => (isDone = true));
-  while (!isDone) {
-    for (const { clock } of mounts) clock.advance(1);
-    await setImmediate();
-  }
-  await done;
-}
+import { Mounted, newDirectory, root, whileTimePasses, withTwo } from "./fixture.ts";
 
 test("both make files in one directory at the same time", async () => {
   const server = new MemoryServer();
@@ -42,6 +31,8 @@ test("read a file that both use past the kernel, which may know an old size of i
     const ino = await one.make("shared");
     expect(await one.vfs.open(ino, 0, root)).toMatchObject({ direct: false });
     await other.make("its neighbour");
+    expect(await one.vfs.open(ino, 0, root)).toMatchObject({ direct: false });
+    await other.change(ino, { mode: 0o600 });
     expect(await one.vfs.open(ino, 0, root)).toMatchObject({ direct: true });
   };
   await whileTimePasses([one, other], open());
@@ -78,12 +69,6 @@ test("know after a few questions which names are free, though they change the di
   expect(questions).toBeLessThanOrEqual(40);
 });
 
-function withTwo(work: (one: Mounted, other: Mounted) => Promise<void>, settings: CachedVfsSettings = {}): Promise<void> {
-  const server = new MemoryServer();
-  const mounts = [new Mounted({ server, settings }), new Mounted({ server })] as const;
-  return whileTimePasses(mounts, work(...mounts));
-}
-
 test.each(["recall", "lost session"])("the kernel forgets the root, which it never looks up: %s", (cause) =>
   withTwo(async (one, other) => {
     const forgotten: Invalidation[] = [];
@@ -97,22 +82,23 @@ test.each(["recall", "lost session"])("the kernel forgets the root, which it nev
   }),
 );
 
-test("reads that always overlap do not keep a slot from another mount", () =>
+test("reads that always overlap do not keep a file from another mount", () =>
   withTwo(async (one, other) => {
-    const handle = await one.open(await one.make("file"));
+    const ino = await one.make("file");
+    const handle = await one.open(ino);
     await one.write(handle, 0, new Uint8Array(8192));
     const read = one.remote.read.bind(one.remote);
     const gates: (() => void)[] = [];
     one.remote.read = (...range) => new Promise<void>((resolve) => gates.push(resolve)).then(() => read(...range));
     const calls: Promise<unknown>[] = [one.read(handle, 0, 10)];
-    let isMade = false;
-    calls.push(other.make("neighbour").then(() => (isMade = true)));
+    let isChanged = false;
+    calls.push(other.change(ino, { mode: 0o600 }).then(() => (isChanged = true)));
     for (let round = 0; round < 200; round++) {
       calls.push(one.read(handle, 0, 10));
       while (gates.length > 1) gates.shift()?.();
       await setImmediate();
     }
-    expect(isMade).toBe(true);
+    expect(isChanged).toBe(true);
     one.remote.read = read;
     for (const open of gates) open();
     await Promise.all(calls);
@@ -138,9 +124,10 @@ test("an answer that comes in the last moment of a lease is not kept", async () 
       await one.vfs.syncAll();
       const { remote } = one;
       const [fetchInode, recalled] = [remote.fetchInode.bind(remote), Promise.withResolvers<void>()];
-      one.vfs.onInvalidate = (_what, done) => {
-        recalled.resolve();
-        done?.();
+      const recall = remote.recalled.bind(remote);
+      remote.recalled = (lease) => {
+        if (lease.kind === undefined) recalled.resolve();
+        recall(lease);
       };
       let changed: Promise<unknown> = Promise.resolve();
       remote.fetchInode = async (...what) => {

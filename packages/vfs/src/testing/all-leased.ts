@@ -1,6 +1,8 @@
 /** For tests of parts: leases of a mount that nobody shares the file system with. */
 import { systemClock } from "@cfs/core";
+import type { Clock } from "@cfs/core";
 import { Leases } from "../leases.ts";
+import type { LeasesParts } from "../leases.ts";
 
 class AllLeased extends Leases {
   override allows(): boolean {
@@ -11,12 +13,28 @@ class AllLeased extends Leases {
     return true;
   }
 
+  override made(): void {}
+
   override isHeld(): boolean {
     return true;
   }
 }
 
 export function allLeased(): Leases {
-  const clock = systemClock();
-  return new AllLeased({ clock, take: () => Promise.resolve(), forget: () => Promise.resolve(), release: () => undefined });
+  return new AllLeased(idleParts(systemClock()));
+}
+
+/** Of a mount that has nothing cached or open. */
+export function idleParts(clock: Clock): LeasesParts {
+  return {
+    clock,
+    take: () => Promise.resolve(),
+    isOpen: () => false,
+    contentsOf: () => ({ written: [], open: [], cached: [] }),
+    knownToKernel: () => [],
+    forgetClosed: () => Promise.resolve(),
+    forget: () => Promise.resolve(),
+    keep: () => undefined,
+    release: () => undefined,
+  };
 }

@@ -81,6 +81,7 @@ export class StoreRemote extends SessionQueries implements Remote {
   }
 
   /** No other client exists that could want a lease or a file. */
+  keepLeases(): void {}
   releaseLease(): void {}
   closed(): void {}
 

@@ -1,5 +1,5 @@
 /** Simulated servers with three mounts, on each of which several programs can run. */
-import { rootInode, silentLogger } from "@cfs/core";
+import { rootInode, shardKeyOf, silentLogger } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 
 import { Simulation } from "../engine/simulation.ts";
@@ -100,6 +100,12 @@ export class Crowd {
     while (!this.isStopped) {
       session.checkLeases();
       await program.step(this.#readRate);
+      // As mounts of session version 12 do for everything.
+      if (random.chance(0.02)) {
+        program.call = "a request for a whole slot";
+        await session.takeLeases([{ key: shardKeyOf(random.pick(directories)), mode: random.pick(["read", "write"] as const) }]);
+        program.call = null;
+      }
       await new Promise<void>((resolve) => node.process.after(random.exponential(random.pick([5_000, 100_000])), resolve));
     }
   }

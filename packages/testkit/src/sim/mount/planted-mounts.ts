@@ -56,6 +56,12 @@ export const plantedMountBugs: Readonly<Record<string, Partial<MountRules>>> = {
   sendNothingAgain: { reorder: sendNothingAgain },
   /** An answer that is older than the last turn of another mount is taken in. */
   takeOldAnswers: { session: takeOldAnswers },
+  /** A mount keeps using its lease on a file whose name another mount removes. */
+  fileLeaseSurvivesUnlink: { session: fileLeaseSurvivesUnlink },
+  /** A release passes commands that use what it gives back. */
+  releaseAlwaysAhead: { session: releaseAlwaysAhead },
+  /** The server never hears of the lease on a new file. */
+  newFilesHaveNoLease: { session: (session) => void (session.keepLeases = nothing) },
   /** A mount takes for durable what it has only sent. */
   trustTheWire: { session: trustTheWire },
   /** A late change overwrites a newer one: the mount has not noted what it saw. */
@@ -94,7 +100,7 @@ function applyTwice(shard: Shard): void {
 
 function ignoreHolders({ leases }: Sharing): void {
   let number = 1e9;
-  leases.tryTake = (_session, slot, mode) => ({ slot, mode, number: number++ });
+  leases.tryTake = (_session, slot, mode) => ({ key: slot, mode, number: number++ });
 }
 
 function forgetClaims({ leases }: Sharing): void {
@@ -171,6 +177,29 @@ function takeOldAnswers(session: SessionClient): void {
     const inode = await now;
     return before === undefined ? inode : structuredClone(await before);
   };
+}
+
+/** The programs only ever unlink, rename and look up the files whose names begin with "name". */
+function fileLeaseSurvivesUnlink(session: SessionClient): void {
+  const named = new Set<number>();
+  const fetch = session.fetchDirent.bind(session);
+  session.fetchDirent = async (parent, name, ...rest) => {
+    const found = await fetch(parent, name, ...rest);
+    if (found?.dirent.kind === "file" && name.startsWith("name")) named.add(found.dirent.ino);
+    return found;
+  };
+  // The vfs begins to listen in this turn.
+  queueMicrotask(() => {
+    const { listener } = session;
+    assert(listener !== null, "the vfs listens");
+    const recall = listener.onRecall.bind(listener);
+    listener.onRecall = (lease) => (named.has(lease.key) && lease.mode === "none" ? session.releaseLease(lease, []) : recall(lease));
+  });
+}
+
+function releaseAlwaysAhead(session: SessionClient): void {
+  const release = session.releaseLease.bind(session);
+  session.releaseLease = (lease, openFiles, details) => release(lease, openFiles, { kept: details?.kept ?? [], isAhead: true });
 }
 
 function trustTheWire(session: SessionClient): void {

@@ -1,0 +1,37 @@
+/**
+ * Decides which releases may pass the commands that a mount has on their way.
+ *
+ * The vfs knows when no such command uses what a lease covers. But a release must not pass an
+ * earlier one that covers the same inode, so the server confirms each release that kept its order.
+ */
+import { Fifo, isSlotKey, slotOfKey } from "@cfs/core";
+import type { LeaseKey } from "@cfs/core";
+
+export class PassingReleases {
+  /** The releases that one server has not confirmed, in their order. */
+  readonly #unconfirmed: Fifo<LeaseKey> = new Fifo();
+  readonly #countByKey: Map<LeaseKey, number> = new Map();
+  readonly #countBySlot: Map<number, number> = new Map();
+
+  mayPass(key: LeaseKey): boolean {
+    return isSlotKey(key) ? !this.#countBySlot.has(key) : !this.#countByKey.has(key) && !this.#countByKey.has(slotOfKey(key));
+  }
+
+  sentInOrder(key: LeaseKey): void {
+    this.#unconfirmed.push(key);
+    this.#count(key, 1);
+  }
+
+  confirm(): void {
+    const key = this.#unconfirmed.shift();
+    if (key !== undefined) this.#count(key, -1);
+  }
+
+  #count(key: LeaseKey, change: number): void {
+    for (const [counts, at] of [[this.#countByKey, key] as const, [this.#countBySlot, slotOfKey(key)] as const]) {
+      const left = (counts.get(at) ?? 0) + change;
+      if (left > 0) counts.set(at, left);
+      else counts.delete(at);
+    }
+  }
+}

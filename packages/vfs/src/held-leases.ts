@@ -1,0 +1,116 @@
+/**
+ * The leases that this mount has, with the numbers under which the server knows them.
+ *
+ * Replies can come in another order than their leases were granted, and even after the lease was
+ * given back. The numbers show which grants are old.
+ */
+import { isSlotKey, leaseStrength, slotOfKey } from "@cfs/core";
+import type { GrantedLease, Lease, LeaseKey, LeaseMode } from "@cfs/core";
+import { SlotIndex } from "./slot-index.ts";
+
+export interface HeldLease {
+  /** Never `none`. */
+  mode: LeaseMode;
+  /** 0 for a new file, and from a claim until its answer. */
+  number: number;
+  /** The kernel may keep attributes and names under this lease. */
+  isTrusted: boolean;
+  /** This mount has made a change under this lease. */
+  isChanged: boolean;
+}
+
+/** `doubtful`: the lease may have been given back. It does not count, and the server must know. */
+export type GrantOutcome = "taken" | "old" | "doubtful";
+
+export class HeldLeases {
+  readonly #slots: Map<LeaseKey, HeldLease> = new Map();
+  /** The oldest comes first. */
+  readonly #inodes: Map<LeaseKey, HeldLease> = new Map();
+  readonly #index: SlotIndex<LeaseKey> = new SlotIndex();
+  /** By slot: the highest number of a lease in it that was given back. */
+  readonly #releasedNumbers: Map<number, number> = new Map();
+
+  get inodeCount(): number {
+    return this.#inodes.size;
+  }
+
+  /** The lease on exactly this key. */
+  get(key: LeaseKey): HeldLease | undefined {
+    return this.#mapOf(key).get(key);
+  }
+
+  /** A lease that allows `mode` for the key. That on the slot comes first. */
+  covering(key: LeaseKey, mode: LeaseMode): HeldLease | undefined {
+    const whole = this.#slots.get(slotOfKey(key));
+    if (whole !== undefined && (mode !== "write" || whole.mode === "write")) return whole;
+    const own = this.#inodes.get(key);
+    return mode !== "write" || own?.mode === "write" ? own : undefined;
+  }
+
+  inodesIn(slot: number): LeaseKey[] {
+    return this.#index.in(slot);
+  }
+
+  oldestInodes(): IterableIterator<LeaseKey> {
+    return this.#inodes.keys();
+  }
+
+  grant(lease: GrantedLease): GrantOutcome {
+    const held = this.get(lease.key);
+    if (held !== undefined && lease.number <= held.number) return "old";
+    if (!this.mayBeReleased(lease)) {
+      this.set(lease);
+      return "taken";
+    }
+    if (held !== undefined) held.number = lease.number;
+    return "doubtful";
+  }
+
+  mayBeReleased({ key, number }: GrantedLease): boolean {
+    return number <= (this.#releasedNumbers.get(slotOfKey(key)) ?? 0);
+  }
+
+  set({ key, mode, number }: GrantedLease): HeldLease {
+    const held = this.get(key) ?? { mode, number, isTrusted: false, isChanged: false };
+    [held.mode, held.number] = [mode, number];
+    this.#mapOf(key).set(key, held);
+    if (!isSlotKey(key)) this.#index.add(key);
+    return held;
+  }
+
+  /** Keeps at most `mode`. Returns the release for the server. */
+  reduce(key: LeaseKey, mode: LeaseMode): GrantedLease {
+    const held = this.get(key);
+    const released = { key, mode, number: held?.number ?? 0 };
+    if (held !== undefined && leaseStrength[mode] < leaseStrength[held.mode]) held.mode = mode;
+    if (mode !== "none") return released;
+    this.#mapOf(key).delete(key);
+    this.#index.delete(key);
+    if (!this.mayBeReleased(released)) this.#releasedNumbers.set(slotOfKey(key), released.number);
+    return released;
+  }
+
+  /**
+   * What this mount has, for a server that it comes back to: that gives each lease a new number,
+   * and one that was started anew begins with 1. Until then a lease has number 0, so that what is
+   * given back meanwhile is not taken for the new one.
+   */
+  claim(): Lease[] {
+    this.#releasedNumbers.clear();
+    return [...this.#slots, ...this.#inodes].map(([key, held]) => {
+      held.number = 0;
+      return { key, mode: held.mode };
+    });
+  }
+
+  /** Returns the slots in which this mount had leases. */
+  clear(): Set<number> {
+    const slots = new Set([...this.#slots.keys(), ...this.#inodes.keys()].map(slotOfKey));
+    for (const all of [this.#slots, this.#inodes, this.#index, this.#releasedNumbers]) all.clear();
+    return slots;
+  }
+
+  #mapOf(key: LeaseKey): Map<LeaseKey, HeldLease> {
+    return isSlotKey(key) ? this.#slots : this.#inodes;
+  }
+}
