@@ -59,7 +59,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
 
 function rejected({ forgetting, errors, logger, invalidate }: SessionEventsParts, { seq, errno, message, ino }: Rejection): void {
   const { state, durability } = forgetting;
-  logger.error("the server rejected a change that the mount had already confirmed", { seq, errno, message, ino });
+  logger.error("the server rejected a change that the mount had already confirmed", { seq, errno, reason: message, ino });
   const error = CfsError.fromErrno(errno, `${message} (inode ${ino})`, { details: { seq, ino } });
   // A write has changed no names.
   if (!durability.addsContent(seq)) invalidate({ kind: "names" });
@@ -80,7 +80,7 @@ function rejected({ forgetting, errors, logger, invalidate }: SessionEventsParts
 function sessionLost({ forgetting, errors, locks, numbers, late, logger }: SessionEventsParts, message: string): void {
   const { state, durability, leases } = forgetting;
   const error = new CfsError("IO", `the session with the server has ended: ${message}`);
-  logger.error("session lost", { message, undurableBytes: durability.memoryBytes });
+  logger.error("session lost", { reason: message, undurableBytes: durability.memoryBytes });
   if (!durability.isAllDurable) {
     for (const ino of state.changedAfter(durability.durableSeq)) errors.latch(ino, error);
     errors.latchAnywhere(error);
