@@ -66,6 +66,22 @@ test("a report has the longest waits, and leaves out short ones", async () => {
   expect([many.length, many[0]?.waitedMs]).toEqual([100, 1_499]);
 });
 
+test("a mount that does not give a lease back is named with the path", async () => {
+  await using bed = await EngineBed.start();
+  const { ino, name } = await fileIn(bed, 0);
+  const [first, second] = [await bed.connect(), await bed.connect()];
+  const wanted = [{ key: ino, mode: "write" }] as const;
+  Object.assign(first.listener ?? {}, { onRecall: () => undefined });
+  await first.takeLeases(wanted);
+  const taking = second.takeLeases(wanted);
+  const waits = new Waits({ shards: bed.engine.shards, sharing: bed.engine.sharing, clock: systemClock(), logger: silentLogger });
+  await expect
+    .poll(() => waits.report(), { timeout: 10_000 })
+    .toMatchObject([{ waiter: second.clientId, holders: [first.clientId], kind: "lease", path: `/${name}` }]);
+  await first.close();
+  await taking;
+});
+
 test.each<[PeerIdentity["role"], PeerIdentity["grants"], string]>([
   ["client", [], ""],
   ["client", ["admin"], ""],

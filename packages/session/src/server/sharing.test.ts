@@ -1,7 +1,7 @@
 /** What waits for leases and locks, when connections go and when leases end. */
 import type { ClientId, InodeNumber } from "@cfs/core";
 import { expect, test } from "vitest";
-import { Sharing } from "./sharing.ts";
+import { requestOf, Sharing } from "./sharing.ts";
 
 const ada = "a".repeat(32) as ClientId;
 const bob = "b".repeat(32) as ClientId;
@@ -97,4 +97,23 @@ test("a claim keeps a lock that was granted by a change from write to read whose
   expect([...sharing.locks.held()].map(({ owner }) => owner.id)).toEqual(["1", "2"]);
   sharing.claim(bob, { type: "claim", leases: [], openFiles: [], locks }, true, nothing);
   expect([...sharing.locks.held()].map(({ owner }) => owner.session)).toEqual([ada, ada]);
+});
+
+test("the list of waits names who has the lease, the lock or the delegation", () => {
+  const sharing = new Sharing();
+  const lock = { action: "wait", kind: "whole", type: "write", begin: 0, end: 9, owner: "1".repeat(16), pid: 1 } as const;
+  const [locked, delegated] = [65_537, 65_538] as [InodeNumber, InodeNumber];
+  sharing.take(bob, wanted, nothing);
+  sharing.lock(bob, { ...lock, ino: locked }, nothing);
+  sharing.delegate(bob, { kind: "whole", ino: delegated });
+  const ends = [locked, delegated].map((ino) => sharing.lockWaits.begin(requestOf(ada, { ...lock, ino }), 100));
+  ends.push(sharing.take(ada, wanted, nothing));
+  const both = { waiter: ada, holders: [bob], mode: "write" };
+  expect(sharing.waits(500, 10)).toEqual([
+    { ...both, kind: "lease", key: 4, waitedMs: 500 },
+    { ...both, kind: "lock", key: locked, waitedMs: 400 },
+    { ...both, kind: "lock", key: delegated, waitedMs: 400 },
+  ]);
+  for (const end of ends) end();
+  expect(sharing.waits(500, 10)).toEqual([]);
 });

@@ -208,7 +208,10 @@ export class Sharing {
 
   /** Requests that wait. The oldest `countMax` are among them. */
   waits(nowMs: number, countMax: number): SharingWait[] {
-    return this.lockWaits.list(nowMs, countMax);
+    const forLeases = this.leases.waits().map(({ waiter, holders, mode, ino, key, sinceMs }): SharingWait => {
+      return { waiter, holders, kind: "lease", mode, key: ino === 0 ? key : ino, waitedMs: nowMs - sinceMs };
+    });
+    return [...forLeases, ...this.lockWaits.list(nowMs, countMax)];
   }
 
   /** Somebody waits for something that the session has. */
