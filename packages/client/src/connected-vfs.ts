@@ -9,7 +9,7 @@ import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import { SessionClient } from "@cfs/session/client";
 import type { ReplayParts, SessionClientOptions, SessionClientParts } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
-import type { CachedVfsSettings } from "@cfs/vfs";
+import type { CachedVfsSettings, Conflict } from "@cfs/vfs";
 import { ClusterWays } from "./cluster-ways.ts";
 import { DirectReads } from "./direct/direct-reads.ts";
 import { DirectWrites } from "./direct/direct-writes.ts";
@@ -85,6 +85,7 @@ export async function connectVfs(
   const certificate = await OwnCertificate.keep({ clock, logger }, options.home, options.server, { timeoutMs: connectTimeoutMs });
   const ways = new ClusterWays({ clock, logger, pool: memory, choice, certificate }, options.server);
   const keeping = options.settings?.isReadOnly === true ? null : keepChanges(logger);
+  const inherited: Conflict[] = [];
   const remote = await openSession(
     {
       connect: ways.session,
@@ -97,6 +98,7 @@ export async function connectVfs(
       newClientId: () => randomBytes(16).toString("hex") as ClientId,
       kept: keeping?.kept ?? null,
       ids: certificate?.ids ?? null,
+      onConflict: (conflict) => inherited.push(conflict),
     },
     {
       server: serverText(options.server),
@@ -119,6 +121,7 @@ export async function connectVfs(
     { remote, reader, clock, logger, slabs: keeping?.kept, isShared: options.isAlone !== true, ids: certificate?.ids ?? null },
     options.settings,
   );
+  for (const conflict of inherited) vfs.conflicts.add(conflict);
   return {
     vfs,
     remote,

@@ -99,7 +99,7 @@ export async function openService(
   const tier = new TierHost({ ...parts, engine, clusterId, startedMs, pool: parts.io.pool, drivePath: () => open[0]?.path ?? "" });
   atStop("the S3 tier", () => tier.close());
   await tier.start();
-  const waits = new Waits({ shards: engine.shards, sharing: engine.sharing, clock, logger });
+  const waits = new Waits({ paths: engine.paths, shards: engine.shards, sharing: engine.sharing, clock, logger });
   const built = (admin: Service["admin"], metrics: Metrics): Service => {
     // They end first, because the other parts wait for them.
     atStop("calls to other nodes", () => nodeCalls.close());

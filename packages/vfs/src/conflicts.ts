@@ -2,6 +2,7 @@
 import { CfsError, rootInode } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Name } from "@cfs/core";
 import type { LatchedErrors } from "./latched-errors.ts";
+import { MustWait } from "./must-wait.ts";
 import type { PartialState } from "./partial-state.ts";
 import type { Remote } from "./remote.ts";
 
@@ -9,6 +10,8 @@ export interface Place {
   /** 0 if nobody knows it. */
   readonly parent: InodeNumber | 0;
   readonly name: Name;
+  /** Only if the server has found it. */
+  readonly path?: string;
 }
 
 /** What the redo of a late change has found. */
@@ -31,7 +34,7 @@ export interface Conflict {
 }
 
 export interface ConflictsParts {
-  readonly remote: Pick<Remote, "reportConflict">;
+  readonly remote: Pick<Remote, "reportConflict" | "fetchPath">;
   readonly state: PartialState;
   readonly errors: LatchedErrors;
   readonly clock: Pick<Clock, "wallTime">;
@@ -39,6 +42,8 @@ export interface ConflictsParts {
 }
 
 const recentMax = 100;
+/** The server may have to search many directories for each. */
+const askedMax = 100;
 /** A path of the longest names stays far below the largest message. */
 const depthMax = 64;
 
@@ -46,6 +51,8 @@ export class Conflicts {
   readonly #parts: ConflictsParts;
   /** Where the inodes were that late changes may name, and the directories above them. */
   readonly #places: Map<InodeNumber, Place> = new Map();
+  /** What the server has said about inodes without a place; null if it does not know. */
+  readonly #asked: Map<InodeNumber, string | null> = new Map();
   /** Since the mount began. */
   count = 0;
   /** The last ones, oldest first. */
@@ -78,10 +85,33 @@ export class Conflicts {
 
   forgetPlaces(): void {
     if (this.#places.size > 0) this.#places.clear();
+    if (this.#asked.size > 0) this.#asked.clear();
+  }
+
+  /** Inside a step, before a file is named after the inode. A killed mount has left no names. */
+  mustKnowName(ino: InodeNumber): void {
+    if (this.#mayAsk(ino)) throw new MustWait(() => this.#ask(ino));
+  }
+
+  /** Asks for the directories above the place that this mount does not know. */
+  async locate(place: Place): Promise<void> {
+    const { parent } = this.#chainOf(place)[0] as Place;
+    if (parent !== 0 && this.#mayAsk(parent)) await this.#ask(parent);
+  }
+
+  #mayAsk(ino: InodeNumber): boolean {
+    return ino !== rootInode && !this.#places.has(ino) && !this.#asked.has(ino) && this.#asked.size < askedMax;
+  }
+
+  async #ask(ino: InodeNumber): Promise<void> {
+    // The report must come also without its path.
+    this.#asked.set(ino, (await this.#parts.remote.fetchPath?.(ino).catch(() => null)) ?? null);
   }
 
   placeOf(ino: InodeNumber): Place {
-    return this.#places.get(ino) ?? { parent: 0, name: `inode-${ino}` as Name };
+    const path = this.#asked.get(ino) ?? null;
+    const name = Buffer.from(path?.slice(path.lastIndexOf("/") + 1) ?? `inode-${ino}`).toString("latin1") as Name;
+    return this.#places.get(ino) ?? { parent: 0, name, ...(path !== null && { path }) };
   }
 
   /** fsync of the file, and of its directory, fails once. */
@@ -94,18 +124,30 @@ export class Conflicts {
     const error = new CfsError("IO", `${path}: ${result}`);
     errors.latchAnywhere(error);
     for (const one of [ino, place.parent]) if (one !== 0) errors.latch(one, error);
+    this.add({ path, reason, keptAt, atSec: clock.wallTime().sec });
+  }
+
+  /** Also for those that this mount has found in the changes of a killed one. */
+  add(conflict: Conflict): void {
     this.count++;
-    if (this.recent.push({ path, reason, keptAt, atSec: clock.wallTime().sec }) > recentMax) this.recent.shift();
+    if (this.recent.push(conflict) > recentMax) this.recent.shift();
+  }
+
+  /** The place and the known ones above it, from the top. */
+  #chainOf(place: Place): Place[] {
+    const chain: Place[] = [];
+    for (let at: Place | undefined = place; at !== undefined && chain.length < depthMax;) {
+      chain.unshift(at);
+      at = at.parent === 0 ? undefined : this.#places.get(at.parent);
+    }
+    return chain;
   }
 
   #pathOf(place: Place): string {
-    const names: Name[] = [];
-    for (let at: Place | undefined = place; at !== undefined && names.length < depthMax;) {
-      names.unshift(at.name);
-      if (at.parent === rootInode) return `/${textOf(names)}`;
-      at = at.parent === 0 ? undefined : this.#places.get(at.parent);
-    }
-    return `…/${textOf(names)}`;
+    const chain = this.#chainOf(place);
+    const { parent } = chain[0] as Place;
+    const above = parent === rootInode ? "" : ((parent === 0 ? null : this.#asked.get(parent)) ?? "…");
+    return place.path ?? `${above}/${textOf(chain.map(({ name }) => name))}`;
   }
 }
 

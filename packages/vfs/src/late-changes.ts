@@ -85,15 +85,13 @@ export class LateChanges {
     const { durability, conflicts, logger } = this.#parts;
     const redo = new LateRedo(this.#parts, this.#lockedByOthers);
     let count = 0;
+    // Another suspension can add changes at any wait.
     while (late.changes.first !== undefined) {
-      const [{ epoch }, { first }] = [durability, late.changes];
-      if (count++ % batchLength === 0) await this.#lookAhead(redo, late);
-      try {
-        await this.#parts.commands.redo(() => late.changes.first?.done(redo.redo(late.changes.first)));
-      } catch (reason) {
-        // A lost session has emptied the list, and reports that by itself.
-        if (epoch === durability.epoch && late.changes.first === first) redo.giveUp(first, CfsError.from(reason));
+      for (; late.changes.first !== undefined; count++) {
+        if (count % batchLength === 0) await this.#lookAhead(redo, late);
+        await this.#redoFirst(redo, late);
       }
+      for (const { place } of [...redo.findings]) await conflicts.locate(place);
     }
     const findings = [...redo.findings];
     for (const finding of findings) conflicts.report(finding);
@@ -103,6 +101,16 @@ export class LateChanges {
     this.#running = null;
     late.finish();
     this.#open?.();
+  }
+
+  async #redoFirst(redo: LateRedo, { changes }: LateList): Promise<void> {
+    const { first } = changes;
+    try {
+      await this.#parts.commands.redo(() => changes.first?.done(redo.redo(changes.first)));
+    } catch (reason) {
+      // A lost session has emptied the list, and reports that by itself.
+      if (first !== undefined && changes.first === first) redo.giveUp(first, CfsError.from(reason));
+    }
   }
 
   async #lookAhead(redo: LateRedo, { changes }: LateList): Promise<void> {

@@ -35,7 +35,7 @@ import type { LateChange } from "./remote.ts";
 
 export interface LateRedoParts extends LostFoundParts {
   readonly content: Pick<FileContent, "writeBytes" | "spill">;
-  readonly conflicts: Pick<Conflicts, "placeOf" | "notePlace">;
+  readonly conflicts: Pick<Conflicts, "placeOf" | "notePlace" | "mustKnowName">;
 }
 
 type ContentChange = Write | Allocate | CopyRange | SetAttributes | SetXattr;
@@ -202,8 +202,8 @@ export class LateRedo {
     }
   }
 
-  #find(ino: InodeNumber | 0, { parent, name }: Place, reason: string, keptAt: string | null = null): Finding {
-    const finding = { ino, place: { parent, name }, reason, keptAt };
+  #find(ino: InodeNumber | 0, place: Place, reason: string, keptAt: string | null = null): Finding {
+    const finding = { ino, place, reason, keptAt };
     this.#findings.add(finding);
     return finding;
   }
@@ -322,6 +322,7 @@ export class LateRedo {
     const known = this.#copies.get(ino);
     const copy = known === undefined ? null : this.#inode(known);
     if (copy !== null) return copy;
+    this.#parts.conflicts.mustKnowName(ino);
     const place = this.#parts.conflicts.placeOf(ino);
     const did = this.#inode(ino) === null ? "deleted or replaced" : this.#lockedByOthers.has(ino) ? "locked" : "changed";
     const reason = `another mount has ${did} the file`;

@@ -135,6 +135,8 @@ export interface Remote {
     buffer?: Uint8Array,
     basis?: Basis,
   ): void;
+  /** For a report; null if the server does not find it, or keeps it secret. */
+  fetchPath?(ino: InodeNumber): Promise<string | null>;
   /** Has the server note that a late change was not applied as it was made. */
   reportConflict?(path: string, result: string): void;
   /** Null while no write is open. A remote that never keeps one open leaves it out. */

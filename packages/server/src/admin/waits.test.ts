@@ -5,7 +5,7 @@ import type { AdminService, CallContext, Handlers, PeerIdentity, StatusReply, Wa
 import type { SharingWait } from "@cfs/session/server";
 import { expect, test } from "vitest";
 import { EngineBed } from "../engine/testing/engine-bed.ts";
-import { PathSearch } from "./path-search.ts";
+import { PathSearch } from "../engine/path-search.ts";
 import { Waits, withVisibleWaits } from "./waits.ts";
 
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } } as const;
@@ -57,7 +57,13 @@ test("a report has the longest waits, and leaves out short ones", async () => {
   const { ino, name } = await fileIn(bed, 0);
   const wait: SharingWait = { waiter, holders: [holder], kind: "lock", mode: "write", key: ino, waitedMs: 0 };
   let own = [wait, { ...wait, waitedMs: 300.5 }];
-  const waits = new Waits({ shards: bed.engine.shards, sharing: { waits: () => own }, clock: systemClock(), logger: silentLogger });
+  const waits = new Waits({
+    paths: bed.engine.paths,
+    shards: bed.engine.shards,
+    sharing: { waits: () => own },
+    clock: systemClock(),
+    logger: silentLogger,
+  });
   await expect
     .poll(() => waits.report(), { timeout: 10_000 })
     .toEqual([{ waiter, holders: [holder], kind: "lock", mode: "write", waitedMs: 300, inode: ino, path: `/${name}`, isPathPublic: true }]);

@@ -11,10 +11,11 @@ import type { Sharing, SharingWait } from "@cfs/session/server";
 import type { Shards } from "../engine/shards.ts";
 import type { Called } from "../engine/team.ts";
 import { waitAtMost } from "../wait-at-most.ts";
-import { PathSearch } from "./path-search.ts";
-import type { FoundPath } from "./path-search.ts";
+import { pathEntriesMax } from "../engine/path-search.ts";
+import type { FoundPath, PathSearch } from "../engine/path-search.ts";
 
 export interface WaitsParts {
+  readonly paths: PathSearch;
   readonly shards: Shards;
   readonly sharing: Pick<Sharing, "waits">;
   readonly clock: Clock;
@@ -33,8 +34,7 @@ const holdersMax = 8;
 /** For the answers of the nodes, and again for the paths. */
 const patienceMs = 1_000;
 const pathKeptMs = 10_000;
-/** Directory entries that the search reads for one path, and for all paths of a report. */
-const pathEntriesMax = 200_000;
+/** Directory entries that the search reads for all paths of a report. */
 const reportEntriesMax = 500_000;
 
 function longest(waits: readonly SharingWait[]): SharingWait[] {
@@ -48,14 +48,12 @@ function longest(waits: readonly SharingWait[]): SharingWait[] {
 export class Waits {
   readonly #parts: WaitsParts;
   readonly #callsOf: (node: number) => Called<WaitsCalls>;
-  readonly #search: PathSearch;
   /** By the key of a wait. Each search removes the old ones. */
   readonly #paths = new Map<number, { readonly found: FoundPath | null; readonly atMs: number }>();
   #searching: Promise<void> | null = null;
 
   constructor(parts: WaitsParts) {
     this.#parts = parts;
-    this.#search = new PathSearch(parts.shards);
     // A node of an older release never answers it.
     this.#callsOf = parts.shards.team.offer<WaitsCalls>(
       { waits: () => longest(parts.sharing.waits(parts.clock.monotonicMs(), waitsMax)) },
@@ -85,7 +83,7 @@ export class Waits {
     for (const { key } of waits) {
       if (this.#paths.has(key) || entriesLeft <= 0) continue;
       const budget = { entries: pathEntriesMax };
-      const searching = key < shardKeyCount ? this.#search.ofSlot(key, budget) : this.#search.ofInode(key as InodeNumber, budget);
+      const searching = key < shardKeyCount ? this.#parts.paths.ofSlot(key, budget) : this.#parts.paths.ofInode(key as InodeNumber, budget);
       const found = await searching.catch((reason: unknown) => {
         logger.debug("the path of a wait was not found", { key, reason: CfsError.from(reason).message });
         return null;

@@ -29,6 +29,7 @@ import type { OperationFigures } from "./operation-figures.ts";
 import { PackQueue } from "./pack/pack-queue.ts";
 import { payloadPool } from "./payload-pool.ts";
 import { Packer } from "./pack/packer.ts";
+import { pathEntriesMax, PathSearch } from "./path-search.ts";
 import { PatientReader } from "./patient-reader.ts";
 import { PushedSegments } from "./pushed-segments.ts";
 import { ReadPath } from "./read-path.ts";
@@ -136,6 +137,7 @@ export class Engine {
   readonly sweeper: Sweeper;
   readonly sharing: Sharing;
   readonly inspection: Inspection;
+  readonly paths: PathSearch;
   readonly allShards: AllShards;
   readonly overview: Overview;
   /** Null without an S3 tier. */
@@ -195,6 +197,7 @@ export class Engine {
     this.repairer = new Repairer({ shards, store, rate, rebuild: (...what) => this.#rebuild(...what), clock, logger });
     this.healer = new Healer({ shards, store, unnamed, repairer: this.repairer, compactor: this.compactor, clock, logger });
     this.inspection = new Inspection(shards);
+    this.paths = new PathSearch(shards);
     this.allShards = new AllShards(this);
     this.overview = new Overview({ engine: this, reserved, clock, logger });
     this.sessions = this.#openSessions(sessionKeepMs);
@@ -232,6 +235,7 @@ export class Engine {
       figures,
       onApplied: (command, entryIndex) => this.packQueue.addApplied(shards, command, entryIndex),
       endSession: (clientId) => this.reclaimer.endSession(clientId),
+      findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
       sessionKeepMs,
       onConflict: this.#parts.onConflict,
     });

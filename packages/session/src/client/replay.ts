@@ -8,6 +8,7 @@
 import { CfsError } from "@cfs/core";
 import type { IdRange } from "@cfs/core";
 import { CachedVfs } from "@cfs/vfs";
+import type { Conflict } from "@cfs/vfs";
 import { sessionVersion, sessionVersionMin } from "../format/session-format.ts";
 import { isFoundLongAgo, KeptChanges, readKept } from "./kept-changes.ts";
 import type { KeptBy, KeptChange, KeptMemory } from "./kept-changes.ts";
@@ -17,6 +18,7 @@ import type { SessionClientOptions, SessionClientParts } from "./session-parts.t
 export interface ReplayParts extends Omit<SessionClientParts, "newClientId" | "kept"> {
   /** The users and groups that this machine may act as. Null: all. */
   readonly ids: IdRange | null;
+  readonly onConflict?: (conflict: Conflict) => void;
 }
 
 /**
@@ -71,6 +73,7 @@ async function bring(
     await Promise.resolve(vfs.whenDurable()).catch((reason: unknown) => {
       throw new CfsError("STALE_HANDLE", CfsError.from(reason).text);
     });
+    for (const conflict of vfs.conflicts.recent) parts.onConflict?.(conflict);
     // The log has named each conflict and each rejected change, and no program is left to hear it.
     await vfs.close().catch(() => undefined);
   } finally {

@@ -47,7 +47,7 @@ const pingMs = 1_000;
 /**
  * What the vfs needs to redo late commands. All other requests must see their effects, and wait.
  */
-const forLateCommands: ReadonlySet<Request["kind"]> = new Set(["inode", "dirent", "xattr", "lease", "grant", "allot", "store"]);
+const forLateCommands: ReadonlySet<Request["kind"]> = new Set(["inode", "dirent", "xattr", "lease", "grant", "allot", "store", "path"]);
 
 /**
  * A new mount tries for so long to reach the other servers, once the coordinator has admitted it.

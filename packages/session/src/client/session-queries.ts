@@ -119,6 +119,11 @@ export abstract class SessionQueries {
     return (decodeNumbersReply(body, 1) as [number])[0];
   }
 
+  async fetchPath(ino: InodeNumber): Promise<string | null> {
+    const { body } = await this.ask({ kind: "path", ino });
+    return body.length === 0 ? null : Buffer.from(body).toString("utf8");
+  }
+
   async statistics(): Promise<FileSystemStatistics> {
     const numbers = decodeNumbersReply((await this.ask({ kind: "statistics" })).body, 7);
     const [blockSizeBytes, blocks, blocksFree, blocksAvailable, files, filesFree, nameBytesMax] = numbers as [

@@ -79,6 +79,8 @@ export type Request =
       readonly isRestricted?: boolean;
     }
   | { readonly kind: "seek"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly whence: number }
+  /** For a report. The server sets `isRestricted` itself: then only a public path is given. */
+  | { readonly kind: "path"; readonly ino: InodeNumber; readonly isRestricted?: boolean }
   | { readonly kind: "statistics" }
   /** Inode counts for new files of a shard. */
   | { readonly kind: "grant"; readonly shard: number }
@@ -174,6 +176,7 @@ const requestKinds = [
   "plan",
   "allot",
   "store",
+  "path",
 ] as const;
 
 export function encodeClientMessage(message: ClientMessage): Uint8Array {
@@ -279,6 +282,9 @@ function encodeRequest(writer: ByteWriter, request: Request): void {
       break;
     case "store":
       writer.varint(request.ino).latin1(request.token);
+      break;
+    case "path":
+      writer.varint(request.ino);
       break;
     case "statistics":
       break;
@@ -411,6 +417,8 @@ function decodeRequest(reader: ByteReader): Request {
       return { kind, ino: reader.varint() as InodeNumber, lengthBytes: reader.varint() };
     case "store":
       return { kind, ino: reader.varint() as InodeNumber, token: reader.latin1() };
+    case "path":
+      return { kind, ino: reader.varint() as InodeNumber };
     case "statistics":
       return { kind };
     case "grant":

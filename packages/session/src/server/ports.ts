@@ -174,6 +174,9 @@ export interface FilePlanner {
   plan(request: PlanRequest): readonly PlanPiece[];
 }
 
+/** Takes no lease, and may give up. `isPublic`: every user may list all directories above it. */
+export type FindPath = (ino: InodeNumber) => Promise<{ readonly path: string; readonly isPublic: boolean } | null>;
+
 interface Durations {
   observeMs(milliseconds: number): void;
 }

@@ -20,7 +20,7 @@ import type { Request } from "../format/session-format.ts";
 import type { LockMessage } from "../format/lease-format.ts";
 import type { LockRequest } from "../locks/lock-table.ts";
 import { NewNames } from "./new-names.ts";
-import type { FilePlanner, FileReader, OtherServers, SessionFigures, ShardLog, ShardLogs, Space } from "./ports.ts";
+import type { FilePlanner, FileReader, FindPath, OtherServers, SessionFigures, ShardLog, ShardLogs, Space } from "./ports.ts";
 import { findLog, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { requestOf } from "./sharing.ts";
 import type { Sharing } from "./sharing.ts";
@@ -49,6 +49,7 @@ export interface RequestHandlerParts {
   readonly reader: FileReader;
   /** Without it plans are empty, and mounts send all reads here. */
   readonly planner?: FilePlanner;
+  readonly findPath?: FindPath;
   readonly space: Space;
   readonly clock: Clock;
   readonly random: Random;
@@ -142,6 +143,9 @@ export class RequestHandler {
         throw new CfsError("NOT_SUPPORTED", "only a connection to a node has allotments");
       case "seek":
         later(this.#seek(request), send);
+        break;
+      case "path":
+        later(this.#path(request), send);
         break;
       case "promised":
         sendNumbers(send, [promisedBytes(this.#stateOf(request.ino), request.ino, request.offsetBytes, request.lengthBytes)]);
@@ -320,6 +324,12 @@ export class RequestHandler {
     const held = this.#parts.sharing.locks.conflict(request);
     const pid = held?.owner.session === request.owner.session ? held.pid : 0;
     sendNumbers(send, held === null ? [0, 0, 0, 0, 0] : [1, held.type === "write" ? 1 : 0, held.begin, held.end, pid]);
+  }
+
+  /** Empty if it is not found. */
+  async #path({ ino, isRestricted }: Request & { kind: "path" }): Promise<ReplyBody> {
+    const found = await this.#parts.findPath?.(ino);
+    return { errno: 0, body: found && (found.isPublic || isRestricted !== true) ? Buffer.from(found.path) : nothing };
   }
 
   async #statistics(): Promise<ReplyBody> {

@@ -60,6 +60,8 @@ export class RootSquash {
       case "plan":
         this.#mustBeOpen(request.ino, mayRead, mayExecute);
         return { ...request, isRestricted: true };
+      case "path":
+        return { ...request, isRestricted: true };
       case "directory":
         this.#mustBeOpen(request.parent, mayRead);
         return { ...request, withInline: false };

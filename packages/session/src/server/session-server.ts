@@ -14,7 +14,7 @@ import type { Connection } from "@cfs/rpc";
 import { mustKnowVersion, sessionVersion, sessionVersionMin } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage } from "../format/session-format.ts";
-import type { FilePlanner, FileReader } from "./ports.ts";
+import type { FilePlanner, FileReader, FindPath } from "./ports.ts";
 import { RequestHandler } from "./request-handler.ts";
 import { SessionLink } from "./session-link.ts";
 import type { Admission, SessionLinkParts } from "./session-link.ts";
@@ -46,6 +46,7 @@ export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "
   readonly reader: FileReader;
   /** Without it plans are empty, and mounts send all reads here. */
   readonly planner?: FilePlanner;
+  readonly findPath?: FindPath;
   /** Reaps what a session has left in the shards of this node, and ends it there. */
   readonly endSession: (clientId: ClientId) => Promise<void>;
   /** For so long a suspended session waits for its mount. Default: 24 hours. */

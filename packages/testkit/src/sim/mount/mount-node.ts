@@ -11,6 +11,7 @@ import { addressOf } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
 import { KeptChanges, keptMemoryBytes, replayKept, ServerAddresses, SessionClient } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
+import type { Conflict } from "@cfs/vfs";
 
 import { SimClock } from "../engine/sim-clock.ts";
 import { SimProcess } from "../engine/sim-process.ts";
@@ -72,6 +73,8 @@ export class MountNode {
   mounted: Mounted | null = null;
   /** The next life sends what this one has left, as from /dev/shm. No history watches that. */
   keepsChanges = false;
+  /** What those lives have found there. */
+  readonly inherited: Conflict[] = [];
   #left: ArrayBuffer | null = null;
   readonly #parts: MountNodeParts;
 
@@ -142,6 +145,7 @@ export class MountNode {
       logger,
       give: () => undefined,
       ids: null,
+      onConflict: (conflict: Conflict) => this.inherited.push(conflict),
     };
     const newClientId = (): ClientId => Buffer.from(names.bytes(new Uint8Array(16))).toString("hex") as ClientId;
     const options = { server: "server:1", host: `host${process.id}`, mountpoint: "/mnt", retryMs, isAlone: false };

@@ -255,6 +255,19 @@ describe("a mount that is killed", () => {
   );
   const tree = expectedTree({ tree: { "d/b": "L", "d/a": "near", "d/sub/": null, "d/sub/x/y": "Y" } });
 
+  test("has its conflicts reported with their paths", async () => {
+    const { crowd, mount, near, run, ...bed } = await begun(3, true);
+    crowd.cutOff(mount);
+    await run(() => steps(["write", "d/a", "far"], ["write", "d/sub/new", "far"])(bed.far));
+    mount.node.crash();
+    await run(() => steps(["write", "d/a", "near"], ["write", "d/sub/new", "near"])(near));
+    crowd.cutOff(null);
+    mount.node.start();
+    await crowd.untilNone(() => (mount.node.mounted === null ? ["the next mount"] : []));
+    expect(mount.node.inherited.map(({ path }) => path)).toEqual(["/d/a", "/d/sub/new"]);
+    expect(await bed.tree()).toMatchObject({ "kept/a": "far", "kept/new": "far" });
+  });
+
   /** Kills it when it has submitted so many commands after its return; 0: before it is back. */
   test.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11])("after %i commands of its redo loses nothing", async (count) => {
     const bed = await begun(count % 2 === 0 ? 1 : 3, true);

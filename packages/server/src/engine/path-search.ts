@@ -9,8 +9,8 @@ import { rootInode, shardKeyOf } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { accessAclName, directoriesOf, nameIn, shardOf } from "@cfs/namespace";
 import type { KvState, SearchBudget } from "@cfs/namespace";
-import type { Shards } from "../engine/shards.ts";
-import type { Called } from "../engine/team.ts";
+import type { Shards } from "./shards.ts";
+import type { Called } from "./team.ts";
 import { shownName } from "../maintenance/paths.ts";
 
 export interface FoundPath {
@@ -35,6 +35,8 @@ interface PathCalls {
   pathOfSlot(slot: number, entries: number): Promise<Link>;
 }
 
+/** Directory entries that a search should read for one path. */
+export const pathEntriesMax = 200_000;
 /** Deeper than any path can be. */
 const depthMax = 2_048;
 /** A step towards the root costs as much as so many entries. */
