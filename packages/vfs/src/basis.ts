@@ -2,9 +2,8 @@
  * What a mount saw when it made a command. If the command arrives late, the mount compares this
  * with the present state, and so finds the work of other mounts (late-changes.ts).
  */
-import type { InodeNumber } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import type { ClientCommand, Inode } from "@cfs/namespace";
-import type { PartialState } from "./partial-state.ts";
 
 type SeenField = "ino" | "mode" | "flags" | "uid" | "gid" | "nlink" | "sizeBytes" | "mtimeSec" | "mtimeNsec" | "ctimeSec" | "ctimeNsec";
 export type SeenInode = Readonly<Pick<Inode, SeenField>>;
@@ -18,17 +17,17 @@ export interface Basis {
   readonly replaced: InodeNumber | 0;
 }
 
-/** It gets its inodes while the command runs. */
-export interface GrowingBasis extends Basis {
+/** It is filled while the command runs. */
+export interface GrowingBasis {
   readonly inodes: SeenInode[];
+  named: InodeNumber | 0;
+  replaced: InodeNumber | 0;
 }
 
-/** Before the command runs. If a name is not cached, the command does not run either. */
-export function beginBasis(state: Pick<PartialState, "directory">, command: ClientCommand): GrowingBasis {
-  if (command.type !== "unlink" && command.type !== "rename") return { inodes: [], named: 0, replaced: 0 };
-  const named = state.directory(command.parent)?.get(command.name)?.ino ?? 0;
-  const replaced = command.type === "rename" ? (state.directory(command.newParent)?.get(command.newName)?.ino ?? 0) : 0;
-  return { inodes: [], named, replaced };
+export function noteName(basis: GrowingBasis, command: ClientCommand, parent: InodeNumber, name: Name, ino: InodeNumber): void {
+  if (command.type !== "unlink" && command.type !== "rename") return;
+  if (parent === command.parent && name === command.name) basis.named = ino;
+  if (command.type === "rename" && parent === command.newParent && name === command.newName) basis.replaced = ino;
 }
 
 /** A command reads everything before its first change, so the first look counts. */

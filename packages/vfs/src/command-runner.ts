@@ -11,7 +11,7 @@ import { applyCommand, homeShardOf, isAtimeUpdate, NotCached, shardOf } from "@c
 import type { ApplyContext, ClientCommand, Moment, Write } from "@cfs/namespace";
 import { NotLeased } from "./leases.ts";
 import type { Attempts } from "./attempts.ts";
-import { beginBasis, noteSeen } from "./basis.ts";
+import { noteName, noteSeen } from "./basis.ts";
 import type { Basis, GrowingBasis } from "./basis.ts";
 import type { Durability } from "./durability.ts";
 import type { InodeNumbers, NewPlace } from "./inode-numbers.ts";
@@ -49,8 +49,8 @@ export class CommandRunner {
   /** The home shard of the command that runs, and whether the command has used another one. */
   #home = 0;
   #isCrossing = false;
-  /** Of the command that runs; null at all other times. */
-  #basis: GrowingBasis | null = null;
+  /** The command that runs; null at all other times. */
+  #running: { readonly command: ClientCommand; readonly basis: GrowingBasis } | null = null;
   /** Called after every change with the inodes that lost their last name. */
   onOrphans: (orphans: readonly InodeNumber[]) => void = () => {};
 
@@ -63,12 +63,16 @@ export class CommandRunner {
     this.#attempts = parts.attempts;
     this.#isReadOnly = options.isReadOnly;
     parts.state.onUse = (ino) => this.#use(ino);
+    parts.state.onName = (parent, name, ino) => {
+      if (this.#running !== null) noteName(this.#running.basis, this.#running.command, parent, name, ino);
+    };
   }
 
   #use(ino: InodeNumber): void {
     this.#isCrossing ||= shardOf(ino, this.#remote.placement.shardCount) !== this.#home;
-    const inode = this.#basis === null ? null : this.#state.peekInode(ino)?.inode;
-    if (inode && this.#basis !== null) noteSeen(this.#basis, inode);
+    if (this.#running === null) return;
+    const inode = this.#state.peekInode(ino)?.inode;
+    if (inode) noteSeen(this.#running.basis, inode);
   }
 
   get isReadOnly(): boolean {
@@ -132,7 +136,8 @@ export class CommandRunner {
     this.#home = homeShardOf(command, this.#remote.placement.shardCount);
     this.#isCrossing = false;
     if (command.type === "makeNode") this.#use(command.ino);
-    const basis = (this.#basis = beginBasis(this.#state, command));
+    const basis: GrowingBasis = { inodes: [], named: 0, replaced: 0 };
+    this.#running = { command, basis };
     this.#applyAs(command, this.#durability.lastSeq + 1);
     this.#submit(command, payload, spaceBytes, basis);
   }
@@ -150,7 +155,7 @@ export class CommandRunner {
     try {
       ({ errno } = applyCommand(this.#state, command, context));
     } finally {
-      this.#basis = null;
+      this.#running = null;
       this.#state.isChanging = false;
     }
     if (errno !== 0) throw quickErrorOf(errno, describe(command));

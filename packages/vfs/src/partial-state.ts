@@ -56,6 +56,8 @@ export class PartialState implements State {
   isChanging = false;
   /** Is notified of each inode that a command reads. */
   onUse: (ino: InodeNumber) => void = () => undefined;
+  /** The same for each name that it finds. */
+  onName: (parent: InodeNumber, name: Name, ino: InodeNumber) => void = () => undefined;
   isOpen: (ino: InodeNumber) => boolean = () => false;
   readonly #leases: Pick<Leases, "allows" | "isHeld" | "made">;
   readonly #durableSeq: () => number;
@@ -119,6 +121,12 @@ export class PartialState implements State {
   }
 
   dirent(parent: InodeNumber, name: Name): Dirent | null {
+    const dirent = this.#dirent(parent, name);
+    if (dirent !== null && this.isChanging) this.onName(parent, name, dirent.ino);
+    return dirent;
+  }
+
+  #dirent(parent: InodeNumber, name: Name): Dirent | null {
     if (!this.#leases.allows(parent, this.isChanging)) this.#refuse({ kind: "dirent", parent, name });
     const directory = this.directory(parent);
     const known = directory?.get(name);

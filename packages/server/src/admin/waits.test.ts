@@ -80,7 +80,13 @@ test("a mount that does not give a lease back is named with the path", async () 
   Object.assign(first.listener ?? {}, { onRecall: () => undefined });
   await first.takeLeases(wanted);
   const taking = second.takeLeases(wanted);
-  const waits = new Waits({ shards: bed.engine.shards, sharing: bed.engine.sharing, clock: systemClock(), logger: silentLogger });
+  const waits = new Waits({
+    paths: bed.engine.paths,
+    shards: bed.engine.shards,
+    sharing: bed.engine.sharing,
+    clock: systemClock(),
+    logger: silentLogger,
+  });
   await expect
     .poll(() => waits.report(), { timeout: 10_000 })
     .toMatchObject([{ waiter: second.clientId, holders: [first.clientId], kind: "lease", path: `/${name}` }]);
