@@ -1,0 +1,31 @@
+#!/bin/bash
+# cfs from this checkout, or from $CFS. NODES=6: six servers with a drive each, and TLS on every
+# connection. NODES=1: one server with six drives. Both store 4+2.
+. "$(dirname "$0")/common.sh"
+cfs=${CFS:-$(cd "$(dirname "$0")/../../.." && pwd)}/cfs
+NODES=${NODES:-6}
+export HOME=$DIR/home
+mkdir -p "$HOME"
+address=10.77.0.1:9400; [ "$NODES" = 1 ] && address=127.0.0.1:9400
+admin() { inside "$cfs" admin "$@" --server "$address"; }
+serve() { local log=$1; shift; inside setsid "$cfs" server "$@" >"$DIR/$log.log" 2>&1 </dev/null & }
+wait_for() { for _ in $(seq 240); do admin status 2>/dev/null | grep -q "$1" && return; sleep 0.5; done; echo "cfs: no '$1'" >&2; exit 1; }
+mount_it() { inside "$cfs" mount --server "$address" "$MNT" >/dev/null; }
+case $1 in
+start)
+  mkdir -p "$DIR"/d{1..6}
+  if [ "$NODES" = 1 ]; then
+    serve 1 start $(printf -- "--data $DIR/d%s " 1 2 3 4 5 6) --listen "$address"; wait_for '4+2'
+  else
+    serve 1 init --data "$DIR/d1" --listen "$address" --advertise "$address"; wait_for '^cluster'
+    for n in $(seq 2 "$NODES"); do
+      token=$(admin token create --node | grep -o 'cfs-node-[A-Za-z0-9_-]*' | head -1)
+      serve "$n" join --token "$token" --data "$DIR/d$n" --listen "10.77.0.$n:9400" --advertise "10.77.0.$n:9400"
+    done
+    wait_for 'may fail now.*2 servers'; sleep 5
+  fi
+  mount_it ;;
+mount) mount_it ;;
+remount) inside "$cfs" umount "$MNT" >/dev/null; mount_it ;;
+stop) stop_all ;;
+esac
