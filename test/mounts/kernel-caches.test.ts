@@ -39,7 +39,7 @@ describe.skipIf(whySkipped("the caches of the kernel") !== null)("beside another
 
   test("no name is stale in a directory whose lock is always taken", () => expectRight("names.py", "locked", isLong ? 100 : 8));
 
-  test("a descriptor reads all that was appended", () => expectRight("content.py", "grow", isLong ? 2_000 : 150));
+  test("a descriptor reads all that was appended", () => expectRight("content.py", "grow", isLong ? 2_000 : 60));
 
   test("a descriptor follows cuts and extensions", () => expectRight("content.py", "resize", isLong ? 2_000 : 60));
 

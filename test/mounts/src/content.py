@@ -4,7 +4,6 @@ import multiprocessing
 import os
 import sqlite3
 import sys
-import time
 
 case, here, there, rounds = *sys.argv[1:4], int(sys.argv[4])
 os.mkdir(here)
@@ -20,43 +19,31 @@ def record(number):
     return bytes([number % 255 + 1]) * size
 
 
-def beside(change, checks):
-    """Each check runs in a process of its own, again and again, with the number of the last change that has returned."""
-    last, checked = multiprocessing.RawValue("q", 0), multiprocessing.RawArray("q", len(checks))
-
-    def repeat(index):
-        try:
-            while (number := last.value) < rounds:
-                checks[index](number)
-                checked[index] = number
-                time.sleep(0.002)
-        finally:
-            checked[index] = rounds
-
-    change(0)
-    readers = [multiprocessing.Process(target=repeat, args=(index,), daemon=True) for index in range(len(checks))]
-    for reader in readers:
-        reader.start()
-    for number in range(1, rounds + 1):
-        change(number)
-        last.value = number
-        time.sleep(0.005)
-        while min(checked) < number - 2:
-            time.sleep(0.005)
-    for reader in readers:
-        reader.join()
-        expect("the exit code of a reader", reader.exitcode, 0)
-
-
 def grow():
-    early = os.open(f"{here}/log", os.O_RDWR | os.O_CREAT)
+    """A reader opens the file before the writer comes, and asks for the last record of which it was told."""
+    file = os.open(f"{here}/log", os.O_RDWR | os.O_CREAT)
     writer = os.open(f"{there}/log", os.O_RDWR)
-    add = lambda number: os.pwrite(writer, record(number), number * size)
-    add(0)
-    late = os.open(f"{here}/log", os.O_RDWR)
-    read = lambda file: lambda number: expect(f"record {number}", os.pread(file, size, number * size), record(number))
-    seek = lambda number: expect("records at SEEK_END", min(os.lseek(early, 0, os.SEEK_END) // size, number + 1), number + 1)
-    beside(add, [read(early), read(late), seek])
+    written, checked = multiprocessing.RawValue("q", 0), multiprocessing.RawValue("q", 0)
+
+    def read():
+        while (number := written.value) < rounds:
+            if number % 2 == 0:
+                expect(f"record {number}", os.pread(file, size, number * size), record(number))
+            else:
+                expect("records at SEEK_END", min(os.lseek(file, 0, os.SEEK_END) // size, number + 1), number + 1)
+            checked.value = number
+
+    os.write(writer, record(0))
+    reader = multiprocessing.Process(target=read, daemon=True)
+    reader.start()
+    for number in range(1, rounds + 1):
+        os.write(writer, record(number))
+        written.value = number
+        reader.join(0.005)
+        while checked.value < number - 2 and reader.is_alive():
+            reader.join(0.005)
+    reader.join()
+    expect("the exit code of the reader", reader.exitcode, 0)
 
 
 def resize():

@@ -76,6 +76,11 @@ function hasCapability(threadId: number, bit: bigint): boolean | null {
   }
 }
 
+/** Whether `isWalkingPath` can know anything. */
+export function canReadStacks(): boolean {
+  return isOurProc() && readProc("self", "stack") !== null;
+}
+
 /**
  * Whether the thread waits for us while it resolves a path, so that it holds no lock of a
  * directory. Only root may read the stack, and only a thread that sleeps has a whole one.

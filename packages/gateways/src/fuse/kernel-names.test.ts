@@ -8,11 +8,12 @@ import { Invalidator } from "./invalidate.ts";
 import { KernelNames, type KernelNamesOptions } from "./kernel-names.ts";
 import { repeatMs, settleMs, stallMs } from "./name-expiry.ts";
 import { expireOnly, notifyCode } from "./protocol.ts";
-import { checkMs, stallChecks } from "./walk-gate.ts";
+import { blindMsMax, checkMs, stallChecks } from "./walk-gate.ts";
 
 const [directory, other, file] = [inodeNumber(1, 1), inodeNumber(1, 2), inodeNumber(2, 1)];
 const [walker, lockHolder, unknown] = [1, 2, 3];
-const entryOf = (ino: InodeNumber): Entry => ({ attributes: { ino } as Attributes, validity: { attributesMs: 9, entryMs: 9 } });
+const validMs = 50_000;
+const entryOf = (ino: InodeNumber): Entry => ({ attributes: { ino } as Attributes, validity: { attributesMs: 9, entryMs: validMs } });
 
 /** A kernel in which the lock of `directory` can be taken. */
 class Bench {
@@ -34,7 +35,7 @@ class Bench {
       isWalkingPath: (threadId: number) => (threadId < unknown ? threadId === walker : null),
       hasRequestIn: () => this.hasRequest,
     };
-    this.names = new KernelNames(parts, { canExpire: true, isAlone: false, kernelRelease: "6.12.0", ...options });
+    this.names = new KernelNames(parts, { canExpire: true, isAlone: false, kernelRelease: "6.12.0", seesThreads: true, ...options });
   }
 
   async #notify(messages: Buffer): Promise<readonly number[]> {
@@ -86,9 +87,10 @@ test("a name expires with the inode that it leads to, and a missing name with it
 
 test.each([
   [{ canExpire: false }, 0, 0],
-  [{ canExpire: false, isAlone: true }, 9, 9],
-  [{ kernelRelease: "7.0.0-14-generic" }, 9, 0],
-  [{ kernelRelease: "7.2.1" }, 9, 9],
+  [{ canExpire: false, isAlone: true }, validMs, 9],
+  [{ kernelRelease: "7.0.0-14-generic" }, validMs, 0],
+  [{ kernelRelease: "7.2.1" }, validMs, 9],
+  [{ seesThreads: false }, blindMsMax, 9],
   [{ tableBytes: 16 }, 0, 0],
 ])("with %o a name is cached for %i ms, and a missing one for %i ms", (options, presentMs, missingMs) => {
   const bench = new Bench(options);
@@ -132,7 +134,17 @@ test("threads that /proc does not show pass one by one, if no other request can 
   expect(passed).toEqual([]);
   bench.hasRequest = false;
   await bench.wait((stallChecks + 1) * checkMs);
-  expect(passed).toEqual([unknown + 1]);
+  expect(passed).toEqual([unknown]);
+});
+
+test("in a mount that sees no threads, several of them wait until the names are too old", async () => {
+  const bench = new Bench({ seesThreads: false });
+  await bench.closeGate();
+  const passed = bench.ask(unknown, unknown + 1);
+  await bench.wait(blindMsMax - 100);
+  expect(passed).toEqual([]);
+  await bench.wait(200);
+  expect(passed).toEqual([unknown, unknown + 1]);
 });
 
 test("a name that is renamed while it expires does so in its new place", async () => {

@@ -13,6 +13,7 @@ import type { Awaitable, Entry, Vfs } from "@cfs/vfs";
 import type { KernelSizes } from "./kernel-sizes.ts";
 import { NameExpiry, type NameExpiryParts } from "./name-expiry.ts";
 import { type NameRecord, NameTable } from "./name-table.ts";
+import { blindMsMax } from "./walk-gate.ts";
 
 export interface KernelNamesParts extends NameExpiryParts {
   readonly vfs: Pick<Vfs, "lookupCount">;
@@ -25,6 +26,8 @@ export interface KernelNamesOptions {
   readonly isAlone: boolean;
   /** As uname(2) reports it. */
   readonly kernelRelease: string;
+  /** `isWalkingPath` knows the answer for threads that have a number. */
+  readonly seesThreads: boolean;
   readonly tableBytes?: number;
 }
 
@@ -49,12 +52,16 @@ export class KernelNames {
   readonly #tracked: { readonly table: NameTable; readonly expiry: NameExpiry } | null = null;
   readonly #mayCacheUntracked: boolean;
   readonly #expiresLoosely: boolean;
+  readonly #isAlone: boolean;
+  #seesThreads: boolean;
   #nextTurn: Promise<void> | null = null;
 
   constructor(parts: KernelNamesParts, options: KernelNamesOptions) {
     const mayChangeElsewhere = parts.vfs.lookupCount !== undefined;
     this.#parts = parts;
     this.#mayCacheUntracked = !mayChangeElsewhere || options.isAlone;
+    this.#isAlone = options.isAlone;
+    this.#seesThreads = options.seesThreads;
     this.#expiresLoosely = expiresLoosely(options.kernelRelease) && !options.isAlone;
     if (!mayChangeElsewhere || !options.canExpire) return;
     const table = new NameTable(options.tableBytes);
@@ -64,6 +71,8 @@ export class KernelNames {
   /** Call it as soon as the Vfs has returned the entry. Returns what the kernel may get. */
   present(directory: InodeNumber, name: Name, entry: Entry, threadId: number): Entry {
     const { attributes, validity } = entry;
+    // A caller outside of our process namespace has no number.
+    if (threadId === 0) this.#seesThreads = false;
     const entryMs = this.#add(directory, name, attributes.ino, Math.min(validity.entryMs, presentMsMax));
     if (entryMs > 0 && this.#expiresLoosely) this.#noteUnlockedReply(threadId, directory, name);
     return this.attributes(entryMs === validity.entryMs ? entry : { attributes, validity: { ...validity, entryMs } });
@@ -127,11 +136,13 @@ export class KernelNames {
     await expiry.expire(owner === "all" ? table.all() : table.ownedBy(owner));
   }
 
-  #add(directory: InodeNumber, name: Name, owner: InodeNumber, validMs: number): number {
-    if (this.#tracked === null) return this.#mayCacheUntracked ? validMs : 0;
+  #add(directory: InodeNumber, name: Name, owner: InodeNumber, wantedMs: number): number {
+    if (this.#tracked === null) return this.#mayCacheUntracked ? wantedMs : 0;
     const { table, expiry } = this.#tracked;
-    if (validMs === 0 || expiry.isBusyIn(directory)) return 0;
+    if (wantedMs === 0 || expiry.isBusyIn(directory)) return 0;
+    const validMs = this.#seesThreads || this.#isAlone ? wantedMs : Math.min(wantedMs, blindMsMax);
     const nowMs = this.#parts.clock.monotonicMs();
+    expiry.cachedUntil(nowMs + validMs);
     table.sweep(nowMs / 1000);
     return table.add(directory, name, owner, Math.ceil((nowMs + validMs + lateMs) / 1000)) === 0 ? 0 : validMs;
   }

@@ -56,6 +56,8 @@ export class NameExpiry {
   readonly #watched: Set<Job> = new Set();
   /** By thread, because a thread has applied all replies before its last one. */
   readonly #unlockedReplies: Map<number, UnlockedReply> = new Map();
+  /** By then the kernel asks again for all names that it has now. */
+  #namesEndMs = 0;
   #hasProgressed = false;
   #isWatching = false;
 
@@ -71,6 +73,10 @@ export class NameExpiry {
 
   gateOf(directory: InodeNumber): WalkGate | null {
     return this.#jobs.size === 0 ? null : (this.#jobs.get(directory)?.gate ?? null);
+  }
+
+  cachedUntil(endMs: number): void {
+    this.#namesEndMs = Math.max(this.#namesEndMs, endMs + settleMs);
   }
 
   /**
@@ -161,7 +167,7 @@ export class NameExpiry {
   #closeGate(job: Job): void {
     const { clock, invalidator, isWalkingPath, hasRequestIn } = this.#parts;
     this.#watched.delete(job);
-    job.gate = new WalkGate({ clock, isWalkingPath, hasOtherRequest: () => hasRequestIn(job.directory) });
+    job.gate = new WalkGate({ clock, isWalkingPath, hasOtherRequest: () => hasRequestIn(job.directory) }, this.#namesEndMs);
     invalidator.invalidate({ kind: "attributes", ino: job.directory }).then(job.safe.resolve, job.safe.resolve);
   }
 }

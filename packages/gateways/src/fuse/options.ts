@@ -2,7 +2,7 @@
 import { release } from "node:os";
 import { CfsError, type IdRange } from "@cfs/core";
 import type { Awaited } from "./awaited-change.ts";
-import { isDying, isWalkingPath } from "./callers.ts";
+import { canReadStacks, isDying, isWalkingPath } from "./callers.ts";
 import type { DeviceLayout } from "./device.ts";
 import type { Presented } from "./encode.ts";
 import { inHeaderBytes, writeInBytes } from "./protocol.ts";
@@ -62,6 +62,8 @@ export interface SessionOptions {
   readonly isDying?: (threadId: number) => boolean | null;
   /** Whether a thread is resolving a path; null when it cannot be seen. Default: as /proc says. */
   readonly isWalkingPath?: (threadId: number) => boolean | null;
+  /** False: `isWalkingPath` never knows. Default: as /proc says. */
+  readonly seesThreads?: boolean;
   /** Default: as uname(2) reports it. */
   readonly kernelRelease?: string;
   /**
@@ -115,6 +117,7 @@ export function completeOptions(options: SessionOptions, layout: DeviceLayout): 
     pendingMax,
     isDying: options.isDying ?? isDying,
     isWalkingPath: options.isWalkingPath ?? isWalkingPath,
+    seesThreads: options.seesThreads ?? canReadStacks(),
     kernelRelease: options.kernelRelease ?? release(),
     isOutOfReach: options.isOutOfReach ?? (() => false),
     beforeRequests: options.beforeRequests ?? (() => undefined),

@@ -151,7 +151,7 @@ export class FuseSession {
   }
 
   #makeContext(flags: readonly InitFlagName[]): Context {
-    const { presented, readOnly, defaultPermissions, maxReadBytes, isWalkingPath, kernelRelease } = this.#options;
+    const { presented, readOnly, defaultPermissions, maxReadBytes, isWalkingPath, kernelRelease, seesThreads } = this.#options;
     const callers = new RequestCallers(this.#vfs, this.#options);
     const sizes = new KernelSizes({ vfs: this.#vfs, invalidator: this.#invalidator });
     const hasRequestIn = (directory: InodeNumber): boolean =>
@@ -164,7 +164,7 @@ export class FuseSession {
       pages: new PagePool(),
       names: new KernelNames(
         { vfs: this.#vfs, sizes, invalidator: this.#invalidator, clock: this.#clock, isWalkingPath, hasRequestIn },
-        { canExpire: flags.includes("hasExpireOnly"), isAlone: flags.includes("writebackCache"), kernelRelease },
+        { canExpire: flags.includes("hasExpireOnly"), isAlone: flags.includes("writebackCache"), kernelRelease, seesThreads },
       ),
       sizes,
       presented,

@@ -6,8 +6,9 @@
  *
  * A thread that holds the lock of the directory sends the same GETATTR, and the expiry waits for
  * that thread. So the gate asks /proc which kind of thread it has. If /proc does not tell, threads
- * wait until the expiry has stalled. Then they pass one at a time, the newest first, because the
- * older ones came while another thread had the lock.
+ * wait until the expiry has stalled. A single thread must then be the holder, and passes. Several
+ * wait until the time of the names has ended, which is short in such a mount. Only if that is too
+ * far away, they pass one by one.
  * Source: may_lookup() and may_create() in fs/namei.c, fuse_permission() in fs/fuse/dir.c.
  */
 import type { Clock } from "@cfs/core";
@@ -25,19 +26,23 @@ interface Held {
   readonly pass: () => void;
 }
 
+/** The longest time of a name in a mount that cannot see the threads of its callers. */
+export const blindMsMax = 3_000;
 export const checkMs = 10;
 /** The expiry has stalled after so many checks without progress. */
 export const stallChecks = 10;
 
 export class WalkGate {
   readonly #parts: WalkGateParts;
+  readonly #namesEndMs: number;
   readonly #walkers: Held[] = [];
   readonly #unknown: Held[] = [];
   #quietChecks = 0;
   #cancelCheck: (() => void) | null = null;
   #isOpen = false;
 
-  constructor(parts: WalkGateParts) {
+  constructor(parts: WalkGateParts, namesEndMs: number) {
+    this.#namesEndMs = namesEndMs;
     this.#parts = parts;
   }
 
@@ -66,11 +71,13 @@ export class WalkGate {
 
   #check(): void {
     this.#cancelCheck = null;
+    const leftMs = this.#namesEndMs - this.#parts.clock.monotonicMs();
+    if (leftMs < 0) return this.open();
     // A thread that was still running has a stack now.
     for (const held of this.#unknown.splice(0)) this.#sort(held);
     this.#quietChecks = this.#unknown.length === 0 || this.#parts.hasOtherRequest() ? 0 : this.#quietChecks + 1;
-    if (this.#quietChecks < stallChecks) return;
+    if (this.#quietChecks < stallChecks || (this.#unknown.length > 1 && leftMs < 2 * blindMsMax)) return;
     this.#quietChecks = 0;
-    this.#unknown.pop()?.pass();
+    this.#unknown.shift()?.pass();
   }
 }
