@@ -80,3 +80,19 @@ test.each([
   await forgetting;
   expect([forgotten.has(ino), forgotten.has("namesOf"), waitingMax <= invalidationsMax + 2]).toEqual([true, true, true]);
 });
+
+test("a release that cannot wait for locked pages still waits for the names", async () => {
+  const clock = new ManualClock();
+  let namesForgotten = (): void => undefined;
+  const invalidate = (what: Invalidation, done: () => void): void => {
+    if (what.kind === "attributes") done();
+    if (what.kind === "namesOf") namesForgotten = done;
+  };
+  const parts = { clock, leases: { isTrusted: () => true, isBlocked: () => true }, references: { isOpen: () => true }, invalidate };
+  let isReleased = false;
+  const released = forgetLease(parts as unknown as SlotForgettingParts, ino, "none", new PageGate()).then(() => (isReleased = true));
+  await clock.run(100);
+  expect(isReleased).toBe(false);
+  namesForgotten();
+  await released;
+});

@@ -76,9 +76,14 @@ function openOf({ references }: SlotForgettingParts, key: LeaseKey): readonly In
 
 export async function forgetLease(parts: SlotForgettingParts, key: LeaseKey, keep: LeaseMode, gate: PageGate): Promise<void> {
   gate.takeFilled();
-  const done = keep === "none" ? forgetEverythingOf(parts, key) : invalidateAll(parts, writtenOf(parts, key));
+  const names = keep === "none" ? forgetTrusted(parts, key) : null;
+  const dropped = keep === "none" ? dropPages(parts, openOf(parts, key)) : invalidateAll(parts, writtenOf(parts, key));
+  if (names === null && dropped === null) return;
   let roundMs = 0;
-  if (done === null || !(await forget(parts, key, done, () => (roundMs += patienceMs))) || keep !== "none") return;
+  const isForgotten = await forget(parts, key, Promise.all([dropped, names]), () => (roundMs += patienceMs));
+  // Locked pages are no reason to leave old names in the kernel.
+  if (!isForgotten) await names;
+  if (!isForgotten || keep !== "none") return;
   for (let pages = gate.takeFilled(); pages.length > 0; pages = gate.takeFilled()) {
     const stallMs = Math.min(Math.max(2 * roundMs, stallMsMin), stallMsMax);
     const onWait = (): void => {
@@ -138,7 +143,7 @@ function dropPages(parts: SlotForgettingParts, inodes: readonly InodeNumber[]): 
   );
 }
 
-/** These wait for no lock of the kernel, so one turn never holds up the next. */
+/** These wait for no request, so one turn never holds up the next. */
 async function forgetNamesAndAttributes(parts: SlotForgettingParts, inodes: readonly InodeNumber[]): Promise<void> {
   for (let at = 0; at < inodes.length; at += invalidationsMax) {
     const some = inodes.slice(at, at + invalidationsMax);
@@ -150,11 +155,9 @@ async function forgetNamesAndAttributes(parts: SlotForgettingParts, inodes: read
   }
 }
 
-function forgetEverythingOf(parts: SlotForgettingParts, key: LeaseKey): Promise<unknown> | null {
-  const { references, leases } = parts;
-  const dropped = dropPages(parts, openOf(parts, key));
-  if (!leases.isTrusted(key)) return dropped;
-  return Promise.all([dropped, forgetNamesAndAttributes(parts, isSlotKey(key) ? references.lookedUpIn(key) : [key as InodeNumber])]);
+function forgetTrusted(parts: SlotForgettingParts, key: LeaseKey): Promise<void> | null {
+  if (!parts.leases.isTrusted(key)) return null;
+  return forgetNamesAndAttributes(parts, isSlotKey(key) ? parts.references.lookedUpIn(key) : [key as InodeNumber]);
 }
 
 /** All leases have ended. The pages of a closed file go when it is opened again. */
