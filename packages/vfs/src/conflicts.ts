@@ -1,6 +1,7 @@
 /** Late changes that were not applied as they were made, as people hear of them. */
 import { CfsError, rootInode } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Name } from "@cfs/core";
+import type { ClientCommand } from "@cfs/namespace";
 import type { LatchedErrors } from "./latched-errors.ts";
 import { MustWait } from "./must-wait.ts";
 import type { PartialState } from "./partial-state.ts";
@@ -57,6 +58,13 @@ export class Conflicts {
   count = 0;
   /** The last ones, oldest first. */
   readonly recent: Conflict[] = [];
+  /** For a front end that syncs without a handle. It is called before a waiting sync returns. */
+  onConflict: ((finding: Finding, error: CfsError) => void) | null = null;
+  /**
+   * Whether the front end makes this change again when its sync fails, as a volume does. Such a
+   * change needs no place below lost+found and no report. It gets the present xattr names.
+   */
+  isRepeated: (command: ClientCommand, xattrNames: readonly string[]) => boolean = () => false;
 
   constructor(parts: ConflictsParts) {
     this.#parts = parts;
@@ -114,8 +122,16 @@ export class Conflicts {
     return this.#places.get(ino) ?? { parent: 0, name, ...(path !== null && { path }) };
   }
 
+  /** Returns true if the front end takes care of a change that conflicts. Then its sync fails. */
+  leaveToFrontEnd(ino: InodeNumber, command: ClientCommand, xattrNames: readonly string[] = []): boolean {
+    if (!this.isRepeated(command, xattrNames)) return false;
+    this.#parts.errors.latch(ino, new CfsError("IO", `another mount has changed inode ${ino} while this one was silent`));
+    return true;
+  }
+
   /** fsync of the file, and of its directory, fails once. */
-  report({ ino, place, reason, keptAt }: Finding): void {
+  report(finding: Finding): void {
+    const { ino, place, reason, keptAt } = finding;
     const { remote, errors, clock, logger } = this.#parts;
     const path = this.#pathOf(place);
     const result = keptAt === null ? reason : `${reason}; the data of this mount is in ${keptAt}`;
@@ -124,6 +140,7 @@ export class Conflicts {
     const error = new CfsError("IO", `${path}: ${result}`);
     errors.latchAnywhere(error);
     for (const one of [ino, place.parent]) if (one !== 0) errors.latch(one, error);
+    this.onConflict?.(finding, error);
     this.add({ path, reason, keptAt, atSec: clock.wallTime().sec });
   }
 

@@ -26,5 +26,5 @@ export type {
 export type { DataReader, FileVersion } from "./remote.ts";
 export type { Claim } from "./remote.ts";
 export type { Basis, SeenInode } from "./basis.ts";
-export type { Conflict, Conflicts } from "./conflicts.ts";
+export type { Conflict, Conflicts, Finding } from "./conflicts.ts";
 export type { LateChange, LateList } from "./remote.ts";

@@ -35,7 +35,7 @@ import type { LateChange } from "./remote.ts";
 
 export interface LateRedoParts extends LostFoundParts {
   readonly content: Pick<FileContent, "writeBytes" | "spill">;
-  readonly conflicts: Pick<Conflicts, "placeOf" | "notePlace" | "mustKnowName">;
+  readonly conflicts: Pick<Conflicts, "placeOf" | "notePlace" | "mustKnowName" | "leaveToFrontEnd">;
 }
 
 type ContentChange = Write | Allocate | CopyRange | SetAttributes | SetXattr;
@@ -242,6 +242,7 @@ export class LateRedo {
       return void this.#find(0, late, "the link was not made, because another mount has deleted the file");
     const refusal = this.#try(command);
     if (refusal !== null) {
+      if (this.#parts.conflicts.leaveToFrontEnd(ino, late)) return;
       const shelter = this.#shelter(ino, name ?? ("unnamed" as Name), caller);
       const there = { parent: shelter.parent, caller: { ...caller, groups: null } };
       this.#parts.commands.apply(name === null ? { ...command, ...there } : { ...command, ...there, name: shelter.name });
@@ -302,7 +303,8 @@ export class LateRedo {
   }
 
   #changeCopy(ino: InodeNumber, late: ContentChange): void {
-    const { commands, content } = this.#parts;
+    const { commands, content, conflicts } = this.#parts;
+    if (conflicts.leaveToFrontEnd(ino, late, this.#inode(ino)?.xattrNames)) return;
     const caller = { ...late.caller, groups: null, pid: 0 };
     const copy = this.#copyOf(ino, caller);
     const common = { caller, time: commands.now() };
@@ -338,6 +340,7 @@ export class LateRedo {
   #copyRange(command: CopyRange): true | void {
     const [source, seen] = [this.#inode(command.source), this.#seen(command.source)];
     if (source !== null && (seen === undefined || hasSameContent(source, seen))) return this.#content(command.target, command);
+    if (this.#parts.conflicts.leaveToFrontEnd(command.target, command)) return;
     const place = this.#parts.conflicts.placeOf(command.target);
     this.#find(command.target, place, "a copy into it is missing, because another mount has changed or deleted the source");
   }

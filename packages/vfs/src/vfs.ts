@@ -6,6 +6,7 @@
  * Names are byte strings (core Name); times are seconds and nanoseconds since 1970, seconds may be negative.
  */
 import type { CfsError, FileLock, InodeNumber, Name } from "@cfs/core";
+import type { Conflicts } from "./conflicts.ts";
 
 export type Awaitable<T> = T | Promise<T>;
 
@@ -296,6 +297,7 @@ export type ChangeGuard = (
 ) => void;
 
 export interface GuardedVfs extends Vfs {
+  readonly conflicts: Pick<Conflicts, "isRepeated" | "onConflict">;
   /**
    * Calls `guard` with each `write`, `allocate` and `copyRange` to the handle, in the same step. No
    * other client can change the file between the two. Block volumes fence their writers with this.
