@@ -2,6 +2,7 @@
  * Test equipment: servers in memory, testbeds of real processes, models, conformance suites. Never
  * a runtime dependency.
  */
+export { Cable } from "./cluster/cable.ts";
 export { Cluster, ClusterMount, startCluster, whyNoMounts, withCluster } from "./cluster/cluster.ts";
 export type { ClusterMountOptions, ClusterOptions } from "./cluster/cluster.ts";
 export { NodeCluster, TestNode, withNodes } from "./cluster/node-cluster.ts";

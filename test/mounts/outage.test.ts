@@ -1,0 +1,181 @@
+/**
+ * A mount loses its network while another one goes on (docs/internals/outages.md). Needs root,
+ * /dev/fuse and Python.
+ */
+import { chmod, mkdir, readdir, readFile, stat, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { Cable, freePort, programArguments } from "@cfs/testkit";
+import { afterAll, afterEach, beforeAll, describe, expect, onTestFailed, test } from "vitest";
+import { Site } from "../nfs/site.ts";
+import type { Service } from "../nfs/site.ts";
+import { hasProgram, whySkipped } from "../settings.ts";
+import { Python } from "./python.ts";
+
+interface Mount {
+  readonly path: string;
+  readonly pid: number;
+  readonly log: () => Promise<string>;
+}
+
+interface Client {
+  readonly clientId: string;
+  readonly mountpoint: string;
+  readonly isSuspended: boolean;
+}
+
+const patiently = { timeout: 60_000, interval: 200 };
+const owner = new AsyncDisposableStack();
+let site: Site;
+let cable: Cable;
+let server: Service;
+let near: Mount;
+let far: Mount;
+
+function startServer(verb: string, ...flags: string[]): Promise<Service> {
+  const place = ["--data", site.directory("drive"), "--listen", `127.0.0.1:${cable.serverPort}`, "--advertise", cable.address];
+  return site.start(["server", verb, ...place, ...flags], cable.serverPort);
+}
+
+function admin(...args: string[]): Promise<string> {
+  return site.cfs("admin", ...args, "--server", `127.0.0.1:${server.port}`);
+}
+
+async function mount(name: string, home: string, ...flags: string[]): Promise<Mount> {
+  const [path, log] = [site.directory(name), join(site.base, `${name}.log`)];
+  const words = programArguments(["mount", "--json", "--allow-other", "--log", log, ...flags, path]);
+  const { pid } = JSON.parse(await site.must(`HOME=${home}`, process.execPath, ...words)) as { pid: number };
+  return { path, pid, log: () => readFile(log, "utf8") };
+}
+
+/** A mount of another machine, which knows only the address of the cable. */
+async function mountFar(name: string, ...grants: string[]): Promise<Mount> {
+  const { token } = JSON.parse(await admin("token", "create", "--client", "--json", ...grants)) as { token: string };
+  return mount(name, site.directory(`${name}-home`), "--token", token);
+}
+
+async function clientOf({ path }: Mount): Promise<Client | undefined> {
+  const { clients } = JSON.parse(await admin("client", "list", "--json")) as { clients: Client[] };
+  return clients.find(({ mountpoint }) => mountpoint === path);
+}
+
+/** A program in a new directory, whose lease and names its mount has. */
+async function programIn(name: string, { path } = far): Promise<Python> {
+  onTestFailed(async () => console.error(server.log.slice(-3_000), (await far.log()).slice(-3_000)));
+  await mkdir(join(near.path, name));
+  await chmod(join(near.path, name), 0o777);
+  const program = new Python(join(path, name), site.env);
+  await program.must('put("first", ""); os.listdir(); os.fsync(os.open(".", 0))');
+  return program;
+}
+
+const text = (...names: string[]): Promise<string> => readFile(join(near.path, ...names), "utf8");
+
+/** The path below lost+found that the log of the mount names for a file. */
+async function keptAt(name: string, { log } = far): Promise<string> {
+  return new RegExp(`/lost\\+found/[^/]+/${name}`).exec(await log())?.[0] ?? `the log does not name ${name}`;
+}
+
+describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mount that is silent", () => {
+  beforeAll(async () => {
+    site = owner.use(new Site());
+    cable = owner.use(await Cable.open());
+    cable.serverPort = await freePort();
+    server = await startServer("init");
+    near = await mount("near", site.base, "--server", `127.0.0.1:${server.port}`);
+    far = await mountFar("far", "--grant", "root");
+  });
+  afterEach(() => cable.repair());
+  afterAll(() => owner.disposeAsync());
+
+  test("keeps all files that a job has copied, while another mount goes on", async () => {
+    using job = await programIn("job");
+    await job.must("for n in range(20): put(str(n), str(n) * 9000)");
+    cable.cut();
+    await job.must("for n in range(20, 40): put(str(n), str(n) * 9000)");
+    await writeFile(join(near.path, "job/other"), "goes on");
+    const rest = job.run("for n in range(40, 60): put(str(n), str(n) * 9000)");
+    expect(await readdir(join(near.path, "job"))).not.toContain("20");
+    cable.repair();
+    expect([await rest, await job.run('os.fsync(os.open(".", 0))')]).toEqual(["ok", "ok"]);
+    for (let n = 0; n < 60; n++) expect((await text("job", String(n))) === String(n).repeat(9000), `file ${n}`).toBe(true);
+    expect(await readdir(near.path)).not.toContain("lost+found");
+  });
+
+  test("keeps its changes while its process is stopped, and its locks unless another mount takes them", async () => {
+    using program = await programIn("locks");
+    using other = new Python(join(near.path, "locks"), site.env);
+    await program.must('kept, taken = [os.open(name, os.O_CREAT | os.O_RDWR) for name in ("kept", "taken")]');
+    await program.must("for file in kept, taken: fcntl.flock(file, fcntl.LOCK_EX); os.fsync(file)");
+    cable.cut();
+    await program.must('os.write(kept, b"late")');
+    process.kill(far.pid, "SIGSTOP");
+    await other.must('taken = os.open("taken", os.O_RDWR); fcntl.flock(taken, fcntl.LOCK_EX); os.write(taken, b"theirs")');
+    cable.repair();
+    process.kill(far.pid, "SIGCONT");
+    await program.must('os.write(kept, b" and later"); os.fsync(kept)');
+    expect(await program.run('os.write(taken, b"mine"); os.fsync(taken)')).toBe("EIO");
+    expect(await other.run('fcntl.flock(os.open("kept", 0), fcntl.LOCK_EX | fcntl.LOCK_NB)')).toBe("EAGAIN");
+    expect([await text("locks/kept"), await text("locks/taken")]).toEqual(["late and later", "theirs"]);
+  });
+
+  test("without the grant root keeps a change that conflicts below lost+found, and reports it", async () => {
+    const guest = await mountFar("guest");
+    using program = await programIn("conflict", guest);
+    await program.must('os.setgid(2000); os.setuid(1000); file = os.open("report", os.O_CREAT | os.O_WRONLY, 0o640)');
+    await program.must('os.write(file, b"old"); os.fsync(file)');
+    cable.cut();
+    await program.must('os.pwrite(file, b"mine", 0); put("name", "my name")');
+    await writeFile(join(near.path, "conflict/report"), "theirs");
+    await writeFile(join(near.path, "conflict/name"), "their name");
+    cable.repair();
+    expect([await program.run("os.fsync(file)"), await program.run("os.fsync(file)")]).toEqual(["EIO", "ok"]);
+    const [report, name] = [await keptAt("report", guest), await keptAt("name", guest)];
+    expect([await text("conflict/report"), await text("conflict/name")]).toEqual(["theirs", "their name"]);
+    expect([await text(report), await text(name)]).toEqual(["mine", "my name"]);
+    expect(await stat(join(near.path, report))).toMatchObject({ uid: 1000, gid: 2000, mode: 0o100640 });
+    const status = await site.run(`HOME=${site.directory("guest-home")}`, process.execPath, ...programArguments(["status"]));
+    expect(status.stdout).toContain(report);
+    await expect.poll(() => admin("audit"), patiently).toMatch(/late change +\/conflict\/report/);
+    await site.cfs("umount", guest.path).catch(() => site.run("umount", "-l", guest.path));
+  });
+
+  test("and is killed leaves its changes to the next mount of its machine", async () => {
+    using program = await programIn("killed");
+    cable.cut();
+    await program.must('put("left", "x" * 9000); put("both", "mine")');
+    process.kill(far.pid, "SIGKILL");
+    await site.must("umount", "-l", far.path);
+    await writeFile(join(near.path, "killed/both"), "theirs");
+    expect(await clientOf(far)).toMatchObject({ isSuspended: true });
+    cable.repair();
+    far = await mount("far", site.directory("far-home"), "--server", cable.address);
+    expect([await text("killed/left"), await text("killed/both")]).toEqual(["x".repeat(9000), "theirs"]);
+    expect(await text(await keptAt("both"))).toBe("mine");
+    expect(await far.log()).toContain('"/killed/both"');
+  });
+
+  /** Runs `evict` while the session is suspended with a late change. */
+  async function losesItsChange(name: string, evict: () => Promise<unknown>): Promise<void> {
+    using program = await programIn(name);
+    await program.must('file = os.open("first", os.O_WRONLY)');
+    cable.cut();
+    await program.must('os.write(file, b"lost")');
+    expect(await text(name, "first")).toBe("");
+    await evict();
+    cable.repair();
+    expect(await program.run("os.fsync(file)")).toBe("EIO");
+    await program.must('put("second", "goes on")');
+    expect([await text(name, "first"), await text(name, "second")]).toEqual(["", "goes on"]);
+  }
+
+  test("reports the loss when an administrator evicts it", async () => {
+    await losesItsChange("evicted", async () => admin("client", "evict", (await clientOf(far))?.clientId ?? ""));
+    expect(await far.log()).toContain("the session has ended");
+  });
+
+  test("reports the loss when it stays away for longer than --evict-after", async () => {
+    await server.stop();
+    server = await startServer("start", "--evict-after", "1s");
+    await losesItsChange("expired", () => expect.poll(() => clientOf(far), patiently).toBeUndefined());
+  });
+});
