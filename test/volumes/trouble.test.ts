@@ -58,7 +58,7 @@ test("a gateway that hangs is fenced, and changes nothing when it goes on", asyn
   await site.qemuIo("db/ro", "read -P 2 0 4k", "read -P 1 4k 4k");
 });
 
-test.runIf(isLong)("a client notices nothing when the cluster ends the session of its gateway", async () => {
+test.runIf(isLong)("a client notices nothing when the cluster suspends the session of its gateway", async () => {
   await using site = await Site.open("cluster");
   await site.start();
   await using client = await TestClient.open(site.port, await site.attached("db", MiB));
@@ -77,7 +77,7 @@ test.runIf(isLong)("a client notices nothing when the cluster ends the session o
   gateway?.kill("SIGCONT");
   expect([await writing, await client.request(command.flush, 0, 0)]).toEqual([0, 0]);
   expect(await reading).toHaveLength(8192);
-  expect(site.log).toContain("the session has ended");
+  expect(site.log).toContain("the server had suspended this session");
   expect(data.equals(await client.read(0, 8192))).toBe(true);
   await expect.poll(() => site.api("describe", { name: "db" }), { timeout: 60_000 }).toMatchObject({ isWriterConnected: true });
   expect(await site.stop("SIGTERM")).toBe(0);

@@ -39,6 +39,8 @@ async function openCluster(stack: AsyncDisposableStack, logger: Logger, choice: 
     });
   }
   const { vfs, remote } = connected;
+  // Each `cfs volume list` takes the claims of a silent gateway. That is no error: it renews them.
+  delete remote.listener?.onLockTaken;
   const parts = { vfs, logger, placement: remote.placement, checkLeases: () => remote.checkLeases(), random: systemRandom() };
   return ClusterBackend.open(parts, `the cluster at ${serverText(choice.server)}`);
 }

@@ -5,15 +5,15 @@
  *     /.volumes/records/.locks    an empty file; each lock and each claim is a lock on one byte
  *     /.volumes/DIRECTORY/FILE    an image
  *
- * An image has a directory of its own, because a lease covers a directory. A lock ends without
- * notice when the server loses its process. So locks only keep order. Safety comes from versions,
- * of which each can be created once, and from the mark of the writer (cluster-disk.ts).
+ * An image has a directory of its own, because a lease covers a directory. Others can take the
+ * locks of a silent process. So locks only keep order. Safety comes from versions, of which each
+ * can be created once, and from the mark of the writer (cluster-disk.ts).
  */
 import { hash } from "node:crypto";
 import { CfsError, lockEndMax, rootInode, Serial } from "@cfs/core";
 import type { InodeNumber, Logger, Name, Random } from "@cfs/core";
 import { shardOf, shardOfNewDirectory } from "@cfs/namespace";
-import type { Placement } from "@cfs/namespace";
+import type { ClientCommand, Placement } from "@cfs/namespace";
 import type { GuardedVfs, LockRange } from "@cfs/vfs";
 import type { Backend, Claim, Disk } from "../backend.ts";
 import { randomId } from "../random-id.ts";
@@ -44,6 +44,8 @@ export class ClusterBackend implements Backend {
   readonly #files: VolumeFiles;
   readonly #copies: LazyCopies;
   readonly #locks: VolumeFile;
+  /** All writer marks of this process begin with this. */
+  readonly #ownMark: string;
 
   private constructor(parts: ClusterParts, location: string, files: VolumeFiles, locks: VolumeFile) {
     this.location = location;
@@ -52,6 +54,16 @@ export class ClusterBackend implements Backend {
     this.#files = files;
     this.#copies = new LazyCopies(files, parts.logger);
     this.#locks = locks;
+    this.#ownMark = writerMark + randomId(parts.random);
+    parts.vfs.conflicts.isRepeated = (command, marks) => this.#isRepeated(command, marks);
+  }
+
+  /**
+   * A snapshot changes the marks of an image, so late writes conflict with it. The disk makes them
+   * again unless it is fenced. Other changes hold no data, and their callers check them.
+   */
+  #isRepeated({ type }: ClientCommand, marks: readonly string[]): boolean {
+    return (type !== "write" && type !== "allocate") || marks.some((mark) => mark.startsWith(this.#ownMark));
   }
 
   static async open(parts: ClusterParts, location: string): Promise<ClusterBackend> {
@@ -161,7 +173,7 @@ export class ClusterBackend implements Backend {
   }
 
   async open(id: string, isWriter: boolean): Promise<Disk> {
-    const mark = isWriter ? writerMark + randomId(this.#parts.random) : null;
+    const mark = isWriter ? this.#ownMark + randomId(this.#parts.random) : null;
     if (mark !== null) await this.#setWriter(id, mark);
     const file = await this.#files.open(id, isWriter ? "write" : "read");
     return new ReplayingDisk(new ClusterDisk({ files: this.#files, file, copies: this.#copies }, id, mark));

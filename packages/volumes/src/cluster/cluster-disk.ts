@@ -3,8 +3,9 @@
  *
  * The writer has a mark on the file. The vfs checks that mark in the same step in which it makes a
  * change, while it has the write lease. To remove the mark, another process needs that lease. It
- * gets the lease behind all changes of the writer, or after the server has ended the writer's
- * session. So no change can follow a fence.
+ * gets the lease behind all changes of the writer, or after the server has suspended the writer's
+ * session. Then the removal changes the ctime, so the late changes conflict and stay out of the
+ * file. So no change can follow a fence.
  *
  * The same check stops a change of a piece that a copy still borrows (lazy-copies.ts).
  */

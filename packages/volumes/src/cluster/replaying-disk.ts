@@ -1,11 +1,10 @@
 /**
- * Lets a disk outlive its session with the cluster.
+ * Makes the changes of a disk again that the vfs has answered and could not apply.
  *
- * The vfs answers a write before the server has it. The write is lost if the server ends the
- * session, for example after some seconds without a network, or if it rejects the write because it
- * is full. So this keeps each change until a flush has covered it. After a loss, the next write or
- * flush makes them again, in their order, while nothing else runs. Reads and trims need not wait
- * for that, so they work in a full cluster.
+ * That happens if a full server rejects a write, if a snapshot has changed the image during an
+ * outage, or if the server ends the session. So this keeps each change until a flush has covered
+ * it. After a loss, the next write or flush makes them again, in their order, while nothing else
+ * runs. Reads and trims need not wait for that, so they work in a full cluster.
  *
  * Invariant: a read sees every answered change, and no flush succeeds while one is missing.
  */
