@@ -229,9 +229,9 @@ describe.skipIf(isSkipped)("failures", () => {
     expect(await root.commit(file)).toBe(verifier);
   });
 
-  test("a lost session changes the verifier, and the gateway takes its locks again", async () => {
+  test("a lost session changes the verifier, and its locks are lost", async () => {
     const file = await root.create(await fresh("cluster-cluster"), "file");
-    // NLM TEST is 1 and LOCK is 2. The reply has an empty cookie and the status.
+    // NLM TEST is 1, LOCK is 2 and UNLOCK is 4. The reply has an empty cookie and the status.
     const nlm = async (procedure: number, ...fields: Field[]): Promise<number> =>
       (await root.rpc.call(programs.nlm, 4, procedure, encode("", ...fields))).u64();
     expect(await nlm(2, 0, 1, "host", file, "", 1, 0n, 0n, 0, 1)).toBe(0);
@@ -240,7 +240,9 @@ describe.skipIf(isSkipped)("failures", () => {
       site.cfs("admin", "client", ...args, "--server", `127.0.0.1:${server.port}`, "--json");
     await admin("evict", /[0-9a-f]{32}/.exec(await admin("list"))?.[0] ?? "");
     await expect.poll(() => root.commit(file), patiently).not.toBe(verifier);
-    expect(await nlm(1, 1, "host", file, "", 2, 0n, 0n)).toBe(1);
+    expect(await nlm(1, 1, "host", file, "", 2, 0n, 0n)).toBe(0);
+    await expect(root.write(file, 0, "late")).rejects.toThrow("IO");
+    expect(await nlm(4, "host", file, "", 1, 0n, 0n)).toBe(0);
     expect(await root.read(file)).toBe("kept");
     for (const share of ["disk-cluster", "cluster-disk"]) await root.write(await root.create(await fresh(share), "file"), 0, large, 2);
   });

@@ -5,7 +5,17 @@ import type { RpcClient, XdrReader } from "@cfs/gateways/nfs/testing";
 import { encode, statusName } from "./raw-client.ts";
 import type { Field } from "./raw-client.ts";
 
-export const op = { open: 18, putHandle: 22, remove: 28, write: 38, exchangeId: 42, createSession: 43, sequence: 53 } as const;
+export const op = {
+  lock: 12,
+  open: 18,
+  putHandle: 22,
+  remove: 28,
+  write: 38,
+  exchangeId: 42,
+  createSession: 43,
+  freeState: 45,
+  sequence: 53,
+} as const;
 
 /** The reply begins behind the status of the first operation. */
 export interface Outcome {

@@ -115,7 +115,11 @@ export class StoreRegistry {
       throw new CfsError("NOT_PERMITTED", `only root may use "${name}" together with another store`, { details: { next } });
     }
     const files = new ClusterFiles(vfs, serverText(server), () => remote.checkLeases());
-    hearLosses(remote, { onRejected: () => undefined, onSessionLost: () => void files.lossCount++ });
+    hearLosses(remote, {
+      onRejected: () => undefined,
+      onLockTaken: () => void files.lockLossCount++,
+      onSessionLost: () => files.onSessionLost(),
+    });
     return ClusterStore.open(this.#parts, files);
   }
 
@@ -213,13 +217,17 @@ export class StoreRegistry {
 }
 
 /** `first` hears of every loss before the vfs fails the calls that wait. */
-function hearLosses(remote: Remote, first: Pick<RemoteListener, "onRejected" | "onSessionLost">): void {
+function hearLosses(remote: Remote, first: Required<Pick<RemoteListener, "onRejected" | "onLockTaken" | "onSessionLost">>): void {
   const listener = remote.listener as RemoteListener;
   remote.listener = {
     ...listener,
     onRejected(rejection) {
       first.onRejected(rejection);
       listener.onRejected(rejection);
+    },
+    onLockTaken(file, wasHeld) {
+      first.onLockTaken(file, wasHeld);
+      listener.onLockTaken?.(file, wasHeld);
     },
     onSessionLost(message) {
       first.onSessionLost(message);

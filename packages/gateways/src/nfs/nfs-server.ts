@@ -91,7 +91,6 @@ export class NfsServer {
     const clients = new ClientTable({ locks, random, logger }, options.leaseSeconds);
     const root = new PseudoDirectory("/", parts.shares, clock.wallTime());
     locks.onReleased = (file) => waiters.retry(file);
-    locks.onLost = (key) => Promise.all(clients.withKey(key).map((client) => clients.remove(client)));
     this.#options = options;
     this.#logger = logger;
     this.#locks = locks;
@@ -99,7 +98,7 @@ export class NfsServer {
     this.#clients = clients;
     this.#mount = new MountProgram(shares, logger);
     this.#programs = [
-      nfs3Program(shares),
+      nfs3Program(shares, locks),
       nfs4Program({ shares, clients, locks, logger, root, counts, clock, serverName: options.serverName }),
       this.#mount,
       nlmProgram({ shares, locks, waiters, monitor, logger }),
@@ -122,7 +121,6 @@ export class NfsServer {
       every(1000, () => locks.grace.tick()),
       every(1000, () => monitor.notifyClients()),
       every(250, () => waiters.retry()),
-      every(250, () => locks.restore()),
       every(5000, () => locks.forgetIdleClients()),
     ];
   }

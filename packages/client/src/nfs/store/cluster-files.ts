@@ -7,7 +7,7 @@ import { CfsError, rootInode } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
 import { superuser } from "@cfs/gateways/nfs";
 import { namesIn } from "@cfs/vfs";
-import type { Awaitable, Vfs } from "@cfs/vfs";
+import type { Awaitable, GuardedVfs } from "@cfs/vfs";
 import type { PackFolders, PackStore } from "./pack-store.ts";
 
 export interface ClusterFile extends AsyncDisposable {
@@ -30,17 +30,26 @@ async function unless<T>(code: ErrorCode, work: () => Awaitable<T>): Promise<T |
 }
 
 export class ClusterFiles implements PackStore, PackFolders {
-  readonly vfs: Vfs;
+  readonly vfs: GuardedVfs;
   readonly location: string;
   readonly gapBytesMax: number = 64 << 10;
-  /** How many sessions with the cluster have ended. */
-  lossCount = 0;
+  /** Rises whenever the gateway has lost any lock. */
+  lockLossCount = 0;
+  /** The files whose writes are repeated when their sync fails, or else were never confirmed. */
+  readonly repeated: Set<InodeNumber> = new Set();
+  #sessionLossCount = 0;
   readonly #checkLeases: () => void;
 
-  constructor(vfs: Vfs, server: string, checkLeases: () => void) {
+  constructor(vfs: GuardedVfs, server: string, checkLeases: () => void) {
     this.vfs = vfs;
     this.location = `/${topName} of the cfs server ${server}`;
     this.#checkLeases = checkLeases;
+    vfs.conflicts.isRepeated = (command) => "ino" in command && this.repeated.has(command.ino);
+  }
+
+  onSessionLost(): void {
+    this.#sessionLossCount++;
+    this.lockLossCount++;
   }
 
   /** With `last`, this makes the file and its folder if they are missing. */
@@ -94,10 +103,10 @@ export class ClusterFiles implements PackStore, PackFolders {
 
   /** The end of a session can fail a call in any way. Such a call can be repeated. */
   async #inSession<T>(work: () => Promise<T>): Promise<T> {
-    const { lossCount } = this;
+    const lossCount = this.#sessionLossCount;
     const outcome = work();
     await Promise.allSettled([outcome]);
-    if (lossCount === this.lossCount) return outcome;
+    if (lossCount === this.#sessionLossCount) return outcome;
     throw new CfsError("UNREACHABLE", `the session with ${this.location} has ended`);
   }
 

@@ -4,7 +4,8 @@
  * obsolete, the live records are appended again, and the head moves behind the old ones.
  *
  * Invariant: one gateway writes. It has a lock on the file, and the vfs refuses every write under a
- * lost lock. After a lost session the gateway goes on only if the head still names it.
+ * lost lock. After that the gateway goes on only if the head still names it. A new writer changes
+ * the head before it reads a batch, so a late batch of the old one conflicts and is not confirmed.
  * A batch begins only when the one before it is durable, so only the last one can be incomplete.
  */
 import { randomBytes } from "node:crypto";
@@ -69,8 +70,8 @@ export class ClusterKv implements OrderedKv {
     try {
       const { file, head } = await kv.#lock();
       kv.#beginBytes = kv.#endBytes = head?.beginBytes ?? headBytes;
-      await kv.#load(file);
       await kv.#writeHead(file, kv.#beginBytes);
+      await kv.#load(file);
       await kv.#dropUnused(file);
     } catch (reason) {
       await kv.close();
@@ -82,8 +83,9 @@ export class ClusterKv implements OrderedKv {
   async #lock(): Promise<{ readonly file: ClusterFile; readonly head: Head | null }> {
     const { files, clock } = this.#parts;
     await this.#unlock();
-    this.#lossCount = files.lossCount;
+    this.#lossCount = files.lockLossCount;
     const file = (this.#file = await files.open(this.#path, "create"));
+    files.repeated.add(file.ino);
     const wait = { isInterrupted: false, onInterrupt: null as VfsWait["onInterrupt"] };
     const cancel = clock.after(lockWaitMs, () => {
       wait.isInterrupted = true;
@@ -203,7 +205,7 @@ export class ClusterKv implements OrderedKv {
     const { files, logger } = this.#parts;
     for (let attempt = 0; ; attempt++) {
       try {
-        const isLocked = attempt === 0 && this.#lossCount === files.lossCount;
+        const isLocked = attempt === 0 && this.#lossCount === files.lockLossCount;
         return await work((isLocked ? this.#file : null) ?? (await this.#lockAgain()));
       } catch (reason) {
         const { code, message } = CfsError.from(reason);

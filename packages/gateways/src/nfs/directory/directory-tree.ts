@@ -55,7 +55,7 @@ const { O_CREAT, O_EXCL, O_RDWR, O_RDONLY, O_DIRECTORY } = fs.constants;
 
 export class DirectoryTree implements FileTree {
   readonly root: FileId;
-  readonly lockLossCount: number = 0;
+  readonly sessionLossCount: number = 0;
   lossCount = 0;
   readonly #parts: DirectoryTreeParts;
   readonly #finder: FileFinder;

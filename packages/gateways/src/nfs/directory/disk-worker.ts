@@ -4,7 +4,7 @@ import type { MessagePort } from "node:worker_threads";
 import { assert, CfsError, systemClock } from "@cfs/core";
 import type { ErrorCode, LogFields, Logger } from "@cfs/core";
 import { BufferPool } from "../rpc/buffer-pool.ts";
-import type { ByteLock, FileId, FileStatus, Listed, OwnerLocks } from "../shares/file-tree.ts";
+import type { ByteLock, FileId, FileStatus, Listed, LockMethod, OwnerLocks } from "../shares/file-tree.ts";
 import { Refusal, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
 import { DirectoryTree } from "./directory-tree.ts";
@@ -47,7 +47,7 @@ export class ServedTree extends DirectoryTree {
     return this.#ownerCount;
   }
 
-  askOwner(owner: number, method: keyof OwnerLocks, lock: ByteLock | null): unknown {
+  askOwner(owner: number, method: LockMethod, lock: ByteLock | null): unknown {
     const locks = this.#owners.get(owner);
     assert(locks !== undefined, "an owner is used until it is closed");
     if (method === "close") this.#owners.delete(owner);

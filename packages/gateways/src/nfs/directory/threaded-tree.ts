@@ -8,12 +8,23 @@ import { CfsError } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult } from "@cfs/vfs";
 import type { BufferPool } from "../rpc/buffer-pool.ts";
-import type { ByteLock, FileId, FileStatus, FileTree, Found, Listed, Made, OwnerLocks, StatusChange } from "../shares/file-tree.ts";
+import type {
+  ByteLock,
+  FileId,
+  FileStatus,
+  FileTree,
+  Found,
+  Listed,
+  Made,
+  LockMethod,
+  OwnerLocks,
+  StatusChange,
+} from "../shares/file-tree.ts";
 import { refusal } from "../status.ts";
 import type { DiskThread } from "./disk-thread.ts";
 import type { ServedTree } from "./disk-worker.ts";
 
-type Method = Exclude<keyof ServedTree, "root" | "lossCount" | "lockLossCount">;
+type Method = Exclude<keyof ServedTree, "root" | "lossCount" | "sessionLossCount">;
 
 const entriesPerPage = 64;
 /** A buffer of the pool has memory of its own from this size on. */
@@ -21,7 +32,7 @@ const movedBytesMin = 4096;
 
 export class ThreadedTree implements FileTree {
   root: FileId = "";
-  readonly lockLossCount: number = 0;
+  readonly sessionLossCount: number = 0;
   lossCount = 0;
   readonly #thread: DiskThread;
   readonly #path: string;
@@ -145,7 +156,7 @@ export class ThreadedTree implements FileTree {
 
   async openLocks(id: FileId, isReadOnly: boolean): Promise<OwnerLocks> {
     const owner = await this.#ask("addOwner", [id, isReadOnly], [id]);
-    const ask = <M extends keyof OwnerLocks>(method: M, lock: ByteLock | null): ReturnType<OwnerLocks[M]> =>
+    const ask = <M extends LockMethod>(method: M, lock: ByteLock | null): ReturnType<OwnerLocks[M]> =>
       this.#ask("askOwner", [owner, method, lock], []) as ReturnType<OwnerLocks[M]>;
     return {
       set: (lock) => ask("set", lock),

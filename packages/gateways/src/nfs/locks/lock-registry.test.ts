@@ -9,7 +9,7 @@ import { LockRegistry, wholeFile } from "./lock-registry.ts";
 test("logs why it refuses a lock at its limit", async () => {
   const warn = vi.fn<Logger["warn"]>();
   const registry = new LockRegistry({ secondsLeft: 0 } as Grace, { ...silentLogger, warn }, 0);
-  const share = { tag: "", options: { name: "/share" }, tree: { lockLossCount: 0 } } as Share;
+  const share = { tag: "", options: { name: "/share" } } as Share;
   await expect(registry.lock({ share, id: "", client: "", name: "" }, wholeFile, false)).rejects.toThrow("NOSPC");
   expect(JSON.stringify(warn.mock.calls)).toMatch(/too many.*share.*ulimit/);
 });

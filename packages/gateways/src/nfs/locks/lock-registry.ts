@@ -1,6 +1,7 @@
 /**
  * The locks of all NFS clients. The tree of a share decides conflicts. The registry knows who has
- * what, so that it can release the locks of a client, or take them again after a lost session.
+ * what, so that it can release the locks of a client, and can refuse the writes of a client that
+ * has lost one.
  */
 import { lockEndMax, overlaps, Serial, withRange } from "@cfs/core";
 import type { LockedRange, Logger } from "@cfs/core";
@@ -18,8 +19,7 @@ export interface LockOwner extends Located {
 
 interface Holder {
   readonly owner: LockOwner;
-  locks: OwnerLocks;
-  lossCount: number;
+  readonly locks: OwnerLocks;
   ranges: LockedRange[];
 }
 
@@ -39,11 +39,11 @@ export function keyOf({ share, id, client, name }: LockOwner): string {
 export class LockRegistry {
   readonly grace: Grace;
   onReleased: (file: Located) => void = () => undefined;
-  /** Somebody else has got a lock that this client had. */
-  onLost: (client: string) => Promise<unknown> = () => Promise.resolve();
   readonly #logger: Logger;
   readonly #holdersMax: number;
   readonly #holders = new Map<string, Holder>();
+  /** The same holders, by the id of their file. */
+  readonly #byFile = new Map<string, Set<Holder>>();
   readonly #queues = new Map<Share, Serial>();
 
   constructor(grace: Grace, logger: Logger, holdersMax: number) {
@@ -61,6 +61,17 @@ export class LockRegistry {
 
   rangesOf(owner: LockOwner): readonly LockedRange[] {
     return this.#holders.get(keyOf(owner))?.ranges ?? [];
+  }
+
+  /** The owners that still trust a lock on the file which the gateway has lost. */
+  lostOn({ share, id }: Located): LockOwner[] {
+    const lost: LockOwner[] = [];
+    for (const { owner, locks } of this.#byFile.get(id) ?? []) if (locks.isLost === true && owner.share === share) lost.push(owner);
+    return lost;
+  }
+
+  isLost(owner: LockOwner): boolean {
+    return this.lostOn(owner).some(({ client, name }) => client === owner.client && name === owner.name);
   }
 
   /** Returns the lock that is in the way, or null if the owner has got its lock. */
@@ -84,7 +95,7 @@ export class LockRegistry {
   async #conflict(holder: Holder, lock: ByteLock): Promise<LockedRange | null> {
     const found = await holder.locks.conflict(lock);
     if (found === null) return null;
-    const others = [...this.#holders.values()].filter((other) => other !== holder && other.owner.id === holder.owner.id);
+    const others = [...(this.#byFile.get(holder.owner.id) ?? [])].filter((other) => other !== holder);
     return { ...found, pid: others.flatMap(({ ranges }) => ranges).find((range) => overlaps(range, found))?.pid ?? 0 };
   }
 
@@ -112,34 +123,6 @@ export class LockRegistry {
     return this.grace.keepOnly((client) => counts.has(client));
   }
 
-  /** Takes the locks again that ended with a session, as a client does after a restart. */
-  async restore(): Promise<void> {
-    const isLost = ({ owner, lossCount, ranges }: Holder): boolean => ranges.length > 0 && lossCount !== owner.share.tree.lockLossCount;
-    const lost = [...this.#holders.values()].filter(isLost);
-    await Promise.all(
-      lost.map(async (holder) => {
-        const isHeld = await this.#queueOf(holder.owner).run(() => !isLost(holder) || this.#restore(holder));
-        if (!isHeld) await this.onLost(holder.owner.client);
-      }),
-    );
-  }
-
-  async #restore(holder: Holder): Promise<boolean> {
-    const { share, id, client } = holder.owner;
-    holder.lossCount = share.tree.lockLossCount;
-    try {
-      await holder.locks.close();
-      holder.locks = await share.tree.openLocks(id, share.options.isReadOnly);
-      for (const range of holder.ranges) if (!(await holder.locks.set(range))) throw refusal("DENIED");
-      return true;
-    } catch (reason) {
-      this.#logger.error("a client has lost a lock while the gateway had no session", { client, reason: String(reason) });
-      holder.ranges = [];
-      await this.#closeIfEmpty(holder);
-      return false;
-    }
-  }
-
   /** A client of NFSv4 can only report this as a full disk. */
   #tooMany({ share }: LockOwner, limit: string): Error {
     this.#logger.warn("the gateway refuses a lock, because clients hold too many", { share: share.options.name, limit });
@@ -151,21 +134,14 @@ export class LockRegistry {
     return this.#queues.get(share) as Serial;
   }
 
-  async #with<T>(owner: LockOwner, work: (holder: Holder) => Promise<T>): Promise<T> {
-    // Lost locks come before new ones.
-    if (owner.share.tree.lockLossCount > 0) await this.restore();
+  #with<T>(owner: LockOwner, work: (holder: Holder) => Promise<T>): Promise<T> {
     return this.#queueOf(owner).run(async () => {
       let holder = this.#holders.get(keyOf(owner));
       if (holder === undefined) {
         if (this.#holders.size >= this.#holdersMax)
           throw this.#tooMany(owner, `${this.#holdersMax} pairs of a process and a file; ulimit -Hn can raise it up to 65,536`);
-        const { tree } = owner.share;
-        holder = {
-          owner,
-          locks: await tree.openLocks(owner.id, owner.share.options.isReadOnly),
-          lossCount: tree.lockLossCount,
-          ranges: [],
-        };
+        holder = { owner, locks: await owner.share.tree.openLocks(owner.id, owner.share.options.isReadOnly), ranges: [] };
+        this.#byFile.set(owner.id, (this.#byFile.get(owner.id) ?? new Set<Holder>()).add(holder));
         this.#holders.set(keyOf(owner), holder);
       }
       try {
@@ -177,7 +153,10 @@ export class LockRegistry {
   }
 
   async #closeIfEmpty(holder: Holder): Promise<void> {
-    if (holder.ranges.length === 0 && this.#holders.delete(keyOf(holder.owner))) await holder.locks.close();
+    if (holder.ranges.length > 0 || !this.#holders.delete(keyOf(holder.owner))) return;
+    const onFile = this.#byFile.get(holder.owner.id);
+    if (onFile?.delete(holder) === true && onFile.size === 0) this.#byFile.delete(holder.owner.id);
+    await holder.locks.close();
   }
 
   /** The records of clients with locks stay, so that they can reclaim them. */
@@ -185,6 +164,7 @@ export class LockRegistry {
     await this.forgetIdleClients();
     const holders = [...this.#holders.values()];
     this.#holders.clear();
+    this.#byFile.clear();
     await Promise.all(holders.map(async ({ locks }) => locks.close()));
   }
 }

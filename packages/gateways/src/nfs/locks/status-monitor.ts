@@ -22,6 +22,10 @@ export const hostBytesMax = 1024;
 const notify = 6;
 
 /** The name of a client in the registry. */
+export function isNlmClientAt(key: string, { address }: Peer): boolean {
+  return key.startsWith(`nlm ${address} `);
+}
+
 export function nlmClientKey({ address, localAddress }: Peer, name: string): string {
   return `nlm ${address} ${localAddress ?? "-"} ${name}`;
 }

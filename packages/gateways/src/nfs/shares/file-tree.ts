@@ -43,12 +43,16 @@ export interface ByteLock {
 
 /** The locks of one owner on one file. They also exclude programs that do not use NFS. */
 export interface OwnerLocks {
+  /** Somebody else may have had one of these locks while the gateway was away. It stays true. */
+  readonly isLost?: boolean;
   /** False if another lock is in the way. */
   set(lock: ByteLock): Awaitable<boolean>;
   clear(lock: ByteLock): Awaitable<void>;
   conflict(lock: ByteLock): Awaitable<ByteLock | null>;
   close(): Awaitable<void>;
 }
+
+export type LockMethod = Exclude<keyof OwnerLocks, "isLost">;
 
 export const mayRead = 4;
 export const mayWrite = 2;
@@ -59,8 +63,8 @@ export interface FileTree {
   readonly root: FileId;
   /** Rises whenever changes that were not synced may have been lost. */
   readonly lossCount: number;
-  /** Rises whenever all locks were lost. */
-  readonly lockLossCount: number;
+  /** Rises whenever the session with a server has ended. */
+  readonly sessionLossCount: number;
   /** `allocatedBytes` may be an estimate unless `isExact`. */
   status(id: FileId, isExact?: boolean): Awaitable<FileStatus>;
   /**

@@ -74,7 +74,7 @@ export class ShareTable {
 
   /** How many sessions with servers have been lost. */
   get epoch(): number {
-    return this.list.reduce((sum, { tree }) => sum + tree.lockLossCount, 0);
+    return this.list.reduce((sum, { tree }) => sum + tree.sessionLossCount, 0);
   }
 
   /**

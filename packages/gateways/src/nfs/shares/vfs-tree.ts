@@ -4,14 +4,15 @@
  * Id: | inode count 8 | shard key 4 | generation 4 |
  */
 import { CfsError, inodeNumber, rootInode, shardKeyOf, shownInode } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
-import type { Awaitable, Caller, Entry, FileSystemStatistics, LockRange, NewNode, ReadResult, Rejection, Vfs } from "@cfs/vfs";
+import type { FileLock, InodeNumber, Name } from "@cfs/core";
+import type { Awaitable, Caller, Entry, FileSystemStatistics, Finding, GuardedVfs, NewNode, ReadResult, Rejection } from "@cfs/vfs";
 import { RecentMap } from "../recent-map.ts";
 import { XdrWriter } from "../rpc/xdr-format.ts";
 import { refusal, statusOf } from "../status.ts";
 import { CommitHabit } from "./commit-habit.ts";
 import { andThen, superuser } from "./file-tree.ts";
-import type { ByteLock, FileId, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange } from "./file-tree.ts";
+import type { FileId, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange } from "./file-tree.ts";
+import { VfsLocks } from "./vfs-locks.ts";
 
 export interface VfsTreeHooks {
   /** Runs before the caches of the vfs answer a call. */
@@ -34,19 +35,38 @@ const idWriter = new XdrWriter();
 export class VfsTree implements FileTree {
   readonly root: FileId = idOf(rootInode, 1);
   lossCount = 0;
-  lockLossCount = 0;
-  readonly #vfs: Vfs;
+  sessionLossCount = 0;
+  readonly #vfs: GuardedVfs;
+  readonly #locks: VfsLocks;
   readonly #hooks: VfsTreeHooks;
   /** Open directories by the place where their listing stopped. They hold the next page. */
   readonly #listings = new Map<string, number>();
   readonly #rejections = new RecentMap<number, CfsError>(4096);
+  /** By file and by directory: the last conflict of a late change, and its number. */
+  readonly #conflicts = new RecentMap<number, { readonly number: number; readonly error: CfsError }>(4096);
   readonly #habit = new CommitHabit();
   readonly #unsynced = new RecentMap<FileId, Unsynced>(1024);
-  #ownerCount = 0;
+  #conflictCount = 0;
 
-  constructor(vfs: Vfs, hooks: VfsTreeHooks = {}) {
+  constructor(vfs: GuardedVfs, hooks: VfsTreeHooks = {}) {
     this.#vfs = vfs;
     this.#hooks = hooks;
+    this.#locks = new VfsLocks(vfs);
+    vfs.conflicts.onConflict = (finding, error) => this.#onConflict(finding, error);
+  }
+
+  /**
+   * The syncs that wait report it, and else the next one of the file. The write verifier stays,
+   * because clients would send their writes again and overwrite the work of the other mount.
+   */
+  #onConflict({ ino, place }: Finding, error: CfsError): void {
+    const conflict = { number: ++this.#conflictCount, error };
+    for (const one of [ino, place.parent]) if (one !== 0) this.#conflicts.set(one, conflict);
+    if (ino !== 0) this.#rejections.set(ino, error);
+  }
+
+  onLockTaken({ ino, kind }: Pick<FileLock, "ino" | "kind">): void {
+    if (kind === "range") this.#locks.lose(ino);
   }
 
   /** The server has rejected a change. The next sync of the file reports it. */
@@ -57,7 +77,8 @@ export class VfsTree implements FileTree {
 
   onSessionLost(): void {
     this.lossCount++;
-    this.lockLossCount++;
+    this.sessionLossCount++;
+    this.#locks.loseAll();
   }
 
   status(id: FileId, isExact = false): Awaitable<FileStatus> {
@@ -88,8 +109,16 @@ export class VfsTree implements FileTree {
   change(id: FileId, { sizeBytes, ...rest }: StatusChange, caller: Caller): Awaitable<unknown> {
     const others = (): Awaitable<unknown> => Object.keys(rest).length > 0 && this.#vfs.setAttributes(inoOf(id), rest, caller);
     if (sizeBytes === undefined) return this.#changed(id, others());
-    const resizing = this.#vfs.setAttributes(inoOf(id), { sizeBytes, killSetId: caller.uid !== 0 }, { ...caller, groups: null });
-    return this.#changed(id, andThen(resizing, others));
+    return this.#changed(id, andThen(this.#resize(inoOf(id), sizeBytes, caller), others));
+  }
+
+  /** As a write, it must not outlast the locks under which it began. The vfs checks the handle. */
+  #resize(ino: InodeNumber, sizeBytes: number, caller: Caller): Awaitable<unknown> {
+    const locks = this.#locks.heldOn(ino);
+    const change = { sizeBytes, killSetId: caller.uid !== 0, ...(locks && { handle: locks.handle }) };
+    const resizing = this.#vfs.setAttributes(ino, change, { ...caller, groups: null });
+    if (!(resizing instanceof Promise)) return resizing;
+    return resizing.catch((reason: unknown) => Promise.reject(locks?.isLost === true ? refusal("DELAY") : reason));
   }
 
   readLink(id: FileId): Awaitable<Uint8Array> {
@@ -119,7 +148,15 @@ export class VfsTree implements FileTree {
 
   write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Awaitable<number> {
     const options = { killSetId: caller.uid !== 0, fromPageCache: false, caller };
-    const writing = this.#whileOpen(id, writeOnly, (handle) => this.#vfs.write(handle, offsetBytes, data, options));
+    const locks = this.#locks.heldOn(inoOf(id));
+    const writing = this.#whileOpen(id, writeOnly, (handle) => {
+      // The lock can be lost while the write waits. Its client then repeats it, and gets an error.
+      if (locks !== undefined)
+        this.#vfs.guardChanges(handle, () => {
+          if (locks.isLost) throw refusal("DELAY");
+        });
+      return this.#vfs.write(handle, offsetBytes, data, options);
+    });
     return andThen(writing, (count) => {
       const writeCount = (this.#unsynced.get(id)?.writeCount ?? 0) + 1;
       const syncing = this.#habit.expectsCommitAfter(writeCount) ? this.#vfs.whenDurable() : null;
@@ -185,7 +222,12 @@ export class VfsTree implements FileTree {
     const unsynced = this.#unsynced.get(id);
     this.#unsynced.delete(id);
     this.#habit.committed(unsynced?.writeCount ?? 0);
-    return andThen(unsynced?.earlySync ?? this.#vfs.whenDurable(), () => this.#reportRejection(id));
+    const conflictCount = this.#conflictCount;
+    return andThen(unsynced?.earlySync ?? this.#vfs.whenDurable(), () => {
+      this.#reportRejection(id);
+      const conflict = conflictCount === this.#conflictCount ? undefined : this.#conflicts.get(inoOf(id));
+      if (conflict !== undefined && conflict.number > conflictCount) throw conflict.error;
+    });
   }
 
   syncWrites(): Awaitable<void> {
@@ -203,25 +245,8 @@ export class VfsTree implements FileTree {
     return this.#vfs.statistics();
   }
 
-  async openLocks(id: FileId): Promise<OwnerLocks> {
-    const vfs = this.#vfs;
-    const { handle } = await vfs.open(inoOf(id), readOnly, superuser);
-    const owner = (++this.#ownerCount).toString(16).padStart(16, "0");
-    const rangeOf = ({ type, begin, end }: ByteLock): LockRange => ({ kind: "range", type, begin, end, owner, pid: 0 });
-    return {
-      async set(lock) {
-        try {
-          await vfs.lock(handle, rangeOf(lock), false);
-          return true;
-        } catch (reason) {
-          if (CfsError.from(reason).code === "AGAIN") return false;
-          throw reason;
-        }
-      },
-      clear: (lock) => vfs.unlock(handle, rangeOf(lock)),
-      conflict: (lock) => vfs.testLock(handle, rangeOf(lock)),
-      close: () => vfs.release(handle),
-    };
+  openLocks(id: FileId): Promise<OwnerLocks> {
+    return this.#locks.open(inoOf(id));
   }
 }
 

@@ -1,10 +1,12 @@
 /** The table of NFSv3 procedures, and what each one returns with an error. */
 import type { Awaitable } from "@cfs/vfs";
+import type { LockRegistry } from "../locks/lock-registry.ts";
+import { isNlmClientAt } from "../locks/status-monitor.ts";
 import type { Call, Procedure, Program } from "../rpc/dispatcher.ts";
 import { programs } from "../rpc/message-format.ts";
 import type { ShareTable } from "../shares/share-table.ts";
 import type { SharedFile } from "../shares/shared-file.ts";
-import { statusNumbers } from "../status.ts";
+import { refusal, statusNumbers } from "../status.ts";
 import { writeAfter, writeChange } from "./attributes.ts";
 import * as v3 from "./procedures.ts";
 
@@ -35,8 +37,21 @@ const table: readonly (readonly [name: string, handler: Handler, ...failure: (ty
   ["COMMIT", v3.commit, writeChange],
 ];
 
-export function nfs3Program(shares: ShareTable): Program {
-  const procedures = table.map(([name, handler, ...failure]): Procedure => ({
+/**
+ * NLM cannot tell a client that it has lost a lock, and a call does not name its process. So the
+ * whole machine cannot change the file until that process has unlocked or closed it.
+ */
+function fenced(handler: Handler, locks: LockRegistry): Handler {
+  if (handler !== v3.write && handler !== v3.setattr) return handler;
+  return (file, call, shares) => {
+    for (const { client } of locks.lostOn(file)) if (isNlmClientAt(client, call.peer)) throw refusal("IO");
+    return handler(file, call, shares);
+  };
+}
+
+export function nfs3Program(shares: ShareTable, locks: LockRegistry): Program {
+  const rows = table.map(([name, handler, ...failure]) => ({ name, handler: fenced(handler, locks), failure }));
+  const procedures = rows.map(({ name, handler, failure }): Procedure => ({
     name,
     mustRunOnce: failure.includes(writeChange) && name !== "WRITE" && name !== "COMMIT",
     run(call) {

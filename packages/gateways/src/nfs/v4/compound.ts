@@ -96,6 +96,7 @@ export class Compound {
     const state = this.client.states.get(other);
     if (state === undefined || sequence > state.sequence) throw refusal("BAD_STATEID");
     if (sequence !== 0 && sequence < state.sequence) throw refusal("OLD_STATEID");
+    if (state.kind === "lock" && this.parts.locks.isLost(state.owner)) throw refusal("EXPIRED");
     return state;
   }
 

@@ -4,7 +4,7 @@
  */
 import { lockEndMax } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
-import { lockOf } from "../locks/lock-registry.ts";
+import { lockOf, wholeFile } from "../locks/lock-registry.ts";
 import type { LockOwner } from "../locks/lock-registry.ts";
 import type { XdrReader, XdrWriter } from "../rpc/xdr-format.ts";
 import { createFile, readVerifier } from "../shares/create-file.ts";
@@ -238,10 +238,16 @@ export async function unlock(compound: Compound): Promise<void> {
   compound.writeChanged(state);
 }
 
-export function freeState(compound: Compound): void {
-  const state = compound.stateOf(compound.readStateId());
-  if (state.kind === "open" || compound.parts.locks.rangesOf(state.owner).length > 0) throw refusal("LOCKS_HELD");
-  compound.parts.clients.forget(compound.client, state);
+/** With this a client also confirms that it has lost the locks (RFC 8881, section 8.5). */
+export async function freeState(compound: Compound): Promise<void> {
+  const { client, parts } = compound;
+  const id = compound.readStateId();
+  const known = client.states.get(id.other);
+  const isLost = known?.kind === "lock" && parts.locks.isLost(known.owner);
+  const state = isLost ? known : compound.stateOf(id);
+  if (state.kind === "open" || (!isLost && parts.locks.rangesOf(state.owner).length > 0)) throw refusal("LOCKS_HELD");
+  parts.clients.forget(client, state);
+  if (isLost) await parts.locks.unlock(state.owner, wholeFile);
 }
 
 export function testStates(compound: Compound): void {
