@@ -1,8 +1,9 @@
 /**
  * A mount loses its network while another one goes on (docs/internals/outages.md). Needs root,
- * /dev/fuse and Python.
+ * /dev/fuse, Python and libfaketime.
  */
-import { chmod, mkdir, readdir, readFile, stat, writeFile } from "node:fs/promises";
+import { globSync } from "node:fs";
+import { chmod, mkdir, readdir, readFile, rename, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { Cable, freePort, programArguments } from "@cfs/testkit";
 import { afterAll, afterEach, beforeAll, describe, expect, onTestFailed, test } from "vitest";
@@ -177,5 +178,28 @@ describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mou
     await server.stop();
     server = await startServer("start", "--evict-after", "1s");
     await losesItsChange("expired", () => expect.poll(() => clientOf(far), patiently).toBeUndefined());
+  });
+
+  test("for longer than its certificate lasts renews that, and keeps its changes", async () => {
+    const clock = join(site.base, "clock");
+    const setClock = (offset: string): Promise<void> => writeFile(`${clock}.next`, offset).then(() => rename(`${clock}.next`, clock));
+    await setClock("+0");
+    Object.assign(site.env, {
+      LD_PRELOAD: globSync("/usr/lib{,64,/*}/faketime/libfaketimeMT.so.1")[0] ?? expect.unreachable("libfaketime is installed"),
+      FAKETIME_TIMESTAMP_FILE: clock,
+      FAKETIME_CACHE_DURATION: "1",
+      FAKETIME_DONT_FAKE_MONOTONIC: "1",
+      FAKETIME_FORCE_MONOTONIC_FIX: "0",
+    });
+    await server.stop();
+    server = await startServer("start");
+    const laptop = await mountFar("laptop", "--grant", "root");
+    using program = await programIn("night", laptop);
+    await server.stop("SIGKILL");
+    await program.must('put("late", "written before the night")');
+    await setClock("+25h");
+    server = await startServer("start");
+    expect(await program.run('os.fsync(os.open(".", 0)); assert open("late").read() == "written before the night"')).toBe("ok");
+    expect(await laptop.log()).toContain("renewed the certificate");
   });
 });

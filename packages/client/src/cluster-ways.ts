@@ -19,9 +19,11 @@ const timeoutMs = 5_000;
 
 export class ClusterWays {
   readonly #routes: Routes;
+  readonly #certificate: OwnCertificate | null;
   readonly servers: ServerAddresses;
 
   constructor({ certificate, ...parts }: ClusterWaysParts, server: ServerAddress) {
+    this.#certificate = certificate;
     const transport = new NetworkTransport({ ...parts, security: () => certificate?.security ?? null });
     this.servers = new ServerAddresses([server, ...(server.others ?? [])], parts.clock, certificate?.cluster.others);
     const relays = (): readonly string[] => (certificate === null ? [] : this.servers.all);
@@ -33,7 +35,8 @@ export class ClusterWays {
   }
 
   /** To HOST:PORT. Without an address: to the coordinator, as far as it is known. */
-  readonly session = (signal: AbortSignal, wanted?: string): Promise<Connection> => {
+  readonly session = async (signal: AbortSignal, wanted?: string): Promise<Connection> => {
+    if (wanted === undefined) await this.#certificate?.renewIfEnded(signal);
     const connect = (address: Address): Promise<Connection> => this.#routes.connect(address, { timeoutMs, signal });
     return wanted === undefined ? this.servers.connect(connect) : connect(addressOf(wanted));
   };

@@ -20,6 +20,8 @@ export interface OwnCertificateParts {
 const lookEveryMs = 60_000;
 const firstLookMs = 5_000;
 const renewTimeoutMs = 10_000;
+/** The clock of a server may be ahead by so much. */
+const endingSec = 300;
 
 export class OwnCertificate {
   readonly #parts: OwnCertificateParts;
@@ -64,6 +66,16 @@ export class OwnCertificate {
       parts.logger.warn("the certificate of this machine was not renewed", { reason: CfsError.from(reason).message });
     }
     return certificate;
+  }
+
+  /**
+   * A machine that has slept may wake with a certificate that has ended. A server would reject it
+   * for good, but still renews it. Throws why that has failed.
+   */
+  async renewIfEnded(signal: AbortSignal): Promise<void> {
+    this.#reload();
+    if (this.#parts.clock.wallTime().sec < datesOf(this.#credentials.certificate).untilSec - endingSec) return;
+    await this.#renew({ timeoutMs: renewTimeoutMs, signal });
   }
 
   /** For a new connection. The cluster counts on what any process of this user has got. */
