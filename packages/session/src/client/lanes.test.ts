@@ -72,3 +72,28 @@ test("an unlink through another server does not overtake an earlier close of the
   lanes.confirmClose(lanes.of(1));
   expect(durable(0, 2)).toEqual(["a 4"]);
 });
+
+test("a release that is ahead passes commands, but no earlier release of its inode or slot", () => {
+  const { lanes, command, durable } = twoLanes();
+  const release = (key: number, isAhead: boolean): void => lanes.release({ key, mode: "none", number: 1 }, [], { kept: [], isAhead });
+  const [one, other] = [inodeNumber(8, 0), inodeNumber(9, 0)];
+  command(1, 1);
+  release(one, false);
+  for (const key of [one, other, 0]) release(key, true);
+  expect(durable(0, 0)).toEqual(["b 1", "a release"]);
+  expect(durable(1, 1)).toEqual(["a release", "a release", "a release"]);
+  for (let count = 0; count < 3; count++) lanes.first.releases.confirm();
+  command(2, 1);
+  release(one, true);
+  expect(durable(0, 0)).toEqual(["a release", "b 2"]);
+});
+
+test.each(["claim", "close"])("a release that names an open file passes no %s", (what) => {
+  const { lanes, command, durable } = twoLanes();
+  const ino = inodeNumber(9, 0);
+  command(1, 1, true);
+  if (what === "claim") lanes.claim({ leases: [], openFiles: [] }, []);
+  else lanes.closed(ino);
+  lanes.release({ key: ino, mode: "none", number: 1 }, [ino], { kept: [], isAhead: true });
+  expect(durable(0, 0)).toEqual(["b 1"]);
+});

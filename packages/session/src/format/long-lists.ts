@@ -36,7 +36,8 @@ export class ListsAhead {
   }
 
   join<Message extends ListingMessage>(message: Message): Message {
-    if (this.#parts.length === 0) return message;
+    // A release that is ahead has no parts, and can come between those of another one.
+    if (this.#parts.length === 0 || (message.type === "release" && message.details?.isAhead === true)) return message;
     const all: (Lists | ListingMessage)[] = [...this.#parts.splice(0), message];
     const locks = all.flatMap((part) => (part.type === "release" ? [] : part.locks));
     return { ...message, locks, openFiles: all.flatMap(({ openFiles }) => openFiles) };

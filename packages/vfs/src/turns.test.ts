@@ -1,0 +1,32 @@
+/** How long a mount keeps a lease that another one waits for. */
+import { ManualClock } from "@cfs/core/testing";
+import { expect, test } from "vitest";
+import { Turns } from "./turns.ts";
+
+const key = 65_540;
+
+/** `step` runs once in each millisecond of the turn. */
+function lengthOf(kind: "usual" | "upgrade", step: (turns: Turns, atMs: number) => void): number {
+  const clock = new ManualClock();
+  const turns = new Turns(clock);
+  turns.begin(key, kind);
+  let atMs = 0;
+  for (; turns.leftMs(key) > 0; atMs++) {
+    step(turns, atMs);
+    clock.advance(1);
+  }
+  return atMs;
+}
+
+test("a turn is short after an upgrade, and long for a stream", () => {
+  const write = (lengthBytes: number) => (turns: Turns) => {
+    turns.use(key);
+    turns.wrote(key, lengthBytes);
+  };
+  expect([lengthOf("upgrade", write(100)), lengthOf("usual", write(100)), lengthOf("usual", write(1 << 20))]).toEqual([15, 50, 400]);
+});
+
+test("a mount that waits for a fetch is not idle, but its turn ends", () => {
+  const fetch = (turns: Turns, atMs: number): void => (atMs === 0 ? turns.busyUntil(new Promise(() => undefined)) : undefined);
+  expect([lengthOf("usual", () => undefined), lengthOf("usual", fetch)]).toEqual([4, 50]);
+});
