@@ -28,15 +28,15 @@ test("it finds each name by its text and by its owner, also when it is full", ()
 });
 
 test("to drop a name that it lacks changes nothing, wherever the others are", () => {
-  const [table, directory] = [new NameTable(), inodeNumber(1, 1)];
-  table.add(directory, "first" as Name, directory, 9);
-  for (let count = 2; count < 100; count++) {
-    // The filler moves the end of the table, and the neighbour follows "first" in its list.
-    table.add(directory, `filler ${count}` as Name, inodeNumber(count, 2), 9);
-    const neighbour = table.add(directory, `neighbour ${"x".repeat(2 * count)}` as Name, directory, 9);
+  const directory = inodeNumber(1, 1);
+  for (let count = 0; count < 100; count += 10) {
+    const table = new NameTable(1 << 16);
+    const first = table.add(directory, "first" as Name, directory, 9);
+    for (let filler = 0; filler < count; filler++) table.add(directory, String(filler) as Name, inodeNumber(2, 2), 9);
+    const last = table.add(directory, "last" as Name, directory, 9);
     table.drop(table.find(directory, "absent" as Name));
-    table.drop(neighbour);
-    expect(table.all()).toHaveLength(count);
+    table.drop(first);
+    expect(table.ownedBy(directory)).toEqual([last]);
   }
 });
 
