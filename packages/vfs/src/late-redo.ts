@@ -7,8 +7,8 @@
  * `redo` runs inside a step, and may run again after it has stopped for a missing record.
  */
 import { CfsError, unreachable } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
-import { isAtimeUpdate, needsSpill, renameExchange, setGid, setUid } from "@cfs/namespace";
+import type { ClientId, InodeNumber, Name } from "@cfs/core";
+import { isAtimeUpdate, needsRoot, needsSpill, renameExchange, setGid, setUid } from "@cfs/namespace";
 import type {
   Allocate,
   Caller,
@@ -43,6 +43,9 @@ type Named = Pick<Link, "parent" | "name">;
 
 /** With id-mapped mounts, the kernel names the caller only when it makes an inode. */
 const unknownId = 0xffff_ffff;
+
+/** Only a reap asks for it. */
+const anyClient = "" as ClientId;
 
 function keyOf({ parent, name }: Named): string {
   return `${parent}/${name}`;
@@ -193,6 +196,10 @@ export class LateRedo {
 
   /** Returns why the present state refuses the command, or null when it is applied. */
   #try(command: ClientCommand): string | null {
+    const { state, ids } = this.#parts;
+    // The server would reject it, and then its data would be lost.
+    if (ids !== null && needsRoot({ stateOf: () => state, orphan: () => null, clientId: anyClient, ids }, command) !== null)
+      return "another mount has taken the permission away";
     try {
       this.#parts.commands.apply(command);
       return null;

@@ -48,6 +48,7 @@ export class Suspensions {
   async suspend(clientId: ClientId, { host, mountpoint }: Pick<Suspension, "host" | "mountpoint">): Promise<void> {
     const sinceSec = Math.max(0, this.#parts.clock.wallTime().sec);
     await this.#change(clientId, (before) => before ?? { sinceSec, host, mountpoint, takenLocks: [] });
+    if (this.#parts.away().length > suspendedMax) this.#expire();
     this.#expiry.start();
   }
 

@@ -67,8 +67,8 @@ export class Crowd {
     this.wires.partition((one, other) => one === id || other === id);
   }
 
-  async start(keepsChanges = false): Promise<void> {
-    for (const mount of this.#mounts) mount.keepsChanges = keepsChanges;
+  async start(settings: Partial<Pick<MountNode, "keepsChanges" | "ids">> = {}): Promise<void> {
+    for (const mount of this.#mounts) Object.assign(mount, settings);
     for (const server of this.servers.list) server.start();
     await this.settled();
     for (const mount of this.#mounts) mount.start();

@@ -6,7 +6,7 @@
  * lost too, unless `keepsChanges` is set.
  */
 import { CfsError, SteadyClock } from "@cfs/core";
-import type { ClientId, Logger } from "@cfs/core";
+import type { ClientId, IdRange, Logger } from "@cfs/core";
 import { addressOf } from "@cfs/rpc";
 import type { Address, Connection } from "@cfs/rpc";
 import { KeptChanges, keptMemoryBytes, replayKept, ServerAddresses, SessionClient } from "@cfs/session/client";
@@ -75,6 +75,8 @@ export class MountNode {
   keepsChanges = false;
   /** What those lives have found there. */
   readonly inherited: Conflict[] = [];
+  /** The users that its vfs believes it may act as. The simulated servers allow all. */
+  ids: IdRange | null = null;
   #left: ArrayBuffer | null = null;
   readonly #parts: MountNodeParts;
 
@@ -105,7 +107,7 @@ export class MountNode {
     const session = await this.#open(clock, machineClock, logger);
     session.sender = simSender({ ...this.#parts, process, session, clock, logger });
     rules.session(session);
-    const vfs = new CachedVfs({ remote: session, clock, logger });
+    const vfs = new CachedVfs({ remote: session, clock, logger, ids: this.ids });
     const mounted: Mounted = {
       node: this,
       life: process.life,

@@ -1,5 +1,5 @@
 /** A mount makes changes without its network, another one goes on, and then the first is back. */
-import { lockEndMax } from "@cfs/core";
+import { allButRoot, lockEndMax } from "@cfs/core";
 import type { LockRange } from "@cfs/vfs";
 import { describe, expect, test } from "vitest";
 
@@ -13,10 +13,10 @@ const large = "L".repeat(6_000);
 const plain = { killSetId: false, fromPageCache: false };
 
 /** The far mount has made d/a, d/b, d/large and d/sub, and has all their leases. */
-async function begun(serverCount: number, keepsChanges = false) {
+async function begun(serverCount: number, settings: Parameters<Crowd["start"]>[0] = {}) {
   const crowd = new Crowd(1, false, [serverCount]);
   crowd.wires.delayMeanUs = 300;
-  await crowd.start(keepsChanges);
+  await crowd.start(settings);
   const [mount, other] = crowd.mounted as [Mounted, Mounted];
   const [far, near] = [new PathShell(mount.vfs), new PathShell(other.vfs)];
   const run = <T>(work: () => T | Promise<T>): Promise<T> => crowd.finish((async () => work())());
@@ -235,6 +235,16 @@ test.each([
   expect(await run(() => near.stat(`${top}/${directory}/${name}`))).toMatchObject({ uid: 1000, gid: 1001, mode: 0o776 });
 });
 
+test("a machine without a root grant keeps a new file whose directory has become private", async () => {
+  const { crowd, mount, near, run, tree, syncError } = await begun(1, { ids: allButRoot });
+  crowd.cutOff(mount);
+  await run(() => new PathShell(mount.vfs, { ...superuser, uid: 1000, gid: 1000 }).write("d/sub/new", "far"));
+  await run(() => near.change("d/sub", { mode: 0o700 }));
+  crowd.cutOff(null);
+  await syncError();
+  expect(await tree()).toEqual(expectedTree({ tree: { "kept/new": "far" } }));
+});
+
 test("another name takes the data if lost+found is a file", async () => {
   const { crowd, mount, far, near, run, syncError } = await begun(1);
   crowd.cutOff(mount);
@@ -256,7 +266,7 @@ describe("a mount that is killed", () => {
   const tree = expectedTree({ tree: { "d/b": "L", "d/a": "near", "d/sub/": null, "d/sub/x/y": "Y" } });
 
   test("has its conflicts reported with their paths", async () => {
-    const { crowd, mount, near, run, ...bed } = await begun(3, true);
+    const { crowd, mount, near, run, ...bed } = await begun(3, { keepsChanges: true });
     crowd.cutOff(mount);
     await run(() => steps(["write", "d/a", "far"], ["write", "d/sub/new", "far"])(bed.far));
     mount.node.crash();
@@ -270,7 +280,7 @@ describe("a mount that is killed", () => {
 
   /** Kills it when it has submitted so many commands after its return; 0: before it is back. */
   test.each([0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11])("after %i commands of its redo loses nothing", async (count) => {
-    const bed = await begun(count % 2 === 0 ? 1 : 3, true);
+    const bed = await begun(count % 2 === 0 ? 1 : 3, { keepsChanges: true });
     const { crowd, mount, near, run } = bed;
     crowd.cutOff(mount);
     await run(() => far(bed.far));
