@@ -22,6 +22,7 @@ const heavy =
 const shares = ["directory", "cluster"];
 let site: Site;
 let gateway: Service;
+let serverAddress: string;
 let guests: Record<"3" | "4.1", Guest>;
 
 async function start(): Promise<void> {
@@ -29,11 +30,12 @@ async function start(): Promise<void> {
   await site.isolate();
   const [server, old, modern] = await Promise.all([site.server(), site.guest(0), site.guest(1)]);
   guests = { "3": old, "4.1": modern };
+  serverAddress = `127.0.0.1:${server.port}`;
   const rules = { squash: "none", allow: [old.address, modern.address] };
   writeFileSync(join(site.directory("files"), "present"), "already here\n");
   gateway = await site.gateway({
     lease: "20s",
-    stores: { main: { type: "cluster", server: `127.0.0.1:${server.port}` } },
+    stores: { main: { type: "cluster", server: serverAddress } },
     shares: [
       { name: "/srv/directory", directory: "files", ...rules },
       { name: "/srv/cluster", metadata: "main", ...rules },
@@ -153,6 +155,27 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
     const command = /sudo (mount .*) \/mnt\n/.exec(single.output)?.[1] ?? "";
     await guest.must(`mkdir photos; ${command} photos; cp photos/cat photos/copy; umount photos`);
     expect([readFileSync(join(path, "copy"), "utf8"), await single.stop()]).toEqual(["a cat\n", 0]);
+  });
+
+  test.runIf(isLong)("gets EIO only under a lock that a mount has taken while the gateway stood still", async () => {
+    const [mount, all] = [site.directory("mount"), Object.entries(guests)];
+    await site.cfs("mount", "--server", serverAddress, mount);
+    const write = "for file in 8 9; do echo mine | dd conv=fsync status=none >&$file && echo ok; done";
+    for (const [version, guest] of all) {
+      await guest.must(`mkfifo /tmp/back /tmp/result; exec 8>/mnt/cluster/kept${version} 9>/mnt/cluster/taken${version}; flock 8; flock 9
+        { cat /tmp/back; { ${write}; } >/tmp/result 2>&1; } &`);
+    }
+    process.kill(gateway.pid, "SIGSTOP");
+    const take =
+      'import fcntl, sys\nfor path in sys.argv[1:]: file = open(path, "w"); fcntl.lockf(file, fcntl.LOCK_EX); file.write("theirs"); file.close()';
+    await site.must("python3", "-c", take, `${mount}/taken3`, `${mount}/taken4.1`).finally(() => process.kill(gateway.pid, "SIGCONT"));
+    for (const [version, guest] of all) {
+      await release(guest, "back");
+      expect(await guest.must("cat /tmp/result")).toMatch(/^ok\n.*Input\/output error\n$/);
+      expect(await site.must("cat", `${mount}/kept${version}`, `${mount}/taken${version}`)).toBe("mine\ntheirs");
+      const again = `cd /mnt/cluster; { flock 9; echo again >&9; } 9>>taken${version} && cat taken${version}`;
+      expect(await guest.must(again)).toBe("theirsagain\n");
+    }
   });
 
   test.runIf(isLong)("can mount a share inside its own directory", async () => {
