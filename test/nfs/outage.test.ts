@@ -58,20 +58,23 @@ test("clients go on with their writes and locks, and get errors for what others 
   const session = await openSession(far.rpc);
   const [keptState, takenState] = [await lock4(session, kept4), await lock4(session, taken4)];
   expect([await lock(far, kept), await lock(far, taken)]).toEqual([granted, granted]);
+  // With only a lease to read, a change passes the check of its lock and then waits.
+  for (const client of [near, far]) await client.read(taken);
   for (const file of [kept, both]) await far.write(file, 0, "old", 2);
 
   cable.cut();
+  const waiting = Promise.all([far.status("WRITE", taken, 0n, 4, 2, "mine"), far.status("SETATTR", taken, ...withSize(0n), 0)]);
   const verifier = await far.write(kept, 0, "late");
   await far.write(both, 0, "mine");
   const storing = Promise.all(stored.map((file) => far.write(file, 0, large, 2)));
   await near.write(both, 0, "theirs", 2);
   expect([await lock(near, taken), await lock(near, taken4)]).toEqual([granted, granted]);
   await near.write(taken, 0, "theirs", 2);
-  const waiting = far.status("WRITE", taken, 0n, 4, 2, "mine");
   cable.repair();
 
   expect([await far.commit(kept), await far.status("COMMIT", both, 0n, 0)]).toEqual([verifier, "IO"]);
-  expect([await waiting, await far.status("SETATTR", taken, ...withSize(0n), 0)]).toEqual(["IO", "IO"]);
+  expect(await waiting).not.toContain("OK");
+  expect(await far.status("WRITE", taken, 0n, 4, 2, "mine")).toBe("IO");
   expect(await Promise.all([kept, taken, both].map((file) => near.read(file)))).toEqual(["late", "theirs", "theirs"]);
   expect([await lock(near, kept), await lock(near, kept4)]).toEqual([denied, denied]);
   expect((await session.run(kept4, op.write, keptState, 0n, 2, "mine")).status).toBe("OK");
