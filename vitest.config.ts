@@ -1,13 +1,25 @@
 /**
  * Test projects: `unit` runs beside the sources and needs nothing; `system` mounts real file
- * systems. Three files run at a time, the long ones of `system` first: a system test waits for
- * processes, leases and drives most of its time.
+ * systems. Three files run at a time, because a system test waits for processes, leases and drives
+ * most of its time. The unit tests come first, because their failures are the easiest to read.
  */
 import { fileURLToPath } from "node:url";
 import { defineConfig } from "vitest/config";
 import { BaseSequencer } from "vitest/node";
 import type { TestSpecification } from "vitest/node";
+import { TestTimes } from "./scripts/test-times.ts";
 
+/** One for each product. `npm test` runs these, and `npm run test:system` the rest. */
+const firstSystemTests = [
+  "test/posix/posix.test.ts",
+  "test/cluster/fail-over.test.ts",
+  "test/nfs/storage.test.ts",
+  "test/volumes/clients.test.ts",
+  "test/pool/drives.test.ts",
+  "test/tier/read-only.test.ts",
+];
+const part = process.env["CFS_SYSTEM_TESTS"];
+const setupFiles = ["scripts/fixed-seeds.ts"];
 const conditions = ["cfs-source"];
 /** The default of one second is too short for a loaded machine. */
 const expect = { poll: { timeout: 20_000 } };
@@ -15,9 +27,9 @@ const expect = { poll: { timeout: 20_000 } };
 // Tests start hundreds of processes; each compiles its code only once, as `cfs` itself does.
 process.env["NODE_COMPILE_CACHE"] ??= fileURLToPath(new URL(".toolchain/compile-cache", import.meta.url));
 
-class SystemFirst extends BaseSequencer {
+class UnitFirst extends BaseSequencer {
   override sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const place = ({ project, moduleId }: TestSpecification): string => `${project.name === "system" ? 0 : 1} ${moduleId}`;
+    const place = ({ project, moduleId }: TestSpecification): string => `${project.name === "unit" ? 0 : 1} ${moduleId}`;
     return Promise.resolve([...files].sort((one, other) => (place(one) < place(other) ? -1 : 1)));
   }
 }
@@ -25,7 +37,8 @@ class SystemFirst extends BaseSequencer {
 export default defineConfig({
   test: {
     maxWorkers: 3,
-    sequence: { sequencer: SystemFirst },
+    reporters: [new TestTimes(), "default"],
+    sequence: { sequencer: UnitFirst },
     projects: [
       {
         resolve: { conditions },
@@ -36,6 +49,7 @@ export default defineConfig({
           exclude: ["**/node_modules/**", "**/dist/**"],
           // Loading the modules again for each file would take minutes.
           isolate: false,
+          setupFiles,
           expect,
           // The limits only end a hang. Some tests compute for 20 s on a slow and busy machine.
           testTimeout: 120_000,
@@ -45,7 +59,16 @@ export default defineConfig({
       {
         resolve: { conditions },
         ssr: { resolve: { conditions } },
-        test: { name: "system", include: ["test/**/*.test.ts"], expect, testTimeout: 180_000, hookTimeout: 180_000 },
+        test: {
+          name: "system",
+          include: part === "first" ? firstSystemTests : ["test/**/*.test.ts"],
+          exclude: part === "rest" ? firstSystemTests : [],
+          globalSetup: "test/machine.ts",
+          setupFiles,
+          expect,
+          testTimeout: 180_000,
+          hookTimeout: 180_000,
+        },
       },
     ],
   },

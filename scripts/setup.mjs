@@ -20,7 +20,7 @@ import { checkSystem } from "./setup/system.mjs";
 import { installToolchain } from "./setup/toolchain.mjs";
 import { SetupProblem, lockCheckout, pinnedEnvironment, pinnedNode, root } from "./setup/step.mjs";
 
-const scriptByTask = { quickstart: "quickstart.ts", test: "test.ts" };
+const scriptByTask = { quickstart: "quickstart.ts", test: "test.ts", "test:system": "test-system.ts" };
 const [task = "only", ...rest] = process.argv.slice(2);
 
 /** `stop` and `destroy` of the quickstart must work even where nothing can be built any more. */
@@ -31,11 +31,12 @@ function needsSetup() {
 async function setUp() {
   const unlock = lockCheckout();
   try {
-    await checkSystem(task === "test" ? "test" : "run");
+    const isTest = task.startsWith("test");
+    await checkSystem(isTest ? "test" : "run");
     await installToolchain();
     await installPackages();
     // pip waits for the network while cargo compiles. The lock stays until both have ended.
-    const steps = [buildNative(), ...(task === "test" ? [installMoto()] : [])];
+    const steps = [buildNative(), ...(isTest ? [installMoto()] : [])];
     await Promise.allSettled(steps);
     await Promise.all(steps);
   } finally {
@@ -59,7 +60,10 @@ async function runTask(script) {
 
 async function main() {
   if (task !== "only" && !(task in scriptByTask)) {
-    throw new SetupProblem(`unknown task "${task}"`, "Use: npm run quickstart [-- MOUNTPOINT|stop|destroy], or npm test");
+    throw new SetupProblem(
+      `unknown task "${task}"`,
+      "Use: npm run quickstart [-- MOUNTPOINT|stop|destroy], npm test, or npm run test:system",
+    );
   }
   if (needsSetup()) await setUp();
   return task === "only" ? 0 : runTask(scriptByTask[task]);

@@ -5,7 +5,7 @@
  *   pnpm sim --raft --seed 8123 --trace    the same as a story
  *   pnpm sim --raft --from 1 --count 500   many seeds, on `--workers` threads; or `--minutes 10` instead of a count
  *   pnpm sim --planted                     each planted bug must be found within 500 seeds
- *   pnpm sim --ci                          what `npm test` runs: some seeds of each family, and the table of planted bugs
+ *   pnpm sim --ci                          what CI runs: some seeds of each family, and the table of planted bugs
  *
  * Exit code 0: seeds ran and no promise was broken (with --planted: every bug was found). 1: not
  * so. 2: the arguments mean nothing, and nothing ran.

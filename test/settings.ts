@@ -1,7 +1,7 @@
 /**
- * What can be set for the tests that break things, by the environment: CFS_CRASH_SEED (default:
- * another one each time, printed), CFS_CRASH_ROUNDS (default 12, with CFS_LONG 50) and
- * CFS_KEEP_LOGS (a directory for the logs of a failed run).
+ * What can be set for the tests that break things, by the environment: CFS_CRASH_SEED (default 1,
+ * with CFS_LONG another one each time, printed), CFS_CRASH_ROUNDS (default 12, with CFS_LONG 50)
+ * and CFS_KEEP_LOGS (a directory for the logs of a failed run).
  */
 import { execFileSync } from "node:child_process";
 import { whyNoMounts } from "@cfs/testkit";
@@ -11,9 +11,9 @@ function numberFrom(name: string): number | null {
   return text === undefined ? null : Number(text);
 }
 
-export const seed: number = numberFrom("CFS_CRASH_SEED") ?? Date.now() % 1_000_000;
 /** CFS_LONG=1: everything, not only what fits into the run for every change. */
 export const isLong: boolean = process.env["CFS_LONG"] === "1";
+export const seed: number = numberFrom("CFS_CRASH_SEED") ?? (isLong ? Date.now() % 1_000_000 : 1);
 export const rounds: number = numberFrom("CFS_CRASH_ROUNDS") ?? (isLong ? 50 : 12);
 
 /**

@@ -27,8 +27,6 @@ class Writer {
   readonly #running: Promise<void>;
   #isStopped = false;
   synced = 0;
-  /** The longest time between two files, milliseconds. */
-  longestMs = 0;
 
   constructor(directory: string) {
     this.#directory = directory;
@@ -36,15 +34,12 @@ class Writer {
   }
 
   async #run(): Promise<void> {
-    for (let last = performance.now(); !this.#isStopped;) {
+    while (!this.#isStopped) {
       const file = await open(join(this.#directory, `f${this.synced}`), "w");
       await file.write(contentOf(this.synced));
       await file.sync();
       await file.close();
       this.synced++;
-      const now = performance.now();
-      this.longestMs = Math.max(this.longestMs, now - last);
-      last = now;
     }
   }
 

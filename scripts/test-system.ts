@@ -1,0 +1,23 @@
+/**
+ * `npm run test:system` after the set-up: the system tests that `npm test` leaves out, and the
+ * simulator. That has no deadlines, so it runs while the others leave a core idle.
+ *
+ * With arguments it runs only the system tests that they name, also those of `npm test`.
+ */
+import { fileURLToPath } from "node:url";
+import { withIdleStep } from "./idle-step.ts";
+import { runSteps } from "./steps.ts";
+import type { Step } from "./steps.ts";
+
+const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
+const named = process.argv.slice(2);
+
+const simulator: Step = {
+  name: "simulator",
+  command: [process.execPath, "--conditions=cfs-source", "--disable-warning=ExperimentalWarning", here("sim.ts"), "--ci"],
+};
+const tests = (): Promise<number> => runSteps([{ name: "system tests", command: ["vitest", "run", "--project", "system", ...named] }]);
+
+process.chdir(here("../"));
+if (named.length === 0) process.env["CFS_SYSTEM_TESTS"] = "rest";
+process.exitCode = await (named.length === 0 ? withIdleStep(simulator, tests) : tests());

@@ -1,0 +1,21 @@
+/**
+ * Runs before the system tests, and says what this machine lacks for them. The tests that need it
+ * skip themselves. In CI that is an error, or a run without root would be green.
+ */
+import { spawnSync } from "node:child_process";
+import { whyNoDrives, whyNoGuests, whyNoMounts } from "@cfs/testkit";
+
+export async function setup(): Promise<void> {
+  const hasNamespaces = spawnSync("unshare", ["--net", "nft", "add table ip faults"]).status === 0;
+  const reasons = {
+    mounts: whyNoMounts(),
+    "drives on loop devices": await whyNoDrives("loop"),
+    "user-mode Linux": whyNoGuests(),
+    "networks of several hosts": hasNamespaces ? null : "they need root, network namespaces and nft",
+  };
+  const lines = Object.entries(reasons).flatMap(([what, why]) => (why === null ? [] : [`  tests with ${what}: ${why}`]));
+  if (lines.length === 0) return;
+  const text = `this machine cannot run:\n${lines.join("\n")}`;
+  if (process.env["CI"] !== undefined) throw new Error(`CI must run all system tests, but ${text}`);
+  console.warn(`Some tests are left out, because ${text}`);
+}
