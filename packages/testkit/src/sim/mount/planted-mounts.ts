@@ -36,7 +36,7 @@ export const plantedMountBugs: Readonly<Record<string, Partial<MountRules>>> = {
   /** The leases of a client stay when its session ends. */
   keepLeasesOfTheDead: { sharing: ({ leases }) => void (leases.drop = nothing) },
   /** So do its locks. */
-  keepLocksOfTheDead: { sharing: ({ locks }) => void (locks.drop = locks.takeFrom = nothing) },
+  keepLocksOfTheDead: { sharing: ({ locks, suspendedLocks }) => void (locks.drop = suspendedLocks.suspend = nothing) },
   /** A lock is valid again although another mount has had it. */
   reviveTakenLocks: { sharing: reviveTakenLocks },
   /** A wait for a lease outlives the connection that it came by. */
