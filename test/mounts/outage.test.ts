@@ -2,6 +2,8 @@
  * A mount loses its network while another one goes on (docs/internals/outages.md). Needs root,
  * /dev/fuse, Python and libfaketime.
  */
+import { spawn } from "node:child_process";
+import { once } from "node:events";
 import { globSync } from "node:fs";
 import { chmod, mkdir, readdir, readFile, rename, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
@@ -137,7 +139,26 @@ describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mou
     const status = await site.run(`HOME=${site.directory("guest-home")}`, process.execPath, ...programArguments(["status"]));
     expect(status.stdout).toContain(report);
     await expect.poll(() => admin("audit"), patiently).toMatch(/late change +\/conflict\/report/);
-    await site.cfs("umount", guest.path).catch(() => site.run("umount", "-l", guest.path));
+    await site.run("umount", "-l", guest.path);
+  });
+
+  test("and is being unmounted makes umount name the conflict and fail", async () => {
+    const leaving = await mountFar("leaving", "--grant", "root");
+    {
+      using program = await programIn("umount", leaving);
+      cable.cut();
+      await program.must('put("both", "mine"); os.chdir("/")');
+    }
+    await writeFile(join(near.path, "umount/both"), "theirs");
+    const unmounting = spawn(process.execPath, programArguments(["umount", leaving.path]), { env: site.env });
+    let said = "";
+    unmounting.stderr.on("data", (chunk: Buffer) => (said += String(chunk)));
+    const closed = once(unmounting, "close");
+    await expect.poll(() => said, patiently).toContain("waiting for it");
+    cable.repair();
+    expect((await closed)[0]).toBe(1);
+    expect(said).toContain(`its data is in ${await keptAt("both", leaving)}`);
+    expect(await clientOf(leaving)).toBeUndefined();
   });
 
   test("and is killed leaves its changes to the next mount of its machine", async () => {

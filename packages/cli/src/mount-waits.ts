@@ -4,7 +4,8 @@ import type { Client, Wait } from "@cfs/rpc";
 import type { Ui } from "./output.ts";
 
 export function clientName({ host, mountpoint }: Pick<Client, "host" | "mountpoint">): string {
-  return shownText(`${host}:${mountpoint}`);
+  // A server learns the name from the mount, so it has none for one that was away at its start.
+  return host === "" ? "(not seen since the server's start)" : shownText(`${host}:${mountpoint}`);
 }
 
 export function clientState({ isConnected, isSuspended }: Client): string {

@@ -12,12 +12,16 @@ export function printTroubles({ detours = [], conflicts = [], conflictCount = 0 
     const what = `server ${shownText(server)} has not answered directly for ${formatDuration(seconds)}, and is reached through ${shownText(relay)}`;
     warn(`${what}; check the routes and firewalls between this machine and that server`);
   }
-  const shown = conflicts.slice(-shownConflictsMax);
-  for (const { path, reason, keptAt, atSec } of shown) {
+  for (const text of conflictTexts({ conflicts, conflictCount }, shownConflictsMax)) warn(text);
+}
+
+export function conflictTexts({ conflicts, conflictCount }: Omit<SessionTroubles, "detours">, shownMax: number): string[] {
+  const texts = conflicts.slice(-shownMax).map(({ path, reason, keptAt, atSec }) => {
     const when = new Date(atSec * 1000).toISOString().replace(".000", "");
     const next = keptAt === null ? "make the change again if it is still needed" : `its data is in ${shownText(keptAt)}`;
-    warn(`conflict at ${when} in a late change of ${shownText(path)}: ${shownText(reason)}; ${next}`);
-  }
-  if (conflictCount > shown.length)
-    warn(`${formatCount(conflictCount - shown.length)} earlier conflicts are in the log; --json lists the last 100`);
+    return `conflict at ${when} in a late change of ${shownText(path)}: ${shownText(reason)}; ${next}`;
+  });
+  const earlierCount = conflictCount - texts.length;
+  if (earlierCount > 0) texts.push(`${formatCount(earlierCount)} earlier conflicts are in the log; --json lists the last 100`);
+  return texts;
 }

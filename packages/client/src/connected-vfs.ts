@@ -134,8 +134,14 @@ export async function connectVfs(
       return remote.state.kind === "connecting" && (remote.undurableCount === 0 || keeping?.kept.isComplete === true);
     },
     async close() {
-      for (const part of [vfs, remote, reader, writer, ways, certificate]) await part?.close();
-      keeping?.end();
+      const [closed] = await Promise.allSettled([vfs.close()]);
+      // After a conflict the session still ends in order. What the server lacks stays for the next
+      // mount.
+      if (closed.status === "fulfilled" || (remote.state.kind === "connected" && remote.undurableCount === 0)) {
+        for (const part of [remote, reader, writer, ways, certificate]) await part?.close();
+        keeping?.end();
+      }
+      if (closed.status === "rejected") throw closed.reason;
     },
   };
 }

@@ -4,7 +4,7 @@
  *
  * The connection stays open until the asker closes it, or until the process of the mount has ended:
  * so the end can be waited for also where that process has another number or cannot be seen, as in
- * a container.
+ * a container. A mount that ends says one more line, so that its last conflicts reach somebody.
  * It is served from memory and never waits for the server or the kernel, so that `cfs status`
  * answers while everything else waits. Sockets lie in the run directory of the user who mounts,
  * which nobody else may enter, named by a hash of the mount point. Those of mounts that are gone
@@ -13,7 +13,7 @@
 import { createHash } from "node:crypto";
 import { mkdirSync, readdirSync, rmSync } from "node:fs";
 import { connect, createServer } from "node:net";
-import type { Server } from "node:net";
+import type { Socket } from "node:net";
 import { CfsError, listCfsMounts, SteadyClock, systemClock } from "@cfs/core";
 import type { Clock, MountEntry } from "@cfs/core";
 import type { MountFlag } from "./mount-flags.ts";
@@ -42,6 +42,11 @@ export interface MountStatus extends Partial<SessionTroubles> {
   readonly flags: readonly MountFlag[];
   readonly residentBytes: number;
   readonly clientId: string;
+}
+
+export interface LastStatus extends MountStatus {
+  /** The first error of a change that the mount had confirmed to a program; empty for none. */
+  readonly failure: string;
 }
 
 export type MountAnswer =
@@ -115,11 +120,17 @@ export function startingStatus(mount: Pick<MountStatus, "mountpoint" | "server" 
   };
 }
 
-/** Closing the server removes its socket. */
-export async function serveControl(mountpoint: string, phase: Phase, status: () => MountStatus): Promise<Server> {
+export interface Control {
+  /** Removes the socket. Those who are still connected get `last`. */
+  close(last?: LastStatus): void;
+}
+
+export async function serveControl(mountpoint: string, phase: Phase, status: () => MountStatus): Promise<Control> {
   const directory = runDirectory();
   const path = `${directory}/${socketName(mountpoint, phase)}`;
+  const askers = new Set<Socket>();
   const server = createServer((socket) => {
+    askers.add(socket.on("close", () => askers.delete(socket)));
     socket.on("error", () => socket.destroy());
     socket.write(`${JSON.stringify(status())}\n`);
     // Read to its end, so that it is closed when the asker closes it. It does not keep this process
@@ -142,7 +153,12 @@ export async function serveControl(mountpoint: string, phase: Phase, status: () 
       cause,
     });
   }
-  return server;
+  return {
+    close(last) {
+      if (last !== undefined) for (const asker of askers) asker.write(`${JSON.stringify(last)}\n`);
+      server.close();
+    },
+  };
 }
 
 const askTimeoutMs = 1_000;
@@ -164,8 +180,11 @@ export async function queryMount(mount: Pick<MountEntry, "mountpoint" | "options
 /** What a mount answered, and the connection over which its end will be noticed. */
 export interface HeldMount {
   readonly answer: MountAnswer;
-  /** Resolves when the process that answered has ended; at once when none did. */
-  readonly ended: Promise<void>;
+  /**
+   * Resolves when the process that answered has ended; at once when none did. Null if it has said
+   * nothing more.
+   */
+  readonly ended: Promise<LastStatus | null>;
   release(): void;
 }
 
@@ -186,7 +205,7 @@ export async function holdMount(mount: Pick<MountEntry, "mountpoint" | "options"
 }
 
 function nobody(answer: MountAnswer): HeldMount {
-  return { answer, ended: Promise.resolve(), release: () => undefined };
+  return { answer, ended: Promise.resolve(null), release: () => undefined };
 }
 
 async function ask(path: string, timeoutMs: number, clock: Clock): Promise<MountAnswer> {
@@ -211,12 +230,14 @@ function hold(path: string, timeoutMs: number, clock: Clock): Promise<HeldMount>
     });
     socket.on("end", () => give({ kind: "silent" }));
     socket.on("data", (chunk: string) => {
+      const hasAnswered = text.includes("\n");
       text += chunk;
-      if (!text.endsWith("\n")) return;
-      const status = statusIn(text);
+      if (hasAnswered || !chunk.includes("\n")) return;
+      const line = (index: number): MountStatus | null => statusIn(text.split("\n")[index] ?? "");
+      const status = line(0);
       if (status === null) return give({ kind: "silent" });
       cancelTimer();
-      const ended = new Promise<void>((end) => void socket.once("close", () => end()));
+      const ended = new Promise<LastStatus | null>((end) => void socket.once("close", () => end(line(1) as LastStatus | null)));
       resolve({ answer: { kind: "answers", status }, ended, release: () => void socket.destroy() });
     });
   });

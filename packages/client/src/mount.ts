@@ -18,7 +18,7 @@ import { fuseMount, fuseUnmount } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import { holdMount, queryMount, serveControl, startingStatus } from "./control-socket.ts";
-import type { HeldMount } from "./control-socket.ts";
+import type { HeldMount, LastStatus } from "./control-socket.ts";
 import { localDrivesOf } from "./server-drives.ts";
 import type { MountFlag } from "./mount-flags.ts";
 import { whoUses } from "./mount-users.ts";
@@ -319,16 +319,26 @@ export interface UnmountOptions {
 }
 
 const waitingPollMs = 200;
+const silentWaitMs = 5_000;
+
+export interface Unmounted {
+  /** Null if the mount has not ended yet, or has said nothing. */
+  readonly last: LastStatus | null;
+  /** A change has failed during the unmount, so no program can have heard of that. */
+  readonly hasFailed: boolean;
+}
 
 /** Unmounts and waits until the worker has brought everything to the server and ended. */
-export async function unmountCfs(path: string, options: UnmountOptions): Promise<void> {
+export async function unmountCfs(path: string, options: UnmountOptions): Promise<Unmounted> {
   const mount = mountToRemove(resolvePath(path));
-  const { mountpoint } = mount;
-  if (!options.lazy) await untilServerIsBack(mount, options);
   const held = await holdMount(mount);
   try {
-    await unmountKernel(mountpoint, options.lazy);
-    if (!options.lazy) await untilWorkerEnded(held, options.timeoutMs);
+    if (!options.lazy) await untilServerIsBack(mount, options);
+    await unmountKernel(mount.mountpoint, options.lazy);
+    const last = options.lazy ? null : await untilWorkerEnded(held, options);
+    if (last === null || last.failure === "" || held.answer.kind !== "answers") return { last, hasFailed: false };
+    const { conflictCount, clientId } = held.answer.status;
+    return { last, hasFailed: last.conflictCount !== conflictCount || last.clientId !== clientId };
   } finally {
     held.release();
   }
@@ -383,12 +393,15 @@ function mountToRemove(wanted: string): MountEntry {
   throw new CfsError("INVALID", `${path} is not a mount point`, { details: { next: "see: cfs status" } });
 }
 
-async function untilWorkerEnded({ answer, ended }: HeldMount, timeoutMs: number): Promise<void> {
-  if (answer.kind !== "answers") return;
+async function untilWorkerEnded({ answer, ended }: HeldMount, { timeoutMs, onWaiting }: UnmountOptions): Promise<LastStatus | null> {
+  if (answer.kind !== "answers") return null;
   using clock = new SteadyClock(systemClock());
-  const isLate = new Promise<boolean>((resolve) => void clock.after(timeoutMs, () => resolve(true)));
-  if (!(await Promise.race([ended.then(() => false), isLate]))) return;
   const { pid, mountpoint, undurableCommands, server } = answer.status;
+  // A mount needs some seconds to notice that its network is gone.
+  if (undurableCommands > 0)
+    clock.after(silentWaitMs, () => onWaiting(`${mountpoint} is unmounted, and ${server} lacks its last changes; waiting for it`));
+  const isLate = new Promise<boolean>((resolve) => void clock.after(timeoutMs, () => resolve(true)));
+  if (!(await Promise.race([ended.then(() => false), isLate]))) return await ended;
   const next = `check that ${server} answers, and that no bind mount or container has a copy of this mount`;
   throw new CfsError(
     "TIMED_OUT",

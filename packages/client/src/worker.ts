@@ -94,8 +94,14 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   const ended = session.ended.then(async () => {
     guard.close();
     logger.info("unmounted", { mountpoint: config.mountpoint });
-    await connected.close();
-    for (const part of [device, control, clock]) part.close();
+    try {
+      await connected.close();
+    } catch (reason) {
+      control.close({ ...status(), failure: CfsError.from(reason).text });
+      throw reason;
+    }
+    control.close({ ...status(), failure: "" });
+    for (const part of [device, clock]) part.close();
   });
   const writeBack = async (): Promise<void> => {
     await Promise.all(vfs.openForWriting.map((ino) => session.invalidate({ kind: "pages", ino, offsetBytes: 0, lengthBytes: 0 })));

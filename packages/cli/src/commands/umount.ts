@@ -2,12 +2,13 @@
  * `cfs umount`: takes a mount away, and waits until everything that was written there is on the
  * server.
  */
-import { mountAt, shownText } from "@cfs/core";
+import { CfsError, mountAt, shownText } from "@cfs/core";
 import { unmountCfs } from "@cfs/client";
 import { resolve } from "node:path";
 import { type Command, Option } from "commander";
 import type { Ui } from "../output.ts";
 import { flag, parseDuration, parsePath } from "../parse.ts";
+import { conflictTexts } from "../session-troubles.ts";
 import { newCommand } from "./command.ts";
 
 interface UmountFlags {
@@ -20,13 +21,21 @@ export async function runUmount(mountpoint: string, flags: UmountFlags, ui: Ui):
     const { withPool } = await import("../pool-actions.ts");
     return withPool({}, ui, { exitCode: 0 }, (actions) => actions.unmount(mountpoint));
   }
-  await unmountCfs(mountpoint, {
+  const { last, hasFailed } = await unmountCfs(mountpoint, {
     lazy: flags.lazy ?? false,
     timeoutMs: flags.timeout,
     signal: ui.signal,
     onWaiting: (remark) => ui.note(`  ${shownText(remark)}`),
   });
-  ui.result({ mountpoint: resolve(mountpoint) }, () => undefined);
+  const { conflicts = [], conflictCount = 0, failure = "" } = last ?? {};
+  // Nobody can ask the mount for them any more.
+  for (const text of conflictTexts({ conflicts, conflictCount }, conflicts.length)) ui.note(`  ! ${text}`);
+  if (hasFailed) {
+    throw new CfsError("IO", `${resolve(mountpoint)} is unmounted, but a change of it was not applied: ${failure}`, {
+      details: { next: "mount it again, and check the files that were changed last" },
+    });
+  }
+  ui.result({ mountpoint: resolve(mountpoint), conflictCount, conflicts }, () => undefined);
 }
 
 export function umountCommand(ui: Ui): Command {
