@@ -21,10 +21,12 @@ const ciSeeds: Readonly<Record<string, number>> = { raft: 100, shard: 12, swim: 
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {
   "cluster trustParity": 18,
-  "mount forgetClaimedLocks": 6,
+  "mount compactBeyondDurable": 7,
+  "mount forgetClaimedLocks": 21,
   "mount giveBeforeClaims": 5,
-  "mount ignoreDelegations": 5,
-  "mount keepLocksOfTheDead": 16,
+  "mount keepLeasesOfTheDead": 6,
+  "mount keepLocksOfTheDead": 9,
+  "mount reviveTakenLocks": 53,
   "raft changeBeforeTheTermHasCommitted": 18,
   "raft countLearners": 29,
   "raft forgetTheJointQuorum": 29,
