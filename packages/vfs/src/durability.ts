@@ -17,6 +17,8 @@ import type { SendWindow } from "./send-window.ts";
  * the session.
  */
 const commandMemoryBytes = 1024;
+/** The same on the wire. */
+const commandWireBytes = 128;
 
 /** What makes a command slow: it has a payload, or it needs several shards. */
 export type Burden = "none" | "payload" | "crossing";
@@ -106,11 +108,16 @@ export class Durability {
     const { none, payload, crossing } = this.#counts;
     return (
       this.#memoryBytes <= this.#memoryBytesMax &&
-      this.#memoryBytes <= (this.#window?.bytes ?? Infinity) &&
+      this.#wireBytes <= (this.#window?.bytes ?? Infinity) &&
       none <= countsMax.none &&
       payload <= this.#writeCountMax &&
       crossing <= countsMax.crossing
     );
+  }
+
+  get #wireBytes(): number {
+    const { none, payload, crossing } = this.#counts;
+    return this.#memoryBytes - (none + payload + crossing) * (commandMemoryBytes - commandWireBytes);
   }
 
   /** The last command needs several shards, and is not durable yet. */
@@ -128,7 +135,7 @@ export class Durability {
     this.#spaceBytes += spaceBytes;
     this.#submitted.push(item);
     this.#last = item;
-    this.#window?.submitted(seq, this.#memoryBytes);
+    this.#window?.submitted(seq, this.#wireBytes);
     return seq;
   }
 
