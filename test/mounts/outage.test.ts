@@ -116,6 +116,7 @@ describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mou
     cable.repair();
     process.kill(far.pid, "SIGCONT");
     await program.must('os.write(kept, b" and later"); os.fsync(kept)');
+    expect(await program.run("os.pread(taken, 9, 0)")).toBe("EIO");
     expect(await program.run('os.write(taken, b"mine"); os.fsync(taken)')).toBe("EIO");
     expect(await other.run('fcntl.flock(os.open("kept", 0), fcntl.LOCK_EX | fcntl.LOCK_NB)')).toBe("EAGAIN");
     expect([await text("locks/kept"), await text("locks/taken")]).toEqual(["late and later", "theirs"]);
@@ -193,6 +194,8 @@ describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mou
   test("reports the loss when an administrator evicts it", async () => {
     await losesItsChange("evicted", async () => admin("client", "evict", (await clientOf(far))?.clientId ?? ""));
     expect(await far.log()).toContain("the session has ended");
+    const status = await site.run(`HOME=${site.directory("far-home")}`, process.execPath, ...programArguments(["status"]));
+    expect(status.stdout).toMatch(/evicted.* changes may be lost/);
   });
 
   test("reports the loss when it stays away for longer than --evict-after", async () => {

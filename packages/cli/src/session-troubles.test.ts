@@ -10,7 +10,7 @@ test("the last conflicts are named with the place of their data, and names stay 
   expect(memory.outText().split("\n").slice(3)).toEqual([
     "  ! conflict at 1970-01-01T00:00:00Z in a late change of /old: it was removed; make the change again if it is still needed",
     "  ! conflict at 1970-01-01T00:01:00Z in a late change of /a\\nb: it was changed; its data is in /lost+found/\\x1b[2J",
-    "  ! 115 earlier conflicts are in the log; --json lists the last 100",
+    "  ! 115 earlier conflicts are in cfs admin audit; --json lists the last 100",
     "",
   ]);
 });

@@ -22,6 +22,6 @@ export function conflictTexts({ conflicts, conflictCount }: Omit<SessionTroubles
     return `conflict at ${when} in a late change of ${shownText(path)}: ${shownText(reason)}; ${next}`;
   });
   const earlierCount = conflictCount - texts.length;
-  if (earlierCount > 0) texts.push(`${formatCount(earlierCount)} earlier conflicts are in the log; --json lists the last 100`);
+  if (earlierCount > 0) texts.push(`${formatCount(earlierCount)} earlier conflicts are in cfs admin audit; --json lists the last 100`);
   return texts;
 }

@@ -66,7 +66,7 @@ const startTimeoutMs = 60_000;
 /**
  * A mount stays below 300 MiB, buffers included, also while a million files are walked. The
  * collector is left in peace until the heap and the buffers that hang on it reach the initial size:
- * it would otherwise mark the whole heap for every few MiB that pass through (docs/benchmarks.md).
+ * it would otherwise mark the whole heap for every few MiB that pass through.
  * The worker raises the maximum if it must.
  */
 const workerHeap = ["--initial-old-space-size=128", "--max-old-space-size=192"];
@@ -336,9 +336,8 @@ export async function unmountCfs(path: string, options: UnmountOptions): Promise
     if (!options.lazy) await untilServerIsBack(mount, options);
     await unmountKernel(mount.mountpoint, options.lazy);
     const last = options.lazy ? null : await untilWorkerEnded(held, options);
-    if (last === null || last.failure === "" || held.answer.kind !== "answers") return { last, hasFailed: false };
-    const { conflictCount, clientId } = held.answer.status;
-    return { last, hasFailed: last.conflictCount !== conflictCount || last.clientId !== clientId };
+    const countBefore = held.answer.kind === "answers" ? held.answer.status.conflictCount : 0;
+    return { last, hasFailed: last !== null && last.failure !== "" && last.conflictCount !== countBefore };
   } finally {
     held.release();
   }
@@ -372,7 +371,7 @@ async function untilServerIsBack(mount: MountEntry, { timeoutMs, signal, onWaiti
     if (clock.monotonicMs() > timeoutMs) {
       throw new CfsError("TIMED_OUT", `${where}, and ${undurableCommands} changes wait for it`, {
         details: {
-          next: `start the server, then try again; or unmount now and lose these changes: cfs umount --lazy ${shellWord(mount.mountpoint)}`,
+          next: `start the server or repair the network, then try again; or unmount now, and leave them to the process of the mount: cfs umount --lazy ${shellWord(mount.mountpoint)}`,
         },
       });
     }

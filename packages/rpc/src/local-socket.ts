@@ -1,7 +1,7 @@
 /**
  * The names of the short way between two processes of one machine: a local stream (local-end.ts)
  * beside each TCP port that loopback reaches. Bytes skip the TCP/IP stack and HTTP/2, which saves
- * most of the CPU of small messages and of bulk transfer (docs/benchmarks.md).
+ * most of the CPU of small messages and of bulk transfer.
  *
  * The name is abstract (unix(7)): it belongs to the network namespace just as the loopback address
  * does, leaves nothing in a directory, and goes with the server. Whoever holds the port holds the

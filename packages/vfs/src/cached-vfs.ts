@@ -269,11 +269,13 @@ export class CachedVfs implements GuardedVfs {
 
   read(handle: number, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
     const { suspensionCount } = this.#late;
-    const result = this.#content.read(this.#open.files.get(handle), offsetBytes, lengthBytes, wait);
+    const file = this.#open.files.get(handle);
+    this.#locks.refuseIfLost(file);
+    const result = this.#content.read(file, offsetBytes, lengthBytes, wait);
     if (!(result instanceof Promise)) return result;
     return result.then((read) => {
-      if (suspensionCount === this.#late.suspensionCount) return read;
-      // It has the new bytes, but ends at the size from before the suspension.
+      if (suspensionCount === this.#late.suspensionCount && !this.#locks.isLost(file)) return read;
+      // It has the new bytes, but ends at the size from before the suspension, or lacks its lock.
       read.release();
       return this.read(handle, offsetBytes, lengthBytes, wait);
     });

@@ -144,6 +144,11 @@ export class Conflicts {
     this.add({ path, reason, keptAt, atSec: clock.wallTime().sec });
   }
 
+  /** The session has ended with changes. A mount may have no log, so its status must say that. */
+  noteLoss(reason: string): void {
+    this.add({ path: "/", reason, keptAt: null, atSec: this.#parts.clock.wallTime().sec });
+  }
+
   /** Also for those that this mount has found in the changes of a killed one. */
   add(conflict: Conflict): void {
     this.count++;

@@ -70,10 +70,15 @@ export class FileLocks {
     for (const holder of this.#owners.get(ino) ?? []) if (holder.state === "granted" && holder.owner.kind === kind) holder.state = "lost";
   }
 
-  /** A program that trusts a lost lock must not overwrite what the next holder wrote. */
-  refuseIfLost({ ino, handle }: Pick<FileHandle, "ino" | "handle">): void {
-    if (this.#owners.get(ino)?.some(({ state, handles }) => state === "lost" && handles.has(handle)))
-      throw new CfsError("IO", `this mount has lost its lock on inode ${ino}; close the file and open it again`);
+  isLost({ ino, handle }: Pick<FileHandle, "ino" | "handle">): boolean {
+    return this.#owners.get(ino)?.some(({ state, handles }) => state === "lost" && handles.has(handle)) ?? false;
+  }
+
+  /**
+   * A program that trusts a lost lock must neither overwrite nor see what the next holder wrote.
+   */
+  refuseIfLost(file: Pick<FileHandle, "ino" | "handle">): void {
+    if (this.isLost(file)) throw new CfsError("IO", `this mount has lost its lock on inode ${file.ino}; close the file and open it again`);
   }
 
   /** Whether a program of this mount has a lock on the file. */

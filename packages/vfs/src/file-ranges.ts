@@ -1,8 +1,9 @@
 /**
  * Ranges of files: fallocate, SEEK_DATA and SEEK_HOLE, copy_file_range.
  *
- * A copy between files with extents shares them; from a file without extents the few inline bytes are written and its hole is
- * made a hole of the target, so that copying a sparse file costs what it holds and not its size.
+ * A copy between files with extents shares them; from a file without extents the few inline bytes
+ * are written and its hole is made a hole of the target, so that copying a sparse file costs what
+ * it holds and not its size.
  * Source: fallocate(2), lseek(2), copy_file_range(2); the order of the checks is Linux's.
  */
 import { fileSizeMax, needsSpill, seekData, seekHole, shardOf } from "@cfs/namespace";
@@ -78,7 +79,8 @@ export class FileRanges {
       this.#seals.judgeAllocate(inode, action);
       if (offsetBytes + lengthBytes > fileSizeMax)
         throw quickError("FILE_TOO_LARGE", `fallocate of ${lengthBytes} bytes at ${offsetBytes}`);
-      // What a dense file holds already needs no more room; of a sparse one we cannot know, and ask for too much.
+      // What a dense file holds already needs no more room; of a sparse one we cannot know, and ask
+      // for too much.
       const needBytes = action === "punch" ? 0 : Math.min(lengthBytes, Math.max(0, offsetBytes + lengthBytes - inode.allocatedBytes));
       this.#space.check(needBytes, space);
       const command: Allocate = {
@@ -124,7 +126,7 @@ export class FileRanges {
     return this.#commands.change(() => {
       const source = this.#content.inodeOf(from.ino);
       const target = this.#content.inodeOf(to.ino);
-      this.#locks.refuseIfLost(to);
+      for (const file of [from, to]) this.#locks.refuseIfLost(file);
       to.guard?.(target.xattrNames, toOffsetBytes, this.#state);
       this.#seals.judgeCopyTo(target);
       const length = Math.min(lengthBytes, source.sizeBytes - fromOffsetBytes);

@@ -44,7 +44,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
     onLockTaken: (file, wasHeld) => {
       late.lockTaken(file.ino);
       if (!wasHeld) return;
-      logger.error("another mount has taken a lock of this one; changes through its descriptors fail", { ...file });
+      logger.error("another mount has taken a lock of this one; reads and writes under it fail", { ...file });
       locks.lose(file);
     },
     claim: () => ({ leases: leases.claim(), openFiles: references.reported(leases) }),
@@ -77,13 +77,14 @@ function rejected({ forgetting, errors, logger, invalidate }: SessionEventsParts
  * Whatever was not durable never happened: errors for those who have files open, and nothing
  * cached is true any more.
  */
-function sessionLost({ forgetting, errors, locks, numbers, late, logger }: SessionEventsParts, message: string): void {
+function sessionLost({ forgetting, errors, locks, numbers, late, conflicts, logger }: SessionEventsParts, message: string): void {
   const { state, durability, leases } = forgetting;
   const error = new CfsError("IO", `the session with the server has ended: ${message}`);
   logger.error("session lost", { reason: message, undurableBytes: durability.memoryBytes });
   if (!durability.isAllDurable) {
     for (const ino of state.changedAfter(durability.durableSeq)) errors.latch(ino, error);
     errors.latchAnywhere(error);
+    conflicts.noteLoss(`${message}, so its last ${durability.lastSeq - durability.durableSeq} changes may be lost`);
   }
   locks.loseAll();
   durability.reset(error);

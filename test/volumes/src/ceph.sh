@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Runs a command beside Ceph with six OSDs and the image rbd/disk, which is erasure coded 4+2.
-# The goals for volumes on six nodes are ratios to it (docs/benchmarks.md).
+# It is the peer of volumes on six nodes (docs/benchmarks.md).
 #
 #     apt-get install ceph-mon ceph-mgr ceph-osd ceph-common
 #     test/volumes/src/ceph.sh node test/volumes/speed.bench.ts rbd:rbd/disk
