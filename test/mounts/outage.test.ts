@@ -205,9 +205,10 @@ describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mou
   });
 
   test("for longer than its certificate lasts renews that, and keeps its changes", async () => {
-    const clock = join(site.base, "clock");
-    const setClock = (offset: string): Promise<void> => writeFile(`${clock}.next`, offset).then(() => rename(`${clock}.next`, clock));
-    await setClock("+0");
+    const [clock, laptopClock] = [join(site.base, "clock"), join(site.base, "laptop-clock")];
+    const setClock = (file: string, offset: string): Promise<void> =>
+      writeFile(`${file}.next`, offset).then(() => rename(`${file}.next`, file));
+    for (const file of [clock, laptopClock]) await setClock(file, "+0");
     Object.assign(site.env, {
       LD_PRELOAD: globSync("/usr/lib{,64,/*}/faketime/libfaketimeMT.so.1")[0] ?? expect.unreachable("libfaketime is installed"),
       FAKETIME_TIMESTAMP_FILE: clock,
@@ -217,12 +218,18 @@ describe.skipIf(whySkipped("outages") !== null || !hasProgram("python3"))("a mou
     });
     await server.stop();
     server = await startServer("start");
+    Object.assign(site.env, { FAKETIME_TIMESTAMP_FILE: laptopClock });
     const laptop = await mountFar("laptop", "--grant", "root");
+    Object.assign(site.env, { FAKETIME_TIMESTAMP_FILE: clock });
     using program = await programIn("night", laptop);
     await server.stop("SIGKILL");
     await program.must('put("late", "written before the night")');
-    await setClock("+25h");
+    await setClock(clock, "+25h");
     server = await startServer("start");
+    // A machine may connect before its clock is set.
+    const status = () => site.run(process.execPath, ...programArguments(["status"]));
+    await expect.poll(async () => (await status()).stdout, patiently).toMatch(/laptop.*\n.*certificate ended.*programs wait/);
+    await setClock(laptopClock, "+25h");
     expect(await program.run('os.fsync(os.open(".", 0)); assert open("late").read() == "written before the night"')).toBe("ok");
     expect(await laptop.log()).toContain("renewed the certificate");
   });

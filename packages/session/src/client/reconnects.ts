@@ -3,8 +3,11 @@ import { CfsError } from "@cfs/core";
 import type { Clock, ErrorCode, Logger } from "@cfs/core";
 import type { SessionState } from "./session-parts.ts";
 
-/** The server does not know this machine any more: to ask again would not change that. */
-const finalCodes: ReadonlySet<ErrorCode> = new Set(["KEY_EXPIRED", "KEY_REVOKED", "KEY_REJECTED"]);
+/**
+ * The server does not know this machine any more: to ask again would not change that. KEY_EXPIRED
+ * is not final, because the clock of a machine that has slept may still be behind.
+ */
+const finalCodes: ReadonlySet<ErrorCode> = new Set(["KEY_REVOKED", "KEY_REJECTED"]);
 
 export interface ReconnectsParts {
   readonly clock: Clock;
