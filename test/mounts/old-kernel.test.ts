@@ -22,9 +22,10 @@ async function start(): Promise<void> {
   guest = await Guest.boot({ modules: ["fuse", "loop"], memoryMiB: 2048, coreNumber: 0 });
   const cfs = [process.execPath, ...programArguments([])].join(" ");
   const script = `export NODE_COMPILE_CACHE=${process.env["NODE_COMPILE_CACHE"] ?? "/tmp/cache"}
-    mkdir -p /dev/shm drive /mnt/{a,b,uncached}; mount -t tmpfs shm /dev/shm; mkfifo ready; exec 4<>ready
+    mkdir -p /dev/shm drive /mnt/{a,b,uncached}; mount -t tmpfs shm /dev/shm; mkfifo ready
     truncate -s 8G $SHARED/disk; mkfs.ext4 -q -O ^has_journal $SHARED/disk; mount -o loop $SHARED/disk drive; mkdir drive/data
-    ${cfs} server start --data drive/data --json >ready 2>$SHARED/server.log & read <ready
+    ${cfs} server start --data drive/data --json >ready 2>$SHARED/server.log &
+    exec 4<ready; read <&4 || { cat $SHARED/server.log; exit 1; }; cat <&4 >/dev/null &
     for name in a b; do ${cfs} mount --log $SHARED/$name.log /mnt/$name; done
     ${cfs} mount --log $SHARED/uncached.log --cache-mode none /mnt/uncached`;
   await guest.must(script, 300_000);

@@ -31,6 +31,7 @@ export interface GuestOptions {
 }
 
 const kernel = "/usr/bin/linux.uml";
+const checkout = join(import.meta.dirname, "../../../..");
 
 /** Null when guests can run here. */
 export function whyNoGuests(): string | null {
@@ -66,6 +67,8 @@ mount -t sysfs sys /sys
 ln -s /proc/self/fd /dev/fd
 for own in /tmp /run /mnt /var/lib/nfs; do [ ! -d $own ] || mount -t tmpfs own $own; done
 mount -t hostfs -o "$SHARED" shared "$SHARED"
+# The checkout may lie in one of these directories.
+[ -d "${checkout}" ] || { mkdir -p "${checkout}"; mount -r -t hostfs -o "${checkout}" checkout "${checkout}"; }
 mkdir /run/lib
 ln -s /usr/lib/uml/modules /run/lib/modules
 ${modules.map((name) => `modprobe --dirname /run ${name}`).join("\n")}
