@@ -20,7 +20,7 @@ import { runSeeds } from "./sim/many-seeds.ts";
 const ciSeeds: Readonly<Record<string, number>> = { raft: 100, shard: 12, swim: 30, mount: 15, sharded: 2, transaction: 6, cluster: 10 };
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {
-  "cluster trustParity": 18,
+  "cluster trustParity": 14,
   "mount compactBeyondDurable": 7,
   "mount forgetClaimedLocks": 21,
   "mount giveBeforeClaims": 5,

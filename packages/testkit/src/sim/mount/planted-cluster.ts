@@ -12,8 +12,8 @@ export const plantedClusterBugs: Readonly<Record<string, Partial<MountRules>>> =
   },
   /** The sweeper counts only the shards of the coordinator. */
   sweepOwnShardsOnly: answering("usedRanges", {}),
-  /** The other servers keep the leases of a session that has ended. */
-  endSessionsOnOneNode: answering("forgetSession", undefined),
+  /** The other servers keep the leases of a session that is suspended. */
+  suspendOnOneNode: answering("suspendedSession", undefined),
   /** Only the coordinator waits for the claims of the mounts. */
   othersExpectNobody: {
     shards: ({ team }, sharing) => {
