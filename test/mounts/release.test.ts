@@ -1,0 +1,55 @@
+/**
+ * The last release beside this checkout. Needs root, /dev/fuse, Python, the history of the
+ * repository and CFS_LONG=1, because it builds that release in `.toolchain/` once.
+ */
+import { existsSync } from "node:fs";
+import { readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { freePort, run } from "@cfs/testkit";
+import { expect, test } from "vitest";
+import { Site } from "../nfs/site.ts";
+import { isLong, whySkipped } from "../settings.ts";
+
+const commit = "e887cd6e";
+const root = join(import.meta.dirname, "../..");
+const longMs = 1_800_000;
+
+async function builtRelease(): Promise<string> {
+  const checkout = join(root, ".toolchain", `release-${commit}`);
+  const fetch = existsSync(checkout) ? "" : 'git clone -q -n "$1" "$2"; git -C "$2" checkout -q "$3";';
+  const script = `${fetch} node "$2/scripts/setup.mjs"`;
+  const { code, stderr } = await run("bash", ["-ec", script, "build", root, checkout, commit], { timeoutMs: longMs });
+  if (code !== 0) throw new Error(`the release was not built: ${stderr}`);
+  return join(checkout, "cfs");
+}
+
+test.skipIf(!isLong || whySkipped("the release") !== null)(
+  "a new server takes over the drives and mounts of the release, which share files with a new mount",
+  { timeout: longMs },
+  async () => {
+    const release = await builtRelease();
+    await using site = new Site();
+    const port = await freePort();
+    const address = `127.0.0.1:${port}`;
+    const start = ["server", "start", "--data", site.directory("drive"), "--listen", address];
+    const [early, late, present] = [site.directory("early"), site.directory("late"), site.directory("present")];
+    const content = "stored by the release\n".repeat(100_000);
+
+    const oldServer = await site.service([release, ...start], port);
+    await site.must(release, "mount", "--server", address, early);
+    await writeFile(join(early, "file"), content, { flush: true });
+    await oldServer.stop();
+    await site.start(start, port);
+    await site.must(release, "mount", "--server", address, late);
+    await site.cfs("mount", "--server", address, present);
+
+    const mounts = [early, late, present];
+    for (const mount of mounts) expect((await readFile(join(mount, "file"), "utf8")) === content, mount).toBe(true);
+    const onAll = (script: string, count: number, name: string): Promise<string> =>
+      site.must("python3", join(import.meta.dirname, "src", script), String(count), ...mounts.map((mount) => join(mount, name)));
+    expect(await onAll("append.py", 300, "lines")).toContain("all lines are there");
+    expect(await onAll("sqlite.py", 30, "base.db")).toContain("all rows are there");
+    for (const mount of [early, late]) await site.cfs("umount", mount);
+    await site.must(release, "umount", present);
+  },
+);
