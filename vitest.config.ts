@@ -59,6 +59,8 @@ export default defineConfig({
       {
         resolve: { conditions },
         ssr: { resolve: { conditions } },
+        // The global set-up has an environment of its own, and must not need the output of tsc.
+        environments: { __vitest__: { resolve: { conditions } } },
         test: {
           name: "system",
           include: part === "first" ? firstSystemTests : ["test/**/*.test.ts"],
