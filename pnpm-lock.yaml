@@ -8,24 +8,33 @@ importers:
 
   .:
     devDependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:packages/api
       '@cfs/client':
         specifier: workspace:*
         version: link:packages/client
       '@cfs/core':
         specifier: workspace:*
         version: link:packages/core
-      '@cfs/gateways':
+      '@cfs/fuse':
         specifier: workspace:*
-        version: link:packages/gateways
+        version: link:packages/fuse
       '@cfs/membership':
         specifier: workspace:*
         version: link:packages/membership
+      '@cfs/mount':
+        specifier: workspace:*
+        version: link:packages/mount
       '@cfs/namespace':
         specifier: workspace:*
         version: link:packages/namespace
       '@cfs/native':
         specifier: workspace:*
         version: link:native
+      '@cfs/nfs':
+        specifier: workspace:*
+        version: link:packages/nfs
       '@cfs/object-store':
         specifier: workspace:*
         version: link:packages/object-store
@@ -59,6 +68,9 @@ importers:
       '@cfs/vfs':
         specifier: workspace:*
         version: link:packages/vfs
+      '@cfs/volumes':
+        specifier: workspace:*
+        version: link:packages/volumes
       '@types/node':
         specifier: 26.6.6
         version: 26.6.6
@@ -96,14 +108,42 @@ importers:
         specifier: workspace:*
         version: link:../packages/core
 
+  packages/api:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      '@cfs/trust':
+        specifier: workspace:*
+        version: link:../trust
+      protobufjs:
+        specifier: 8.8.1
+        version: 8.8.1
+    devDependencies:
+      '@grpc/grpc-js':
+        specifier: 1.14.7
+        version: 1.14.7
+
   packages/cli:
     dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
       '@cfs/client':
         specifier: workspace:*
         version: link:../client
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/mount':
+        specifier: workspace:*
+        version: link:../mount
+      '@cfs/nfs':
+        specifier: workspace:*
+        version: link:../nfs
       '@cfs/pool':
         specifier: workspace:*
         version: link:../pool
@@ -116,6 +156,9 @@ importers:
       '@cfs/trust':
         specifier: workspace:*
         version: link:../trust
+      '@cfs/volumes':
+        specifier: workspace:*
+        version: link:../volumes
       commander:
         specifier: 15.1.0
         version: 15.1.0
@@ -128,12 +171,185 @@ importers:
 
   packages/client:
     dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
-      '@cfs/gateways':
+      '@cfs/native':
         specifier: workspace:*
-        version: link:../gateways
+        version: link:../../native
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      '@cfs/session':
+        specifier: workspace:*
+        version: link:../session
+      '@cfs/storage':
+        specifier: workspace:*
+        version: link:../storage
+      '@cfs/trust':
+        specifier: workspace:*
+        version: link:../trust
+      '@cfs/vfs':
+        specifier: workspace:*
+        version: link:../vfs
+
+  packages/cluster:
+    dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/drives':
+        specifier: workspace:*
+        version: link:../drives
+      '@cfs/engine':
+        specifier: workspace:*
+        version: link:../engine
+      '@cfs/membership':
+        specifier: workspace:*
+        version: link:../membership
+      '@cfs/namespace':
+        specifier: workspace:*
+        version: link:../namespace
+      '@cfs/replication':
+        specifier: workspace:*
+        version: link:../replication
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      '@cfs/session':
+        specifier: workspace:*
+        version: link:../session
+      '@cfs/storage':
+        specifier: workspace:*
+        version: link:../storage
+      '@cfs/trust':
+        specifier: workspace:*
+        version: link:../trust
+
+  packages/core: {}
+
+  packages/drives:
+    dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/namespace':
+        specifier: workspace:*
+        version: link:../namespace
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
+      '@cfs/replication':
+        specifier: workspace:*
+        version: link:../replication
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      '@cfs/session':
+        specifier: workspace:*
+        version: link:../session
+      '@cfs/storage':
+        specifier: workspace:*
+        version: link:../storage
+
+  packages/engine:
+    dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/drives':
+        specifier: workspace:*
+        version: link:../drives
+      '@cfs/namespace':
+        specifier: workspace:*
+        version: link:../namespace
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
+      '@cfs/replication':
+        specifier: workspace:*
+        version: link:../replication
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      '@cfs/session':
+        specifier: workspace:*
+        version: link:../session
+      '@cfs/storage':
+        specifier: workspace:*
+        version: link:../storage
+
+  packages/fuse:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
+      '@cfs/vfs':
+        specifier: workspace:*
+        version: link:../vfs
+
+  packages/membership:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+
+  packages/mount:
+    dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/client':
+        specifier: workspace:*
+        version: link:../client
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/fuse':
+        specifier: workspace:*
+        version: link:../fuse
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      '@cfs/session':
+        specifier: workspace:*
+        version: link:../session
+      '@cfs/vfs':
+        specifier: workspace:*
+        version: link:../vfs
+
+  packages/namespace:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+
+  packages/nfs:
+    dependencies:
+      '@cfs/client':
+        specifier: workspace:*
+        version: link:../client
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
@@ -152,47 +368,9 @@ importers:
       '@cfs/storage':
         specifier: workspace:*
         version: link:../storage
-      '@cfs/trust':
-        specifier: workspace:*
-        version: link:../trust
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs
-      '@cfs/volumes':
-        specifier: workspace:*
-        version: link:../volumes
-
-  packages/core: {}
-
-  packages/gateways:
-    dependencies:
-      '@cfs/core':
-        specifier: workspace:*
-        version: link:../core
-      '@cfs/native':
-        specifier: workspace:*
-        version: link:../../native
-      '@cfs/vfs':
-        specifier: workspace:*
-        version: link:../vfs
-      '@cfs/volumes':
-        specifier: workspace:*
-        version: link:../volumes
-      '@nats-io/transport-node':
-        specifier: 3.5.0
-        version: 3.5.0
-
-  packages/membership:
-    dependencies:
-      '@cfs/core':
-        specifier: workspace:*
-        version: link:../core
-
-  packages/namespace:
-    dependencies:
-      '@cfs/core':
-        specifier: workspace:*
-        version: link:../core
 
   packages/object-store:
     dependencies:
@@ -212,9 +390,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
-      '@cfs/gateways':
+      '@cfs/fuse':
         specifier: workspace:*
-        version: link:../gateways
+        version: link:../fuse
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
@@ -242,9 +420,16 @@ importers:
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
+      '@cfs/storage':
+        specifier: workspace:*
+        version: link:../storage
       raft-ts:
         specifier: workspace:*
         version: link:../raft-ts
+    devDependencies:
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
 
   packages/rpc:
     dependencies:
@@ -257,31 +442,34 @@ importers:
       '@cfs/trust':
         specifier: workspace:*
         version: link:../trust
+    devDependencies:
       protobufjs:
         specifier: 8.8.1
         version: 8.8.1
-    devDependencies:
-      '@grpc/grpc-js':
-        specifier: 1.14.7
-        version: 1.14.7
 
   packages/server:
     dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/cluster':
+        specifier: workspace:*
+        version: link:../cluster
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
-      '@cfs/membership':
+      '@cfs/drives':
         specifier: workspace:*
-        version: link:../membership
+        version: link:../drives
+      '@cfs/engine':
+        specifier: workspace:*
+        version: link:../engine
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
-      '@cfs/object-store':
-        specifier: workspace:*
-        version: link:../object-store
       '@cfs/replication':
         specifier: workspace:*
         version: link:../replication
@@ -330,21 +518,27 @@ importers:
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
-      '@cfs/replication':
-        specifier: workspace:*
-        version: link:../replication
 
   packages/testkit:
     dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
       '@cfs/client':
         specifier: workspace:*
         version: link:../client
+      '@cfs/cluster':
+        specifier: workspace:*
+        version: link:../cluster
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
-      '@cfs/gateways':
+      '@cfs/drives':
         specifier: workspace:*
-        version: link:../gateways
+        version: link:../drives
+      '@cfs/engine':
+        specifier: workspace:*
+        version: link:../engine
       '@cfs/membership':
         specifier: workspace:*
         version: link:../membership
@@ -363,9 +557,6 @@ importers:
       '@cfs/rpc':
         specifier: workspace:*
         version: link:../rpc
-      '@cfs/server':
-        specifier: workspace:*
-        version: link:../server
       '@cfs/session':
         specifier: workspace:*
         version: link:../session
@@ -384,15 +575,36 @@ importers:
 
   packages/tier:
     dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/drives':
+        specifier: workspace:*
+        version: link:../drives
+      '@cfs/engine':
+        specifier: workspace:*
+        version: link:../engine
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
       '@cfs/object-store':
         specifier: workspace:*
         version: link:../object-store
+      '@cfs/replication':
+        specifier: workspace:*
+        version: link:../replication
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      '@cfs/storage':
+        specifier: workspace:*
+        version: link:../storage
 
   packages/trust:
     dependencies:
@@ -417,21 +629,39 @@ importers:
 
   packages/volumes:
     dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/client':
+        specifier: workspace:*
+        version: link:../client
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
       '@cfs/object-store':
         specifier: workspace:*
         version: link:../object-store
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
       '@cfs/storage':
         specifier: workspace:*
         version: link:../storage
+      '@cfs/trust':
+        specifier: workspace:*
+        version: link:../trust
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs
+      '@nats-io/transport-node':
+        specifier: 3.5.0
+        version: 3.5.0
 
 packages:
 

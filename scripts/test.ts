@@ -12,7 +12,7 @@ const node = process.execPath;
 const here = (path: string): string => fileURLToPath(new URL(path, import.meta.url));
 
 const steps: readonly Step[] = [
-  { name: "types", command: ["tsc", "-b"] },
+  { name: "types", command: ["tsc", "-b", "tsconfig.source.json"] },
   { name: "lint", command: ["oxlint"] },
   { name: "format", command: ["oxfmt", "--check"] },
   { name: "tidy", command: [node, here("tidy.ts")] },

@@ -1,6 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, test } from "vitest";
 import { arrowRule, arrows } from "./tidy/arrows.ts";
+import { circleRule } from "./tidy/circles.ts";
 import { citationRule, errorPageRule, linkRule, readmeRule } from "./tidy/docs.ts";
 import { leftoverRule } from "./tidy/leftovers.ts";
 import { type Finding, Project, type Rule } from "./tidy/project.ts";
@@ -67,6 +68,21 @@ test("the arrows have no cycle", () => {
     for (const next of arrows[name] ?? []) visit(next, [...above, name]);
   };
   for (const name of Object.keys(arrows)) visit(name, []);
+});
+
+test("only the program of a front end reaches a cluster", () => {
+  const text = 'import "@cfs/client";';
+  expect(check(arrowRule, { "packages/nfs/src/gateway/a.ts": text, "packages/nfs/src/v4/a.ts": text })).toEqual([
+    "packages/nfs/src/v4/a.ts:1 only gateway/ and store/ of nfs may import client",
+  ]);
+});
+
+test("the folders of the server form no circle, also not through types", () => {
+  const files = { "packages/server/src/a.ts": 'import "./http/b.ts";', "packages/server/src/http/b.ts": 'import "../admin/c.ts";' };
+  expect(check(circleRule, files)).toEqual([]);
+  expect(check(circleRule, { ...files, "packages/server/src/admin/c.ts": 'import type { T } from "../d.ts";' })).toContain(
+    "packages/server/src/admin/c.ts:1 this import of src/ is part of a circle that leads back to src/admin/",
+  );
 });
 
 test("a pure core imports core and itself only", () => {

@@ -11,6 +11,7 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { arrowRule } from "./tidy/arrows.ts";
+import { circleRule } from "./tidy/circles.ts";
 import { citationRule, errorPageRule, linkRule, readmeRule } from "./tidy/docs.ts";
 import { leftoverRule } from "./tidy/leftovers.ts";
 import { Project, type Rule } from "./tidy/project.ts";
@@ -38,6 +39,7 @@ function check(isUpdate: boolean): number {
   const rules: readonly Rule[] = [
     syntaxRule,
     arrowRule,
+    circleRule,
     purityRule,
     headerRule,
     sizeRule(ratchet.lines),

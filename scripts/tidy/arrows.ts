@@ -11,41 +11,62 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   core: [],
   native: ["core"],
   "raft-ts": ["core"],
-  namespace: ["core"],
-  replication: ["core", "raft-ts", "namespace"],
-  membership: ["core"],
-  trust: ["core"],
   "object-store": ["core"],
-  tier: ["core", "namespace", "object-store"],
+  trust: ["core"],
+  membership: ["core"],
+  namespace: ["core"],
+  storage: ["core", "native", "namespace"],
+  replication: ["core", "native", "raft-ts", "namespace", "storage"],
   rpc: ["core", "native", "trust"],
-  storage: ["core", "namespace", "replication", "native"],
+  api: ["core", "trust", "rpc"],
   vfs: ["core", "namespace"],
   session: ["core", "namespace", "rpc", "vfs"],
-  volumes: ["core", "namespace", "vfs", "storage", "object-store"],
-  gateways: ["core", "volumes", "vfs", "native"],
-  server: ["core", "namespace", "replication", "membership", "session", "storage", "rpc", "native", "trust", "object-store", "tier"],
-  client: ["core", "volumes", "object-store", "namespace", "session", "storage", "rpc", "vfs", "gateways", "native", "trust"],
-  pool: ["core", "namespace", "session", "vfs", "gateways", "native"],
-  cli: ["core", "pool", "client", "server", "rpc", "trust"],
-  testkit: [
+  fuse: ["core", "native", "vfs"],
+  client: ["core", "native", "trust", "storage", "rpc", "api", "vfs", "session"],
+  drives: ["core", "native", "namespace", "storage", "replication", "rpc", "api", "session"],
+  engine: ["core", "native", "namespace", "storage", "replication", "rpc", "api", "session", "drives"],
+  tier: ["core", "native", "object-store", "namespace", "storage", "replication", "rpc", "api", "drives", "engine"],
+  cluster: ["core", "trust", "membership", "namespace", "storage", "replication", "rpc", "api", "session", "drives", "engine"],
+  server: [
     "core",
     "native",
-    "raft-ts",
-    "namespace",
-    "replication",
-    "membership",
     "trust",
-    "rpc",
-    "session",
+    "namespace",
     "storage",
-    "vfs",
-    "object-store",
-    "volumes",
-    "gateways",
-    "server",
-    "client",
+    "replication",
+    "rpc",
+    "api",
+    "session",
+    "drives",
+    "engine",
+    "tier",
+    "cluster",
   ],
+  pool: ["core", "native", "namespace", "vfs", "session", "fuse"],
+  volumes: ["core", "native", "object-store", "trust", "namespace", "storage", "rpc", "api", "vfs", "client"],
+  nfs: ["core", "native", "object-store", "namespace", "storage", "rpc", "vfs", "session", "client"],
+  mount: ["core", "native", "rpc", "api", "vfs", "session", "fuse", "client"],
+  cli: ["core", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "mount"],
 };
+
+/** The testkit joins any parts, and only tests import it. */
+const testkit = "testkit";
+
+/**
+ * Packages that hold a protocol and the program that serves it. Only these folders of theirs may
+ * reach a cluster, so the protocol works on any `Vfs`.
+ */
+const programFolders: Readonly<Record<string, readonly string[]>> = { nfs: ["gateway", "store"], volumes: ["gateway"] };
+const clusterAccess: readonly string[] = ["client", "session", "api", "rpc", "trust"];
+
+export function isInProgramFolder(path: string): boolean {
+  return (programFolders[packageOf(path) ?? ""] ?? []).includes(folderOf(path));
+}
+
+/** The first folder below `src/`; empty for a file that lies in `src/` itself. */
+export function folderOf(path: string): string {
+  return /\/src\/([^/]+)\//.exec(path)?.[1] ?? "";
+}
 
 /** Folders and files that hold rules only: they import core and each other, and nothing of Node. */
 export const purePaths: readonly string[] = ["packages/raft-ts/src/", "packages/membership/src/swim/", "packages/namespace/src/"];
@@ -88,7 +109,7 @@ export function importsOf(project: Project, path: string): readonly Import[] {
 }
 
 function mayImport(from: string, to: string, isTest: boolean): boolean {
-  return from === to || (arrows[from] ?? []).includes(to) || (isTest && to === "testkit");
+  return from === to || from === testkit || (arrows[from] ?? []).includes(to) || (isTest && to === testkit);
 }
 
 function checkImport(own: string, path: string, specifier: string): string | null {
@@ -97,6 +118,8 @@ function checkImport(own: string, path: string, specifier: string): string | nul
     if (target.subpath.startsWith("/src")) return `imports the inside of another package: ${specifier}`;
     if (!mayImport(own, target.name, isTestFile(path)))
       return `${own} may not import ${target.name} (the arrows are in scripts/tidy/arrows.ts)`;
+    if (own in programFolders && clusterAccess.includes(target.name) && !isInProgramFolder(path))
+      return `only ${programFolders[own]?.join("/ and ")}/ of ${own} may import ${target.name}`;
   }
   if (specifier.startsWith(".") && packageOf(normalize(join(dirname(path), specifier))) !== own)
     return `leaves its package by a relative import: ${specifier}`;
@@ -132,7 +155,7 @@ interface Manifest {
 function checkManifest({ path, text }: Source): Finding[] {
   const own = packageOf(path);
   if (own === null) return [];
-  if (arrows[own] === undefined)
+  if (arrows[own] === undefined && own !== testkit)
     return path.endsWith("package.json")
       ? [{ path, line: null, message: `package ${own} has no arrows yet: add it to scripts/tidy/arrows.ts` }]
       : [];

@@ -5,7 +5,7 @@
  * random numbers by themselves; everything else takes Clock and Random, so that a simulator can run
  * it from one seed. The simulator itself is held to it too. Pure cores are synchronous.
  */
-import { isPure, packageOf } from "./arrows.ts";
+import { isInProgramFolder, isPure, packageOf } from "./arrows.ts";
 import { type Finding, isTestFile, type Project, type SyntaxNode, childOf, nameOf, walk } from "./project.ts";
 
 /** The real ports themselves, which composition roots take from core. */
@@ -15,11 +15,13 @@ const realPorts = new Set(["packages/core/src/system.ts"]);
  * drivers call them.
  */
 const waitingScans = new Set(
-  ["kv-scan.ts", "state-scans.ts", "all-dirents.ts", "name-search.ts"].map((name) => `packages/namespace/src/${name}`),
+  ["state/kv-scan.ts", "state/state-scans.ts", "names/all-dirents.ts", "names/name-search.ts"].map(
+    (name) => `packages/namespace/src/${name}`,
+  ),
 );
 /** The key-value interface, and the recount of the whole state, which reads it page by page. */
 const waitingFolders: readonly string[] = ["packages/namespace/src/kv/", "packages/namespace/src/check/"];
-const rootPackages = new Set(["server", "client", "pool", "cli", "testkit", "native"]);
+const rootPackages = new Set(["server", "client", "mount", "pool", "cli", "testkit", "native"]);
 /** In the testkit, but a run there is a function of commit and seed. */
 const simulator = "packages/testkit/src/sim/";
 const bannedMembers: Readonly<Record<string, readonly string[]>> = {
@@ -70,7 +72,8 @@ export function purityRule(project: Project): readonly Finding[] {
   const findings: Finding[] = [];
   for (const { path } of project.scripts) {
     const own = packageOf(path);
-    const isFree = own === null || (rootPackages.has(own) && !path.startsWith(simulator)) || realPorts.has(path) || isTestFile(path);
+    const isRoot = own === null || rootPackages.has(own) || isInProgramFolder(path);
+    const isFree = (isRoot && !path.startsWith(simulator)) || realPorts.has(path) || isTestFile(path);
     if (isFree) continue;
     const pure = isPure(path);
     const report = (node: SyntaxNode, message: string): void =>

@@ -17,7 +17,7 @@ import {
   writeSync,
   fsyncSync,
 } from "node:fs";
-import type { StatusReply } from "@cfs/rpc";
+import type { StatusReply } from "@cfs/api";
 import type { NodeDetails } from "@cfs/server";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { cfs, cfsJson, Place, type Server } from "./cfs-process.ts";

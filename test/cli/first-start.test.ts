@@ -3,7 +3,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import { setTimeout } from "node:timers/promises";
-import type { StatusReply } from "@cfs/rpc";
+import type { StatusReply } from "@cfs/api";
 import { afterEach, beforeEach, expect, test } from "vitest";
 import { cfsJson, Place, serverArguments } from "./cfs-process.ts";
 

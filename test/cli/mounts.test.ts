@@ -2,16 +2,16 @@
  * Mounts as a user meets them when things are not as usual: links to the mount point, a mount in use, one whose process died, one of another user, and
  * a drive inside a mount. Needs root and /dev/fuse.
  */
-import { createHash } from "node:crypto";
-import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { spawn } from "node:child_process";
+import { createHash } from "node:crypto";
 import { once } from "node:events";
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { mkdir, open, readdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { queryMount } from "@cfs/client";
 import { listCfsMounts } from "@cfs/core";
+import { queryMount } from "@cfs/mount";
 import { Cluster, programArguments } from "@cfs/testkit";
 import { buildC, runCases } from "@cfs/testkit/posix";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";

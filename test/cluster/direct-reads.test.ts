@@ -6,7 +6,7 @@ import { randomBytes, randomInt } from "node:crypto";
 import { constants, open, readdir, stat, writeFile } from "node:fs/promises";
 import type { FileHandle } from "node:fs/promises";
 import { join } from "node:path";
-import { queryMount } from "@cfs/client";
+import { queryMount } from "@cfs/mount";
 import { withNodes } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { describe, expect, test, vi } from "vitest";

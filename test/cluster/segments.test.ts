@@ -6,7 +6,7 @@
 import { randomBytes } from "node:crypto";
 import { open, readFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { Node } from "@cfs/rpc";
+import type { Node } from "@cfs/api";
 import { withNodes } from "@cfs/testkit";
 import type { NodeCluster, TestNode } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";

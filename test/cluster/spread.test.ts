@@ -3,7 +3,7 @@ import { execFile } from "node:child_process";
 import { link, mkdir, open, readdir, readFile, rename, rm, statfs, writeFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
 import { promisify } from "node:util";
-import type { Node } from "@cfs/rpc";
+import type { Node } from "@cfs/api";
 
 import { TestDrive } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";

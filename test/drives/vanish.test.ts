@@ -1,7 +1,7 @@
 /** Any two of six drives fail under a write load: reads and writes go on, byte for byte. Needs root, /dev/fuse and, where said, loop devices. */
 import { readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import type { StatusReply } from "@cfs/rpc";
+import type { StatusReply } from "@cfs/api";
 import type { NodeDetails } from "@cfs/server";
 import { type DriveKind, type TestDrive, whyNoDrives } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";

@@ -1,8 +1,8 @@
 /** A worker that mounts at its argument, serves, and exits with code 3 in the middle of it: for session.test.ts. */
 import { stat } from "node:fs/promises";
 import { silentLogger, systemClock } from "@cfs/core";
-import { FuseSession } from "@cfs/gateways/fuse";
-import { TreeVfs } from "@cfs/gateways/fuse/testing";
+import { FuseSession } from "@cfs/fuse";
+import { TreeVfs } from "@cfs/fuse/testing";
 import { FuseDevice, fuseMount } from "@cfs/native";
 
 const mountpoint = process.argv[2] ?? "";

@@ -4,8 +4,8 @@
  * Use: node --conditions=cfs-source test/fuse/serve.ts MOUNTPOINT [JSON options]. Prints "mounted" when it serves; SIGTERM unmounts.
  */
 import { silentLogger, systemClock } from "@cfs/core";
-import { mountFuse, type MountOptions } from "@cfs/gateways/fuse";
-import { TreeVfs, type TreeVfsOptions } from "@cfs/gateways/fuse/testing";
+import { mountFuse, type MountOptions } from "@cfs/fuse";
+import { TreeVfs, type TreeVfsOptions } from "@cfs/fuse/testing";
 
 interface ServeOptions {
   readonly mount?: Partial<MountOptions>;

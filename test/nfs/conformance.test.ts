@@ -5,7 +5,7 @@ import { once } from "node:events";
 import { chmodSync, readdirSync } from "node:fs";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
-import { programs } from "@cfs/gateways/nfs/testing";
+import { programs } from "@cfs/nfs/testing";
 import { S3Server } from "@cfs/object-store/testing";
 import { afterAll, beforeAll, describe, expect, test } from "vitest";
 import { isLong, whySkipped } from "../settings.ts";

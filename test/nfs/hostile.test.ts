@@ -3,7 +3,7 @@ import { once } from "node:events";
 import { chmodSync, readFileSync } from "node:fs";
 import { connect } from "node:net";
 import type { Socket } from "node:net";
-import { beginCall, programs, sealRecord } from "@cfs/gateways/nfs/testing";
+import { beginCall, programs, sealRecord } from "@cfs/nfs/testing";
 import { freePort } from "@cfs/testkit";
 import fc from "fast-check";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";

@@ -1,5 +1,5 @@
 /** A gateway loses its network while another gateway of the cluster goes on. */
-import { programs } from "@cfs/gateways/nfs/testing";
+import { programs } from "@cfs/nfs/testing";
 import { Cable, freePort } from "@cfs/testkit";
 import { expect, onTestFailed, test } from "vitest";
 import { encode, RawClient, withSize } from "./raw-client.ts";

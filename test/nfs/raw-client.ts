@@ -1,6 +1,6 @@
 /** An NFSv3 client that sends exactly what a test says, and shows exactly what came back. */
-import { programs, RpcClient, statusNumbers, XdrWriter } from "@cfs/gateways/nfs/testing";
-import type { XdrReader } from "@cfs/gateways/nfs/testing";
+import { programs, RpcClient, statusNumbers, XdrWriter } from "@cfs/nfs/testing";
+import type { XdrReader } from "@cfs/nfs/testing";
 
 /** A number is a word, a bigint is two, and a string has its length in front. */
 export type Field = number | bigint | string | { readonly fixed: string };

@@ -1,7 +1,7 @@
 /** A session of NFSv4.1 for calls that no ordinary client sends. */
 import { randomUUID } from "node:crypto";
-import { programs } from "@cfs/gateways/nfs/testing";
-import type { RpcClient, XdrReader } from "@cfs/gateways/nfs/testing";
+import { programs } from "@cfs/nfs/testing";
+import type { RpcClient, XdrReader } from "@cfs/nfs/testing";
 import { encode, statusName } from "./raw-client.ts";
 import type { Field } from "./raw-client.ts";
 

@@ -10,8 +10,8 @@ import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import { applyCommand, decodeInode, KvState, MemoryKv } from "@cfs/namespace";
 import type { Command, Outcome } from "@cfs/namespace";
 import { run, whyNoMounts } from "@cfs/testkit";
-import { Bucket, Keyring, partKey, readChains, readOwner, readPart, recordsOf, sectionsOf, StreamWriter, unlock } from "@cfs/tier";
-import type { ConsistentSet, Head, Owner } from "@cfs/tier";
+import { Bucket, Keyring, partKey, readChains, readOwner, readPart, recordsOf, sectionsOf, StreamWriter, unlock } from "@cfs/tier/bucket";
+import type { ConsistentSet, Head, Owner } from "@cfs/tier/bucket";
 import { expect, test } from "vitest";
 import { withTierBed } from "./tier-bed.ts";
 

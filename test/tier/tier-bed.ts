@@ -1,13 +1,14 @@
 /** Real servers and a mount over an S3 server behind a faulty proxy, and what tests do to them. */
-import { FaultyProxy, MotoServer, S3Server } from "@cfs/object-store/testing";
 import { deepEqual, equal, ok } from "node:assert/strict";
 import { hash, randomBytes } from "node:crypto";
 import { mkdir, readdir, readFile, rm, writeFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
+import { adminService } from "@cfs/api";
+import type { TierStatus } from "@cfs/api";
 import { systemClock } from "@cfs/core";
 import { S3Store } from "@cfs/object-store";
-import { adminService, UnaryClient } from "@cfs/rpc";
-import type { TierStatus } from "@cfs/rpc";
+import { FaultyProxy, MotoServer, S3Server } from "@cfs/object-store/testing";
+import { UnaryClient } from "@cfs/rpc";
 import { run, withNodes } from "@cfs/testkit";
 import type { CommandResult, NodeCluster, TestNode } from "@cfs/testkit";
 import { onTestFinished, vi } from "vitest";

@@ -3,8 +3,8 @@
  * cluster. It goes on through another server, says so, and returns to the direct way.
  */
 import { join } from "node:path";
-import type { MountStatus } from "@cfs/client";
-import type { ClientListReply, StatusReply } from "@cfs/rpc";
+import type { ClientListReply, StatusReply } from "@cfs/api";
+import type { MountStatus } from "@cfs/mount";
 import { expect, test } from "vitest";
 import { isLong } from "../settings.ts";
 import { Load, report } from "./load.ts";

@@ -3,7 +3,7 @@
  * and the reports name who waits for whom, and for which path.
  */
 import { join } from "node:path";
-import type { ClientListReply } from "@cfs/rpc";
+import type { ClientListReply } from "@cfs/api";
 import { expect, test } from "vitest";
 import { isSkipped, testTimeoutMs, withSite } from "./site.ts";
 

@@ -1,6 +1,6 @@
 /** A gateway loses its network while commands and another gateway go on. */
-import { command, commandFlag, TestClient } from "@cfs/gateways/nbd/testing";
 import { Cable, Cluster } from "@cfs/testkit";
+import { command, commandFlag, TestClient } from "@cfs/volumes/nbd/testing";
 import { expect, test } from "vitest";
 import { MiB, Site } from "./site.ts";
 

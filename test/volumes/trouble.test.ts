@@ -1,8 +1,8 @@
 /** A full cluster, a gateway that hangs, and an S3 server that is away. The first needs root. */
 import { randomBytes } from "node:crypto";
-import { command, commandFlag, TestClient } from "@cfs/gateways/nbd/testing";
 import { startCluster } from "@cfs/testkit";
 import type { NodeCluster } from "@cfs/testkit";
+import { command, commandFlag, TestClient } from "@cfs/volumes/nbd/testing";
 import { expect, test } from "vitest";
 import { isLong, whySkipped } from "../settings.ts";
 import { MiB, Site } from "./site.ts";

@@ -7,7 +7,7 @@
  */
 import { CfsError, errnoByCode, type ErrorCode } from "@cfs/core";
 import { CommanderError } from "commander";
-import { UsageError } from "./parse.ts";
+import { UsageError } from "./input/parse.ts";
 import { setupFailure } from "./setup-failure.ts";
 
 export const exitCodes = {

@@ -6,7 +6,7 @@
  */
 import { performance } from "node:perf_hooks";
 import type { WriteStream } from "node:tty";
-import type { Terminal } from "./output.ts";
+import type { Terminal } from "./output/output.ts";
 import type { runCli } from "./program.ts";
 import { setupFailure } from "./setup-failure.ts";
 
@@ -42,7 +42,7 @@ for (const signal of ["SIGINT", "SIGTERM"] as const) {
 /** Null when the checkout is not set up, which has been reported then. */
 async function loadProgram(): Promise<typeof runCli | null> {
   try {
-    const [program, { guardExit }] = await Promise.all([import("./program.ts"), import("@cfs/client")]);
+    const [program, { guardExit }] = await Promise.all([import("./program.ts"), import("@cfs/mount")]);
     guardExit();
     return program.runCli;
   } catch (reason) {

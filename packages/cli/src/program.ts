@@ -14,16 +14,16 @@ import { gatewayCommand } from "./commands/gateway.ts";
 import { mountHelperCommand } from "./commands/mount-helper.ts";
 import { mountCommand } from "./commands/mount.ts";
 import { poolCommand } from "./commands/pool.ts";
+import { repairCommand } from "./commands/repair.ts";
 import { serverCommand } from "./commands/server.ts";
 import { statusCommand } from "./commands/status.ts";
 import { umountCommand } from "./commands/umount.ts";
 import { ownVersion, versionCommand } from "./commands/version.ts";
 import { volumeCommand } from "./commands/volume.ts";
-import { describeFailure, exitCodes, type ExitCode, type Failure } from "./exit.ts";
-import { Ui, type UiParts } from "./output.ts";
-import { UsageError } from "./parse.ts";
-import { repairCommand } from "./commands/repair.ts";
 import { warmupCommand } from "./commands/warmup.ts";
+import { describeFailure, exitCodes, type ExitCode, type Failure } from "./exit.ts";
+import { UsageError } from "./input/parse.ts";
+import { Ui, type UiParts } from "./output/output.ts";
 
 /** Makes a command; its action leaves the exit code in `ended`. */
 export type CommandFactory = (ui: Ui, ended: Ended) => Command;

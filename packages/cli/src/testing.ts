@@ -1,7 +1,7 @@
 /**
  * A Ui whose terminals are memory and whose clock is moved by hand, for the tests of this package.
  */
-import { Ui, type UiParts } from "./output.ts";
+import { Ui, type UiParts } from "./output/output.ts";
 
 export interface MemoryUi {
   readonly parts: UiParts;

@@ -3,8 +3,9 @@
  * user.
  */
 import { hostname } from "node:os";
+import { enrol } from "@cfs/api";
 import { CfsError, SteadyClock, systemClock } from "@cfs/core";
-import { addressText, enrol } from "@cfs/rpc";
+import { addressText } from "@cfs/rpc";
 import type { Address } from "@cfs/rpc";
 import { CredentialStore, isGrant } from "@cfs/trust";
 import type { JoinToken } from "@cfs/trust";

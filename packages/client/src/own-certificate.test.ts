@@ -1,8 +1,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { datesOf, trustService } from "@cfs/api";
 import { silentLogger, systemClock, systemRandom } from "@cfs/core";
-import { addressText, datesOf, RpcServer, serveUnary, trustService } from "@cfs/rpc";
+import { addressText, RpcServer, serveUnary } from "@cfs/rpc";
 import { CredentialStore, issueCertificate, lifetimes } from "@cfs/trust";
 import { TestAuthority } from "@cfs/trust/testing";
 import { expect, onTestFinished, test } from "vitest";

@@ -5,10 +5,12 @@
  * change. Each process takes what another one of this user has renewed meanwhile from the file that
  * they share.
  */
+import { datesOf, renew, trustService } from "@cfs/api";
+import type { EnrolOptions } from "@cfs/api";
 import { CfsError, idsOfGrants, Periodic } from "@cfs/core";
 import type { Clock, IdRange, Logger } from "@cfs/core";
-import { addressOf, addressText, clusterSecurity, datesOf, renew, trustService, UnaryClient } from "@cfs/rpc";
-import type { Address, ClientSecurity, EnrolOptions, ServerAddress } from "@cfs/rpc";
+import { addressOf, addressText, clusterSecurity, UnaryClient } from "@cfs/rpc";
+import type { Address, ClientSecurity, ServerAddress } from "@cfs/rpc";
 import { CredentialStore, isGrant, isLoopback, keyringLabel } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 

@@ -41,3 +41,4 @@ export type {
   WantedLease,
 } from "./lease.ts";
 export type { NamesMark, NewNamesAnswer } from "./new-names.ts";
+export { stopStep, waitAtMost } from "./wait-at-most.ts";

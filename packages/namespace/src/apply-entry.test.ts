@@ -1,7 +1,7 @@
 import { errnoByCode } from "@cfs/core";
 import { expect, test } from "vitest";
 import { applyEntry } from "./apply-entry.ts";
-import { failuresMax } from "./records.ts";
+import { failuresMax } from "./state/records.ts";
 import { clientId, World } from "./testing/world.ts";
 
 test("a failed command that comes again never succeeds, also when its failure is forgotten", () => {

@@ -10,16 +10,16 @@
  * A command that needs records of other shards, or what a transaction has locked, is postponed: it
  * changes nothing and does not use its number.
  */
+import type { ClientId } from "@cfs/core";
 import { applyCommand } from "./apply.ts";
 import type { Command } from "./commands.ts";
-import type { KvState } from "./kv-state.ts";
 import { fail, postponed } from "./outcome.ts";
-import { failuresMax } from "./records.ts";
-import type { Session } from "./records.ts";
-import { NotCached } from "./state.ts";
-import type { ApplyContext, Outcome } from "./state.ts";
+import type { KvState } from "./state/kv-state.ts";
+import { failuresMax } from "./state/records.ts";
+import type { Session } from "./state/records.ts";
+import { NotCached } from "./state/state.ts";
+import type { ApplyContext, Outcome } from "./state/state.ts";
 import { isInTheWay } from "./transaction/in-the-way.ts";
-import type { ClientId } from "@cfs/core";
 
 export interface Entry {
   /** Null for commands of the server itself. */

@@ -1,13 +1,13 @@
 /** Time per command on a warm state over MemoryKv. Run: node --conditions=cfs-source packages/namespace/src/apply.bench.ts */
 import { inodeNumber, rootInode } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
-import { MemoryKv } from "./kv/memory-kv.ts";
 import { applyCommand } from "./apply.ts";
-import { decodeCommand, encodeCommand } from "./command-format.ts";
 import type { Caller, Command, Moment } from "./commands.ts";
-import { nameHash } from "./cookie.ts";
-import { KvState } from "./kv-state.ts";
-import type { ApplyContext } from "./state.ts";
+import { decodeCommand, encodeCommand } from "./format/command-format.ts";
+import { MemoryKv } from "./kv/memory-kv.ts";
+import { nameHash } from "./names/cookie.ts";
+import { KvState } from "./state/kv-state.ts";
+import type { ApplyContext } from "./state/state.ts";
 
 const clientId = "0123456789abcdef0123456789abcdef" as ClientId;
 const caller: Caller = { uid: 0, gid: 0, groups: null };

@@ -8,27 +8,27 @@
  * byte fields may be views of a network buffer.
  */
 import { unreachable } from "@cfs/core";
-import { allocate } from "./allocate.ts";
-import { setAttributes } from "./attributes.ts";
+import { setFlags } from "./access/inode-flags.ts";
 import type { ClientCommand, Command } from "./commands.ts";
 import { dropSegment, publish, relocate } from "./content/segments.ts";
-import { copyRange } from "./copy-range.ts";
-import { dropContent } from "./drop-content.ts";
-import { setFlags } from "./inode-flags.ts";
-import { link, unlink } from "./link-unlink.ts";
-import { makeNode } from "./make-node.ts";
-import { mend } from "./mend.ts";
-import { handOver, reap } from "./remove-node.ts";
-import { rename } from "./rename.ts";
-import type { ApplyContext, Outcome, State } from "./state.ts";
-import { closeSession, format, grantInodes, openSession, raiseRules, setDrive, setNode, setSuspension } from "./system.ts";
-import { decide, finish, forget, prepare } from "./transaction/apply-transaction.ts";
-import { intendTruncate } from "./truncate.ts";
-import { changeTrust } from "./trust/apply-trust.ts";
-import { writeSegment } from "./write-segment.ts";
-import { write } from "./write.ts";
-import { setXattr } from "./xattr.ts";
+import { allocate } from "./operations/allocate.ts";
+import { setAttributes } from "./operations/attributes.ts";
+import { copyRange } from "./operations/copy-range.ts";
+import { dropContent } from "./operations/drop-content.ts";
+import { link, unlink } from "./operations/link-unlink.ts";
+import { makeNode } from "./operations/make-node.ts";
+import { mend } from "./operations/mend.ts";
+import { handOver, reap } from "./operations/remove-node.ts";
+import { rename } from "./operations/rename.ts";
+import { closeSession, format, grantInodes, openSession, raiseRules, setDrive, setNode, setSuspension } from "./operations/system.ts";
+import { intendTruncate } from "./operations/truncate.ts";
+import { writeSegment } from "./operations/write-segment.ts";
+import { write } from "./operations/write.ts";
+import { setXattr } from "./operations/xattr.ts";
+import type { ApplyContext, Outcome, State } from "./state/state.ts";
 import { changeTier } from "./tier/change-tier.ts";
+import { decide, finish, forget, prepare } from "./transaction/apply-transaction.ts";
+import { changeTrust } from "./trust/apply-trust.ts";
 
 export function applyCommand(state: State, command: Command, context: ApplyContext): Outcome {
   switch (command.type) {

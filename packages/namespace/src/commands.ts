@@ -6,12 +6,12 @@
  * client's partial copy and on the server (except content and allocatedBytes, which only the server
  * has). Encodings are in command-format.ts. Times are those of the client that made the command.
  */
-import type { Mend } from "./mend.ts";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
-import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord, Suspension } from "./records.ts";
+import type { Mend } from "./operations/mend.ts";
+import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord, Suspension } from "./state/records.ts";
+import type { ChangeTier } from "./tier/change-tier.ts";
 import type { Crossing, TransactionId } from "./transaction/transactions.ts";
 import type { ChangeTrust } from "./trust/trust-records.ts";
-import type { ChangeTier } from "./tier/change-tier.ts";
 
 export interface Caller {
   readonly uid: number;

@@ -4,22 +4,22 @@
  * Packs are prepared at one time and published at a later one, so that much of what they packed is stale by then.
  */
 /* oxlint-disable vitest/no-standalone-expect, vitest/expect-expect -- what is expected stands in the methods that every test calls */
-import fc from "fast-check";
-import { describe, expect, test } from "vitest";
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
 import { checkState } from "./check/check.ts";
 import type { Command, NewSegment, Swap, Write } from "./commands.ts";
 import { shiftSource } from "./content/extents.ts";
-import { locate, seek, seekData, seekHole } from "./queries.ts";
-import { entriesPerRun, regionBytes } from "./records.ts";
-import type { ChunkShape, ExtentSource, Inode } from "./records.ts";
-import { listZombies } from "./state-scans.ts";
+import { fitsInline, needsSpill } from "./operations/write.ts";
+import { locate, seek, seekData, seekHole } from "./state/queries.ts";
+import { entriesPerRun, regionBytes } from "./state/records.ts";
+import type { ChunkShape, ExtentSource, Inode } from "./state/records.ts";
+import { listZombies } from "./state/state-scans.ts";
 import { ModelFile, reservedSymbol, Shelf } from "./testing/model-content.ts";
 import type { Symbols } from "./testing/model-content.ts";
 import { runs } from "./testing/runs.ts";
 import { ada, root, tinyCaches, World } from "./testing/world.ts";
-import { fitsInline, needsSpill } from "./write.ts";
 
 type Draw = readonly [number, number, number, number, number, number];
 

@@ -1,35 +1,67 @@
 /** The namespace state machine, and the ordered key-value interface that its records lie in. */
 export { MemoryKv, scanLimitMax } from "./kv/memory-kv.ts";
 export type { KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, OrderedKv, SnapshotKv } from "./kv/ordered-kv.ts";
-export { accessAclName, defaultAclName } from "./acl.ts";
+export { accessAclName, defaultAclName } from "./access/acl.ts";
 export { applyCommand } from "./apply.ts";
-export { listAllDirents, parentOf } from "./all-dirents.ts";
-export type { DirentPage, PlacedDirent } from "./all-dirents.ts";
+export { listAllDirents, parentOf } from "./names/all-dirents.ts";
+export type { DirentPage, PlacedDirent } from "./names/all-dirents.ts";
 export { checkDefaults, checkedShard, checkShards, checkState } from "./check/check.ts";
 export type { CheckedShard, CheckLimits, Problem, ProblemMend, ShardReader } from "./check/check.ts";
-export { isHeavy, stepsOf, truncateOnly } from "./bounded-steps.ts";
-export { decodeCommand, decodeCommands, encodeCommand, encodeCommands, readCommand, writeCommand } from "./command-format.ts";
+export { isHeavy, stepsOf, truncateOnly } from "./operations/bounded-steps.ts";
+export { decodeCommand, decodeCommands, encodeCommand, encodeCommands, readCommand, writeCommand } from "./format/command-format.ts";
 export type * from "./commands.ts";
-export { readList, readSource, writeSource } from "./content-format.ts";
+export { decodeRegion, decodeSegment, encodeSegment, readList, readSource, writeSource } from "./format/content-format.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";
-export { firstNameCookie, hashAfterCookie, nameCookie, nameHash, nameHashMax } from "./cookie.ts";
+export { firstNameCookie, hashAfterCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
 export { mustKnowRules, rulesVersionMax, rulesWithSeries, rulesWithSuspension, rulesWithTier } from "./rules-version.ts";
-export { appliedKey } from "./keys.ts";
-export { isAppendOnly, isImmutable, isSealed } from "./inode-flags.ts";
-export { Generations } from "./generations.ts";
-export { KvState, kvStateDefaults } from "./kv-state.ts";
-export type { KvStateOptions } from "./kv-state.ts";
-export { isName, nameBytesMax, nameError, targetBytesMax } from "./names.ts";
-export { isInGroup, isStickyRefusal, mayAccess, mayExecute, mayRead, mayWrite, modeWithoutSetId, setGid, setUid } from "./permission.ts";
-export { isOwnInode, shardCountMax, shardOf, shardOfNewDirectory, shardOfSegment } from "./placement.ts";
-export type { Placement } from "./placement.ts";
-export { locate, promisedBytes, seek, seekData, seekHole } from "./queries.ts";
-export type { Piece } from "./queries.ts";
-export { mendItemsMax, nameOfLost } from "./mend.ts";
-export type { Mend, MendItem } from "./mend.ts";
-export { decodeInode, encodeInode, readClientId, readInode, readInodeNumber, readKind, writeInode, writeKind } from "./record-format.ts";
-export type * from "./records.ts";
-export { entriesPerRun, fileKinds, inlineBytesMax, inodeFlag, inodeFlagsMax, regionBytes, runOf } from "./records.ts";
+export {
+  appliedKey,
+  keyAfter,
+  kindRange,
+  logRunKey,
+  parseNumberKey,
+  parseRegionKey,
+  parseXattrKey,
+  payloadKey,
+  segmentKey,
+  tierKey,
+  tierStampsKey,
+  usageKey,
+} from "./format/keys.ts";
+export { isAppendOnly, isImmutable, isSealed } from "./access/inode-flags.ts";
+export { Generations } from "./state/generations.ts";
+export { KvState, kvStateDefaults } from "./state/kv-state.ts";
+export type { KvStateOptions } from "./state/kv-state.ts";
+export { isName, nameBytesMax, nameError, targetBytesMax } from "./names/names.ts";
+export {
+  isInGroup,
+  isStickyRefusal,
+  mayAccess,
+  mayExecute,
+  mayRead,
+  mayWrite,
+  modeWithoutSetId,
+  setGid,
+  setUid,
+} from "./access/permission.ts";
+export { isOwnInode, shardCountMax, shardOf, shardOfNewDirectory, shardOfSegment } from "./names/placement.ts";
+export type { Placement } from "./names/placement.ts";
+export { locate, promisedBytes, seek, seekData, seekHole } from "./state/queries.ts";
+export type { Piece } from "./state/queries.ts";
+export { mendItemsMax, nameOfLost } from "./operations/mend.ts";
+export type { Mend, MendItem } from "./operations/mend.ts";
+export {
+  decodeInode,
+  encodeInode,
+  readClientId,
+  readInode,
+  readInodeNumber,
+  readKind,
+  writeInode,
+  writeKind,
+} from "./format/record-format.ts";
+export type * from "./state/records.ts";
+export { entriesPerRun, fileKinds, inlineBytesMax, inodeFlag, inodeFlagsMax, regionBytes, runOf } from "./state/records.ts";
 export {
   listCandidates,
   listDirectory,
@@ -41,18 +73,18 @@ export {
   listSessions,
   listTruncations,
   listZombies,
-} from "./state-scans.ts";
-export { directoriesOf, nameIn } from "./name-search.ts";
-export type { SearchBudget } from "./name-search.ts";
-export type { ListedRegion } from "./state-scans.ts";
-export { NotCached } from "./state.ts";
-export type { ApplyContext, ContentState, Missing, Outcome, State } from "./state.ts";
-export { grantCountMax } from "./system.ts";
-export { fileSizeMax } from "./truncate.ts";
-export { fitsInline, needsSpill } from "./write.ts";
-export { capabilityName, hasXattrNamespace, xattrListBytesMax, xattrNameBytesMax, xattrValueBytesMax } from "./xattr.ts";
+} from "./state/state-scans.ts";
+export { directoriesOf, nameIn } from "./names/name-search.ts";
+export type { SearchBudget } from "./names/name-search.ts";
+export type { ListedRegion } from "./state/state-scans.ts";
+export { NotCached } from "./state/state.ts";
+export type { ApplyContext, ContentState, Missing, Outcome, State } from "./state/state.ts";
+export { grantCountMax } from "./operations/system.ts";
+export { fileSizeMax } from "./operations/truncate.ts";
+export { fitsInline, needsSpill } from "./operations/write.ts";
+export { capabilityName, hasXattrNamespace, xattrListBytesMax, xattrNameBytesMax, xattrValueBytesMax } from "./operations/xattr.ts";
 export type * from "./trust/trust-records.ts";
-export { enrolmentsMax, tokensMax } from "./trust/trust-records.ts";
+export { auditLinesMax, enrolmentsMax, tokensMax } from "./trust/trust-records.ts";
 export { isOpenToOthers, needsRoot } from "./trust/without-root.ts";
 export { applyEntry } from "./apply-entry.ts";
 export type { Entry, EntryPlace } from "./apply-entry.ts";
@@ -66,27 +98,12 @@ export { complete, homeShardOf, settle, transact } from "./transaction/transact.
 export type { Answer, Ask, Course, Fate, Transacted, TransactParts, TransactRequest } from "./transaction/transact.ts";
 export { isLocked, isSameTransaction, transactionText } from "./transaction/transactions.ts";
 export type { Crossing, Decision, Lock, Prepared, TransactionBook, TransactionId } from "./transaction/transactions.ts";
-export { isAtimeUpdate } from "./attributes.ts";
-export { auditLinesMax } from "./trust/trust-records.ts";
+export { isAtimeUpdate } from "./operations/attributes.ts";
 export { CopiedRecords, ScratchState } from "./transaction/scratch-state.ts";
-export { decodeRegion, decodeSegment, encodeSegment } from "./content-format.ts";
-export {
-  keyAfter,
-  kindRange,
-  logRunKey,
-  parseNumberKey,
-  parseRegionKey,
-  parseXattrKey,
-  payloadKey,
-  segmentKey,
-  tierKey,
-  tierStampsKey,
-  usageKey,
-} from "./keys.ts";
-export { decodeUsage, encodeUsage } from "./system-format.ts";
+export { decodeUsage, encodeUsage } from "./format/system-format.ts";
 export type { TierChange } from "./tier/change-tier.ts";
 export { policyName, policyOf } from "./tier/policy.ts";
 export type { TierPolicy } from "./tier/policy.ts";
-export { grantAfter } from "./number-ranges.ts";
-export { lostFoundMode, lostFoundNames, lostFoundOwner } from "./lost-found.ts";
-export { renameExchange } from "./rename.ts";
+export { grantAfter } from "./state/number-ranges.ts";
+export { lostFoundMode, lostFoundNames, lostFoundOwner } from "./operations/lost-found.ts";
+export { renameExchange } from "./operations/rename.ts";

@@ -1,14 +1,14 @@
 /** Names, links, O_TMPFILE, removal, rename: the cases by name. Random ones are in tree.prop.test.ts. */
-import { describe, expect, test } from "vitest";
 import { inodeNumber, rootInode } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
-import { applyCommand } from "./apply.ts";
+import { describe, expect, test } from "vitest";
 import { applyEntry } from "./apply-entry.ts";
-import { linkCountMax } from "./make-node.ts";
-import { nameError } from "./names.ts";
-import { dropAtOnceRegionsMax } from "./remove-node.ts";
-import { regionBytes } from "./records.ts";
-import { listOrphans, listZombies } from "./state-scans.ts";
+import { applyCommand } from "./apply.ts";
+import { nameError } from "./names/names.ts";
+import { linkCountMax } from "./operations/make-node.ts";
+import { dropAtOnceRegionsMax } from "./operations/remove-node.ts";
+import { regionBytes } from "./state/records.ts";
+import { listOrphans, listZombies } from "./state/state-scans.ts";
 import { Shell } from "./testing/shell.ts";
 import { ada, bob, clientId, kernelAda, root, World } from "./testing/world.ts";
 

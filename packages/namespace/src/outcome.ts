@@ -1,7 +1,7 @@
 /** How a command ended: one frozen record for success and one per error code, so that results cost nothing. */
 import { errnoByCode } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
-import type { Outcome } from "./state.ts";
+import type { Outcome } from "./state/state.ts";
 
 export const done: Outcome = Object.freeze({ errno: 0 });
 

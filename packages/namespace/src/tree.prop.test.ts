@@ -1,9 +1,9 @@
 /** Random commands on the namespace against a naive tree, on a server and a partial state at once, with restarts in between. */
 /* oxlint-disable vitest/no-standalone-expect, vitest/expect-expect -- what is expected stands in the methods that every test calls */
+import { rootInode } from "@cfs/core";
 import fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { rootInode } from "@cfs/core";
-import { listDirectory } from "./state-scans.ts";
+import { listDirectory } from "./state/state-scans.ts";
 import { DrawnCommands } from "./testing/drawn-commands.ts";
 import type { Draw, DrawnCommand } from "./testing/drawn-commands.ts";
 import { runs } from "./testing/runs.ts";

@@ -23,51 +23,14 @@ export type {
   StreamService,
   Transport,
 } from "./transport.ts";
-export { clusterSecurity, datesOf, enrol, renew, tokenSecurity } from "./enrolment.ts";
-export type { EnrolOptions, NewCertificate } from "./enrolment.ts";
+export { clusterSecurity, tokenSecurity } from "./client-security.ts";
 export type { ClientSecurity, Credentials, KnownPeer, ServerSecurity } from "./security.ts";
 export type { PeerIdentity } from "@cfs/trust";
-export { trustService } from "./trust-service.ts";
-export type {
-  AuditReply,
-  AuthorityListReply,
-  AuthorityRotateRequest,
-  CertificateReply,
-  EnrolmentRecord,
-  Token,
-  TokenCreateReply,
-  TokenCreateRequest,
-  TrustService,
-  WireRole,
-} from "./trust-service.ts";
-export { maintenanceService } from "./maintenance-service.ts";
-export type { DriveErrors, MaintenanceService, RebuildRequest, ReportReply, ReportRequest } from "./maintenance-service.ts";
-export { adminService } from "./admin-service.ts";
-export type {
-  AdminService,
-  Drive,
-  DriveListReply,
-  DriveReply,
-  DriveState,
-  FsckProgress,
-  FsckRequest,
-  Node,
-  NodeJoinReply,
-  NodeJoinRequest,
-  NodeListReply,
-  NodeRole,
-  NodeState,
-  ScrubProgress,
-  ScrubRequest,
-  ShutdownReply,
-  StatusReply,
-} from "./admin-service.ts";
-export type { Client, ClientEvictReply, ClientListReply, Wait } from "./client-messages.ts";
 export { MemoryTransport } from "./memory-transport.ts";
 export { localConnectName } from "./local-socket.ts";
 export { pidSpace } from "./pid-space.ts";
-export type { CallContext, Handlers, ServerStreamMethod, UnaryMethod } from "./service.ts";
-export type { JsonObject } from "./struct-json.ts";
-export { UnaryClient } from "./unary-client.ts";
+export type { CallContext, Handlers, MessageCodec, ServerStreamMethod, UnaryMethod } from "./service.ts";
+export type { JsonObject, WireStruct } from "./struct-json.ts";
+export { callServerStream, callUnary, UnaryClient } from "./unary-client.ts";
 export { serveUnary } from "./unary-server.ts";
-export type { TierProgress, TierReply, TierSetRequest, TierStatus } from "./tier-messages.ts";
+export { jsonOf, structOf } from "./struct-json.ts";

@@ -5,7 +5,11 @@
  * One request always; the reply is one message (`unary`) or many (`serverStream`).
  */
 import type { PeerIdentity } from "@cfs/trust";
-import type { MessageCodec } from "./schema.ts";
+
+export interface MessageCodec<T> {
+  encode(message: T): Uint8Array;
+  decode(bytes: Uint8Array): T;
+}
 
 export interface Method<Kind extends "unary" | "serverStream", Request, Reply> {
   readonly kind: Kind;

@@ -3,11 +3,11 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { silentLogger, systemClock } from "@cfs/core";
+import { openDrives } from "@cfs/drives";
+import type { OpenDrives } from "@cfs/drives";
 import { FaultyIo, RingIo, seededRandom } from "@cfs/storage";
 import type { IoOperation } from "@cfs/storage";
 import { afterAll, afterEach, beforeAll, beforeEach, expect, test } from "vitest";
-import { openDrives } from "./drives.ts";
-import type { OpenDrives } from "./drives.ts";
 
 let base: string;
 let ring: RingIo;

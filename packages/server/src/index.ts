@@ -1,7 +1,6 @@
 /** A storage node: the engine, its admin service, and the composition root of `cfs server`. */
 export type { NodeDetails } from "./admin/details.ts";
 export type { Health, HealthFacts, HealthLevel } from "./admin/health.ts";
-export type { SpaceReport } from "./admin/space.ts";
 export { endAnyway, endStopped } from "./end-anyway.ts";
 export { startServer } from "./main.ts";
 export type { RunningServer, ServerEvents, ServerOptions } from "./main.ts";

@@ -3,24 +3,23 @@
  * is the reverse. What runs on it is in node.ts, and what it runs in one epoch is in
  * service.ts.
  */
-import { CfsError, jsonLogger, SteadyClock, systemClock, systemRandom } from "@cfs/core";
+import { trustService } from "@cfs/api";
+import type { JoinOptions } from "@cfs/cluster";
+import { CfsError, jsonLogger, SteadyClock, stopStep, systemClock, systemRandom, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, LogLevel } from "@cfs/core";
-import { fileTime, trimMemory } from "@cfs/native";
+import { keepScrubbed, keepStateFiles, mustBeOutsideCfs, mustBePrivate, payloadPool, stateDirectories } from "@cfs/drives";
+import type { DrivePresence, OpenDrives } from "@cfs/drives";
 import { shardCountMax } from "@cfs/namespace";
-import { RpcServer, serveUnary, TransportChoice, trustService } from "@cfs/rpc";
+import { fileTime, trimMemory } from "@cfs/native";
+import { RpcServer, serveUnary, TransportChoice } from "@cfs/rpc";
 import type { Address, TransportOptions } from "@cfs/rpc";
-import { belongToCluster, isLoopback } from "@cfs/trust";
 import { AbandonableIo, MirroredKv, RingIo } from "@cfs/storage";
-import type { JoinOptions } from "./cluster/enrolment.ts";
-import { payloadPool } from "./engine/payload-pool.ts";
-import type { OpenDrives } from "./drives.ts";
+import type { StartTier } from "@cfs/tier";
+import { belongToCluster, isLoopback } from "@cfs/trust";
 import { checkAddress } from "./http/check-address.ts";
 import { HttpServer } from "./http/http-server.ts";
 import { LoopWatch } from "./loop-watch.ts";
-import { keepScrubbed } from "./maintenance/state-scrub.ts";
 import { MemoryTrim } from "./memory-trim.ts";
-import type { DrivePresence } from "./maintenance/drive-set.ts";
-import { mustBeOutsideCfs, mustBePrivate } from "./new-drives.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions, NodeParts } from "./node.ts";
 import { openOrJoin } from "./open-or-join.ts";
@@ -30,10 +29,6 @@ import { NodeTrust, serveAlone } from "./trust/node-trust.ts";
 import type { FirstTokens, NodeTrustOptions } from "./trust/node-trust.ts";
 import { ownAddress } from "./trust/reachable.ts";
 import { trustHandlers } from "./trust/trust-handlers.ts";
-import { stopStep, waitAtMost } from "./wait-at-most.ts";
-import { keepStateFiles } from "./maintenance/state-before-start.ts";
-import { stateDirectories } from "./maintenance/state-directories.ts";
-import type { StartTier } from "./tier/settings.ts";
 
 export interface ServerOptions
   extends

@@ -2,53 +2,35 @@
  * What every node runs, whether it serves or not: the log and the replicas over it, streams to the
  * other nodes, and the service that comes and goes with the leadership.
  */
-import { CfsError } from "@cfs/core";
+import { adminService, maintenanceService } from "@cfs/api";
+import type { AdminService, Client } from "@cfs/api";
+import { callsOfNode, enterBy, JournalMarks, Members, mustHaveNoTwin, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
+import type { MembersParts, NodeCard, ReplicaOverview, ServingCallsParts } from "@cfs/cluster";
+import { CfsError, stopStep } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SteadyClock } from "@cfs/core";
-import { addressOf, adminService, limits, maintenanceService, NetworkTransport, Relay, serveUnary } from "@cfs/rpc";
-import type { Address, AdminService, Client, Connection, Handlers, Route, StreamService, TransportChoice, Transport } from "@cfs/rpc";
+import type { DrivePresence, OpenDrives } from "@cfs/drives";
+import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool, Tickets } from "@cfs/drives";
+import { firstGroup, openNodeLog, openReplicas } from "@cfs/engine";
+import type { NodeLog, Replicas, Shards } from "@cfs/engine";
 import { encodeCommand, rulesVersionMax } from "@cfs/namespace";
+import { addressOf, limits, NetworkTransport, Relay, serveUnary } from "@cfs/rpc";
+import type { Address, Connection, Handlers, Route, StreamService, TransportChoice, Transport } from "@cfs/rpc";
 import type { AbandonableIo, MirroredKv } from "@cfs/storage";
+import { decodeSettings, loadTierEarly, mustBeRestored } from "@cfs/tier";
+import type { StartTier } from "@cfs/tier";
 import { driveWarnings } from "./admin/health.ts";
 import type { Health } from "./admin/health.ts";
 import { ownCalls } from "./admin/own-calls.ts";
 import { withVisibleWaits } from "./admin/waits.ts";
-import { JournalMarks } from "./cluster/journal-marks.ts";
-import { Members } from "./cluster/members.ts";
-import type { MembersParts } from "./cluster/members.ts";
-import { Neighbours } from "./cluster/neighbours.ts";
-import type { NodeCard } from "./cluster/node-book.ts";
-import { PeerLinks } from "./cluster/peer-links.ts";
-import type { ReplicaOverview } from "./cluster/replica-overview.ts";
-import { Serving } from "./cluster/serving.ts";
-import { mustHaveNoTwin } from "./cluster/twin-check.ts";
-import { callsOfNode, enterBy } from "./cluster/serving-calls.ts";
-import type { ServingCallsParts } from "./cluster/serving-calls.ts";
-import type { OpenDrives } from "./drives.ts";
-import { logFileBytes } from "./engine/capacity.ts";
-import { openNodeLog, openReplicas } from "./engine/node-log.ts";
-import type { NodeLog } from "./engine/node-log.ts";
-import { payloadPool } from "./engine/payload-pool.ts";
-import { firstGroup } from "./engine/replicas.ts";
-import type { Replicas } from "./engine/replicas.ts";
-import type { Shards } from "./engine/shards.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
-import type { DrivePresence } from "./maintenance/drive-set.ts";
-import { openUpkeep } from "./maintenance/upkeep.ts";
-import type { Upkeep } from "./maintenance/upkeep.ts";
-import { measureDrives } from "./measure-drives.ts";
-import { BlockService } from "./nodes/block-service.ts";
-import { Tickets } from "./nodes/tickets.ts";
-import { OwnDrives } from "./nodes/own-drives.ts";
 import { stopPolling } from "./polling.ts";
 import { openService } from "./service.ts";
 import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
 import { auditedCalls } from "./trust/audited-calls.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
-import { stopStep } from "./wait-at-most.ts";
-import { decodeSettings, mustBeRestored } from "./tier/settings.ts";
-import type { StartTier } from "./tier/settings.ts";
-import { loadTierEarly } from "./tier/tier-host.ts";
+import { openUpkeep } from "./upkeep.ts";
+import type { Upkeep } from "./upkeep.ts";
 
 export interface NodeParts {
   readonly io: AbandonableIo;

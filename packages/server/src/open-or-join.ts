@@ -4,15 +4,15 @@
  * A node that joins other machines first trades its token for a certificate, with which it makes
  * itself known. Its secrets are on its drives before it takes part.
  */
+import { existsSync } from "node:fs";
 import { hostname } from "node:os";
+import { enter } from "@cfs/cluster";
+import type { Enrolment, JoinOptions } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
+import { newId, openDrives } from "@cfs/drives";
+import type { OpenDrives } from "@cfs/drives";
 import { clusterSecurity } from "@cfs/rpc";
 import type { NodeSecrets } from "@cfs/trust";
-import { existsSync } from "node:fs";
-import { enter } from "./cluster/enrolment.ts";
-import type { Enrolment, JoinOptions } from "./cluster/enrolment.ts";
-import { newId, openDrives } from "./drives.ts";
-import type { OpenDrives } from "./drives.ts";
 import type { ServerOptions } from "./main.ts";
 import { enrolNode } from "./trust/enrol-node.ts";
 import { ownAddress } from "./trust/reachable.ts";
@@ -27,7 +27,7 @@ export async function openOrJoin(
 ): Promise<{ readonly drives: OpenDrives; readonly shardCount: number | null }> {
   // A wrong bucket must leave new drives empty.
   if (tier !== undefined && !data.some((path) => existsSync(`${path}/identity.json`)))
-    await (await import("./tier/open-bucket.ts")).checkBucket(parts, tier, null);
+    await (await import("@cfs/tier/recovery")).checkBucket(parts, tier, null);
   if (join === null) return { drives: await openDrives(parts, data, { isDegraded }), shardCount };
   let secrets: NodeSecrets | null = null;
   let enrolment: Enrolment | null = null;

@@ -2,36 +2,24 @@
  * What a node runs in one epoch: the engine. The coordinator adds the tables of the cluster, the
  * work on drives, and the status. Reads like a parts list, in start order; stop is the reverse.
  */
-import { CfsError, Serial } from "@cfs/core";
+import { maintenanceService } from "@cfs/api";
+import type { Beat, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
+import { ClusterDrives, ClusterNodes, NodeBook, NodeReports } from "@cfs/cluster";
+import { CfsError, Serial, stopStep } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
-import { maintenanceService } from "@cfs/rpc";
+import type { NodeCallsParts, OpenDrives, OwnDrives } from "@cfs/drives";
+import { NodeCalls } from "@cfs/drives";
+import { Engine } from "@cfs/engine";
+import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions } from "@cfs/engine";
 import type { AbandonableIo } from "@cfs/storage";
+import { TierHost } from "@cfs/tier";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { NodeStatus } from "./admin/node-status.ts";
-import { Waits } from "./admin/waits.ts";
 import { ownVersion } from "./admin/version.ts";
-import type { Served } from "./cluster/duty.ts";
-import type { Beat } from "./cluster/epoch-calls.ts";
-import { NodeBook } from "./cluster/node-book.ts";
-import type { ReplicaOverview } from "./cluster/replica-overview.ts";
-import type { ServingCalls } from "./cluster/serving-calls.ts";
-import type { OpenDrives } from "./drives.ts";
-import { Engine } from "./engine/engine.ts";
-import type { EngineOptions, EngineParts } from "./engine/engine.ts";
-import type { NodeLog } from "./engine/node-log.ts";
-import type { Replicas } from "./engine/replicas.ts";
-import type { Shards, ShardsOptions } from "./engine/shards.ts";
+import { Waits } from "./admin/waits.ts";
 import { Metrics } from "./http/metrics.ts";
-import { ClusterDrives } from "./maintenance/cluster-drives.ts";
-import { ClusterNodes } from "./maintenance/cluster-nodes.ts";
-import { NodeReports } from "./maintenance/node-reports.ts";
-import type { Upkeep } from "./maintenance/upkeep.ts";
-import { NodeCalls } from "./nodes/node-calls.ts";
-import type { NodeCallsParts } from "./nodes/node-calls.ts";
-import type { OwnDrives } from "./nodes/own-drives.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
-import { stopStep } from "./wait-at-most.ts";
-import { TierHost } from "./tier/tier-host.ts";
+import type { Upkeep } from "./upkeep.ts";
 
 export interface ServiceParts {
   readonly io: AbandonableIo;

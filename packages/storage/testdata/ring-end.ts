@@ -6,8 +6,9 @@
 import { Worker } from "node:worker_threads";
 
 import { guardExit } from "@cfs/native";
-import { openDurable, RingIo } from "@cfs/storage";
-import type { RingIoOptions } from "@cfs/storage";
+import { openDurable } from "../src/device/io.ts";
+import { RingIo } from "../src/device/ring-io.ts";
+import type { RingIoOptions } from "../src/device/ring-io.ts";
 
 const [manner, engine, path] = process.argv.slice(2) as [string, NonNullable<RingIoOptions["engine"]>, string];
 

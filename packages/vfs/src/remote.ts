@@ -20,7 +20,7 @@ import type {
   WantedLease,
 } from "@cfs/core";
 import type { ClientCommand, Inode, Moment, NamedDirent, Placement } from "@cfs/namespace";
-import type { Basis } from "./basis.ts";
+import type { Basis } from "./outages/basis.ts";
 import type { Awaitable, FileSystemStatistics, ReadResult, VfsWait } from "./vfs.ts";
 
 export interface ListedEntry extends NamedDirent {

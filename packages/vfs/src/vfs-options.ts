@@ -1,9 +1,9 @@
 /** What a mount can be told; every field has a default. */
-import type { AtimeMode } from "./attributes.ts";
-import { countsMax } from "./durability.ts";
-import { cacheBudgetDefaults } from "./partial-state.ts";
-import type { CacheBudgets } from "./partial-state.ts";
-import type { PrefetchOptions } from "./prefetch.ts";
+import { cacheBudgetDefaults } from "./cache/partial-state.ts";
+import type { CacheBudgets } from "./cache/partial-state.ts";
+import type { PrefetchOptions } from "./cache/prefetch.ts";
+import { countsMax } from "./commands/durability.ts";
+import type { AtimeMode } from "./operations/attributes.ts";
 
 export interface CachedVfsOptions {
   readonly cache: CacheBudgets;

@@ -6,7 +6,7 @@
  * Names are byte strings (core Name); times are seconds and nanoseconds since 1970, seconds may be negative.
  */
 import type { CfsError, FileLock, InodeNumber, Name } from "@cfs/core";
-import type { Conflicts } from "./conflicts.ts";
+import type { Conflicts } from "./outages/conflicts.ts";
 
 export type Awaitable<T> = T | Promise<T>;
 

@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { CfsError, formatBytes, formatThroughput } from "@cfs/core";
 import { type Connection, type Credentials, NetworkTransport, TransportChoice, type TransportOptions } from "@cfs/rpc";
 import { createAuthority } from "@cfs/trust";
-import type { Ui } from "../output.ts";
+import type { Ui } from "../output/output.ts";
 import { benchParts, cpuSeconds, fragmentBytes, Fragments, fragmentsInFlight, type PeerOrder, type PeerReply } from "./transport-parts.ts";
 
 interface Speed {

@@ -2,9 +2,9 @@
 import { shownText } from "@cfs/core";
 import { firstDifference, verifyAudit } from "@cfs/trust";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
+import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
-import type { Ui } from "../output.ts";
+import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 

@@ -1,11 +1,11 @@
 /** `cfs admin authority list|add|switch|rollback|retire`: replaces the certificate authority in steps. */
 import { readFile } from "node:fs/promises";
+import type { AuthorityListReply, AuthorityRotateRequest } from "@cfs/api";
 import { shownText } from "@cfs/core";
-import type { AuthorityListReply, AuthorityRotateRequest } from "@cfs/rpc";
 import type { Command } from "commander";
-import { followAuthorities, type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
-import type { Ui } from "../output.ts";
-import { flag, parsePath, UsageError } from "../parse.ts";
+import { followAuthorities, type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { flag, parsePath, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
 interface StepFlags extends ServerFlags {

@@ -1,14 +1,14 @@
 /** `cfs admin client list|evict`: the mounts that use a server. */
+import type { EnrolmentRecord } from "@cfs/api";
 import { CfsError, shownText } from "@cfs/core";
-import type { EnrolmentRecord } from "@cfs/rpc";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
-import { printWaits } from "../mount-waits.ts";
-import type { Ui } from "../output.ts";
-import { formatAddress } from "../parse.ts";
-import { printClients } from "../server-status.ts";
+import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { printClients } from "../admin/server-status.ts";
+import { printEnrolments } from "../admin/trust-tables.ts";
+import { formatAddress } from "../input/parse.ts";
+import { printWaits } from "../mount/mount-waits.ts";
+import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
-import { printEnrolments } from "../trust-tables.ts";
 
 export async function runClientList({ server }: ServerFlags, ui: Ui): Promise<void> {
   const [{ clients, waits }, certificates] = await withAdmin(server, ui, (admin) =>

@@ -2,17 +2,17 @@
  * `cfs admin drive list|add|remove|replace`. Removing and replacing begin at the server at once and go on there whether or not somebody watches;
  * the command follows with a progress bar until everything that lay on the drive is elsewhere.
  */
-import { CfsError, formatCount, shownText } from "@cfs/core";
-import type { Drive } from "@cfs/rpc";
 import { resolve } from "node:path";
+import type { Drive } from "@cfs/api";
+import { CfsError, formatCount, shownText } from "@cfs/core";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, type WaitFlags, withAdmin } from "../admin-client.ts";
+import { type ServerFlags, serverOption, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import { detailsOf, driveWord, printDrives, shortId } from "../admin/server-status.ts";
 import { exitCodes } from "../exit.ts";
-import type { Ui } from "../output.ts";
-import { followWork } from "../follow-work.ts";
-import { countBetween, flag, parsePath } from "../parse.ts";
+import { countBetween, flag, parsePath } from "../input/parse.ts";
+import { followWork } from "../output/follow-work.ts";
+import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
-import { detailsOf, driveWord, printDrives, shortId } from "../server-status.ts";
 import { newCommand } from "./command.ts";
 
 export async function runDriveList({ server }: ServerFlags, ui: Ui): Promise<boolean> {

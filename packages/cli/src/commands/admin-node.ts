@@ -5,13 +5,13 @@
 import { CfsError } from "@cfs/core";
 import type { NodeDetails } from "@cfs/server";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, type WaitFlags, withAdmin } from "../admin-client.ts";
+import { type ServerFlags, serverOption, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
+import { printNodes, spareText } from "../admin/server-status.ts";
 import { exitCodes } from "../exit.ts";
-import { followWork } from "../follow-work.ts";
-import type { Ui } from "../output.ts";
-import { countBetween, flag, parseAddress, type ServerAddress } from "../parse.ts";
+import { countBetween, flag, parseAddress, type ServerAddress } from "../input/parse.ts";
+import { followWork } from "../output/follow-work.ts";
+import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
-import { printNodes, spareText } from "../server-status.ts";
 import { newCommand } from "./command.ts";
 
 export async function runNodeList({ server }: ServerFlags, ui: Ui): Promise<void> {

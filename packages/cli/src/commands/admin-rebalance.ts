@@ -1,10 +1,10 @@
 /** `cfs admin rebalance`: spreads the data over all drives, in proportion to their sizes. */
 import { formatBytes } from "@cfs/core";
 import type { Command } from "commander";
-import { type AdminClient, serverOption, type WaitFlags, withAdmin } from "../admin-client.ts";
+import { type AdminClient, serverOption, type WaitFlags, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
-import { followWork } from "../follow-work.ts";
-import type { Ui } from "../output.ts";
+import { followWork } from "../output/follow-work.ts";
+import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 

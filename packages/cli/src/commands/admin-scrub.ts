@@ -2,14 +2,14 @@
  * `cfs admin scrub`: the server reads and verifies every fragment, repairs what is wrong, and names
  * the files concerned. Ctrl-C stops it.
  */
+import type { ScrubProgress } from "@cfs/api";
 import { formatBytes, formatCount, shownText } from "@cfs/core";
-import type { ScrubProgress } from "@cfs/rpc";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
+import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
-import type { Ui } from "../output.ts";
-import { flag, parseSize } from "../parse.ts";
-import { Progress } from "../progress.ts";
+import { flag, parseSize } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
+import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 

@@ -1,19 +1,28 @@
 /** `cfs admin tier` and `cfs admin drill`: the S3 tier of a file system. */
+import type { TierProgress, TierReply, TierSetRequest } from "@cfs/api";
 import { CfsError, formatCount } from "@cfs/core";
-import type { TierProgress, TierReply, TierSetRequest } from "@cfs/rpc";
 import { Option } from "commander";
 import type { Command } from "commander";
-import { serverOption, withAdmin } from "../admin-client.ts";
-import type { AdminClient, ServerFlags } from "../admin-client.ts";
+import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
-import type { Ui } from "../output.ts";
-import { countBetween, flag, parseDuration, parseSize, UsageError } from "../parse.ts";
+import { countBetween, flag, parseDuration, parseSize, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
-import { addKey, keyAdvice, keyFileOf, keyFileOption, keyForNewTier, keysForRestore, parseBucket, withBucketFlags } from "../tier-key.ts";
-import type { BucketFlags } from "../tier-key.ts";
-import { runTierWork } from "../tier-progress.ts";
-import type { TierWork } from "../tier-progress.ts";
-import { printTier } from "../tier-status.ts";
+import {
+  addKey,
+  keyAdvice,
+  keyFileOf,
+  keyFileOption,
+  keyForNewTier,
+  keysForRestore,
+  parseBucket,
+  withBucketFlags,
+} from "../tier/tier-key.ts";
+import type { BucketFlags } from "../tier/tier-key.ts";
+import { runTierWork } from "../tier/tier-progress.ts";
+import type { TierWork } from "../tier/tier-progress.ts";
+import { printTier } from "../tier/tier-status.ts";
 import { newCommand } from "./command.ts";
 import type { CommandText } from "./command.ts";
 

@@ -1,12 +1,12 @@
 /** `cfs admin token create|list|revoke`: the texts that let a machine into a cluster, once. */
+import type { Token } from "@cfs/api";
 import { formatDuration } from "@cfs/core";
-import type { Token } from "@cfs/rpc";
 import { type Grant, grantNames, isGrant, lifetimes } from "@cfs/trust";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
-import type { Ui } from "../output.ts";
-import { flag, parseDuration, repeatedFlag, UsageError } from "../parse.ts";
-import { printTokens } from "../trust-tables.ts";
+import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { printTokens } from "../admin/trust-tables.ts";
+import { flag, parseDuration, repeatedFlag, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
 interface CreateFlags extends ServerFlags {

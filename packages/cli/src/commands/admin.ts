@@ -1,22 +1,22 @@
 /** `cfs admin`: what an operator asks of a server: status, drives, scrub, shutdown. */
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
+import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { detailsOf, printConnections, printStatus } from "../admin/server-status.ts";
 import { exitCodes } from "../exit.ts";
-import type { Ui } from "../output.ts";
-import { flag, formatAddress, parseDuration, UsageError } from "../parse.ts";
+import { flag, formatAddress, parseDuration, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
-import { detailsOf, printConnections, printStatus } from "../server-status.ts";
-import { untilServerEnded } from "../server-end.ts";
-import { adminClientCommand } from "./admin-client.ts";
-import { adminDriveCommand } from "./admin-drive.ts";
+import { untilServerEnded } from "../server/server-end.ts";
 import { adminAuditCommand } from "./admin-audit.ts";
 import { adminAuthorityCommand } from "./admin-authority.ts";
+import { adminClientCommand } from "./admin-client.ts";
+import { adminDriveCommand } from "./admin-drive.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
+import { adminDrillCommand, adminTierCommand } from "./admin-tier.ts";
 import { adminTokenCommand } from "./admin-token.ts";
 import { newCommand } from "./command.ts";
-import { adminDrillCommand, adminTierCommand } from "./admin-tier.ts";
 
 interface StatusFlags extends ServerFlags {
   readonly connections?: true;

@@ -1,11 +1,11 @@
 /** `cfs bench PATH`: the well-known figures of any mounted file system. */
-import { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "@cfs/core";
 import { performance } from "node:perf_hooks";
+import { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { type BenchOptions, type Figure, blockBytes, transferBytes } from "../bench/plan.ts";
 import { runBenchSteps } from "../bench/run.ts";
-import type { Ui } from "../output.ts";
-import { countBetween, flag, parseSize, UsageError, parsePath } from "../parse.ts";
+import { countBetween, flag, parseSize, UsageError, parsePath } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
 const defaults = { sizeBytes: 256 * 1024 * 1024, fileCount: 1000, threadCount: 8, seconds: 3 } as const;

@@ -2,13 +2,13 @@
  * `cfs fsck`: the server proves that names, extents, reference counts and fragments agree. Reads
  * only, unless `--repair`.
  */
+import type { FsckProgress } from "@cfs/api";
 import { formatCount, shownText } from "@cfs/core";
-import type { FsckProgress } from "@cfs/rpc";
 import type { Command } from "commander";
-import { type ServerFlags, serverOption, withAdmin } from "../admin-client.ts";
+import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
-import type { Ui } from "../output.ts";
-import { Progress } from "../progress.ts";
+import type { Ui } from "../output/output.ts";
+import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 

@@ -1,13 +1,13 @@
 /** `cfs gateway nbd`: serves volumes to kernels and virtual machines, until it is stopped. */
 import { once } from "node:events";
-import type { Endpoint } from "@cfs/client/volumes";
 import { jsonLogger, type LogLevel, logLevels } from "@cfs/core";
 import { isLoopback } from "@cfs/trust";
+import type { Endpoint } from "@cfs/volumes/gateway";
 import { type Command, Option } from "commander";
-import type { ServerFlags } from "../admin-client.ts";
-import type { Ui } from "../output.ts";
-import { flag, parsePath, parseSize, repeatedFlag, UsageError } from "../parse.ts";
-import { apiPort, chosenStore, endpointParser, nbdPort, storeFlags, withStack, withStoreOptions } from "../volume-store.ts";
+import type { ServerFlags } from "../admin/admin-client.ts";
+import { flag, parsePath, parseSize, repeatedFlag, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
+import { apiPort, chosenStore, endpointParser, nbdPort, storeFlags, withStack, withStoreOptions } from "../volumes/volume-store.ts";
 import { newCommand } from "./command.ts";
 
 interface NbdFlags extends ServerFlags {
@@ -39,7 +39,7 @@ async function runNbdGateway(command: Command, ui: Ui): Promise<void> {
       "the API has no passwords, so it listens only on this machine",
       "use 127.0.0.1 or a Unix socket; other machines can use --nats",
     );
-  const { clusterTls, directoryTls, startNbdGateway } = await import("@cfs/client/volumes");
+  const { clusterTls, directoryTls, startNbdGateway } = await import("@cfs/volumes/gateway");
   const logger = jsonLogger((line) => ui.stderr.write(line), flags.logLevel);
   const { signal } = ui;
   await withStack(async (stack) => {

@@ -1,12 +1,12 @@
 /** `cfs gateway nfs`: serves a directory, a cfs server, or the shares of a file over NFS. */
 import { logLevels } from "@cfs/core";
 import { type Command, Option } from "commander";
-import { serverOption } from "../admin-client.ts";
-import { chosenServer, tokenOption } from "../chosen-server.ts";
+import { serverOption } from "../admin/admin-client.ts";
+import { chosenServer, tokenOption } from "../input/chosen-server.ts";
+import { flag, parsePath, repeatedFlag, UsageError } from "../input/parse.ts";
 import type * as Actions from "../nfs/actions.ts";
 import { durabilityLevels, parseListen, parseMetrics, parseNetwork, parseSharePath, squashModes } from "../nfs/values.ts";
-import type { Ui } from "../output.ts";
-import { flag, parsePath, repeatedFlag, UsageError } from "../parse.ts";
+import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 import { parseLogLevel } from "./server.ts";
 

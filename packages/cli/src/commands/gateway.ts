@@ -3,7 +3,7 @@
  * that other commands do not load them.
  */
 import { Command } from "commander";
-import type { Ui } from "../output.ts";
+import type { Ui } from "../output/output.ts";
 import type { CommandFactory, Ended } from "../program.ts";
 import { nbdGatewayCommand } from "./gateway-nbd.ts";
 import { nfsCommand } from "./gateway-nfs.ts";

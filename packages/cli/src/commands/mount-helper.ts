@@ -4,14 +4,14 @@
  * Flags that the kernel keeps by itself (noexec, a later ro or rw) are changed by a remount of mount(8) with `-i`, which does not call this helper
  * again. Those that the session keeps stay as they were when it was mounted.
  */
-import { CfsError, mountAt, placeOf, shellWord } from "@cfs/core";
 import { spawnSync } from "node:child_process";
 import { resolve } from "node:path";
+import { CfsError, mountAt, placeOf, shellWord } from "@cfs/core";
+import { mountCfs, queryMount } from "@cfs/mount";
 import type { Command } from "commander";
-import { fixedWords, flagsAmong } from "../mount-flag-words.ts";
-import { type HelperRequest, parseHelperArguments } from "../mount-helper-options.ts";
-import type { Ui } from "../output.ts";
-import { mountCfs, queryMount } from "@cfs/client";
+import { fixedWords, flagsAmong } from "../mount/mount-flag-words.ts";
+import { type HelperRequest, parseHelperArguments } from "../mount/mount-helper-options.ts";
+import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 import { mountOptions } from "./mount.ts";
 

@@ -1,21 +1,21 @@
 /** `cfs mount`: makes the file system of a server appear at a directory. Returns when the first stat works; `--foreground` stays. */
-import { listCfsMounts, logLevels, type LogLevel, shownText } from "@cfs/core";
-import { type CacheMode, cacheModes, mountCfs, type Mounted, type MountFlag, type MountOptions } from "@cfs/client";
-import { serverText } from "@cfs/rpc";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
+import { listCfsMounts, logLevels, type LogLevel, shownText } from "@cfs/core";
+import { type CacheMode, cacheModes, mountCfs, type Mounted, type MountFlag, type MountOptions } from "@cfs/mount";
+import { serverText } from "@cfs/rpc";
 import { type Command, Option } from "commander";
-import { serverOption } from "../admin-client.ts";
-import { chosenServer, tokenOption } from "../chosen-server.ts";
-import type { Ui } from "../output.ts";
-import { countBetween, flag, parsePath, type ServerAddress } from "../parse.ts";
-import { parseFlagList } from "../mount-flag-words.ts";
-import { type TransportFlags, withTransportFlags } from "../transport-flags.ts";
+import { serverOption } from "../admin/admin-client.ts";
+import { exitCodes } from "../exit.ts";
+import { chosenServer, tokenOption } from "../input/chosen-server.ts";
+import { countBetween, flag, parsePath, type ServerAddress } from "../input/parse.ts";
+import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
+import { parseFlagList } from "../mount/mount-flag-words.ts";
+import type { Ui } from "../output/output.ts";
+import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 import { parseLogLevel } from "./server.ts";
-import type { Ended } from "../program.ts";
-import { exitCodes } from "../exit.ts";
 
 /** uid_t without the one that means "unchanged". */
 const idMax = 4_294_967_294;

@@ -2,9 +2,9 @@
  * `cfs pool`: the words and flags of its commands. Their work is loaded only when one of them runs.
  */
 import type { Command } from "commander";
-import type { Ui } from "../output.ts";
-import { flag, parsePath } from "../parse.ts";
-import type { PoolActions, PoolFlags } from "../pool-actions.ts";
+import { flag, parsePath } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
+import type { PoolActions, PoolFlags } from "../pool/pool-actions.ts";
 import type { Ended } from "../program.ts";
 import { type CommandText, newCommand } from "./command.ts";
 
@@ -127,7 +127,7 @@ export function poolCommand(ui: Ui, ended: Ended): Command {
     pool.addCommand(command);
     const meaning = `the configuration (default: /etc/cfs/pool.conf${name === "create" || name === "mount" ? "" : ", or that of the only mounted pool"})`;
     return command.option("-c, --config <file>", meaning, flag(parsePath)).action(async () => {
-      const { withPool } = await import("../pool-actions.ts");
+      const { withPool } = await import("../pool/pool-actions.ts");
       await withPool(command.opts<PoolFlags>(), ui, ended, (actions) => action(actions, command.args[0] ?? "", command.args[1] ?? ""));
     });
   };

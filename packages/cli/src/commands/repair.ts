@@ -1,14 +1,14 @@
 /** `cfs repair --from-s3`: makes a new cluster from the bucket of one that is lost. */
-import type { RestoreOptions, RestoreReport } from "@cfs/server/restore";
 import { formatBytes, formatCount, formatDuration, shellWord, shownText } from "@cfs/core";
+import type { RestoreOptions, RestoreReport } from "@cfs/server/restore";
 import { Option } from "commander";
 import type { Command } from "commander";
 import { exitCodes } from "../exit.ts";
-import type { Ui } from "../output.ts";
-import { flag, formatAddress, parseDuration, UsageError } from "../parse.ts";
+import { flag, formatAddress, parseDuration, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
-import { keysForRestore, parseBucket, withBucketFlags } from "../tier-key.ts";
-import { PhaseBars } from "../tier-progress.ts";
+import { keysForRestore, parseBucket, withBucketFlags } from "../tier/tier-key.ts";
+import { PhaseBars } from "../tier/tier-progress.ts";
 import { newCommand } from "./command.ts";
 import { runServerStart, serverOptions, sizeThreadPool, withServerFlags } from "./server.ts";
 import type { ServerStartFlags } from "./server.ts";

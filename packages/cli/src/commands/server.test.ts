@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { CfsError, type ErrorCode, errnoByCode } from "@cfs/core";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { describeFailure } from "../exit.ts";
-import { UsageError } from "../parse.ts";
+import { UsageError } from "../input/parse.ts";
 import { serverOptions, startError } from "./server.ts";
 
 function configFile(text: string): string {

@@ -6,17 +6,14 @@
  * said while the server starts is held back for a moment, so that a start that fails is one line:
  * the reason.
  */
-import { CfsError, type ErrorCode, logLevels, type LogLevel } from "@cfs/core";
-import type { RunningServer, ServerOptions } from "@cfs/server";
-import { belongToCluster, parseToken } from "@cfs/trust";
 import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
+import { CfsError, type ErrorCode, logLevels, type LogLevel } from "@cfs/core";
+import type { RunningServer, ServerOptions } from "@cfs/server";
+import { belongToCluster, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
-import { type ConfigSchema, list, readConfig, single } from "../config-file.ts";
-import type { Ui } from "../output.ts";
-import { notifyReady } from "../service-manager.ts";
-import { tokenText } from "../token-input.ts";
+import { type ConfigSchema, list, readConfig, single } from "../input/config-file.ts";
 import {
   type Address,
   defaultPort,
@@ -30,12 +27,15 @@ import {
   repeatedFlag,
   type ServerAddress,
   UsageError,
-} from "../parse.ts";
-import { StartLog } from "../start-log.ts";
-import { parseTransport, type TransportFlags, withTransportFlags } from "../transport-flags.ts";
+} from "../input/parse.ts";
+import { tokenText } from "../input/token-input.ts";
+import { parseTransport, type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
+import type { Ui } from "../output/output.ts";
+import { notifyReady } from "../server/service-manager.ts";
+import { StartLog } from "../server/start-log.ts";
+import { keyAdvice, keyFileOf, keyForNewTier, parseBucket, withBucketFlags } from "../tier/tier-key.ts";
+import type { BucketFlags } from "../tier/tier-key.ts";
 import { newCommand } from "./command.ts";
-import { keyAdvice, keyFileOf, keyForNewTier, parseBucket, withBucketFlags } from "../tier-key.ts";
-import type { BucketFlags } from "../tier-key.ts";
 
 export function parseLogLevel(text: string): LogLevel {
   const level = logLevels.find((name) => name === text);

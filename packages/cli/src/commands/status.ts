@@ -3,19 +3,19 @@
  * whatever waits elsewhere: mounts are asked over their own socket, servers over the admin service,
  * all at once.
  */
-import { type MountAnswer, type MountStatus, queryMount } from "@cfs/client";
+import type { StatusReply, Wait } from "@cfs/api";
 import { CfsError, formatBytes, formatCount, formatDuration, listCfsMounts, shellWord, shownText } from "@cfs/core";
-import type { StatusReply, Wait } from "@cfs/rpc";
+import { type MountAnswer, type MountStatus, queryMount } from "@cfs/mount";
 import type { Command } from "commander";
-import { defaultServer, serverOption, withAdmin } from "../admin-client.ts";
+import { defaultServer, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { detailsOf, printServerLine } from "../admin/server-status.ts";
 import { describeFailure, exitCodes, type Failure } from "../exit.ts";
-import { printWaits } from "../mount-waits.ts";
-import type { Ui } from "../output.ts";
-import { formatServers, parseServers, type ServerAddress } from "../parse.ts";
-import { poolReports, printPool } from "../pool-reports.ts";
+import { formatServers, parseServers, type ServerAddress } from "../input/parse.ts";
+import { printWaits } from "../mount/mount-waits.ts";
+import { printTroubles } from "../mount/session-troubles.ts";
+import type { Ui } from "../output/output.ts";
+import { poolReports, printPool } from "../pool/pool-reports.ts";
 import type { Ended } from "../program.ts";
-import { detailsOf, printServerLine } from "../server-status.ts";
-import { printTroubles } from "../session-troubles.ts";
 import { newCommand } from "./command.ts";
 
 interface MountReport {

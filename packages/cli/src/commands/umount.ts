@@ -2,13 +2,13 @@
  * `cfs umount`: takes a mount away, and waits until everything that was written there is on the
  * server.
  */
-import { CfsError, mountAt, shownText } from "@cfs/core";
-import { unmountCfs } from "@cfs/client";
 import { resolve } from "node:path";
+import { CfsError, mountAt, shownText } from "@cfs/core";
+import { unmountCfs } from "@cfs/mount";
 import { type Command, Option } from "commander";
-import type { Ui } from "../output.ts";
-import { flag, parseDuration, parsePath } from "../parse.ts";
-import { conflictTexts } from "../session-troubles.ts";
+import { flag, parseDuration, parsePath } from "../input/parse.ts";
+import { conflictTexts } from "../mount/session-troubles.ts";
+import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
 interface UmountFlags {
@@ -18,7 +18,7 @@ interface UmountFlags {
 
 export async function runUmount(mountpoint: string, flags: UmountFlags, ui: Ui): Promise<void> {
   if (mountAt(resolve(mountpoint))?.type === "fuse.cfs-pool") {
-    const { withPool } = await import("../pool-actions.ts");
+    const { withPool } = await import("../pool/pool-actions.ts");
     return withPool({}, ui, { exitCode: 0 }, (actions) => actions.unmount(mountpoint));
   }
   const { last, hasFailed } = await unmountCfs(mountpoint, {

@@ -2,7 +2,7 @@
 import { readFileSync } from "node:fs";
 import { release } from "node:os";
 import type { Command } from "commander";
-import type { Ui } from "../output.ts";
+import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
 export interface VersionReport {

@@ -1,15 +1,15 @@
 /** The commands of `cfs volume` that read or write local files: import, export and certificates. */
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import type { CallVerb, TransferOptions } from "@cfs/client/volumes";
 import { formatBytes } from "@cfs/core";
+import type { CallVerb, TransferOptions } from "@cfs/volumes/gateway";
 import { type Command, Option } from "commander";
-import { serverOption } from "../admin-client.ts";
-import { chosenServer, tokenOption } from "../chosen-server.ts";
-import type { Ui } from "../output.ts";
-import { flag, parsePath } from "../parse.ts";
-import { Progress } from "../progress.ts";
-import { withStack, withVolumes } from "../volume-store.ts";
+import { serverOption } from "../admin/admin-client.ts";
+import { chosenServer, tokenOption } from "../input/chosen-server.ts";
+import { flag, parsePath } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
+import { Progress } from "../output/progress.ts";
+import { withStack, withVolumes } from "../volumes/volume-store.ts";
 import { newCommand } from "./command.ts";
 
 function formatOption(otherwise: string): Option {
@@ -43,7 +43,7 @@ export function importCommand(ui: Ui): Command {
     .argument("<volume>", "the name of the new volume")
     .addOption(formatOption("its content decides"))
     .action(async (file: string, name: string, _flags: unknown, command: Command) => {
-      const { importVolume } = await import("@cfs/client/volumes");
+      const { importVolume } = await import("@cfs/volumes/gateway");
       const volume = await transfer(command, ui, file, (call, options) => importVolume(call, name, options));
       ui.result(volume, () =>
         ui.print(`created volume ${name} with ${formatBytes(volume.sizeBytes)}, of which ${formatBytes(volume.allocatedBytes)} hold data`),
@@ -64,7 +64,7 @@ export function exportCommand(ui: Ui): Command {
     .argument("<file>", "a new file", flag(parsePath))
     .addOption(formatOption("a name that ends with .qcow2 means qcow2"))
     .action(async (source: string, file: string, _flags: unknown, command: Command) => {
-      const { exportVolume } = await import("@cfs/client/volumes");
+      const { exportVolume } = await import("@cfs/volumes/gateway");
       const image = await transfer(command, ui, file, (call, options) => exportVolume(call, source, options));
       ui.result({ path: resolve(file), ...image }, () => ui.print(`wrote ${source} as of ${image.asOf} to ${file} (${image.format})`));
     });
@@ -80,7 +80,7 @@ export function certificatesCommand(ui: Ui): Command {
     .addOption(serverOption())
     .addOption(tokenOption())
     .action(async (directory: string, _flags: unknown, command: Command) => {
-      const { writeClientFiles } = await import("@cfs/client/volumes");
+      const { writeClientFiles } = await import("@cfs/volumes/gateway");
       const until = (await withStack(async () => writeClientFiles(directory, homedir(), await chosenServer(command, ui)))).toISOString();
       ui.result({ directory: resolve(directory), until }, () =>
         ui.print(`the certificate in ${directory} allows new connections until ${until}`),

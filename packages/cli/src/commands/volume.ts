@@ -1,11 +1,11 @@
 /** `cfs volume`: disks for kernels and virtual machines. */
 import { hostname } from "node:os";
-import type { VolumeInfo } from "@cfs/client/volumes";
 import { formatBytes, shownText } from "@cfs/core";
+import type { VolumeInfo } from "@cfs/volumes/gateway";
 import type { Command } from "commander";
-import type { Ui } from "../output.ts";
-import { flag, parseSize, UsageError } from "../parse.ts";
-import { withVolumeOptions, withVolumes } from "../volume-store.ts";
+import { flag, parseSize, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
+import { withVolumeOptions, withVolumes } from "../volumes/volume-store.ts";
 import { newCommand } from "./command.ts";
 import { certificatesCommand, exportCommand, importCommand } from "./volume-files.ts";
 

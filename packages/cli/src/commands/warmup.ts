@@ -1,14 +1,14 @@
 /** `cfs warmup`: has the servers fetch evicted files from the S3 tier before programs need them. */
 import { open, realpath } from "node:fs/promises";
 import { relative } from "node:path";
+import type { TierProgress } from "@cfs/api";
 import { formatBytes, formatCount, placeOf } from "@cfs/core";
-import type { TierProgress } from "@cfs/rpc";
 import type { Command } from "commander";
-import type { Ui } from "../output.ts";
-import { flag, parsePath, parseServers, UsageError } from "../parse.ts";
+import { flag, parsePath, parseServers, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
-import { runTierWork } from "../tier-progress.ts";
-import type { TierWork } from "../tier-progress.ts";
+import { runTierWork } from "../tier/tier-progress.ts";
+import type { TierWork } from "../tier/tier-progress.ts";
 import { newCommand } from "./command.ts";
 
 async function runWarmup(named: string, ui: Ui, ended: Ended): Promise<void> {

@@ -1,7 +1,7 @@
 /** The keys of the configuration file. The checks and the JSON schema both come from here. */
 import { z } from "zod";
-import { parseDuration, parsePath, parseServers, parseSize, UsageError } from "../parse.ts";
-import type { ServerAddress } from "../parse.ts";
+import { parseDuration, parsePath, parseServers, parseSize, UsageError } from "../input/parse.ts";
+import type { ServerAddress } from "../input/parse.ts";
 import { durabilityLevels, parseListen, parseMetrics, parseNetwork, parseSharePath, squashModes } from "./values.ts";
 import type { Listen } from "./values.ts";
 

@@ -1,9 +1,9 @@
 /** What a gateway prints at its start: what it serves, who may do what, and how to mount it. */
 import { BlockList, isIPv4 } from "node:net";
 import { hostname, networkInterfaces } from "node:os";
-import type { GatewayConfig, NfsGateway, ServedShare, ShareConfig } from "@cfs/client/nfs";
 import { shellWord, shownText } from "@cfs/core";
-import { formatAddress } from "../parse.ts";
+import type { GatewayConfig, NfsGateway, ServedShare, ShareConfig } from "@cfs/nfs/gateway";
+import { formatAddress } from "../input/parse.ts";
 import { nfsPort, ownMachine } from "./values.ts";
 
 export function sourceText({ source }: ShareConfig, { stores }: GatewayConfig): string {

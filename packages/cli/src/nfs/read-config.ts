@@ -2,9 +2,9 @@
  * Turns the file or the flags into a configuration. An error names the file, the line and the key.
  */
 import { resolve } from "node:path";
-import type { GatewayConfig, ShareConfig, StoreConfig } from "@cfs/client/nfs";
+import type { GatewayConfig, ShareConfig, StoreConfig } from "@cfs/nfs/gateway";
 import { isNode, LineCounter, parseDocument } from "yaml";
-import { UsageError } from "../parse.ts";
+import { UsageError } from "../input/parse.ts";
 import { configSchema } from "./config-schema.ts";
 import type { ConfigFile, ShareEntry, StoreEntry } from "./config-schema.ts";
 import { defaultStateDirectory, nfsPort, ownMachine } from "./values.ts";

@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { parseAddress, UsageError } from "../parse.ts";
+import { parseAddress, UsageError } from "../input/parse.ts";
 
 export const nfsPort = 2049;
 export const squashModes = ["none", "root", "all"] as const;

@@ -1,16 +1,16 @@
 /** Any damage to the list of a scattered file is found, and fsck repairs it in its three passes. */
-import fc from "fast-check";
-import { expect, test } from "vitest";
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import fc from "fast-check";
+import { expect, test } from "vitest";
 import { applyCommand } from "../apply.ts";
-import { decodeCommand, encodeCommand } from "../command-format.ts";
-import { decodeBitmap, encodeBitmap, encodeRuns } from "../content-format.ts";
-import { bitmapKey, runsKey } from "../keys.ts";
-import { KvState } from "../kv-state.ts";
+import { flipBit } from "../content/region-bitmaps.ts";
+import { decodeCommand, encodeCommand } from "../format/command-format.ts";
+import { decodeBitmap, encodeBitmap, encodeRuns } from "../format/content-format.ts";
+import { bitmapKey, runsKey } from "../format/keys.ts";
 import type { KvWrite } from "../kv/ordered-kv.ts";
-import { bitmapBits, regionBytes } from "../records.ts";
-import { flipBit } from "../region-bitmaps.ts";
+import { KvState } from "../state/kv-state.ts";
+import { bitmapBits, regionBytes } from "../state/records.ts";
 import { regionNumbers } from "../testing/arbitraries.ts";
 import { runs } from "../testing/runs.ts";
 import { root, World } from "../testing/world.ts";

@@ -6,12 +6,12 @@
  * corrects the bitmaps that cover this region.
  */
 import type { InodeNumber } from "@cfs/core";
-import { decodeBitmap, encodeRuns } from "../content-format.ts";
-import { bitmapKey, fileRange, parseBitmapKey, parseRegionKey, runsKey } from "../keys.ts";
+import { flipBit, hasBit } from "../content/region-bitmaps.ts";
+import { decodeBitmap, encodeRuns } from "../format/content-format.ts";
+import { bitmapKey, fileRange, parseBitmapKey, parseRegionKey, runsKey } from "../format/keys.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
-import { mendIndexesMax } from "../mend.ts";
-import { bitmapBits, bitmapLevelCount } from "../records.ts";
-import { flipBit, hasBit } from "../region-bitmaps.ts";
+import { mendIndexesMax } from "../operations/mend.ts";
+import { bitmapBits, bitmapLevelCount } from "../state/records.ts";
 import type { CheckRun } from "./check.ts";
 import { decodeOr, pagesIn, pagesOf } from "./stream.ts";
 

@@ -3,16 +3,16 @@
  * entries.
  */
 import type { InodeNumber } from "@cfs/core";
-import { decodeLogRun, decodeRegion, decodeRuns } from "../content-format.ts";
-import { inodeKey, logRunKey, parseNumberKey, parseRegionKey, regionKey, runsKey, zombieKey } from "../keys.ts";
-import { mendIndexesMax } from "../mend.ts";
-import { decodeInode } from "../record-format.ts";
-import type { Extent, LogRunUse, Region, RegionRuns } from "../records.ts";
-import { regionBytes, runOf } from "../records.ts";
-import { isInRuns } from "../region-runs.ts";
+import { isInRuns } from "../content/region-runs.ts";
+import { decodeLogRun, decodeRegion, decodeRuns } from "../format/content-format.ts";
+import { inodeKey, logRunKey, parseNumberKey, parseRegionKey, regionKey, runsKey, zombieKey } from "../format/keys.ts";
+import { decodeInode } from "../format/record-format.ts";
+import { mendIndexesMax } from "../operations/mend.ts";
+import type { Extent, LogRunUse, Region, RegionRuns } from "../state/records.ts";
+import { regionBytes, runOf } from "../state/records.ts";
 import { checkBitmaps, checkStrayBitmaps } from "./check-bitmaps.ts";
-import type { CheckRun, ProblemMend } from "./check.ts";
 import { inodeMend } from "./check-tree.ts";
+import type { CheckRun, ProblemMend } from "./check.ts";
 import { decodeOr, pagesOf } from "./stream.ts";
 
 /** Content of one inode number, added up while its regions pass by. */

@@ -1,13 +1,13 @@
 /** Every name leads to an inode of its kind, every inode has as many names as it says, and every directory hangs on the root. */
 import { rootInode, shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
+import { inodeKey, parseDirentKey, parseNumberKey } from "../format/keys.ts";
+import { decodeDirent, decodeInode } from "../format/record-format.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
-import { inodeKey, parseDirentKey, parseNumberKey } from "../keys.ts";
-import { shardOf } from "../placement.ts";
-import { decodeDirent, decodeInode } from "../record-format.ts";
-import type { FileKind, Inode } from "../records.ts";
-import type { LinkRun, ProblemMend, ShardReader } from "./check.ts";
+import { shardOf } from "../names/placement.ts";
+import type { FileKind, Inode } from "../state/records.ts";
 import { inodeMend } from "./check-tree.ts";
+import type { LinkRun, ProblemMend, ShardReader } from "./check.ts";
 import { decodeOr, pagesOf } from "./stream.ts";
 
 interface Names {

@@ -1,12 +1,12 @@
 /** References of chunks and the bytes they point at recounted from all extents, live bytes, the list of candidates, and the sums over segments. */
 import type { SegmentId } from "@cfs/core";
-import { decodeRegion, decodeSegment } from "../content-format.ts";
 import { isCandidate, liveBytesOf } from "../content/accounting.ts";
 import { fragmentHeaderBytes } from "../content/segments.ts";
-import { candidateKey, parseNumberKey, parseRegionKey, segmentKey } from "../keys.ts";
-import { regionBytes } from "../records.ts";
-import type { Segment } from "../records.ts";
-import type { ChunkDelta } from "../mend.ts";
+import { decodeRegion, decodeSegment } from "../format/content-format.ts";
+import { candidateKey, parseNumberKey, parseRegionKey, segmentKey } from "../format/keys.ts";
+import type { ChunkDelta } from "../operations/mend.ts";
+import { regionBytes } from "../state/records.ts";
+import type { Segment } from "../state/records.ts";
 import type { CheckRun, ProblemMend } from "./check.ts";
 import { decodeOr, pagesOf } from "./stream.ts";
 

@@ -1,6 +1,6 @@
 /** Sessions hold only inode counts that were given out, and no count belongs to two of them. */
-import { sessionKey } from "../keys.ts";
-import { decodeSession } from "../system-format.ts";
+import { sessionKey } from "../format/keys.ts";
+import { decodeSession } from "../format/system-format.ts";
 import type { CheckRun } from "./check.ts";
 import { decodeOr, pagesOf } from "./stream.ts";
 

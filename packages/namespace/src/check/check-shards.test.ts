@@ -2,14 +2,14 @@
  * The check looks at all shards together: names and inodes of different ones must fit, and
  * transactions be over.
  */
-import { expect, test } from "vitest";
 import { inodeNumber, rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
+import { expect, test } from "vitest";
 import type { ClientCommand } from "../commands.ts";
-import { decodeInode, encodeInode } from "../record-format.ts";
-import { nameHash } from "../cookie.ts";
-import { direntKey, inodeKey } from "../keys.ts";
-import { nameOfLost } from "../mend.ts";
+import { direntKey, inodeKey } from "../format/keys.ts";
+import { decodeInode, encodeInode } from "../format/record-format.ts";
+import { nameHash } from "../names/cookie.ts";
+import { nameOfLost } from "../operations/mend.ts";
 import { ShardedWorld } from "../testing/sharded-world.ts";
 import { clientId, root } from "../testing/world.ts";
 import { checkState } from "./check.ts";

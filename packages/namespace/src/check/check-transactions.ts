@@ -2,7 +2,7 @@
  * Every transaction over several shards was finished everywhere. The server does so by itself; who
  * still finds one has found a fault.
  */
-import { transactionsKey } from "../keys.ts";
+import { transactionsKey } from "../format/keys.ts";
 import { decodeBook } from "../transaction/transaction-format.ts";
 import { transactionText } from "../transaction/transactions.ts";
 import type { CheckRun } from "./check.ts";

@@ -1,11 +1,11 @@
 /** Inodes one by one with what hangs on them: entries of directories, extended attributes, inline data, the orphan list. */
 import { shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
+import { inodeKey, orphanKey, parseDirentKey, parseNumberKey, parseXattrKey, sessionKey, xattrNameBytes } from "../format/keys.ts";
+import { decodeDirent, decodeInode, decodeOrphan } from "../format/record-format.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
-import { nameHash } from "../cookie.ts";
-import { inodeKey, orphanKey, parseDirentKey, parseNumberKey, parseXattrKey, sessionKey, xattrNameBytes } from "../keys.ts";
-import { decodeDirent, decodeInode, decodeOrphan } from "../record-format.ts";
-import type { Inode } from "../records.ts";
+import { nameHash } from "../names/cookie.ts";
+import type { Inode } from "../state/records.ts";
 import type { CheckRun, ProblemMend } from "./check.ts";
 import { decodeOr, Follower, pagesOf } from "./stream.ts";
 

@@ -1,20 +1,20 @@
 /** A sound state has no problems; every kind of damage to a record is found and named. */
-import { describe, expect, test } from "vitest";
 import { inodeNumber, rootInode } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
-import { MemoryKv } from "../kv/memory-kv.ts";
+import { describe, expect, test } from "vitest";
 import { applyCommand } from "../apply.ts";
-import { decodeCommand, encodeCommand } from "../command-format.ts";
 import type { Command } from "../commands.ts";
-import { encodeLogRun, encodeRegion, encodeRuns, encodeSegment } from "../content-format.ts";
-import { nameHash } from "../cookie.ts";
-import { KvState } from "../kv-state.ts";
-import { nameOfLost } from "../mend.ts";
-import * as keys from "../keys.ts";
-import { encodeDirent, encodeInode, encodeOrphan } from "../record-format.ts";
-import { entriesPerRun, regionBytes } from "../records.ts";
-import type { Extent, Inode, Region, Segment, Usage } from "../records.ts";
-import { encodeSession, encodeUsage } from "../system-format.ts";
+import { decodeCommand, encodeCommand } from "../format/command-format.ts";
+import { encodeLogRun, encodeRegion, encodeRuns, encodeSegment } from "../format/content-format.ts";
+import { encodeDirent, encodeInode, encodeOrphan } from "../format/record-format.ts";
+import { encodeSession, encodeUsage } from "../format/system-format.ts";
+import * as keys from "../format/keys.ts";
+import { MemoryKv } from "../kv/memory-kv.ts";
+import { nameHash } from "../names/cookie.ts";
+import { nameOfLost } from "../operations/mend.ts";
+import { KvState } from "../state/kv-state.ts";
+import { entriesPerRun, regionBytes } from "../state/records.ts";
+import type { Extent, Inode, Region, Segment, Usage } from "../state/records.ts";
 import { clientId, root, World } from "../testing/world.ts";
 import { checkState } from "./check.ts";
 

@@ -8,11 +8,11 @@
  */
 import { assert } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
+import { superblockKey, usageKey } from "../format/keys.ts";
+import { decodeSuperblock, decodeUsage, emptyUsage } from "../format/system-format.ts";
 import type { KvKey, KvReader } from "../kv/ordered-kv.ts";
-import { superblockKey, usageKey } from "../keys.ts";
-import type { MendItem } from "../mend.ts";
-import type { Superblock, Usage } from "../records.ts";
-import { decodeSuperblock, decodeUsage, emptyUsage } from "../system-format.ts";
+import type { MendItem } from "../operations/mend.ts";
+import type { Superblock, Usage } from "../state/records.ts";
 import { checkContent } from "./check-content.ts";
 import { checkLinks, checkRooted } from "./check-links.ts";
 import { checkSegments } from "./check-segments.ts";

@@ -1,7 +1,7 @@
 /** All records of one kind in key order, page by page; a record that cannot be decoded is reported and passed over. */
 import { CfsError } from "@cfs/core";
+import { keyAfter, kindRange } from "../format/keys.ts";
 import type { KvEntry, KvRange, OrderedKv } from "../kv/ordered-kv.ts";
-import { keyAfter, kindRange } from "../keys.ts";
 import type { CheckRun } from "./check.ts";
 
 const pageEntries = 1000;

@@ -14,10 +14,10 @@
  * witnesses; only when both say that nothing is left is something given back.
  */
 import type { SegmentId } from "@cfs/core";
-import { lessen, sums } from "../counters.ts";
-import { runOf } from "../records.ts";
-import type { ChunkRecord, ExtentSource, Inode, Segment, Usage } from "../records.ts";
-import type { ContentState } from "../state.ts";
+import { lessen, sums } from "../state/counters.ts";
+import { runOf } from "../state/records.ts";
+import type { ChunkRecord, ExtentSource, Inode, Segment, Usage } from "../state/records.ts";
+import type { ContentState } from "../state/state.ts";
 
 interface LogDelta {
   extents: number;

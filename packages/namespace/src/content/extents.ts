@@ -4,7 +4,7 @@
  * Invariant: a region's extents are sorted, non-empty, disjoint, and inside [0, regionBytes). Neighbours that continue each other
  * are one extent, at least where a splice made them neighbours.
  */
-import type { Extent, ExtentSource } from "../records.ts";
+import type { Extent, ExtentSource } from "../state/records.ts";
 import type { Accounts } from "./accounting.ts";
 
 export const reservedSource: ExtentSource = Object.freeze({ kind: "reserved" });

@@ -2,14 +2,14 @@
 import { rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { expect, test, vi } from "vitest";
-import { KvState } from "../kv-state.ts";
 import { MemoryKv } from "../kv/memory-kv.ts";
-import { regionBytes } from "../records.ts";
-import { findInRuns } from "../region-runs.ts";
-import type { ContentState } from "../state.ts";
+import { KvState } from "../state/kv-state.ts";
+import { regionBytes } from "../state/records.ts";
+import type { ContentState } from "../state/state.ts";
 import { Accounts } from "./accounting.ts";
 import { reservedSource } from "./extents.ts";
 import { dropFrom, placeRange, visitExtents } from "./file-ranges.ts";
+import { findInRuns } from "./region-runs.ts";
 
 test("a truncate drops the last region first, so it never moves the list of runs", () => {
   const state = new KvState(new MemoryKv());

@@ -5,9 +5,9 @@
  * So a hole of any size costs nothing.
  */
 import type { InodeNumber } from "@cfs/core";
-import { regionBytes } from "../records.ts";
-import type { Extent, ExtentSource, Region } from "../records.ts";
-import type { ContentState } from "../state.ts";
+import { regionBytes } from "../state/records.ts";
+import type { Extent, ExtentSource, Region } from "../state/records.ts";
+import type { ContentState } from "../state/state.ts";
 import type { Accounts } from "./accounting.ts";
 import { cutExtent, extentEnd, firstEndingAfter, reservedSource, shiftSource, spliceExtents } from "./extents.ts";
 

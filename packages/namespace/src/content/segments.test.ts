@@ -1,16 +1,16 @@
 /** Segments by name: what a publish, a write into a segment, a move and a drop accept, and when two sources are one. */
-import { describe, expect, test } from "vitest";
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
-import { decodeCommand, encodeCommand } from "../command-format.ts";
+import { describe, expect, test } from "vitest";
 import type { NewSegment, Write } from "../commands.ts";
-import { locate } from "../queries.ts";
-import type { ExtentSource } from "../records.ts";
-import { listCandidates } from "../state-scans.ts";
+import { decodeCommand, encodeCommand } from "../format/command-format.ts";
+import { locate } from "../state/queries.ts";
+import type { ExtentSource } from "../state/records.ts";
+import { listCandidates } from "../state/state-scans.ts";
 import { Shell } from "../testing/shell.ts";
 import { root } from "../testing/world.ts";
-import { isSourceAt } from "./extents.ts";
 import type { TierChange } from "../tier/change-tier.ts";
+import { isSourceAt } from "./extents.ts";
 
 const id = 1 as SegmentId;
 const chunk = { storedOffsetBytes: 0, storedBytes: 50, rawBytes: 100, codec: 1 };

@@ -6,11 +6,11 @@
  */
 import type { ErrorCode, InodeNumber } from "@cfs/core";
 import type { DropSegment, NewSegment, Publish, Relocate, Swap } from "../commands.ts";
-import { lessen, sums } from "../counters.ts";
+import { shardOfSegment } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
-import type { ExtentSource, FragmentPlace, Segment, Usage } from "../records.ts";
-import type { ContentState, Outcome, State } from "../state.ts";
-import { shardOfSegment } from "../placement.ts";
+import { lessen, sums } from "../state/counters.ts";
+import type { ExtentSource, FragmentPlace, Segment, Usage } from "../state/records.ts";
+import type { ContentState, Outcome, State } from "../state/state.ts";
 import { Accounts, isCandidate, storedBytesOf } from "./accounting.ts";
 import { isSourceAt, shiftSource } from "./extents.ts";
 import { placeRange, visitExtents } from "./file-ranges.ts";

@@ -1,12 +1,12 @@
 /** Random records and commands for the tests of binary forms. Every field takes its whole range. */
-import { usageNames } from "../mend.ts";
-import type { MendItem } from "../mend.ts";
+import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import fc from "fast-check";
 import type { Arbitrary } from "fast-check";
-import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Caller, Command, Moment, NewSegment, Write } from "../commands.ts";
-import { isName } from "../names.ts";
-import { fileKinds, regionBytes } from "../records.ts";
+import { isName } from "../names/names.ts";
+import { usageNames } from "../operations/mend.ts";
+import type { MendItem } from "../operations/mend.ts";
+import { fileKinds, regionBytes } from "../state/records.ts";
 import type {
   ChunkRecord,
   DriveRecord,
@@ -21,7 +21,7 @@ import type {
   Session,
   Superblock,
   Suspension,
-} from "../records.ts";
+} from "../state/records.ts";
 
 import type { RecordCopy } from "../transaction/record-copy.ts";
 import type { Crossing, Lock, TransactionBook, TransactionId } from "../transaction/transactions.ts";

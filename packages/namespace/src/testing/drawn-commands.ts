@@ -5,10 +5,10 @@
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Caller, Link, MakeNode, Moment, Reap, Rename, SetAttributes, Unlink } from "../commands.ts";
-import { fileKinds } from "../records.ts";
-import type { FileKind } from "../records.ts";
-import { ModelTree } from "./model-tree.ts";
+import { fileKinds } from "../state/records.ts";
+import type { FileKind } from "../state/records.ts";
 import { ada, bob, kernelAda, root } from "./callers.ts";
+import { ModelTree } from "./model-tree.ts";
 
 export type Draw = readonly [number, number, number, number, number, number];
 

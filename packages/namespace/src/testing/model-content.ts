@@ -6,7 +6,7 @@
  * "v0", reserved and missing bytes all read as zero. What payloads of the log and chunks hold is kept beside, so that any extent can be
  * turned back into symbols.
  */
-import type { ExtentSource } from "../records.ts";
+import type { ExtentSource } from "../state/records.ts";
 
 export const reservedSymbol = "reserved";
 export type Symbols = readonly string[];

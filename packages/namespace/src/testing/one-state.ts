@@ -1,9 +1,9 @@
 /** A whole file system in one state: what several shards are compared with. */
 import type { ClientId } from "@cfs/core";
-import { MemoryKv } from "../kv/memory-kv.ts";
 import { applyCommand } from "../apply.ts";
 import type { Command, Moment } from "../commands.ts";
-import { KvState } from "../kv-state.ts";
+import { MemoryKv } from "../kv/memory-kv.ts";
+import { KvState } from "../state/kv-state.ts";
 import { treeRecords } from "./tree-records.ts";
 
 export class OneState {

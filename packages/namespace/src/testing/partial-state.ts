@@ -4,10 +4,10 @@
  * Kept simple and strict: nothing is ever evicted unless a test calls `forget`, and every read of the unknown throws.
  */
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
-import type { KvState } from "../kv-state.ts";
-import type { Dirent, Inode } from "../records.ts";
-import { NotCached } from "../state.ts";
-import type { Missing, State } from "../state.ts";
+import type { KvState } from "../state/kv-state.ts";
+import type { Dirent, Inode } from "../state/records.ts";
+import { NotCached } from "../state/state.ts";
+import type { Missing, State } from "../state/state.ts";
 
 export class PartialState implements State {
   readonly content = null;

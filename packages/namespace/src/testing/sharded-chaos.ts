@@ -6,9 +6,9 @@
 import { rootInode, shardKeyOf } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import { checkState } from "../check/check.ts";
-import { shardOfNewDirectory } from "../placement.ts";
-import type { FileKind } from "../records.ts";
-import type { Outcome } from "../state.ts";
+import { shardOfNewDirectory } from "../names/placement.ts";
+import type { FileKind } from "../state/records.ts";
+import type { Outcome } from "../state/state.ts";
 import type { TransactRequest } from "../transaction/transact.ts";
 import { homeShardOf } from "../transaction/transact.ts";
 import { DrawnCommands } from "./drawn-commands.ts";

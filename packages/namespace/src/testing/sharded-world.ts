@@ -7,14 +7,14 @@
  */
 import { inodeNumber, shardKeyCount } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
-import { MemoryKv } from "../kv/memory-kv.ts";
 import { applyEntry } from "../apply-entry.ts";
 import type { Entry } from "../apply-entry.ts";
-import { decodeCommand, decodeCommands, encodeCommand } from "../command-format.ts";
 import type { Command, Moment } from "../commands.ts";
-import { KvState } from "../kv-state.ts";
-import { shardOf } from "../placement.ts";
-import type { Outcome } from "../state.ts";
+import { decodeCommand, decodeCommands, encodeCommand } from "../format/command-format.ts";
+import { MemoryKv } from "../kv/memory-kv.ts";
+import { shardOf } from "../names/placement.ts";
+import { KvState } from "../state/kv-state.ts";
+import type { Outcome } from "../state/state.ts";
 import { copyRecord, ownerOf } from "../transaction/record-copy.ts";
 import { transactSeries } from "../transaction/series.ts";
 import type { SeriesRequest } from "../transaction/series.ts";

@@ -2,7 +2,7 @@
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Caller, Command, SetAttributes, Write } from "../commands.ts";
-import type { FileKind } from "../records.ts";
+import type { FileKind } from "../state/records.ts";
 import { root, World } from "./world.ts";
 
 export class Shell {

@@ -5,20 +5,20 @@
  * their binary form. `restart` writes what is dirty and goes on from the store alone.
  */
 /* oxlint-disable vitest/no-standalone-expect -- what is expected stands in the methods that every test calls */
-import { expect } from "vitest";
 import { inodeNumber } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
-import { MemoryKv } from "../kv/memory-kv.ts";
+import { expect } from "vitest";
 import { applyCommand } from "../apply.ts";
 import { checkState } from "../check/check.ts";
-import { decodeCommand, encodeCommand } from "../command-format.ts";
 import type { Command, Moment } from "../commands.ts";
-import { KvState } from "../kv-state.ts";
-import type { KvStateOptions } from "../kv-state.ts";
-import type { Inode } from "../records.ts";
+import { decodeCommand, encodeCommand } from "../format/command-format.ts";
+import { MemoryKv } from "../kv/memory-kv.ts";
 import { rulesVersionMax } from "../rules-version.ts";
-import { NotCached } from "../state.ts";
-import type { State } from "../state.ts";
+import { KvState } from "../state/kv-state.ts";
+import type { KvStateOptions } from "../state/kv-state.ts";
+import type { Inode } from "../state/records.ts";
+import { NotCached } from "../state/state.ts";
+import type { State } from "../state/state.ts";
 export { ada, bob, kernelAda, root } from "./callers.ts";
 import { PartialState } from "./partial-state.ts";
 

@@ -8,11 +8,11 @@
  */
 import type { SegmentId } from "@cfs/core";
 import { countSegment } from "../content/segments.ts";
-import { payloadKey, tierKey, tierStampsKey } from "../keys.ts";
+import { payloadKey, tierKey, tierStampsKey } from "../format/keys.ts";
 import { done, fail } from "../outcome.ts";
-import { runOf } from "../records.ts";
-import type { BlobCopy, Segment } from "../records.ts";
-import type { ContentState, Outcome, State } from "../state.ts";
+import { runOf } from "../state/records.ts";
+import type { BlobCopy, Segment } from "../state/records.ts";
+import type { ContentState, Outcome, State } from "../state/state.ts";
 
 export type TierChange =
   | { readonly kind: "settings"; readonly settings: Uint8Array | null }

@@ -7,8 +7,8 @@
  *     | 5 | stamps |
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
-import { readCopy, readList, readPlace, readSegmentId, writeCopy, writePlace } from "../content-format.ts";
-import { corrupt } from "../record-format.ts";
+import { readCopy, readList, readPlace, readSegmentId, writeCopy, writePlace } from "../format/content-format.ts";
+import { corrupt } from "../format/record-format.ts";
 import type { ChangeTier, TierChange } from "./change-tier.ts";
 
 export function writeChangeTier(writer: ByteWriter, { changes }: ChangeTier): void {

@@ -8,13 +8,13 @@
  * it did to its own. Before that it tries the command out, so a decision can always be carried out.
  */
 import type { InodeNumber } from "@cfs/core";
-import { decodeCommands } from "../command-format.ts";
 import type { Command, Decide, Finish, Forget, Prepare } from "../commands.ts";
-import { isFreshInode } from "../make-node.ts";
+import { decodeCommands } from "../format/command-format.ts";
+import { isOwnInode } from "../names/placement.ts";
+import { isFreshInode } from "../operations/make-node.ts";
 import { done, fail, postponed } from "../outcome.ts";
-import { isOwnInode } from "../placement.ts";
-import type { ApplyContext, ContentState, Outcome, State } from "../state.ts";
-import { NotCached } from "../state.ts";
+import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
+import { NotCached } from "../state/state.ts";
 import { JoinedState } from "./joined-state.ts";
 import { copyRecord, isStillTrue, ownerOf } from "./record-copy.ts";
 import type { RecordCopy } from "./record-copy.ts";

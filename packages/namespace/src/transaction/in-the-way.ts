@@ -6,7 +6,7 @@
  */
 import { applyCommand } from "../apply.ts";
 import type { Command } from "../commands.ts";
-import type { ApplyContext, State } from "../state.ts";
+import type { ApplyContext, State } from "../state/state.ts";
 import { CopiedRecords, mixedSource, ScratchState } from "./scratch-state.ts";
 import { isHindered } from "./transactions.ts";
 import type { Lock, TransactionBook } from "./transactions.ts";

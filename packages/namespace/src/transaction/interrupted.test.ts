@@ -1,10 +1,10 @@
 /** A transaction over three shards that ends at any step is done everywhere or nowhere. */
-import { describe, expect, test } from "vitest";
 import { rootInode } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
+import { describe, expect, test } from "vitest";
 import { checkState } from "../check/check.ts";
 import type { ClientCommand } from "../commands.ts";
-import type { FileKind } from "../records.ts";
+import type { FileKind } from "../state/records.ts";
 import { runShardedChaos } from "../testing/sharded-chaos.ts";
 import { ShardedWorld } from "../testing/sharded-world.ts";
 import type { ShardedBugs, Work } from "../testing/sharded-world.ts";

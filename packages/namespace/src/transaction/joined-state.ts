@@ -3,8 +3,8 @@
  * changes the own part. What it does to the copies is forgotten: their shards do the same.
  */
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
-import type { Dirent, Inode } from "../records.ts";
-import type { ContentState, State } from "../state.ts";
+import type { Dirent, Inode } from "../state/records.ts";
+import type { ContentState, State } from "../state/state.ts";
 import type { CopiedRecords } from "./scratch-state.ts";
 import { ScratchState } from "./scratch-state.ts";
 

@@ -6,8 +6,8 @@
  */
 import type { InodeNumber, Name } from "@cfs/core";
 import type { ClientCommand } from "../commands.ts";
-import { shardOf } from "../placement.ts";
-import type { State } from "../state.ts";
+import { shardOf } from "../names/placement.ts";
+import type { State } from "../state/state.ts";
 
 /**
  * `state`: of the command's home shard. `isDirectoryOnItsWay`: `mayNameDirectory` was true for a

@@ -6,8 +6,8 @@
  * counts may differ: nobody but the record's own shard uses them.
  */
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Dirent, Inode } from "../records.ts";
-import type { Missing, State } from "../state.ts";
+import type { Dirent, Inode } from "../state/records.ts";
+import type { Missing, State } from "../state/state.ts";
 
 export type RecordCopy =
   /** Without its inline data. */

@@ -4,9 +4,9 @@
  */
 import { assert } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Dirent, Inode } from "../records.ts";
-import { NotCached } from "../state.ts";
-import type { Missing, State } from "../state.ts";
+import type { Dirent, Inode } from "../state/records.ts";
+import { NotCached } from "../state/state.ts";
+import type { Missing, State } from "../state/state.ts";
 import { copyRecord, ownerOf } from "./record-copy.ts";
 import type { RecordCopy, RecordId } from "./record-copy.ts";
 import type { Lock } from "./transactions.ts";

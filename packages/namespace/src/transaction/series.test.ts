@@ -1,12 +1,12 @@
 /**
  * A series over several shards takes effect whole, like its commands on one state, or not at all.
  */
-import { describe, expect, test } from "vitest";
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import { describe, expect, test } from "vitest";
 import { checkState } from "../check/check.ts";
 import type { ClientCommand } from "../commands.ts";
-import type { FileKind } from "../records.ts";
+import type { FileKind } from "../state/records.ts";
 import { OneState } from "../testing/one-state.ts";
 import { ShardedWorld } from "../testing/sharded-world.ts";
 import type { Work } from "../testing/sharded-world.ts";

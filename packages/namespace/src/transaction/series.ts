@@ -10,10 +10,10 @@
  */
 import { errnoByCode } from "@cfs/core";
 import { applyCommand } from "../apply.ts";
-import { encodeCommand, encodeCommands } from "../command-format.ts";
 import type { Command } from "../commands.ts";
-import { NotCached } from "../state.ts";
-import type { Missing } from "../state.ts";
+import { encodeCommand, encodeCommands } from "../format/command-format.ts";
+import { NotCached } from "../state/state.ts";
+import type { Missing } from "../state/state.ts";
 import type { RecordCopy } from "./record-copy.ts";
 import { CopiedRecords, keyOf, ScratchState } from "./scratch-state.ts";
 import { cross, evaluate, readAll } from "./transact.ts";

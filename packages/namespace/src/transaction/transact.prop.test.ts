@@ -1,12 +1,12 @@
 /** Random commands over several shards give the same tree as the same commands on one. */
 /* oxlint-disable vitest/no-standalone-expect, vitest/expect-expect -- what is expected stands in the methods that every test calls */
-import fc from "fast-check";
-import { describe, expect, test } from "vitest";
 import { rootInode, shardKeyOf } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import fc from "fast-check";
+import { describe, expect, test } from "vitest";
 import { checkState } from "../check/check.ts";
-import { shardOfNewDirectory } from "../placement.ts";
-import type { FileKind } from "../records.ts";
+import { shardOfNewDirectory } from "../names/placement.ts";
+import type { FileKind } from "../state/records.ts";
 import { DrawnCommands } from "../testing/drawn-commands.ts";
 import type { Draw, DrawnCommand } from "../testing/drawn-commands.ts";
 import { OneState } from "../testing/one-state.ts";

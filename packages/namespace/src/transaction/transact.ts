@@ -11,13 +11,13 @@
  */
 import { errnoByCode } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import { applyCommand } from "../apply.ts";
 import type { Entry } from "../apply-entry.ts";
-import { encodeCommands } from "../command-format.ts";
+import { applyCommand } from "../apply.ts";
 import type { ClientCommand, Command } from "../commands.ts";
-import { shardOf } from "../placement.ts";
-import { NotCached } from "../state.ts";
-import type { Missing, Outcome } from "../state.ts";
+import { encodeCommands } from "../format/command-format.ts";
+import { shardOf } from "../names/placement.ts";
+import { NotCached } from "../state/state.ts";
+import type { Missing, Outcome } from "../state/state.ts";
 import { isStillTrue, ownerOf } from "./record-copy.ts";
 import type { RecordCopy } from "./record-copy.ts";
 import { CopiedRecords, ScratchState } from "./scratch-state.ts";

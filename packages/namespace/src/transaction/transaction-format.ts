@@ -13,9 +13,9 @@
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { readName } from "../command-parts.ts";
-import { readList } from "../content-format.ts";
-import { corrupt, readClientId, readInode, readInodeNumber, readKind, writeInode, writeKind } from "../record-format.ts";
+import { readName } from "../format/command-parts.ts";
+import { readList } from "../format/content-format.ts";
+import { corrupt, readClientId, readInode, readInodeNumber, readKind, writeInode, writeKind } from "../format/record-format.ts";
 import type { RecordCopy } from "./record-copy.ts";
 import type { Crossing, Decision, Lock, Prepared, TransactionBook, TransactionId } from "./transactions.ts";
 

@@ -3,7 +3,7 @@
  * same token exactly one gets in, and nobody gets in with a token after its end.
  */
 import { done, fail } from "../outcome.ts";
-import type { ContentState, Outcome, State } from "../state.ts";
+import type { ContentState, Outcome, State } from "../state/state.ts";
 import { auditLinesMax, enrolmentsMax, tokensMax } from "./trust-records.ts";
 import type { ChangeTrust, Enrolment, TrustBook, TrustChange } from "./trust-records.ts";
 

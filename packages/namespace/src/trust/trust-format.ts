@@ -10,8 +10,8 @@
  *     command     | now v | kind 1 | as the kind says |
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
-import { readList } from "../content-format.ts";
-import { corrupt } from "../record-format.ts";
+import { readList } from "../format/content-format.ts";
+import { corrupt } from "../format/record-format.ts";
 import type { ChangeTrust, EnrolledRole, Enrolment, TokenRecord, TrustBook, TrustChange } from "./trust-records.ts";
 
 const version = 2;

@@ -10,14 +10,14 @@
  */
 import { mayActAs } from "@cfs/core";
 import type { ClientId, IdRange, InodeNumber, Name } from "@cfs/core";
-import { accessAclName, defaultAclName, parseAcl } from "../acl.ts";
+import { accessAclName, defaultAclName, parseAcl } from "../access/acl.ts";
+import { mayExecute, mayRead, mayWrite, sticky } from "../access/permission.ts";
 import type { ClientCommand, SetAttributes, SetFlags, SetXattr } from "../commands.ts";
-import { makesLostFound } from "../lost-found.ts";
-import { mayExecute, mayRead, mayWrite, sticky } from "../permission.ts";
-import type { Inode } from "../records.ts";
-import { inodeFlag } from "../records.ts";
-import type { State } from "../state.ts";
-import { capabilityName } from "../xattr.ts";
+import { makesLostFound } from "../operations/lost-found.ts";
+import { capabilityName } from "../operations/xattr.ts";
+import type { Inode } from "../state/records.ts";
+import { inodeFlag } from "../state/records.ts";
+import type { State } from "../state/state.ts";
 
 export interface WithoutRootParts {
   /** The state that has the inode. */

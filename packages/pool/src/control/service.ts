@@ -1,6 +1,6 @@
 /** An open pool with its jobs, its control sockets and, if it is mounted, its FUSE session. */
 import { CfsError, Periodic } from "@cfs/core";
-import { type FuseMount, mountFuse } from "@cfs/gateways/fuse";
+import { type FuseMount, mountFuse } from "@cfs/fuse";
 import { PoolVfs } from "../files/pool-vfs.ts";
 import { Jobs } from "../jobs/jobs.ts";
 import { closePool, type Pool } from "../pool.ts";

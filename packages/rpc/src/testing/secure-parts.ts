@@ -4,7 +4,7 @@ import { CfsError } from "@cfs/core";
 import { judgeCertificate, mayCall } from "@cfs/trust";
 import type { PeerIdentity, Role } from "@cfs/trust";
 import { TestAuthority } from "@cfs/trust/testing";
-import { clusterSecurity } from "../enrolment.ts";
+import { clusterSecurity } from "../client-security.ts";
 import type { ClientSecurity, Credentials, KnownPeer, ServerSecurity } from "../security.ts";
 import { machineClock } from "./clock.ts";
 

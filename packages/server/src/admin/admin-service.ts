@@ -5,23 +5,19 @@
  * Control calls answer from memory and never wait for the data path. At most one scrub and one fsck
  * run at a time.
  */
+import type { FsckProgress, ScrubProgress } from "@cfs/api";
+import type { ClusterDrives, ClusterNodes, NodeBook, ServingCalls } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
+import { memberNamed } from "@cfs/drives";
+import type { Engine } from "@cfs/engine";
+import { fsck, scrub } from "@cfs/engine";
 import { decodeCommand } from "@cfs/namespace";
-import type { FsckProgress, ScrubProgress } from "@cfs/rpc";
-import type { NodeBook } from "../cluster/node-book.ts";
-import type { ServingCalls } from "../cluster/serving-calls.ts";
-import type { Engine } from "../engine/engine.ts";
-import { memberNamed } from "../maintenance/drive-record.ts";
-import type { ClusterDrives } from "../maintenance/cluster-drives.ts";
-import type { ClusterNodes } from "../maintenance/cluster-nodes.ts";
-import { fsck } from "../maintenance/fsck.ts";
-import { scrub } from "../maintenance/scrub.ts";
+import { tierHandlers } from "@cfs/tier";
+import type { TierHost } from "@cfs/tier";
 import { clientNamed } from "./client-named.ts";
 import type { NodeStatus } from "./node-status.ts";
 import type { Waits } from "./waits.ts";
-import { tierHandlers } from "../tier/tier-host.ts";
-import type { TierHost } from "../tier/tier-host.ts";
 
 export interface AdminParts {
   readonly engine: Engine;

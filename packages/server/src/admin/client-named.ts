@@ -1,6 +1,6 @@
 /** Finds the mount that somebody means. */
+import type { Client } from "@cfs/api";
 import { CfsError } from "@cfs/core";
-import type { Client } from "@cfs/rpc";
 
 /** By the beginning of its id, its mount point, or HOST:MOUNTPOINT. */
 export function clientNamed(clients: readonly Client[], named: string): Client {

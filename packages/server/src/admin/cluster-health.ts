@@ -2,9 +2,10 @@
  * The part of the health that concerns several servers, and data on the move: what is degraded,
  * why, what the cluster does about it, and how long that takes. Pure: facts in, sentences out.
  */
+import type { DrainDetails } from "@cfs/cluster";
 import { formatBytes, formatDuration } from "@cfs/core";
 import type { RelayReport } from "@cfs/rpc";
-import type { DrainDetails, NodeDetails } from "./details.ts";
+import type { NodeDetails } from "./details.ts";
 
 export interface ServerFacts {
   readonly number: number;

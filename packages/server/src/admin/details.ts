@@ -5,36 +5,11 @@
  * Carried as a JSON tree; fields are added, never renamed. Sizes are bytes, times are milliseconds
  * unless the name says otherwise.
  */
-import type { Client, ConnectionReport, Node, TierStatus } from "@cfs/rpc";
-import type { HealingProgress } from "../engine/repair/healer.ts";
+import type { Client, Node, TierStatus } from "@cfs/api";
+import type { ConnectionDetails, DrainDetails, MoveDetails } from "@cfs/cluster";
+import type { SpaceReport } from "@cfs/drives";
+import type { HealingProgress } from "@cfs/engine";
 import type { HealthLevel } from "./health.ts";
-import type { SpaceReport } from "./space.ts";
-
-/** A drive that comes or goes, and how far its fragments have followed. */
-export interface MoveDetails {
-  readonly driveId: string;
-  readonly node: number;
-  readonly kind: "remove" | "replace";
-  /** Fragments that still lie on the drive, or lay there and are not yet elsewhere. */
-  readonly remainingFragments: number;
-  readonly totalFragments: number;
-}
-
-/** The hot streams of the cluster. Each stands once, with the node that has accepted it. */
-export interface ConnectionDetails {
-  readonly count: number;
-  /** In a large cluster it has fewer than `count`. */
-  readonly list: readonly (ConnectionReport & { readonly node: number })[];
-}
-
-export interface DrainDetails {
-  readonly node: number;
-  /** Of fragments that still lie on the node. */
-  readonly remainingBytes: number;
-  readonly hasVotes: boolean;
-  /** Nothing depends on the node any more. */
-  readonly isSafe: boolean;
-}
 
 /** Which losses the stored data survives now. The sizes are explained in census.ts. */
 export interface ProtectionDetails {

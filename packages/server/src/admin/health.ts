@@ -5,9 +5,9 @@
  * should be, or something waits for an operator. Notes say what is by design and still worth
  * knowing; they do not make a node unhealthy.
  */
+import type { Drive } from "@cfs/api";
 import { formatBytes } from "@cfs/core";
-import type { Drive } from "@cfs/rpc";
-import { driveName } from "../maintenance/drive-record.ts";
+import { driveName } from "@cfs/drives";
 import { clusterNotes, clusterWarnings } from "./cluster-health.ts";
 import type { ClusterFacts } from "./cluster-health.ts";
 

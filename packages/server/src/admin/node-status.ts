@@ -2,26 +2,21 @@
  * The status of the cluster, gathered from every part when somebody asks. It waits a moment for new
  * figures of drives and nodes, and otherwise answers with the last ones.
  */
+import type { Client, StatusReply, TierStatus } from "@cfs/api";
+import type { Beat, ClusterDrives, ClusterNodes, NodeReports, ReplicaOverview } from "@cfs/cluster";
 import type { Clock } from "@cfs/core";
-import type { Client, JsonObject, StatusReply, TierStatus } from "@cfs/rpc";
+import { waitAtMost } from "@cfs/core";
+import { explainSpace } from "@cfs/drives";
+import type { DriveSet, MeasuredSpace, OwnReport } from "@cfs/drives";
+import type { Engine, Replicas } from "@cfs/engine";
+import type { JsonObject } from "@cfs/rpc";
 import type { Drive, Io } from "@cfs/storage";
-import type { Beat } from "../cluster/epoch-calls.ts";
-import type { ReplicaOverview } from "../cluster/replica-overview.ts";
-import type { Engine } from "../engine/engine.ts";
-import type { ClusterDrives } from "../maintenance/cluster-drives.ts";
-import type { ClusterNodes } from "../maintenance/cluster-nodes.ts";
-import type { NodeReports } from "../maintenance/node-reports.ts";
-import type { Upkeep } from "../maintenance/upkeep.ts";
-import { waitAtMost } from "../wait-at-most.ts";
-import type { NodeDetails, ProtectionDetails } from "./details.ts";
-import { nodesOf } from "./own-calls.ts";
-import { judgeHealth } from "./health.ts";
+import type { TierHost } from "@cfs/tier";
 import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
+import type { NodeDetails, ProtectionDetails } from "./details.ts";
+import { judgeHealth } from "./health.ts";
 import type { Health } from "./health.ts";
-import type { Replicas } from "../engine/replicas.ts";
-import { explainSpace } from "./space.ts";
-import type { MeasuredSpace } from "./space.ts";
-import type { TierHost } from "../tier/tier-host.ts";
+import { nodesOf } from "./own-calls.ts";
 
 export interface NodeStatusParts {
   readonly engine: Engine;
@@ -31,7 +26,7 @@ export interface NodeStatusParts {
   readonly reports: NodeReports;
   readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads">;
   readonly shares: () => Beat["shares"];
-  readonly upkeep: Pick<Upkeep, "driveSet" | "ownReport">;
+  readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
   readonly open: readonly Drive[];
   readonly io: Io;
   readonly clock: Clock;

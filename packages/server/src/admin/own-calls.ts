@@ -1,11 +1,10 @@
 /** What each node answers for itself, whether it serves or not. */
+import type { Node, NodeRole } from "@cfs/api";
+import type { Beat, OwnCalls } from "@cfs/cluster";
 import type { Clock, Logger } from "@cfs/core";
+import { firstGroup } from "@cfs/engine";
+import type { Replicas } from "@cfs/engine";
 import { pidSpace } from "@cfs/rpc";
-import type { Node, NodeRole } from "@cfs/rpc";
-import type { Beat } from "../cluster/epoch-calls.ts";
-import type { OwnCalls } from "../cluster/serving-calls.ts";
-import { firstGroup } from "../engine/replicas.ts";
-import type { Replicas } from "../engine/replicas.ts";
 
 export interface OwnCallsParts {
   readonly replicas: Pick<Replicas, "driver" | "groups" | "leader" | "map" | "self">;

@@ -1,11 +1,12 @@
 /** The report of waits on a real engine: its paths, its limits, and who may see them. */
+import type { AdminService, StatusReply, Wait } from "@cfs/api";
 import { inodeNumber, rootInode, shardKeyOf, silentLogger, systemClock } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
-import type { AdminService, CallContext, Handlers, PeerIdentity, StatusReply, Wait } from "@cfs/rpc";
+import { PathSearch } from "@cfs/engine";
+import { EngineBed } from "@cfs/engine/testing";
+import type { CallContext, Handlers, PeerIdentity } from "@cfs/rpc";
 import type { SharingWait } from "@cfs/session/server";
 import { expect, test } from "vitest";
-import { EngineBed } from "../engine/testing/engine-bed.ts";
-import { PathSearch } from "../engine/path-search.ts";
 import { Waits, withVisibleWaits } from "./waits.ts";
 
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } } as const;

@@ -4,15 +4,13 @@
  *
  * Invariant: a report comes within about two seconds, and one search for paths runs at a time.
  */
-import { CfsError, shardKeyCount } from "@cfs/core";
+import type { AdminService, Wait } from "@cfs/api";
+import { CfsError, shardKeyCount, waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
-import type { AdminService, CallContext, Handlers, Wait } from "@cfs/rpc";
+import type { Called, FoundPath, PathSearch, Shards } from "@cfs/engine";
+import { pathEntriesMax } from "@cfs/engine";
+import type { CallContext, Handlers } from "@cfs/rpc";
 import type { Sharing, SharingWait } from "@cfs/session/server";
-import type { Shards } from "../engine/shards.ts";
-import type { Called } from "../engine/team.ts";
-import { waitAtMost } from "../wait-at-most.ts";
-import { pathEntriesMax } from "../engine/path-search.ts";
-import type { FoundPath, PathSearch } from "../engine/path-search.ts";
 
 export interface WaitsParts {
   readonly paths: PathSearch;

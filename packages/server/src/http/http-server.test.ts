@@ -1,7 +1,7 @@
 import { silentLogger } from "@cfs/core";
+import { LatencyFigures } from "@cfs/engine";
 import { Registry } from "prom-client";
 import { expect, onTestFinished, test } from "vitest";
-import { LatencyFigures } from "../engine/operation-figures.ts";
 import { checkAddress } from "./check-address.ts";
 import { HttpServer } from "./http-server.ts";
 import { registerLatency } from "./latency-metric.ts";

@@ -3,9 +3,9 @@
  *
  * Source: the text exposition format of Prometheus; buckets are cumulative and end with +Inf.
  */
+import { latencyBounds } from "@cfs/engine";
+import type { LatencyFigures } from "@cfs/engine";
 import type { Registry } from "prom-client";
-import { latencyBounds } from "../engine/operation-figures.ts";
-import type { LatencyFigures } from "../engine/operation-figures.ts";
 
 interface Value {
   readonly metricName: string;

@@ -5,13 +5,13 @@
  * Invariant: names end in their unit, counters in `_total`; each is described in
  * docs/operating/metrics.md.
  */
+import type { TierStatus } from "@cfs/api";
+import type { ClusterDrives } from "@cfs/cluster";
+import type { Engine } from "@cfs/engine";
 import type { Usage } from "@cfs/namespace";
-import { Counter, Gauge, Registry } from "prom-client";
 import type { JournalStatistics } from "@cfs/storage";
-import type { TierStatus } from "@cfs/rpc";
+import { Counter, Gauge, Registry } from "prom-client";
 import type { NodeStatus } from "../admin/node-status.ts";
-import type { Engine } from "../engine/engine.ts";
-import type { ClusterDrives } from "../maintenance/cluster-drives.ts";
 import { registerLatency } from "./latency-metric.ts";
 
 export interface ClusterParts {

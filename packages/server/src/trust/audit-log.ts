@@ -7,12 +7,11 @@
  * Invariant: lines are written in order, and `write` resolves when its line is on the drives.
  */
 import { constants, open, readFile } from "node:fs/promises";
-import { CfsError, Serial } from "@cfs/core";
+import { CfsError, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
+import { writePrivate } from "@cfs/drives";
 import { auditLine, auditStart, verifyAudit } from "@cfs/trust";
 import type { AuditFact, AuditPlace } from "@cfs/trust";
-import { waitAtMost } from "../wait-at-most.ts";
-import { writePrivate } from "./secrets-files.ts";
 
 export const auditName = "audit.log";
 const writeWaitMs = 3_000;

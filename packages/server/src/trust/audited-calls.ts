@@ -4,8 +4,9 @@
  *
  * The node that was asked names the administrator. The coordinator names that node.
  */
+import type { AdminService } from "@cfs/api";
 import { CfsError } from "@cfs/core";
-import type { AdminService, CallContext, Handlers } from "@cfs/rpc";
+import type { CallContext, Handlers } from "@cfs/rpc";
 import type { AuditLog } from "./audit-log.ts";
 import { peerName } from "./cluster-trust.ts";
 

@@ -9,9 +9,9 @@ import { mkdir, readFile } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { CfsError } from "@cfs/core";
 import type { Random } from "@cfs/core";
+import { writePrivate } from "@cfs/drives";
 import { openKey, sealKey } from "@cfs/trust";
 import type { SealedKey } from "@cfs/trust";
-import { writePrivate } from "./secrets-files.ts";
 
 const lengthMin = 8;
 const keyPurpose = "cfs authority";

@@ -1,5 +1,5 @@
 /** What a machine gets with each certificate, and what a node keeps of that. */
-import type { CertificateReply, NewCertificate } from "@cfs/rpc";
+import type { CertificateReply, NewCertificate } from "@cfs/api";
 import { parseSealedKey } from "@cfs/trust";
 import type { NodeSecrets } from "@cfs/trust";
 import { certificatesOf } from "./cluster-trust.ts";

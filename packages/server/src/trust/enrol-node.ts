@@ -2,10 +2,11 @@
  * Trades a token for what a new node must keep to itself. The caller makes its drives with the
  * cluster id, and writes the secrets there (secrets-files.ts).
  */
+import { enrol } from "@cfs/api";
+import type { EnrolOptions } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { enrol } from "@cfs/rpc";
-import type { Address, EnrolOptions } from "@cfs/rpc";
+import type { Address } from "@cfs/rpc";
 import type { JoinToken, NodeSecrets } from "@cfs/trust";
 import { secretsOf } from "./certificate-reply.ts";
 

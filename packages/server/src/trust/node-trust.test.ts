@@ -2,9 +2,10 @@
 import { chmodSync, mkdirSync, mkdtempSync, readFileSync, renameSync, rmSync, statSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { trustService } from "@cfs/api";
 import { silentLogger, systemClock, systemRandom } from "@cfs/core";
 import { applyCommand, KvState, MemoryKv } from "@cfs/namespace";
-import { RpcServer, serveUnary, trustService } from "@cfs/rpc";
+import { RpcServer, serveUnary } from "@cfs/rpc";
 import {
   createAuthority,
   createRequest,

@@ -8,13 +8,14 @@
  */
 import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
-import { CfsError, Periodic } from "@cfs/core";
+import { datesOf, renew } from "@cfs/api";
+import type { NewCertificate } from "@cfs/api";
+import { CfsError, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
-import { addressOf, clusterSecurity, datesOf, renew } from "@cfs/rpc";
-import type { Address, ClientSecurity, NewCertificate, RpcServer } from "@cfs/rpc";
+import { addressOf, clusterSecurity } from "@cfs/rpc";
+import type { Address, ClientSecurity, RpcServer } from "@cfs/rpc";
 import { createAuthority, createRequest, CredentialStore, keyringLabel, lifetimes } from "@cfs/trust";
 import type { NodeSecrets, PeerIdentity } from "@cfs/trust";
-import { waitAtMost } from "../wait-at-most.ts";
 import { AuditLog } from "./audit-log.ts";
 import { shipAudit } from "./audit-shipper.ts";
 import { AuthorityRotation } from "./authority-rotation.ts";
@@ -22,8 +23,8 @@ import { AuthorityKeys } from "./authority-secret.ts";
 import { replyOf, secretsOf } from "./certificate-reply.ts";
 import { certificatesOf, ClusterTrust } from "./cluster-trust.ts";
 import type { ClusterTrustParts } from "./cluster-trust.ts";
-import { localNames, reachableAt } from "./reachable.ts";
 import { PeerCheck } from "./peer-check.ts";
+import { localNames, reachableAt } from "./reachable.ts";
 import { SecretsFiles } from "./secrets-files.ts";
 
 export interface NodeTrustParts extends Omit<ClusterTrustParts, "addresses"> {

@@ -5,12 +5,12 @@
  * The copy with the highest version counts. A start and each change write it to the drives that
  * lack it.
  */
-import { constants, open, readFile, rename } from "node:fs/promises";
-import { CfsError } from "@cfs/core";
+import { readFile } from "node:fs/promises";
+import { CfsError, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
+import { writePrivate } from "@cfs/drives";
 import { decodeNodeSecrets, encodeNodeSecrets, secretsName } from "@cfs/trust";
 import type { NodeSecrets } from "@cfs/trust";
-import { waitAtMost } from "../wait-at-most.ts";
 
 /** Nobody waits longer for a drive that hangs. */
 const writeWaitMs = 3_000;
@@ -70,19 +70,4 @@ export class SecretsFiles {
     await waitAtMost(clock, writeWaitMs, Promise.all(writes));
     if (written === 0) throw new CfsError("IO", "the secrets of this node could not be written to any drive");
   }
-}
-
-/** Appears whole or not at all, for this user alone. */
-export async function writePrivate(path: string, text: string): Promise<void> {
-  const temporary = `${path}.tmp`;
-  const { O_CREAT, O_NOFOLLOW, O_TRUNC, O_WRONLY } = constants;
-  const file = await open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW, 0o600);
-  try {
-    await file.chmod(0o600);
-    await file.writeFile(text);
-    await file.datasync();
-  } finally {
-    await file.close();
-  }
-  await rename(temporary, path);
 }

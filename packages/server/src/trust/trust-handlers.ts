@@ -3,21 +3,20 @@
  * each.
  */
 import { X509Certificate } from "node:crypto";
-import { CfsError } from "@cfs/core";
-import { auditLinesMax } from "@cfs/namespace";
-import type { Enrolment, TokenRecord } from "@cfs/namespace";
 import type {
   AuditReply,
   AuthorityListReply,
   AuthorityRotateRequest,
-  CallContext,
   Client,
   EnrolmentRecord,
-  Handlers,
   Token,
   TrustService,
   WireRole,
-} from "@cfs/rpc";
+} from "@cfs/api";
+import { CfsError } from "@cfs/core";
+import { auditLinesMax } from "@cfs/namespace";
+import type { Enrolment, TokenRecord } from "@cfs/namespace";
+import type { CallContext, Handlers } from "@cfs/rpc";
 import { fingerprintOf, isGrant, lifetimes } from "@cfs/trust";
 import type { Role } from "@cfs/trust";
 import { clientNamed } from "../admin/client-named.ts";

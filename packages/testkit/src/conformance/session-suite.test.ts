@@ -2,10 +2,10 @@
  * The real ends of a session, over an engine with drives in memory, and the server in memory that
  * the tests of the vfs use: both must do the same.
  */
-import { EngineBed } from "@cfs/server/testing";
-import { sessionSuite } from "@cfs/session/testing";
 import { assert } from "@cfs/core";
+import { EngineBed } from "@cfs/engine/testing";
 import { SessionClient } from "@cfs/session/client";
+import { sessionSuite } from "@cfs/session/testing";
 import { MemoryRemote } from "../memory-remote.ts";
 import { MemoryServer } from "../memory-server.ts";
 

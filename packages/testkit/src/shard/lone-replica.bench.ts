@@ -11,9 +11,9 @@ import { join } from "node:path";
 
 import { silentLogger } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { MultiRaft } from "@cfs/replication";
+import { FileGroupLog, MultiRaft } from "@cfs/replication";
 import { crc32c } from "@cfs/native";
-import { FileGroupLog, RingIo } from "@cfs/storage";
+import { RingIo } from "@cfs/storage";
 
 import { CountingMachine } from "./counting-machine.ts";
 

@@ -7,10 +7,10 @@
  */
 import { silentLogger } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { MultiRaft } from "@cfs/replication";
-import type { PeerItem } from "@cfs/replication";
 import { crc32c } from "@cfs/native";
-import { FileGroupLog, MemoryIo, seededRandom } from "@cfs/storage";
+import { FileGroupLog, MultiRaft } from "@cfs/replication";
+import type { PeerItem } from "@cfs/replication";
+import { MemoryIo, seededRandom } from "@cfs/storage";
 
 import { CountingMachine } from "./counting-machine.ts";
 

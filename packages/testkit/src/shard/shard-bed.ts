@@ -3,12 +3,12 @@
  */
 import { assert, CfsError, silentLogger } from "@cfs/core";
 import type { Clock, Random } from "@cfs/core";
-import { MultiRaft, multiRaftDefaults } from "@cfs/replication";
-import type { DriverRules, MultiRaftListener, MultiRaftOptions, PeerItem } from "@cfs/replication";
-import { crc32cTable, FileGroupLog, MemoryIo, seededRandom } from "@cfs/storage";
-import type { GroupLogOptions, Io } from "@cfs/storage";
-import type { Configuration } from "raft-ts";
 import { ManualClock } from "@cfs/core/testing";
+import { FileGroupLog, MultiRaft, multiRaftDefaults } from "@cfs/replication";
+import type { DriverRules, GroupLogOptions, MultiRaftListener, MultiRaftOptions, PeerItem } from "@cfs/replication";
+import { crc32cTable, MemoryIo, seededRandom } from "@cfs/storage";
+import type { Io } from "@cfs/storage";
+import type { Configuration } from "raft-ts";
 import { MachineDisk, TestMachine } from "./test-machine.ts";
 
 export interface BedOptions {

@@ -1,10 +1,10 @@
 /** A read waits only for the earlier commands of its session that can change its bytes. */
 import { rootInode, silentLogger, systemClock } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import { EngineBed } from "@cfs/engine/testing";
 import type { ClientCommand } from "@cfs/namespace";
 import { CachedVfs } from "@cfs/vfs";
 import { expect, test, vi } from "vitest";
-import { EngineBed } from "@cfs/server/testing";
 
 const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } } as const;
 const plain = { source: { kind: "payload" }, setTimes: true, killSetId: false, spill: false, ...change } as const;

@@ -1,7 +1,7 @@
 /** Writes that continue each other become one command, between a real vfs, session and engine. */
 import { silentLogger } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
-import { EngineBed } from "@cfs/server/testing";
+import { EngineBed } from "@cfs/engine/testing";
 import { CachedVfs } from "@cfs/vfs";
 import { expect, test, vi } from "vitest";
 import { root } from "./fixture.ts";

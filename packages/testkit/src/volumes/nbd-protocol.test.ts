@@ -1,9 +1,9 @@
 import { randomBytes } from "node:crypto";
 import { once } from "node:events";
 import type { AddressInfo } from "node:net";
-import { command, commandFlag, requestHeader, TestClient } from "@cfs/gateways/nbd/testing";
-import { NbdServer } from "@cfs/gateways/nbd";
 import { seededRandom } from "@cfs/storage";
+import { NbdServer } from "@cfs/volumes/nbd";
+import { command, commandFlag, requestHeader, TestClient } from "@cfs/volumes/nbd/testing";
 import { expect, onTestFinished, test, vi } from "vitest";
 import { MemoryServer } from "../memory-server.ts";
 import { turn } from "../vfs/fixture.ts";

@@ -1,8 +1,8 @@
 /** For tests of parts: leases of a mount that nobody shares the file system with. */
 import { systemClock } from "@cfs/core";
 import type { Clock } from "@cfs/core";
-import { Leases } from "../leases.ts";
-import type { LeasesParts } from "../leases.ts";
+import { Leases } from "../leases/leases.ts";
+import type { LeasesParts } from "../leases/leases.ts";
 
 class AllLeased extends Leases {
   override allows(): boolean {

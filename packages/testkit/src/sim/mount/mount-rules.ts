@@ -2,8 +2,8 @@
  * Where wrong rules can be planted between a mount and the log; `standardMountRules` changes
  * nothing.
  */
+import type { Engine, Shards } from "@cfs/engine";
 import type { DriverRules, Shard } from "@cfs/replication";
-import type { Engine, Shards } from "@cfs/server/engine";
 import type { SessionClient } from "@cfs/session/client";
 import type { Sharing } from "@cfs/session/server";
 

@@ -9,7 +9,7 @@
 import { assert, rootInode } from "@cfs/core";
 import type { InodeNumber, Logger, Name } from "@cfs/core";
 
-import type { Shards } from "@cfs/server/engine";
+import type { Shards } from "@cfs/engine";
 import type { Sharing } from "@cfs/session/server";
 import { simulationOf } from "../family.ts";
 import type { RunOptions, RunOutcome } from "../family.ts";

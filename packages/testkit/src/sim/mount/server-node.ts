@@ -6,30 +6,21 @@
  * Each start is a new incarnation over the same disk and store.
  */
 import assert from "node:assert";
+import { JournalMarks, Neighbours, NodeBook, PeerLinks, Serving } from "@cfs/cluster";
+import type { NodeCard, Served } from "@cfs/cluster";
 import { CfsError, Periodic, SteadyClock } from "@cfs/core";
 import type { ClientId, Logger } from "@cfs/core";
+import { BlockService, OwnDrives } from "@cfs/drives";
+import { Engine, OperationFigures, Rebuilder, Replicas } from "@cfs/engine";
+import type { EngineParts, Shards } from "@cfs/engine";
 import { rulesVersionMax } from "@cfs/namespace";
 import type { Entry, Outcome } from "@cfs/namespace";
 import { crc32c, packSegmentSync } from "@cfs/native";
-import { decodeEntry } from "@cfs/replication";
+import { decodeEntry, FileGroupLog } from "@cfs/replication";
 import type { NamespaceMachine } from "@cfs/replication";
 import type { Address } from "@cfs/rpc";
-import {
-  BlockService,
-  Engine,
-  JournalMarks,
-  Neighbours,
-  NodeBook,
-  OperationFigures,
-  OwnDrives,
-  PeerLinks,
-  Rebuilder,
-  Replicas,
-  Serving,
-} from "@cfs/server/engine";
-import type { EngineParts, NodeCard, Served, Shards } from "@cfs/server/engine";
 import { Sharing } from "@cfs/session/server";
-import { FileGroupLog, NativePacker } from "@cfs/storage";
+import { NativePacker } from "@cfs/storage";
 
 import { SimClock } from "../engine/sim-clock.ts";
 import { SimDisk } from "../engine/sim-disk.ts";

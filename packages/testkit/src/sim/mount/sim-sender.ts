@@ -2,7 +2,7 @@
  * The direct writes of a simulated mount. It packs single records, takes a random time for that,
  * and now and then computes wrong parity.
  */
-import { DirectWrites } from "@cfs/client/direct-writes";
+import { DirectWrites } from "@cfs/client";
 import type { Clock, Logger } from "@cfs/core";
 import { packSegmentSync } from "@cfs/native";
 import type { packSegment } from "@cfs/native";

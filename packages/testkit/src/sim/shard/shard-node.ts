@@ -5,9 +5,9 @@
  * damaged must open; one that was read with a flipped bit may refuse, and is opened again.
  */
 import { AssertionError, CfsError, silentLogger } from "@cfs/core";
-import { MultiRaft } from "@cfs/replication";
+import { FileGroupLog, MultiRaft } from "@cfs/replication";
 import type { DriverRules, PeerItem } from "@cfs/replication";
-import { crc32cTable, FileGroupLog } from "@cfs/storage";
+import { crc32cTable } from "@cfs/storage";
 import type { FaultRule } from "@cfs/storage";
 import type { Configuration } from "raft-ts";
 

@@ -4,9 +4,9 @@
  */
 import { CfsError, silentLogger } from "@cfs/core";
 import type { Outcome } from "@cfs/namespace";
-import { MultiRaft, NamespaceMachine, ProposalWindow, Shard, Transactions } from "@cfs/replication";
+import { FileGroupLog, MultiRaft, NamespaceMachine, ProposalWindow, Shard, Transactions } from "@cfs/replication";
 import type { AppliedCommand, PeerItem, ShardAccess, StateMachine } from "@cfs/replication";
-import { crc32cTable, FileGroupLog } from "@cfs/storage";
+import { crc32cTable } from "@cfs/storage";
 
 import { SimClock } from "../engine/sim-clock.ts";
 import { SimDisk } from "../engine/sim-disk.ts";

@@ -1,0 +1,171 @@
+/** Handlers of the admin service with fixed answers, for the tests of calls. */
+import { CfsError } from "@cfs/core";
+import type { Handlers } from "@cfs/rpc";
+import type { AdminService, Drive, FsckProgress, Node, ScrubProgress, StatusReply } from "../admin-service.ts";
+import type { Client, Wait } from "../client-messages.ts";
+import type { TierProgress, TierReply } from "../tier-messages.ts";
+
+const wait: Wait = {
+  waiter: "0123456789abcdef0123456789abcdef",
+  holders: ["fedcba9876543210fedcba9876543210"],
+  kind: "lock",
+  mode: "write",
+  waitedMs: 12_000,
+  inode: 2 ** 40,
+  path: "/größe",
+  isPathPublic: true,
+};
+
+export const drive: Drive = {
+  driveId: "00112233445566778899aabbccddeeff",
+  path: "/data/größe",
+  state: "DRIVE_ONLINE",
+  capacityBytes: 2 ** 52,
+  usedBytes: 12_345_678_901,
+  reservedBytes: 1_073_741_824,
+  readErrors: 0,
+  writeErrors: 1,
+  checksumErrors: 2,
+  reason: "",
+  node: 1,
+  fragmentBytes: 4096,
+};
+
+export const status: StatusReply = {
+  clusterId: "c".repeat(32),
+  nodeId: "d".repeat(32),
+  version: "0.1.0",
+  uptimeMs: 86_400_000,
+  capacityBytes: 2 ** 52,
+  usedBytes: 12_345_678_901,
+  availableBytes: 1,
+  atRiskBytes: 0,
+  connections: 3,
+  drives: [drive],
+  warnings: ["data is not redundant: one drive"],
+  waits: [wait],
+  details: { journal: { entries: 5, isFull: false, note: null, sizes: [1, "two", { three: 3 }] } },
+};
+
+/** Never answers by itself; tells what it saw of its signal. */
+export interface Observed {
+  aborts: unknown[];
+  requests: unknown[];
+}
+
+export function adminHandlers(observed: Observed): Handlers<AdminService> {
+  return {
+    async status() {
+      return status;
+    },
+    async driveList() {
+      return { drives: [drive, { ...drive, state: "DRIVE_FAILED", reason: "read error" }] };
+    },
+    async driveAdd({ path }) {
+      if (path === "") throw new CfsError("INVALID", "a drive needs a path: größer als 0 %");
+      return { drive: { ...drive, path } };
+    },
+    async driveRemove(request, { signal }) {
+      observed.requests.push(request);
+      if (!request.force) {
+        await new Promise((_, reject) => {
+          signal.addEventListener("abort", () => {
+            observed.aborts.push(signal.reason);
+            reject(signal.reason);
+          });
+        });
+      }
+      return { drive: null };
+    },
+    async driveReplace({ oldDriveId }) {
+      throw new TypeError(`a bug near ${oldDriveId}`);
+    },
+    async *scrub({ bytesPerSecondMax }, { signal }) {
+      for (let at = 1; ; at++) {
+        if (signal.aborted) {
+          observed.aborts.push(signal.reason);
+          return;
+        }
+        const isDone = at === bytesPerSecondMax;
+        yield scrubProgress(at, isDone);
+        if (isDone) return;
+        await new Promise((resolve) => setImmediate(resolve));
+      }
+    },
+    async *fsck({ repair }) {
+      yield fsckProgress("directory tree");
+      if (!repair) throw new CfsError("CORRUPT", "inode 65537 has no entry");
+      yield { ...fsckProgress("link counts"), isDone: true };
+    },
+    async clientList() {
+      return { clients: [client], waits: [wait] };
+    },
+    async clientEvict() {
+      return { client };
+    },
+    async nodeList() {
+      return { nodes: [node] };
+    },
+    async nodeJoin({ nodeId }, { isForwarded }) {
+      observed.requests.push({ nodeId, isForwarded });
+      return { clusterId: "c".repeat(32), number: 2, shards: 1 };
+    },
+    async nodeRemove({ number }) {
+      observed.requests.push({ number });
+      return {};
+    },
+    ...tierHandlers,
+    nodeDrain: async () => ({}),
+    rebalance: async () => ({ remainingBytes: 0 }),
+    async trustChange() {
+      return { errno: 0 };
+    },
+    async shutdown() {
+      return { pid: 7, pidSpace: "boot pid:[1]" };
+    },
+  };
+}
+
+export const node: Node = {
+  number: 1,
+  nodeId: "d".repeat(32),
+  address: "10.0.0.1:9400",
+  labels: ["rack=r7"],
+  state: "NODE_UP",
+  role: "ROLE_COORDINATES",
+  leads: 1,
+  replicas: 1,
+  shards: 1,
+  drives: 6,
+  isDraining: false,
+  isSelf: true,
+};
+
+const client: Client = {
+  clientId: "0123456789abcdef0123456789abcdef",
+  host: "vm",
+  mountpoint: "/mnt/cfs",
+  peer: "10.0.0.7:40122",
+  isConnected: true,
+  connectedMs: 61_000,
+  certificate: "",
+  leases: 12,
+  isSuspended: false,
+  detours: [{ toNode: 3, relayNode: 2 }],
+};
+
+async function* tierWork(): AsyncGenerator<TierProgress> {
+  yield { phase: "", doneBytes: 0, totalBytes: 0, fileCount: 0, findings: [] };
+}
+
+const noTier = async (): Promise<TierReply> => ({ tier: null });
+const tierHandlers = { tierStatus: noTier, tierSet: noTier, tierFlush: tierWork, tierRemove: tierWork, warmup: tierWork, drill: tierWork };
+
+function scrubProgress(at: number, isDone: boolean): ScrubProgress {
+  const findings = at === 1 ? ["fragment 3 of segment 7: bad checksum"] : [];
+  return { bytesChecked: at, bytesTotal: 100, fragmentsChecked: at, fragmentsBad: 0, fragmentsRepaired: 0, findings, isDone };
+}
+
+function fsckProgress(phase: string): FsckProgress {
+  return { phase, itemsChecked: 1, itemsTotal: 2, problemsFound: 0, problemsRepaired: 0, findings: [], isDone: false };
+}

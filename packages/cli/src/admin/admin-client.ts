@@ -1,0 +1,224 @@
+/**
+ * Calls of the admin service of one server: connected once, with a deadline on everything that has
+ * an end.
+ *
+ * Invariant: the connection is closed when `withAdmin` returns, and an interrupted command cancels
+ * its call at the server.
+ */
+import { homedir } from "node:os";
+import { adminService, trustService } from "@cfs/api";
+import type {
+  AuditReply,
+  AuthorityListReply,
+  AuthorityRotateRequest,
+  ClientEvictReply,
+  ClientListReply,
+  DriveListReply,
+  DriveReply,
+  EnrolmentRecord,
+  FsckProgress,
+  FsckRequest,
+  NodeListReply,
+  ScrubProgress,
+  ScrubRequest,
+  ShutdownReply,
+  StatusReply,
+  TierProgress,
+  TierReply,
+  TierSetRequest,
+  Token,
+  TokenCreateReply,
+  TokenCreateRequest,
+} from "@cfs/api";
+import { OwnCertificate } from "@cfs/client";
+import { silentLogger, SteadyClock, systemClock } from "@cfs/core";
+import { UnaryClient } from "@cfs/rpc";
+import type { ServerStreamMethod, UnaryMethod } from "@cfs/rpc";
+import { Option } from "commander";
+import { defaultPort, flag, formatServers, parseServers, type ServerAddress } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
+
+/**
+ * Control commands answer within two seconds with what they know; the rest is for a machine that is
+ * busy.
+ */
+const connectTimeoutMs = 5_000;
+const callTimeoutMs = 15_000;
+const headStartMs = 1_000;
+/** A new drive gets its journal files, and all segments are looked at before something leaves. */
+const driveTimeoutMs = 120_000;
+
+export const defaultServer: ServerAddress = { host: "127.0.0.1", port: defaultPort, others: [] };
+
+export function serverOption(): Option {
+  return new Option("--server <addresses>", "the server to ask, HOST:PORT; several of one cluster: HOST:PORT,HOST:PORT")
+    .argParser(flag(parseServers))
+    .default(defaultServer, formatServers(defaultServer))
+    .env("CFS_SERVER");
+}
+
+export interface ServerFlags {
+  readonly server: ServerAddress;
+}
+
+export interface WaitFlags extends ServerFlags {
+  readonly wait: boolean;
+}
+
+export class AdminClient {
+  readonly #client: UnaryClient;
+  readonly #signal: AbortSignal;
+
+  constructor(client: UnaryClient, signal: AbortSignal) {
+    this.#client = client;
+    this.#signal = signal;
+  }
+
+  status(): Promise<StatusReply> {
+    return this.#call(adminService.status, {}, callTimeoutMs);
+  }
+
+  driveList(): Promise<DriveListReply> {
+    return this.#call(adminService.driveList, {}, callTimeoutMs);
+  }
+
+  driveAdd(node: number, path: string): Promise<DriveReply> {
+    return this.#call(adminService.driveAdd, { node, path }, driveTimeoutMs);
+  }
+
+  driveRemove(driveId: string, force: boolean): Promise<DriveReply> {
+    return this.#call(adminService.driveRemove, { driveId, force }, driveTimeoutMs);
+  }
+
+  driveReplace(oldDriveId: string, newPath: string): Promise<DriveReply> {
+    return this.#call(adminService.driveReplace, { oldDriveId, newPath }, driveTimeoutMs);
+  }
+
+  scrub(request: ScrubRequest): AsyncGenerator<ScrubProgress, void, void> {
+    return this.#stream(adminService.scrub, request);
+  }
+
+  fsck(request: FsckRequest): AsyncGenerator<FsckProgress, void, void> {
+    return this.#stream(adminService.fsck, request);
+  }
+
+  clientList(): Promise<ClientListReply> {
+    return this.#call(adminService.clientList, {}, callTimeoutMs);
+  }
+
+  clientEvict(client: string): Promise<ClientEvictReply> {
+    return this.#call(adminService.clientEvict, { client }, callTimeoutMs);
+  }
+
+  nodeList(): Promise<NodeListReply> {
+    return this.#call(adminService.nodeList, {}, callTimeoutMs);
+  }
+
+  async nodeDrain(number: number, undo: boolean): Promise<void> {
+    await this.#call(adminService.nodeDrain, { number, undo }, driveTimeoutMs);
+  }
+
+  async nodeRemove(number: number, force: boolean): Promise<void> {
+    await this.#call(adminService.nodeRemove, { number, force }, driveTimeoutMs);
+  }
+
+  /** Resolves with the bytes that still have to move. */
+  async rebalance(): Promise<number> {
+    return (await this.#call(adminService.rebalance, {}, driveTimeoutMs)).remainingBytes;
+  }
+
+  tierStatus(): Promise<TierReply> {
+    return this.#call(adminService.tierStatus, {}, callTimeoutMs);
+  }
+
+  tierSet(request: TierSetRequest): Promise<TierReply> {
+    return this.#call(adminService.tierSet, request, driveTimeoutMs);
+  }
+
+  tierFlush(): AsyncIterable<TierProgress> {
+    return this.#stream(adminService.tierFlush, {});
+  }
+
+  tierRemove(): AsyncIterable<TierProgress> {
+    return this.#stream(adminService.tierRemove, {});
+  }
+
+  warmup(path: string): AsyncIterable<TierProgress> {
+    return this.#stream(adminService.warmup, { path });
+  }
+
+  drill(sampleCount: number): AsyncIterable<TierProgress> {
+    return this.#stream(adminService.drill, { sampleCount });
+  }
+
+  shutdown(graceMs: number): Promise<ShutdownReply> {
+    return this.#call(adminService.shutdown, { graceMs }, callTimeoutMs + graceMs);
+  }
+
+  tokenCreate(request: TokenCreateRequest): Promise<TokenCreateReply> {
+    return this.#call(trustService.tokenCreate, request, callTimeoutMs);
+  }
+
+  async tokenList(): Promise<readonly Token[]> {
+    return (await this.#call(trustService.tokenList, {}, callTimeoutMs)).tokens;
+  }
+
+  async tokenRevoke(id: string): Promise<Token | null> {
+    return (await this.#call(trustService.tokenRevoke, { id }, callTimeoutMs)).record;
+  }
+
+  async enrolmentList(): Promise<readonly EnrolmentRecord[]> {
+    return (await this.#call(trustService.enrolmentList, {}, callTimeoutMs)).enrolments;
+  }
+
+  async enrolmentRevoke(id: string): Promise<EnrolmentRecord | null> {
+    return (await this.#call(trustService.enrolmentRevoke, { id }, callTimeoutMs)).enrolment;
+  }
+
+  authorityList(): Promise<AuthorityListReply> {
+    return this.#call(trustService.authorityList, {}, callTimeoutMs);
+  }
+
+  authorityRotate(request: AuthorityRotateRequest): Promise<AuthorityListReply> {
+    return this.#call(trustService.authorityRotate, request, callTimeoutMs);
+  }
+
+  audit(): AsyncGenerator<AuditReply, void, void> {
+    return this.#stream(trustService.audit, {});
+  }
+
+  #call<Request, Reply>(method: UnaryMethod<Request, Reply>, request: Request, timeoutMs: number): Promise<Reply> {
+    return this.#client.call(method, request, { timeoutMs, signal: this.#signal });
+  }
+
+  #stream<Request, Reply>(method: ServerStreamMethod<Request, Reply>, request: Request): AsyncGenerator<Reply, void, void> {
+    return this.#client.stream(method, request, { timeoutMs: Number.POSITIVE_INFINITY, signal: this.#signal });
+  }
+}
+
+/**
+ * Connects, does `work`, and disconnects. An unreachable server fails within a few seconds, naming
+ * the address. `mayAskAny`: then another server of its cluster answers.
+ */
+export async function withAdmin<T>(
+  server: ServerAddress,
+  ui: Pick<Ui, "signal">,
+  work: (admin: AdminClient) => Promise<T>,
+  { mayAskAny = false }: { readonly mayAskAny?: boolean } = {},
+): Promise<T> {
+  using clock = new SteadyClock(systemClock());
+  const options = { timeoutMs: connectTimeoutMs, signal: ui.signal };
+  const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, homedir(), server, options);
+  const parts = { clock, security: certificate?.security ?? null };
+  await using client = await (mayAskAny
+    ? UnaryClient.openAny(parts, certificate?.cluster ?? server, { ...options, headStartMs })
+    : UnaryClient.openAny(parts, server, options));
+  return await work(new AdminClient(client, ui.signal));
+}
+
+/** Gives this machine a new certificate if the cluster has other authorities now. */
+export async function followAuthorities(server: ServerAddress, ui: Pick<Ui, "signal">): Promise<void> {
+  using clock = new SteadyClock(systemClock());
+  const options = { timeoutMs: callTimeoutMs, signal: ui.signal };
+  await (await OwnCertificate.open({ clock, logger: silentLogger }, homedir(), server, options))?.follow(options);
+}

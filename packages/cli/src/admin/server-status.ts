@@ -1,0 +1,262 @@
+/**
+ * How the state of a server is shown to people: one line for `cfs status`, every figure for
+ * `cfs admin status`.
+ */
+import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/api";
+import { formatBytes, formatCount, formatDuration, shownText } from "@cfs/core";
+import type { HealthLevel, NodeDetails } from "@cfs/server";
+import { clientName, clientState, printWaits } from "../mount/mount-waits.ts";
+import type { Style, Ui } from "../output/output.ts";
+import { lagText } from "../tier/tier-status.ts";
+
+/** The server's own record behind the JSON tree; both ends are of one release. */
+export function detailsOf(status: StatusReply): NodeDetails {
+  return status.details as unknown as NodeDetails;
+}
+
+const styleByLevel: Readonly<Record<HealthLevel, Style>> = { ok: "green", warning: "yellow", critical: "red" };
+
+const wordByState: Readonly<Record<DriveState, string>> = {
+  DRIVE_UNKNOWN: "unknown",
+  DRIVE_ONLINE: "ok",
+  DRIVE_DRAINING: "draining",
+  DRIVE_FAILED: "failed",
+  DRIVE_MISSING: "missing",
+  DRIVE_REBUILDING: "rebuilding",
+  DRIVE_SUSPECT: "suspect",
+  DRIVE_AWAY: "away",
+};
+
+const styleByState: Readonly<Record<DriveState, Style>> = {
+  DRIVE_UNKNOWN: "yellow",
+  DRIVE_ONLINE: "green",
+  DRIVE_DRAINING: "yellow",
+  DRIVE_FAILED: "red",
+  DRIVE_MISSING: "red",
+  DRIVE_REBUILDING: "yellow",
+  DRIVE_SUSPECT: "yellow",
+  DRIVE_AWAY: "red",
+};
+
+/** Enough of an id to name a drive with. */
+export function shortId(driveId: string): string {
+  return driveId.slice(0, 8);
+}
+
+export function driveWord(state: DriveState): string {
+  return wordByState[state];
+}
+
+export function printDrives(drives: readonly Drive[], ui: Ui): void {
+  const right = (title: string) => ({ title, align: "right" as const });
+  const columns = [
+    right("node"),
+    { title: "drive" },
+    { title: "state" },
+    right("data"),
+    // Of the file system under the drive, whoever uses it; what cfs uses of it is in the table of
+    // space.
+    right("fs used"),
+    right("fs size"),
+    right("errors"),
+    { title: "path" },
+    { title: "" },
+  ];
+  ui.table(
+    columns,
+    drives.map((drive) => [
+      String(drive.node),
+      shortId(drive.driveId),
+      ui.paint(styleByState[drive.state], driveWord(drive.state)),
+      formatBytes(drive.fragmentBytes),
+      // A drive that is not there cannot be measured, which is not the same as empty.
+      ...(drive.capacityBytes === 0 ? ["?", "?"] : [formatBytes(drive.usedBytes), formatBytes(drive.capacityBytes)]),
+      formatCount(drive.readErrors + drive.writeErrors + drive.checksumErrors),
+      shownText(drive.path),
+      shownText(drive.reason),
+    ]),
+  );
+}
+
+const wordByRole: Readonly<Record<NodeRole, string>> = {
+  ROLE_UNKNOWN: "unknown",
+  ROLE_COORDINATES: "coordinates",
+  ROLE_VOTES: "votes",
+  ROLE_LEARNS: "stores data",
+};
+
+export function printNodes(nodes: readonly Node[], ui: Ui): void {
+  const right = (title: string) => ({ title, align: "right" as const });
+  const columns = [
+    right("node"),
+    { title: "state" },
+    { title: "role" },
+    { title: "address" },
+    right("serves"),
+    right("replicas"),
+    right("drives"),
+    { title: "labels" },
+  ];
+  ui.table(
+    columns,
+    nodes.map(({ number, state, role, address, leads, replicas, shards, drives, labels, isDraining }) => [
+      String(number),
+      state === "NODE_UP" ? ui.paint("green", "up") : ui.paint("red", "down"),
+      isDraining && role === "ROLE_LEARNS" ? "drains" : `${wordByRole[role]}${isDraining ? ", drains" : ""}`,
+      shownText(address),
+      `${leads} shard${leads === 1 ? "" : "s"}`,
+      `${replicas} of ${shards}`,
+      String(drives),
+      shownText(labels.join(" ")),
+    ]),
+  );
+}
+
+/** "2 drives, or 1 server, or 1 rack". */
+export function spareText({ protection, nodes }: NodeDetails): string {
+  const counted = (count: number, word: string): string => `${count === 0 ? "no" : count} ${word}${count > 1 ? "s" : ""}`;
+  const { domainLabel: label } = protection;
+  const larger = [
+    ...(nodes.length > 1 ? [[protection.nodes, "server"] as const] : []),
+    ...(label === null ? [] : [[protection.domains, label] as const]),
+  ];
+  const joint = (count: number): string => (count > 0 ? ", or " : ", and ");
+  return counted(protection.drives, "drive") + larger.map(([count, word]) => joint(count) + counted(count, word)).join("");
+}
+
+export function printWarnings(status: StatusReply, ui: Ui): void {
+  for (const warning of status.warnings) ui.print(`  ${ui.paint("yellow", "!")} ${shownText(warning)}`);
+}
+
+/** Health, room and who is connected, in a line or two. */
+export function printServerLine(address: string, status: StatusReply, ui: Ui): void {
+  const { health, reencode } = detailsOf(status);
+  const { capacityBytes, availableBytes, drives, connections, uptimeMs } = status;
+  const online = drives.filter(({ state }) => state === "DRIVE_ONLINE").length;
+  const parts = [
+    ui.paint(styleByLevel[health.level], health.level),
+    `${online} of ${drives.length} drives`,
+    `${formatBytes(availableBytes)} free of ${formatBytes(capacityBytes)}`,
+    `${connections} mount${connections === 1 ? "" : "s"}`,
+    `up ${formatDuration(uptimeMs / 1000)}`,
+    ...(reencode.waiting > 0 ? [`${formatCount(reencode.waiting)} segments to re-encode`] : []),
+  ];
+  ui.print(`server ${address}  ${parts.join("  ")}`);
+  printWarnings(status, ui);
+}
+
+/** Where every byte of the drives is; the lines add up to the total. */
+function printSpace(details: NodeDetails, ui: Ui): void {
+  const { space } = details;
+  const row = (name: string, bytes: number, meaning: string): string[] => [name, formatBytes(bytes), formatCount(bytes), meaning];
+  ui.table(
+    [{ title: "space" }, { title: "", align: "right" }, { title: "bytes", align: "right" }, { title: "" }],
+    [
+      row("live", space.liveBytes, "stored data that files use"),
+      row("pending delete", space.deadBytes, "stored data that no file uses any more"),
+      row("parity", space.parityBytes, "parity, checksums, tables and padding of fragments"),
+      row("journal", space.journalBytes, `all its copies; ${formatBytes(space.journalLiveBytes)} of file data in it are not packed yet`),
+      row("state", space.stateBytes, "copies of the namespace"),
+      row("other", space.otherBytes, "data that was just deleted, and files of other programs"),
+      ...(space.absentBytes === 0 ? [] : [row("absent", -space.absentBytes, "counted above, but on missing drives")]),
+      row("prepared", space.preparedBytes, "allocated for the next fragments and journal files, and ballast; counts as free"),
+      row("reserve", space.reserveBytes, "kept free for deletes, compaction and rebuild"),
+      row("free", space.freeBytes, "for new data and its parity"),
+      row("total", space.rawTotalBytes, "the file systems below the drives"),
+    ],
+  );
+}
+
+function rows(status: StatusReply, details: NodeDetails): string[][] {
+  const { journal, packing, segments, repair, reencode, reads, layout, memory, io } = details;
+  return [
+    ["cluster", `${status.clusterId}, ${formatCount(details.shards)} shard${details.shards === 1 ? "" : "s"}`],
+    ["node", `${status.nodeId}, cfs ${status.version}, up ${formatDuration(status.uptimeMs / 1000)}`],
+    ["files", `${formatCount(details.inodes)} inodes; free space for ${formatBytes(status.availableBytes)} of user data`],
+    ["redundancy", layout === null ? "none: no healthy drive" : `new data is stored ${layout.k}+${layout.m}`],
+    ["may fail now", spareText(details)],
+    ["not packed yet", `${formatBytes(packing.waitingBytes)} in ${formatCount(packing.waitingWrites)} writes; ${formatCount(packing.segmentsPacked)} segments packed since the start`],
+    ["journal", `${formatCount(journal.files)} files on ${journal.copies} drives, entry ${formatCount(journal.appliedIndex)}, ${formatBytes(journal.pendingBytes)} under way`],
+    ["segments", `${formatCount(segments.count)}, ${formatCount(segments.dead)} to be deleted; ${formatCount(segments.compacted)} compacted and ${formatCount(segments.dropped)} deleted since the start`],
+    ["repair", `${formatCount(repair.queued)} fragments waiting, ${formatCount(repair.repaired)} repaired (${formatBytes(repair.repairedBytes)})`],
+    ["re-encoded", `${formatCount(reencode.done)} segments (${formatBytes(reencode.bytes)}) since the start; ${formatCount(reencode.waiting)} waiting`],
+    ["reads", `${formatBytes(reads.bytes)}; ${formatCount(reads.degraded)} rebuilt from parity, ${formatCount(reads.checksumErrors)} wrong checksums`],
+    ["memory", `${formatBytes(memory.residentBytes)} resident`],
+    ["disk access", io.description],
+  ]; // prettier-ignore
+}
+
+export function printStatus(address: string, status: StatusReply, ui: Ui): void {
+  const details = detailsOf(status);
+  ui.print(`server ${address}  ${ui.paint(styleByLevel[details.health.level], details.health.level)}`);
+  printWarnings(status, ui);
+  for (const note of details.health.notes) ui.print(`  ${note}`);
+  ui.print();
+  ui.table(
+    [{ title: "" }, { title: "" }],
+    [...rows(status, details), ...(details.tier ? [["S3 tier", `${details.tier.url}: ${lagText(details.tier)}`]] : [])],
+  );
+  ui.print();
+  if (details.nodes.length > 1) {
+    printNodes(details.nodes, ui);
+    ui.print();
+  }
+  printDrives(status.drives, ui);
+  ui.print();
+  printSpace(details, ui);
+  printTransports(details, ui);
+  if (details.sessions.length === 0) return;
+  ui.print();
+  printClients(details.sessions, ui);
+  printWaits(status.waits, details.sessions, ui);
+}
+
+/** Counts the connections that have the same transport for the same reason. */
+function printTransports({ connections }: NodeDetails, ui: Ui): void {
+  if (connections === undefined || connections.count === 0) return;
+  const groups = [...Map.groupBy(connections.list, ({ transport, why }) => `${transport} ${why}`).values()];
+  ui.print();
+  ui.table(
+    [{ title: "transport" }, { title: "connections", align: "right" }, { title: "by fabric", align: "right" }, { title: "why" }],
+    groups.map((group) => [
+      shownText(group[0]?.transport ?? ""),
+      `${formatCount(group.length)} of ${formatCount(connections.count)}`,
+      formatBytes(group.reduce((sum, { fabricBytes }) => sum + fabricBytes, 0)),
+      shownText(group[0]?.why ?? ""),
+    ]),
+  );
+}
+
+export function printConnections(status: StatusReply, ui: Ui): void {
+  const { count = 0, list = [] } = detailsOf(status).connections ?? {};
+  ui.table(
+    ["to node", "from", "stream", "transport", "by fabric", "why"].map((title) => ({ title })),
+    list
+      .toSorted((one, other) => other.fabricBytes - one.fabricBytes)
+      .map(({ node, peer, service, transport, fabricBytes, why }) =>
+        [String(node), peer, service, transport, formatBytes(fabricBytes), why].map((text) => shownText(text)),
+      ),
+  );
+  if (count > list.length) ui.print(`and ${formatCount(count - list.length)} more`);
+}
+
+/** The mounts that have a session with a server. */
+export function printClients(clients: readonly Client[], ui: Ui): void {
+  ui.table(
+    [{ title: "mount" }, { title: "state" }, { title: "from" }, { title: "since" }, { title: "client" }],
+    clients.map((client) => [
+      clientName(client),
+      clientState(client),
+      client.peer,
+      formatDuration(client.connectedMs / 1000),
+      shortId(client.clientId),
+    ]),
+  );
+  // A server of an older release reports no detours.
+  for (const { host, mountpoint, detours = [] } of clients) {
+    for (const { toNode, relayNode } of detours)
+      ui.print(
+        `  ${ui.paint("yellow", "!")} ${clientName({ host, mountpoint })} reaches server ${toNode} only through server ${relayNode}`,
+      );
+  }
+}

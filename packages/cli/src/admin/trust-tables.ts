@@ -1,0 +1,40 @@
+/** Tokens and certificates as tables for people. */
+import type { EnrolmentRecord, Token, WireRole } from "@cfs/api";
+import { shownText } from "@cfs/core";
+import type { Ui } from "../output/output.ts";
+
+const wordByRole: Readonly<Record<WireRole, string>> = { ROLE_UNKNOWN: "unknown", ROLE_NODE: "node", ROLE_CLIENT: "client" };
+
+/** Seconds since 1970 as local date and time. */
+function dateText(sec: number): string {
+  const date = new Date(sec * 1000);
+  const two = (value: number): string => String(value).padStart(2, "0");
+  return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ${two(date.getHours())}:${two(date.getMinutes())}`;
+}
+
+export function printTokens(tokens: readonly Token[], nowSec: number, ui: Ui): void {
+  ui.table(
+    [{ title: "token" }, { title: "for" }, { title: "grants" }, { title: "until" }, { title: "state" }],
+    tokens.map(({ id, role, grants, until, usedBy }) => [
+      id,
+      wordByRole[role],
+      grants.join(","),
+      dateText(until),
+      usedBy === "" ? (until <= nowSec ? "expired" : "unused") : `used by ${usedBy.slice(0, 8)}`,
+    ]),
+  );
+}
+
+export function printEnrolments(enrolments: readonly EnrolmentRecord[], ui: Ui): void {
+  ui.table(
+    [{ title: "certificate" }, { title: "for" }, { title: "grants" }, { title: "since" }, { title: "machine" }, { title: "" }],
+    enrolments.map(({ id, role, grants, since, name, revoked }) => [
+      id.slice(0, 8),
+      wordByRole[role],
+      grants.join(","),
+      dateText(since),
+      shownText(name),
+      revoked === 0 ? "" : ui.paint("red", `revoked ${dateText(revoked)}`),
+    ]),
+  );
+}

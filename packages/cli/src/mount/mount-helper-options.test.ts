@@ -1,0 +1,81 @@
+import { expect, test } from "vitest";
+import { UsageError } from "../input/parse.ts";
+import { parseHelperArguments } from "./mount-helper-options.ts";
+
+test("mount(8) calls with source, mount point and options", () => {
+  expect(parseHelperArguments(["127.0.0.1:9400", "/mnt/cfs", "-o", "rw"])).toEqual({
+    server: { host: "127.0.0.1", port: 9400, others: [] },
+    mountpoint: "/mnt/cfs",
+    isRemount: false,
+    isFake: false,
+    readOnly: false,
+    allowOther: null,
+    dev: true,
+    suid: true,
+    cacheMode: "writethrough",
+    directWrites: true,
+    uid: null,
+    gid: null,
+    log: null,
+    logLevel: "info",
+    flagWords: [],
+  });
+});
+
+test("everything that fstab may say is taken in silence", () => {
+  const words = "defaults,auto,_netdev,nofail,x-systemd.automount,comment=home,default_permissions,dev,suid,rw,nonempty";
+  const request = parseHelperArguments(["[::1]:9400", "/mnt/a b", "-o", words]);
+  expect(request).toMatchObject({
+    server: { host: "::1", port: 9400, others: [] },
+    mountpoint: "/mnt/a b",
+    readOnly: false,
+    dev: true,
+    suid: true,
+    flagWords: [],
+  });
+});
+
+test.each([
+  ["ro", { readOnly: true }],
+  ["ro,rw", { readOnly: false }],
+  ["remount,ro,user_id=0,group_id=0", { isRemount: true, readOnly: true }],
+  ["nodev,nosuid", { dev: false, suid: false }],
+  ["allow_other", { allowOther: true }],
+  ["noallow_other", { allowOther: false }],
+  ["noatime,noexec,sync", { flagWords: ["noatime", "noexec", "sync"] }],
+  ["noatime,noexec,exec,relatime", { flagWords: ["exec", "relatime"] }],
+  ["user", { dev: false, suid: false, flagWords: ["noexec"] }],
+  ["user,exec,suid", { dev: false, suid: true, flagWords: ["exec"] }],
+  [
+    "uid=1000,gid=100,cache_mode=none,nodirect_writes,log=/var/log/a,log_level=debug",
+    { uid: 1000, gid: 100, cacheMode: "none", directWrites: false, log: "/var/log/a", logLevel: "debug" },
+  ],
+])("-o %s", (words, expected) => {
+  expect(parseHelperArguments(["h:1", "/m", "-o", words])).toMatchObject(expected);
+  expect(parseHelperArguments(["-o", words, "h:1", "/m"])).toMatchObject(expected);
+});
+
+test("flags of mount(8): sloppy, fake, read only, namespace, type", () => {
+  expect(parseHelperArguments(["h:1", "/m", "-sfnv", "-N", "1", "-t", "fuse.cfs", "-o", "made-up"])).toMatchObject({ isFake: true });
+  expect(parseHelperArguments(["h:1", "/m", "-r"])).toMatchObject({ readOnly: true });
+});
+
+test.each([
+  [["h:1", "/m", "-o", "made-up"], 'unknown mount option "made-up"'],
+  [["h:1", "/m", "-o", "auto_unmount"], 'mount option "auto_unmount" is refused: a mount whose process has ended stays'],
+  [
+    ["h:1", "/m", "-o", "ro,context=system_u:object_r:nfs_t"],
+    'mount option "context=system_u:object_r:nfs_t" is refused: cfs sets no labels',
+  ],
+  [["h:1", "/m", "-o", "user_id=1000"], "uid= says whose the files are"],
+  [["h:1", "/m", "-o", "cache_mode=fast"], "cache_mode=fast is not one of writethrough, writeback, none"],
+  [["h:1", "/m", "-o", "uid=joe"], '"joe" is not a whole number'],
+  [["h:1"], "expected HOST:PORT and MOUNTPOINT"],
+  [["h:1", "/m", "/n"], "expected HOST:PORT and MOUNTPOINT"],
+  [["h:1", "/m", "-o"], "-o needs a value"],
+  [["h:1", "/m", "--bind"], "unknown flag --bind"],
+  [["not an address", "/m"], "is not an address"],
+])("%j is refused", (args, message) => {
+  expect(() => parseHelperArguments(args)).toThrow(UsageError);
+  expect(() => parseHelperArguments(args)).toThrow(message);
+});

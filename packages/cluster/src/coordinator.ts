@@ -1,0 +1,381 @@
+/**
+ * The leader of the first shard decides which node serves which shard, one epoch after the other.
+ *
+ *   offer   all nodes leave the last epoch, and report their replicas
+ *   lead    each node takes over its shards
+ *   serve   when all of them have: each node opens its engine
+ *   beat    until a node fails, or other leaders would be better
+ *
+ * Invariant: nobody serves in an epoch before all earlier epochs have lost all shards. Nothing here
+ * is stored, and no timeout decides about safety.
+ */
+import { CfsError, Periodic, waitAtMost } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import { clientsOf, epochsPerTerm, firstGroup } from "@cfs/engine";
+import type { Replicas, Roster } from "@cfs/engine";
+import { basisOf } from "./epoch-calls.ts";
+import type { Beat, EpochCalls, Offer, Pulse, ReplicaView } from "./epoch-calls.ts";
+import type { CallStreams } from "./peers/call-streams.ts";
+import { prefer, replaceLeaders, spreadLeaders } from "./replicas/leader-plan.ts";
+import type { ShardChoice } from "./replicas/leader-plan.ts";
+import { ReplicaOverview } from "./replicas/replica-overview.ts";
+import { chooseVoters, metadataNodesMax } from "./replicas/replica-plan.ts";
+import { Rest } from "./rest.ts";
+
+export interface CoordinatorParts {
+  readonly replicas: Replicas;
+  readonly streams: Pick<CallStreams, "call" | "reset">;
+  readonly isUp: (node: number) => boolean;
+  /** The node has been down for the whole grace time. */
+  readonly isLost: (node: number) => boolean;
+  /** A new epoch would interrupt a command of an operator. */
+  readonly isBusy: () => boolean;
+  /** Stands still while this process does. */
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const beatMs = 250;
+/** In a large cluster, a node that has only the first shard gets one in so many beats. */
+const storageBeatStride = 4;
+/** A node that does not answer a beat in this time loses its shards. */
+const silenceMs = 1_500;
+/** The offers of the last nodes may come so much later than those of most. */
+const stragglerMs = 250;
+/** For the first attempt to take the shards over. Later ones get more. */
+const leadMs = 4_000;
+/** A better roster must stay the same for so long, so that one epoch does for many changes. */
+const steadyMs = 1_000;
+const restMs = 2_000;
+const retryMs = 100;
+
+/** One epoch, as the coordinator follows it. */
+interface Round extends Roster {
+  readonly overview: ReplicaOverview;
+  /** The last answer of each node that answers. */
+  readonly pulses: Map<number, Pulse>;
+  readonly asking: Set<number>;
+  /** The last beat that each node has answered, as text. A beat grows with the cluster. */
+  readonly told: Map<number, string>;
+  readonly ended: PromiseWithResolvers<string>;
+  isServing: boolean;
+  /** What the coordinator has found at its last looks, and since when. */
+  found: { readonly text: string; readonly sinceMs: number; isLogged: boolean };
+}
+
+export class Coordinator {
+  readonly #parts: CoordinatorParts;
+  readonly #rests = new Map<number, Rest>();
+  readonly #runs: Periodic;
+  readonly #beats: Periodic;
+  #round: Round | null = null;
+  #epoch = 0;
+  /** The leaders that the next epoch should have. */
+  #wanted: readonly number[] = [];
+  #failureCount = 0;
+  #beatCount = 0;
+  #isClosed = false;
+  /** Why the last epoch did not begin; empty when it did. */
+  problem = "";
+
+  constructor(parts: CoordinatorParts) {
+    this.#parts = parts;
+    this.#runs = new Periodic(parts, { intervalMs: 0, failure: "coordinating the nodes failed" }, () => this.#run());
+    this.#beats = new Periodic(parts, { intervalMs: beatMs, failure: "asking the nodes failed" }, () => this.#beat());
+  }
+
+  /** Null between two epochs, and on other nodes. */
+  get overview(): ReplicaOverview | null {
+    return this.#round?.overview ?? null;
+  }
+
+  /** All nodes of the epoch take mounts. */
+  get isServing(): boolean {
+    return this.#round?.isServing === true;
+  }
+
+  /** Coordinates whenever this node leads the first shard. */
+  start(): void {
+    this.#runs.start();
+  }
+
+  async #run(): Promise<void> {
+    const { replicas, clock, logger } = this.#parts;
+    if (this.#round === null && replicas.leader !== replicas.self) {
+      this.problem = "";
+      return replicas.changed(beatMs);
+    }
+    try {
+      const round = this.#round ?? (await this.begin());
+      const reason = await round.ended.promise;
+      if (!this.#isClosed) logger.info("the epoch ends", { epoch: round.epoch, reason });
+      this.#round = null;
+    } catch (reason) {
+      this.#round = null;
+      const { text } = CfsError.from(reason);
+      if (text !== this.problem && !this.#isClosed) logger.warn("the nodes do not serve yet", { reason: text });
+      this.problem = text;
+      await new Promise<void>((resolve) => void clock.after(retryMs, resolve));
+    }
+  }
+
+  /** Resolves when all nodes serve. */
+  async begin(): Promise<Round> {
+    const { replicas, logger } = this.#parts;
+    const epoch = this.#nextEpoch();
+    const offers = await this.#offers(epoch);
+    if (this.#isClosed) throw new CfsError("AGAIN", "this node stops");
+    const owners = replaceLeaders(replicas.groups.map((group) => this.#choiceFor(group - 1, offers)));
+    const overview = new ReplicaOverview(owners, () => basisOf(replicas.map?.mapEpoch ?? 0, this.#view()));
+    const found = { text: "", sinceMs: 0, isLogged: false };
+    const round: Round = {
+      epoch,
+      owners,
+      overview,
+      found,
+      pulses: new Map(),
+      asking: new Set(),
+      told: new Map(),
+      ended: Promise.withResolvers(),
+      isServing: false,
+    };
+    this.#round = round;
+    this.#wanted = [];
+    this.#beats.start();
+    const reason = await Promise.race([round.ended.promise, this.#open(round)]);
+    if (reason !== undefined) throw new CfsError("AGAIN", reason);
+    round.isServing = true;
+    this.#failureCount = 0;
+    this.problem = "";
+    logger.info("this node coordinates", { node: replicas.self, epoch, serving: [...new Set(owners)].join() });
+    this.#beat();
+    return round;
+  }
+
+  #nextEpoch(): number {
+    const { term, driver } = this.#parts.replicas;
+    const epoch = Math.max(this.#epoch + 1, term * epochsPerTerm);
+    if (epoch < (term + 1) * epochsPerTerm) return (this.#epoch = epoch);
+    driver.steer(firstGroup, (raft) => raft.resign());
+    throw new CfsError("AGAIN", `term ${term} has no more epochs`);
+  }
+
+  #call<Name extends keyof EpochCalls>(
+    node: number,
+    epoch: number,
+    name: Name,
+    ...args: Parameters<EpochCalls[Name]>
+  ): Promise<Awaited<ReturnType<EpochCalls[Name]>>> {
+    return this.#parts.streams.call(node, epoch, name, args) as Promise<Awaited<ReturnType<EpochCalls[Name]>>>;
+  }
+
+  get #up(): readonly number[] {
+    const { replicas, isUp } = this.#parts;
+    const members = (replicas.map?.nodes ?? []).filter(({ state }) => state !== "removed").map(({ number }) => number);
+    return [...new Set([...members.filter(isUp), replicas.self])];
+  }
+
+  #restOf(node: number): Rest {
+    const rest = this.#rests.get(node) ?? new Rest(this.#parts.clock, restMs);
+    this.#rests.set(node, rest);
+    return rest;
+  }
+
+  async #offers(epoch: number): Promise<ReadonlyMap<number, Offer>> {
+    const { clock, replicas, streams } = this.#parts;
+    const offers = new Map<number, Offer>();
+    const most = Promise.withResolvers<void>();
+    const asked = this.#up;
+    const ask = async (node: number): Promise<void> => {
+      offers.set(node, await this.#call(node, epoch, "offer"));
+      if (2 * offers.size > asked.length) most.resolve();
+    };
+    const all = Promise.allSettled(asked.map(ask));
+    await waitAtMost(clock, silenceMs, Promise.race([all, most.promise]));
+    await waitAtMost(clock, this.problem === "" && this.#wanted.length === 0 ? stragglerMs : silenceMs, all);
+    for (const node of asked) if (!offers.has(node)) streams.reset(node);
+    if (replicas.leader !== replicas.self) throw new CfsError("AGAIN", "this node does not lead the first shard any more");
+    return offers;
+  }
+
+  /** The replica with the newest log knows the voters. */
+  #choiceFor(shard: number, offers: ReadonlyMap<number, Offer>): ShardChoice {
+    const { replicas, isUp } = this.#parts;
+    if (shard === 0) return { leader: replicas.self, fit: [replicas.self] };
+    const viewOf = (node: number): ReplicaView | undefined => offers.get(node)?.replicas[shard] ?? undefined;
+    const [best] = [...offers.keys()]
+      .flatMap((node) => viewOf(node) ?? [])
+      .toSorted((one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex);
+    if (best === undefined) throw new CfsError("UNREACHABLE", `no server that has shard ${shard} can be reached`);
+    const { voters } = best;
+    const able = voters.filter((node) => viewOf(node)?.voters.includes(node) === true);
+    if (able.length === 0 || 2 * voters.filter(isUp).length < voters.length) {
+      const missing = voters.filter((node) => !offers.has(node)).join(", ");
+      throw new CfsError(
+        "UNREACHABLE",
+        `shard ${shard} needs a majority of the servers ${voters.join(", ")}, and ${missing} cannot be reached`,
+      );
+    }
+    const fit = prefer(
+      able,
+      (node) => offers.get(node)?.isResting === false && !this.#restOf(node).isOn,
+      (node) => node === this.#wanted[shard],
+      (node) => viewOf(node)?.lastTerm === best.lastTerm,
+      (node) => viewOf(node)?.isLeader === true,
+      (node) => viewOf(node)?.lastIndex === best.lastIndex,
+      (node) => replicas.map?.nodes[node - 1]?.state === "ok",
+    );
+    return { leader: fit.length === 1 ? (fit[0] as number) : 0, fit };
+  }
+
+  async #open(round: Round): Promise<void> {
+    const { replicas, clock } = this.#parts;
+    const { epoch, owners } = round;
+    const nodes = [...new Set(owners)];
+    const late = new Set(nodes);
+    // A node without shards may still lead some, and has to give them away.
+    for (const node of this.#up) if (!late.has(node)) this.#call(node, epoch, "lead", owners).catch(() => undefined);
+    const leading = this.#each(round, (node) => this.#call(node, epoch, "lead", owners).then(() => late.delete(node)));
+    await (replicas.isOnlyVoter ? leading : waitAtMost(clock, leadMs * Math.min(++this.#failureCount, 8), leading));
+    for (const node of late) this.#blame(round, node, "has not got its shards in time");
+    if (late.size > 0) throw new CfsError("AGAIN", "some shards have no leader");
+    // No later coordinator has begun before all nodes led, so its epoch will take their shards.
+    await replicas.driver.readIndex(firstGroup);
+    if (replicas.term !== Math.floor(epoch / epochsPerTerm)) throw new CfsError("AGAIN", "the first shard has another leader");
+    const clientIds = await clientsOf(replicas.machine(firstGroup).state);
+    if (this.#round !== round) throw new CfsError("AGAIN", "the epoch has ended");
+    await this.#each(round, (node) => this.#call(node, epoch, "serve", clientIds, replicas.map?.mapEpoch ?? 0));
+  }
+
+  async #each(round: Round, call: (node: number) => Promise<unknown>): Promise<void> {
+    const tryAt = (node: number): Promise<unknown> =>
+      call(node).catch((reason: unknown) => {
+        if (node !== this.#parts.replicas.self) this.#blame(round, node, `cannot serve: ${CfsError.from(reason).text}`);
+        throw reason;
+      });
+    await Promise.all([...new Set(round.owners)].map(tryAt));
+  }
+
+  #blame(round: Round, node: number, what: string): void {
+    round.pulses.delete(node);
+    round.told.delete(node);
+    if (round !== this.#round || !round.owners.includes(node)) return;
+    if (node !== this.#parts.replicas.self) this.#restOf(node).begin();
+    round.ended.resolve(`server ${node} ${what}`);
+  }
+
+  /** A stream to the node broke, or membership has declared it dead. */
+  nodeDown(node: number): void {
+    if (this.#round !== null) this.#blame(this.#round, node, "is down");
+  }
+
+  /** This node has left the epoch. */
+  left(epoch: number): void {
+    if (this.#round?.epoch === epoch) this.#round.ended.resolve("this node has lost a shard");
+  }
+
+  #view(): Omit<Beat, "shares"> {
+    const { replicas, isUp, isLost } = this.#parts;
+    const { nodes = [] } = replicas.map ?? {};
+    const voters = chooseVoters({ nodes, voters: replicas.voters, leader: replicas.self, isUp, isLost });
+    return { up: this.#up, lost: nodes.map(({ number }) => number).filter(isLost), voters };
+  }
+
+  #beat(): void | "done" {
+    const round = this.#round;
+    if (round === null) return "done";
+    // A node that is alone has nothing to change.
+    if ((this.#parts.replicas.map?.nodes.length ?? 0) < 2) return;
+    const beat = round.isServing ? { ...this.#view(), shares: round.overview.shares } : null;
+    const text = JSON.stringify(beat);
+    const nodes = new Set([...this.#up, ...round.owners]);
+    this.#beatCount++;
+    for (const node of nodes) {
+      const onlyStores = nodes.size > metadataNodesMax && (beat?.shares[node]?.replicas ?? 0) <= 1 && !round.owners.includes(node);
+      if (round.asking.has(node) || (onlyStores && (this.#beatCount + node) % storageBeatStride !== 0)) continue;
+      this.#ask(round, node, beat, text).catch(() => this.#blame(round, node, "does not answer"));
+    }
+    if (beat !== null) this.#review(round, beat);
+  }
+
+  async #ask(round: Round, node: number, beat: Beat | null, text: string): Promise<void> {
+    const { clock, streams } = this.#parts;
+    const cancel = clock.after(silenceMs * Math.max(1, this.#failureCount), () => {
+      if (round === this.#round) streams.reset(node);
+    });
+    round.asking.add(node);
+    try {
+      const releases = round.overview.releasesOf(node, round.pulses.get(node)?.held ?? []);
+      const pulse = await this.#call(node, round.epoch, "beat", round.told.get(node) === text ? null : beat, releases);
+      round.told.set(node, text);
+      round.pulses.set(node, pulse);
+      if (pulse.replicas !== null) round.overview.note(node, pulse.replicas);
+      if (pulse.hasLeft && round.owners.includes(node)) round.ended.resolve(`server ${node} has left`);
+    } finally {
+      round.asking.delete(node);
+      cancel();
+    }
+  }
+
+  /** The nodes that should serve. Of two that cannot reach each other, only one can. */
+  #healthy({ pulses, owners, overview }: Round): ReadonlySet<number> {
+    const { self } = this.#parts.replicas;
+    const unreached = (node: number): readonly number[] => pulses.get(node)?.unreached ?? [];
+    // A node that has just come back is not reached by all yet, and must not displace them.
+    const costOf = (node: number): number => unreached(node).length + (owners.includes(node) ? 0 : pulses.size);
+    const voters = new Set(overview.shards.flatMap((shard) => shard.voters));
+    const others = [...pulses.keys()]
+      .filter((node) => voters.has(node))
+      .toSorted((one, other) => costOf(one) - costOf(other) || one - other);
+    const healthy = new Set<number>();
+    for (const node of others) {
+      if (pulses.get(node)?.isResting === true) continue;
+      if ([self, ...healthy].every((other) => !unreached(node).includes(other) && !unreached(other).includes(node))) healthy.add(node);
+    }
+    return healthy;
+  }
+
+  /** Ends the epoch when another roster is better. */
+  #review(round: Round, beat: Beat): void {
+    const { clock, logger, isBusy, replicas } = this.#parts;
+    const { overview, owners } = round;
+    const { shards } = overview;
+    if (shards.length < owners.length) return;
+    const healthy = this.#healthy(round);
+    const wanted = spreadLeaders(
+      shards.map(({ shard, fit }) => {
+        const leader = owners[shard] as number;
+        const left = fit.filter((node) => healthy.has(node) && (node === leader || !this.#restOf(node).isOn));
+        return { leader, fit: shard === 0 || left.length === 0 ? [leader] : left };
+      }),
+    );
+    const losers = owners.filter((node, shard) => node !== wanted[shard]);
+    const isReady = overview.isCurrent && !shards.some(({ isMoving }) => isMoving);
+    const text = JSON.stringify([wanted, beat.up, beat.voters, isReady]);
+    if (text !== round.found.text) round.found = { text, sinceMs: clock.monotonicMs(), isLogged: false };
+    const isSteady = clock.monotonicMs() - round.found.sinceMs >= steadyMs * (isReady ? 1 : 60);
+    if (losers.some((node) => !healthy.has(node)) || (losers.length > 0 && isSteady && !isBusy())) {
+      this.#wanted = wanted;
+      round.ended.resolve(`${losers.length} shards get other leaders`);
+    } else if (
+      losers.length === 0 &&
+      isReady &&
+      !round.found.isLogged &&
+      beat.up.every((node) => round.pulses.has(node) && !this.#restOf(node).isOn)
+    ) {
+      round.found.isLogged = true;
+      logger.info("all shards have their replicas", {
+        epoch: round.epoch,
+        voters: replicas.voters.join(),
+        up: beat.up.join(),
+        serving: [...new Set(owners)].join(),
+      });
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#round?.ended.resolve("this node stops");
+    await Promise.all([this.#beats.close(), this.#runs.close()]);
+  }
+}

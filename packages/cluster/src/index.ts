@@ -1,0 +1,23 @@
+/** Several nodes as one file system: their links, their replicas, and the coordinator. */
+export type { Served } from "./duty.ts";
+export { enter } from "./enrolment.ts";
+export type { Enrolment, JoinOptions } from "./enrolment.ts";
+export type { Beat } from "./epoch-calls.ts";
+export { ClusterDrives } from "./maintenance/cluster-drives.ts";
+export type { MoveDetails } from "./maintenance/cluster-drives.ts";
+export { ClusterNodes } from "./maintenance/cluster-nodes.ts";
+export type { DrainDetails } from "./maintenance/cluster-nodes.ts";
+export { NodeReports } from "./maintenance/node-reports.ts";
+export type { ConnectionDetails } from "./maintenance/node-reports.ts";
+export { Members } from "./members.ts";
+export type { MembersParts } from "./members.ts";
+export { NodeBook } from "./node-book.ts";
+export type { NodeCard } from "./node-book.ts";
+export { JournalMarks } from "./peers/journal-marks.ts";
+export { Neighbours } from "./peers/neighbours.ts";
+export { PeerLinks } from "./peers/peer-links.ts";
+export { mustHaveNoTwin } from "./peers/twin-check.ts";
+export { ReplicaOverview } from "./replicas/replica-overview.ts";
+export { callsOfNode, enterBy } from "./serving-calls.ts";
+export type { OwnCalls, ServingCalls, ServingCallsParts } from "./serving-calls.ts";
+export { Serving } from "./serving.ts";

@@ -1,0 +1,246 @@
+/**
+ * The drives of all nodes, for the coordinator: it lists, adds, removes and replaces them.
+ *
+ * It changes only the table of drives. The healer moves the fragments, and each node moves its own
+ * journal and state.
+ * Invariants: a drive takes fragments only after the table has it. It leaves the table only after
+ * nothing needs it, unless it is lost or somebody forces that.
+ */
+import { maintenanceService } from "@cfs/api";
+import type { Drive } from "@cfs/api";
+import { CfsError, Periodic } from "@cfs/core";
+import type { Clock, ErrorCode, Logger, Serial } from "@cfs/core";
+import type { DriveSet, Member, NodeCalls } from "@cfs/drives";
+import { blankDrive, driveName, memberNamed, takesData } from "@cfs/drives";
+import type { Census, Engine } from "@cfs/engine";
+import type { DriveRecord, FragmentPlace } from "@cfs/namespace";
+import type { Damage } from "@cfs/storage";
+import type { NodeBook } from "../node-book.ts";
+import { mustBeReadable, whyNeeded } from "./drive-removal.ts";
+import type { NodeReports } from "./node-reports.ts";
+
+/** A drive that comes or goes, and how far its fragments have followed. */
+export interface MoveDetails {
+  readonly driveId: string;
+  readonly node: number;
+  readonly kind: "remove" | "replace";
+  /** Fragments that still lie on the drive, or lay there and are not yet elsewhere. */
+  readonly remainingFragments: number;
+  readonly totalFragments: number;
+}
+
+export interface ClusterDrivesParts {
+  readonly engine: Pick<Engine, "table" | "segments" | "overview" | "capacity">;
+  readonly self: number;
+  /** The drives of this node. */
+  readonly driveSet: DriveSet;
+  readonly reports: NodeReports;
+  readonly calls: NodeCalls;
+  readonly book: NodeBook;
+  /** Drives and nodes leave one after the other, because each check counts on the rest. */
+  readonly turns: Serial;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const lookMs = 250;
+const arrivalLooks = 40;
+/** A new drive gets its journal files first. */
+const openTimeoutMs = 100_000;
+const damagedMax = 10_000;
+
+export class ClusterDrives {
+  readonly #parts: ClusterDrivesParts;
+  /** By index: the drives whose fragments go elsewhere. */
+  readonly #moves = new Map<number, Omit<MoveDetails, "remainingFragments">>();
+  /** Places that were counted as damaged: many reads of one bad sector are one error. */
+  readonly #damaged = new Set<string>();
+  readonly #looks: Periodic;
+
+  constructor(parts: ClusterDrivesParts) {
+    this.#parts = parts;
+    parts.engine.overview.onDamaged = (place, code) => this.#countError(place, code);
+    this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "removing an empty drive failed" }, () => this.#look());
+    this.#looks.start(0);
+  }
+
+  /** A scrub has found a fragment wrong. */
+  noteDamage({ segment, fragment, reason }: Damage): void {
+    const place = segment.places[fragment];
+    if (place !== undefined) this.#countError(place, reason.code);
+  }
+
+  #countError(place: FragmentPlace, code: ErrorCode): void {
+    const { engine, reports } = this.#parts;
+    if (place.container === 0 || !["CORRUPT", "IO", "NOT_FOUND"].includes(code)) return;
+    const key = `${place.drive}/${place.container}/${place.offsetBytes}`;
+    if (this.#damaged.has(key)) return;
+    if (this.#damaged.size >= damagedMax) this.#damaged.clear();
+    this.#damaged.add(key);
+    reports.noteError(engine.table.records[place.drive]?.id ?? "", code === "IO" ? "readErrors" : "checksumErrors");
+  }
+
+  get members(): readonly Member[] {
+    const present = this.#parts.engine.table.records.filter(({ state }) => state !== "removed");
+    const { census } = this.#parts.engine.overview;
+    return present.map((record) => this.#member(record, census)).toSorted((one, other) => one.node - other.node);
+  }
+
+  #member(record: DriveRecord, census: Census = this.#parts.engine.overview.census): Member {
+    const { engine, reports } = this.#parts;
+    const { index, id, node } = record;
+    const reported = reports.of(node)?.drives.find(({ driveId }) => driveId === id) ?? blankDrive(id, node);
+    const { totalBytes = 0, freeBytes = 0, reserveBytes = 0 } = engine.capacity.report.drives.find(({ drive }) => drive === index) ?? {};
+    return {
+      ...reported,
+      ...this.#stateOf(record, reported),
+      index,
+      capacityBytes: totalBytes,
+      usedBytes: totalBytes - freeBytes,
+      reservedBytes: reserveBytes,
+      fragmentBytes: census.loadOf(index).bytes,
+    };
+  }
+
+  #stateOf({ index, node, state }: DriveRecord, reported: Drive): Pick<Drive, "state" | "reason"> {
+    const { engine, reports } = this.#parts;
+    if (!reports.nodes.includes(node)) return { state: "DRIVE_AWAY", reason: "its server does not answer" };
+    if (reported.state === "DRIVE_FAILED" || reported.state === "DRIVE_MISSING") return reported;
+    if (state === "draining") return { state: "DRIVE_DRAINING", reason: "its data is moved to the other drives" };
+    if (engine.table.nodes[node - 1]?.state === "draining") return { state: "DRIVE_DRAINING", reason: "its server takes no data" };
+    if (reported.state !== "DRIVE_UNKNOWN") return reported;
+    return engine.segments.isHere(index)
+      ? { state: "DRIVE_ONLINE", reason: "" }
+      : { state: "DRIVE_MISSING", reason: "its server does not have it" };
+  }
+
+  get moves(): readonly MoveDetails[] {
+    this.#findMoves();
+    const { census } = this.#parts.engine.overview;
+    return [...this.#moves].map(([index, move]) => {
+      const remainingFragments = census.loadOf(index).fragments;
+      return { ...move, remainingFragments, totalFragments: Math.max(move.totalFragments, remainingFragments) };
+    });
+  }
+
+  /** Takes a directory into service. `node` may be 0 where there is only one. */
+  add(node: number, path: string): Promise<Member> {
+    const { engine, self, turns } = this.#parts;
+    const nodes = engine.table.nodes.filter(({ state }) => state !== "removed");
+    if (node === 0 && nodes.length > 1)
+      throw new CfsError(
+        "INVALID",
+        `this cluster has ${nodes.length} servers; say which one has ${path}: --node NUMBER; see: cfs admin node list`,
+      );
+    return turns.run(() => this.#add(node === 0 ? self : node, path));
+  }
+
+  async #add(node: number, path: string): Promise<Member> {
+    const { engine, self, driveSet, calls, book, reports } = this.#parts;
+    if (node !== self) book.node(node);
+    const drive =
+      node === self
+        ? await driveSet.add(path)
+        : (await calls.call(node, maintenanceService.openDrive, { path, node }, openTimeoutMs)).drive;
+    if (drive === null) throw new CfsError("CORRUPT", `server ${node} has named no drive for ${path}`);
+    const record = await book.enterDrive(drive.driveId, node);
+    await Promise.all([engine.table.follow(), reports.ask(node)]);
+    // Another node shows its new drive with its next sign of life.
+    for (let look = 0; look < arrivalLooks && !engine.segments.isHere(record.index); look++) {
+      await new Promise<void>((resolve) => void this.#parts.clock.after(lookMs, resolve));
+    }
+    await engine.capacity.refresh();
+    return this.#member(record);
+  }
+
+  /**
+   * Empties the drive and forgets it. With `force`, or when the drive is lost, forgets it at once
+   * and rebuilds what it held. The work goes on in the background.
+   */
+  remove(word: string, force: boolean): Promise<Member> {
+    const { engine, turns } = this.#parts;
+    return turns.run(async () => {
+      const census = await engine.overview.current();
+      const { members } = this;
+      const member = memberNamed(members, word);
+      const name = driveName(member, members);
+      if (!members.some((one) => one !== member && one.node === member.node && takesData(one)))
+        throw new CfsError("INVALID", `the server of ${name} has no other healthy drive; add another first: cfs admin drive add DIR`);
+      const isHere = engine.segments.isHere(member.index);
+      if (force && isHere && (census.tolerance?.drives ?? 1) < 1)
+        throw new CfsError("INVALID", `${name} may hold the only copy of data; remove it without --force`);
+      if (!force && !isHere) mustBeReadable(census, name, `cfs admin drive remove --force ${word}`);
+      const facts = { table: engine.segments.table, census, spaces: engine.capacity.report.drives };
+      const why = force || !takesData(member) ? null : whyNeeded(facts, ({ index }) => index === member.index);
+      if (why !== null) {
+        const next =
+          "add a drive first (cfs admin drive add DIR), replace this one (cfs admin drive replace), or accept less redundancy with --force";
+        throw new CfsError("INVALID", `${why}; ${next}`);
+      }
+      await this.#leave(member, "remove", force || !isHere);
+      return this.members.find(({ index }) => index === member.index) ?? member;
+    });
+  }
+
+  /**
+   * Puts a new drive of the same node in the place of another. If the directory holds the very
+   * drive that is to be replaced, that drive is back, and nothing moves.
+   */
+  replace(word: string, path: string): Promise<Member> {
+    const { engine, turns } = this.#parts;
+    return turns.run(async () => {
+      const member = memberNamed(this.members, word);
+      if (takesData(member) && member.path === path)
+        throw new CfsError("INVALID", `${path} is already in use as drive ${member.driveId}; choose another directory`);
+      if (this.#moves.has(member.index))
+        throw new CfsError("BUSY", `drive ${member.driveId} is already being moved or rebuilt; see: cfs admin status`);
+      const added = await this.#add(member.node, path);
+      if (added.driveId === member.driveId) return added;
+      const { unreadableBytes } = await engine.overview.current();
+      const isLost = ["DRIVE_FAILED", "DRIVE_MISSING"].includes(member.state) && !engine.segments.isHere(member.index);
+      // A lost drive that data may depend on stays in the table, so that it can come back.
+      await this.#leave(member, "replace", isLost && unreadableBytes === 0);
+      return added;
+    });
+  }
+
+  async #leave({ index, driveId, node }: Member, kind: MoveDetails["kind"], isAtOnce: boolean): Promise<void> {
+    const totalFragments = this.#parts.engine.overview.census.loadOf(index).fragments;
+    await this.#setState(index, isAtOnce ? "removed" : "draining");
+    this.#moves.set(index, { driveId, node, kind, totalFragments });
+  }
+
+  async #setState(index: number, state: "draining" | "removed"): Promise<void> {
+    const { book, engine, reports } = this.#parts;
+    const { node } = await book.setDriveState(index, state);
+    await Promise.all([engine.table.follow(), reports.ask(node)]);
+  }
+
+  /** Finds the moves that came with the removal of a node, or that an earlier term has begun. */
+  #findMoves(): void {
+    const { table, overview } = this.#parts.engine;
+    for (const { index, id, node, state } of table.records) {
+      const isGoing = state === "draining" || (state === "removed" && !overview.isEmpty(index));
+      if (!isGoing || this.#moves.has(index)) continue;
+      this.#moves.set(index, { driveId: id, node, kind: "remove", totalFragments: overview.census.loadOf(index).fragments });
+    }
+  }
+
+  async #look(): Promise<void> {
+    this.#findMoves();
+    const { engine, reports, logger } = this.#parts;
+    for (const { index, id, node, state } of engine.table.records) {
+      if (!this.#moves.has(index) || !engine.overview.isEmpty(index)) continue;
+      if (state === "draining") {
+        if (reports.of(node)?.releasedIds.includes(id) !== true) continue;
+        await this.#setState(index, "removed");
+        logger.info("a drive is empty and was removed", { drive: id, node });
+      }
+      this.#moves.delete(index);
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#looks.close();
+  }
+}

@@ -1,0 +1,166 @@
+/**
+ * The nodes of the cluster, for the coordinator: it drains and removes them, and knows how
+ * many of them the log can lose.
+ *
+ * A drain is only a state in the table of nodes, so it goes on after a fail-over.
+ * Invariant: a node is reported as safe to switch off only when it has no fragment and no vote, and
+ * all file data that was in the log while it voted is in segments.
+ */
+import { CfsError, Periodic } from "@cfs/core";
+import type { Clock, Logger, Serial } from "@cfs/core";
+import type { Engine, Replicas } from "@cfs/engine";
+import { failureDomains, firstGroup } from "@cfs/engine";
+import type { NodeBook } from "../node-book.ts";
+import type { ReplicaOverview } from "../replicas/replica-overview.ts";
+import { mustBeReadable, whyNeeded } from "./drive-removal.ts";
+import type { NodeReports } from "./node-reports.ts";
+
+export interface DrainDetails {
+  readonly node: number;
+  /** Of fragments that still lie on the node. */
+  readonly remainingBytes: number;
+  readonly hasVotes: boolean;
+  /** Nothing depends on the node any more. */
+  readonly isSafe: boolean;
+}
+
+export interface ClusterNodesParts {
+  readonly engine: Pick<Engine, "table" | "segments" | "overview" | "capacity">;
+  readonly replicas: Pick<Replicas, "voters" | "driver" | "self">;
+  readonly keeper: Pick<ReplicaOverview, "dutiesOf" | "shards">;
+  readonly reports: Pick<NodeReports, "issuers" | "nodes">;
+  readonly book: NodeBook;
+  readonly isUp: (node: number) => boolean;
+  /** The certificate of this node counts for nothing from now on. */
+  readonly revoke: (nodeId: string) => Promise<void>;
+  /** Drives and nodes leave one after the other, because each check counts on the rest. */
+  readonly turns: Serial;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** The fewest voters that go on without one of them. */
+const votersMin = 3;
+/** A voter lags when it still lacks what was committed so long ago. */
+const lagMs = 5_000;
+
+export class ClusterNodes {
+  readonly #parts: ClusterNodesParts;
+  readonly #looks: Periodic;
+  /** The commit index of the first shard at the last look, and at the one before. */
+  #commits = { last: 0, due: 0 };
+
+  constructor(parts: ClusterNodesParts) {
+    this.#parts = parts;
+    this.#looks = new Periodic(parts, { intervalMs: lagMs, failure: "looking at the voters failed" }, async () => {
+      this.#commits = { last: parts.replicas.driver.status(firstGroup).commit, due: this.#commits.last };
+    });
+    this.#looks.start();
+  }
+
+  get #voterSets(): readonly (readonly number[])[] {
+    return [this.#parts.replicas.voters, ...this.#parts.keeper.shards.map(({ voters }) => voters)];
+  }
+
+  /** Voters that answer, but do not store what they get. Nothing can count on them. */
+  get lagging(): readonly number[] {
+    const { replicas, isUp } = this.#parts;
+    const behind = replicas.driver.status(firstGroup).progress.filter(({ match }) => match < this.#commits.due);
+    return behind
+      .map(({ node }) => node)
+      .filter((node) => node !== replicas.self && this.#voterSets.some((voters) => voters.includes(node)) && isUp(node));
+  }
+
+  /** How many more nodes and failure domains can be lost while every shard keeps its majority. */
+  get spareVoters(): { readonly nodes: number; readonly domains: number } {
+    const { isUp, engine } = this.#parts;
+    const domains = failureDomains(engine.table.nodes);
+    const { lagging } = this;
+    const spareOf = (voters: readonly number[], unitOf: (node: number) => unknown): number => {
+      const up = voters.filter((node) => isUp(node) && !lagging.includes(node));
+      const sizes = [...Map.groupBy(up, unitOf).values()].map(({ length }) => length).toSorted((one, other) => other - one);
+      let left = up.length;
+      return sizes.findIndex((size) => (left -= size) <= voters.length / 2);
+    };
+    const by = (unitOf: (node: number) => unknown): number => Math.min(...this.#voterSets.map((voters) => spareOf(voters, unitOf)));
+    return { nodes: by((node) => node), domains: by((node) => domains.get(node) ?? node) };
+  }
+
+  get drains(): readonly DrainDetails[] {
+    const { table, overview } = this.#parts.engine;
+    const draining = table.nodes.filter(({ state }) => state === "draining");
+    return draining.map(({ number: node }) => {
+      const drives = table.records.filter((record) => record.node === node).map(({ index }) => index);
+      const { votes, holdsPayloads } = this.#parts.keeper.dutiesOf(node);
+      const hasVotes = votes > 0;
+      const remainingBytes = drives.reduce((sum, drive) => sum + overview.census.loadOf(drive).bytes, 0);
+      return { node, remainingBytes, hasVotes, isSafe: !hasVotes && !holdsPayloads && drives.every((drive) => overview.isEmpty(drive)) };
+    });
+  }
+
+  /** Begins a drain, if the other nodes can keep the redundancy. */
+  drain(number: number): Promise<void> {
+    const { engine, book, turns } = this.#parts;
+    return turns.run(async () => {
+      if (book.node(number).state === "draining") return;
+      const issuers = this.#parts.reports.issuers.filter((node) => engine.table.nodes[node - 1]?.state === "ok");
+      if (issuers.length === 1 && issuers[0] === number && this.#parts.reports.nodes.length > 1) {
+        throw new CfsError("INVALID", `server ${number} cannot be drained: no other one can issue certificates`, {
+          details: { next: "copy ~/.cfs/CLUSTER/authority.secret to another server, and restart that one" },
+        });
+      }
+      const facts = { census: await engine.overview.current(), table: engine.segments.table, spaces: engine.capacity.report.drives };
+      const why = this.#whyVoteNeeded(number) ?? whyNeeded(facts, ({ node }) => node === number);
+      if (why !== null) {
+        throw new CfsError("INVALID", `server ${number} cannot be drained: ${why}`, {
+          details: { next: "add a server first: cfs server join --help; a restart needs no drain" },
+        });
+      }
+      await book.setNodeState(number, "draining");
+      await engine.table.follow();
+    });
+  }
+
+  #whyVoteNeeded(number: number): string | null {
+    const { engine, isUp } = this.#parts;
+    const domains = failureDomains(engine.table.nodes);
+    const now = engine.table.nodes.filter(({ state }) => state === "ok").map((node) => node.number);
+    const left = now.filter((node) => node !== number && isUp(node));
+    const need = `would remain, and it takes ${votersMin} to survive the loss of one`;
+    if (left.length < votersMin) return `${left.length} working servers ${need}`;
+    const [before = 0, after = 0] = [now, left].map((nodes) => new Set(nodes.map((node) => domains.get(node) ?? node)).size);
+    return after < Math.min(before, votersMin) ? `${after} failure domains ${need}` : null;
+  }
+
+  undrain(number: number): Promise<void> {
+    const { engine, book, turns } = this.#parts;
+    return turns.run(async () => {
+      await book.setNodeState(number, "ok");
+      await engine.table.follow();
+    });
+  }
+
+  /** Forgets a node that is drained or lost. `force`: also when data may depend on a lost one. */
+  remove(number: number, force: boolean): Promise<void> {
+    const { engine, book, isUp, revoke, turns } = this.#parts;
+    return turns.run(async () => {
+      const { id } = book.node(number);
+      const census = await engine.overview.current();
+      if (!this.drains.some(({ node, isSafe }) => node === number && isSafe)) {
+        if (isUp(number))
+          throw new CfsError("BUSY", `server ${number} is up and still has data or votes`, {
+            details: { next: `drain it first: cfs admin node drain ${number}` },
+          });
+        if (!force) mustBeReadable(census, `server ${number}`, `cfs admin node remove --force ${number}`);
+      }
+      // First, because a command that is interrupted can be repeated only while the node is there.
+      await revoke(id);
+      await book.setNodeState(number, "removed");
+      await engine.table.follow();
+    });
+  }
+
+  close(): Promise<void> {
+    return this.#looks.close();
+  }
+}

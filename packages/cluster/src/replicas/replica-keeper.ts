@@ -1,0 +1,179 @@
+/**
+ * Moves the replicas of the shards that this node leads to the nodes that replica-plan.ts chooses.
+ *
+ * Payloads do not move with a replica. When a voter fails or leaves, the keeper has the packer
+ * store all payloads of that time in segments.
+ */
+import { CfsError, Periodic } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import { firstGroup } from "@cfs/engine";
+import type { Replicas } from "@cfs/engine";
+import { listLogRuns, runOf } from "@cfs/namespace";
+import type { NodeRecord } from "@cfs/namespace";
+import type { GroupId, GroupStatus, LogPosition } from "@cfs/replication";
+import { basisOf } from "../epoch-calls.ts";
+import type { Beat, ReplicaReport, ShardReport } from "../epoch-calls.ts";
+import { areVotersSpread, chooseVoters, metadataNodes, nextSteps } from "./replica-plan.ts";
+import type { GroupGoal } from "./replica-plan.ts";
+
+export interface ReplicaKeeperParts {
+  readonly replicas: Pick<Replicas, "driver" | "handOver" | "machine" | "map" | "self">;
+  readonly groups: readonly GroupId[];
+  /** Null before the coordinator has sent one. */
+  readonly beat: () => Beat | null;
+  /** On the coordinator: whether the replicas of any other shard still change. */
+  readonly areOthersMoving: () => boolean;
+  /** Packs the payloads that wait now, also while programs write. */
+  readonly packNow: () => void;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const lookMs = 250;
+/** A learner that lacks no more entries is as good as the others. */
+const entriesBehindMax = 1_000;
+/** So many shards at most send a snapshot at a time. Each needs some MiB on both nodes. */
+const copiesMax = 64;
+
+function votersOf({ configuration }: GroupStatus): readonly number[] {
+  return [...new Set([...configuration.voters, ...configuration.votersOutgoing])];
+}
+
+export class ReplicaKeeper {
+  readonly #parts: ReplicaKeeperParts;
+  readonly #looks: Periodic;
+  /**
+   * The members of each shard and its voters that were up at the last look, and since which entry.
+   */
+  readonly #holders: Map<GroupId, { readonly text: string; readonly since: LogPosition }> = new Map();
+  /** Payloads up to this entry may have too few copies on the present voters. */
+  readonly #exposed: Map<GroupId, number> = new Map();
+  /** Describes the cluster for which all shards were at their goal. */
+  #settledFor = "";
+  #report: Omit<ReplicaReport, "hasExposedPayloads"> | null = null;
+
+  constructor(parts: ReplicaKeeperParts) {
+    this.#parts = parts;
+    this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "changing the replicas of shards failed" }, () => this.#look());
+  }
+
+  start(): void {
+    this.#looks.start();
+  }
+
+  /** Null before the first look. */
+  get report(): ReplicaReport | null {
+    if (this.#report === null) return null;
+    const shards = this.#report.shards.map((one) => (this.#exposed.has(one.shard + 1) ? { ...one, floor: null } : one));
+    return { ...this.#report, shards, hasExposedPayloads: this.#exposed.size > 0 };
+  }
+
+  readonly #isUp = (node: number): boolean => this.#parts.beat()?.up.includes(node) === true;
+
+  async #look(): Promise<void> {
+    const [{ map }, beat] = [this.#parts.replicas, this.#parts.beat()];
+    if (map === null || beat === null) return;
+    const basis = basisOf(map.mapEpoch, beat);
+    if (basis !== this.#settledFor) this.#settledFor = (await this.#move(map.nodes, beat, basis)) ? basis : "";
+    await this.#packExposed();
+  }
+
+  /** Takes one step in each shard. Returns true when nothing is left to do or to report. */
+  async #move(nodes: readonly NodeRecord[], beat: Beat, basis: string): Promise<boolean> {
+    const { replicas, groups, areOthersMoving } = this.#parts;
+    const { driver, self } = replicas;
+    const everybody = nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
+    const view = { nodes, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
+    const wanted = metadataNodes(nodes, view.isLost);
+    const changes: (readonly [GroupId, GroupGoal])[] = [];
+    let isBehind = false;
+    const shards = groups.map((group): ShardReport => {
+      const since = this.#noteHolders(group);
+      const status = driver.status(group);
+      const { voters, learners } = status.configuration;
+      const isFirst = group === firstGroup;
+      const chosen = isFirst || !areVotersSpread(nodes) ? beat.voters : chooseVoters({ ...view, voters, wanted }, group - 1);
+      // The next leader takes the vote of this node away. The second node is on its way to vote.
+      const goal = { voters: [...new Set([...chosen, self])], learners: isFirst || chosen.length < 3 ? everybody : [] };
+      const isMoving = !this.#isAt(group, goal);
+      // The first shard changes last, so that its voters stand for a cluster that is ready.
+      if (isMoving) changes.push([group, isFirst && areOthersMoving() ? { ...goal, voters } : goal]);
+      const fit = this.#caughtUp(status).filter((node) => chosen.includes(node) && voters.includes(node));
+      isBehind ||= fit.length < chosen.filter(this.#isUp).length;
+      return { shard: group - 1, voters: votersOf(status), learners, fit, isMoving, floor: isMoving ? null : since };
+    });
+    this.#report = { basis, shards };
+    const mustLeave = groups[0] === firstGroup && !this.#isOk(self);
+    if (mustLeave && (await replicas.handOver(shards[0]?.voters.filter((node) => this.#isUp(node) && this.#isOk(node)) ?? [])))
+      return false;
+    await Promise.all(changes.slice(0, copiesMax).map(([group, goal]) => this.#change(group, goal)));
+    return changes.length === 0 && !isBehind && !mustLeave;
+  }
+
+  #caughtUp({ id, progress, commit }: GroupStatus): readonly number[] {
+    const near = progress.filter(
+      ({ node, state, match }) => this.#isUp(node) && state === "replicate" && commit - match <= entriesBehindMax,
+    );
+    return [id, ...near.map(({ node }) => node)];
+  }
+
+  #isOk(node: number): boolean {
+    return this.#parts.replicas.map?.nodes.some(({ number, state }) => number === node && state === "ok") === true;
+  }
+
+  #hasVoters(group: GroupId, wanted: readonly number[]): boolean {
+    const { configuration, isConfigurationCommitted } = this.#parts.replicas.driver.status(group);
+    return (
+      isConfigurationCommitted && configuration.votersOutgoing.length === 0 && wanted.every((node) => configuration.voters.includes(node))
+    );
+  }
+
+  #isAt(group: GroupId, goal: GroupGoal): boolean {
+    const { voters, learners } = this.#parts.replicas.driver.status(group).configuration;
+    const wanted = new Set(goal.learners.filter((node) => !goal.voters.includes(node)));
+    const hasLearners = learners.length === wanted.size && learners.every((node) => wanted.has(node));
+    return hasLearners && voters.length === goal.voters.length && this.#hasVoters(group, goal.voters);
+  }
+
+  async #change(group: GroupId, goal: GroupGoal): Promise<void> {
+    const { replicas, logger } = this.#parts;
+    const status = replicas.driver.status(group);
+    const steps = nextSteps(goal, { configuration: status.configuration, caughtUp: new Set(this.#caughtUp(status)) });
+    if (steps.length === 0) return;
+    try {
+      await replicas.driver.changeConfiguration(group, { type: "change", steps, transition: "auto" });
+      const fields = { group, steps: steps.map(({ type, node }) => `${type} ${node}`).join(", ") };
+      logger[group === firstGroup ? "info" : "debug"]("the replicas of a shard have changed", fields);
+    } catch (reason) {
+      // The last change is not over, or another node leads now.
+      if (!["AGAIN", "TIMED_OUT"].includes(CfsError.from(reason).code)) throw reason;
+    }
+  }
+
+  /** More voters promise more copies, so every change exposes the payloads from before it. */
+  #noteHolders(group: GroupId): LogPosition {
+    const status = this.#parts.replicas.driver.status(group);
+    const text = [votersOf(status).filter(this.#isUp), votersOf(status), status.configuration.learners].join("/");
+    const known = this.#holders.get(group);
+    if (known?.text === text) return known.since;
+    // The last entry of a leader is of its own term, and the epoch ends with that term.
+    const since = { index: status.lastIndex, term: status.term };
+    this.#exposed.set(group, since.index);
+    this.#holders.set(group, { text, since });
+    return since;
+  }
+
+  async #packExposed(): Promise<void> {
+    const { replicas, packNow } = this.#parts;
+    for (const [group, index] of this.#exposed) {
+      const { state, appliedIndex } = replicas.machine(group);
+      const [oldest] = state.usage().journalLiveBytes === 0 ? [] : await listLogRuns(state, -1, 1);
+      if (appliedIndex >= index && (oldest === undefined || oldest.run > runOf(index))) this.#exposed.delete(group);
+    }
+    if (this.#exposed.size > 0) packNow();
+  }
+
+  close(): Promise<void> {
+    return this.#looks.close();
+  }
+}

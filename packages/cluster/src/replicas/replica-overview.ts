@@ -1,0 +1,77 @@
+/**
+ * The replicas of all shards in one epoch, as their leaders have reported them to the coordinator.
+ */
+import type { Beat, Release, ReplicaReport, ShardReport } from "../epoch-calls.ts";
+
+/** What the shards still need from a node. */
+export interface NodeDuties {
+  /** The number of shards in which the node votes. */
+  readonly votes: number;
+  /** The node may have a copy of a payload that is not packed yet. */
+  readonly holdsPayloads: boolean;
+}
+
+export class ReplicaOverview {
+  readonly #owners: readonly number[];
+  readonly #basis: () => string;
+  readonly #reports = new Map<number, ReplicaReport>();
+
+  /** `basis`: what a report that is up to date names. */
+  constructor(owners: readonly number[], basis: () => string) {
+    this.#owners = owners;
+    this.#basis = basis;
+  }
+
+  note(node: number, report: ReplicaReport): void {
+    this.#reports.set(node, report);
+  }
+
+  /** In ascending order; incomplete until all nodes have reported. */
+  get shards(): readonly ShardReport[] {
+    return [...this.#reports.values()].flatMap(({ shards }) => shards).toSorted((one, other) => one.shard - other.shard);
+  }
+
+  /** All leaders knew the cluster as it is now. */
+  get isCurrent(): boolean {
+    const basis = this.#basis();
+    return this.#owners.every((node) => this.#reports.get(node)?.basis === basis);
+  }
+
+  get areOthersMoving(): boolean {
+    return !this.isCurrent || this.shards.some(({ shard, isMoving }) => isMoving && shard !== 0);
+  }
+
+  /** Some payloads may have too few copies on the present voters. */
+  get hasExposedPayloads(): boolean {
+    return !this.isCurrent || [...this.#reports.values()].some(({ hasExposedPayloads }) => hasExposedPayloads);
+  }
+
+  /** The shards do not need a node that has no votes and holds no payloads. */
+  dutiesOf(node: number): NodeDuties {
+    const votes = this.shards.filter(({ voters }) => voters.includes(node)).length;
+    return { votes, holdsPayloads: votes > 0 || this.hasExposedPayloads };
+  }
+
+  /** Returns which of these replicas the node may free. The first shard stays on every node. */
+  releasesOf(node: number, held: readonly number[]): readonly Release[] {
+    return held.flatMap((shard) => {
+      const report = this.#reports.get(this.#owners[shard] ?? 0)?.shards.find((one) => one.shard === shard);
+      if (shard === 0 || !report?.floor || report.voters.includes(node) || report.learners.includes(node)) return [];
+      return [{ shard, floor: report.floor }];
+    });
+  }
+
+  /** Empty until all nodes have reported. */
+  get shares(): Beat["shares"] {
+    const { shards } = this;
+    const shares: Record<number, { replicas: number; leads: number }> = {};
+    for (const { shard, voters, learners } of shards.length < this.#owners.length ? [] : shards) {
+      for (const node of [...voters, ...learners]) {
+        const share = (shares[node] ??= { replicas: 0, leads: 0 });
+        share.replicas++;
+        if (this.#owners[shard] === node) share.leads++;
+      }
+    }
+    return shares;
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * Decides which nodes vote, and how a group gets there (docs/adr/0012-five-voters.md). Pure. Up to
+ * six nodes, all shards have the voters of the first shard. So one half of four or six nodes has
+ * the majority in every shard. In larger clusters, rendezvous hashing gives each shard its own
+ * voters among the metadata nodes. Every node has a replica of the first shard, which has the
+ * cluster map.
+ */
+import { failureDomains } from "@cfs/engine";
+import type { NodeRecord } from "@cfs/namespace";
+import type { Configuration, ConfigurationStep } from "@cfs/replication";
+
+export interface ClusterView {
+  readonly nodes: readonly NodeRecord[];
+  /** The present voters of the shard. */
+  readonly voters: readonly number[];
+  readonly leader: number;
+  readonly isUp: (node: number) => boolean;
+  /** The node has been down for the whole grace time. */
+  readonly isLost: (node: number) => boolean;
+  /** Only these nodes get new votes. Default: all. */
+  readonly wanted?: ReadonlySet<number>;
+}
+
+/** Each mount connects to so many nodes, and the loss of each one ends an epoch. */
+export const metadataNodesMax = 32;
+
+/**
+ * Returns the nodes that should have the shards (docs/adr/0014-metadata-nodes.md): the oldest ones
+ * of each failure domain in turn. All others only store fragments.
+ */
+export function metadataNodes(nodes: readonly NodeRecord[], isLost: (node: number) => boolean): ReadonlySet<number> {
+  const domains = failureDomains(nodes);
+  const fit = nodes.filter(({ number, state }) => state === "ok" && !isLost(number)).map(({ number }) => number);
+  const ranked = [...Map.groupBy(fit, (node) => domains.get(node) ?? node).values()]
+    .flatMap((members) => members.map((node, rank) => ({ node, rank })))
+    .toSorted((one, other) => one.rank - other.rank || one.node - other.node);
+  return new Set(ranked.slice(0, metadataNodesMax).map(({ node }) => node));
+}
+
+/** Whether each shard has voters of its own. */
+export function areVotersSpread(nodes: readonly NodeRecord[]): boolean {
+  return nodes.filter(({ state }) => state === "ok").length > 6;
+}
+
+function rankOf(shard: number, node: number): number {
+  let value = Math.imul(shard, 0x9e37_79b1) ^ Math.imul(node, 0x7feb_352d);
+  value = Math.imul(value ^ (value >>> 16), 0x85eb_ca6b);
+  value = Math.imul(value ^ (value >>> 13), 0xc2b2_ae35);
+  return (value ^ (value >>> 16)) >>> 0;
+}
+
+/** Returns the nodes that should vote. A voter stays as long as no other node can replace it. */
+export function chooseVoters({ nodes, voters, leader, isUp, isLost, wanted }: ClusterView, shard = 0): readonly number[] {
+  const isFit = ({ number, state }: NodeRecord): boolean => state === "ok" && !isLost(number) && wanted?.has(number) !== false;
+  const candidates = new Set(nodes.filter((node) => voters.includes(node.number) || (isFit(node) && isUp(node.number))));
+  // Two voters are worse than one, because each needs the other.
+  if (candidates.size < 3) return voters;
+  const count = [...candidates].filter(({ state }) => state === "ok").length >= 5 ? 5 : 3;
+  const domains = failureDomains(nodes);
+  const domainOf = ({ number }: NodeRecord): string | number => domains.get(number) ?? number;
+  const chosen: NodeRecord[] = [];
+  // The first number that differs decides, and the lower one wins.
+  const costsOf = (node: NodeRecord): readonly number[] => [
+    Number(!isFit(node)),
+    Number(count < voters.length && !isUp(node.number)),
+    chosen.filter((other) => domainOf(other) === domainOf(node)).length,
+    shard === 0 ? 0 : rankOf(shard, node.number),
+    Number(node.number !== leader),
+    Number(!voters.includes(node.number)),
+    Number(!isUp(node.number)),
+    node.number,
+  ];
+  while (chosen.length < count) {
+    const best = [...candidates].reduce((one, other) => (isLower(costsOf(other), costsOf(one)) ? other : one));
+    chosen.push(best);
+    candidates.delete(best);
+  }
+  return chosen.map(({ number }) => number).toSorted((one, other) => one - other);
+}
+
+function isLower(one: readonly number[], other: readonly number[]): boolean {
+  const at = one.findIndex((cost, index) => cost !== other[index]);
+  return (one[at] ?? 0) < (other[at] ?? 0);
+}
+
+export interface GroupGoal {
+  readonly voters: readonly number[];
+  /** These nodes keep a replica without a vote. */
+  readonly learners: readonly number[];
+}
+
+export interface GroupView {
+  readonly configuration: Configuration;
+  /** The leader, and the members that are up and have all but the last few entries. */
+  readonly caughtUp: ReadonlySet<number>;
+}
+
+/** Returns the next change of a group. It is empty when the group is at its goal or has to wait. */
+export function nextSteps(goal: GroupGoal, { configuration, caughtUp }: GroupView): readonly ConfigurationStep[] {
+  const { voters, votersOutgoing, learners } = configuration;
+  if (votersOutgoing.length > 0) return [];
+  const members = new Set([...goal.voters, ...goal.learners]);
+  const withoutVote = (node: number): ConfigurationStep => ({ type: members.has(node) ? "addLearner" : "remove", node });
+  const missing = [...members].filter((node) => !voters.includes(node) && !learners.includes(node));
+  const surplus = learners.filter((node) => !members.has(node));
+  if (missing.length + surplus.length > 0) return [...missing, ...surplus].map(withoutVote);
+  const joining = goal.voters.filter((node) => !voters.includes(node));
+  const hasQuorum = 2 * goal.voters.filter((node) => caughtUp.has(node)).length > goal.voters.length;
+  if (!hasQuorum || !joining.every((node) => caughtUp.has(node))) return [];
+  return [
+    ...joining.map((node): ConfigurationStep => ({ type: "addVoter", node })),
+    ...voters.filter((node) => !goal.voters.includes(node)).map(withoutVote),
+  ];
+}

@@ -1,0 +1,159 @@
+/**
+ * Admin calls that only the coordinator can answer: they go there from any node, so people may
+ * ask any.
+ */
+import { adminService } from "@cfs/api";
+import type { AdminService } from "@cfs/api";
+import { CfsError } from "@cfs/core";
+import type { Clock } from "@cfs/core";
+import type { Replicas } from "@cfs/engine";
+import { isPassing } from "@cfs/engine";
+import { addressOf, UnaryClient } from "@cfs/rpc";
+import type { CallContext, ClientSecurity, Handlers, ServerStreamMethod, UnaryMethod } from "@cfs/rpc";
+import type { NodeCard } from "./node-book.ts";
+import type { PeerLinks } from "./peers/peer-links.ts";
+
+/** What each node answers for itself. */
+export type OwnCalls = Pick<Handlers<AdminService>, "nodeList" | "shutdown">;
+/** What the coordinator answers for all. */
+export type ServingCalls = Omit<Handlers<AdminService>, keyof OwnCalls>;
+
+export interface ServingCallsParts {
+  readonly replicas: Pick<Replicas, "leader" | "self" | "changed" | "voters">;
+  readonly isUp: (node: number) => boolean;
+  readonly clock: Clock;
+  /** With which this node calls others; null without certificates. */
+  readonly security: () => ClientSecurity | null;
+  /** HOST:PORT of a node; null where it is not known. */
+  readonly addressOf: (node: number) => string | null;
+  /** Why this node, as the coordinator, cannot begin an epoch; empty when nothing is known. */
+  readonly problem: () => string;
+  /** Counts a call that a new epoch would interrupt. */
+  readonly onBusy: (change: number) => void;
+  /** Null unless this node coordinates. */
+  readonly serving: () => ServingCalls | null;
+}
+
+const connectTimeoutMs = 2_000;
+/** Beyond what any command waits for; the caller's own deadline ends the call before. */
+const callTimeoutMs = 300_000;
+const enterTimeoutMs = 10_000;
+/** After the loss of a node another one serves within this. */
+const patienceMs = 3_000;
+const lookMs = 100;
+/** These calls begin again when the end of an epoch interrupts them. */
+const repeatable: ReadonlySet<string> = new Set(["fsck", "scrub", "rebalance", "nodeJoin", "nodeDrain"]);
+const attemptsMax = 3;
+
+type AnyCall = (request: unknown, context: CallContext) => Promise<unknown> | AsyncIterable<unknown>;
+
+/** Where a call goes: to the handlers of this node, or to another node. */
+type Target = { readonly own: ServingCalls } | { readonly client: UnaryClient };
+
+/**
+ * Who took the last one for the coordinator looks again: it may be lost, and another one about
+ * to serve.
+ */
+async function targetOf(
+  { replicas, clock, security, addressOf: find, serving, isUp, problem }: ServingCallsParts,
+  context: CallContext,
+): Promise<Target> {
+  const { signal, isForwarded } = context;
+  const untilMs = clock.monotonicMs() + patienceMs;
+  let failure: unknown = null;
+  while (!signal.aborted && clock.monotonicMs() < untilMs + (replicas.leader === replicas.self && problem() === "" ? patienceMs : 0)) {
+    const own = serving();
+    if (own !== null) return { own };
+    const { leader } = replicas;
+    // The sender took this node for the coordinator.
+    const address = leader === 0 || leader === replicas.self || isForwarded ? null : find(leader);
+    try {
+      if (address !== null)
+        return {
+          client: await UnaryClient.open({ clock, security: security() }, addressOf(address), { timeoutMs: connectTimeoutMs, signal }),
+        };
+    } catch (reason) {
+      failure = reason;
+    }
+    await replicas.changed(lookMs);
+  }
+  const down = replicas.voters.filter((node) => !isUp(node));
+  const hasMajority = down.length === 0 || 2 * down.length < replicas.voters.length;
+  const why = hasMajority
+    ? problem() || "one is about to take over"
+    : `it takes a majority of the servers ${replicas.voters.join(", ")}, and ${down.join(", ")} cannot be reached`;
+  throw new CfsError("UNREACHABLE", `no node serves this file system at the moment: ${why}`, {
+    cause: failure,
+    details: { next: `${hasMajority ? "try again" : "start them, or repair the network"}; see: cfs admin node list` },
+  });
+}
+
+async function* passOn<Request, Reply>(
+  open: UnaryClient,
+  method: UnaryMethod<Request, Reply> | ServerStreamMethod<Request, Reply>,
+  request: Request,
+  { signal }: CallContext,
+): AsyncGenerator<Reply, void, void> {
+  await using client = open;
+  const options = { timeoutMs: callTimeoutMs, signal, isForwarded: true };
+  if (method.kind === "unary") yield await client.call(method, request, options);
+  else yield* client.stream(method, request, { ...options, timeoutMs: Number.POSITIVE_INFINITY });
+}
+
+/**
+ * Has the coordinator enter this one in the tables; `links` has nodes that may know which it
+ * is.
+ */
+export async function enterBy(parts: ServingCallsParts, card: NodeCard, links: Pick<PeerLinks, "peers" | "addressOf">): Promise<void> {
+  const { driveIds, labels, address, id: nodeId } = card;
+  const signal = AbortSignal.timeout(enterTimeoutMs);
+  const own = parts.serving();
+  const request = { nodeId, address, labels, driveIds };
+  if (own !== null) {
+    await own.nodeJoin(request, { signal, peer: address, isForwarded: false, identity: null });
+    return;
+  }
+  const { leader } = parts.replicas;
+  const addresses = [leader, ...links.peers].flatMap((node) => (node === 0 ? [] : (parts.addressOf(node) ?? [])));
+  const [target] = addresses;
+  if (target === undefined) throw new CfsError("UNREACHABLE", "no other node has been heard of yet");
+  await using client = await UnaryClient.open({ clock: parts.clock, security: parts.security() }, addressOf(target), {
+    timeoutMs: connectTimeoutMs,
+    signal,
+  });
+  await client.call(adminService.nodeJoin, request, { timeoutMs: enterTimeoutMs, signal });
+}
+
+/** Handlers for all methods: those of this node, and others wherever they can be answered. */
+export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<AdminService> {
+  const ownByName = own as Readonly<Record<string, unknown>>;
+  const routed = Object.entries(adminService).map(
+    ([name, method]: [string, UnaryMethod<unknown, unknown> | ServerStreamMethod<unknown, unknown>]) => {
+      if (ownByName[name] !== undefined) return [name, ownByName[name]];
+      const answers = async function* (request: unknown, context: CallContext): AsyncGenerator<unknown, void, void> {
+        for (let attempt = 1; ; attempt++) {
+          const target = await targetOf(parts, context);
+          if ("client" in target) return yield* passOn(target.client, method, request, context);
+          const change = name === "status" ? 0 : 1;
+          parts.onBusy(change);
+          try {
+            const answer = (target.own as unknown as Readonly<Record<string, AnyCall>>)[name]?.(request, context);
+            if (method.kind === "unary") yield await (answer as Promise<unknown>);
+            else yield* answer as AsyncIterable<unknown>;
+            return;
+          } catch (reason) {
+            if (!isPassing(reason) || parts.serving() === target.own || !repeatable.has(name) || attempt === attemptsMax) throw reason;
+          } finally {
+            parts.onBusy(-change);
+          }
+        }
+      };
+      const unary = async (request: unknown, context: CallContext): Promise<unknown> => {
+        for await (const reply of answers(request, context)) return reply;
+        throw new CfsError("UNREACHABLE", `${name} ended without a reply`);
+      };
+      return [name, method.kind === "unary" ? unary : answers];
+    },
+  );
+  return Object.fromEntries(routed) as Handlers<AdminService>;
+}

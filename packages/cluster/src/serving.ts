@@ -1,0 +1,282 @@
+/**
+ * A node goes from epoch to epoch, as the coordinator tells it, and is the coordinator itself while
+ * it leads the first shard.
+ *
+ * Mounts that come at a wrong moment are sent to the coordinator. What the coordinator says to
+ * mounts is held back while another node could be in its place (confirmed-connection.ts).
+ */
+import { CfsError } from "@cfs/core";
+import type { ClientId } from "@cfs/core";
+import { firstGroup, isPassing, Team } from "@cfs/engine";
+import type { Shards } from "@cfs/engine";
+import type { Connection } from "@cfs/rpc";
+import { encodeServerMessage } from "@cfs/session";
+import { Coordinator } from "./coordinator.ts";
+import { Duty } from "./duty.ts";
+import type { DutyParts, Served } from "./duty.ts";
+import type { Beat, EpochCalls, Offer, Pulse, Release } from "./epoch-calls.ts";
+import { CallStreams } from "./peers/call-streams.ts";
+import type { CallStreamsParts } from "./peers/call-streams.ts";
+import { ConfirmedConnection } from "./peers/confirmed-connection.ts";
+import type { Certainty } from "./peers/confirmed-connection.ts";
+import type { ReplicaOverview } from "./replicas/replica-overview.ts";
+import { SpareReplicas } from "./replicas/spare-replicas.ts";
+import { Rest } from "./rest.ts";
+
+export interface ServingParts<Service extends Served>
+  extends Omit<DutyParts<Service>, "team" | "areOthersMoving" | "onSlow" | "open">, Pick<CallStreamsParts, "clusterId" | "connect"> {
+  /** `overview` is null unless this node coordinates. */
+  readonly open: (shards: Shards, clientIds: readonly ClientId[], overview: ReplicaOverview | null) => Promise<Service>;
+  readonly isUp: (node: number) => boolean;
+  readonly downMs: (node: number) => number;
+  /** HOST:PORT of a node; null where it is not known. */
+  readonly addressOf: (node: number) => string | null;
+  /** The node cannot go on. */
+  readonly onFailed: (reason: CfsError) => void;
+  /** It is about to end. Its errors would reach programs, which can wait for the next server. */
+  readonly hasFailed?: () => boolean;
+}
+
+/** A node leaves an epoch whose coordinator has been silent for so long. */
+const forsakenMs = 5_000;
+const unreachedMs = 2_000;
+const slowRestMs = 30_000;
+
+export class Serving<Service extends Served> {
+  readonly #parts: ServingParts<Service>;
+  readonly #rest: Rest;
+  readonly #spares: SpareReplicas;
+  readonly #calls: EpochCalls;
+  /** Engines of earlier epochs close beside the new one. They can change nothing any more. */
+  readonly #closing = new Set<Promise<void>>();
+  readonly streams: CallStreams;
+  readonly coordinator: Coordinator;
+  #epoch = 0;
+  /** The newest of this epoch. */
+  #lastBeat: Beat | null = null;
+  #reportText = "";
+  #duty: Duty<Service> | null = null;
+  /** No proposal of an earlier epoch is under way after this. */
+  #settled: Promise<unknown> = Promise.resolve();
+  #servers: readonly string[] = [];
+  #cancelForsaken: () => void = () => undefined;
+  #isStarted = false;
+  #isClosed = false;
+  /** As the coordinator has reported them last. */
+  shares: Beat["shares"] = {};
+
+  constructor(parts: ServingParts<Service>) {
+    this.#parts = parts;
+    this.#rest = new Rest(parts.clock, slowRestMs);
+    this.#spares = new SpareReplicas(parts);
+    this.#calls = {
+      offer: () => this.#offer(),
+      lead: (owners) => this.#lead(owners),
+      serve: (clientIds, mapEpoch) => this.#serve(clientIds, mapEpoch),
+      beat: (beat, releases) => this.#beat(beat, releases),
+    };
+    this.streams = new CallStreams({ ...parts, self: parts.replicas.self, answer: (...call) => this.#answer(...call) });
+    this.coordinator = new Coordinator({
+      ...parts,
+      streams: this.streams,
+      isLost: (number) => this.current?.engine.others.list.some(({ node, isGivenUp }) => node === number && isGivenUp) === true,
+      isBusy: () => this.current?.isBusy === true,
+    });
+  }
+
+  /** Null while this node does not serve. */
+  get current(): Service | null {
+    const duty = this.#duty;
+    return duty === null || duty.team.isOver || (duty.team.isCoordinator && !this.coordinator.isServing) ? null : duty.service;
+  }
+
+  /** For a node that needs nobody else: resolves when it serves, or throws why it cannot. */
+  async begin(): Promise<void> {
+    try {
+      await this.#parts.replicas.elect();
+      await this.coordinator.begin();
+    } catch (reason) {
+      await this.close();
+      throw reason;
+    }
+  }
+
+  start(): void {
+    this.#isStarted = true;
+    this.coordinator.start();
+  }
+
+  /** A stream to the node broke, or membership has declared it dead. */
+  nodeDown(node: number): void {
+    this.coordinator.nodeDown(node);
+    this.streams.reset(node);
+  }
+
+  async #answer(epoch: number, name: string, args: readonly unknown[]): Promise<unknown> {
+    if (this.#isClosed || epoch < this.#epoch) throw new CfsError("AGAIN", `server ${this.#parts.replicas.self} has left epoch ${epoch}`);
+    if (epoch > this.#epoch) {
+      this.#leave();
+      this.#lastBeat = null;
+    }
+    this.#epoch = epoch;
+    if (Object.hasOwn(this.#calls, name))
+      return await (this.#calls[name as keyof EpochCalls] as (...all: readonly unknown[]) => unknown)(...args);
+    return this.#present.team.answer(name, args);
+  }
+
+  get #present(): Duty<Service> {
+    if (this.#duty === null) throw new CfsError("AGAIN", `server ${this.#parts.replicas.self} has no part in epoch ${this.#epoch}`);
+    return this.#duty;
+  }
+
+  #offer(): Offer {
+    const { groups, driver } = this.#parts.replicas;
+    const replicas = groups.map((group) => {
+      const { configuration, lastTerm, stableIndex, role } = driver.status(group);
+      if (stableIndex === 0 && configuration.voters.length === 0) return null;
+      return {
+        voters: [...new Set([...configuration.voters, ...configuration.votersOutgoing])],
+        lastTerm,
+        lastIndex: stableIndex,
+        isLeader: role === "leader",
+      };
+    });
+    return { replicas, isResting: this.#rest.isOn };
+  }
+
+  #lead(owners: readonly number[]): Promise<void> {
+    const { replicas, clock, open } = this.#parts;
+    const epoch = this.#epoch;
+    const team = new Team({ clock, send: (node, name, args) => this.streams.call(node, epoch, name, args) }, replicas.self, {
+      epoch,
+      owners,
+    });
+    const overview = team.isCoordinator ? this.coordinator.overview : null;
+    const duty = new Duty(
+      {
+        ...this.#parts,
+        team,
+        open: (shards, clientIds) => open(shards, clientIds, overview),
+        areOthersMoving: () => overview?.areOthersMoving !== false,
+        onSlow: async (faster) => {
+          this.#rest.begin();
+          if (team.isCoordinator) await replicas.handOver(faster);
+        },
+      },
+      this.#settled,
+    );
+    this.#duty = duty;
+    const leave = (): void => {
+      // At the first start, the caller of `begin` gets the cause instead.
+      if (this.#isStarted) this.coordinator.left(epoch);
+      if (this.#duty === duty) this.#leave();
+    };
+    team.over.then(leave, leave);
+    return duty.lead();
+  }
+
+  async #serve(clientIds: readonly ClientId[], mapEpoch: number): Promise<void> {
+    const duty = this.#present;
+    try {
+      await duty.serve(clientIds, mapEpoch);
+    } catch (reason) {
+      // The coordinator goes on without a node that fails, but not without itself.
+      const error = CfsError.from(reason);
+      const isOwnFault = error.code === "CORRUPT" || (duty.team.isCoordinator && !isPassing(error));
+      if (this.#isStarted && !this.#isClosed && duty.team.epoch === this.#epoch && isOwnFault) this.#parts.onFailed(error);
+      throw reason;
+    }
+    this.setServers(this.#servers);
+    const { self, epoch, owners } = duty.team;
+    this.#parts.logger.info("this node serves", { node: self, epoch, shards: owners.filter((node) => node === self).length });
+  }
+
+  #beat(news: Beat | null, releases: readonly Release[]): Pulse {
+    const beat = (this.#lastBeat = news ?? this.#lastBeat);
+    const { clock, downMs, replicas } = this.#parts;
+    const duty = this.#duty;
+    this.#cancelForsaken();
+    if (duty !== null) duty.beat = beat;
+    if (duty?.team.isCoordinator === false) this.#cancelForsaken = clock.after(forsakenMs, () => duty.team.end());
+    if (news !== null && Object.keys(news.shares).length > 0) this.shares = news.shares;
+    // An engine that closes may still read its shards.
+    if (this.#closing.size === 0) this.#spares.release(releases);
+    const held = this.#spares.question(beat?.shares[replicas.self]?.replicas ?? Number.POSITIVE_INFINITY);
+    const unreached = beat?.up.filter((node) => downMs(node) > unreachedMs) ?? [];
+    return { hasLeft: duty === null, isResting: this.#rest.isOn, unreached, held, replicas: this.#newReport(news !== null) };
+  }
+
+  /** A report has kilobytes and rarely changes. After a lost answer the next beat has news. */
+  #newReport(isNeeded: boolean): Pulse["replicas"] {
+    const report = this.#duty?.report ?? null;
+    const [before, text] = [this.#reportText, JSON.stringify(report)];
+    this.#reportText = text;
+    return isNeeded || text !== before ? report : null;
+  }
+
+  #leave(): void {
+    const duty = this.#duty;
+    if (duty === null) return;
+    this.#duty = null;
+    this.#cancelForsaken();
+    duty.team.end();
+    this.#settled = duty.settled();
+    const closing: Promise<void> = duty
+      .close()
+      .catch((reason: unknown) => this.#parts.onFailed(CfsError.from(reason)))
+      .finally(() => this.#closing.delete(closing));
+    this.#closing.add(closing);
+  }
+
+  /** A client wants a session. */
+  accept(connection: Connection): void {
+    const { replicas, addressOf, logger } = this.#parts;
+    const { current } = this;
+    if (current !== null) return current.engine.sessions.accept(new ConfirmedConnection(connection, this.#certaintyOf(this.#present.team)));
+    connection.onFrames = () => undefined;
+    connection.onClosed = () => undefined;
+    connection.send({
+      head: encodeServerMessage({ type: "servers", serving: addressOf(replicas.leader) ?? "", all: this.#servers }),
+      payload: [],
+    });
+    connection.close().catch((reason: unknown) => {
+      logger.warn("closing a client connection failed", { reason: CfsError.from(reason).message });
+    });
+  }
+
+  /** The other nodes need no lease: a mount trusts them only while the coordinator answers too. */
+  #certaintyOf(team: Team): Certainty {
+    const { replicas, hasFailed = () => false } = this.#parts;
+    const { driver } = replicas;
+    return {
+      get isCertain() {
+        return !team.isOver && !hasFailed() && (!team.isCoordinator || driver.holdsLease(firstGroup));
+      },
+      async confirm() {
+        team.mustLast();
+        if (hasFailed()) throw new CfsError("UNREACHABLE", "the server cannot continue");
+        await driver.readIndex(firstGroup);
+      },
+    };
+  }
+
+  /** Where the nodes are: clients find another one when this one is lost. */
+  setServers(addresses: readonly string[]): void {
+    this.#servers = addresses;
+    this.#duty?.service?.engine.sessions.setServers(addresses, this.#parts.addressOf(this.#duty.team.coordinator) ?? "");
+  }
+
+  async close(): Promise<void> {
+    const { current } = this;
+    this.#isClosed = true;
+    const coordinating = this.coordinator.close();
+    try {
+      // A node that needs nobody else completes its work first.
+      if (this.#parts.replicas.isOnlyVoter) await current?.close();
+    } finally {
+      this.#leave();
+      this.streams.close();
+      await Promise.all([coordinating, this.#settled, ...this.#closing]);
+    }
+  }
+}

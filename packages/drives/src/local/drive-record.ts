@@ -1,0 +1,52 @@
+/** A drive of the cluster as people see it, and the words by which they name it. */
+import type { Drive } from "@cfs/api";
+import { CfsError } from "@cfs/core";
+
+export interface Member extends Drive {
+  /** In the table of drives. */
+  readonly index: number;
+}
+
+export type NamedMember = Pick<Member, "index" | "node" | "driveId" | "path">;
+
+/** A drive of which nothing else is known. */
+export function blankDrive(driveId: string, node: number): Drive {
+  const sizes = { capacityBytes: 0, usedBytes: 0, reservedBytes: 0, fragmentBytes: 0 };
+  return { driveId, node, path: "", state: "DRIVE_UNKNOWN", reason: "", readErrors: 0, writeErrors: 0, checksumErrors: 0, ...sizes };
+}
+
+export function takesData({ state }: Pick<Drive, "state">): boolean {
+  return state === "DRIVE_ONLINE" || state === "DRIVE_SUSPECT";
+}
+
+/** "drive 3f2a91bc (/srv/d3)", with " of server 2" where several servers have drives. */
+export function driveName({ driveId, path, node }: Omit<NamedMember, "index">, all: readonly Pick<Drive, "node">[]): string {
+  const server = all.some((one) => one.node !== node) ? ` of server ${node}` : "";
+  return `drive ${driveId.slice(0, 8)}${path === "" ? "" : ` (${path})`}${server}`;
+}
+
+export function nameOfMember(members: readonly NamedMember[], index: number): string {
+  const member = members.find((one) => one.index === index);
+  return member === undefined ? "a drive that was removed" : driveName(member, members);
+}
+
+const prefixDigitsMin = 4;
+
+/** The drive that a person means: an id, the first digits of one, or a directory. */
+export function memberNamed(members: readonly Member[], word: string): Member {
+  const byPath = members.filter(({ path }) => path === word && path !== "");
+  if (new Set(byPath.map(({ node }) => node)).size > 1)
+    throw new CfsError("INVALID", `several servers have a drive at ${word}; name it by its id; see: cfs admin drive list`);
+  // After a replacement in place, two drives were last seen at one path: the one that is gone is
+  // meant.
+  const [only] = byPath.length > 1 ? byPath.filter((one) => !takesData(one)) : byPath;
+  if (only !== undefined) return only;
+  const isPrefix = /^[0-9a-f]+$/.test(word) && word.length >= prefixDigitsMin;
+  const byId = isPrefix ? members.filter(({ driveId }) => driveId.startsWith(word)) : [];
+  if (byId.length === 1) return byId[0] as Member;
+  if (byId.length > 1) throw new CfsError("INVALID", `${byId.length} drive ids begin with "${word}"; give more digits`);
+  throw new CfsError(
+    "NOT_FOUND",
+    `there is no drive "${word}"; use its directory, or the first ${prefixDigitsMin} or more digits of its id; see: cfs admin drive list`,
+  );
+}

@@ -1,0 +1,77 @@
+/**
+ * What each drive remembers of all drives of its node: DRIVE/drives.json, the same on every drive
+ * that is in service.
+ *
+ *   { "format": 1, "sequence": 7, "nodeId": 32 hex, "drives": [{ "driveId": 32 hex, "path":
+ *   "/srv/d1", "state": "member" | "removed" }] }
+ *
+ * Why: drives come and go while the server runs, and the command line of the next start knows
+ * nothing of it. The table in the state says what counts; the registry says where a drive was last
+ * seen, before the state can be opened. It is a hint: every drive still proves its identity. The
+ * registry with the highest sequence wins; one that cannot be read counts as none.
+ */
+import { readFile } from "node:fs/promises";
+import type { Logger } from "@cfs/core";
+import { CfsError } from "@cfs/core";
+import { writePrivate } from "./private-file.ts";
+
+export const registryName = "drives.json";
+const registryFormat = 1;
+
+export interface RegisteredDrive {
+  readonly driveId: string;
+  /** Absolute. */
+  readonly path: string;
+  readonly state: "member" | "removed";
+}
+
+export interface DriveRegistry {
+  readonly sequence: number;
+  readonly nodeId: string;
+  readonly drives: readonly RegisteredDrive[];
+}
+
+/** Null when the text is no registry of this format. */
+export function parseRegistry(text: string): DriveRegistry | null {
+  let value: unknown;
+  try {
+    value = JSON.parse(text);
+  } catch {
+    // A hint that cannot be read is no hint.
+    return null;
+  }
+  const { format, sequence, nodeId, drives } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  if (format !== registryFormat || typeof sequence !== "number" || typeof nodeId !== "string" || !Array.isArray(drives)) return null;
+  const entries = drives.flatMap((entry: unknown): RegisteredDrive[] => {
+    const { driveId, path, state } = (entry ?? {}) as Readonly<Record<string, unknown>>;
+    if (typeof driveId !== "string" || typeof path !== "string" || (state !== "member" && state !== "removed")) return [];
+    return [{ driveId, path, state }];
+  });
+  return { sequence, nodeId, drives: entries };
+}
+
+/** The newest registry of the node that the directories hold; null when none has one. */
+export async function readRegistry(paths: readonly string[], nodeId: string): Promise<DriveRegistry | null> {
+  let newest: DriveRegistry | null = null;
+  for (const path of paths) {
+    const text = await readFile(`${path}/${registryName}`, "utf8").catch(() => null);
+    const registry = text === null ? null : parseRegistry(text);
+    if (registry !== null && registry.nodeId === nodeId && registry.sequence > (newest?.sequence ?? -1)) newest = registry;
+  }
+  return newest;
+}
+
+/**
+ * Writes the registry to every directory, each atomically. A drive that rejects it is logged and
+ * left: its own failure is noticed elsewhere.
+ */
+export async function writeRegistry(paths: readonly string[], registry: DriveRegistry, logger: Logger): Promise<void> {
+  const text = `${JSON.stringify({ format: registryFormat, ...registry }, null, 2)}\n`;
+  await Promise.all(
+    paths.map((path) =>
+      writePrivate(`${path}/${registryName}`, text).catch((reason: unknown) => {
+        logger.warn("the drive registry could not be written to a drive", { path, reason: CfsError.from(reason).message });
+      }),
+    ),
+  );
+}

@@ -1,0 +1,429 @@
+/**
+ * The drives of this node, whether it serves or not: which are in service, which have failed, and
+ * which leave.
+ *
+ * A drive serves three things: fragments, copies of the journal, and copies of the state. All three
+ * are notified here of whatever happens to it. The coordinator decides which drives leave
+ * (cluster-drives.ts). A drive that failed comes back by itself when it works again
+ * (drive-return.ts).
+ */
+import { resolve as resolvePath } from "node:path";
+import type { Drive as ShownDrive, ReportRequest } from "@cfs/api";
+import { CfsError, Serial, waitAtMost } from "@cfs/core";
+import type { Clock, ClusterId, Logger, NodeId, Random, SteadyClock } from "@cfs/core";
+import type { FileGroupLog } from "@cfs/replication";
+import { Drive } from "@cfs/storage";
+import type { AbandonableIo, DriveOwner, DriveParts, MirroredKv, NodeContainers } from "@cfs/storage";
+import { StateCopies } from "../state/state-copies.ts";
+import { DriveHealth } from "./drive-health.ts";
+import { blankDrive } from "./drive-record.ts";
+import { readRegistry, writeRegistry } from "./drive-registry.ts";
+import type { RegisteredDrive, DriveRegistry } from "./drive-registry.ts";
+import { DriveReturn } from "./drive-return.ts";
+import type { LostDrive } from "./drive-return.ts";
+import { DriveWatch } from "./drive-watch.ts";
+import { mustBePrivate, openOrFormat } from "./new-drives.ts";
+
+/** The list of drives is a hint: nobody waits longer for a drive that hangs. */
+const registryWaitMs = 3_000;
+const closeWaitMs = 5_000;
+/**
+ * A drive that hangs while it is taken into service must not hold up what is asked of the others.
+ */
+const takeTimeoutMs = 30_000;
+
+export interface DriveSetParts {
+  readonly log: FileGroupLog;
+  /** Copies the secrets and the audit log of this node to drives that lack them. */
+  readonly spreadTrust: () => Promise<void>;
+  readonly hasSecrets: () => boolean;
+  readonly store: Pick<
+    MirroredKv,
+    "directories" | "resynced" | "addMember" | "dropMember" | "canSpare" | "released" | "isWriting" | "batchNumber"
+  >;
+  /** Drives that fail are given up there. */
+  readonly io: AbandonableIo;
+  readonly containers: NodeContainers;
+  readonly clock: Clock;
+  /** By which log and state judge their copies; it stands still while no drive answers. */
+  readonly driveClock: SteadyClock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /**
+   * Drives that are open; this set adds to it and takes from it, and whoever measures capacity
+   * looks at it.
+   */
+  readonly open: Drive[];
+  readonly clusterId: ClusterId;
+  readonly nodeId: NodeId;
+  /** Its number in the table of nodes. */
+  readonly nodeNumber: number;
+  /** Why a drive that was named could not be opened, by path. */
+  readonly unusable: readonly { readonly path: string; readonly reason: string }[];
+}
+
+export interface DrivePresence {
+  /** In service. */
+  readonly count: number;
+  /** Of this node and not there: where they were last seen. */
+  readonly missing: readonly string[];
+}
+
+interface Member {
+  readonly driveId: string;
+  /** Where it is or was last seen. */
+  path: string;
+  /** Null when it is not in service. */
+  drive: Drive | null;
+  /** Why it is not in service. */
+  outage: Pick<ShownDrive, "state" | "reason">;
+  /** released: journal and state are on other drives now. */
+  exit: "stays" | "leaves" | "released";
+  health: DriveHealth;
+  readonly errors: { readErrors: number; writeErrors: number; checksumErrors: number };
+}
+
+function newMember(driveId: string, path: string, drive: Drive | null, reason = ""): Member {
+  const errors = { readErrors: 0, writeErrors: 0, checksumErrors: 0 };
+  return { driveId, path, drive, outage: { state: "DRIVE_MISSING", reason }, exit: "stays", health: new DriveHealth(), errors };
+}
+
+export class DriveSet {
+  readonly #parts: DriveSetParts;
+  readonly #members: Member[] = [];
+  readonly #watch: DriveWatch;
+  readonly #return: DriveReturn;
+  readonly #stateCopies: StateCopies;
+  #removed: RegisteredDrive[] = [];
+  #registrySequence = 0;
+  readonly #registryWrites: Serial = new Serial();
+  readonly #turns: Serial = new Serial();
+  readonly #background: Set<Promise<void>> = new Set();
+  #isClosed = false;
+  /** Is notified when a drive has come into service or has left it. */
+  onChange: (() => void) | null = null;
+
+  private constructor(parts: DriveSetParts) {
+    this.#parts = parts;
+    this.#watch = new DriveWatch({
+      ...parts,
+      drives: () => [...parts.open],
+      write: () => this.#pendingWrite(),
+      onFailed: (drive, reason) => this.fail(drive.driveId, reason),
+      onProbed: ({ driveId }, tookMs) => this.#judge(driveId, ({ health }, nowMs) => health.noteProbe(nowMs, tookMs)),
+    });
+    this.#return = new DriveReturn({
+      ...parts,
+      io: parts.io.below,
+      lost: () => this.#lost(),
+      bringBack: (lost) => this.#inTurn(() => this.#bringBack(lost)),
+    });
+    const isOk = (drive: Drive): boolean => this.#member(drive.driveId)?.exit === "stays";
+    this.#stateCopies = new StateCopies({ store: parts.store, drives: () => parts.open.filter(isOk) });
+  }
+
+  /** What log and state wait for: another name as soon as they get on. */
+  #pendingWrite(): string | null {
+    const { log, store } = this.#parts;
+    const { pendingBytes, durableIndex } = log.statistics.journal;
+    return pendingBytes > 0 || store.isWriting ? `${durableIndex} ${store.batchNumber}` : null;
+  }
+
+  static async open(parts: DriveSetParts): Promise<DriveSet> {
+    const set = new DriveSet(parts);
+    const registry = await set.#readRegistry();
+    // Where it says the same as before, the start does not wait until every drive has it again.
+    if (JSON.stringify(registry?.drives) === JSON.stringify(set.#registeredDrives())) {
+      set.#inBackground("writing the drive registry", () => set.#writeRegistry());
+    } else await set.#writeRegistry();
+    set.#watch.start();
+    set.#return.start();
+    return set;
+  }
+
+  async #readRegistry(): Promise<DriveRegistry | null> {
+    const { open, nodeId, unusable } = this.#parts;
+    const registry = await readRegistry(
+      open.map(({ path }) => path),
+      nodeId,
+    );
+    this.#registrySequence = registry?.sequence ?? 0;
+    this.#removed = (registry?.drives ?? []).filter(({ state }) => state === "removed");
+    for (const { driveId, path, state } of registry?.drives ?? []) {
+      if (state === "removed") continue;
+      const drive = open.find((one) => one.driveId === driveId) ?? null;
+      const reason = unusable.find((one) => one.path === path)?.reason ?? "it was missing when the server started";
+      this.#members.push(newMember(driveId, drive?.path ?? path, drive, reason));
+    }
+    for (const drive of open)
+      if (this.#member(drive.driveId) === undefined) this.#members.push(newMember(drive.driveId, drive.path, drive));
+    return registry;
+  }
+
+  #member(driveId: string): Member | undefined {
+    return this.#members.find((one) => one.driveId === driveId);
+  }
+
+  get presence(): DrivePresence {
+    const missing = this.#members.filter(({ drive }) => drive === null);
+    return { count: this.#members.length - missing.length, missing: missing.map(({ path }) => path) };
+  }
+
+  /** For how long no drive has answered; null while one does. */
+  get silentMs(): number | null {
+    return this.#watch.silentMs;
+  }
+
+  /** Leaving drives that this node does not need any more. */
+  get releasedIds(): readonly string[] {
+    return this.#members.filter(({ exit, drive }) => exit === "released" || drive === null).map(({ driveId }) => driveId);
+  }
+
+  list(): ShownDrive[] {
+    return this.#members.map((member) => this.#shown(member));
+  }
+
+  #shown({ driveId, path, drive, outage, health, errors }: Member): ShownDrive {
+    const { state, reason } = health.verdict(this.#parts.clock.monotonicMs());
+    const shown: Member["outage"] = drive === null ? outage : { state: state === "ok" ? "DRIVE_ONLINE" : "DRIVE_SUSPECT", reason };
+    return { ...blankDrive(driveId, this.#parts.nodeNumber), path, ...errors, ...shown };
+  }
+
+  /** Takes over what the coordinator knows. Safe to repeat. */
+  async follow({ leavingIds, removedIds, errors }: ReportRequest): Promise<void> {
+    if (this.#isClosed) return;
+    for (const { driveId, readErrors, checksumErrors } of errors) {
+      this.#judge(driveId, (member, nowMs) => {
+        member.errors.readErrors += readErrors;
+        member.errors.checksumErrors += checksumErrors;
+        member.health.noteErrors(nowMs, readErrors, checksumErrors);
+      });
+    }
+    for (const member of this.#members) {
+      if (member.exit !== "stays" || !leavingIds.includes(member.driveId)) continue;
+      member.exit = "leaves";
+      this.#inBackground("moving journal and state off a drive", () => this.#inTurn(() => this.#release(member)));
+    }
+    const removed = this.#members.filter(({ driveId }) => removedIds.includes(driveId));
+    for (const member of removed) {
+      const { driveId, path } = member;
+      this.#members.splice(this.#members.indexOf(member), 1);
+      this.#removed.push({ driveId, path, state: "removed" });
+      this.#takeOut(member, new CfsError("NO_DEVICE", `drive ${driveId} was removed`));
+    }
+    if (removed.length > 0) await this.#writeRegistry();
+  }
+
+  /**
+   * A drive that answers fails only while another one is well: otherwise the machine is suspect.
+   */
+  #judge(driveId: string, note: (member: Member, nowMs: number) => void): void {
+    const member = this.#member(driveId);
+    if (member === undefined || member.drive === null) return;
+    const nowMs = this.#parts.clock.monotonicMs();
+    const wasOk = member.health.verdict(nowMs).state === "ok";
+    note(member, nowMs);
+    const { state, reason } = member.health.verdict(nowMs);
+    if (wasOk && state !== "ok") this.#parts.logger.warn("a drive is suspect", { drive: driveId, path: member.path, reason });
+    const isWell = (one: Member): boolean => one.exit === "stays" && this.#shown(one).state === "DRIVE_ONLINE";
+    if (state === "failed" && this.#members.some(isWell)) this.fail(driveId, new CfsError("IO", reason));
+  }
+
+  /** The journal or a fragment could not be written to the drive. */
+  writeFailed(driveId: string, reason: CfsError): void {
+    const member = this.#member(driveId);
+    // The journal also reports the drives that this set has taken from it.
+    if (member === undefined || member.drive === null || member.exit !== "stays") return;
+    member.errors.writeErrors++;
+    this.fail(driveId, reason);
+  }
+
+  /**
+   * The drive is not used any more: something that counts went wrong with it. Known failures are
+   * not told twice.
+   */
+  fail(driveId: string, reason: CfsError): void {
+    const member = this.#member(driveId);
+    if (member === undefined || member.drive === null || this.#isClosed) return;
+    const message = reason.text;
+    this.#parts.logger.error("a drive failed", { drive: driveId, path: member.path, reason: message });
+    member.outage = { state: "DRIVE_FAILED", reason: message };
+    this.#return.noteFailure(driveId);
+    this.#takeOut(member, reason);
+  }
+
+  /** Makes the copies of journal and state that are missing. */
+  async #protect(): Promise<void> {
+    await this.#stateCopies.refill();
+    await this.#parts.log.protect();
+  }
+
+  /** Out of service for fragments, journal and state at once. */
+  #takeOut(member: Member, reason: CfsError): void {
+    const { log, store, open, io, containers } = this.#parts;
+    const { drive } = member;
+    if (drive === null) return;
+    member.drive = null;
+    const at = open.indexOf(drive);
+    if (at >= 0) open.splice(at, 1);
+    log.dropDrive(member.driveId, reason);
+    store.dropMember(drive.statePath, reason);
+    io.abandon(drive.path, reason);
+    this.#inBackground("closing a drive", () => containers.release(member.driveId));
+    drive.close();
+    this.onChange?.();
+    this.#inBackground("copying journal and state to other drives", () => this.#protect());
+  }
+
+  /** A copy of the state could not go on: it is made anew. */
+  stateFailed(directory: string): void {
+    if (!this.#isClosed) this.#inBackground("replacing a copy of the state", () => this.#stateCopies.failed(directory));
+  }
+
+  #lost(): LostDrive[] {
+    return this.#members.filter(({ drive }) => drive === null);
+  }
+
+  async #bringBack({ driveId, path }: LostDrive): Promise<void> {
+    if (!this.#lost().some((lost) => lost.driveId === driveId)) return;
+    await this.#take(path, async (parts, owner) => {
+      const drive = await Drive.open(parts, path, owner);
+      if (drive.driveId === driveId) return drive;
+      drive.close();
+      throw new CfsError("NO_DEVICE", `${path} is drive ${drive.driveId} now`);
+    });
+  }
+
+  /**
+   * Takes a directory into service: a new drive in an empty one, or a drive of this node that came
+   * back.
+   */
+  add(path: string): Promise<ShownDrive> {
+    return this.#inTurn(async () => this.#shown(await this.#add(resolvePath(path))));
+  }
+
+  async #add(path: string): Promise<Member> {
+    if (this.#parts.open.some((drive) => drive.path === path)) throw new CfsError("EXISTS", `${path} is already a drive of this server`);
+    if (this.#parts.hasSecrets()) await mustBePrivate([path]);
+    return this.#take(path, (parts, owner) =>
+      openOrFormat(
+        parts,
+        path,
+        owner,
+        this.#removed.map(({ driveId }) => driveId),
+      ),
+    );
+  }
+
+  /** Opens a drive and uses it; where one failed before, its directory works again. */
+  async #take(path: string, open: (parts: DriveParts, owner: DriveOwner) => Promise<Drive>): Promise<Member> {
+    const { io, clock, random, clusterId, nodeId, nodeNumber: node, driveClock } = this.#parts;
+    io.restore(path);
+    const cancel = driveClock.after(takeTimeoutMs, () => io.abandon(path, new CfsError("TIMED_OUT", `${path} does not answer any more`)));
+    try {
+      return await this.#serve(await open({ io, clock, random }, { clusterId, nodeId, node }));
+    } catch (reason) {
+      if (this.#members.some((member) => member.drive === null && member.path === path)) io.abandon(path, CfsError.from(reason));
+      else io.restore(path);
+      throw reason;
+    } finally {
+      cancel();
+    }
+  }
+
+  /** Uses the drive for everything, and brings it up to date in the background. */
+  async #serve(drive: Drive): Promise<Member> {
+    const { open, log, containers, logger, spreadTrust } = this.#parts;
+    const { driveId, path } = drive;
+    try {
+      await containers.open(driveId, path);
+      await log.addDrive({ driveId, path });
+    } catch (reason) {
+      log.dropDrive(driveId, CfsError.from(reason));
+      await containers.release(driveId);
+      drive.close();
+      throw reason;
+    }
+    const known = this.#member(driveId);
+    const member = known ?? newMember(driveId, path, drive);
+    if (known === undefined) this.#members.push(member);
+    Object.assign(member, { path, drive, exit: "stays", health: new DriveHealth() } satisfies Partial<Member>);
+    open.push(drive);
+    this.onChange?.();
+    await this.#writeRegistry();
+    logger.info(known === undefined ? "a drive was added" : "a drive is back in service", { drive: driveId, path });
+    this.#inBackground("bringing a drive up to date", async () => {
+      await spreadTrust();
+      await this.#stateCopies.welcome(drive.statePath);
+      await log.protect();
+    });
+    return member;
+  }
+
+  /** The drive may have the only copies, so the other drives get theirs first. */
+  async #release(member: Member): Promise<void> {
+    const { log, store, spreadTrust } = this.#parts;
+    const { drive, driveId } = member;
+    if (drive === null) return;
+    try {
+      await spreadTrust();
+      await this.#protect();
+      const isOnlyCopy = log.files().some(({ driveIds }) => driveIds.length === 1 && driveIds[0] === driveId);
+      if (isOnlyCopy || !(await store.canSpare(drive.statePath))) return;
+      const reason = new CfsError("NO_DEVICE", `drive ${driveId} is being removed`);
+      log.dropDrive(driveId, reason);
+      store.dropMember(drive.statePath, reason);
+      await this.#protect();
+      member.exit = "released";
+    } finally {
+      // The next report tries again.
+      if (member.exit === "leaves") member.exit = "stays";
+    }
+  }
+
+  /** After every change of the members, for the next start. */
+  #writeRegistry(): Promise<void> {
+    // One after the other, or the older list could be the one that stays.
+    return this.#registryWrites.run(() => this.#writeRegistryOnce());
+  }
+
+  async #writeRegistryOnce(): Promise<void> {
+    const { open, nodeId, clock, logger } = this.#parts;
+    const registry = { sequence: ++this.#registrySequence, nodeId, drives: this.#registeredDrives() };
+    const paths = open.map(({ path }) => path);
+    await waitAtMost(clock, registryWaitMs, writeRegistry(paths, registry, logger));
+  }
+
+  #registeredDrives(): RegisteredDrive[] {
+    return [...this.#members.map(({ driveId, path }): RegisteredDrive => ({ driveId, path, state: "member" })), ...this.#removed];
+  }
+
+  #inTurn<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(() => {
+      if (this.#isClosed) throw new CfsError("UNREACHABLE", "the server is stopping");
+      return work();
+    });
+  }
+
+  #inBackground(what: string, work: () => Promise<void>): void {
+    const task = work()
+      .catch((reason: unknown) => {
+        if (!this.#isClosed) this.#parts.logger.error("background work on drives failed", { what, reason: CfsError.from(reason).message });
+      })
+      .finally(() => this.#background.delete(task));
+    this.#background.add(task);
+  }
+
+  /** What is under way continues after the next start. The drives stay open. */
+  async close(): Promise<void> {
+    if (this.#isClosed) return;
+    this.#isClosed = true;
+    this.#stateCopies.close();
+    // What waits for a failed drive that hangs may never end.
+    await waitAtMost(
+      this.#parts.clock,
+      closeWaitMs,
+      Promise.all([this.#watch.close(), this.#return.close(), this.#turns.ended(), ...this.#background]),
+    );
+  }
+}

@@ -1,0 +1,84 @@
+/**
+ * What this node reports about its drives to the coordinator, which may be this one.
+ *
+ * The figures come from memory. The sizes of journal and state are measured at most every few
+ * seconds, and nobody waits long for them, because a drive may hang.
+ */
+import type { ReportReply, ReportRequest } from "@cfs/api";
+import type { Clock } from "@cfs/core";
+import { waitAtMost } from "@cfs/core";
+import type { FileGroupLog } from "@cfs/replication";
+import type { RelayReport, TransportChoice } from "@cfs/rpc";
+import type { Drive, MirroredKv } from "@cfs/storage";
+import { directoryBytes } from "../space/directory-size.ts";
+import type { MeasuredSpace } from "../space/space.ts";
+import { stateCopies } from "../state/state-directories.ts";
+import { takesData } from "./drive-record.ts";
+import type { DriveSet } from "./drive-set.ts";
+
+export interface OwnReportParts {
+  readonly driveSet: DriveSet;
+  readonly open: readonly Drive[];
+  readonly log: Pick<FileGroupLog, "spareBytes">;
+  readonly store: Pick<MirroredKv, "directories">;
+  readonly isAuthorityLocked: () => boolean;
+  readonly choice: TransportChoice;
+  readonly relayed: () => readonly RelayReport[];
+  readonly clock: Clock;
+}
+
+const measureEveryMs = 5_000;
+const measureWaitMs = 800;
+
+export class OwnReport {
+  readonly #parts: OwnReportParts;
+  #measured: MeasuredSpace = { journalBytes: 0, stateBytes: 0 };
+  #measuredMs = Number.NEGATIVE_INFINITY;
+  #measuring: Promise<void> | null = null;
+
+  constructor(parts: OwnReportParts) {
+    this.#parts = parts;
+  }
+
+  get now(): ReportReply {
+    const { driveSet, store } = this.#parts;
+    const drives = driveSet.list();
+    return {
+      drives,
+      releasedIds: driveSet.releasedIds,
+      stateCopies: store.directories.length,
+      stateCopiesWanted: Math.min(stateCopies, drives.filter(takesData).length),
+      silentMs: Math.round(driveSet.silentMs ?? 0),
+      isAuthorityLocked: this.#parts.isAuthorityLocked(),
+      connections: [],
+      connectionCount: this.#parts.choice.accepted.size,
+      relayed: this.#parts.relayed(),
+      ...this.#measured,
+    };
+  }
+
+  async answer(request: ReportRequest): Promise<ReportReply> {
+    const { driveSet, clock, choice } = this.#parts;
+    await driveSet.follow(request);
+    if (request.mustMeasure && clock.monotonicMs() - this.#measuredMs >= measureEveryMs) {
+      this.#measuring ??= this.#measure().finally(() => {
+        this.#measuring = null;
+      });
+      await waitAtMost(clock, measureWaitMs, this.#measuring);
+    }
+    if (request.connectionsMax === 0) return this.now;
+    const connections = choice.reports.toSorted((one, other) => Number(other.transport === "tcp") - Number(one.transport === "tcp"));
+    return { ...this.now, connections: connections.slice(0, request.connectionsMax) };
+  }
+
+  async #measure(): Promise<void> {
+    const { open, log, clock } = this.#parts;
+    let [journalBytes, stateBytes] = [0, 0];
+    for (const { path, driveId } of [...open]) {
+      journalBytes += Math.max(0, (await directoryBytes(`${path}/journal`)) - log.spareBytes(driveId));
+      stateBytes += await directoryBytes(`${path}/state`);
+    }
+    this.#measured = { journalBytes, stateBytes };
+    this.#measuredMs = clock.monotonicMs();
+  }
+}

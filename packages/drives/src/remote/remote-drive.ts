@@ -1,0 +1,105 @@
+/** A drive of another node, as the store of segments sees it. */
+import { CfsError } from "@cfs/core";
+import type { FragmentPlace } from "@cfs/namespace";
+import type { DrivePresence, FragmentDrive } from "@cfs/storage";
+import { containersPerReply } from "../service/drives-format.ts";
+import type { Checksum, DriveReply } from "../service/drives-format.ts";
+import type { Receipt, StoreOrder } from "../service/fragment-inbox.ts";
+import type { NodeAnswer, NodeLink } from "./node-link.ts";
+
+export interface RemoteDriveParts {
+  readonly link: Pick<NodeLink, "request" | "withdraw">;
+  readonly crc32c: Checksum;
+}
+
+export interface RemoteDriveOptions {
+  /** In the table of drives. */
+  readonly index: number;
+  readonly driveId: string;
+  readonly node: number;
+  readonly isNew: boolean;
+}
+
+export class RemoteDrive implements FragmentDrive {
+  readonly index: number;
+  readonly driveId: string;
+  readonly node: number;
+  readonly #parts: RemoteDriveParts;
+  /** Its node says so, or does not answer: remote-node.ts. */
+  presence: DrivePresence;
+  /**
+   * It came into the table while this node serves, and its node has not shown it yet: nothing lies
+   * there.
+   */
+  isNew: boolean;
+  /** As the node said last. */
+  unusedBytes = 0;
+
+  constructor(parts: RemoteDriveParts, { index, driveId, node, isNew }: RemoteDriveOptions) {
+    this.#parts = parts;
+    this.index = index;
+    this.driveId = driveId;
+    this.node = node;
+    this.isNew = isNew;
+    this.presence = isNew ? "lost" : "away";
+  }
+
+  async store(fragment: Uint8Array): Promise<FragmentPlace> {
+    const { link, crc32c } = this.#parts;
+    const { driveId, index: drive } = this;
+    const reply = await link.request({ kind: "store", driveId, crc: crc32c(fragment) }, fragment, fragment.length, replyOf("stored"));
+    this.unusedBytes = reply.unusedBytes;
+    return { drive, container: reply.container, offsetBytes: reply.offsetBytes };
+  }
+
+  /** Stores a fragment that a mount pushes to the node. */
+  async storePushed(order: StoreOrder): Promise<Receipt> {
+    const { driveId, index: drive } = this;
+    const reply = await this.#parts.link.request({ kind: "storePushed", driveId, ...order }, null, 0, replyOf("receipt"));
+    this.unusedBytes = reply.unusedBytes;
+    return { place: { drive, container: reply.container, offsetBytes: reply.offsetBytes }, digest: reply.digest };
+  }
+
+  withdraw(fragment: Uint8Array): void {
+    this.#parts.link.withdraw(fragment);
+  }
+
+  read({ container, offsetBytes: at }: FragmentPlace, offsetBytes: number, target: Uint8Array): Promise<void> {
+    const { driveId } = this;
+    const lengthBytes = target.length;
+    const request = { kind: "read", driveId, container, offsetBytes: at + offsetBytes, lengthBytes } as const;
+    return this.#parts.link.request(request, null, lengthBytes, ({ reply, payload }) => {
+      if (reply.kind !== "bytes" || payload.length !== lengthBytes)
+        throw new CfsError("CORRUPT", `${payload.length} bytes came for ${lengthBytes} of a fragment`);
+      target.set(payload);
+    });
+  }
+
+  async free({ container, offsetBytes }: FragmentPlace, sizeBytes: number): Promise<void> {
+    const { driveId } = this;
+    await this.#parts.link.request({ kind: "free", driveId, container, offsetBytes, sizeBytes }, null, 0, replyOf("done"));
+  }
+
+  async oldContainers(): Promise<readonly number[]> {
+    const { driveId } = this;
+    for (let all: readonly number[] = []; ;) {
+      const firstContainer = (all.at(-1) ?? -1) + 1;
+      const { numbers } = await this.#parts.link.request({ kind: "listOld", driveId, firstContainer }, null, 0, replyOf("containers"));
+      all = all.concat(numbers);
+      if (numbers.length < containersPerReply) return all;
+    }
+  }
+
+  async trim(container: number, usedBytes: number): Promise<void> {
+    const { driveId } = this;
+    await this.#parts.link.request({ kind: "trim", driveId, container, usedBytes }, null, 0, replyOf("done"));
+  }
+}
+
+/** Takes only a reply of this kind. */
+export function replyOf<Kind extends DriveReply["kind"]>(kind: Kind): (answer: NodeAnswer) => DriveReply & { readonly kind: Kind } {
+  return ({ reply }) => {
+    if (reply.kind !== kind) throw new CfsError("CORRUPT", `another node answered with ${reply.kind} where ${kind} was expected`);
+    return reply as DriveReply & { readonly kind: Kind };
+  };
+}

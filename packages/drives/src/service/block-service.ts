@@ -1,0 +1,116 @@
+/**
+ * The service "Blocks" of a node: mounts read fragments from its drives, with tickets. They also
+ * push new fragments to its inbox.
+ *
+ * Invariants: no byte outside the place of a valid ticket leaves. Replies hold a bounded part of
+ * the pool, so mounts that do not read them cannot stop the writes of this node.
+ */
+import { CfsError } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import type { Connection } from "@cfs/rpc";
+import { blockRequestsMax, decodeBlocksRequest, decodePushedName, encodeBlocksReply } from "@cfs/session";
+import type { BlocksRequest, PushedName } from "@cfs/session";
+import { ByteBudget, fragmentBlockBytes as blockBytes } from "@cfs/storage";
+import type { BufferPool, NodeContainers } from "@cfs/storage";
+import type { FragmentInbox } from "./fragment-inbox.ts";
+import { payloadPool } from "./payload-pool.ts";
+import type { Tickets } from "./tickets.ts";
+
+export interface BlockServiceParts {
+  readonly containers: Pick<NodeContainers, "get">;
+  readonly tickets: Pick<Tickets, "check">;
+  readonly inbox: Pick<FragmentInbox, "put">;
+  readonly pool: BufferPool;
+  readonly logger: Logger;
+}
+
+/** Reads that run or whose replies wait: of all mounts, and of one. */
+const busyBytesMax = 12 << 20;
+const busyBytesPerMountMax = 4 << 20;
+
+interface Mount {
+  readonly connection: Connection;
+  readonly budget: ByteBudget;
+  openCount: number;
+  isClosed: boolean;
+}
+
+export class BlockService {
+  readonly #parts: BlockServiceParts;
+  readonly #budget = new ByteBudget(busyBytesMax);
+
+  constructor(parts: BlockServiceParts) {
+    this.#parts = parts;
+  }
+
+  /** The listener closes the connection when the node stops. */
+  accept(connection: Connection): void {
+    const mount: Mount = { connection, budget: new ByteBudget(busyBytesPerMountMax), openCount: 0, isClosed: false };
+    const drop = (reason: unknown): Promise<void> => {
+      if (!mount.isClosed) this.#parts.logger.info("closing a stream of blocks", { peer: connection.peer, reason: String(reason) });
+      mount.isClosed = true;
+      return connection.close();
+    };
+    connection.onClosed = () => (mount.isClosed = true);
+    connection.onFrames = (frames) => {
+      for (const { head, payload } of frames) {
+        if (payload.length > 0) this.#push(mount, head, payload).catch(drop);
+        else this.#answer(mount, head).catch(drop);
+      }
+    };
+  }
+
+  async #push({ connection }: Mount, head: Uint8Array, payload: Uint8Array): Promise<void> {
+    let name: PushedName;
+    try {
+      name = decodePushedName(head);
+    } catch (reason) {
+      payloadPool(this.#parts.pool).release(payload);
+      throw reason;
+    }
+    this.#parts.inbox.put(name, payload, connection);
+  }
+
+  async #answer(mount: Mount, head: Uint8Array): Promise<void> {
+    const request = decodeBlocksRequest(head);
+    if (++mount.openCount > 2 * blockRequestsMax) throw new CfsError("AGAIN", "the mount has too many requests without a reply");
+    try {
+      await this.#read(mount, request);
+    } catch (reason) {
+      const { errno, text } = CfsError.from(reason);
+      await send(mount, encodeBlocksReply({ id: request.id, errno, text }), []);
+    } finally {
+      mount.openCount--;
+    }
+  }
+
+  #read(mount: Mount, { id, ticket, offsetBytes, lengthBytes }: BlocksRequest): Promise<void> {
+    const { tickets, containers, pool } = this.#parts;
+    const place = tickets.check(ticket);
+    if (
+      offsetBytes % blockBytes !== 0 ||
+      lengthBytes % blockBytes !== 0 ||
+      lengthBytes === 0 ||
+      offsetBytes + lengthBytes > place.sizeBytes
+    )
+      throw new CfsError("ACCESS_DENIED", `${lengthBytes} bytes at ${offsetBytes} are not blocks of the fragment that the ticket names`);
+    const read = async (): Promise<void> => {
+      if (mount.isClosed) return;
+      const buffer = pool.tryTake(lengthBytes) ?? (await pool.takeOrWait(lengthBytes));
+      try {
+        const drive = containers.get(place.driveId);
+        if (drive === null) throw new CfsError("NO_DEVICE", `drive ${place.driveId} is not in service on this node`);
+        await drive.read(place, offsetBytes, buffer);
+        await send(mount, encodeBlocksReply({ id, errno: 0, text: "" }), [buffer]);
+      } finally {
+        pool.give(buffer);
+      }
+    };
+    return mount.budget.run(lengthBytes, () => this.#budget.run(lengthBytes, read));
+  }
+}
+
+/** Resolves when the payload may be used again. */
+function send({ connection }: Mount, head: Uint8Array, payload: readonly Uint8Array[]): Promise<void> {
+  return new Promise((resolve) => connection.send({ head, payload, isVerified: true }, resolve));
+}

@@ -1,0 +1,2 @@
+/** For tests only: the drives of a node in memory. */
+export { NodeBed } from "./node-bed.ts";

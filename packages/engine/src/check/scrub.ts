@@ -1,0 +1,230 @@
+/**
+ * Scrub: reads and verifies every fragment of every segment, parity too, repairs what is wrong, and
+ * names the files concerned.
+ *
+ * Fragments come and go while it runs: one that is wrong counts only if the segment still names
+ * that place when it is looked at again. `bytesPerSecondMax` holds it back, so that work in the
+ * foreground keeps its drives.
+ */
+import type { ScrubProgress, ScrubRequest } from "@cfs/api";
+import { CfsError } from "@cfs/core";
+import type { Clock, Logger, SegmentId } from "@cfs/core";
+import { nameOfMember } from "@cfs/drives";
+import type { NamedMember } from "@cfs/drives";
+import type { Segment } from "@cfs/namespace";
+import { fragmentBlockBytes } from "@cfs/storage";
+import type { Damage } from "@cfs/storage";
+import type { Engine } from "../engine.ts";
+import { AbsentDrives } from "./absent-drives.ts";
+import { filesIn, heldFiles } from "./damaged-files.ts";
+import { reportWhile } from "./running-report.ts";
+
+export interface ScrubParts {
+  readonly engine: Pick<Engine, "allShards" | "inspection" | "overview" | "segments">;
+  readonly drives: { readonly members: readonly NamedMember[]; noteDamage(damage: Damage): void };
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/**
+ * Fragments read at once: enough for all drives to be busy, few enough to leave buffers to others.
+ */
+const inParallel = 4;
+/** Damaged fragments that are remembered one by one; past it only their number is. */
+const damagedMax = 10_000;
+
+interface Damaged {
+  readonly segment: SegmentId;
+  readonly fragment: number;
+  /** Which drive it was on, and its directory. */
+  readonly where: string;
+  readonly reason: string;
+}
+
+class ScrubRun {
+  readonly #parts: ScrubParts;
+  readonly #request: ScrubRequest;
+  /** Index of the only drive to read; null for all. */
+  readonly #drive: number | null;
+  readonly #damaged: Damaged[] = [];
+  readonly #absent = new AbsentDrives();
+  #findings: string[] = [];
+  #startedMs = 0;
+  bytesChecked = 0;
+  bytesTotal = 0;
+  fragmentsChecked = 0;
+  fragmentsBad = 0;
+  fragmentsRepaired = 0;
+
+  constructor(parts: ScrubParts, request: ScrubRequest, drive: number | null) {
+    this.#parts = parts;
+    this.#request = request;
+    this.#drive = drive;
+  }
+
+  report(isDone: boolean): ScrubProgress {
+    const { bytesChecked, bytesTotal, fragmentsChecked, fragmentsBad, fragmentsRepaired } = this;
+    const findings = this.#findings;
+    this.#findings = [];
+    return {
+      bytesChecked,
+      bytesTotal: isDone ? bytesChecked : Math.max(bytesTotal, bytesChecked),
+      fragmentsChecked,
+      fragmentsBad,
+      fragmentsRepaired,
+      findings,
+      isDone,
+    };
+  }
+
+  async run(signal: AbortSignal): Promise<void> {
+    const { engine, clock, logger } = this.#parts;
+    this.#startedMs = clock.monotonicMs();
+    this.bytesTotal = await this.#total();
+    // What could not be repaired before is tried again, once.
+    await engine.allShards.repairMissing();
+    const working = new Set<Promise<unknown>>();
+    for await (const segment of engine.allShards.segments()) {
+      for (let fragment = 0; fragment < segment.places.length; fragment++) {
+        signal.throwIfAborted();
+        if (this.#drive !== null && segment.places[fragment]?.drive !== this.#drive) continue;
+        await this.#hold(signal);
+        const work: Promise<unknown> = this.#check(segment, fragment).then(() => working.delete(work));
+        // One that fails stays in the set, and ends the run.
+        work.catch(() => undefined);
+        working.add(work);
+        if (working.size >= inParallel) await Promise.race(working);
+      }
+    }
+    await Promise.all(working);
+    await this.#repair(signal);
+    logger.info("the scrub has finished", {
+      fragments: this.fragmentsChecked,
+      bytes: this.bytesChecked,
+      bad: this.fragmentsBad,
+      repaired: this.fragmentsRepaired,
+    });
+  }
+
+  async #total(): Promise<number> {
+    const { engine } = this.#parts;
+    if (this.#drive === null) return engine.overview.usage.fragmentBytes;
+    let bytes = 0;
+    for await (const { places, fragmentBytes } of engine.allShards.segments()) {
+      for (const { drive } of places) if (drive === this.#drive) bytes += fragmentBytes + fragmentBlockBytes;
+    }
+    return bytes;
+  }
+
+  /** Waits as long as more was read than the rate allows. */
+  async #hold(signal: AbortSignal): Promise<void> {
+    const { bytesPerSecondMax } = this.#request;
+    if (bytesPerSecondMax === 0) return;
+    const { clock } = this.#parts;
+    for (;;) {
+      const aheadMs = (this.bytesChecked * 1000) / bytesPerSecondMax - (clock.monotonicMs() - this.#startedMs);
+      if (aheadMs <= 0 || signal.aborted) return;
+      await new Promise<void>((resolve) => {
+        clock.after(Math.min(aheadMs, 500), resolve);
+      });
+    }
+  }
+
+  async #check(segment: Segment, fragment: number): Promise<void> {
+    const reason = await this.#verify(segment, fragment);
+    this.fragmentsChecked++;
+    this.bytesChecked += segment.fragmentBytes + fragmentBlockBytes;
+    if (reason === null) return;
+    this.fragmentsBad++;
+    const drive = segment.places[fragment]?.drive ?? -1;
+    const isAway = reason.code === "UNREACHABLE";
+    if (!isAway) await this.#parts.engine.allShards.repair(segment.id, fragment);
+    if (isAway || reason.code === "NO_DEVICE") return this.#absent.add({ segment: segment.id, fragment, drive, isAway });
+    this.#parts.drives.noteDamage({ segment, fragment, reason });
+    if (this.#damaged.length >= damagedMax) return;
+    this.#damaged.push({ segment: segment.id, fragment, where: this.#nameOf(drive), reason: reason.text });
+  }
+
+  #nameOf(drive: number): string {
+    return nameOfMember(this.#parts.drives.members, drive);
+  }
+
+  /**
+   * Why the fragment is wrong; null when it is right, or is not there any more to be right or
+   * wrong.
+   */
+  async #verify(segment: Segment, fragment: number): Promise<CfsError | null> {
+    const { segments, allShards } = this.#parts.engine;
+    let at = segment;
+    for (let attempt = 0; ; attempt++) {
+      try {
+        await segments.checkFragment(at, fragment);
+        return null;
+      } catch (reason) {
+        const now = await allShards.segment(at.id);
+        if (now === null || now.liveBytes === 0 || fragment >= now.places.length) return null;
+        const isMoved = JSON.stringify(now.places[fragment]) !== JSON.stringify(at.places[fragment]);
+        if (!isMoved || attempt > 2) return CfsError.from(reason);
+        at = now;
+      }
+    }
+  }
+
+  /**
+   * Waits for the repairs, says of each fragment whether it is right now, and which files lie
+   * there.
+   */
+  async #repair(signal: AbortSignal): Promise<void> {
+    const { engine } = this.#parts;
+    if (this.fragmentsBad === 0) return;
+    const problems = await engine.allShards.repaired();
+    await this.#lookAgain(signal);
+    const files = await filesIn(
+      engine,
+      this.#damaged.map(({ segment }) => segment),
+      signal,
+    );
+    for (const { segment: id, fragment, where, reason } of this.#damaged) {
+      const still = await this.#stillWrong(id, fragment);
+      if (still === null) this.fragmentsRepaired++;
+      const problem = problems.find((one) => one.segment === id && one.fragment === fragment);
+      const result = still === null ? "repaired" : `not repaired (${problem?.reason ?? still.text})`;
+      this.#findings.push(`fragment ${fragment} of segment ${id} on ${where}: ${reason}; ${result}${heldFiles(files.get(id))}`);
+    }
+    const more = this.fragmentsBad - this.#damaged.length - this.#absent.fragments.length;
+    if (more > 0) this.#findings.push(`${more} more wrong fragments are not listed; run the scrub again`);
+  }
+
+  async #stillWrong(id: SegmentId, fragment: number): Promise<CfsError | null> {
+    const segment = await this.#parts.engine.allShards.segment(id);
+    return segment === null ? null : this.#verify(segment, fragment);
+  }
+
+  /**
+   * What lay on drives that are not there: how much of it is on others now, a line for each drive.
+   */
+  async #lookAgain(signal: AbortSignal): Promise<void> {
+    for (const absent of this.#absent.fragments) {
+      signal.throwIfAborted();
+      if ((await this.#stillWrong(absent.segment, absent.fragment)) !== null) continue;
+      this.#absent.noteRepaired(absent);
+      this.fragmentsRepaired++;
+    }
+    this.#findings.push(...this.#absent.lines((drive) => this.#nameOf(drive)));
+  }
+}
+
+export function scrub(
+  parts: ScrubParts,
+  request: ScrubRequest,
+  drive: number | null,
+  signal: AbortSignal,
+): AsyncGenerator<ScrubProgress, void, void> {
+  const run = new ScrubRun(parts, request, drive);
+  return reportWhile(
+    parts.clock,
+    signal,
+    (both) => run.run(both),
+    (isDone) => run.report(isDone),
+  );
+}

@@ -1,0 +1,175 @@
+/**
+ * Keeps the store of segments in step with the tables of nodes and drives: it has the drives of
+ * this node that are in service, and those of all other nodes.
+ *
+ * It is opened after all nodes of the epoch lead their shards and have applied what was committed:
+ * then no fragment of an earlier epoch can get a name any more, and the new term on the drives says
+ * so.
+ */
+import { CfsError } from "@cfs/core";
+import { computeCapacity, OtherNodes, payloadPool } from "@cfs/drives";
+import type { CapacityReport, DriveRoom } from "@cfs/drives";
+import type { DriveRecord, NodeRecord } from "@cfs/namespace";
+import { crc32c } from "@cfs/native";
+import { LocalDrive, nativeCodec, SegmentStore } from "@cfs/storage";
+import type { EngineOptions, EngineParts } from "./engine.ts";
+import { failureDomains } from "./failure-domains.ts";
+
+export type DriveTableParts = Pick<EngineParts, "io" | "clock" | "logger" | "own" | "replicas" | "connectDrives" | "downMs">;
+
+export interface DriveTableOptions extends Pick<EngineOptions, "clusterId" | "nodeGraceMs"> {
+  /** The epoch. */
+  readonly term: number;
+}
+
+/** Some file systems change their size a little all the time: weights go in steps of 9 %. */
+const weightStepsPerDoubling = 8;
+
+/** An idle node asks about so many others in a second, but each one at least every ten seconds. */
+const askedPerSecond = 16;
+const idleStrideMax = 10;
+
+export class DriveTable {
+  readonly #parts: DriveTableParts;
+  readonly #term: number;
+
+  /** By id. */
+  readonly #own = new Map<string, LocalDrive>();
+  /** By index: the last measurement. */
+  readonly #spaces = new Map<number, CapacityReport["drives"][number]>();
+  readonly segments: SegmentStore;
+  readonly others: OtherNodes;
+  /** Ids of the drives that their nodes report as suspect. */
+  suspects: ReadonlySet<string> = new Set();
+  /** Of the tables that placement follows. */
+  plannedEpoch = 0;
+  /** Is notified of a drive of this node that has come into service. */
+  onOwnDrive: ((drive: LocalDrive) => void) | null = null;
+
+  constructor(parts: DriveTableParts, { clusterId, term, nodeGraceMs }: DriveTableOptions) {
+    const { io, clock, logger } = parts;
+    this.#parts = parts;
+    this.#term = term;
+
+    this.segments = new SegmentStore({ pool: io.pool, codec: nativeCodec, clock: parts.clock, logger, clusterId });
+    this.segments.onSpent = (drive, bytes) => this.#spend(drive, bytes);
+    const { release } = payloadPool(io.pool);
+    this.others = new OtherNodes(
+      {
+        connect: parts.connectDrives,
+        downMs: parts.downMs,
+        segments: this.segments,
+        pool: io.pool,
+        release,
+        crc32c,
+        clock,
+        logger,
+        idleStride: () => this.idleStride,
+      },
+      { node: parts.replicas.self, clusterId, term, ...(nodeGraceMs === undefined ? {} : { graceMs: nodeGraceMs }) },
+    );
+  }
+
+  /** How many times less often an idle node asks the others. The status needs fresh answers. */
+  get idleStride(): number {
+    const { leader, self } = this.#parts.replicas;
+    return leader === self ? 1 : Math.min(idleStrideMax, Math.ceil(this.nodes.length / askedPerSecond));
+  }
+
+  /** By number: the first is number 1. */
+  get nodes(): readonly NodeRecord[] {
+    return this.#parts.replicas.map?.nodes ?? [];
+  }
+
+  /** By index. The drives of a node that was removed are removed with it. */
+  get records(): readonly DriveRecord[] {
+    const { nodes } = this;
+    return (this.#parts.replicas.map?.drives ?? []).map((one) =>
+      nodes[one.node - 1]?.state === "removed" ? { ...one, state: "removed" } : one,
+    );
+  }
+
+  /**
+   * Between two measurements a drive could lose its whole reserve, so what it gets is taken off.
+   */
+  #spend(index: number, bytes: number): void {
+    const space = this.#spaces.get(index);
+    if (space === undefined || this.isFull(index)) return;
+    this.#spaces.set(index, { ...space, freeBytes: space.freeBytes - bytes });
+    if (this.isFull(index)) this.plan();
+  }
+
+  /** Only its reserve is free. */
+  isFull(index: number): boolean {
+    const space = this.#spaces.get(index);
+    return space !== undefined && space.freeBytes <= space.reserveBytes;
+  }
+
+  /**
+   * Drives that leave or have failed take no data from this call on. New ones do when it resolves.
+   */
+  async follow(): Promise<void> {
+    const { records } = this;
+    const own = records.filter(({ node }) => node === this.#parts.replicas.self);
+    const following = [this.others.follow(records), ...own.map((record) => this.#followOwn(record))];
+    this.plan();
+    await Promise.all(following);
+  }
+
+  async #followOwn({ id, index, node, state }: DriveRecord): Promise<void> {
+    const { own, logger } = this.#parts;
+    const containers = state === "removed" ? null : own.containers.get(id);
+    if ((this.#own.get(id)?.containers ?? null) === containers) return;
+    this.#own.delete(id);
+    this.segments.removeDrive(index);
+    if (containers === null) return;
+    try {
+      const drive = await LocalDrive.open(containers, { index, node, term: this.#term });
+      if (own.containers.get(id) !== containers || this.#own.has(id)) return;
+      this.#own.set(id, drive);
+      this.segments.addDrive(drive);
+      this.onOwnDrive?.(drive);
+    } catch (reason) {
+      // The next measurement tries again.
+      logger.warn("a drive of this node cannot store fragments", { drive: id, reason: CfsError.from(reason).message });
+    }
+  }
+
+  /** Gives the store what placement has to know about each drive. */
+  plan(): void {
+    this.plannedEpoch = this.#parts.replicas.map?.mapEpoch ?? 0;
+    const { nodes } = this;
+    const domains = failureDomains(nodes);
+    const givenUp = new Set(this.others.list.filter(({ isGivenUp }) => isGivenUp).map(({ node }) => node));
+    const present = this.records.filter(({ state }) => state !== "removed");
+    this.segments.setTable(
+      present.map(({ index, id, node, state }) => ({
+        index,
+        node,
+        domain: domains.get(node),
+        weight: 2 ** (Math.round(Math.log2(this.#spaces.get(index)?.totalBytes ?? 1) * weightStepsPerDoubling) / weightStepsPerDoubling),
+        isFull: this.isFull(index),
+        isAvoided: this.isFull(index) || this.suspects.has(id),
+        isLeaving: state === "draining" || nodes[node - 1]?.state === "draining",
+        isExpected: !givenUp.has(node),
+      })),
+    );
+  }
+
+  /** Space on the drives of all nodes. The tables may have changed since the last time. */
+  async measure(): Promise<readonly DriveRoom[]> {
+    this.segments.probeSlow();
+    await this.follow();
+    const [own, remote] = await Promise.all([this.#parts.own.space.measure(), this.others.measure()]);
+    const { self: node } = this.#parts.replicas;
+    const measured = [...own.map(({ driveId, ...room }) => ({ drive: this.#own.get(driveId)?.index ?? -1, node, ...room })), ...remote];
+    const byDrive = new Map(measured.map((room) => [room.drive, room]));
+    const rooms = this.segments.table.flatMap(({ index, domain, isLeaving }) => {
+      const room = byDrive.get(index);
+      return room === undefined ? [] : [{ ...room, domain, isLeaving }];
+    });
+    for (const space of computeCapacity(rooms).drives) this.#spaces.set(space.drive, space);
+    this.plan();
+    return rooms;
+  }
+}

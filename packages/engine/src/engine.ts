@@ -1,0 +1,392 @@
+/**
+ * The engine of a node in one epoch: its shards, segments and the background work on them. Reads
+ * like a parts list, in start order; stop is the reverse.
+ *
+ * Log and replicas are there before it and stay after it: each epoch has another engine. Nothing is
+ * served before everything that was committed is applied, so what clients see is what was
+ * acknowledged.
+ */
+import type { RebuildRequest } from "@cfs/api";
+import { CfsError, errnoByCode, Serial, stopStep } from "@cfs/core";
+import type { ClientId, Clock, Logger, Random, SegmentId } from "@cfs/core";
+import type { EngineDrive, OtherNodes, OwnDrives } from "@cfs/drives";
+import { Capacity, payloadPool } from "@cfs/drives";
+import { listLogRuns, listRegions, regionBytes } from "@cfs/namespace";
+import type { FragmentPlace, KvState, ListedRegion, Segment } from "@cfs/namespace";
+import type { FileGroupLog } from "@cfs/replication";
+import type { Connection } from "@cfs/rpc";
+import { SessionServer, Sharing } from "@cfs/session/server";
+import type { ConflictReport } from "@cfs/session/server";
+import { NativePacker } from "@cfs/storage";
+import type { DrivePresence, FragmentDrive, Io, SegmentPacker, SegmentStore } from "@cfs/storage";
+import { DriveTable } from "./drive-table.ts";
+import { formatOrCheck } from "./format.ts";
+import { Inspection } from "./inspection.ts";
+import type { OperationFigures } from "./operation-figures.ts";
+import { Overview } from "./overview.ts";
+import { PackQueue } from "./pack/pack-queue.ts";
+import { Packer } from "./pack/packer.ts";
+import { pathEntriesMax, PathSearch } from "./path-search.ts";
+import { PatientReader } from "./read/patient-reader.ts";
+import { ReadPath } from "./read/read-path.ts";
+import { ReadPlanner } from "./read/read-planner.ts";
+import type { ReadPlannerParts } from "./read/read-planner.ts";
+import { Compactor } from "./reclaim/compactor.ts";
+import { Reclaimer } from "./reclaim/reclaimer.ts";
+import { ReferenceWalk } from "./reclaim/reference-walk.ts";
+import { SegmentProof } from "./reclaim/segment-proof.ts";
+import { Sweeper } from "./reclaim/sweeper.ts";
+import { endTruncations } from "./reclaim/truncations.ts";
+import { Healer } from "./repair/healer.ts";
+import { RateLimit } from "./repair/rate-limit.ts";
+import { Repairer } from "./repair/repairer.ts";
+import { AllShards } from "./shards/all-shards.ts";
+import type { NodeLog } from "./shards/node-log.ts";
+import { otherServers } from "./shards/other-servers.ts";
+import type { Replicas } from "./shards/replicas.ts";
+import { clientsOf } from "./shards/shards.ts";
+import type { Shards } from "./shards/shards.ts";
+import { SessionSpace } from "./tier-hooks.ts";
+import type { TierHooks } from "./tier-hooks.ts";
+import { PushedSegments } from "./write/pushed-segments.ts";
+import { ReservedSpace } from "./write/reserved-space.ts";
+import { SegmentWriter } from "./write/segment-writer.ts";
+import type { SegmentWriterParts } from "./write/segment-writer.ts";
+import { UnnamedSegments } from "./write/unnamed-segments.ts";
+
+export interface EngineParts {
+  readonly io: Io;
+  readonly log: NodeLog;
+  readonly replicas: Replicas;
+  /** The engine closes them. */
+  readonly shards: Shards;
+  /** For how long another node has been down. */
+  readonly downMs: (node: number) => number;
+  /** Default: a `NativePacker` with threads. */
+  readonly packer?: SegmentPacker;
+  /** Default: a new one. The simulator watches its own. */
+  readonly sharing?: Sharing;
+  /** Drives come and go while the engine runs. */
+  readonly drives: readonly EngineDrive[];
+  /** What is on the drives, and their space. */
+  readonly own: Pick<OwnDrives, "containers" | "space" | "inbox">;
+  /** How mounts get to the fragments of all nodes. */
+  readonly directReads: Pick<ReadPlannerParts, "tickets" | "addressOf">;
+  /** Opens a "Drives" stream to another node. */
+  readonly connectDrives: (node: number, signal: AbortSignal) => Promise<Connection>;
+  /** Has a node rebuild a fragment on one of its own drives. */
+  readonly rebuildAt: (node: number, request: RebuildRequest) => Promise<FragmentPlace>;
+  /** A mount has reported a late change that it could not apply. */
+  readonly onConflict?: (report: ConflictReport) => void;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export interface EngineOptions {
+  readonly clusterId: string;
+  /** Owner of the root directory of a new file system. */
+  readonly rootUid: number;
+  readonly rootGid: number;
+  /** The sessions that the first shard had when the epoch began. */
+  readonly clientIds: readonly ClientId[];
+  /**
+   * After so long without an answer the data of another node is stored elsewhere. Default: 10
+   * minutes.
+   */
+  readonly nodeGraceMs?: number | undefined;
+  /** After so long the session of a silent mount ends. Default: 24 hours. */
+  readonly sessionKeepMs?: number | undefined;
+  /** What a rebuild may write in a second, for each node that takes data. Default: 200 MiB. */
+  readonly rebuildBytesPerSecond?: number | undefined;
+}
+
+/** Segment numbers that a crash may have used without logging them. */
+const segmentGap = 4_096;
+const rebuildBytesPerSecondDefault = 200 << 20;
+
+export class Engine {
+  readonly #parts: EngineParts;
+  readonly log: FileGroupLog;
+  readonly shards: Shards;
+  readonly table: DriveTable;
+  readonly segments: SegmentStore;
+  /** Their drives and logs. */
+  readonly others: OtherNodes;
+  readonly capacity: Capacity;
+  readonly reads: ReadPath;
+  readonly writer: SegmentWriter;
+  readonly pushed: PushedSegments;
+  readonly figures: OperationFigures;
+  readonly packQueue: PackQueue;
+  readonly packer: Packer;
+  readonly compactor: Compactor;
+  readonly reclaimer: Reclaimer;
+  readonly repairer: Repairer;
+  readonly healer: Healer;
+  readonly #rate: RateLimit;
+  readonly sessions: SessionServer;
+  readonly sweeper: Sweeper;
+  readonly sharing: Sharing;
+  readonly inspection: Inspection;
+  readonly paths: PathSearch;
+  readonly allShards: AllShards;
+  readonly overview: Overview;
+  /** Null without an S3 tier. */
+  tier: TierHooks | null = null;
+  readonly #background: Serial = new Serial();
+  #isClosed = false;
+  #closing: Promise<void> | null = null;
+
+  private constructor(
+    parts: EngineParts,
+    built: { reserved: ReservedSpace; table: DriveTable; capacity: Capacity },
+    { clusterId, sessionKeepMs, rebuildBytesPerSecond = rebuildBytesPerSecondDefault }: EngineOptions,
+  ) {
+    const { io, shards, clock, logger } = parts;
+    const { log, figures } = parts.log;
+    const { reserved, table, capacity } = built;
+    const { segments, others } = table;
+    const rate = new RateLimit(clock, () => (rebuildBytesPerSecond * segments.nodeCount) / this.overview.healerCount);
+    this.#rate = rate;
+    this.sharing = parts.sharing ?? new Sharing();
+    this.table = table;
+    this.#parts = parts;
+    this.log = log;
+    this.shards = shards;
+    this.segments = segments;
+    this.others = others;
+    this.capacity = capacity;
+    this.figures = figures;
+    const { pool } = io;
+    const store = segments;
+    const packerOfBytes = parts.packer ?? new NativePacker(pool, clusterId);
+    this.packQueue = new PackQueue(shards.count);
+    this.reads = new ReadPath({ shards, store, packer: packerOfBytes, pool });
+    const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
+    const unnamed = new UnnamedSegments(shards, clock);
+    const writing = { store, unnamed, nextSegment: segmentNumbers(shards) };
+    this.writer = new SegmentWriter({ ...writing, packer: packerOfBytes, pool, isNodeAway });
+    this.pushed = new PushedSegments({ ...parts, ...parts.directReads, ...writing, inbox: parts.own.inbox });
+    const availableBytes = (): number => capacity.availableBytes;
+    const logBytes = (): number => log.totalBytes;
+    this.packer = new Packer({ shards, logBytes, queue: this.packQueue, writer: this.writer, availableBytes, clock, logger });
+    const walk = new ReferenceWalk({ shards, availableBytes, clock, logger });
+    this.compactor = new Compactor({ shards, store, reads: this.reads, writer: this.writer, walk, rate, availableBytes, clock, logger });
+    this.sweeper = new Sweeper({ shards, store, clock, logger });
+
+    this.reclaimer = new Reclaimer({
+      shards,
+      heirOf: (ino, clientId) => this.sharing.heirOf(ino, clientId),
+      store,
+      proof: new SegmentProof({ shards, store, walk, clock, logger }),
+      clock,
+      logger,
+      isHeld: (segment) => this.tier?.needs(segment) === true,
+      onDropped: (id) => this.sweeper.dropped(id),
+      compact: (segments) => this.compactor.compact(segments),
+    });
+    this.repairer = new Repairer({ shards, store, rate, rebuild: (...what) => this.#rebuild(...what), clock, logger });
+    this.healer = new Healer({ shards, store, unnamed, repairer: this.repairer, compactor: this.compactor, clock, logger });
+    this.inspection = new Inspection(shards);
+    this.paths = new PathSearch(shards);
+    this.allShards = new AllShards(this);
+    this.overview = new Overview({ engine: this, reserved, clock, logger });
+    this.sessions = this.#openSessions(sessionKeepMs);
+  }
+
+  #openSessions(sessionKeepMs: number | undefined): SessionServer {
+    const { shards, sharing, others, capacity, figures, segments: store } = this;
+    const { io, clock, random, logger, directReads } = this.#parts;
+    return new SessionServer({
+      others: otherServers({
+        shards,
+        sessions: () => this.sessions,
+        sharing,
+        usages: () => this.overview.usages(),
+        addressOf: directReads.addressOf,
+      }),
+      random,
+      shards: shards.logs,
+      sharing,
+      planner: new ReadPlanner({ shards, store, ...directReads }),
+      reader: new PatientReader({
+        reader: { read: (ino, offsetBytes, lengthBytes) => (this.tier ?? this.reads).read(ino, offsetBytes, lengthBytes) },
+        isNodeAway: () => others.isAnyAway,
+        // This command changes nothing.
+        writeLog: async (ino) => shards.ofInode(ino).run({ type: "refuse", errno: errnoByCode.IO }),
+        isClosed: () => this.#isClosed,
+        clock,
+      }),
+      writer: this.writer,
+      mountSegments: this.pushed,
+      space: new SessionSpace(capacity, this),
+      pool: payloadPool(io.pool),
+      clock,
+      logger,
+      figures,
+      onApplied: (command, entryIndex) => this.packQueue.addApplied(shards, command, entryIndex),
+      endSession: (clientId) => this.reclaimer.endSession(clientId),
+      findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
+      sessionKeepMs,
+      onConflict: this.#parts.onConflict,
+    });
+  }
+
+  static async open(parts: EngineParts, options: EngineOptions): Promise<Engine> {
+    const { shards, clock, logger, drives } = parts;
+    await using stack = new AsyncDisposableStack();
+
+    stack.defer(() => shards.close());
+    await shards.settle();
+    await formatOrCheck({ shards, drives, clock }, options);
+    await Promise.all(shards.list.map((shard) => endTruncations({ shard, clock, logger })));
+    const table = new DriveTable(parts, { ...options, term: shards.team.epoch });
+    const { others } = table;
+    stack.defer(() => others.close());
+    for (const shard of shards.list) shard.fetchPayload = (index, term) => others.payloads.read(shard.id, index, term);
+    // The engine of the next epoch may be open already, and watches the same states.
+    shards.team.mustLast();
+    const reserved = new ReservedSpace(shards.list.map((shard) => shard.state));
+    const capacity = await Capacity.open({
+      measure: () => table.measure(),
+      promisedBytes: () => reserved.bytes,
+      idleStride: () => table.idleStride,
+      clock,
+      logger,
+    });
+    const engine = new Engine(parts, { reserved, table, capacity }, options);
+    stack.move();
+    try {
+      await engine.#start(options.clientIds);
+      return engine;
+    } catch (reason) {
+      await engine.close();
+      throw reason;
+    }
+  }
+
+  async #start(clientIds: readonly ClientId[]): Promise<void> {
+    await this.#expectClients(clientIds);
+    this.others.onPresence = (drive, before) => this.#drivePresence(drive, before);
+    this.table.onOwnDrive = (drive) => this.#drivePresence(drive, "lost");
+    this.reclaimer.start();
+    this.compactor.start();
+    this.#inBackground(() => this.#requeue());
+    this.sweeper.start();
+    this.healer.start();
+    if (!this.shards.team.isCoordinator) return;
+    await this.overview.start();
+    // The time of the mounts begins when all nodes are ready for them.
+    this.sessions.expectReturn(clientIds);
+    await this.sessions.skipSuspended();
+  }
+
+  /**
+   * A drive is lost, or back. One that is back keeps all that was not stored elsewhere meanwhile.
+   */
+  #drivePresence({ index, presence }: FragmentDrive, before: DrivePresence): void {
+    this.table.plan();
+    if (presence !== "here") return;
+    this.sweeper.start();
+    this.#inBackground(async () => {
+      await this.segments.freeOwed(index);
+      if (before === "lost") await this.repairer.addWrong(index);
+    });
+  }
+
+  async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {
+    const { id, generation, k, fragmentBytes, places } = segment;
+    const { records } = this.table;
+    const term = this.shards.team.epoch;
+    const sources = places.filter(({ drive }) => drive !== to && this.segments.isHere(drive));
+    const drives = [to, ...sources.map(({ drive }) => drive)].flatMap((index) => records[index] ?? []);
+    const node = records[to]?.node;
+    if (node === undefined) return null;
+    this.segments.onSpent?.(to, fragmentBytes);
+    try {
+      return await this.#parts.rebuildAt(node, { term, segment: id, generation, k, fragmentBytes, places, fragment, to, drives });
+    } catch (reason) {
+      // This node may reach sources that the other one does not reach.
+      if (CfsError.from(reason).code !== "IO" || this.#isClosed) throw reason;
+      return this.segments.repair(segment, fragment, to);
+    }
+  }
+
+  /** The first shard says whose sessions go on. A crash can leave a part of others behind. */
+  async #expectClients(known: readonly ClientId[]): Promise<void> {
+    this.sessions.expectReturn(known);
+    const found = await Promise.all(this.shards.list.map(({ state }) => clientsOf(state)));
+    for (const clientId of new Set(found.flat())) if (!known.includes(clientId)) await this.reclaimer.endSession(clientId);
+    if (this.shards.team.isCoordinator) await this.reclaimer.dropOrphans(this.shards.first, null);
+  }
+
+  /** One thing after the other, none of them unheard. */
+  #inBackground(work: () => Promise<void>): void {
+    if (this.#isClosed) return;
+    this.#background.run(work).catch((reason: unknown) => {
+      this.#parts.logger[this.#isClosed ? "debug" : "error"]("background work failed", { reason: CfsError.from(reason).message });
+    });
+  }
+
+  /** What still lies in the log from before the start is queued for packing. */
+  async #requeue(): Promise<void> {
+    for (const { state } of this.shards.list) await this.#requeueOf(state);
+  }
+
+  async #requeueOf(state: KvState): Promise<void> {
+    if ((await listLogRuns(state, -1, 10_000)).every(({ liveExtents }) => liveExtents === 0)) return;
+    let after: Pick<ListedRegion, "ino" | "index"> | null = null;
+    for (let isEnd = false; !isEnd && !this.#isClosed;) {
+      const page: readonly ListedRegion[] = await listRegions(state, after, 1_000);
+      for (const { ino, index, region } of page) {
+        const beginBytes = index * regionBytes;
+        const placed = region.extents.map((extent) => ({ ...extent, offsetBytes: beginBytes + extent.offsetBytes }));
+        this.packQueue.addPlaced(ino, placed);
+      }
+      const last: ListedRegion | undefined = page.at(-1);
+      isEnd = page.length < 1_000 || last === undefined;
+      after = last ?? null;
+    }
+  }
+
+  /** Log and replicas stay. */
+  close(): Promise<void> {
+    return (this.#closing ??= this.#close());
+  }
+
+  async #close(): Promise<void> {
+    this.#isClosed = true;
+    this.#rate.close();
+    // The repairer first: what runs in the background may wait for it.
+    const { sessions, repairer, sweeper, reclaimer, compactor, packer, capacity, shards, others } = this;
+    const parts = { reclaimer, compactor, packer, capacity, shards, others, overview: this.overview, inspection: this.inspection };
+    const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
+      ["sessions", () => sessions.close()],
+
+      ["repairer", () => repairer.close()],
+      ["healer", () => this.healer.close()],
+      ["sweeper", () => sweeper.close()],
+      ["background work", () => this.#background.ended()],
+      ...Object.entries(parts).map(([what, part]) => [what, () => part.close()] as const),
+    ];
+    const failures: unknown[] = [];
+    const run = ([what, step]: (typeof steps)[number]): Promise<unknown> =>
+      stopStep(this.#parts, what, step()).catch((reason: unknown) => failures.push(reason));
+    // After the end of the epoch no work can be completed, so no part waits for another one.
+    if (shards.team.isOver) await Promise.all(steps.map(run));
+    else for (const step of steps) await run(step);
+    if (failures.length > 0) throw new AggregateError(failures, "the engine did not close cleanly");
+  }
+}
+
+/** Numbers of each shard that were never used, also not by a crash. */
+function segmentNumbers(shards: Shards): SegmentWriterParts["nextSegment"] {
+  const next = new Map(shards.list.map((shard) => [shard, (shard.state.superblock()?.nextSegment ?? 1) + segmentGap]));
+  return (ino) => {
+    const shard = shards.ofInode(ino);
+    const id = next.get(shard) as SegmentId;
+    next.set(shard, id + 1);
+    return id;
+  };
+}

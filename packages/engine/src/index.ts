@@ -1,0 +1,26 @@
+/** What a node that serves does with names and file data: shards, segments, and their upkeep. */
+export { Rebuilder } from "./repair/rebuilder.ts";
+export { Engine } from "./engine.ts";
+export type { EngineOptions, EngineParts } from "./engine.ts";
+export { latencyBounds, LatencyFigures, OperationFigures } from "./operation-figures.ts";
+export { firstGroup, Replicas } from "./shards/replicas.ts";
+export type { ShardsOptions, ShardsParts } from "./shards/shards.ts";
+export { filesIn, heldFiles } from "./check/damaged-files.ts";
+export { fsck } from "./check/fsck.ts";
+export { findPaths } from "./check/paths.ts";
+export { reportWhile } from "./check/running-report.ts";
+export { scrub } from "./check/scrub.ts";
+export { DriveTable } from "./drive-table.ts";
+export { failureDomains } from "./failure-domains.ts";
+export { pathEntriesMax, PathSearch } from "./path-search.ts";
+export type { FoundPath } from "./path-search.ts";
+export { ReadPath } from "./read/read-path.ts";
+export type { FileRange } from "./read/read-path.ts";
+export { Census } from "./repair/census.ts";
+export type { HealingProgress } from "./repair/healer.ts";
+export { RateLimit } from "./repair/rate-limit.ts";
+export { openNodeLog, openReplicas } from "./shards/node-log.ts";
+export type { NodeLog } from "./shards/node-log.ts";
+export { clientsOf, Shards, sumOf } from "./shards/shards.ts";
+export { epochsPerTerm, isPassing, Team } from "./shards/team.ts";
+export type { Called, Roster } from "./shards/team.ts";

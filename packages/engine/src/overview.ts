@@ -1,0 +1,198 @@
+/**
+ * The figures of all shards together, on the coordinator. It asks the other nodes twice a second,
+ * and tells them what they need to know of each other.
+ *
+ * Invariant: a drive counts as empty only when every node says so, and knew the present tables.
+ */
+import { Periodic } from "@cfs/core";
+import type { Clock, ErrorCode, Logger } from "@cfs/core";
+import type { FragmentPlace, Usage } from "@cfs/namespace";
+import type { Damage } from "@cfs/storage";
+import type { Engine } from "./engine.ts";
+import { Census } from "./repair/census.ts";
+import type { HealingProgress } from "./repair/healer.ts";
+import { sumOf } from "./shards/shards.ts";
+import type { Called, Team } from "./shards/team.ts";
+import { summaryOf } from "./summary.ts";
+import type { Counts, Summary, SummaryParts } from "./summary.ts";
+import type { ReservedSpace } from "./write/reserved-space.ts";
+
+export interface OverviewParts {
+  readonly engine: SummaryParts & Pick<Engine, "capacity">;
+  readonly reserved: ReservedSpace;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface News {
+  /** What fallocate has reserved in the shards of the other nodes. */
+  readonly reservedBytes: number;
+  readonly suspects: readonly string[];
+  readonly healerCount: number;
+}
+
+/** What a node does before it answers. */
+type Wish = "nothing" | "space" | "census" | "balance";
+
+interface OverviewCalls {
+  summary(news: News, wish: Wish): Promise<Summary>;
+  damaged(place: FragmentPlace, code: ErrorCode): void;
+}
+
+const intervalMs = 500;
+/** Below this, an old measurement could reject a write that the coordinator has allowed. */
+const shortBytes = 1 << 30;
+
+export class Overview {
+  readonly #parts: OverviewParts;
+  readonly #team: Team;
+  readonly #callsOf: (node: number) => Called<OverviewCalls>;
+  readonly #summaries = new Map<number, Summary>();
+  readonly #rounds: Periodic;
+  /** The nodes that move data, at least one. They share the rate of a rebuild. */
+  healerCount = 1;
+  /** On the coordinator: a read on any node has found a wrong fragment. */
+  onDamaged: OverviewCalls["damaged"] = () => undefined;
+
+  constructor(parts: OverviewParts) {
+    const { shards, segments } = parts.engine;
+    this.#parts = parts;
+    this.#team = shards.team;
+    this.#callsOf = shards.team.offer<OverviewCalls>(
+      { summary: (news, wish) => this.#answer(news, wish), damaged: (place, code) => this.onDamaged(place, code) },
+      ["damaged"],
+    );
+    this.#rounds = new Periodic(parts, { intervalMs, failure: "asking the other nodes for their figures failed" }, () =>
+      this.#askOthers("nothing").catch((reason: unknown) => {
+        if (!shards.team.isOver) throw reason;
+      }),
+    );
+    const repair = segments.onDamage;
+    segments.onDamage = (damage) => {
+      this.#reportDamage(damage);
+      repair?.(damage);
+    };
+  }
+
+  /** For the coordinator. Resolves when all nodes have reported. */
+  async start(): Promise<void> {
+    if (this.#team.others.length === 0) return;
+    await this.#askOthers("nothing");
+    // Nobody may write before all nodes know the reserved space.
+    if (this.usage.reservedBytes > 0) await this.#askOthers("nothing");
+    this.#rounds.start();
+  }
+
+  #reportDamage({ segment, fragment, reason }: Damage): void {
+    const place = segment.places[fragment];
+    // The reclaimer may have freed a part of an unused segment before a node failed.
+    if (place === undefined || segment.liveBytes === 0 || reason.code === "UNREACHABLE" || reason.code === "NO_DEVICE") return;
+    this.#callsOf(this.#team.coordinator)
+      .damaged(place, reason.code)
+      .catch((failure: unknown) => this.#parts.logger.debug("damage was not reported", { reason: String(failure) }));
+  }
+
+  async #answer({ reservedBytes, suspects, healerCount }: News, wish: Wish): Promise<Summary> {
+    const { engine, reserved } = this.#parts;
+    reserved.elsewhereBytes = reservedBytes;
+    engine.table.suspects = new Set(suspects);
+    this.healerCount = healerCount;
+    if (engine.table.plannedEpoch !== engine.shards.map?.mapEpoch) await engine.table.follow();
+    await this.#fulfil(wish);
+    return summaryOf(engine);
+  }
+
+  async #fulfil(wish: Wish): Promise<void> {
+    const { repairer, healer, capacity } = this.#parts.engine;
+    if (wish === "balance") repairer.isBalancing = true;
+    if (wish === "balance" || wish === "census") await healer.current();
+    if (wish === "space" && capacity.availableBytes < shortBytes) await capacity.refresh();
+  }
+
+  async #askOthers(wish: Wish): Promise<void> {
+    const { engine, reserved } = this.#parts;
+    const reservedOf = (node: number): number => this.#summaries.get(node)?.usage.reservedBytes ?? 0;
+    const ask = async (node: number): Promise<void> => {
+      const news = {
+        reservedBytes: reserved.bytes - reservedOf(node),
+        suspects: [...engine.table.suspects],
+        healerCount: this.healerCount,
+      };
+      const summary = await this.#callsOf(node).summary(news, wish);
+      reserved.elsewhereBytes += summary.usage.reservedBytes - reservedOf(node);
+      this.#summaries.set(node, summary);
+    };
+    await Promise.all(this.#team.others.map(ask));
+    this.healerCount = Math.max(1, this.#healings.length);
+  }
+
+  /** What the shards of the other nodes use now. */
+  async usages(): Promise<readonly Usage[]> {
+    const { reserved } = this.#parts;
+    const beforeBytes = reserved.elsewhereBytes;
+    await this.#askOthers("space");
+    if (reserved.elsewhereBytes !== beforeBytes) await this.#askOthers("nothing");
+    return this.#others.map(({ usage }) => usage);
+  }
+
+  /** Resolves with a census that knows the drives as they were at the call. */
+  async current(wish: "census" | "balance" = "census"): Promise<Census> {
+    await Promise.all([this.#fulfil(wish), this.#askOthers(wish)]);
+    return this.census;
+  }
+
+  get #others(): readonly Summary[] {
+    return [...this.#summaries.values()];
+  }
+
+  /** Of this node as it is now, and of the others as they have reported last. */
+  get summaries(): readonly Summary[] {
+    return [summaryOf(this.#parts.engine), ...this.#others];
+  }
+
+  get usage(): Usage {
+    return sumOf([this.#parts.engine.shards.usage(), ...this.#others.map(({ usage }) => usage)]);
+  }
+
+  get counts(): Counts {
+    return sumOf(this.summaries.map(({ counts }) => counts));
+  }
+
+  get census(): Census {
+    const own = this.#parts.engine.healer.census;
+    const census = new Census(own.planner, own.isBalancing);
+    for (const result of [own.result, ...this.#others.map((other) => other.census)]) census.merge(result);
+    return census;
+  }
+
+  #allOthersSay(claim: (summary: Summary) => boolean): boolean {
+    return this.#team.others.every((node) => {
+      const summary = this.#summaries.get(node);
+      return summary !== undefined && summary.mapEpoch === this.#parts.engine.shards.map?.mapEpoch && claim(summary);
+    });
+  }
+
+  /** Whether the last census of each node knew the drives as they are now. */
+  get isCurrent(): boolean {
+    return this.#parts.engine.healer.isCurrent && this.#allOthersSay(({ isCurrent }) => isCurrent);
+  }
+
+  isEmpty(drive: number): boolean {
+    return this.#parts.engine.healer.isEmpty(drive) && this.#allOthersSay(({ emptyDrives }) => emptyDrives.includes(drive));
+  }
+
+  get #healings(): readonly HealingProgress[] {
+    return [this.#parts.engine.healer.progress, ...this.#others.map(({ healing }) => healing)].filter((one) => one !== null);
+  }
+
+  /** Null when nothing has to move. */
+  get progress(): HealingProgress | null {
+    if (this.#healings.length === 0) return null;
+    const sums = sumOf(this.#healings.map((healing) => ({ ...healing, remainingMs: 0 })));
+    return { ...sums, remainingMs: sums.bytesPerSecond === 0 ? null : Math.round((sums.remainingBytes * 1000) / sums.bytesPerSecond) };
+  }
+
+  close(): Promise<void> {
+    return this.#rounds.close();
+  }
+}

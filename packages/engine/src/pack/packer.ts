@@ -1,0 +1,305 @@
+/**
+ * The packer: moves data from the log to segments, in the background, oldest first.
+ *
+ * For each write in the log it asks the state which parts still come from that entry, takes their
+ * bytes, fills segments with them, and publishes the swap by one command that holds only where the
+ * extents are still the current ones. Then the entry's payload is no longer needed.
+ * It takes many writes at once and sorts them by file and offset. So random writes that are
+ * neighbours in a file become neighbours in a segment, and a reader needs fewer requests.
+ * A write whose payload cannot be read waits aside, and is tried again later.
+ * When it runs: see pack-pace.ts.
+ */
+import { allEnded } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import { locate } from "@cfs/namespace";
+import type { ExtentSource, KvState, Swap } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
+import { ByteBudget } from "@cfs/storage";
+import type { Shards } from "../shards/shards.ts";
+import { segmentRawBytesMax } from "../write/segment-writer.ts";
+import type { Piece, SegmentWriter } from "../write/segment-writer.ts";
+import { PackPace } from "./pack-pace.ts";
+import type { PackLoad } from "./pack-pace.ts";
+import type { PackItem, PackQueue } from "./pack-queue.ts";
+
+/** Pieces of one segment at most: a segment of 4 KiB writes has 480. */
+const piecesMax = 1024;
+/** Table entry, origin and gap of a piece, at most on the average. */
+const pieceOverheadBytes = 512;
+/** Segments packed at once. */
+const inParallel = 3;
+/** The writes of one round are in memory together. Only they can be sorted. */
+const roundBytesMax = 32 << 20;
+const roundItemsMax = 8_192;
+
+export interface PackerParts {
+  readonly shards: Pick<Shards, "ofInode">;
+  /** Length of one copy of the log. */
+  readonly logBytes: () => number;
+  readonly queue: PackQueue;
+  readonly writer: SegmentWriter;
+  /** User data that still fits the drives. */
+  readonly availableBytes: () => number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Wait before a failed attempt is made again, milliseconds. */
+const retryMs = 2_000;
+const retryStepMs = 100;
+
+type LogSource = ExtentSource & { readonly kind: "log" };
+
+interface PackSource {
+  readonly piece: Piece;
+  readonly from: LogSource;
+}
+
+/** A part of an item that the file still has from there. */
+interface LivePart {
+  readonly offsetBytes: number;
+  readonly lengthBytes: number;
+  readonly from: LogSource;
+}
+
+interface LiveItem {
+  readonly item: PackItem;
+  readonly parts: readonly LivePart[];
+}
+
+interface Gathered {
+  readonly sources: readonly PackSource[];
+  /** With the reason of each. */
+  readonly unreadable: ReadonlyMap<PackItem, unknown>;
+}
+
+export class Packer {
+  readonly #parts: PackerParts;
+  readonly #pace: PackPace;
+  readonly #segmentTurns = new ByteBudget(inParallel);
+  #running: Promise<void> | null = null;
+  #cancelTimer: (() => void) | null = null;
+  readonly #aside: PackItem[] = [];
+  #cancelAside: (() => void) | null = null;
+  #isClosed = false;
+  /** So many items are packed whatever the pace says. */
+  #urgentCount = 0;
+  /** Segments published so far. */
+  segmentsPacked = 0;
+
+  constructor(parts: PackerParts, pace: PackPace = new PackPace()) {
+    this.#parts = parts;
+    this.#pace = pace;
+    parts.queue.onAdded = () => this.#added();
+  }
+
+  /** Packs as much as waits now, also while programs write. */
+  hurry(): void {
+    this.#urgentCount = this.#parts.queue.length;
+    this.#wake();
+  }
+
+  #added(): void {
+    this.#pace.added(this.#parts.clock.monotonicMs());
+    this.#wake();
+  }
+
+  #wake(): void {
+    if (this.#isClosed || this.#running || this.#parts.queue.length === 0) return;
+    const waitMs = this.#pace.waitMs(this.#load());
+    if (waitMs <= 0 || this.#urgentCount > 0) this.#start();
+    // One timer at most: while items come it is not set anew, but looks again when it fires.
+    else this.#cancelTimer ??= this.#parts.clock.after(waitMs, () => this.#look());
+  }
+
+  #look(): void {
+    this.#cancelTimer = null;
+    this.#wake();
+  }
+
+  #load(): PackLoad {
+    const { queue, logBytes, clock, availableBytes } = this.#parts;
+    return {
+      nowMs: clock.monotonicMs(),
+      waitingBytes: queue.bytes,
+      logBytes: logBytes(),
+      availableBytes: availableBytes(),
+    };
+  }
+
+  #start(): void {
+    this.#cancelTimer?.();
+    this.#cancelTimer = null;
+    if (this.#running || this.#isClosed) return;
+    this.#running = this.#packAll()
+      .catch((reason: unknown) => this.#parts.logger.warn("packing failed; the server tries again", { reason: String(reason) }))
+      .finally(() => {
+        this.#running = null;
+        if (this.#parts.queue.length === 0) this.#pace.emptied();
+        this.#wake();
+      });
+  }
+
+  /** One round after the other, as long as the pace says. */
+  async #packAll(): Promise<void> {
+    const { queue } = this.#parts;
+    this.#pace.begin(this.#load());
+    while (queue.length > 0 && !this.#isClosed && (this.#urgentCount > 0 || this.#pace.goesOn(this.#load()))) {
+      await allEnded(this.#takeRound().map((items) => this.#pack(items)));
+    }
+  }
+
+  /** The oldest items of a few shards, by shard. */
+  #takeRound(): PackItem[][] {
+    const { queue } = this.#parts;
+    const shardCount = Math.max(1, Math.min(inParallel, Math.ceil(queue.bytes / segmentRawBytesMax)));
+    const round: PackItem[][] = [];
+    let leftBytes = roundBytesMax;
+    while (round.length < shardCount && queue.length > 0 && leftBytes >= segmentRawBytesMax) {
+      const items = queue.take(leftBytes, roundItemsMax);
+      round.push(items);
+      for (const { lengthBytes } of items) leftBytes -= lengthBytes;
+      this.#urgentCount = Math.max(0, this.#urgentCount - items.length);
+    }
+    return round;
+  }
+
+  async #pack(items: readonly PackItem[]): Promise<void> {
+    const { queue, shards, writer } = this.#parts;
+    const shard = shards.ofInode((items[0] as PackItem).ino);
+    try {
+      const { sources, unreadable } = await gather(shard, items);
+      const loads = cutIntoSegments(sources, writer.rawBytesMax);
+      for (let at = 0; at < loads.length && !this.#isClosed; at += inParallel)
+        await allEnded(loads.slice(at, at + inParallel).map((load) => this.#segmentTurns.run(1, () => this.#publish(shard, load))));
+      for (const [item, reason] of unreadable) this.#setAside(item, reason);
+    } catch (reason) {
+      queue.putBack(items);
+      // A close does not wait for the whole pause: this node may have to serve again.
+      for (let waitedMs = 0; waitedMs < retryMs && !this.#isClosed; waitedMs += retryStepMs)
+        await new Promise<void>((resolve) => void this.#parts.clock.after(retryStepMs, resolve));
+      throw reason;
+    }
+  }
+
+  async #publish(shard: Shard, sources: readonly PackSource[]): Promise<void> {
+    const stored = await this.#parts.writer.write(sources.map(({ piece }) => piece));
+    const swaps = sources.flatMap((source, index) => swapsOf(source, stored.extents[index] ?? []));
+    await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
+    this.segmentsPacked++;
+  }
+
+  #setAside(item: PackItem, reason: unknown): void {
+    const { queue, clock, logger } = this.#parts;
+    if (this.#isClosed || this.#aside.push(item) > 1) return;
+    logger.warn("a write in the journal cannot be read; the server packs the others, and tries again", { ...item, reason: String(reason) });
+    this.#cancelAside = clock.after(retryMs, () => {
+      for (const again of this.#aside.splice(0)) queue.add(again);
+    });
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    this.#cancelAside?.();
+    this.#cancelTimer?.();
+    await this.#running;
+  }
+}
+
+/** Sorts the sources by file and offset, and returns those of each segment. */
+function cutIntoSegments(sources: readonly PackSource[], rawBytesMax: number): PackSource[][] {
+  const loads: PackSource[][] = [];
+  let load: PackSource[] = [];
+  let sizeBytes = Infinity;
+  for (const source of sources.toSorted(({ piece: one }, { piece: other }) => one.ino - other.ino || one.offsetBytes - other.offsetBytes)) {
+    const spaceBytes = source.piece.lengthBytes + pieceOverheadBytes;
+    if (sizeBytes + spaceBytes > rawBytesMax || load.length === piecesMax) {
+      loads.push((load = []));
+      sizeBytes = 0;
+    }
+    load.push(source);
+    sizeBytes += spaceBytes;
+  }
+  return loads;
+}
+
+/** The parts of the items that are still current, with their bytes. */
+async function gather(shard: Shard, items: readonly PackItem[]): Promise<Gathered> {
+  const live: LiveItem[] = [];
+  for (const item of items) {
+    const parts = currentParts(shard.state, item);
+    if (parts.length > 0) live.push({ item, parts });
+  }
+  // Copies of a file make many items of one payload.
+  const indexes = [...new Set(live.map(({ item }) => item.entryIndex))];
+  const reasons = new Map<number, unknown>();
+  const readOne = (index: number): Promise<Uint8Array | undefined> =>
+    shard.readPayload(index).catch((reason: unknown) => void reasons.set(index, reason));
+  const payloads = new Map<number, Uint8Array | undefined>();
+  for (let at = 0; at < indexes.length; at += piecesMax) {
+    const some = indexes.slice(at, at + piecesMax);
+    const read = await shard.readPayloads(some).catch(() => Promise.all(some.map(readOne)));
+    some.forEach((index, position) => payloads.set(index, read[position]));
+  }
+  const unreadable = new Map<PackItem, unknown>();
+  const sources: PackSource[] = [];
+  for (const { item, parts } of live) {
+    const bytes = payloads.get(item.entryIndex);
+    if (bytes === undefined) unreadable.set(item, reasons.get(item.entryIndex));
+    else for (const part of parts) addSource(sources, item, part, bytes);
+  }
+  return { sources, unreadable };
+}
+
+function currentParts(state: KvState, item: PackItem): LivePart[] {
+  const inode = state.inode(item.ino);
+  if (!inode || inode.inlineBytes > 0) return [];
+  const found: LivePart[] = [];
+  let offsetBytes = item.offsetBytes;
+  const length = Math.min(item.lengthBytes, inode.sizeBytes - item.offsetBytes);
+  if (length <= 0) return [];
+  for (const { lengthBytes, source } of locate(state.content, inode, item.offsetBytes, length)) {
+    if (source.kind === "log" && source.entryIndex === item.entryIndex) {
+      found.push({ offsetBytes, lengthBytes, from: source });
+    }
+    offsetBytes += lengthBytes;
+  }
+  return found;
+}
+
+/**
+ * Ranges of one record that lie side by side are one piece, so that chunks are cut across region
+ * borders.
+ */
+function addSource(sources: PackSource[], { ino }: PackItem, { offsetBytes, lengthBytes, from }: LivePart, bytes: Uint8Array): void {
+  const views = [bytes.subarray(from.payloadOffsetBytes, from.payloadOffsetBytes + lengthBytes)];
+  const last = sources.at(-1);
+  if (last && last.from.entryIndex === from.entryIndex && last.piece.ino === ino && endsAt(last, offsetBytes, from)) {
+    const { piece } = last;
+    const joined = { ...piece, lengthBytes: piece.lengthBytes + lengthBytes, views: [...piece.views, ...views] };
+    sources[sources.length - 1] = { from: last.from, piece: joined };
+  } else sources.push({ from, piece: { views, lengthBytes, ino, offsetBytes } });
+}
+
+function endsAt(last: PackSource, offsetBytes: number, from: LogSource): boolean {
+  const { piece } = last;
+  return (
+    piece.offsetBytes + piece.lengthBytes === offsetBytes && last.from.payloadOffsetBytes + piece.lengthBytes === from.payloadOffsetBytes
+  );
+}
+
+function swapsOf({ piece, from }: PackSource, extents: readonly { lengthBytes: number; source: ExtentSource }[]): Swap[] {
+  const swaps: Swap[] = [];
+  let done = 0;
+  for (const { lengthBytes, source } of extents) {
+    swaps.push({
+      ino: piece.ino as Swap["ino"],
+      offsetBytes: piece.offsetBytes + done,
+      lengthBytes,
+      from: { ...from, payloadOffsetBytes: from.payloadOffsetBytes + done },
+      to: source,
+    });
+    done += lengthBytes;
+  }
+  return swaps;
+}

@@ -1,0 +1,308 @@
+/**
+ * Copies what is still needed of segments to new ones, so that the old ones can go: of thin
+ * segments, which the reclaimer finds, and of those with too few fragments (narrow-segments.ts).
+ *
+ * Who needs it: the segment's own table says for each chunk where it was packed from, and most
+ * extents still are there. The chunk's count of bytes (ChunkRecord.extentBytes) says whether those
+ * are all. When not, because copy_file_range shared it, a walk over all files looks for the rest
+ * (reference-walk.ts) and the segment waits. Chunks are copied once for all references (moves.ts).
+ *
+ * Nothing depends on having found them all: a swap holds only where the extent is still the same,
+ * and a segment goes only when its count of references, which the state machine keeps, is zero. So
+ * a crash, a write or a copy at any moment costs only that it is tried again.
+ */
+import { CfsError, Periodic, Serial } from "@cfs/core";
+import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
+import { locate } from "@cfs/namespace";
+import type { ExtentSource, KvState, Segment } from "@cfs/namespace";
+import { decodeOrigin, readSegmentTable } from "@cfs/storage";
+import type { SegmentStore, SegmentTable } from "@cfs/storage";
+import type { ReadPath } from "../read/read-path.ts";
+import { NarrowSegments } from "../repair/narrow-segments.ts";
+import type { RateLimit } from "../repair/rate-limit.ts";
+import type { Shards } from "../shards/shards.ts";
+import type { Piece, SegmentWriter } from "../write/segment-writer.ts";
+import { planPieces, swapsOf } from "./moves.ts";
+import type { MovedPiece, Reference } from "./moves.ts";
+import type { ReferenceWalk } from "./reference-walk.ts";
+import { RestingSegments } from "./resting-segments.ts";
+
+/** Of one call: they bound how long the caller waits. */
+const segmentsMax = 8;
+/** Between two calls that re-encode: at most 32 MiB/s, unless the safety of data waits for it. */
+const reencodeMs = 500;
+/** New copies need space before the old ones go; so much stays free for others. */
+const freeBytesMin = 256 << 20;
+/**
+ * A layout with more parity takes no more space once less than this share of the data would fit.
+ */
+const freeShareMin = 0.1;
+/** A segment whose copy has failed is tried again after this time. */
+const retryMs = 5_000;
+/** Of one new segment. */
+const piecesMax = 1024;
+const referencesMax = 4096;
+/** Table entry, origin and gap of a piece, at most on the average. */
+const pieceOverheadBytes = 512;
+
+export interface CompactorParts {
+  readonly shards: Pick<Shards, "ofSegment" | "usage">;
+  readonly store: SegmentStore;
+  readonly reads: ReadPath;
+  readonly writer: SegmentWriter;
+  readonly walk: ReferenceWalk;
+  readonly rate: Pick<RateLimit, "take" | "isClosed">;
+  /** User data that still fits the drives. */
+  readonly availableBytes: () => number;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** What goes into the next segment, all of it from one shard. */
+interface Load {
+  readonly pieces: { readonly piece: MovedPiece; readonly bytes: Uint8Array }[];
+  sizeBytes: number;
+  references: number;
+}
+
+const emptyLoad = (): Load => ({ pieces: [], sizeBytes: 0, references: 0 });
+
+export class Compactor {
+  readonly #parts: CompactorParts;
+  /**
+   * Those that were looked at: what moved is gone when they have rested, the rest may have changed.
+   */
+  readonly #resting: RestingSegments;
+  readonly #runs: Serial = new Serial();
+  readonly #reencoding: Periodic;
+  readonly narrow: NarrowSegments;
+  segmentsCompacted = 0;
+  bytesMoved = 0;
+  bytesReencoded = 0;
+
+  constructor(parts: CompactorParts) {
+    this.#parts = parts;
+    this.#resting = new RestingSegments(parts.clock);
+    this.narrow = new NarrowSegments(parts);
+    const options = { intervalMs: reencodeMs, failure: "re-encoding failed; the server tries again" };
+    this.#reencoding = new Periodic(parts, options, () => this.reencode());
+  }
+
+  start(): void {
+    this.#reencoding.start();
+  }
+
+  /** Whether the next segment may be re-encoded. The loss of a node must not fill the others. */
+  get hasSpace(): boolean {
+    const { shards, store, availableBytes } = this.#parts;
+    const [[next], { layout }] = [this.narrow.take(1), store];
+    const isGrowing = next !== undefined && layout !== null && layout.m / layout.k > next.m / next.k;
+    return availableBytes() >= Math.max(freeBytesMin, isGrowing ? shards.usage().segmentLiveBytes * freeShareMin : 0);
+  }
+
+  /** Stores a few segments again in the present layout, and more while their safety needs it. */
+  async reencode(): Promise<void> {
+    const { store, rate } = this.#parts;
+    for (let isUrgent = true; isUrgent && this.hasSpace && !rate.isClosed;) {
+      const segments = this.narrow.take(segmentsMax);
+      if (segments.length === 0) return;
+      const bytes = await this.compact(segments).finally(() => this.narrow.putBack(segments));
+      await rate.take(bytes);
+      isUrgent = bytes > 0 && segments.some((segment) => store.planner.isUnfit(segment));
+    }
+  }
+
+  /**
+   * Moves what lives of the first few that it can do something about; resolves with the bytes that
+   * were copied. One call at a time. Each new segment is of the shard of the old ones, so those of
+   * one shard should stand together.
+   */
+  compact(segments: readonly Segment[]): Promise<number> {
+    return this.#runs.run(async () => {
+      const begun: SegmentId[] = [];
+      try {
+        return await this.#compact(segments, begun);
+      } catch (reason) {
+        for (const id of begun) this.#resting.add(id, retryMs);
+        throw reason;
+      }
+    });
+  }
+
+  async #compact(segments: readonly Segment[], begun: SegmentId[]): Promise<number> {
+    const movedBefore = this.bytesMoved;
+    let load = emptyLoad();
+    let count = 0;
+    for (const segment of segments) {
+      if (count >= segmentsMax) break;
+      if (this.#resting.has(segment.id) || this.#parts.walk.isWanted(segment.id)) continue;
+      count++;
+      const references = await this.#references(segment);
+      if (references === "later") continue;
+      this.#resting.add(segment.id);
+      begun.push(segment.id);
+      if (!this.#isTogether(load, segment.id)) {
+        await this.#flush(load);
+        load = emptyLoad();
+      }
+      for (const group of byChunk(references)) load = await this.#add(load, group);
+      if (references.length > 0) this.segmentsCompacted++;
+    }
+    await this.#flush(load);
+    this.#parts.walk.wake();
+    return this.bytesMoved - movedBefore;
+  }
+
+  #isTogether({ pieces }: Load, id: SegmentId): boolean {
+    const { shards } = this.#parts;
+    const [first] = pieces;
+    return first === undefined || shards.ofSegment(first.piece.segment) === shards.ofSegment(id);
+  }
+
+  /** All references as far as they are known; empty when nothing can be done for a while. */
+  async #references(segment: Segment): Promise<readonly Reference[] | "later"> {
+    const { walk, store, logger } = this.#parts;
+    const walked = walk.take(segment.id);
+    if (walked === null) logger.info("too many extents share a segment, so it is not compacted", { segment: segment.id });
+    if (walked !== undefined) return walked ?? [];
+    try {
+      const found = this.#atOrigins(segment.id, await readSegmentTable(store, segment));
+      if (found) return found;
+    } catch (reason) {
+      // An engine that closes has given up its connections to other nodes.
+      if (this.#parts.rate.isClosed) throw reason;
+      logger.warn("a segment's table could not be read", { segment: segment.id, reason: CfsError.from(reason).message });
+    }
+    walk.want(segment.id);
+    return "later";
+  }
+
+  /** The references at the places that the chunks were packed from; null when there are others. */
+  #atOrigins(id: SegmentId, { pieces }: SegmentTable): Reference[] | null {
+    const { state } = this.#parts.shards.ofSegment(id);
+    const segment = state.segment(id);
+    const found: Reference[] = [];
+    let chunkIndex = 0;
+    for (const { origin, rawBytes } of pieces) {
+      const { ino, offsetBytes } = decodeOrigin(origin);
+      // The record can have fewer chunks than the table (describeSegment), but the same pieces.
+      for (let at = offsetBytes; at < offsetBytes + rawBytes; chunkIndex++) {
+        const known = segment?.chunks[chunkIndex];
+        if (!known) return [];
+        let bytes = 0;
+        if (known.refs > 0) {
+          for (const reference of referencesAt(state, ino as InodeNumber, at, known.rawBytes, { id, chunkIndex })) {
+            found.push(reference);
+            bytes += reference.lengthBytes;
+          }
+        }
+        if (bytes !== known.extentBytes) return null;
+        at += known.rawBytes;
+      }
+    }
+    return found;
+  }
+
+  /** Takes the pieces of one chunk in; what is full meanwhile goes to a segment of its own. */
+  async #add(before: Load, references: readonly Reference[]): Promise<Load> {
+    let load = before;
+    const pieces = planPieces(references);
+    const chunk = await this.#readPieces(pieces).catch((reason: unknown) => {
+      // A mount may have packed a chunk that does not unpack. It must not hold up other data.
+      if (CfsError.from(reason).code !== "CORRUPT") throw reason;
+      this.#parts.logger.warn("a damaged chunk stays in its segment", { ino: references[0]?.ino ?? 0, reason: String(reason) });
+      return null;
+    });
+    if (chunk === null) return load;
+    for (const [index, piece] of pieces.entries()) {
+      const sizeBytes = piece.lengthBytes + pieceOverheadBytes;
+      const isFull =
+        load.sizeBytes + sizeBytes > this.#parts.writer.rawBytesMax ||
+        load.pieces.length >= piecesMax ||
+        load.references + piece.references.length > referencesMax;
+      if (isFull && load.pieces.length > 0) {
+        await this.#flush(load);
+        load = emptyLoad();
+      }
+      load.pieces.push({ piece, bytes: chunk[index] as Uint8Array });
+      load.sizeBytes += sizeBytes;
+      load.references += piece.references.length;
+    }
+    return load;
+  }
+
+  /**
+   * Copies, so that no buffer of the pool is held while others are waited for; a chunk is read once
+   * for all its pieces.
+   */
+  async #readPieces(pieces: readonly MovedPiece[]): Promise<Uint8Array[]> {
+    const first = pieces[0] as MovedPiece;
+    const last = pieces.at(-1) as MovedPiece;
+    const { segment, chunkIndex, rawOffsetBytes } = first;
+    const lengthBytes = last.rawOffsetBytes + last.lengthBytes - rawOffsetBytes;
+    const range = await this.#parts.reads.readChunk({ kind: "chunk", segment, chunkIndex, rawOffsetBytes }, lengthBytes);
+    try {
+      const bytes = Buffer.concat(range.parts);
+      return pieces.map((piece) => {
+        const begin = piece.rawOffsetBytes - rawOffsetBytes;
+        return Uint8Array.prototype.slice.call(bytes, begin, begin + piece.lengthBytes);
+      });
+    } finally {
+      range.release();
+    }
+  }
+
+  /** Writes a segment and lets all references point at it. */
+  async #flush({ pieces }: Load): Promise<void> {
+    const [first] = pieces;
+    if (first === undefined) return;
+    const { writer, shards } = this.#parts;
+    const shard = shards.ofSegment(first.piece.segment);
+    const stored = await writer.write(
+      pieces.map(({ piece: { lengthBytes, origin }, bytes }): Piece => ({ views: [bytes], lengthBytes, ...origin })),
+    );
+    const swaps = pieces.flatMap(({ piece }, index) => swapsOf(piece, stored.extents[index] ?? []));
+    await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
+    for (const { piece } of pieces) {
+      this.bytesMoved += piece.lengthBytes;
+      if (this.narrow.has(piece.segment)) this.bytesReencoded += piece.lengthBytes;
+    }
+  }
+
+  async close(): Promise<void> {
+    await this.#reencoding.close();
+    await this.#runs.ended();
+    await this.#parts.walk.close();
+  }
+}
+
+/** Extents of a range of a file that point at one chunk. */
+function referencesAt(
+  state: KvState,
+  ino: InodeNumber,
+  offsetBytes: number,
+  lengthBytes: number,
+  chunk: { readonly id: SegmentId; readonly chunkIndex: number },
+): Reference[] {
+  const inode = state.inode(ino);
+  if (!inode?.hasExtents) return [];
+  return locate(state.content, inode, offsetBytes, lengthBytes).flatMap((piece): Reference[] => {
+    const { source } = piece;
+    if (!isChunk(source) || source.segment !== chunk.id || source.chunkIndex !== chunk.chunkIndex) return [];
+    return [{ ino, offsetBytes: piece.offsetBytes, lengthBytes: piece.lengthBytes, source }];
+  });
+}
+
+function isChunk(source: ExtentSource | { readonly kind: "hole" }): source is ExtentSource & { readonly kind: "chunk" } {
+  return source.kind === "chunk";
+}
+
+function byChunk(references: readonly Reference[]): Reference[][] {
+  const groups = new Map<number, Reference[]>();
+  for (const reference of references) {
+    const group = groups.get(reference.source.chunkIndex);
+    if (group) group.push(reference);
+    else groups.set(reference.source.chunkIndex, [reference]);
+  }
+  return [...groups.values()];
+}

@@ -1,0 +1,129 @@
+/**
+ * The part of the serving node in a direct write (docs/internals/direct-writes.md). It chooses
+ * number, layout and drives, orders the nodes to store what the mount has pushed, and checks it.
+ *
+ * Invariant: the record of the segment has only what this node has chosen or other nodes have
+ * reported. All k+m fragments are stored, or none stays. `SegmentWriter` deals with every trouble.
+ */
+import { CfsError } from "@cfs/core";
+import type { Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";
+import { pushWaitMs, RemoteDrive } from "@cfs/drives";
+import type { FragmentInbox, Receipt, StoreOrder } from "@cfs/drives";
+import type { AllottedSegment, MountSegments, PushedSegment } from "@cfs/session/server";
+import { checkedTable, checkParity, decodeOrigin, fragmentBlockBytes, stragglerPatienceMs } from "@cfs/storage";
+import type { ExpectedSegment, FragmentDigest, FragmentDrive } from "@cfs/storage";
+import { describeSegment } from "./segment-writer.ts";
+import type { SegmentWriterParts } from "./segment-writer.ts";
+
+export interface PushedSegmentsParts extends Pick<SegmentWriterParts, "store" | "unnamed" | "nextSegment"> {
+  readonly inbox: FragmentInbox;
+  /** Where mounts reach a node; null if that is not known. */
+  readonly addressOf: (node: number) => string | null;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+const secretBytes = 16;
+/** A mount sends at most so many bytes for each byte of a file. That allows 3+2, and not 2+2. */
+const growthMax = 1.7;
+
+export class PushedSegments implements MountSegments {
+  readonly #parts: PushedSegmentsParts;
+
+  constructor(parts: PushedSegmentsParts) {
+    this.#parts = parts;
+  }
+
+  allot(ino: InodeNumber, rawBytes: number): AllottedSegment {
+    const { store, nextSegment, addressOf, random } = this.#parts;
+    const { layout } = store;
+    if (layout === null || layout.k + layout.m > growthMax * layout.k) throw unfit();
+    const segment = nextSegment(ino);
+    const drives = (store.planner.choose(layout, segment) ?? []).flatMap((index) => store.drive(index) ?? []);
+    const addresses = drives.flatMap(({ node }) => addressOf(node) ?? []);
+    const secrets = Buffer.allocUnsafe(2 * secretBytes);
+    random.bytes(secrets);
+    const token = secrets.toString("hex", 0, secretBytes);
+    const expected = { segment, ...layout, rawBytes, seed: secrets.subarray(secretBytes) };
+    const places = drives.map(({ index }) => ({ drive: index, container: 1 }));
+    if (addresses.length < layout.k + layout.m || store.planner.tolerance({ id: segment, ...layout, places }).nodes < 1) throw unfit();
+    return { token, segment, ...layout, addresses, store: () => this.#store(token, expected, drives) };
+  }
+
+  async #store(token: string, expected: ExpectedSegment, drives: readonly FragmentDrive[]): Promise<PushedSegment> {
+    const { store, unnamed } = this.#parts;
+    const id = expected.segment as SegmentId;
+    // A drain that has begun since the allotment knows nothing of this segment.
+    if (!drives.every((drive) => store.drive(drive.index) === drive && store.isWritable(drive.index))) throw unfit();
+    unnamed.add(id);
+    const storing = drives.map((drive, index) => this.#order(drive, { ...expected, token, index }));
+    const free = (): void => this.#free(id, storing);
+    try {
+      const receipts = await this.#inTime(storing);
+      const digests = receipts.map(({ digest }) => digest);
+      const { pieces } = checkedTable(digests, expected);
+      this.checkParity(digests, expected);
+      const { fragmentBytes, segmentBytes } = digests[0] as FragmentDigest;
+      const chunks = pieces.flatMap((one, piece) =>
+        one.chunks.map(({ rawBytes, storedOffset, storedBytes, codec }) => ({
+          piece,
+          rawBytes,
+          storedOffsetBytes: storedOffset,
+          storedBytes,
+          codec,
+        })),
+      );
+      const origins = pieces.map(({ origin, rawBytes }) => ({ ...decodeOrigin(origin), lengthBytes: rawBytes }));
+      const segment = { id, k: expected.k, m: expected.m, fragmentBytes, segmentBytes, places: receipts.map(({ place }) => place) };
+      store.counts.fragmentsWritten += drives.length;
+      store.counts.bytesWritten += drives.length * (fragmentBytes + fragmentBlockBytes);
+      return { ...describeSegment(segment, chunks, pieces.length), origins, free };
+    } catch (reason) {
+      free();
+      throw reason;
+    }
+  }
+
+  /** The simulator plants a bug here. */
+  checkParity: typeof checkParity = checkParity;
+
+  #order(drive: FragmentDrive, order: StoreOrder): Promise<Receipt> {
+    const { store, inbox } = this.#parts;
+    store.onSpent?.(drive.index, Math.ceil(order.rawBytes / order.k) + 2 * fragmentBlockBytes);
+    return drive instanceof RemoteDrive ? drive.storePushed(order) : inbox.store(order, (fragment) => drive.store(fragment));
+  }
+
+  /** The mount may be the cause of a delay, so no drive counts as slow for it. */
+  #inTime(storing: readonly Promise<Receipt>[]): Promise<Receipt[]> {
+    const { clock } = this.#parts;
+    const { promise, resolve, reject } = Promise.withResolvers<Receipt[]>();
+    const giveUp = (): void => reject(new CfsError("TIMED_OUT", "a node did not store its fragment in time"));
+    const beganMs = clock.monotonicMs();
+    const cancels = [clock.after(2 * pushWaitMs, giveUp)];
+    let storedCount = 0;
+    const counted = storing.map(async (one) => {
+      const receipt = await one;
+      if (++storedCount > storing.length / 2 && cancels.length === 1)
+        cancels.push(clock.after(stragglerPatienceMs(clock.monotonicMs() - beganMs), giveUp));
+      return receipt;
+    });
+    Promise.all(counted).then(resolve, reject);
+    return promise.finally(() => cancels.splice(0).forEach((cancel) => cancel()));
+  }
+
+  /** Also frees the fragments that are stored later. */
+  #free(id: SegmentId, storing: readonly Promise<Receipt>[]): void {
+    const { store, unnamed, logger } = this.#parts;
+    unnamed.delete(id);
+    for (const one of storing) {
+      one
+        .then(({ place, digest }) => store.free(place, digest.fragmentBytes))
+        .catch((reason: unknown) => logger.debug("an unused fragment may stay until the next sweep", { reason: String(reason) }));
+    }
+  }
+}
+
+function unfit(): CfsError {
+  return new CfsError("AGAIN", "too few nodes take new data");
+}

@@ -1,0 +1,253 @@
+/**
+ * How other processes of this machine ask a mount how it is: a Unix socket that answers with one
+ * JSON line per connection.
+ *
+ * The connection stays open until the asker closes it, or until the process of the mount has ended:
+ * so the end can be waited for also where that process has another number or cannot be seen, as in
+ * a container. A mount that ends says one more line, so that its last conflicts reach somebody.
+ * It is served from memory and never waits for the server or the kernel, so that `cfs status`
+ * answers while everything else waits. Sockets lie in the run directory of the user who mounts,
+ * which nobody else may enter, named by a hash of the mount point. Those of mounts that are gone
+ * are removed by the next mount.
+ */
+import { createHash } from "node:crypto";
+import { mkdirSync, readdirSync, rmSync } from "node:fs";
+import { connect, createServer } from "node:net";
+import type { Socket } from "node:net";
+import { troublesOf } from "@cfs/client";
+import type { SessionTroubles } from "@cfs/client";
+import { CfsError, listCfsMounts, SteadyClock, systemClock } from "@cfs/core";
+import type { Clock, MountEntry } from "@cfs/core";
+import type { MountFlag } from "./mount-flags.ts";
+
+/** A mount of an older release reports no troubles. */
+export interface MountStatus extends Partial<SessionTroubles> {
+  readonly mountpoint: string;
+  readonly server: string;
+  readonly pid: number;
+  readonly state: "starting" | "connected" | "waiting" | "closing";
+  /** Why and since when it waits; empty and 0 when connected. */
+  readonly reason: string;
+  readonly waitingSeconds: number;
+  /** Commands given to the server that are not yet durable there. */
+  readonly undurableCommands: number;
+  readonly undurableBytes: number;
+  /** File data that the mount has read from the nodes that store it. */
+  readonly directReadBytes: number;
+  /** File data that the mount has packed and sent to the nodes itself. */
+  readonly directWriteBytes: number;
+  readonly cacheMode: string;
+  readonly readOnly: boolean;
+  /** Flags of mount(8) that the mount began with. */
+  readonly flags: readonly MountFlag[];
+  readonly residentBytes: number;
+  readonly clientId: string;
+}
+
+export interface LastStatus extends MountStatus {
+  /** The first error of a change that the mount had confirmed to a program; empty for none. */
+  readonly failure: string;
+}
+
+export type MountAnswer =
+  | { readonly kind: "answers"; readonly status: MountStatus }
+  /** Nobody listens: the process of the mount has ended. */
+  | { readonly kind: "dead" }
+  /** Somebody listens and says nothing. */
+  | { readonly kind: "silent" }
+  /** Another user's mount: whether it works, this user may not see. */
+  | { readonly kind: "hidden"; readonly ownerUid: number };
+
+const ownUid = process.getuid?.() ?? 0;
+
+function runDirectory(): string {
+  const base = ownUid === 0 ? "/run" : (process.env["XDG_RUNTIME_DIR"] ?? `/tmp/cfs-${ownUid}`);
+  return `${base}/cfs`;
+}
+
+/** Where the mounts of a user may have their sockets. */
+function runDirectoriesOf(uid: number): string[] {
+  if (uid === 0) return ["/run/cfs"];
+  const usual = [`/run/user/${uid}/cfs`, `/tmp/cfs-${uid}/cfs`];
+  return uid === ownUid ? [...new Set([runDirectory(), ...usual])] : usual;
+}
+
+/**
+ * Who listens: the process that mounts until its worker serves, then the worker. So a mount is
+ * never without one that answers for it.
+ */
+type Phase = "starting" | "serving";
+
+function socketName(mountpoint: string, phase: Phase): string {
+  const name = createHash("sha256").update(mountpoint).digest("hex").slice(0, 24);
+  return phase === "serving" ? `${name}.sock` : `${name}.start.sock`;
+}
+
+/**
+ * Sockets of mounts that are gone; one that answers is left alone, because its mount may be in
+ * another namespace.
+ */
+export async function removeDeadSockets(directory: string, mounts: readonly MountEntry[]): Promise<void> {
+  using clock = new SteadyClock(systemClock());
+  const living = new Set(mounts.map(({ mountpoint }) => socketName(mountpoint, "serving")));
+  for (const name of readdirSync(directory)) {
+    if (!name.endsWith(".sock") || living.has(name)) continue;
+    const path = `${directory}/${name}`;
+    if ((await ask(path, askTimeoutMs, clock)).kind === "dead") rmSync(path, { force: true });
+  }
+}
+
+/** What a mount says of itself before it is connected. */
+export function startingStatus(mount: Pick<MountStatus, "mountpoint" | "server" | "cacheMode" | "readOnly" | "flags">): MountStatus {
+  const { mountpoint, server, cacheMode, readOnly, flags } = mount;
+  return {
+    mountpoint,
+    server,
+    pid: process.pid,
+    state: "starting",
+    reason: "",
+    waitingSeconds: 0,
+    undurableCommands: 0,
+    undurableBytes: 0,
+    directReadBytes: 0,
+    directWriteBytes: 0,
+    cacheMode,
+    readOnly,
+    flags,
+    residentBytes: process.memoryUsage.rss(),
+    clientId: "",
+    ...troublesOf([]),
+  };
+}
+
+export interface Control {
+  /** Removes the socket. Those who are still connected get `last`. */
+  close(last?: LastStatus): void;
+}
+
+export async function serveControl(mountpoint: string, phase: Phase, status: () => MountStatus): Promise<Control> {
+  const directory = runDirectory();
+  const path = `${directory}/${socketName(mountpoint, phase)}`;
+  const askers = new Set<Socket>();
+  const server = createServer((socket) => {
+    askers.add(socket.on("close", () => askers.delete(socket)));
+    socket.on("error", () => socket.destroy());
+    socket.write(`${JSON.stringify(status())}\n`);
+    // Read to its end, so that it is closed when the asker closes it. It does not keep this process
+    // alive.
+    socket.resume().unref();
+  });
+  server.maxConnections = askersMax;
+  try {
+    mkdirSync(directory, { recursive: true, mode: 0o700 });
+    await removeDeadSockets(directory, listCfsMounts());
+    // Left over from a process that was killed: this one holds the mount now.
+    rmSync(path, { force: true });
+    await new Promise<void>((resolve, reject) => {
+      server.once("error", reject);
+      server.listen(path, resolve);
+    });
+  } catch (cause) {
+    const { errno = -5, code = "EIO" } = cause as NodeJS.ErrnoException;
+    throw CfsError.fromErrno(-errno, `the directory ${directory} cannot be used (${code}); a mount needs it to answer cfs status`, {
+      cause,
+    });
+  }
+  return {
+    close(last) {
+      if (last !== undefined) for (const asker of askers) asker.write(`${JSON.stringify(last)}\n`);
+      server.close();
+    },
+  };
+}
+
+const askTimeoutMs = 1_000;
+/** People and scripts that ask at once; others are turned away and ask again. */
+const askersMax = 256;
+
+/** The user who mounted, as the kernel has it in the options of a FUSE mount. */
+function ownerOf({ options }: Pick<MountEntry, "options">): number {
+  return Number(/(?:^|,)user_id=(\d+)/.exec(options)?.[1] ?? 0);
+}
+
+/** Asks the process of a mount. */
+export async function queryMount(mount: Pick<MountEntry, "mountpoint" | "options">): Promise<MountAnswer> {
+  const held = await holdMount(mount);
+  held.release();
+  return held.answer;
+}
+
+/** What a mount answered, and the connection over which its end will be noticed. */
+export interface HeldMount {
+  readonly answer: MountAnswer;
+  /**
+   * Resolves when the process that answered has ended; at once when none did. Null if it has said
+   * nothing more.
+   */
+  readonly ended: Promise<LastStatus | null>;
+  release(): void;
+}
+
+/** Asks the process of a mount and stays connected until `release`. */
+export async function holdMount(mount: Pick<MountEntry, "mountpoint" | "options">): Promise<HeldMount> {
+  const ownerUid = ownerOf(mount);
+  using clock = new SteadyClock(systemClock());
+  let worst = nobody({ kind: "dead" });
+  for (const directory of runDirectoriesOf(ownerUid)) {
+    // The worker is asked last as well: it may have taken over in between.
+    for (const phase of ["serving", "starting", "serving"] as const) {
+      const held = await hold(`${directory}/${socketName(mount.mountpoint, phase)}`, askTimeoutMs, clock);
+      if (held.answer.kind === "answers") return held;
+      if (held.answer.kind !== "dead") worst = held.answer.kind === "hidden" ? nobody({ kind: "hidden", ownerUid }) : held;
+    }
+  }
+  return worst;
+}
+
+function nobody(answer: MountAnswer): HeldMount {
+  return { answer, ended: Promise.resolve(null), release: () => undefined };
+}
+
+async function ask(path: string, timeoutMs: number, clock: Clock): Promise<MountAnswer> {
+  const held = await hold(path, timeoutMs, clock);
+  held.release();
+  return held.answer;
+}
+
+function hold(path: string, timeoutMs: number, clock: Clock): Promise<HeldMount> {
+  return new Promise((resolve) => {
+    const socket = connect(path).setEncoding("utf8");
+    let text = "";
+    const give = (answer: MountAnswer): void => {
+      cancelTimer();
+      socket.destroy();
+      resolve(nobody(answer));
+    };
+    const cancelTimer = clock.after(timeoutMs, () => give({ kind: "silent" }));
+    socket.on("error", ({ code }: NodeJS.ErrnoException) => {
+      if (code === "EACCES" || code === "EPERM") give({ kind: "hidden", ownerUid: 0 });
+      else give({ kind: code === "ENOENT" || code === "ECONNREFUSED" || code === "ENOTDIR" ? "dead" : "silent" });
+    });
+    socket.on("end", () => give({ kind: "silent" }));
+    socket.on("data", (chunk: string) => {
+      const hasAnswered = text.includes("\n");
+      text += chunk;
+      if (hasAnswered || !chunk.includes("\n")) return;
+      const line = (index: number): MountStatus | null => statusIn(text.split("\n")[index] ?? "");
+      const status = line(0);
+      if (status === null) return give({ kind: "silent" });
+      cancelTimer();
+      const ended = new Promise<LastStatus | null>((end) => void socket.once("close", () => end(line(1) as LastStatus | null)));
+      resolve({ answer: { kind: "answers", status }, ended, release: () => void socket.destroy() });
+    });
+  });
+}
+
+function statusIn(line: string): MountStatus | null {
+  try {
+    return JSON.parse(line) as MountStatus;
+  } catch (reason) {
+    if (reason instanceof SyntaxError) return null;
+    throw CfsError.from(reason);
+  }
+}

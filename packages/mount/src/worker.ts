@@ -1,0 +1,169 @@
+/**
+ * The worker of a mount: session with the server, vfs, FUSE session. Reads like a parts list, in
+ * start order; stop is the reverse.
+ */
+import { connectVfs, troublesOf } from "@cfs/client";
+import type { ConnectedVfs } from "@cfs/client";
+import { CfsError, jsonLogger, SteadyClock, systemClock } from "@cfs/core";
+import type { Clock, ErrorCode, LogLevel } from "@cfs/core";
+import { FuseSession, setReadAhead } from "@cfs/fuse";
+import type { SessionOptions } from "@cfs/fuse";
+import { fileTime, FuseDevice } from "@cfs/native";
+import { serverText } from "@cfs/rpc";
+import type { ServerAddress, TransportOptions } from "@cfs/rpc";
+import type { SessionClient } from "@cfs/session/client";
+import type { CachedVfsSettings } from "@cfs/vfs";
+import { startAbortGuard } from "./abort-guard.ts";
+import { serveControl, startingStatus } from "./control-socket.ts";
+import type { MountStatus } from "./control-socket.ts";
+import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
+import type { MountFlag } from "./mount-flags.ts";
+import type { CacheMode } from "./mount.ts";
+
+/** What the mounting process tells its worker. */
+export interface WorkerConfig extends TransportOptions {
+  readonly server: ServerAddress;
+  /** Has the certificates of this machine. */
+  readonly home: string;
+  readonly mountpoint: string;
+  readonly readOnly: boolean;
+  readonly cacheMode: CacheMode;
+  readonly hasDirectWrites: boolean;
+  readonly flags: readonly MountFlag[];
+  readonly uid: number | null;
+  readonly gid: number | null;
+  readonly logLevel: LogLevel;
+  /** An open /dev/fuse descriptor that is already mounted. */
+  readonly fuseFd: number;
+}
+
+/** What the worker answers, once. */
+export type WorkerMessage =
+  | { readonly type: "ready" }
+  | { readonly type: "failed"; readonly code: ErrorCode; readonly message: string; readonly details: CfsError["details"] };
+
+const readAheadBytes = 8 << 20;
+/**
+ * Once the server has been away for so long, callers that may have been killed do not wait for it
+ * any more (gateways, interrupts.ts).
+ */
+const outOfReachMs = 10_000;
+
+export interface Worker {
+  /** Resolves when the mount is gone and everything is durable on the server. */
+  readonly ended: Promise<void>;
+  /** The kernel writes back what it holds of files that are open for writing. */
+  writeBack(): Promise<void>;
+  /** The server is away, and what it lacks is kept for the next mount. */
+  readonly isLeftToNext: boolean;
+  /** Ends the session without unmounting: what waits fails. */
+  close(): void;
+}
+
+export async function startWorker(config: WorkerConfig, writeLog: (line: string) => void): Promise<Worker> {
+  const logger = jsonLogger(writeLog, config.logLevel);
+  const machineClock = systemClock(fileTime);
+  const clock = new SteadyClock(machineClock);
+  // First of all, so that a mount which waits for its session is not taken for a dead one.
+  const starting = { ...config, server: serverText(config.server) };
+  let status = (): MountStatus => startingStatus(starting);
+  const control = await serveControl(config.mountpoint, "serving", () => status());
+  const mayMapDirect = (): boolean => session.negotiated?.flags.includes("directIoAllowMmap") === true;
+  const connected = await connectVfs(
+    { clock, machineClock, logger },
+    { ...config, name: config.mountpoint, isAlone: config.cacheMode === "writeback", settings: { ...vfsSettings(config), mayMapDirect } },
+  );
+  const { vfs, remote } = connected;
+  const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
+  const session = new FuseSession(
+    { vfs, device, clock, logger },
+    {
+      ...fuseOptions(config),
+      allowedIds: connected.ids,
+      isOutOfReach: () => isOutOfReach(remote, clock),
+      beforeRequests: () => remote.checkLeases(),
+    },
+  );
+  const guard = startAbortGuard(config.mountpoint, logger);
+  session.start();
+  await session.ready;
+  await setReadAhead(config.mountpoint, readAheadBytes, logger);
+  status = () => mountStatus(config, connected, clock, session.isShutDown);
+  logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
+  const ended = session.ended.then(async () => {
+    guard.close();
+    logger.info("unmounted", { mountpoint: config.mountpoint });
+    try {
+      await connected.close();
+    } catch (reason) {
+      control.close({ ...status(), failure: CfsError.from(reason).text });
+      throw reason;
+    }
+    control.close({ ...status(), failure: "" });
+    for (const part of [device, clock]) part.close();
+  });
+  const writeBack = async (): Promise<void> => {
+    await Promise.all(vfs.openForWriting.map((ino) => session.invalidate({ kind: "pages", ino, offsetBytes: 0, lengthBytes: 0 })));
+  };
+  remote.onLeaving = writeBack;
+  return {
+    ended,
+    writeBack,
+    get isLeftToNext() {
+      return connected.isLeftToNext;
+    },
+    close: () => session.close(),
+  };
+}
+
+function vfsSettings({ flags, readOnly, cacheMode }: WorkerConfig): CachedVfsSettings {
+  return {
+    ...atimeSettings(flags),
+    isReadOnly: readOnly,
+    kernelOwnsTimes: cacheMode === "writeback",
+    bypassPageCache: cacheMode === "none",
+  };
+}
+
+function fuseOptions(config: WorkerConfig): SessionOptions {
+  return {
+    readOnly: config.readOnly,
+    writebackCache: config.cacheMode === "writeback",
+    // Where writes pass by the kernel's inode, what it executes asks for the mode once more: see
+    // open-files.ts.
+    explicitInvalidation: config.cacheMode !== "none",
+    awaited: awaitedChanges(config.flags),
+    presented: config.uid === null && config.gid === null ? null : { uid: config.uid, gid: config.gid },
+  };
+}
+
+function isOutOfReach({ state }: SessionClient, clock: Clock): boolean {
+  return state.kind === "connecting" && clock.monotonicMs() - state.sinceMs > outOfReachMs;
+}
+
+const shutDownReason = "a program has shut it down (FS_IOC_SHUTDOWN): every call fails with EIO until it is unmounted and mounted again";
+
+function mountStatus(config: WorkerConfig, connected: ConnectedVfs, clock: Clock, isShutDown: boolean): MountStatus {
+  const { remote, reader, writer, vfs } = connected;
+  const { state } = remote;
+  const waitingSeconds = state.kind === "connecting" ? (clock.monotonicMs() - state.sinceMs) / 1000 : 0;
+  return {
+    ...startingStatus({ ...config, server: serverText(config.server) }),
+    state: isShutDown ? "closing" : ({ connected: "connected", connecting: "waiting", closed: "closing" } as const)[state.kind],
+    reason: isShutDown ? shutDownReason : state.kind === "connecting" ? state.lastError : "",
+    waitingSeconds,
+    undurableCommands: remote.undurableCount,
+    undurableBytes: vfs.holdings.undurableBytes,
+    directReadBytes: reader.readBytes,
+    directWriteBytes: writer.writtenBytes,
+    clientId: remote.clientId,
+    ...troublesOf([connected]),
+  };
+}
+
+/** For the mounting process: why the worker did not start. */
+export function failureMessage(reason: unknown): WorkerMessage {
+  const error = CfsError.from(reason);
+  const { next } = error.details;
+  return { type: "failed", code: error.code, message: error.text, details: typeof next === "string" ? { next } : {} };
+}

@@ -1,0 +1,65 @@
+/**
+ * Which shard has what, and where a new directory goes.
+ *
+ * The records of an inode are in the shard of its slot (the low 16 bits of its number). A file has
+ * the slot of its directory. Most directories are in the shard of their parent, so nearly every
+ * operation needs one shard only. Two levels near the root are spread by hash, and so is one
+ * directory in 256 elsewhere: else a large tree would stay in one shard.
+ */
+import { rootInode, shardKeyOf } from "@cfs/core";
+import type { InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { Inode } from "../state/records.ts";
+import type { ContentState } from "../state/state.ts";
+import { nameHash } from "./cookie.ts";
+
+/** Each shard is a Raft group with a log, a state and caches of its own. */
+export const shardCountMax = 4_096;
+
+/** One directory in so many goes to another shard than its parent, away from the root. */
+const moveEvery = 256;
+
+export interface Placement {
+  /** 1 to `shardCountMax`; fixed when the file system is made. */
+  readonly shardCount: number;
+  /** For tests: every new directory goes to another shard than its parent. */
+  readonly isScattered: boolean;
+}
+
+export function shardOf(ino: InodeNumber, shardCount: number): number {
+  return shardKeyOf(ino) % shardCount;
+}
+
+/** Fragments of all shards share the drives, so no two segments have one number. */
+const segmentsPerShard: number = 2 ** 40;
+
+export function firstSegmentOf(shard: number): SegmentId {
+  return (shard * segmentsPerShard + 1) as SegmentId;
+}
+
+export function shardOfSegment(segment: SegmentId): number {
+  return Math.floor(segment / segmentsPerShard);
+}
+
+/** Whether the shard that the state is of has the inode. */
+export function isOwnInode(content: ContentState): (ino: InodeNumber) => boolean {
+  const { shard, shardCount } = content.superblock() ?? { shard: 0, shardCount: 1 };
+  return (ino) => shardOf(ino, shardCount) === shard;
+}
+
+/** The same for everybody who asks: it follows from the parent and the name. */
+export function shardOfNewDirectory(parent: Pick<Inode, "ino" | "parent">, name: Name, { shardCount, isScattered }: Placement): number {
+  const home = shardOf(parent.ino, shardCount);
+  if (shardCount === 1) return home;
+  const hash = placeHash(parent.ino, name);
+  if (isScattered) return (home + 1 + (hash % (shardCount - 1))) % shardCount;
+  const isNearRoot = parent.ino === rootInode || parent.parent === rootInode;
+  return isNearRoot || hash % moveEvery === 0 ? Math.floor(hash / moveEvery) % shardCount : home;
+}
+
+/** 0 to 2^32-1. Equal names in different directories go to different shards. */
+function placeHash(parent: InodeNumber, name: Name): number {
+  let value = (nameHash(name) % 0x1_0000_0000) ^ Math.imul(parent % 0x1_0000_0000, 0x9e37_79b1) ^ Math.floor(parent / 0x1_0000_0000);
+  value = Math.imul(value ^ (value >>> 16), 0x85eb_ca6b);
+  value = Math.imul(value ^ (value >>> 13), 0xc2b2_ae35);
+  return (value ^ (value >>> 16)) >>> 0;
+}

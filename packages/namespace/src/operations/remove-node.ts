@@ -1,0 +1,71 @@
+/**
+ * The end of an inode: the last name goes, then (when no session holds it open any more) the inode with all that hangs on it.
+ *
+ * Invariant: an inode with nlink 0 is on the orphan list of the session that took its last name, until that session reaps it.
+ * Content of more than a few regions is not dropped in the same command: it becomes a zombie that dropContent empties step by step.
+ */
+import type { HandOver, Moment, Reap } from "../commands.ts";
+import { Accounts } from "../content/accounting.ts";
+import { dropRegions, lastRegions } from "../content/file-ranges.ts";
+import { done } from "../outcome.ts";
+import { lessen, sums } from "../state/counters.ts";
+import type { Inode } from "../state/records.ts";
+import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
+
+/** A file of up to this many MiB goes in one command; larger ones would hold up the state machine. */
+export const dropAtOnceRegionsMax = 8;
+
+function dropContentOf(content: ContentState, inode: Inode): void {
+  const usage = content.usage();
+  content.setUsage(usage);
+  usage.inodes = lessen(content, usage.inodes, 1, sums.inodes);
+  usage.allocatedBytes = lessen(content, usage.allocatedBytes, inode.allocatedBytes, sums.allocatedBytes);
+  if (!inode.hasExtents) return;
+  const regions = lastRegions(content, inode.ino, dropAtOnceRegionsMax + 1).length;
+  if (regions > dropAtOnceRegionsMax) {
+    content.setZombie(inode.ino, true);
+  } else if (regions > 0) {
+    const accounts = new Accounts(content);
+    dropRegions(content, accounts, inode.ino, regions);
+    accounts.finish(null);
+  }
+}
+
+function destroyInode(state: State, inode: Inode): void {
+  for (const name of inode.xattrNames) state.setXattr(inode.ino, name, null);
+  const content = state.contentOf(inode.ino);
+  if (content !== null) dropContentOf(content, inode);
+  state.removeInode(inode);
+}
+
+/** One name less. A directory has only one, and with it go the links of "." and of its parent's count (the caller's work). */
+export function dropLink(state: State, inode: Inode, time: Moment, context: ApplyContext): void {
+  const nlink = inode.kind === "directory" ? 0 : lessen(state.content, inode.nlink, 1, "the number of links of inode", inode.ino);
+  if (nlink === 0 && context.clientId === null) {
+    destroyInode(state, inode);
+    return;
+  }
+  state.changeInode(inode);
+  inode.nlink = nlink;
+  inode.ctimeSec = time.sec;
+  inode.ctimeNsec = time.nsec;
+  if (nlink === 0) state.setOrphan(inode.ino, context.clientId);
+}
+
+/** No error for an inode that is gone or has links again: the sender could not know. */
+export function reap(state: State, command: Reap): Outcome {
+  const inode = state.inode(command.ino);
+  if (inode === null || inode.nlink > 0) return done;
+  state.setOrphan(inode.ino, null);
+  destroyInode(state, inode);
+  return done;
+}
+
+/** No error for an inode that is gone, has links again, or whose next user's session has ended: then nobody needs it. */
+export function handOver(state: State, { ino, clientId }: HandOver): Outcome {
+  const inode = state.inode(ino);
+  if (inode === null || inode.nlink > 0) return done;
+  if (state.content?.session(clientId) === null) return reap(state, { type: "reap", ino });
+  state.setOrphan(ino, clientId);
+  return done;
+}

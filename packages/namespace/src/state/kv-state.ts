@@ -1,0 +1,445 @@
+/**
+ * The whole state over an ordered key-value store: what the server applies commands to.
+ *
+ * Records live decoded in caches; changes stay in memory until `encodeDirty` turns all of them into one batch, so that a record
+ * that changed a hundred times is encoded once. The driver calls it at a log index and writes the batch, with that index, before
+ * the next read. Invariant: store + dirty records = the state after the last command; nothing else is remembered.
+ *
+ * A record got from here is good until the next command: keep numbers and names across waits, not records.
+ *
+ * The state is that of one shard. What another shard has is not missing: reading it throws NotCached.
+ */
+import { assert } from "@cfs/core";
+import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import { RegionLists } from "../content/region-lists.ts";
+import { corrupt, decodeInode, decodeOrphan, encodeInode, encodeOrphan } from "../format/record-format.ts";
+import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
+import { shardOf } from "../names/placement.ts";
+import { FreshInodes } from "../operations/fresh-inodes.ts";
+import { decodeBook, encodeBook } from "../transaction/transaction-format.ts";
+import type { TransactionBook } from "../transaction/transactions.ts";
+import { decodeTrustBook, emptyTrustBook, encodeTrustBook } from "../trust/trust-format.ts";
+import type { TrustBook } from "../trust/trust-records.ts";
+import * as content from "../format/content-format.ts";
+import { DirentCache } from "./dirent-cache.ts";
+import type { CacheCapacity } from "./generations.ts";
+import * as keys from "../format/keys.ts";
+import type { ScanParts } from "./kv-scan.ts";
+import { ScanWindows } from "./kv-scan.ts";
+import { RecordCache } from "./record-cache.ts";
+import type { Dirent, Inode, LogRunUse, Region, Segment, Session, Superblock, Usage } from "./records.ts";
+import type { ContentState, RegionSearch, State } from "./state.ts";
+import { NotCached } from "./state.ts";
+import * as system from "../format/system-format.ts";
+
+/**
+ * Clean records kept at most, by kind, or what several states share. An inode takes about 0.5 KiB.
+ */
+export interface KvStateOptions {
+  readonly inodes: CacheCapacity;
+  readonly dirents: CacheCapacity;
+  readonly regions: CacheCapacity;
+  readonly segments: CacheCapacity;
+  /** Values of extended attributes, and inline data. */
+  readonly xattrs: CacheCapacity;
+  /** Each of: runs, bitmaps, orphans, zombies, candidates, runs of log entries, sessions. */
+  readonly others: CacheCapacity;
+  /** A file with more runs gets bitmaps. All replicas must agree, so only tests set it. */
+  readonly runsMax: number;
+}
+
+export const kvStateDefaults: KvStateOptions = {
+  inodes: 65_536,
+  dirents: 262_144,
+  regions: 8192,
+  segments: 8192,
+  xattrs: 1024,
+  others: 16_384,
+  runsMax: 256,
+};
+
+type KindScanParts = ScanParts & Pick<RecordCache<unknown, unknown>, "emptiness">;
+
+/** Damage that is remembered, one by one. */
+const damageMax = 100;
+
+/** The capacity of a cache for one record: it never fills a generation, so the record stays. */
+const loneCapacity = 4;
+
+const noBytes: Uint8Array = new Uint8Array(0);
+const markKind = { encode: (): Uint8Array => noBytes, decode: (): true => true };
+/** A value from the store may share its memory with many others, so the cache keeps a copy. */
+const bytesKind = { encode: (value: Uint8Array): Uint8Array => value, decode: (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes) };
+const sameKey = (key: KvKey): KvKey => key;
+
+export class KvState implements State, ContentState {
+  readonly content: ContentState = this;
+  readonly windows: ScanWindows = new ScanWindows();
+  /** Contradictions that commands have met since the start or the last check that found none. */
+  readonly damage: Set<string> = new Set();
+  /** Hears of each of them once. */
+  onDamage: ((what: string) => void) | null = null;
+  /** Hears of each name that is put into a directory. */
+  onName: ((parent: InodeNumber, name: Name) => void) | null = null;
+  /** Is called by each command that changes the usage, possibly before the change. */
+  onUsage: (() => void) | null = null;
+  readonly #kv: OrderedKv;
+  readonly #inodes: RecordCache<InodeNumber, Inode>;
+  readonly #inlines: RecordCache<InodeNumber, Uint8Array>;
+  readonly #dirents: DirentCache;
+  readonly #xattrs: RecordCache<KvKey, Uint8Array>;
+  readonly #orphans: RecordCache<InodeNumber, ClientId>;
+  readonly #zombies: RecordCache<InodeNumber, true>;
+  readonly #fresh: FreshInodes = new FreshInodes();
+  readonly #truncations: RecordCache<InodeNumber, number>;
+  readonly #regions: RecordCache<KvKey, Region>;
+  readonly #regionLists: RegionLists;
+  readonly #segments: RecordCache<SegmentId, Segment>;
+  readonly #candidates: RecordCache<SegmentId, true>;
+  readonly #logRuns: RecordCache<number, LogRunUse>;
+  readonly #sessions: RecordCache<ClientId, Session>;
+  readonly #superblocks: RecordCache<KvKey, Superblock>;
+  readonly #usages: RecordCache<KvKey, Usage>;
+  readonly #books: RecordCache<KvKey, TransactionBook>;
+  readonly #trust: RecordCache<KvKey, TrustBook>;
+  readonly #audit: RecordCache<KvKey, Uint8Array>;
+  readonly #tier: RecordCache<KvKey, Uint8Array>;
+  #shard = 0;
+  #shardCount = 1;
+  readonly #caches: readonly Pick<DirentCache, "dirtyCount" | "cleanCount" | "drain">[];
+
+  constructor(kv: OrderedKv, options: Partial<KvStateOptions> = {}) {
+    const max = { ...kvStateDefaults, ...options };
+    this.#kv = kv;
+    this.#inodes = new RecordCache(kv, { keyOf: keys.inodeKey, encode: encodeInode, decode: decodeInode }, max.inodes);
+    this.#dirents = new DirentCache(kv, max.dirents);
+    this.#xattrs = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs);
+    this.#inlines = new RecordCache(kv, { keyOf: keys.inlineKey, ...bytesKind }, max.xattrs);
+    this.#orphans = new RecordCache(kv, { keyOf: keys.orphanKey, encode: encodeOrphan, decode: decodeOrphan }, max.others);
+    this.#zombies = new RecordCache(kv, { keyOf: keys.zombieKey, ...markKind }, max.others);
+    this.#truncations = new RecordCache(
+      kv,
+      { keyOf: keys.truncationKey, encode: content.encodeTruncation, decode: content.decodeTruncation },
+      max.others,
+    );
+    this.#regions = new RecordCache(kv, { keyOf: sameKey, encode: content.encodeRegion, decode: content.decodeRegion }, max.regions);
+    const lists = new RecordCache(kv, { keyOf: keys.runsKey, encode: content.encodeRuns, decode: content.decodeRuns }, max.others);
+    const bitmaps = new RecordCache(kv, { keyOf: sameKey, encode: content.encodeBitmap, decode: content.decodeBitmap }, max.others);
+    this.#regionLists = new RegionLists({ lists, bitmaps, state: this }, max.runsMax);
+    this.#segments = new RecordCache(
+      kv,
+      { keyOf: keys.segmentKey, encode: content.encodeSegment, decode: content.decodeSegment },
+      max.segments,
+    );
+    this.#candidates = new RecordCache(kv, { keyOf: keys.candidateKey, ...markKind }, max.others);
+    this.#logRuns = new RecordCache(kv, { keyOf: keys.logRunKey, encode: content.encodeLogRun, decode: content.decodeLogRun }, max.others);
+    this.#sessions = new RecordCache(
+      kv,
+      { keyOf: keys.sessionKey, encode: system.encodeSession, decode: system.decodeSession },
+      max.others,
+    );
+    this.#superblocks = new RecordCache(
+      kv,
+      { keyOf: sameKey, encode: system.encodeSuperblock, decode: system.decodeSuperblock },
+      loneCapacity,
+    );
+    this.#usages = new RecordCache(kv, { keyOf: sameKey, encode: system.encodeUsage, decode: system.decodeUsage }, loneCapacity);
+    this.#books = new RecordCache(kv, { keyOf: sameKey, encode: encodeBook, decode: decodeBook }, loneCapacity);
+    this.#trust = new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity);
+    this.#audit = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs);
+    this.#tier = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, 2 * loneCapacity);
+    this.#caches = [
+      this.#tier,
+      this.#inodes,
+      this.#inlines,
+      this.#dirents,
+      this.#xattrs,
+      this.#orphans,
+      this.#zombies,
+      this.#truncations,
+      this.#regions,
+      lists,
+      bitmaps,
+      this.#segments,
+      this.#candidates,
+      this.#logRuns,
+      this.#sessions,
+      this.#superblocks,
+      this.#usages,
+      this.#books,
+      this.#trust,
+      this.#audit,
+    ];
+    this.#findShard(this.superblock());
+  }
+
+  /** Records that the next batch will hold: the driver flushes when they grow many. */
+  get dirtyCount(): number {
+    return this.#caches.reduce((sum, cache) => sum + cache.dirtyCount, 0);
+  }
+
+  get cleanCount(): number {
+    return this.#caches.reduce((sum, cache) => sum + cache.cleanCount, 0);
+  }
+
+  /** All dirty records as one batch, and none is dirty any more: the caller writes it to the store before anything else happens. */
+  encodeDirty(): KvWrite[] {
+    const batch: KvWrite[] = [];
+    for (const cache of this.#caches) cache.drain(batch);
+    this.windows.note(batch);
+    return batch;
+  }
+
+  /** What a scan of one kind of record needs (kv-scan.ts, state-scans.ts). */
+  scanParts(kind: "orphans" | "zombies" | "truncations" | "regions" | "segments" | "candidates" | "logRuns" | "sessions"): KindScanParts {
+    const caches = {
+      orphans: this.#orphans,
+      zombies: this.#zombies,
+      truncations: this.#truncations,
+      regions: this.#regions,
+      segments: this.#segments,
+      candidates: this.#candidates,
+      logRuns: this.#logRuns,
+      sessions: this.#sessions,
+    };
+    const cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween" | "emptiness"> = caches[kind];
+    return {
+      kv: this.#kv,
+      windows: this.windows,
+      dirtyBetween: (begin, end) => cache.dirtyBetween(begin, end),
+      emptiness: cache.emptiness,
+    };
+  }
+
+  direntScanParts(parent: InodeNumber): ScanParts {
+    return { kv: this.#kv, windows: this.windows, dirtyBetween: (begin, end) => this.#dirents.dirtyBetween(parent, begin, end) };
+  }
+
+  /** The directories with entries that the store does not have yet. */
+  changedDirectories(): InodeNumber[] {
+    return this.#dirents.dirtyDirectories;
+  }
+
+  #findShard(superblock: Superblock | null): void {
+    this.#shard = superblock?.shard ?? 0;
+    this.#shardCount = superblock?.shardCount ?? 1;
+  }
+
+  #isElsewhere(ino: InodeNumber): boolean {
+    return this.#shardCount > 1 && shardOf(ino, this.#shardCount) !== this.#shard;
+  }
+
+  #mustBeHere(ino: InodeNumber): void {
+    assert(!this.#isElsewhere(ino), "a shard changes its own records only");
+  }
+
+  inode(ino: InodeNumber): Inode | null {
+    if (this.#isElsewhere(ino)) throw new NotCached({ kind: "inode", ino, withInline: false });
+    return this.#inodes.get(ino);
+  }
+
+  parentOf(directory: InodeNumber): InodeNumber | 0 {
+    return this.inode(directory)?.parent ?? 0;
+  }
+
+  contentOf(ino: InodeNumber): ContentState {
+    if (this.#isElsewhere(ino)) throw new NotCached({ kind: "inode", ino, withInline: false });
+    return this;
+  }
+
+  inline(inode: Inode): Uint8Array | null {
+    if (inode.inlineBytes === 0) return null;
+    const bytes = this.#inlines.get(inode.ino);
+    return bytes?.length === inode.inlineBytes ? bytes : corrupt(`the inline data of inode ${inode.ino} is missing; run: cfs fsck`);
+  }
+
+  setInline(ino: InodeNumber, bytes: Uint8Array | null): void {
+    this.#inlines.set(ino, bytes);
+  }
+
+  /** The inode as a mount gets it: with its inline data, if it has some. */
+  inodeWithInline(ino: InodeNumber): Inode | null {
+    const inode = this.inode(ino);
+    return inode === null || inode.inlineBytes === 0 ? inode : { ...inode, inline: this.inline(inode) };
+  }
+
+  addInode(inode: Inode): void {
+    this.#mustBeHere(inode.ino);
+    this.#inodes.set(inode.ino, inode);
+    if (inode.kind === "directory") this.#dirents.made(inode.ino);
+  }
+
+  changeInode(inode: Inode): void {
+    this.#inodes.set(inode.ino, inode);
+  }
+
+  removeInode(inode: Inode): void {
+    this.#inodes.set(inode.ino, null);
+    if (inode.inlineBytes > 0) this.#inlines.set(inode.ino, null);
+  }
+
+  dirent(parent: InodeNumber, name: Name): Dirent | null {
+    if (this.#isElsewhere(parent)) throw new NotCached({ kind: "dirent", parent, name });
+    return this.#dirents.get(parent, name);
+  }
+
+  setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
+    this.#mustBeHere(parent);
+    this.#dirents.set(parent, name, dirent);
+    if (dirent !== null) this.onName?.(parent, name);
+  }
+
+  xattr(ino: InodeNumber, name: string): Uint8Array | null {
+    if (this.#isElsewhere(ino)) throw new NotCached({ kind: "xattr", ino, name });
+    return this.#xattrs.get(keys.xattrKey(ino, name));
+  }
+
+  setXattr(ino: InodeNumber, name: string, value: Uint8Array | null): void {
+    this.#xattrs.set(keys.xattrKey(ino, name), value);
+  }
+
+  orphan(ino: InodeNumber): ClientId | null {
+    return this.#orphans.get(ino);
+  }
+
+  setOrphan(ino: InodeNumber, owner: ClientId | null): void {
+    this.#orphans.set(ino, owner);
+  }
+
+  region(ino: InodeNumber, index: number): Region | null {
+    return this.#regions.get(keys.regionKey(ino, index));
+  }
+
+  setRegion(ino: InodeNumber, index: number, region: Region | null): void {
+    const key = keys.regionKey(ino, index);
+    const isThere = this.#regions.get(key) !== null;
+    this.#regions.set(key, region);
+    if (isThere !== (region !== null)) this.#regionLists.note(ino, index, region !== null);
+  }
+
+  noteRegion(ino: InodeNumber, index: number, isThere: boolean): void {
+    this.#regionLists.repair(ino, index, isThere);
+  }
+
+  findRegions(ino: InodeNumber, search: RegionSearch): number[] {
+    return this.#regionLists.find(ino, search);
+  }
+
+  setZombie(ino: InodeNumber, isZombie: boolean): void {
+    this.#zombies.set(ino, isZombie ? true : null);
+  }
+
+  isZombie(ino: InodeNumber): boolean {
+    return this.#zombies.get(ino) !== null;
+  }
+
+  granted(begin: number, end: number): void {
+    this.#fresh.granted(begin, end);
+  }
+
+  takeFresh(ino: InodeNumber): boolean {
+    return this.#fresh.take(ino);
+  }
+
+  truncation(ino: InodeNumber): number | null {
+    return this.#truncations.get(ino);
+  }
+
+  setTruncation(ino: InodeNumber, sizeBytes: number | null): void {
+    this.#truncations.set(ino, sizeBytes);
+  }
+
+  segment(id: SegmentId): Segment | null {
+    return this.#segments.get(id);
+  }
+
+  setSegment(id: SegmentId, segment: Segment | null): void {
+    this.#segments.set(id, segment);
+  }
+
+  isCandidate(id: SegmentId): boolean {
+    return this.#candidates.get(id) !== null;
+  }
+
+  setCandidate(id: SegmentId, isCandidate: boolean): void {
+    this.#candidates.set(id, isCandidate ? true : null);
+  }
+
+  logRun(run: number): LogRunUse | null {
+    return this.#logRuns.get(run);
+  }
+
+  setLogRun(run: number, use: LogRunUse | null): void {
+    this.#logRuns.set(run, use);
+  }
+
+  session(clientId: ClientId): Session | null {
+    return this.#sessions.get(clientId);
+  }
+
+  setSession(clientId: ClientId, session: Session | null): void {
+    this.#sessions.set(clientId, session);
+  }
+
+  superblock(): Superblock | null {
+    return this.#superblocks.get(keys.superblockKey);
+  }
+
+  setSuperblock(superblock: Superblock): void {
+    this.#superblocks.set(keys.superblockKey, superblock);
+    this.#findShard(superblock);
+  }
+
+  transactions(): TransactionBook {
+    return this.#books.get(keys.transactionsKey) ?? { prepared: [], decisions: [] };
+  }
+
+  setTransactions(book: TransactionBook): void {
+    this.#books.set(keys.transactionsKey, book);
+  }
+
+  trust(): TrustBook {
+    return this.#trust.get(keys.trustKey) ?? emptyTrustBook();
+  }
+
+  setTrust(book: TrustBook): void {
+    this.#trust.set(keys.trustKey, book);
+  }
+
+  auditLine(node: string, seq: number): string | null {
+    const bytes = this.#audit.get(keys.auditKey(node, seq));
+    return bytes === null ? null : Buffer.from(bytes).toString();
+  }
+
+  setAuditLine(node: string, seq: number, line: string | null): void {
+    this.#audit.set(keys.auditKey(node, seq), line === null ? null : Buffer.from(line));
+  }
+
+  tierSettings(): Uint8Array | null {
+    return this.#tier.get(keys.tierKey);
+  }
+
+  tierStamps(): Uint8Array | null {
+    return this.#tier.get(keys.tierStampsKey);
+  }
+
+  setTierRecord(key: KvKey, value: Uint8Array | null): void {
+    this.#tier.set(key, value);
+  }
+
+  usage(): Usage {
+    return this.#usages.get(keys.usageKey) ?? system.emptyUsage();
+  }
+
+  noteDamage(what: string): void {
+    if (this.damage.size >= damageMax || this.damage.has(what)) return;
+    this.damage.add(what);
+    this.onDamage?.(what);
+  }
+
+  setUsage(usage: Usage): void {
+    assert(usage.inodes >= 0, "there are not fewer than no inodes");
+    this.#usages.set(keys.usageKey, usage);
+    this.onUsage?.();
+  }
+}

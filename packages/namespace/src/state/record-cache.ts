@@ -1,0 +1,97 @@
+/**
+ * Decoded records of one kind over the key-value store: a bounded cache of clean ones, and the dirty ones until they are written.
+ *
+ * Invariant: a dirty record is never evicted; a clean one equals what the store holds. `null` means known not to exist.
+ */
+import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
+import { generationsOf } from "./generations.ts";
+import type { CacheCapacity, GenerationMember, Generations } from "./generations.ts";
+
+export interface RecordKind<K, V> {
+  readonly keyOf: (key: K) => KvKey;
+  readonly encode: (value: V) => Uint8Array;
+  readonly decode: (bytes: Uint8Array) => V;
+}
+
+/** There is no record of a kind while both numbers are equal. */
+export interface Emptiness {
+  /** How often a record was set. */
+  setCount: number;
+  /** The `setCount` at the start of the last scan that found no record. */
+  emptyAt: number;
+}
+
+export class RecordCache<K, V> implements GenerationMember {
+  readonly #kv: Pick<OrderedKv, "get">;
+  readonly #kind: RecordKind<K, V>;
+  readonly #generations: Generations;
+  #dirty = new Map<K, V | null>();
+  #young = new Map<K, V | null>();
+  #old = new Map<K, V | null>();
+  readonly emptiness: Emptiness = { setCount: 0, emptyAt: -1 };
+
+  constructor(kv: Pick<OrderedKv, "get">, kind: RecordKind<K, V>, capacity: CacheCapacity) {
+    this.#kv = kv;
+    this.#kind = kind;
+    this.#generations = generationsOf(capacity);
+  }
+
+  get dirtyCount(): number {
+    return this.#dirty.size;
+  }
+
+  get cleanCount(): number {
+    return this.#young.size + this.#old.size;
+  }
+
+  get(key: K): V | null {
+    let value = this.#dirty.get(key);
+    if (value !== undefined) return value;
+    value = this.#young.get(key);
+    if (value !== undefined) return value;
+    value = this.#old.get(key);
+    if (value === undefined) {
+      const bytes = this.#kv.get(this.#kind.keyOf(key));
+      value = bytes === null ? null : this.#kind.decode(bytes);
+    }
+    this.#keep(key, value);
+    return value;
+  }
+
+  #keep(key: K, value: V | null): void {
+    const before = this.#young.size;
+    this.#young.set(key, value);
+    if (this.#young.size > before) this.#generations.grew(this);
+  }
+
+  age(): boolean {
+    this.#old = this.#young;
+    this.#young = new Map();
+    return this.#old.size === 0;
+  }
+
+  /** From now until the next drain the value is dirty; null deletes. */
+  set(key: K, value: V | null): void {
+    this.#dirty.set(key, value);
+    this.emptiness.setCount++;
+  }
+
+  /** Appends all dirty records to `batch`; they are clean afterwards, so the batch must be written before the next read. */
+  drain(batch: KvWrite[]): void {
+    const { keyOf, encode } = this.#kind;
+    for (const [key, value] of this.#dirty) batch.push({ key: keyOf(key), value: value === null ? null : encode(value) });
+    const drained = this.#dirty;
+    this.#dirty = new Map();
+    for (const [key, value] of drained) this.#keep(key, value);
+  }
+
+  /** Dirty records whose keys lie in [begin, end), in no order. */
+  dirtyBetween(begin: KvKey, end: KvKey): KvWrite[] {
+    const found: KvWrite[] = [];
+    for (const [id, value] of this.#dirty) {
+      const key = this.#kind.keyOf(id);
+      if (key >= begin && key < end) found.push({ key, value: value === null ? null : this.#kind.encode(value) });
+    }
+    return found;
+  }
+}

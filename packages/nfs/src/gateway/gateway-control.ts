@@ -1,0 +1,100 @@
+/**
+ * How operators look into a running gateway. Commands use HTTP on a socket in the state directory,
+ * which only its user can reach. Prometheus gets the metrics on a TCP port.
+ */
+import { once } from "node:events";
+import { chmod, open, rm } from "node:fs/promises";
+import { createServer, request } from "node:http";
+import type { IncomingMessage } from "node:http";
+import type { ListenOptions } from "node:net";
+import { json } from "node:stream/consumers";
+import type { SessionTroubles } from "@cfs/client";
+import { CfsError } from "@cfs/core";
+import type { NfsReport } from "../nfs-server.ts";
+import type { GatewayConfig } from "./gateway-config.ts";
+
+export interface GatewayReport extends NfsReport, SessionTroubles {
+  readonly pid: number;
+  readonly undurableBytes: number;
+}
+
+export interface Controlled {
+  report(): GatewayReport;
+  disconnect(address: string): Promise<void>;
+}
+
+type Place = Pick<GatewayConfig, "stateDirectory" | "port">;
+
+/** The path of a socket has at most 107 bytes, so it leads through a descriptor. */
+function socketPath(directory: { readonly fd: number }, port: number): string {
+  return `/proc/self/fd/${directory.fd}/control-${port}`;
+}
+
+async function serve(owner: AsyncDisposableStack, where: ListenOptions, answer: (path: string) => Promise<string | null>): Promise<void> {
+  const server = createServer(({ url = "" }, response) => {
+    answer(url).then(
+      (text) => response.writeHead(text === null ? 404 : 200, { "content-type": "text/plain; version=0.0.4" }).end(text ?? ""),
+      () => response.destroy(),
+    );
+  });
+  server.maxConnections = 32;
+  await once(server.listen(where), "listening");
+  owner.defer(() => server.close().closeAllConnections());
+}
+
+export async function serveControl(owner: AsyncDisposableStack, config: GatewayConfig, gateway: Controlled): Promise<void> {
+  const path = socketPath(owner.use(await open(config.stateDirectory)), config.port);
+  await rm(path, { force: true });
+  await serve(owner, { path }, async (url) => {
+    const before = JSON.stringify(gateway.report());
+    if (url !== "/") await gateway.disconnect(decodeURIComponent(url.slice(1)));
+    return before;
+  });
+  await chmod(path, 0o600);
+  if (config.metrics !== null) await serve(owner, config.metrics, async (url) => (url === "/metrics" ? metricsOf(gateway.report()) : null));
+}
+
+/** Returns the report, and then disconnects the client if one is named. Null if no gateway runs. */
+export async function askGateway({ stateDirectory, port }: Place, disconnected = ""): Promise<GatewayReport | null> {
+  try {
+    await using directory = await open(stateDirectory);
+    const asking = request({
+      socketPath: socketPath(directory, port),
+      path: `/${encodeURIComponent(disconnected)}`,
+      agent: false,
+      signal: AbortSignal.timeout(20_000),
+    });
+    const [response] = (await once(asking.end(), "response")) as [IncomingMessage];
+    return (await json(response)) as GatewayReport;
+  } catch (cause) {
+    const { code } = cause as NodeJS.ErrnoException;
+    if (code === "ENOENT" || code === "ECONNREFUSED") return null;
+    throw new CfsError("UNREACHABLE", `the gateway on port ${port} does not answer in ${stateDirectory} (${code})`, {
+      cause,
+      details: { next: "run this command as the user of the gateway, and read its log" },
+    });
+  }
+}
+
+function metricsOf({ calls, clients, ...report }: GatewayReport): string {
+  const byCall = (value: "count" | "seconds"): string[] =>
+    calls.map((row) => `{program="${row.program}",procedure="${row.procedure}",status="${row.status}"} ${row[value]}`);
+  const total = (value: "connections" | "locks"): number => clients.reduce((sum, client) => sum + client[value], 0);
+  return Object.entries({
+    calls_total: byCall("count"),
+    call_seconds_total: byCall("seconds"),
+    evicted_connections_total: report.evictedConnections,
+    connections: total("connections"),
+    locks: total("locks"),
+    grace_seconds: report.graceSeconds,
+    buffer_bytes: report.bufferBytes,
+    undurable_bytes: report.undurableBytes,
+    conflicts_total: report.conflictCount,
+    detours: report.detours.length,
+  })
+    .flatMap(([name, samples]) => [
+      `# TYPE cfs_nfs_${name} ${name.endsWith("_total") ? "counter" : "gauge"}\n`,
+      ...(typeof samples === "number" ? [` ${samples}`] : samples).map((sample) => `cfs_nfs_${name}${sample}\n`),
+    ])
+    .join("");
+}

@@ -1,0 +1,167 @@
+/** Builds an NFS gateway from its parts, in start order. It stops in the reverse order. */
+import { createHmac } from "node:crypto";
+import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from "node:fs";
+import { hostname } from "node:os";
+import { dirname, join } from "node:path";
+import { CfsError, shellWord, SteadyClock, systemClock, systemRandom } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import { pollBeforeSleep } from "@cfs/native";
+import type { Time } from "@cfs/vfs";
+import { poolThreadsPerDisk } from "../directory/pool-share.ts";
+import { canActAsOthers } from "../directory/system-calls.ts";
+import { NfsServer } from "../nfs-server.ts";
+import { BufferPool } from "../rpc/buffer-pool.ts";
+import { mayExecute, mayRead, mayWrite } from "../shares/file-tree.ts";
+import { Share } from "../shares/share.ts";
+import { checkStoreDirectory } from "../store/local-store.ts";
+import type { GatewayConfig, ShareConfig } from "./gateway-config.ts";
+import { askGateway, serveControl } from "./gateway-control.ts";
+import { keyAt, makePrivateDirectory, openLockRecords } from "./gateway-state.ts";
+import { keepVerifiers } from "./kept-verifiers.ts";
+import { storageOf, StoreRegistry } from "./store-registry.ts";
+
+export interface ServedShare {
+  readonly name: string;
+  readonly squash: ShareConfig["squash"];
+  readonly anonymousUid: number;
+  /** What root of a client may do in the top directory. */
+  readonly rootMay: "write" | "read" | "nothing";
+}
+
+export interface NfsGateway extends AsyncDisposable {
+  readonly shares: readonly ServedShare[];
+  /** The programs that clients do not find through port 111; null if the gateway did not try. */
+  readonly unannounced: readonly string[] | null;
+  readonly graceSeconds: number;
+  /** Resolves with the reason when a store cannot go on. */
+  readonly failed: Promise<unknown>;
+}
+
+const nobody = 65_534;
+/** Covers the next call of a client nearby, and a sync of a fast disk. */
+const pollMicros = 300;
+
+/** Throws what is wrong with the directories of a configuration. It changes nothing. */
+export function checkPlaces({ stores, shares, stateDirectory }: GatewayConfig): void {
+  for (const store of stores.values()) if (store.type === "disk") checkStoreDirectory(store.path);
+  for (const { source } of shares) {
+    if (!("directory" in source)) continue;
+    const path = source.directory;
+    const found = statSync(path, { throwIfNoEntry: false });
+    if (found === undefined)
+      throw new CfsError("NOT_FOUND", `${path} does not exist`, { details: { next: `make it first: mkdir -p ${shellWord(path)}` } });
+    if (!found.isDirectory()) throw new CfsError("NOT_DIRECTORY", `${path} is not a directory`);
+    accessSync(path, constants.R_OK | constants.X_OK);
+    // Only for root does the kernel open a forged handle outside of the share.
+    if (canActAsOthers && realpathSync(path) !== "/" && leadsThrough(stateDirectory, realpathSync(path))) {
+      throw new CfsError("INVALID", `${path} contains ${stateDirectory}, whose key would let clients reach files outside of the share`, {
+        details: { next: "keep the state outside of the share: --state DIRECTORY" },
+      });
+    }
+  }
+}
+
+/** `path` need not exist. `directory` has no symlinks. */
+function leadsThrough(path: string, directory: string): boolean {
+  if (existsSync(path) && `${realpathSync(path)}/`.startsWith(`${directory}/`)) return true;
+  return path !== dirname(path) && leadsThrough(dirname(path), directory);
+}
+
+export async function startNfsGateway(config: GatewayConfig, logger: Logger, home: string): Promise<NfsGateway> {
+  const { stateDirectory, port } = config;
+  checkPlaces(config);
+  // libuv reads this when it first needs a thread. The gateway keeps four for its own files.
+  process.env["UV_THREADPOOL_SIZE"] ??= String(4 + poolThreadsPerDisk * new Set(config.shares.map(({ source }) => storageOf(source))).size);
+  await makePrivateDirectory(stateDirectory);
+  const other = await askGateway(config);
+  if (other !== null) {
+    const next = "stop it, or choose another port: --listen :PORT; one gateway serves several shares with --config FILE";
+    throw new CfsError("ADDRESS_IN_USE", `a gateway runs on port ${port} already (process ${other.pid})`, { details: { next } });
+  }
+  await using owner = new AsyncDisposableStack();
+  const machineClock = systemClock(risingTime());
+  const clock = owner.use(new SteadyClock(machineClock));
+  const pool = new BufferPool();
+  const failure = Promise.withResolvers<unknown>();
+  const stores = new StoreRegistry({ clock, machineClock, logger, pool, home, owner, onFailure: failure.resolve }, config);
+  const shares: Share[] = [];
+  for (const share of config.shares) shares.push(await openShare(stores, share));
+  const serverName = createHmac("sha256", await keyAt(join(stateDirectory, "key")))
+    .update(`${hostname()} ${port}`)
+    .digest("hex");
+  const records = await openLockRecords(stateDirectory, port);
+  await keepVerifiers(owner, logger, join(stateDirectory, `verifiers-${port}`), shares);
+  // Clients have applied their own.
+  process.umask(0);
+  const server = await NfsServer.open(
+    { shares, records, pool, clock, random: systemRandom(), logger },
+    { ...config, serverName, ...descriptorLimits(config) },
+  );
+  owner.defer(() => server.close());
+  await serveControl(owner, config, {
+    report: () => ({ ...server.report(), ...stores.troubles, pid: process.pid, undurableBytes: stores.undurableBytes }),
+    disconnect: (address) => server.disconnect(address),
+  });
+  const unannounced = config.usesPortmapper ? await server.announce() : null;
+  const served = await Promise.all(shares.map(describe));
+  pollBeforeSleep(pollMicros);
+  const running = owner.move();
+  return {
+    shares: served,
+    unannounced,
+    graceSeconds: server.report().graceSeconds,
+    failed: failure.promise,
+    [Symbol.asyncDispose]: () => running.disposeAsync(),
+  };
+}
+
+async function openShare(stores: StoreRegistry, config: ShareConfig): Promise<Share> {
+  const opened = await stores.open(config).catch((reason: unknown) => {
+    if (!(reason instanceof CfsError)) throw reason;
+    throw new CfsError(reason.code, `the share ${config.name} cannot be opened: ${reason.text}`, { details: reason.details });
+  });
+  const { uid, gid } = await opened.tree.status(opened.root);
+  const users =
+    "directory" in config.source && !canActAsOthers
+      ? { squash: "all" as const, anonymousUid: process.geteuid?.() ?? nobody, anonymousGid: process.getegid?.() ?? nobody }
+      : {
+          squash: config.squash,
+          anonymousUid: config.anonymousUid ?? (uid || nobody),
+          anonymousGid: config.anonymousGid ?? ((uid && gid) || nobody),
+        };
+  if (users.anonymousUid !== (config.anonymousUid ?? users.anonymousUid)) {
+    const next = "start the gateway as root, or remove anonymous-uid";
+    throw new CfsError("NOT_PERMITTED", `the share ${config.name} names another user, but only root can act as one`, { details: { next } });
+  }
+  if (!opened.mayBeRoot && (users.squash === "none" || users.anonymousUid === 0)) {
+    const next = "squash root, or get a token with the grant: cfs admin token create --client --grant root";
+    throw new CfsError("NOT_PERMITTED", `the share ${config.name} lets clients be root, but the cluster does not let this machine`, {
+      details: { next },
+    });
+  }
+  return new Share({ ...opened, random: systemRandom() }, { ...config, ...users, syncsChanges: config.durability !== "memory" });
+}
+
+async function describe(share: Share): Promise<ServedShare> {
+  const { name, squash, anonymousUid } = share.options;
+  const may = async (mask: number): Promise<boolean> =>
+    share.tree.allows(share.root, mask | mayExecute, share.callerOf({ uid: 0, gid: 0, groups: [] }));
+  return { name, squash, anonymousUid, rootMay: (await may(mayWrite)) ? "write" : (await may(mayRead)) ? "read" : "nothing" };
+}
+
+/** Connections and locks must leave descriptors for the files. */
+function descriptorLimits({ connectionsMax }: GatewayConfig): { readonly connectionsMax: number; readonly lockHoldersMax: number } {
+  const limit = Number(/^Max open files +(\d+)/m.exec(readFileSync("/proc/self/limits", "utf8"))?.[1] ?? Infinity);
+  const spare = Math.max(limit / 4, limit - 2048);
+  return { connectionsMax: Math.min(connectionsMax, Math.floor(0.7 * spare)), lockHoldersMax: Math.min(65_536, Math.floor(0.3 * spare)) };
+}
+
+/** Clients notice a change by the ctime, so no two changes may get the same time. */
+function risingTime(): () => Time {
+  let [lastMs, count] = [0, 0];
+  return () => {
+    const nowMs = Date.now();
+    [lastMs, count] = [nowMs, nowMs === lastMs ? count + 1 : 0];
+    return { sec: Math.floor(nowMs / 1000), nsec: (nowMs % 1000) * 1_000_000 + (count % 1_000_000) };
+  };
+}

@@ -1,0 +1,116 @@
+/**
+ * Serves mounts while a restore runs, on the port of the server that follows it. A request waits
+ * only for its own shard. The mounts keep their sessions, so their open files stay valid.
+ */
+import { adminService, trustService } from "@cfs/api";
+import type { AdminService } from "@cfs/api";
+import { CfsError, silentLogger } from "@cfs/core";
+import type { ClientId, SegmentId } from "@cfs/core";
+import { applyCommand, KvState } from "@cfs/namespace";
+import type { KeySpace } from "@cfs/namespace";
+import { RpcServer, serveUnary } from "@cfs/rpc";
+import type { Address, Handlers } from "@cfs/rpc";
+import { ReadOnlySessions } from "@cfs/session/server";
+import type { ReadableShard } from "@cfs/session/server";
+import type { Bucket } from "@cfs/tier/bucket";
+import { FetchCache, setReads } from "@cfs/tier/recovery";
+import type { SetLoader } from "@cfs/tier/recovery";
+import { belongToCluster } from "@cfs/trust";
+import type { ServerOptions } from "../main.ts";
+import { connectionsOfThisProcess } from "../process-limits.ts";
+import type { TrustLog } from "../trust/cluster-trust.ts";
+import { NodeTrust, serveAlone } from "../trust/node-trust.ts";
+import type { FirstTokens } from "../trust/node-trust.ts";
+import { trustHandlers } from "../trust/trust-handlers.ts";
+import type { RestoredDrives } from "./restored-drives.ts";
+
+export interface ReadOnlyPhase extends AsyncDisposable {
+  readonly address: Address;
+  /** Null unless the cluster was just made. */
+  readonly tokens: FirstTokens | null;
+  /** Stops serving, and returns the mounts that will come back. */
+  end(): Promise<readonly ClientId[]>;
+}
+
+interface PhaseParts {
+  readonly bucket: Bucket;
+  readonly target: RestoredDrives;
+  readonly loader: SetLoader;
+}
+
+const segmentBytesMax = 64 << 20;
+/** Records of each shard. Mounts have caches of their own. */
+const caches = { inodes: 64, dirents: 64, regions: 16, segments: 16, xattrs: 16, others: 16 };
+
+export async function serveReadOnly(parts: PhaseParts, options: ServerOptions): Promise<ReadOnlyPhase> {
+  const { bucket, target, loader } = parts;
+  const { clusterId, nodeId } = target.drives;
+  const { data, isScattered } = options;
+  const machine = { clock: bucket.clock, random: bucket.random, logger: silentLogger };
+  await loader.loadShard(0);
+  await using stack = new AsyncDisposableStack();
+  const trust = await NodeTrust.open(
+    { ...machine, log: trustLogIn(loader.spaces[0] as KeySpace), paths: () => data },
+    { ...options, clusterId, nodeId, isInit: options.isInit && !belongToCluster(data) },
+  );
+  stack.defer(() => trust?.close());
+  const placement = { shardCount: loader.spaces.length, isScattered };
+  const sessions = new ReadOnlySessions({ ...machine, clusterId, placement, open: shardOpener(parts) });
+  const trusting = trust === null ? [] : serveUnary(machine, trustService, trustHandlers({ trust, mounts: () => [] }));
+  const rpc = await RpcServer.listen({ ...machine, security: trust?.check ?? null }, options.listen, {
+    onConnection: (connection, service) => (service === "Session" ? sessions.accept(connection) : sessions.hangUp(connection)),
+    routes: [...serveUnary(machine, adminService, adminHandlers()), ...trusting],
+    connectionsMax: connectionsOfThisProcess(data.length),
+  });
+  stack.defer(() => rpc.close());
+  stack.defer(() => sessions.close());
+  const tokens = trust === null ? serveAlone(rpc, options.home, silentLogger) : await trust.serve(rpc);
+  const rest = stack.move();
+  const close = (): Promise<void> => rest.disposeAsync();
+  return { address: rpc.address, tokens, end: () => close().then(() => sessions.clientIds), [Symbol.asyncDispose]: close };
+}
+
+function shardOpener({ bucket, target, loader }: PhaseParts): (shard: number) => Promise<ReadableShard> {
+  const segments = new FetchCache<SegmentId>(segmentBytesMax);
+  // A program must not take a missing bucket for a missing file.
+  const fail = (cause: unknown): Promise<never> => Promise.reject(new CfsError("IO", CfsError.from(cause).text, { cause }));
+  return async (shard) => {
+    await loader.loadShard(shard).catch(fail);
+    const kv = loader.spaces[shard] as KeySpace;
+    const state = new KvState(kv, caches);
+    const reads = setReads({
+      kv,
+      state,
+      pool: target.pool,
+      clusterId: target.drives.clusterId,
+      fetch: (segment, copy) => segments.get(segment.id, () => bucket.readSegment(segment, copy)),
+    });
+    return { state, read: (...range) => reads.read(...range).catch(fail) };
+  };
+}
+
+/** No log exists yet, so changes go to the store at once. */
+function trustLogIn(space: KeySpace): TrustLog {
+  const state = new KvState(space);
+  return {
+    get book() {
+      return state.trust();
+    },
+    auditLine: (node, seq) => state.auditLine(node, seq),
+    run: async (command) => {
+      const outcome = applyCommand(state, command, { clientId: null, payloadIndex: null });
+      space.write(state.encodeDirty());
+      await space.flush({ sync: true });
+      return outcome;
+    },
+  };
+}
+
+/** `cfs mount` asks for the two lists. No drive and no node is in service yet. */
+function adminHandlers(): Handlers<AdminService> {
+  const refuse = (): never => {
+    throw new CfsError("BUSY", "cfs repair still restores this file system, so it is read-only", { details: { next: "wait for its end" } });
+  };
+  const all = Object.fromEntries(Object.keys(adminService).map((name) => [name, refuse])) as Record<keyof AdminService, () => never>;
+  return { ...all, driveList: async () => ({ drives: [] }), nodeList: async () => ({ nodes: [] }) };
+}

@@ -1,0 +1,58 @@
+/**
+ * The work on drives that every node does, whether it serves or not, and the service "Maintenance"
+ * by which the coordinator asks for it.
+ */
+import type { MaintenanceService } from "@cfs/api";
+import { DriveSet, OwnReport } from "@cfs/drives";
+import type { EngineParts } from "@cfs/engine";
+import { Rebuilder } from "@cfs/engine";
+import type { FileGroupLog } from "@cfs/replication";
+import type { Handlers, RelayReport } from "@cfs/rpc";
+import type { NodeParts } from "./node.ts";
+
+export interface UpkeepParts extends NodeParts, Pick<EngineParts, "own" | "connectDrives"> {
+  readonly log: FileGroupLog;
+  readonly relayed: () => readonly RelayReport[];
+}
+
+export interface Upkeep {
+  readonly driveSet: DriveSet;
+  readonly ownReport: OwnReport;
+  readonly rebuilder: Rebuilder;
+  readonly handlers: Handlers<MaintenanceService>;
+  close(): Promise<void>;
+}
+
+export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
+  const { clusterId, nodeId, node, list: open, unusable } = parts.drives;
+  const { containers } = parts.own;
+  const spreadTrust = async (): Promise<void> => parts.trust()?.spread();
+  const hasSecrets = (): boolean => parts.trust() !== null;
+  const driveSet = await DriveSet.open({
+    ...parts,
+    containers,
+    spreadTrust,
+    hasSecrets,
+    open,
+    clusterId,
+    nodeId,
+    nodeNumber: node,
+    unusable,
+  });
+  const ownReport = new OwnReport({ ...parts, driveSet, open, isAuthorityLocked: () => parts.trust()?.cluster.isUnlocked === false });
+  const rebuilder = new Rebuilder({ ...parts, clusterId, self: node });
+  return {
+    driveSet,
+    ownReport,
+    rebuilder,
+    handlers: {
+      report: (request) => ownReport.answer(request),
+      openDrive: async ({ path }) => ({ drive: await driveSet.add(path) }),
+      rebuild: (request, { signal }) => rebuilder.rebuild(request, signal),
+    },
+    async close() {
+      await rebuilder.close();
+      await driveSet.close();
+    },
+  };
+}

@@ -1,0 +1,16 @@
+/** What a server needs to start from a bucket. */
+export { Evictor } from "../data/evictor.ts";
+export { FetchCache } from "../data/fetch-cache.ts";
+export { Inventory } from "../data/inventory.ts";
+export { filesWithGaps, findGaps } from "../data/missing-files.ts";
+export type { MissingFile } from "../data/missing-files.ts";
+export { Uploader } from "../data/uploader.ts";
+export { newProgress } from "../job.ts";
+export type { Job } from "../job.ts";
+export { becomeOwner, checkBucket, openBucket } from "../open-bucket.ts";
+export type { MachineParts } from "../open-bucket.ts";
+export { encodeStamps } from "../ownership.ts";
+export type { Stamp } from "../ownership.ts";
+export { TierContext } from "../tier-context.ts";
+export { partKeysOf, SetLoader } from "./set-loader.ts";
+export { setReads } from "./set-reads.ts";

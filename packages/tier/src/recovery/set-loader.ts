@@ -1,0 +1,141 @@
+/**
+ * Loads a consistent set from the bucket into a state store, for a restore or a drill. A shard that
+ * somebody waits for goes first. In the loaded state all segments are evicted.
+ *
+ * Invariant: each shard gets the parts of its chain in their order, and no others.
+ */
+import { CfsError, Serial } from "@cfs/core";
+import { decodeSegment, decodeUsage, encodeSegment, encodeUsage, usageKey } from "@cfs/namespace";
+import type { KeySpace, KvWrite, SnapshotKv } from "@cfs/namespace";
+import { stateSpace } from "@cfs/replication";
+import type { Bucket } from "../bucket/bucket.ts";
+import type { ConsistentSet, StreamEnd } from "../bucket/catalog.ts";
+import { partKey, readChains, readPart, recordsOf, sectionsOf } from "../bucket/stream.ts";
+import type { Chain } from "../bucket/stream.ts";
+import { FetchCache } from "../data/fetch-cache.ts";
+import { beginPhase } from "../job.ts";
+import type { Job } from "../job.ts";
+
+const partsAhead = 12;
+const cachedBytesMax = 32 << 20;
+const recordsPerBatch = 4_096;
+
+export function partKeysOf(streams: readonly StreamEnd[]): string[] {
+  return streams.flatMap(({ id, partCount }) => Array.from({ length: partCount }, (_, part) => partKey(id, part)));
+}
+
+export interface LoadOrder {
+  readonly set: ConsistentSet;
+  readonly shardCount: number;
+  /** Parts that the store has already. Loading a part twice does no harm. */
+  readonly loadedCount: number;
+}
+
+interface LoaderParts {
+  readonly bucket: Bucket;
+  readonly kv: SnapshotKv;
+  readonly job: Job;
+}
+
+/** Its numbers count the parts of all streams of the set. */
+interface ShardLoad {
+  readonly shard: number;
+  readonly ranges: readonly { readonly begin: number; readonly end: number }[];
+  next: number;
+}
+
+function needs({ ranges, next }: ShardLoad, at: number): boolean {
+  return at >= next && ranges.some(({ begin, end }) => at >= begin && at < end);
+}
+
+export class SetLoader {
+  readonly chains: readonly Chain[];
+  readonly spaces: readonly KeySpace[];
+  readonly #parts: LoaderParts;
+  readonly #keys: readonly string[];
+  readonly #totalBytes: number;
+  readonly #shards: readonly ShardLoad[];
+  readonly #cache = new FetchCache<number>(cachedBytesMax);
+  readonly #writes = new Serial();
+  readonly #demands = new Serial();
+
+  private constructor(parts: LoaderParts, { set, loadedCount }: LoadOrder, chains: readonly Chain[]) {
+    this.#parts = parts;
+    this.chains = chains;
+    this.spaces = chains.map(({ shard }) => stateSpace(parts.kv, shard + 1, 0));
+    this.#keys = partKeysOf(set.streams);
+    this.#totalBytes = set.streams.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+    const numbers = new Map(this.#keys.map((key, at) => [key, at]));
+    const numberOf = (key: string): number => numbers.get(key) ?? lacks(key);
+    this.#shards = chains.map(({ shard, ranges }) => ({
+      shard,
+      next: loadedCount,
+      ranges: ranges.map(({ stream, begin, end }) => ({
+        begin: numberOf(partKey(stream, begin)),
+        end: numberOf(partKey(stream, end - 1)) + 1,
+      })),
+    }));
+  }
+
+  static async open(parts: LoaderParts, order: LoadOrder): Promise<SetLoader> {
+    const chains = await readChains(parts.bucket, order.set);
+    for (let shard = 0; shard < order.shardCount; shard++) if (chains[shard]?.shard !== shard) lacks(`shard ${shard}`);
+    return new SetLoader(parts, order, chains);
+  }
+
+  async loadAll(onLoaded?: (loadedCount: number) => void): Promise<void> {
+    const { kv, job } = this.#parts;
+    beginPhase(job, "metadata", this.#totalBytes);
+    await this.#load(this.#shards, (loadedCount) => {
+      onLoaded?.(loadedCount);
+      job.progress.doneBytes = Math.round((this.#totalBytes * loadedCount) / this.#keys.length);
+      return this.#demands.ended();
+    });
+    await kv.flush({ sync: true });
+  }
+
+  async loadShard(shard: number): Promise<void> {
+    const load = this.#shards[shard] as ShardLoad;
+    if (load.ranges.some(({ end }) => load.next < end)) await this.#demands.run(() => this.#load([load]));
+  }
+
+  async #load(shards: readonly ShardLoad[], afterPart?: (loadedCount: number) => Promise<void>): Promise<void> {
+    const numbers = [...this.#keys.keys()].filter((at) => shards.some((load) => needs(load, at)));
+    const ahead: Promise<Uint8Array>[] = [];
+    for (const [doneCount, at] of numbers.entries()) {
+      for (const next of numbers.slice(doneCount + ahead.length, doneCount + partsAhead)) {
+        const part = this.#cache.get(next, () => readPart(this.#parts.bucket, this.#keys[next] as string));
+        part.catch(() => undefined); // It is awaited in its turn.
+        ahead.push(part);
+      }
+      const sections = sectionsOf((await ahead.shift()) as Uint8Array);
+      for (const load of shards) if (needs(load, at)) await this.#writes.run(() => this.#write(load, at, sections.get(load.shard)));
+      await afterPart?.(at + 1);
+    }
+  }
+
+  async #write(load: ShardLoad, at: number, section: Uint8Array = new Uint8Array(0)): Promise<void> {
+    const { kv, job } = this.#parts;
+    if (!needs(load, at)) return;
+    const batch: KvWrite[] = [];
+    const write = (): Promise<void> | null => {
+      job.signal.throwIfAborted();
+      this.spaces[load.shard]?.write(batch.splice(0));
+      return kv.whenRoom?.() ?? null;
+    };
+    for (const record of recordsOf(section)) if (batch.push(withoutFragments(record)) === recordsPerBatch) await write();
+    if (batch.length > 0) await write();
+    load.next = at + 1;
+  }
+}
+
+function lacks(what: string): never {
+  throw new CfsError("CORRUPT", `the set lacks ${what}`);
+}
+
+function withoutFragments(record: KvWrite): KvWrite {
+  const { key, value } = record;
+  if (value !== null && key === usageKey) return { key, value: encodeUsage({ ...decodeUsage(value), fragmentBytes: 0 }) };
+  if (value !== null && key.startsWith("S")) return { key, value: encodeSegment({ ...decodeSegment(value), places: [] }) };
+  return record;
+}

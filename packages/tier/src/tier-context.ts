@@ -1,0 +1,112 @@
+/** What the parts of the tier on one node share. */
+import { CfsError } from "@cfs/core";
+import type { Clock, Logger, SegmentId } from "@cfs/core";
+import { computeCapacity } from "@cfs/drives";
+import type { CapacityReport } from "@cfs/drives";
+import type { Engine } from "@cfs/engine";
+import type { TierChange } from "@cfs/namespace";
+import type { Bucket } from "./bucket/bucket.ts";
+import { eachAtOnce, slicesOf } from "./job.ts";
+import { leaseLeftMs, Ownership } from "./ownership.ts";
+import type { TierSettings } from "./settings.ts";
+import type { TierHostParts } from "./tier-host.ts";
+
+type SegmentChange = Extract<TierChange, { readonly segment: SegmentId }>;
+
+const changesPerCommand = 512;
+
+export class TierContext {
+  readonly engine: Engine;
+  readonly host: TierHostParts;
+  readonly clock: Clock;
+  readonly logger: Logger;
+  readonly bucket: Bucket;
+  /** For the coordinator. */
+  readonly ownership: Ownership;
+  /** Asks the bucket now, by way of the coordinator. */
+  readonly mustOwn: () => Promise<void>;
+  settings: TierSettings;
+  isClosed = false;
+  #empty: { readonly of: CapacityReport; readonly bytes: number } | null = null;
+
+  constructor(host: TierHostParts, bucket: Bucket, settings: TierSettings) {
+    this.host = host;
+    this.engine = host.engine;
+    this.clock = host.clock;
+    this.logger = host.logger;
+    this.bucket = bucket;
+    this.settings = settings;
+    this.ownership = new Ownership(this);
+    const { team } = host.engine.shards;
+    const coordinator = team.offer({ tierOwn: () => this.ownership.check(), tierLease: () => this.ownership.leaseMs() })(team.coordinator);
+    this.mustOwn = coordinator.tierOwn;
+    let leaseEndMs = Number.NEGATIVE_INFINITY;
+    bucket.mustOwn = async () => {
+      const askedMs = this.nowMs;
+      if (leaseLeftMs(leaseEndMs, askedMs) === 0) leaseEndMs = askedMs + (await coordinator.tierLease());
+    };
+  }
+
+  /** Since 1970. */
+  get nowMs(): number {
+    const { sec, nsec } = this.clock.wallTime();
+    return sec * 1000 + Math.floor(nsec / 1e6);
+  }
+
+  /** User data that would fit if the drives were empty. */
+  get capacityBytes(): number {
+    const { report } = this.engine.capacity;
+    if (this.#empty?.of !== report) {
+      const rooms = report.drives.map((room) => {
+        const { domain, isLeaving = false } = this.engine.segments.table.find(({ index }) => index === room.drive) ?? {};
+        return { ...room, domain, isLeaving, device: room.drive, freeBytes: room.totalBytes - room.reserveBytes, preparedBytes: 0 };
+      });
+      this.#empty = { of: report, bytes: Math.max(1, computeCapacity(rooms).freeBytes) };
+    }
+    return this.#empty.bytes;
+  }
+
+  /** From 0 for empty drives to 1 when only their reserve is free. */
+  get fullness(): number {
+    return Math.max(0, 1 - this.engine.capacity.availableBytes / this.capacityBytes);
+  }
+
+  /** Grows with each change of a shard of this node. */
+  get changeCount(): number {
+    return this.engine.shards.list.reduce((sum, { appliedIndex }) => sum + appliedIndex, 0);
+  }
+
+  get isActive(): boolean {
+    return this.settings.state === "active" && !this.isClosed && !this.engine.shards.team.isOver;
+  }
+
+  mustBeOpen(): void {
+    this.engine.shards.team.mustLast();
+    if (this.isClosed) throw new CfsError("INTERRUPTED", "the S3 tier is closing");
+  }
+
+  mustBeActive(): void {
+    this.mustBeOpen();
+    if (this.settings.state === "paused")
+      throw new CfsError("BUSY", "the S3 tier is paused", { details: { next: "cfs admin tier resume" } });
+    if (!this.isActive)
+      throw new CfsError("READ_ONLY", "this cluster only reads its bucket", {
+        details: { next: "run cfs admin tier remove, then set a tier with a new prefix" },
+      });
+  }
+
+  /** Sends each change to the shard of its segment. */
+  commit(all: readonly SegmentChange[]): Promise<void> {
+    return eachAtOnce(
+      Map.groupBy(all, ({ segment }) => this.engine.shards.ofSegment(segment)),
+      32,
+      async ([shard, own]) => {
+        for (const changes of slicesOf(own, changesPerCommand))
+          await shard.commit({ type: "changeTier", changes }, "the state rejected a change of the tier");
+      },
+    );
+  }
+}
+
+/** Shares of the drives. */
+export const fullness = { evictionEnds: 0.6, evictionBegins: 0.8, recallEnds: 0.9, writeThrough: 0.95 } as const;

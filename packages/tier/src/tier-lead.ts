@@ -1,0 +1,212 @@
+/** What only the coordinator does for the tier: sets, policies, garbage, drills and the status. */
+import type { TierStatus } from "@cfs/api";
+import { CfsError, formatBytes, formatDuration, Periodic, Serial, waitAtMost } from "@cfs/core";
+import type { SegmentId } from "@cfs/core";
+import { sumOf } from "@cfs/engine";
+import { Collector } from "./data/collector.ts";
+import { noHoldings } from "./data/inventory.ts";
+import { eachAtOnce, newProgress } from "./job.ts";
+import type { Job } from "./job.ts";
+import { runDrill } from "./recovery/drill.ts";
+import { SetKeeper } from "./recovery/set-keeper.ts";
+import { fullness } from "./tier-context.ts";
+import type { NodeFigures, TierNode } from "./tier-node.ts";
+import { segmentsBelow } from "./tree-walk.ts";
+
+const collectMsMax = 3_600_000;
+const firstCollectMsMax = 60_000;
+/** A walk over the trees with a policy takes at most this share of the time. */
+const walkShare = 1 / 10;
+const lagWarningMs = 300_000;
+const scheduledSampleCount = 100;
+
+export class TierLead {
+  readonly node: TierNode;
+  readonly sets: SetKeeper;
+  readonly #collector: Collector;
+  readonly #rounds: readonly Periodic[];
+  readonly #closed = new AbortController();
+  readonly #drills = new Serial();
+  readonly #startedMs: number;
+  /** When each kind of work began last, on the monotonic clock. */
+  readonly #lastMs = { set: Number.NEGATIVE_INFINITY, collect: 0 };
+  #walked = { changeCount: -1, nextMs: 0 };
+  #pinnedInBucket: SegmentId[] = [];
+  #figures: NodeFigures = {
+    ...noHoldings(),
+    changeCount: 0,
+    writtenBytes: 0,
+    uploadedBytes: 0,
+    downloadedBytes: 0,
+    failedRequests: 0,
+    unreadableCount: 0,
+  };
+  #isCurrent = false;
+  /** People who wait for a set. */
+  flushCount = 0;
+
+  constructor(node: TierNode) {
+    const { tier } = node;
+    this.node = node;
+    this.sets = new SetKeeper(node);
+    this.#collector = new Collector(node, this.sets);
+    this.#startedMs = tier.nowMs;
+    const every = (intervalMs: number, what: string, work: () => Promise<void>): Periodic =>
+      new Periodic(tier, { intervalMs, failure: `${what} failed; the server tries again` }, () =>
+        // The log has one line for an outage, and none for work that a stop has ended.
+        work().catch((reason: unknown) => (tier.isActive && this.#problem === null ? Promise.reject(reason) : undefined)),
+      );
+    this.#rounds = [
+      every(100, "the upload of a set", () => this.#makeSet()),
+      every(1_000, "asking for the figures of the tier", () => this.#refresh(false)),
+      every(2_000, "a look at the bucket", async () => {
+        if (tier.settings.state !== "reading" && (await tier.ownership.answerKnock())) this.sets.isStampDue = true;
+      }),
+      every(1_000, "following user.cfs.tier", () => this.#walkPolicies()),
+      every(1_000, "fetching pinned files", () =>
+        eachAtOnce(this.#pinnedInBucket.splice(0), 16, (id) => this.recall(id, fullness.recallEnds)),
+      ),
+      every(1_000, "tidying the bucket", () => this.#collect()),
+      every(1_000, "a drill", () => this.#drillIfDue()),
+    ];
+  }
+
+  /** All nodes have opened their tier. */
+  start(): void {
+    for (const rounds of this.#rounds) rounds.start(0);
+  }
+
+  /** Another cluster has had the bucket, and may have deleted objects. */
+  forgetBucket(): Promise<void> {
+    this.#lastMs.collect = Number.NEGATIVE_INFINITY;
+    return this.sets.forget();
+  }
+
+  get #problem(): CfsError | null {
+    const { reads, writes } = this.node.tier.bucket;
+    return this.sets.problem ?? reads.problem ?? writes.problem;
+  }
+
+  async #makeSet(): Promise<void> {
+    const { isActive, clock, settings } = this.node.tier;
+    const waitMs = this.sets.problem === null ? settings.options.intervalMs : 2_000;
+    if (!isActive || clock.monotonicMs() - this.#lastMs.set < waitMs) return;
+    this.#lastMs.set = clock.monotonicMs();
+    await this.sets.sync();
+  }
+
+  async #collect(): Promise<void> {
+    const { isActive, clock, settings, nowMs } = this.node.tier;
+    const [sinceMs, waitMsMax] =
+      this.#lastMs.collect === 0
+        ? [nowMs - this.#startedMs, firstCollectMsMax]
+        : [clock.monotonicMs() - this.#lastMs.collect, collectMsMax];
+    if (!isActive || this.#problem !== null || sinceMs < Math.min(waitMsMax, settings.options.retentionMs / 4)) return;
+    this.#lastMs.collect = clock.monotonicMs();
+    await this.#collector.round();
+  }
+
+  async #walkPolicies(): Promise<void> {
+    const { node } = this;
+    const [{ changeCount }, beganMs] = [this.#figures, node.tier.clock.monotonicMs()];
+    if (changeCount === this.#walked.changeCount || beganMs < this.#walked.nextMs) return;
+    const [pinned, forced] = [new Map<SegmentId, number>(), new Map<SegmentId, number>()];
+    for (const [ino, policy] of (await node.everywhere((calls) => calls.tierPolicyRoots())).flat())
+      for (const [id, evictedBytes] of await segmentsBelow(node, ino, true, this.#newJob()))
+        (policy === "flash" ? pinned : forced).set(id, evictedBytes);
+    const ofNode = (all: Map<SegmentId, number>, number: number): SegmentId[] =>
+      [...all.keys()].filter((id) => node.ownerOf(id) === number);
+    await node.everywhere((calls, number) => calls.tierPolicies(ofNode(pinned, number), ofNode(forced, number)));
+    this.#pinnedInBucket = [...pinned].flatMap(([id, evictedBytes]) => (evictedBytes > 0 ? id : []));
+    const nextMs = beganMs + (node.tier.clock.monotonicMs() - beganMs) / (pinned.size + forced.size > 0 ? walkShare : 1 / 2);
+    this.#walked = { changeCount: this.#pinnedInBucket.length > 0 ? -1 : changeCount, nextMs };
+  }
+
+  /** False when the drives are too full. */
+  recall(id: SegmentId, fullnessMax: number): Promise<boolean> {
+    return this.node.callsOf(this.node.ownerOf(id)).tierRecall(id, fullnessMax);
+  }
+
+  #newJob(): Job {
+    return { signal: this.#closed.signal, progress: newProgress() };
+  }
+
+  async #drillIfDue(): Promise<void> {
+    const { isActive, nowMs, settings } = this.node.tier;
+    const { drillEveryMs } = settings.options;
+    if (!isActive || drillEveryMs === 0 || this.sets.mark === null || this.#problem !== null) return;
+    if (nowMs - (this.sets.drill?.timeMs ?? 0) >= drillEveryMs) await this.drill(this.#newJob(), scheduledSampleCount);
+  }
+
+  drill({ signal, progress }: Job, sampleCount: number): Promise<void> {
+    const { tier } = this.node;
+    const job = { progress, signal: AbortSignal.any([signal, this.#closed.signal]) };
+    return this.#drills.run(async () => {
+      if (this.sets.mark === null) await this.sets.sync();
+      const findings = await runDrill(this.node, job, sampleCount).catch(async (reason: unknown) => {
+        job.signal.throwIfAborted();
+        tier.mustBeOpen();
+        const { code, text } = CfsError.from(reason);
+        if (code === "CORRUPT") await this.sets.startAnew();
+        return [`the restore failed: ${text}`];
+      });
+      this.sets.drill = { timeMs: tier.nowMs, problemCount: findings.length };
+      progress.findings.push(...findings.slice(0, 1_000));
+      if (findings.length > 0) tier.logger.error("a drill has found problems", { count: findings.length, first: findings[0] ?? "" });
+      else tier.logger.info("a drill has passed", { comparedFiles: progress.fileCount });
+    });
+  }
+
+  async #refresh(isWanted: boolean): Promise<void> {
+    const news = { isStoreUp: this.sets.problem === null, isUrgent: this.flushCount > 0, isWanted };
+    this.#figures = sumOf(await this.node.everywhere((calls) => calls.tierFigures(news)));
+    this.#isCurrent = await this.sets.isCurrent();
+  }
+
+  get unreadableCount(): number {
+    return this.#figures.unreadableCount;
+  }
+
+  async currentStatus(): Promise<TierStatus> {
+    await this.#refresh(true);
+    return this.status;
+  }
+
+  /** At most a second old. */
+  get status(): TierStatus {
+    const { settings, nowMs, fullness: share } = this.node.tier;
+    const { url, endpoint, state, options } = settings;
+    const { head, mark, safeMs, drill } = this.sets;
+    const { changeCount: _, writtenBytes, unreadableCount, ...figures } = this.#figures;
+    const lagMs = this.#isCurrent ? 0 : Math.max(1, nowMs - (safeMs || this.#startedMs));
+    const atRiskBytes = Math.max(figures.drivesOnlyBytes, this.#isCurrent ? 0 : writtenBytes - (mark?.writtenBytes ?? 0));
+    const sets = { safeMs, setCount: head?.sets.length ?? 0, oldestSetMs: head?.sets[0]?.timeMs ?? 0, drillMs: drill?.timeMs ?? 0 };
+    const warnings = this.#warnings(lagMs, unreadableCount);
+    const health = { lagMs, atRiskBytes, warnings, isStoreUp: this.#problem === null, drillProblems: drill?.problemCount ?? 0 };
+    return { url, endpoint, state, options, fullness: share, ...figures, ...this.#collector.figures, ...sets, ...health };
+  }
+
+  #warnings(lagMs: number, unreadableCount: number): string[] {
+    const { state, url, options } = this.node.tier.settings;
+    if (state === "reading")
+      return [`this cluster only reads ${url}, whose owner deletes old data; to fetch all of it: cfs admin tier remove`];
+    const problem = this.#problem;
+    const { lostBytes } = this.#collector.figures;
+    const { listingProblem } = this.#collector;
+    return [
+      state === "paused" && "the S3 tier is paused; to go on: cfs admin tier resume",
+      problem !== null && `the S3 tier does not work: ${problem.text}; ${problem.details["next"] ?? "the server tries again"}`,
+      lagMs > lagWarningMs + options.intervalMs && `the bucket is ${formatDuration(lagMs / 1000)} behind the cluster`,
+      lostBytes > 0 && `the bucket has lost ${formatBytes(lostBytes)} that the drives do not have; cfs admin drill names the files`,
+      listingProblem !== null && `garbage stays in the bucket: ${listingProblem.text}; allow s3:ListBucket`,
+      unreadableCount > 0 && `${unreadableCount} segments cannot be read for their upload; cfs admin scrub names the files`,
+      (this.sets.drill?.problemCount ?? 0) > 0 && "the last drill has found problems; to see them: cfs admin drill",
+    ].filter((warning) => warning !== false);
+  }
+
+  async close(): Promise<void> {
+    this.#closed.abort(new CfsError("INTERRUPTED", "the S3 tier is closing"));
+    // A round may wait for another node, which ends only with the epoch. It changes nothing more.
+    await waitAtMost(this.node.tier.clock, 500, Promise.all([...this.#rounds.map((rounds) => rounds.close()), this.#drills.ended()]));
+  }
+}

@@ -1,0 +1,267 @@
+/**
+ * The tier on one node in one epoch. It uploads, evicts and fetches for the shards that this node
+ * leads, and answers the calls of the coordinator.
+ */
+import { Periodic, waitAtMost } from "@cfs/core";
+import type { InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { Called } from "@cfs/engine";
+import { parseNumberKey, shardOf, shardOfSegment } from "@cfs/namespace";
+import type { Segment, TierPolicy } from "@cfs/namespace";
+import type { Shard, StateWatcher } from "@cfs/replication";
+import { blobKey } from "./bucket/blob.ts";
+import { Keyring } from "./bucket/keyring.ts";
+import type { Chain } from "./bucket/stream.ts";
+import { Admission } from "./data/admission.ts";
+import { ColdReader } from "./data/cold-reader.ts";
+import { Evictor } from "./data/evictor.ts";
+import { Inventory } from "./data/inventory.ts";
+import type { BlobUse, Holdings } from "./data/inventory.ts";
+import { Uploader } from "./data/uploader.ts";
+import { eachAtOnce, slicesOf } from "./job.ts";
+import { openBucket } from "./open-bucket.ts";
+import { digestOf } from "./recovery/drill.ts";
+import type { Sample } from "./recovery/drill.ts";
+import { recordPages } from "./recovery/record-pages.ts";
+import { lacksCopy, Shipper } from "./recovery/shipper.ts";
+import type { Shipped } from "./recovery/shipper.ts";
+import type { TierSettings } from "./settings.ts";
+import { fullness, TierContext } from "./tier-context.ts";
+import type { TierHostParts } from "./tier-host.ts";
+import { PolicyRoots, visit } from "./tree-walk.ts";
+import type { Visit } from "./tree-walk.ts";
+
+export interface NodeFigures extends Holdings {
+  readonly changeCount: number;
+  /** By mounts, in this epoch. */
+  readonly writtenBytes: number;
+  readonly uploadedBytes: number;
+  readonly downloadedBytes: number;
+  readonly failedRequests: number;
+  readonly unreadableCount: number;
+}
+
+export type CutMark = Pick<NodeFigures, "changeCount" | "writtenBytes">;
+
+export interface TierNodeCalls {
+  tierSync(): Promise<void>;
+  tierFigures(news: { readonly isStoreUp: boolean; readonly isUrgent: boolean; readonly isWanted: boolean }): Promise<NodeFigures>;
+  tierMark(): CutMark;
+  tierHold(isHeld: boolean): void;
+  tierCut(): Promise<CutMark>;
+  tierShip(): Promise<Shipped>;
+  /** Begins a stream. Shards without a chain get a snapshot. */
+  tierBegin(chains: readonly Chain[]): void;
+  /** Gives up the cut and its stream. */
+  tierDrop(): void;
+  tierPolicyRoots(): Promise<[InodeNumber, TierPolicy][]>;
+  tierPolicies(pinned: readonly SegmentId[], forced: readonly SegmentId[]): void;
+  tierLookUp(parent: InodeNumber, name: Name): InodeNumber | null;
+  tierVisit(ino: InodeNumber, cookie: number, policyRoot: InodeNumber | null): Promise<Visit>;
+  tierRecall(id: SegmentId, fullnessMax: number): Promise<boolean>;
+  /** `open` has the blobs and streams that are being written. */
+  tierUses(): Promise<{ readonly blobs: readonly BlobUse[]; readonly open: readonly string[] }>;
+  tierCompact(thinBlobs: readonly string[]): Promise<void>;
+  /** Forgets the copies in these blobs, or in all. Returns the segments that have nothing else. */
+  tierForget(blobs: readonly string[] | null): Promise<readonly Pick<Segment, "id" | "segmentBytes">[]>;
+  tierUploadAll(): Promise<void>;
+  tierEvicted(): Promise<readonly Pick<Segment, "id" | "segmentBytes">[]>;
+  tierDigest(sample: Sample): Promise<string | null>;
+}
+
+const figuresWaitMs = 1_000;
+const thinSegmentsMax = 1_024;
+
+export class TierNode {
+  readonly tier: TierContext;
+  readonly cold: ColdReader;
+  readonly callsOf: (node: number) => Called<TierNodeCalls>;
+  readonly #uploader: Uploader;
+  readonly #shipper: Shipper;
+  readonly #evictor: Evictor;
+  readonly #admission: Admission;
+  readonly #inventory: Inventory;
+  readonly #roots: PolicyRoots;
+  readonly #rounds: readonly Periodic[];
+  readonly #stack = new DisposableStack();
+  readonly #writtenBefore: number;
+  #firstNew = new Map<Shard, number>();
+  #isUrgent = false;
+
+  private constructor(tier: TierContext, sync: () => Promise<void>) {
+    const { shards, figures } = tier.engine;
+    this.tier = tier;
+    this.#writtenBefore = figures.bytesWritten;
+    this.#uploader = new Uploader(tier);
+    this.#shipper = new Shipper(tier, this.#uploader);
+    this.#evictor = new Evictor(tier, this.#uploader);
+    this.#inventory = new Inventory(tier);
+    this.#roots = new PolicyRoots(tier);
+    this.cold = new ColdReader(tier, this.#evictor);
+    this.#admission = new Admission({ tier, evictor: this.#evictor, sync: () => this.callsOf(shards.team.coordinator).tierSync() });
+    this.callsOf = shards.team.offer(this.#calls(sync), ["tierBegin", "tierCut", "tierShip", "tierSync"]);
+    this.#rounds = [
+      new Periodic(tier, { intervalMs: 250, failure: "eviction failed; the server tries again" }, async () => {
+        this.cold.trim();
+        if (this.#admission.isStoreUp) await this.#evictor.round();
+      }),
+      new Periodic(tier, { intervalMs: 5_000, failure: "deleting restored payloads failed" }, () => dropRestoredPayloads(tier)),
+    ];
+  }
+
+  /** `sync` is for the coordinator: it resolves when the bucket has a new set. */
+  static async open(parts: TierHostParts, settings: TierSettings, sync: () => Promise<void>): Promise<TierNode> {
+    const bucket = await openBucket(parts, settings, settings.dataKeys);
+    // The tier of the next epoch may watch the same states already.
+    parts.engine.shards.team.mustLast();
+    const node = new TierNode(new TierContext(parts, bucket, settings), sync);
+    node.#attach();
+    return node;
+  }
+
+  #attach(): void {
+    const { engine } = this.tier;
+    engine.tier = {
+      read: (ino, offsetBytes, lengthBytes) => this.cold.read(ino, offsetBytes, lengthBytes),
+      needs: (segment) => this.#shipper.needs(segment),
+      creditBytes: () => this.#admission.creditBytes(),
+      windowBytes: () => this.#admission.windowBytes(),
+      whenAcknowledgeable: () => this.#admission.whenAcknowledgeable(),
+    };
+    for (const shard of engine.shards.list) {
+      const watcher: StateWatcher = {
+        stored: (batch) => this.#roots.stored(batch),
+        needsPayload: (index) => this.#shipper.needsPayload(shard, index),
+      };
+      shard.machine.watcher = watcher;
+      this.#stack.defer(() => {
+        if (shard.machine.watcher === watcher) shard.machine.watcher = null;
+      });
+    }
+    for (const rounds of this.#rounds) rounds.start();
+  }
+
+  #calls(tierSync: () => Promise<void>): TierNodeCalls {
+    const { tier } = this;
+    const { shards, reads } = tier.engine;
+    return {
+      tierSync,
+      tierFigures: (news) => this.#figures(news),
+      tierMark: () => this.#mark,
+      tierHold: (isHeld) => (isHeld ? this.#admission.hold() : this.#admission.release()),
+      tierCut: async () => ({ ...this.#mark, changeCount: await this.#shipper.cut() }),
+      tierShip: () => {
+        const withSegments = tier.settings.options.mode === "cache" || this.#admission.isWritingThrough || this.#isUrgent;
+        return this.#shipper.ship(withSegments, () => this.#isUrgent || tier.fullness > fullness.evictionBegins);
+      },
+      tierBegin: (chains) => this.#shipper.begin(chains),
+      tierDrop: () => this.#shipper.drop(),
+      tierPolicyRoots: () => {
+        this.#firstNew = new Map(shards.list.map((shard) => [shard, shard.state.superblock()?.nextSegment ?? 0]));
+        return this.#roots.list();
+      },
+      tierPolicies: (pinned, forced) =>
+        this.#evictor.follow({
+          pinned: new Set(pinned),
+          forced: new Set(forced),
+          firstNew: this.#firstNew,
+          atMs: tier.clock.monotonicMs(),
+        }),
+      tierLookUp: (parent, name) => shards.ofInode(parent).state.dirent(parent, name)?.ino ?? null,
+      tierVisit: async (ino, cookie, policyRoot) => {
+        const found = await visit(tier, ino, cookie, policyRoot);
+        // A warmup must not push out the part of its tree that is on the drives already.
+        if (policyRoot === null) for (const [id] of found.segments) this.#evictor.noteUse(id);
+        return found;
+      },
+      tierRecall: (id, fullnessMax) => this.cold.recall(id, fullnessMax),
+      tierUses: async () => {
+        // These first: a blob leaves this list only when the records name it.
+        const open = [...[...this.#uploader.unnamed].map(blobKey), ...this.#shipper.streamIds.map((id) => `meta/${id}`)];
+        return { open, blobs: await this.#inventory.blobUses() };
+      },
+      tierCompact: (blobs) => this.#compact(new Set(blobs)),
+      tierForget: (blobs) => this.#inventory.forget(blobs),
+      tierUploadAll: async () =>
+        this.#uploader.upload(
+          (await this.#inventory.find(lacksCopy)).map(({ id }) => id),
+          { check: () => tier.mustBeActive() },
+        ),
+      tierEvicted: () => this.#inventory.find(isEvicted),
+      tierDigest: (sample) => digestOf(shards.ofInode(sample.ino).state, reads, sample),
+    };
+  }
+
+  get #mark(): CutMark {
+    return { changeCount: this.tier.changeCount, writtenBytes: this.tier.engine.figures.bytesWritten - this.#writtenBefore };
+  }
+
+  async #figures({ isStoreUp, isUrgent, isWanted }: Parameters<TierNodeCalls["tierFigures"]>[0]): Promise<NodeFigures> {
+    this.#admission.isStoreUp = isStoreUp;
+    this.#isUrgent = isUrgent;
+    this.#admission.mountCount = Math.max(1, this.tier.engine.sessions.sessions.filter(({ isSuspended }) => !isSuspended).length);
+    await waitAtMost(this.tier.clock, figuresWaitMs, Promise.allSettled([this.#inventory.refresh(isWanted)]));
+    const { uploadedBytes, downloadedBytes, reads, writes } = this.tier.bucket;
+    const traffic = { uploadedBytes, downloadedBytes, failedRequests: reads.failureCount + writes.failureCount };
+    return { ...this.#inventory.holdings, ...this.#mark, ...traffic, unreadableCount: this.#uploader.unreadable.size };
+  }
+
+  async #compact(thinBlobs: ReadonlySet<string>): Promise<void> {
+    const { shards } = this.tier.engine;
+    const isDue = ({ copy, liveBytes }: Segment): boolean => liveBytes > 0 && copy !== undefined && thinBlobs.has(copy.blob);
+    const ids = thinBlobs.size === 0 ? [] : (await this.#inventory.find(isDue)).map(({ id }) => id);
+    // In slices, so that sets get their turn.
+    for (const slice of slicesOf(ids, 64)) await this.#uploader.upload(slice, { isDue, check: () => this.tier.mustBeActive() });
+    // A segment that is thin itself comes back to the drives, where the compactor finds it.
+    const thin = await this.#inventory.find((segment) => isEvicted(segment) && shards.ofSegment(segment.id).state.isCandidate(segment.id));
+    await eachAtOnce(thin.slice(0, thinSegmentsMax), 4, ({ id }) => this.cold.recall(id, fullness.evictionBegins));
+  }
+
+  follow(settings: TierSettings): void {
+    const { tier } = this;
+    if (settings.revision < tier.settings.revision) return;
+    if (settings.options.mode !== tier.settings.options.mode) this.#shipper.isSearchDue = true;
+    tier.settings = settings;
+    tier.bucket.keyring = new Keyring(settings.dataKeys, tier.bucket.random);
+  }
+
+  everywhere<Result>(call: (calls: Called<TierNodeCalls>, node: number) => Promise<Result>): Promise<Result[]> {
+    return Promise.all(this.tier.engine.shards.team.nodes.map((node) => call(this.callsOf(node), node)));
+  }
+
+  ofInode(ino: InodeNumber): Called<TierNodeCalls> {
+    const { team, count } = this.tier.engine.shards;
+    return this.callsOf(team.ownerOf(shardOf(ino, count)));
+  }
+
+  ownerOf(id: SegmentId): number {
+    return this.tier.engine.shards.team.ownerOf(shardOfSegment(id));
+  }
+
+  async close(): Promise<void> {
+    this.tier.isClosed = true;
+    this.tier.engine.tier = null;
+    this.tier.bucket.close();
+    this.#stack.dispose();
+    this.#admission.release();
+    await Promise.all([this.#shipper.close(), this.cold.close(), ...this.#rounds.map((rounds) => rounds.close())]);
+  }
+}
+
+function isEvicted({ copy, places, liveBytes }: Segment): boolean {
+  return copy !== undefined && places.length === 0 && liveBytes > 0;
+}
+
+/** A restore puts payloads into the state. They go when the packer has stored them in segments. */
+async function dropRestoredPayloads(tier: TierContext): Promise<"done" | undefined> {
+  let count = 0;
+  for (const shard of tier.engine.shards.list) {
+    if (tier.isClosed) break;
+    for await (const page of recordPages(shard.machine.space, "L", 64)) {
+      count += page.length;
+      const unused = page.map(({ key }) => parseNumberKey(key)).filter((index) => !shard.machine.isPayloadInUse(index));
+      if (unused.length > 0)
+        await shard.run({ type: "changeTier", changes: unused.map((entryIndex) => ({ kind: "dropPayload", entryIndex })) });
+    }
+  }
+  return count === 0 ? "done" : undefined;
+}

@@ -1,0 +1,99 @@
+/** Finds the segments of a file or a tree, over the shards of all nodes. */
+import type { InodeNumber, SegmentId } from "@cfs/core";
+import { listDirectory, parseXattrKey, policyName, policyOf, shardOf } from "@cfs/namespace";
+import type { KvWrite, TierPolicy } from "@cfs/namespace";
+import { pause } from "./bucket/breaker.ts";
+import { segmentsOf } from "./data/segment-ages.ts";
+import { eachAtOnce } from "./job.ts";
+import type { Job } from "./job.ts";
+import { recordPages } from "./recovery/record-pages.ts";
+import type { TierContext } from "./tier-context.ts";
+import type { TierNode } from "./tier-node.ts";
+
+export interface Visit {
+  /** For each segment: its number, and its size if it is evicted, else 0. */
+  readonly segments: [SegmentId, number][];
+  /** What is left to visit: an inode, and where its listing goes on. */
+  readonly next: [InodeNumber, number][];
+  fileCount: number;
+}
+
+const namesPerVisit = 500;
+const regionsPerTurn = 512;
+
+/** With `policyRoot`, the visit leaves out what has a policy of its own. */
+export async function visit(tier: TierContext, ino: InodeNumber, cookie: number, policyRoot: InodeNumber | null): Promise<Visit> {
+  const { shards } = tier.engine;
+  const { state } = shards.ofInode(ino);
+  const found: Visit = { segments: [], next: [], fileCount: 0 };
+  const isLeftOut = (one: InodeNumber): boolean =>
+    policyRoot !== null && one !== policyRoot && state.inode(one)?.xattrNames.includes(policyName) === true;
+  const addFile = async (file: InodeNumber): Promise<void> => {
+    found.fileCount++;
+    for (let begin = 0; ; await pause(tier.clock, 0)) {
+      tier.mustBeOpen();
+      const indexes = state.findRegions(file, { begin, end: Infinity, countMax: regionsPerTurn, isBackward: false });
+      for (const index of indexes) {
+        for (const segment of [...segmentsOf(state.region(file, index))].flatMap((id) => state.segment(id) ?? []))
+          found.segments.push([segment.id, segment.places.length === 0 ? segment.segmentBytes : 0]);
+        begin = index + 1;
+      }
+      if (indexes.length < regionsPerTurn) return;
+    }
+  };
+  const kind = isLeftOut(ino) ? null : state.inode(ino)?.kind;
+  if (kind === "file") await addFile(ino);
+  if (kind !== "directory") return found;
+  const names = await listDirectory(state, ino, cookie, namesPerVisit);
+  if (names.length >= namesPerVisit) found.next.push([ino, names.at(-1)?.cookie ?? 0]);
+  for (const child of names) {
+    if (child.kind === "directory" || shardOf(child.ino, shards.count) !== shardOf(ino, shards.count)) found.next.push([child.ino, 0]);
+    else if (child.kind === "file" && !isLeftOut(child.ino)) await addFile(child.ino);
+  }
+  return found;
+}
+
+/** On the coordinator. The values are as in `Visit`. */
+export async function segmentsBelow(node: TierNode, root: InodeNumber, isForPolicy: boolean, job: Job): Promise<Map<SegmentId, number>> {
+  const segments = new Map<SegmentId, number>();
+  for (const open: Visit["next"] = [[root, 0]]; open.length > 0;) {
+    job.signal.throwIfAborted();
+    await eachAtOnce(open.splice(-8), 8, async ([ino, cookie]) => {
+      const found = await node.ofInode(ino).tierVisit(ino, cookie, isForPolicy ? root : null);
+      for (const [id, evictedBytes] of found.segments) segments.set(id, evictedBytes);
+      open.push(...found.next);
+      job.progress.fileCount += found.fileCount;
+    });
+  }
+  return segments;
+}
+
+/** The inodes of this node's shards that have `user.cfs.tier`. */
+export class PolicyRoots {
+  readonly #tier: TierContext;
+  readonly #inodes = new Set<InodeNumber>();
+  #isScanned = false;
+
+  constructor(tier: TierContext) {
+    this.#tier = tier;
+  }
+
+  stored(batch: readonly KvWrite[]): void {
+    for (const { key } of batch) if (key.startsWith("X") && key.endsWith(policyName)) this.#inodes.add(parseXattrKey(key).ino);
+  }
+
+  async list(): Promise<[InodeNumber, TierPolicy][]> {
+    const { shards } = this.#tier.engine;
+    for (const { machine } of shards.list) {
+      this.#tier.mustBeOpen();
+      machine.store();
+      if (!this.#isScanned) for await (const page of recordPages(machine.space, "X")) this.stored(page);
+    }
+    this.#isScanned = true;
+    return [...this.#inodes].flatMap((ino): [InodeNumber, TierPolicy][] => {
+      const policy = policyOf(shards.ofInode(ino).state.xattr(ino, policyName));
+      if (policy === null) this.#inodes.delete(ino);
+      return policy === null || policy === "auto" ? [] : [[ino, policy]];
+    });
+  }
+}

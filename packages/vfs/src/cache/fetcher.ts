@@ -1,0 +1,200 @@
+/**
+ * Fetches what a step found missing, takes the answers into the partial state, and never asks twice for the same at once.
+ *
+ * Invariant: an answer is taken in only when it was asked in this session and the state still accepts it (partial-state.ts);
+ * a refused answer is no error, the step asks again.
+ */
+import type { InodeNumber, Name, RecordLease } from "@cfs/core";
+import type { Missing } from "@cfs/namespace";
+import type { Durability } from "../commands/durability.ts";
+import { inodeOfRecord } from "../leases/leases.ts";
+import type { Leases } from "../leases/leases.ts";
+import type { ListedEntry, Remote } from "../remote.ts";
+import { KeptNames } from "./kept-names.ts";
+import type { PartialState } from "./partial-state.ts";
+import type { DirectoryPrefetch } from "./prefetch.ts";
+
+/** When something was asked: after which command of which session. */
+export interface Question {
+  readonly seq: number;
+  readonly epoch: number;
+  /** How many leases had been given back (leases.ts). */
+  readonly releases: number;
+}
+
+export interface FetchedPage {
+  readonly question: Question;
+  readonly entries: readonly ListedEntry[];
+  readonly isEnd: boolean;
+}
+
+export interface FetcherParts {
+  readonly remote: Remote;
+  readonly state: PartialState;
+  readonly durability: Durability;
+  readonly leases: Pick<Leases, "releaseCount" | "isTrueSince" | "isHeld" | "isContested" | "isPinned" | "isWriter" | "fetches">;
+}
+
+export class Fetcher {
+  readonly #remote: Remote;
+  readonly #state: PartialState;
+  readonly #durability: Durability;
+  readonly #leases: FetcherParts["leases"];
+  readonly #inFlight: Map<string, Promise<void>> = new Map();
+  readonly #keptNames: KeptNames;
+  /** Set after construction, because prefetching fetches pages through here. */
+  namePrefetch: DirectoryPrefetch | null = null;
+  inlinePrefetch: DirectoryPrefetch | null = null;
+
+  constructor(parts: FetcherParts) {
+    this.#remote = parts.remote;
+    this.#state = parts.state;
+    this.#durability = parts.durability;
+    this.#leases = parts.leases;
+    this.#keptNames = new KeptNames({
+      ...parts,
+      ask: () => (this.#state.accepts(this.#durability.durableSeq) ? this.#askSettled() : null),
+      mayTake: (question, parent) => this.mayTake(question, parent),
+    });
+  }
+
+  /** For an answer that knows the durable commands only. */
+  #askSettled(): Question {
+    return { ...this.ask(), seq: this.#durability.durableSeq };
+  }
+
+  ask(): Question {
+    return { seq: this.#durability.lastSeq, epoch: this.#durability.epoch, releases: this.#leases.releaseCount };
+  }
+
+  /** Whether the answer is still true of this inode. */
+  mayTake(question: Question, ino: InodeNumber): boolean {
+    return this.#isLeasedSince(question, ino) && this.#state.accepts(question.seq);
+  }
+
+  #isLeasedSince({ epoch, releases }: Question, ino: InodeNumber): boolean {
+    return epoch === this.#durability.epoch && this.#leases.isTrueSince(ino, releases);
+  }
+
+  /** `forChange`: with a lease to write. Nothing is fetched beside it then, because others wait for the lease. */
+  fetch(missing: Missing, forChange = false): Promise<void> {
+    const key = forChange ? `${keyOf(missing)} to change` : keyOf(missing);
+    const fetched = this.#inFlight.get(key) ?? (forChange ? null : this.#prefetched(missing)) ?? this.#start(key, missing, forChange);
+    if (!forChange && this.#leases.isHeld(inodeOfRecord(missing))) this.#leases.fetches(fetched);
+    return fetched;
+  }
+
+  /** One page of a listing; not taken into the state. It may lack the newest access times. */
+  async page(parent: InodeNumber, cookie: number, limit: number, withInline: boolean): Promise<FetchedPage> {
+    const durability = this.#durability;
+    const isSettled = this.#isUnchanged(parent, "changeSeq");
+    if (!isSettled && !durability.isAllDurable && !this.#state.accepts(durability.seqBeforeAtimes)) await durability.whenDurable();
+    const question = isSettled ? this.#askSettled() : { ...this.ask(), seq: durability.seqBeforeAtimes };
+    const { entries, isEnd } = await this.#remote.fetchDirectory(parent, cookie, limit, withInline, isSettled ? "held" : "read");
+    // It may have passed the release of a lease. A later lease must not make those inodes true.
+    return { question, entries: isSettled ? entries.map((entry) => this.#trueEntry(entry, question)) : entries, isEnd };
+  }
+
+  /** False when the page may no longer be taken in. */
+  learnPage(parent: InodeNumber, page: FetchedPage): boolean {
+    if (!this.mayTake(page.question, parent)) return false;
+    for (const entry of page.entries) this.#state.learnEntry(parent, this.#trueEntry(entry, page.question), page.question.seq);
+    this.#state.settle();
+    return true;
+  }
+
+  /** Without the inode, where its lease was given back since the entry was asked for. */
+  #trueEntry(entry: ListedEntry, { releases }: Question): ListedEntry {
+    return entry.inode === null || this.#leases.isTrueSince(entry.ino, releases) ? entry : { ...entry, inode: null };
+  }
+
+  #prefetched(missing: Missing): Promise<void> | null {
+    if (missing.kind === "dirent") {
+      const { parent, name } = missing;
+      const isContested = this.#leases.isContested(parent);
+      if (isContested && !this.#leases.isHeld(parent)) return null;
+      // A writer mostly asks for names that are not there. What a reader learns outlasts the turn.
+      if (isContested && this.#leases.isWriter(parent)) return this.#keptNames.noteMiss(parent);
+      return this.namePrefetch?.noteMiss(parent, () => name) ?? null;
+    }
+    if (missing.kind !== "inode" || !missing.withInline) return null;
+    const known = this.#state.peekInode(missing.ino);
+    if (known === undefined || known.parent === 0 || this.inlinePrefetch === null) return null;
+    // An operation with a pin must not wait for the lease on the directory.
+    if (this.#leases.isPinned(missing.ino) || !this.#leases.isHeld(known.parent)) return null;
+    return this.inlinePrefetch.noteMiss(known.parent, () => known.cookie);
+  }
+
+  #start(key: string, missing: Missing, forChange: boolean): Promise<void> {
+    const fetching = this.#fetchOne(missing, forChange).finally(() => this.#inFlight.delete(key));
+    this.#inFlight.set(key, fetching);
+    return fetching;
+  }
+
+  /**
+   * A record that is missing was changed by no command on its way: such records are kept. So the
+   * answer needs to know the durable commands only, and is quick. The same holds for what the
+   * server knows about an unchanged inode: inline data, and its allocated bytes.
+   */
+  #leaseFor(missing: Missing, forChange: boolean): RecordLease {
+    if (missing.kind === "xattr") return "read";
+    const ino = inodeOfRecord(missing);
+    if (!forChange && this.#leases.isHeld(ino))
+      return (missing.kind === "inode" ? this.#isUnchanged(ino, "seq") : this.#keepsChanges(ino)) ? "held" : "read";
+    // The release of a contested lease may still wait behind commands.
+    const isAhead = !this.#leases.isContested(ino) && this.#state.inUse(ino)?.length === 0;
+    if (forChange) return isAhead ? "writeAhead" : "write";
+    return isAhead ? "readAhead" : "read";
+  }
+
+  #isUnchanged(ino: InodeNumber, by: "seq" | "changeSeq"): boolean {
+    return (this.#state.peekInode(ino)?.[by] ?? 0) <= this.#durability.durableSeq && this.#keepsChanges(ino);
+  }
+
+  /** The cache has all records of the inode that commands on their way have changed. */
+  #keepsChanges(ino: InodeNumber): boolean {
+    return this.#leases.isHeld(ino) && this.#state.accepts(this.#durability.durableSeq);
+  }
+
+  async #fetchOne(missing: Missing, forChange: boolean): Promise<void> {
+    const lease = this.#leaseFor(missing, forChange);
+    const question = lease === "read" || lease === "write" ? this.ask() : this.#askSettled();
+    switch (missing.kind) {
+      case "inode": {
+        const inode = await this.#remote.fetchInode(missing.ino, missing.withInline, lease);
+        if (this.mayTake(question, missing.ino)) this.#state.learnInode(missing.ino, inode, question.seq);
+        else if (inode !== null && this.#isLeasedSince(question, missing.ino)) this.#state.learnAllocated(inode, question.seq);
+        break;
+      }
+      case "dirent": {
+        const found = await this.#fetchDirent(missing.parent, missing.name, lease);
+        if (!this.mayTake(question, missing.parent)) break;
+        const isTrue = found !== null && this.#leases.isTrueSince(found.dirent.ino, question.releases);
+        const learnt = found === null ? null : { dirent: found.dirent, inode: isTrue ? found.inode : null };
+        this.#state.learnDirent(missing.parent, missing.name, learnt, question.seq);
+        break;
+      }
+      case "xattr": {
+        const value = await this.#remote.fetchXattr(missing.ino, missing.name);
+        if (this.mayTake(question, missing.ino)) this.#state.learnXattr(missing.ino, missing.name, value);
+        break;
+      }
+    }
+    this.#state.settle();
+  }
+
+  #fetchDirent(parent: InodeNumber, name: Name, lease: RecordLease): ReturnType<Remote["fetchDirent"]> {
+    return this.#remote.fetchDirent(parent, name, this.inlinePrefetch?.isWarm(parent) === true, lease);
+  }
+}
+
+function keyOf(missing: Missing): string {
+  switch (missing.kind) {
+    case "inode":
+      return missing.withInline ? `inline ${missing.ino}` : `inode ${missing.ino}`;
+    case "dirent":
+      return `dirent ${missing.parent} ${missing.name}`;
+    case "xattr":
+      return `xattr ${missing.ino} ${missing.name}`;
+  }
+}

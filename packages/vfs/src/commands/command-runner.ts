@@ -1,0 +1,250 @@
+/**
+ * Runs commands: on the partial state first, then, with the next sequence number, into the session
+ * to the server.
+ *
+ * Invariant: a command is submitted if and only if it succeeded on the partial state, in the same
+ * synchronous stretch; so the order of submission is the order of application. The one exception is
+ * a reap of an inode that is no longer cached.
+ */
+import type { ClientId, Clock, InodeNumber } from "@cfs/core";
+import { applyCommand, homeShardOf, isAtimeUpdate, NotCached, shardOf } from "@cfs/namespace";
+import type { ApplyContext, ClientCommand, Moment, Write } from "@cfs/namespace";
+import type { PartialState } from "../cache/partial-state.ts";
+import { NotLeased } from "../leases/leases.ts";
+import { noteName, noteSeen } from "../outages/basis.ts";
+import type { Basis, GrowingBasis } from "../outages/basis.ts";
+import type { Remote } from "../remote.ts";
+import type { Awaitable } from "../vfs.ts";
+import type { Attempts } from "./attempts.ts";
+import type { Durability } from "./durability.ts";
+import type { InodeNumbers, NewPlace } from "./inode-numbers.ts";
+import { quickError, quickErrorOf } from "./quick-error.ts";
+import { StampClock } from "./stamp-clock.ts";
+import type { PooledPayload } from "./write-memory.ts";
+
+export interface CommandRunnerParts {
+  readonly remote: Remote;
+  readonly clock: Clock;
+  readonly state: PartialState;
+  readonly durability: Durability;
+  readonly numbers: InodeNumbers;
+  readonly attempts: Attempts;
+}
+
+const noPayload: readonly Uint8Array[] = Object.freeze([]);
+/**
+ * On this side it says only that somebody has the file open; the server puts in the session's own.
+ */
+const context: ApplyContext = { clientId: "0".repeat(32) as ClientId, payloadIndex: null };
+
+export class CommandRunner {
+  readonly #remote: Remote;
+  readonly #clock: StampClock;
+  readonly #state: PartialState;
+  readonly #durability: Durability;
+  readonly #numbers: InodeNumbers;
+  readonly #attempts: Attempts;
+  readonly #isReadOnly: boolean;
+  readonly #withdrawals: WeakMap<Promise<unknown>, () => void> = new WeakMap();
+  /** The home shard of the command that runs, and whether the command has used another one. */
+  #home = 0;
+  #isCrossing = false;
+  /** The command that runs; null at all other times. */
+  #running: { readonly command: ClientCommand; readonly basis: GrowingBasis } | null = null;
+  /** Called after every change with the inodes that lost their last name. */
+  onOrphans: (orphans: readonly InodeNumber[]) => void = () => {};
+
+  constructor(parts: CommandRunnerParts, options: { readonly isReadOnly: boolean }) {
+    this.#remote = parts.remote;
+    this.#clock = new StampClock(parts.clock);
+    this.#state = parts.state;
+    this.#durability = parts.durability;
+    this.#numbers = parts.numbers;
+    this.#attempts = parts.attempts;
+    this.#isReadOnly = options.isReadOnly;
+    parts.state.onUse = (ino) => this.#use(ino);
+    parts.state.onName = (parent, name, ino) => {
+      if (this.#running !== null) noteName(this.#running.basis, this.#running.command, parent, name, ino);
+    };
+  }
+
+  #use(ino: InodeNumber): void {
+    this.#isCrossing ||= shardOf(ino, this.#remote.placement.shardCount) !== this.#home;
+    if (this.#running === null) return;
+    const inode = this.#state.peekInode(ino)?.inode;
+    if (inode) noteSeen(this.#running.basis, inode);
+  }
+
+  get isReadOnly(): boolean {
+    return this.#isReadOnly;
+  }
+
+  now(): Moment {
+    return this.#clock.now();
+  }
+
+  /** The kernel has changed a file by itself, and says when. */
+  changedByKernel(time: Moment): void {
+    this.#clock.seen(time);
+  }
+
+  /** Runs a step that applies commands; its result waits while too much is on its way. */
+  change<T>(step: () => T): Awaitable<T> {
+    if (this.#isReadOnly) throw quickError("READ_ONLY", "this mount is read-only");
+    let state: "waiting" | "made" | "withdrawn" = "waiting";
+    const attempt = (): T => {
+      if (state === "withdrawn") throw withdrawn();
+      const value = step();
+      state = "made";
+      return this.#finish(value);
+    };
+    const result = this.#held(this.#attempts.run(attempt, true));
+    if (!(result instanceof Promise)) return result;
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    result.then(resolve, reject);
+    this.#withdrawals.set(promise, () => {
+      if (state === "made") return;
+      state = "withdrawn";
+      reject(withdrawn());
+    });
+    return promise;
+  }
+
+  /** Runs a step that redoes a late change. The memory of that change is counted already. */
+  redo(step: () => void): Awaitable<void> {
+    return this.#attempts.runAhead(() => this.#finish(step()));
+  }
+
+  /** See `Vfs.withdraw`. */
+  withdraw(change: Promise<unknown>): void {
+    this.#withdrawals.get(change)?.();
+  }
+
+  /**
+   * Back-pressure: holds a result back while the memory of what is on its way is over its budget.
+   */
+  #held<T>(result: Awaitable<T>): Awaitable<T> {
+    if (result instanceof Promise) return result.then((value) => (this.#durability.hasRoom ? value : this.#whenRoom(value)));
+    return this.#durability.hasRoom ? result : this.#whenRoom(result);
+  }
+
+  /**
+   * Applies and submits, inside a step. Throws NotCached before any change, or a CfsError that
+   * names the command.
+   */
+  apply(command: ClientCommand, payload: PooledPayload | null = null, spaceBytes = 0): void {
+    this.#home = homeShardOf(command, this.#remote.placement.shardCount);
+    this.#isCrossing = false;
+    if (command.type === "makeNode") this.#use(command.ino);
+    const basis: GrowingBasis = { inodes: [], named: 0, replaced: 0 };
+    this.#running = { command, basis };
+    this.#applyAs(command, this.#durability.lastSeq + 1);
+    this.#submit(command, payload, spaceBytes, basis);
+  }
+
+  /** Applies a write as a part of the last command. The caller appends its bytes to that one. */
+  applyJoined(command: Write): void {
+    this.#applyAs(command, this.#durability.lastSeq);
+    this.#durability.growLast(command.lengthBytes);
+  }
+
+  #applyAs(command: ClientCommand, seq: number): void {
+    this.#state.stampSeq = seq;
+    this.#state.isChanging = true;
+    let errno: number;
+    try {
+      ({ errno } = applyCommand(this.#state, command, context));
+    } finally {
+      this.#running = null;
+      this.#state.isChanging = false;
+    }
+    if (errno !== 0) throw quickErrorOf(errno, describe(command));
+  }
+
+  /** Like apply, with the next new inode number, which is used up only by success. */
+  applyNew(node: Omit<NewPlace, "above">, make: (ino: InodeNumber) => ClientCommand): InodeNumber {
+    const ino = this.#numbers.peek({ ...node, above: () => this.#holderOf(node.parent) });
+    this.apply(make(ino));
+    this.#numbers.take(ino);
+    return ino;
+  }
+
+  /** Of a directory that is about to be changed. */
+  #holderOf(directory: InodeNumber): InodeNumber | 0 {
+    this.#state.isChanging = true;
+    try {
+      return this.#state.parentOf(directory);
+    } finally {
+      this.#state.isChanging = false;
+    }
+  }
+
+  /**
+   * Reaps an orphan. Never waits: when the inode is not cached, there is nothing here to change.
+   */
+  reap(ino: InodeNumber): void {
+    const command = { type: "reap", ino } as const;
+    try {
+      this.apply(command);
+    } catch (reason) {
+      // Without a lease it is not cached either.
+      if (!(reason instanceof NotCached || reason instanceof NotLeased)) throw reason;
+      this.#state.orphans.delete(ino);
+      this.#submit(command, null, 0);
+      this.#state.voidInode(ino, this.#durability.lastSeq);
+    }
+    this.#state.settle();
+  }
+
+  #submit(command: ClientCommand, payload: PooledPayload | null, spaceBytes: number, basis?: Basis): void {
+    const memoryBytes = payload?.memoryBytes ?? ownBytesOf(command);
+    const burden = payload === null ? (this.#isCrossing ? "crossing" : "none") : "payload";
+    const seq = this.#durability.submit(memoryBytes, spaceBytes, isAtimeUpdate(command), burden);
+    this.#remote.submit(seq, command, payload?.parts ?? noPayload, payload?.release ?? null, this.#isCrossing, payload?.buffer, basis);
+  }
+
+  #finish<T>(result: T): T {
+    this.#state.settle();
+    const orphans = this.#state.takeNewOrphans();
+    if (orphans.length > 0) this.onOrphans(orphans);
+    return result;
+  }
+
+  async #whenRoom<T>(value: T): Promise<T> {
+    while (!this.#durability.hasRoom) await this.#durability.whenRoom();
+    return value;
+  }
+}
+
+function withdrawn(): Error {
+  return quickError("INTERRUPTED", "the caller has withdrawn the change");
+}
+
+/** Bytes that a command carries itself. */
+function ownBytesOf(command: ClientCommand): number {
+  if (command.type === "write") return command.source.kind === "inline" ? command.lengthBytes : 0;
+  return command.type === "setXattr" ? (command.value?.length ?? 0) : 0;
+}
+
+/** For error messages: what was tried, on which object. */
+function describe(command: ClientCommand): string {
+  switch (command.type) {
+    case "makeNode":
+      return `making ${command.name ?? "a nameless file"} in directory ${command.parent}`;
+    case "link":
+      return `linking inode ${command.ino} as ${command.name} in directory ${command.parent}`;
+    case "unlink":
+      return `removing ${command.name} from directory ${command.parent}`;
+    case "rename":
+      return `renaming ${command.name} in directory ${command.parent} to ${command.newName} in directory ${command.newParent}`;
+    case "copyRange":
+      return `copying ${command.lengthBytes} bytes from inode ${command.source} to inode ${command.target}`;
+    case "write":
+    case "allocate":
+      return `${command.type} of ${command.lengthBytes} bytes at ${command.offsetBytes} of inode ${command.ino}`;
+    case "setXattr":
+      return `setting ${command.name} of inode ${command.ino}`;
+    default:
+      return `${command.type} of inode ${command.ino}`;
+  }
+}

@@ -1,0 +1,228 @@
+/**
+ * What was submitted and what is durable: sequence numbers, those who wait for them, and the
+ * budgets of what is on its way.
+ *
+ * Invariant: sequence numbers are given out without gaps; a waiter for seq n is released by the
+ * first progress that covers n, in order. Memory held by commands that are not durable is bounded:
+ * past `memoryBytesMax` those who submit wait for progress. A lost session rejects every waiter and
+ * begins again at sequence number 1.
+ */
+import { assert, Fifo } from "@cfs/core";
+import type { CfsError } from "@cfs/core";
+import type { Progress } from "../remote.ts";
+import type { SendWindow } from "./send-window.ts";
+
+/**
+ * What a queued command costs beside its payload, roughly: the command, its record in the queues of
+ * the session.
+ */
+const commandMemoryBytes = 1024;
+/** The same on the wire. */
+const commandWireBytes = 128;
+
+/** What makes a command slow: it has a payload, or it needs several shards. */
+export type Burden = "none" | "payload" | "crossing";
+
+/**
+ * Each fsync, request and release waits behind the backlog. A slow cluster needs a second or two
+ * for so many commands.
+ */
+export const countsMax: Readonly<Record<Burden, number>> = { none: 8192, payload: 4096, crossing: 128 };
+
+interface Waiter {
+  seq: number;
+  readonly resolve: () => void;
+  readonly reject: (reason: CfsError) => void;
+}
+
+interface Submitted {
+  readonly seq: number;
+  readonly memoryBytes: number;
+  spaceBytes: number;
+  readonly burden: Burden;
+}
+
+export class Durability {
+  readonly #memoryBytesMax: number;
+  readonly #writeCountMax: number;
+  readonly #window: SendWindow | null;
+  #epoch = 0;
+  #lastSeq = 0;
+  #changeSeq = 0;
+  #durableSeq = 0;
+  #memoryBytes = 0;
+  #spaceBytes = 0;
+  #counts: Record<Burden, number> = { none: 0, payload: 0, crossing: 0 };
+  #availableBytes: number = Number.MAX_SAFE_INTEGER;
+  #submitted: Fifo<Submitted> = new Fifo();
+  #last: Submitted | null = null;
+  #durableWaiters: Fifo<Waiter> = new Fifo();
+  #roomWaiters: Waiter[] = [];
+  /** Hears that somebody begins to wait. */
+  onWait: (() => void) | null = null;
+
+  constructor(options: { readonly memoryBytesMax: number; readonly writeCountMax?: number; readonly window?: SendWindow | null }) {
+    this.#window = options.window ?? null;
+    this.#memoryBytesMax = options.memoryBytesMax;
+    this.#writeCountMax = options.writeCountMax ?? countsMax.payload;
+  }
+
+  get lastSeq(): number {
+    return this.#lastSeq;
+  }
+
+  /** The commands behind this one are new access times that are not durable yet. */
+  get seqBeforeAtimes(): number {
+    return Math.max(this.#changeSeq, this.#durableSeq);
+  }
+
+  /** Counts lost sessions. */
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  get durableSeq(): number {
+    return this.#durableSeq;
+  }
+
+  get isAllDurable(): boolean {
+    return this.#durableSeq === this.#lastSeq;
+  }
+
+  /** Bytes of memory behind commands that are not durable. */
+  get memoryBytes(): number {
+    return this.#memoryBytes;
+  }
+
+  /** How much more can be written, after what is on its way. */
+  get spaceLeftBytes(): number {
+    return this.#availableBytes - this.#spaceBytes;
+  }
+
+  /** No command that needs space is on its way. */
+  get isSpaceSettled(): boolean {
+    return this.#spaceBytes === 0;
+  }
+
+  get hasRoom(): boolean {
+    const { none, payload, crossing } = this.#counts;
+    return (
+      this.#memoryBytes <= this.#memoryBytesMax &&
+      this.#wireBytes <= (this.#window?.bytes ?? Infinity) &&
+      none <= countsMax.none &&
+      payload <= this.#writeCountMax &&
+      crossing <= countsMax.crossing
+    );
+  }
+
+  get #wireBytes(): number {
+    const { none, payload, crossing } = this.#counts;
+    return this.#memoryBytes - (none + payload + crossing) * (commandMemoryBytes - commandWireBytes);
+  }
+
+  /** The last command needs several shards, and is not durable yet. */
+  get isCrossing(): boolean {
+    return this.#last?.burden === "crossing" && !this.isAllDurable;
+  }
+
+  /** Takes the next sequence number. `spaceBytes`: what the command adds to the content. */
+  submit(memoryBytes: number, spaceBytes: number, isAtime = false, burden: Burden = "none"): number {
+    const seq = ++this.#lastSeq;
+    if (!isAtime) this.#changeSeq = seq;
+    const item = { seq, memoryBytes: memoryBytes + commandMemoryBytes, spaceBytes, burden };
+    this.#counts[burden]++;
+    this.#memoryBytes += item.memoryBytes;
+    this.#spaceBytes += spaceBytes;
+    this.#submitted.push(item);
+    this.#last = item;
+    this.#window?.submitted(seq, this.#wireBytes);
+    return seq;
+  }
+
+  /** The last command adds so many more bytes to the content. */
+  growLast(spaceBytes: number): void {
+    assert(this.#last !== null && !this.isAllDurable, "a command that grows is not durable");
+    this.#last.spaceBytes += spaceBytes;
+    this.#spaceBytes += spaceBytes;
+  }
+
+  /** Whether the command is on its way, and adds bytes to the content. */
+  addsContent(seq: number): boolean {
+    for (const item of this.#submitted) if (item.seq >= seq) return item.seq === seq && item.spaceBytes > 0;
+    return false;
+  }
+
+  /** Resolves when everything submitted so far is durable. */
+  whenDurable(): Promise<void> {
+    this.onWait?.();
+    return new Promise((resolve, reject) => this.#durableWaiters.push({ seq: this.#lastSeq, resolve, reject }));
+  }
+
+  /** Resolves when the memory of what is on its way is inside the budget again. */
+  whenRoom(): Promise<void> {
+    this.onWait?.();
+    return new Promise((resolve, reject) => this.#roomWaiters.push({ seq: this.#lastSeq, resolve, reject }));
+  }
+
+  progress(progress: Progress): void {
+    assert(progress.durableSeq <= this.#lastSeq, "only what was submitted becomes durable");
+    this.#availableBytes = progress.availableBytes;
+    if (progress.durableSeq <= this.#durableSeq) return;
+    this.#durableSeq = progress.durableSeq;
+    this.#window?.progress(this.#durableSeq);
+    for (let item = this.#submitted.first; item !== undefined && item.seq <= this.#durableSeq; item = this.#submitted.first) {
+      this.#memoryBytes -= item.memoryBytes;
+      this.#spaceBytes -= item.spaceBytes;
+      this.#counts[item.burden]--;
+      this.#submitted.shift();
+    }
+    for (
+      let waiter = this.#durableWaiters.first;
+      waiter !== undefined && waiter.seq <= this.#durableSeq;
+      waiter = this.#durableWaiters.first
+    ) {
+      this.#durableWaiters.shift();
+      waiter.resolve();
+    }
+    this.#releaseRoomWaiters();
+  }
+
+  /** Goes on with the numbers of a mount that was killed. */
+  inherit({ durableSeq, lastSeq }: { readonly durableSeq: number; readonly lastSeq: number }): void {
+    this.#durableSeq = durableSeq;
+    this.#lastSeq = this.#changeSeq = lastSeq;
+  }
+
+  /** Newer commands have replaced those that the waiters wait for. */
+  postponeWaiters(): void {
+    for (const waiter of this.#durableWaiters) waiter.seq = this.#lastSeq;
+  }
+
+  /** News about free space that did not come with progress. */
+  setAvailable(availableBytes: number): void {
+    this.#availableBytes = availableBytes;
+  }
+
+  /** The session is gone, and with it everything that was not durable. */
+  reset(reason: CfsError): void {
+    const waiters = [...this.#durableWaiters.takeAll(), ...this.#roomWaiters];
+    this.#submitted.takeAll();
+    this.#roomWaiters = [];
+    this.#window?.reset();
+    this.#epoch++;
+    this.#lastSeq = 0;
+    this.#changeSeq = 0;
+    this.#durableSeq = 0;
+    this.#memoryBytes = 0;
+    this.#spaceBytes = 0;
+    this.#counts = { none: 0, payload: 0, crossing: 0 };
+    for (const waiter of waiters) waiter.reject(reason);
+  }
+
+  #releaseRoomWaiters(): void {
+    if (!this.hasRoom || this.#roomWaiters.length === 0) return;
+    const waiters = this.#roomWaiters;
+    this.#roomWaiters = [];
+    for (const waiter of waiters) waiter.resolve();
+  }
+}

@@ -1,0 +1,83 @@
+import { inodeNumber, rootInode, silentLogger, shardKeyOf } from "@cfs/core";
+import type { GrantedLease, InodeNumber, Name } from "@cfs/core";
+import { shardOf } from "@cfs/namespace";
+import type { Placement } from "@cfs/namespace";
+import { expect, test } from "vitest";
+import type { Remote } from "../remote.ts";
+import { InodeNumbers } from "./inode-numbers.ts";
+import type { NewPlace } from "./inode-numbers.ts";
+import { MustWait } from "./must-wait.ts";
+
+const oneShard: Placement = { shardCount: 1, isScattered: false };
+
+function opened(size: number, placement = oneShard): { readonly numbers: InodeNumbers; readonly asked: number[] } {
+  let next = 10;
+  const asked: number[] = [];
+  const takeGrant = async (shard: number): Promise<{ begin: number; end: number }> => {
+    asked.push(shard);
+    next += size;
+    return { begin: next - size, end: next };
+  };
+  const remote = { takeGrant, placement } as unknown as Remote;
+  return { numbers: new InodeNumbers({ remote, logger: silentLogger, leases: { allows: () => true } }), asked };
+}
+
+function place(kind: NewPlace["kind"], parent: InodeNumber, name = "a"): NewPlace {
+  return { kind, parent, name: name as Name, above: () => rootInode };
+}
+
+function fresh(slot: number): GrantedLease {
+  return { key: slot, mode: "write", number: 1 };
+}
+
+test("gives every number once, asks early for more, and never runs dry while the server answers", async () => {
+  const { numbers, asked } = opened(10);
+  expect(() => numbers.peek(place("file", rootInode))).toThrow(MustWait);
+  await numbers.refill(0);
+  const seen = new Set<number>();
+  for (let at = 0; at < 100; at++) {
+    const ino = numbers.peek(place("file", rootInode));
+    seen.add(ino);
+    numbers.take(ino);
+    await Promise.resolve();
+    await Promise.resolve();
+  }
+  expect(seen.size).toBe(100);
+  expect(asked.length).toBeGreaterThan(9);
+});
+
+test("a file gets the slot of its parent, a directory one that nobody else uses", async () => {
+  const { numbers } = opened(1000);
+  await numbers.refill(0);
+  const parent = inodeNumber(5, 77);
+  expect(shardKeyOf(numbers.peek(place("directory", parent)))).toBe(77);
+  numbers.addSlots([fresh(99)]);
+  expect(shardKeyOf(numbers.peek(place("file", parent)))).toBe(77);
+  expect(shardKeyOf(numbers.peek(place("directory", parent)))).toBe(99);
+});
+
+test("a directory of another shard gets its number from there, and stays at home when no slot is free", async () => {
+  const { numbers, asked } = opened(1000, { shardCount: 2, isScattered: true });
+  const parent = inodeNumber(5, 76);
+  const made = place("directory", parent);
+  expect(() => numbers.peek(made)).toThrow(MustWait);
+  await numbers.refill(1);
+  expect(() => numbers.peek(made)).toThrow(MustWait);
+  await numbers.refill(0);
+  expect(shardKeyOf(numbers.peek(made))).toBe(76);
+  numbers.addSlots([fresh(98), fresh(99)]);
+  const ino = numbers.peek(made);
+  expect(shardOf(ino, 2)).toBe(1);
+  expect(shardKeyOf(ino)).toBe(99);
+  expect(asked).toEqual([1, 0]);
+});
+
+test("a lost session voids its ranges, also one that is on its way", async () => {
+  const { numbers } = opened(10);
+  const coming = numbers.refill(0);
+  numbers.reset();
+  await coming;
+  expect(() => numbers.peek(place("file", rootInode))).toThrow(MustWait);
+  await numbers.refill(0);
+  expect(numbers.peek(place("file", rootInode))).toBeGreaterThan(0);
+});

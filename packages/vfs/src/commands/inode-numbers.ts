@@ -1,0 +1,150 @@
+/**
+ * New inode numbers from the ranges that the server grants, so that creating needs no round trip.
+ *
+ * Each shard grants ranges of its own. Invariant: a number is given out at most once: `peek` shows
+ * the next one, `take` uses it up after the command was applied. Slots (core/brand.ts): a file gets
+ * the slot of its parent; a directory gets one of those that nobody but this mount uses, so that
+ * other mounts can take directories over one by one. A new range is asked for when less than half
+ * of the last one is left.
+ */
+import { inodeNumber, shardKeyOf } from "@cfs/core";
+import type { GrantedLease, InodeNumber, Logger, Name } from "@cfs/core";
+import { shardOf, shardOfNewDirectory } from "@cfs/namespace";
+import type { FileKind } from "@cfs/namespace";
+import type { Leases } from "../leases/leases.ts";
+import type { Remote } from "../remote.ts";
+import { MustWait } from "./must-wait.ts";
+
+interface Range {
+  next: number;
+  readonly end: number;
+}
+
+/** What one shard has granted. */
+interface ShardNumbers {
+  readonly ranges: Range[];
+  left: number;
+  lastRangeCount: number;
+  refill: Promise<void> | null;
+  /** For new directories: nobody else uses them. */
+  readonly slots: number[];
+  slotAt: number;
+}
+
+/** Of what the new node is made. */
+export interface NewPlace {
+  readonly kind: FileKind;
+  readonly parent: InodeNumber;
+  readonly name: Name | null;
+  /** The directory that holds `parent`. Asked only where it matters. */
+  readonly above: () => InodeNumber | 0;
+}
+
+export class InodeNumbers {
+  readonly #remote: Remote;
+  readonly #logger: Logger;
+  readonly #leases: Pick<Leases, "allows">;
+  #shards: Map<number, ShardNumbers> = new Map();
+
+  constructor(parts: { readonly remote: Remote; readonly logger: Logger; readonly leases: Pick<Leases, "allows"> }) {
+    this.#leases = parts.leases;
+    this.#remote = parts.remote;
+    this.#logger = parts.logger;
+  }
+
+  /**
+   * The number for a new node; not used up yet. @throws MustWait until its shard has granted some
+   */
+  peek(place: NewPlace): InodeNumber {
+    const { kind, parent } = place;
+    const home = shardOf(parent, this.#remote.placement.shardCount);
+    if (kind === "directory") {
+      const numbers = this.#ready(this.#shardFor(place, home));
+      const slot = this.#freshSlot(numbers);
+      if (slot !== null) return nextOf(numbers, slot);
+    }
+    return nextOf(this.#ready(home), shardKeyOf(parent));
+  }
+
+  /** Of a directory. */
+  #shardFor({ parent, name, above }: NewPlace, home: number): number {
+    const { placement } = this.#remote;
+    return placement.shardCount === 1 || name === null ? home : shardOfNewDirectory({ ino: parent, parent: above() }, name, placement);
+  }
+
+  #ready(shard: number): ShardNumbers {
+    const numbers = this.#of(shard);
+    if (numbers.left === 0) throw new MustWait(() => this.refill(shard));
+    return numbers;
+  }
+
+  /** Null when this mount has none in the shard: then the directory goes where its parent is. */
+  #freshSlot(numbers: ShardNumbers): number | null {
+    const { slots } = numbers;
+    while (slots.length > 0) {
+      numbers.slotAt = (numbers.slotAt + 1) % slots.length;
+      const slot = slots[numbers.slotAt] as number;
+      if (this.#leases.allows(slot, true)) return slot;
+      slots.splice(numbers.slotAt, 1);
+    }
+    return null;
+  }
+
+  /** Slots that this mount may use and nobody else has used before. */
+  addSlots(leases: readonly GrantedLease[]): void {
+    for (const { key: slot } of leases) this.#of(slot % this.#remote.placement.shardCount).slots.push(slot);
+  }
+
+  /** The node with this number exists now. */
+  take(ino: InodeNumber): void {
+    const shard = shardOf(ino, this.#remote.placement.shardCount);
+    const numbers = this.#of(shard);
+    const range = numbers.ranges[0] as Range;
+    range.next++;
+    numbers.left--;
+    if (range.next === range.end) numbers.ranges.shift();
+    if (numbers.left * 2 < numbers.lastRangeCount && numbers.refill === null) {
+      this.refill(shard).catch((reason: unknown) => {
+        this.#logger.warn("no new inode numbers yet", { reason: String(reason) });
+      });
+    }
+  }
+
+  /** Resolves when another range is here. */
+  refill(shard: number): Promise<void> {
+    const numbers = this.#of(shard);
+    numbers.refill ??= this.#fetch(shard, numbers);
+    return numbers.refill;
+  }
+
+  /** The ranges of a lost session are void. */
+  reset(): void {
+    this.#shards = new Map();
+  }
+
+  #of(shard: number): ShardNumbers {
+    let numbers = this.#shards.get(shard);
+    if (numbers === undefined) {
+      numbers = { ranges: [], left: 0, lastRangeCount: 0, refill: null, slots: [], slotAt: 0 };
+      this.#shards.set(shard, numbers);
+    }
+    return numbers;
+  }
+
+  /** After a reset nobody looks at `numbers` any more. */
+  async #fetch(shard: number, numbers: ShardNumbers): Promise<void> {
+    try {
+      const { begin, end } = await this.#remote.takeGrant(shard);
+      if (end <= begin) return;
+      numbers.ranges.push({ next: begin, end });
+      numbers.left += end - begin;
+      numbers.lastRangeCount = end - begin;
+    } finally {
+      numbers.refill = null;
+    }
+  }
+}
+
+function nextOf({ ranges }: ShardNumbers, slot: number): InodeNumber {
+  return inodeNumber((ranges[0] as Range).next, slot);
+}

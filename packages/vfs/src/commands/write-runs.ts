@@ -1,0 +1,91 @@
+/**
+ * Joins writes that continue each other into one command, a run.
+ *
+ * A program that writes a file in calls of 4 KiB would need a command, a message and an extent for
+ * each call. So a write that continues the last command gets a larger buffer, and the next writes
+ * fill it until the session sends the command. A run has the time of its last write.
+ * Invariant: a run has the same effect as its writes in their order.
+ */
+import type { Write } from "@cfs/namespace";
+import type { Remote } from "../remote.ts";
+import type { CommandRunner } from "./command-runner.ts";
+import type { Durability } from "./durability.ts";
+import { pieceBytesMax } from "./write-memory.ts";
+import type { PooledPayload, WriteMemory } from "./write-memory.ts";
+
+export interface WriteRunsParts {
+  readonly remote: Pick<Remote, "openWrite">;
+  readonly commands: Pick<CommandRunner, "apply" | "applyJoined">;
+  readonly durability: Durability;
+  readonly pool: WriteMemory;
+}
+
+interface Run {
+  readonly first: Write;
+  readonly seq: number;
+  readonly epoch: number;
+  readonly payload: PooledPayload;
+  lengthBytes: number;
+}
+
+/** The buffer of a run is so many times larger than the run before it. */
+const growthFactor = 4;
+
+export class WriteRuns {
+  readonly #parts: WriteRunsParts;
+  #last: Run | null = null;
+
+  constructor(parts: WriteRunsParts) {
+    this.#parts = parts;
+  }
+
+  /** Applies a write with a payload, inside a step. `data` is borrowed. */
+  apply(command: Write, data: Uint8Array): void {
+    const { remote, commands } = this.#parts;
+    const open = remote.openWrite;
+    const run = open === undefined ? null : this.#continued(command);
+    if (run === null || open?.takes(data.length, command.time) !== true) return this.#begin(command, data, run?.lengthBytes ?? 0);
+    commands.applyJoined(command);
+    run.lengthBytes += data.length;
+    open.append(data, command.time);
+  }
+
+  /**
+   * Copies a range of a file, if the last run still has it all in memory. The server would
+   * answer only after its commit. `changeSeq` is the last command that has changed the file.
+   */
+  read(changeSeq: number, offsetBytes: number, lengthBytes: number): Uint8Array | undefined {
+    const run = this.#last;
+    if (run?.seq !== changeSeq || run.epoch !== this.#parts.durability.epoch || run.payload.isReleased) return undefined;
+    const buffer = run.payload.buffer ?? run.payload.parts[0];
+    const begin = offsetBytes - run.first.offsetBytes;
+    if (begin < 0 || begin + lengthBytes > run.lengthBytes || buffer === undefined) return undefined;
+    return new Uint8Array(buffer.subarray(begin, begin + lengthBytes));
+  }
+
+  /** The last command, if it is a write that is not durable yet and that `next` continues. */
+  #continued(next: Write): Run | null {
+    const { durability } = this.#parts;
+    const run = this.#last;
+    if (run === null || run.seq !== durability.lastSeq || run.epoch !== durability.epoch || durability.isAllDurable) return null;
+    const { first } = run;
+    const isPlain = !first.spill && !next.spill && !first.killSetId && !next.killSetId;
+    const isAlike = first.ino === next.ino && first.setTimes === next.setTimes;
+    const isOfOneUser = first.caller.uid === next.caller.uid && first.caller.gid === next.caller.gid;
+    const isNext = first.offsetBytes + run.lengthBytes === next.offsetBytes;
+    return isPlain && isAlike && isOfOneUser && isNext ? run : null;
+  }
+
+  #begin(first: Write, data: Uint8Array, beforeBytes: number): void {
+    const { commands, durability, pool } = this.#parts;
+    const wantedBytes = Math.min(growthFactor * beforeBytes, pieceBytesMax);
+    const payload = wantedBytes > data.length ? pool.copyToGrow(data, wantedBytes) : pool.copy(data);
+    try {
+      commands.apply(first, payload, data.length);
+    } catch (reason) {
+      payload.release();
+      throw reason;
+    }
+    this.#last = { first, seq: durability.lastSeq, epoch: durability.epoch, payload, lengthBytes: data.length };
+  }
+}

@@ -1,0 +1,338 @@
+/**
+ * The leases of this mount: which inodes its copy of the state may be used for.
+ *
+ * A step asks for each record that it reads (`allows`); without a lease it is cut short by
+ * NotLeased, gets the lease, and runs again. What it waited for is pinned until it has run
+ * (pins.ts). recalls.ts gives leases back.
+ * Invariant: once no lease covers an inode, nothing that is cached of it is used any more, here or
+ * in the kernel.
+ */
+import { isSlotKey, slotOfKey } from "@cfs/core";
+import type { GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, Recall, WantedLease } from "@cfs/core";
+import type { Missing } from "@cfs/namespace";
+import { compareKeys, Pins } from "../cache/pins.ts";
+import type { Operation } from "../cache/pins.ts";
+import type { Validity } from "../vfs.ts";
+import { HeldLeases } from "./held-leases.ts";
+import { LeaseHistory } from "./lease-history.ts";
+import type { Pages } from "./page-gate.ts";
+import { Recalls } from "./recalls.ts";
+import type { GivingBack } from "./recalls.ts";
+import { Turns } from "./turns.ts";
+
+/** Thrown by a step before its first change: it runs again when the mount has the lease. */
+export class NotLeased extends Error {
+  override readonly name: string = "NotLeased";
+  readonly ino: InodeNumber;
+  readonly mode: HeldMode;
+  /** The record that was wanted: fetching it brings a lease to read along. */
+  readonly missing: Missing;
+  /** The kernel holds pages locked until the operation has run. */
+  holdsPages = false;
+
+  constructor(mode: HeldMode, missing: Missing) {
+    super("not leased");
+    this.ino = inodeOfRecord(missing);
+    this.mode = mode;
+    this.missing = missing;
+  }
+}
+
+/** The inode whose lease covers the record. */
+export function inodeOfRecord(missing: Missing): InodeNumber {
+  return missing.kind === "dirent" ? missing.parent : missing.ino;
+}
+
+export interface LeasesParts extends GivingBack {
+  /** Asks the server; resolves when all are granted, which `granted` hears before. */
+  readonly take: (leases: readonly WantedLease[]) => Promise<void>;
+}
+
+/** Long enough to cost nothing, short enough that a kernel drops what it never uses again. */
+const trustedMs = 3_600_000;
+const trusted: Validity = Object.freeze({ attributesMs: trustedMs, entryMs: trustedMs });
+const untrusted: Validity = Object.freeze({ attributesMs: 0, entryMs: 0 });
+
+interface Waiting {
+  readonly operation: Operation;
+  readonly key: LeaseKey;
+  readonly mode: HeldMode;
+  /** Resolves when the operation has pinned the key. */
+  readonly isPinned: PromiseWithResolvers<void>;
+}
+
+export class Leases {
+  readonly #parts: LeasesParts;
+  readonly #held: HeldLeases = new HeldLeases();
+  readonly #pins: Pins = new Pins();
+  readonly #history: LeaseHistory;
+  /** Of leases that others had before. */
+  readonly #turns: Turns;
+  readonly #recalls: Recalls;
+  /** The operations that may have pins. */
+  readonly #operations: Set<Operation> = new Set();
+  readonly #waiting: Set<Waiting> = new Set();
+  /** The requests that hold pages of an inode and wait for a lease on it. */
+  readonly #pageWaits: Set<{ readonly ino: InodeNumber }> = new Set();
+  /** How often all leases have ended. */
+  #clearCount = 0;
+  /** The operation whose step runs now. */
+  #running: Operation | null = null;
+  /** The step that runs now answers a request for pages. */
+  #isForPages = false;
+
+  constructor(parts: LeasesParts) {
+    this.#parts = parts;
+    this.#history = new LeaseHistory(parts.clock);
+    this.#turns = new Turns(parts.clock);
+    this.#recalls = new Recalls(parts, { held: this.#held, pins: this.#pins, history: this.#history, turns: this.#turns });
+  }
+
+  /** Inside a step: whether the inode, or all of a slot, may be read or changed. */
+  allows(key: LeaseKey, isChange: boolean): boolean {
+    const held = this.#held.covering(key, isChange ? "write" : "read");
+    if (held === undefined) return false;
+    if (isChange) held.isChanged = true;
+    this.#turns.use(key);
+    return this.#recalls.isEmpty || this.#mayGoOn(key, isChange);
+  }
+
+  #mayGoOn(key: LeaseKey, isChange: boolean): boolean {
+    if (this.#isForPages || this.#running?.hasPinned(key) === true) return true;
+    return this.#recalls.inTheWay(key, this.#running).every(({ mode }) => mode === "read" && !isChange);
+  }
+
+  isHeld(ino: InodeNumber): boolean {
+    return this.#held.covering(ino, "read") !== undefined;
+  }
+
+  /** Whether a change of the inode runs at once. */
+  mayChange(ino: InodeNumber): boolean {
+    return this.#held.covering(ino, "write") !== undefined && !this.isRecalled(ino);
+  }
+
+  isPinned(ino: InodeNumber): boolean {
+    return this.#pins.overlap(ino);
+  }
+
+  isRecalled(ino: InodeNumber): boolean {
+    return !this.#recalls.isEmpty && this.#recalls.inTheWay(ino, null).length > 0;
+  }
+
+  /**
+   * Runs a step of a request for which the kernel may hold pages locked. To forget the file it
+   * waits for these pages, so such a request goes on while the lease is being given back; what it
+   * fills is forgotten after that.
+   */
+  runForPages<T>(pages: Pages, step: () => T): T {
+    if (!this.#recalls.isEmpty) for (const { gate } of this.#recalls.inTheWay(pages.ino, null)) gate.pass(pages);
+    this.#isForPages = true;
+    try {
+      return step();
+    } catch (reason) {
+      if (reason instanceof NotLeased) reason.holdsPages = true;
+      throw reason;
+    } finally {
+      this.#isForPages = false;
+    }
+  }
+
+  /**
+   * How long the kernel may keep the attributes of the inode, the names that lead to it, and the
+   * names that are missing in it.
+   */
+  validityOf(ino: InodeNumber): Validity {
+    const slot = slotOfKey(ino);
+    if (!this.isHeld(ino) || this.isRecalled(ino) || this.#recalls.isSplitting(slot) || this.isContested(ino)) return untrusted;
+    for (const held of [this.#held.get(slot), this.#held.get(ino)]) if (held !== undefined) held.isTrusted = true;
+    return trusted;
+  }
+
+  /** Other mounts change the inode too, or did a moment ago. */
+  isContested(ino: InodeNumber): boolean {
+    return this.#history.isContested(ino);
+  }
+
+  /** Whether the kernel may keep attributes or names under this lease. */
+  isTrusted(key: LeaseKey): boolean {
+    return this.#held.get(key)?.isTrusted === true;
+  }
+
+  /** The kernel cannot forget its pages before the lease is given back. */
+  isBlocked(key: LeaseKey): boolean {
+    return [...this.#pageWaits].some(({ ino }) => ino === key || slotOfKey(ino) === key);
+  }
+
+  /**
+   * A request that holds pages of the inode waits for a lease on it, which others may have to give
+   * back first.
+   */
+  async waitWithPages(ino: InodeNumber, wait: () => Promise<void>): Promise<void> {
+    const request = { ino };
+    this.#pageWaits.add(request);
+    try {
+      await wait();
+    } finally {
+      this.#pageWaits.delete(request);
+    }
+  }
+
+  /** Whether this mount and others take turns in changing the inode. */
+  isWriter(ino: InodeNumber): boolean {
+    return this.#history.isWriter(ino);
+  }
+
+  /** Whether another mount may have had the inode since this one knows it. */
+  wasGivenBack(ino: InodeNumber): boolean {
+    return this.#history.has(slotOfKey(ino));
+  }
+
+  /** Rises whenever a lease ends. */
+  get releaseCount(): number {
+    return this.#history.releaseCount;
+  }
+
+  /** Whether what was asked when `releaseCount` was `asked` is still true of the inode. */
+  isTrueSince(ino: InodeNumber, asked: number): boolean {
+    return this.isHeld(ino) && this.#history.isUnbrokenSince(ino, asked);
+  }
+
+  /**
+   * A claim has freed the leases that it did not name. A later lease makes no older answer true.
+   */
+  voidAnswers(): void {
+    this.#history.voidAnswers();
+  }
+
+  /** Runs a step of an operation that has pinned what it needs. */
+  run<T>(operation: Operation, step: () => T): T {
+    this.#running = operation;
+    try {
+      return step();
+    } finally {
+      this.#running = null;
+    }
+  }
+
+  /**
+   * Resolves when the operation has pinned everything that it is known to need, `missing` among it.
+   */
+  async acquire(operation: Operation, missing: NotLeased): Promise<void> {
+    const { needs, pinned } = operation;
+    const first = operation.need(missing.ino, missing.mode);
+    for (const key of [...pinned]) if (compareKeys(key, first) >= 0) this.#unpin(operation, key);
+    for (const [key, mode] of [...needs].toSorted(([one], [other]) => compareKeys(one, other))) {
+      while (!pinned.has(key)) await this.#pin(operation, key, mode);
+    }
+  }
+
+  async #pin(operation: Operation, key: LeaseKey, mode: HeldMode): Promise<void> {
+    const [recall] = this.#recalls.inTheWay(key, operation);
+    if (recall !== undefined) return recall.given.promise;
+    if (this.#held.covering(key, mode) !== undefined) return this.#pinNow(operation, key);
+    const waiting = { operation, key, mode, isPinned: Promise.withResolvers<void>() };
+    const wanted: WantedLease = operation.hasPinnedIn(slotOfKey(key)) ? { key, mode, isUrgent: true } : { key, mode };
+    this.#waiting.add(waiting);
+    try {
+      // The lease may come along with something else that was asked for before. The answer to this
+      // question may then wait for others, who wait until this operation has run.
+      await Promise.race([this.#parts.take([wanted]), waiting.isPinned.promise]);
+    } finally {
+      this.#waiting.delete(waiting);
+    }
+  }
+
+  #pinNow(operation: Operation, key: LeaseKey): void {
+    if (operation.pinned.has(key)) return;
+    operation.pinned.add(key);
+    this.#operations.add(operation);
+    this.#pins.add(key);
+  }
+
+  #unpin(operation: Operation, key: LeaseKey): void {
+    if (operation.pinned.delete(key)) this.#letGo(key);
+  }
+
+  #letGo(key: LeaseKey): void {
+    this.#pins.remove(key);
+    this.#recalls.unpinned(key);
+  }
+
+  /** The operation has run, or failed. */
+  done(operation: Operation): void {
+    this.#operations.delete(operation);
+    for (const key of [...operation.pinned]) this.#unpin(operation, key);
+  }
+
+  /**
+   * Keeps an inode while something that a step began still uses it; call the result once to end
+   * that. A recall waits only for earlier holds, because reads that overlap would never let it
+   * begin.
+   */
+  hold(ino: InodeNumber): () => void {
+    if (this.isRecalled(ino)) return () => undefined;
+    const clearCount = this.#clearCount;
+    this.#pins.add(ino);
+    return () => (clearCount === this.#clearCount ? this.#letGo(ino) : undefined);
+  }
+
+  /** A record is being fetched whose lease this mount has. */
+  fetches(fetched: Promise<unknown>): void {
+    this.#turns.busyUntil(fetched);
+  }
+
+  /** A program has written to the file. */
+  wrote(ino: InodeNumber, lengthBytes: number): void {
+    this.#turns.wrote(ino, lengthBytes);
+  }
+
+  /** A command is making this inode. No other mount knows it, so this one may write it. */
+  made(ino: InodeNumber): void {
+    const slot = slotOfKey(ino);
+    if (this.#held.get(ino)?.mode === "write") return;
+    if (this.#held.get(slot)?.mode === "write" && this.#recalls.inTheWay(slot, null).length === 0) return;
+    const lease = { key: ino, mode: "write", number: this.#held.get(ino)?.number ?? 0 } as const;
+    this.#held.set(lease);
+    this.#parts.keep([lease]);
+    this.#recalls.limitInodes();
+  }
+
+  /** The server says what this mount may use. */
+  granted(leases: readonly GrantedLease[]): void {
+    for (const lease of leases) {
+      const before = this.#held.get(lease.key)?.mode;
+      const outcome = this.#held.grant(lease);
+      if (outcome === "doubtful") this.#recalls.refuse(lease);
+      if (outcome === "taken" && before !== lease.mode && this.#history.has(lease.key))
+        this.#turns.begin(lease.key, before === undefined ? "usual" : "upgrade");
+    }
+    for (const { operation, key, mode, isPinned } of this.#waiting) {
+      if (this.#held.covering(key, mode) === undefined || this.#recalls.inTheWay(key, null).some(({ isUnderWay }) => isUnderWay)) continue;
+      this.#pinNow(operation, key);
+      isPinned.resolve();
+    }
+    for (const lease of leases) this.#recalls.granted(lease);
+    if (leases.some(({ key }) => !isSlotKey(key))) this.#recalls.limitInodes();
+  }
+
+  recall(recall: Recall): void {
+    this.#recalls.recall(recall);
+  }
+
+  /** What this mount has, for a server that it comes back to. */
+  claim(): Lease[] {
+    this.#recalls.claimed();
+    return this.#held.claim();
+  }
+
+  /** The session has ended, or may have: nothing is leased or pinned any more. */
+  clear(): void {
+    this.#clearCount++;
+    for (const slot of this.#held.clear()) this.#history.released(slot, false);
+    this.#turns.clear();
+    this.#recalls.clear();
+    // Their fetches now wait for leases in any order.
+    for (const operation of this.#operations) this.done(operation);
+    this.#pins.clear();
+  }
+}

@@ -1,0 +1,270 @@
+/**
+ * Opening, creating, closing and syncing: the life of handles, and where errors of early answers
+ * are reported.
+ *
+ * A write is answered when it is queued. What goes wrong with it later is latched on its inode
+ * (latched-errors.ts) and told to the first flush or sync of each handle. A sync waits for every
+ * command submitted so far, of any file: they are ordered, and so what an application did before
+ * it, such as removing a name elsewhere, is durable with it.
+ */
+import { CfsError } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import { accessAclName, isAppendOnly, mayRead, mayWrite } from "@cfs/namespace";
+import type { Inode } from "@cfs/namespace";
+import type { PartialState } from "../cache/partial-state.ts";
+import type { Attempts } from "../commands/attempts.ts";
+import type { CommandRunner } from "../commands/command-runner.ts";
+import type { Durability } from "../commands/durability.ts";
+import { LatchedErrors } from "../commands/latched-errors.ts";
+import { quickError } from "../commands/quick-error.ts";
+import type { Leases } from "../leases/leases.ts";
+import type { Seals } from "../leases/seals.ts";
+import type { Awaitable, Caller, Entry, NewNode, OpenFile } from "../vfs.ts";
+import { setAttributesOf } from "./attributes.ts";
+import type { DirectoryHandle } from "./directory-listing.ts";
+import type { Entries } from "./entries.ts";
+import type { FileContent } from "./file-content.ts";
+import type { FileLocks } from "./file-locks.ts";
+import {
+  canWrite,
+  HandleTable,
+  openAccessMask,
+  openAppend,
+  openExclusive,
+  openExecute,
+  openNoAtime,
+  openTruncate,
+  openWriteOnly,
+} from "./handles.ts";
+import type { FileHandle } from "./handles.ts";
+import type { References } from "./references.ts";
+import type { Tree } from "./tree.ts";
+
+export interface OpenFilesParts {
+  readonly state: PartialState;
+  readonly durability: Durability;
+  readonly commands: CommandRunner;
+  readonly attempts: Attempts;
+  readonly references: References;
+  readonly content: FileContent;
+  readonly tree: Tree;
+  readonly entries: Entries;
+  readonly seals: Seals;
+  readonly leases: Leases;
+  readonly locks: FileLocks;
+}
+
+export interface OpenFilesOptions {
+  readonly bypassPageCache: boolean;
+  readonly kernelOwnsTimes: boolean;
+  readonly mayMapDirect: () => boolean;
+}
+
+export type Created = { readonly entry: Entry; readonly file: OpenFile };
+
+export class OpenFiles {
+  readonly #state: PartialState;
+  readonly #durability: Durability;
+  readonly #commands: CommandRunner;
+  readonly #attempts: Attempts;
+  readonly #references: References;
+  readonly #content: FileContent;
+  readonly #tree: Tree;
+  readonly #entries: Entries;
+  readonly #seals: Seals;
+  readonly #leases: Leases;
+  readonly #locks: FileLocks;
+  readonly #options: OpenFilesOptions;
+  readonly errors: LatchedErrors = new LatchedErrors();
+  #lastHandle = 0;
+  readonly files: HandleTable<FileHandle> = new HandleTable(() => ++this.#lastHandle);
+  readonly directories: HandleTable<DirectoryHandle> = new HandleTable(() => ++this.#lastHandle);
+
+  constructor(parts: OpenFilesParts, options: OpenFilesOptions) {
+    this.#state = parts.state;
+    this.#durability = parts.durability;
+    this.#commands = parts.commands;
+    this.#attempts = parts.attempts;
+    this.#references = parts.references;
+    this.#content = parts.content;
+    this.#tree = parts.tree;
+    this.#entries = parts.entries;
+    this.#seals = parts.seals;
+    this.#leases = parts.leases;
+    this.#locks = parts.locks;
+    this.#options = options;
+  }
+
+  open(ino: InodeNumber, flags: number, caller: Caller): Awaitable<OpenFile> {
+    const step = (): OpenFile => this.#openInode(this.#tree.inodeOf(ino), flags, caller);
+    return isWriting(flags) ? this.#commands.change(step) : this.#attempts.run(step);
+  }
+
+  create(parent: InodeNumber, name: Name, node: NewNode, flags: number, caller: Caller): Awaitable<Created> {
+    return this.#commands.change(() => {
+      let inode: Inode;
+      try {
+        inode = this.#tree.make(parent, name, node, caller);
+      } catch (reason) {
+        // Somebody else was first: without O_EXCL that is an open.
+        if (!(reason instanceof CfsError) || reason.code !== "EXISTS" || (flags & openExclusive) !== 0) throw reason;
+        const found = this.#tree.find(parent, name, caller);
+        // The kernel has checked only the directory. After ESTALE it looks the name up again, and
+        // checks the file itself.
+        if (caller.groups === null && !needsNoCheck(found, flags, caller))
+          throw quickError("STALE_HANDLE", `another mount has just created inode ${found.ino} under this name`);
+        const file = this.#openInode(found, flags, caller);
+        return this.#created(this.#tree.find(parent, name, caller), file);
+      }
+      return this.#created(inode, this.#handleOf(inode, flags & ~openTruncate, caller));
+    });
+  }
+
+  createUnnamed(parent: InodeNumber, node: NewNode, flags: number, caller: Caller): Awaitable<Created> {
+    return this.#commands.change(() => {
+      const inode = this.#tree.make(parent, null, node, caller);
+      return this.#created(inode, this.#handleOf(inode, flags & ~openTruncate, caller));
+    });
+  }
+
+  openDirectory(ino: InodeNumber, caller: Caller): Awaitable<OpenFile> {
+    return this.#attempts.run(() => {
+      const inode = this.#tree.inodeOf(ino);
+      if (inode.kind !== "directory") throw quickError("NOT_DIRECTORY", `inode ${ino} is a ${inode.kind}`);
+      this.#tree.mustHaveAccess(inode, caller, mayRead);
+      const opened = this.directories.open((handle) => ({
+        handle,
+        ino,
+        caller,
+        errorsSeen: this.errors.sample(ino),
+        held: null,
+        ahead: null,
+      }));
+      this.#references.addOpen(ino);
+      return { handle: opened.handle, keepCache: this.#hasPages(ino) && !this.#content.isAtimeDue(inode), direct: false };
+    });
+  }
+
+  /** Null when it was not open. */
+  release(handle: number): FileHandle | null {
+    const file = this.files.close(handle);
+    if (file === null) return null;
+    if (canWrite(file)) this.#entries.removeWriter(file.ino, !file.mustSeeWrites);
+    this.#references.removeOpen(file.ino);
+    return file;
+  }
+
+  releaseDirectory(handle: number): void {
+    const directory = this.directories.close(handle);
+    if (directory !== null) this.#references.removeOpen(directory.ino);
+  }
+
+  /** Throws the error that this handle has not reported yet. */
+  report(handle: FileHandle | DirectoryHandle): void {
+    const latched = this.errors.take(handle.ino, handle.errorsSeen);
+    if (latched === null) return;
+    handle.errorsSeen = latched.seen;
+    throw latched.error;
+  }
+
+  sync(handle: FileHandle | DirectoryHandle): Awaitable<void> {
+    const sent = this.#content.sendAtimeOf(handle.ino);
+    return sent instanceof Promise ? sent.then(() => this.#sync(handle)) : this.#sync(handle);
+  }
+
+  #sync(handle: FileHandle | DirectoryHandle): Awaitable<void> {
+    if (this.#durability.isAllDurable) return this.#synced(handle);
+    return this.#durability.whenDurable().then(
+      () => this.#synced(handle),
+      (reason: unknown) => {
+        this.report(handle);
+        throw reason;
+      },
+    );
+  }
+
+  #synced(handle: FileHandle | DirectoryHandle): Awaitable<void> {
+    this.report(handle);
+    const inode = this.#entries.isOpenForWriting(handle.ino) ? this.#state.peekInode(handle.ino)?.inode : null;
+    if (inode) return this.#entries.synced(inode);
+  }
+
+  #openInode(inode: Inode, flags: number, caller: Caller): OpenFile {
+    if (inode.kind === "directory") throw quickError("IS_DIRECTORY", `inode ${inode.ino} is a directory`);
+    if (inode.kind === "symlink") throw quickError("SYMLINK_LOOP", `inode ${inode.ino} is a symlink`);
+    this.#tree.mustHaveAccess(inode, caller, accessOf(flags));
+    this.#seals.judgeOpen(inode, flags);
+    if ((flags & openTruncate) !== 0 && inode.kind === "file") this.#truncate(inode, caller);
+    const file = this.#handleOf(inode, flags, caller);
+    if ((flags & openAccessMask) !== 0) this.#entries.opened(inode);
+    return file;
+  }
+
+  /** Access was checked; the times change even when the file was empty. */
+  #truncate(inode: Inode, caller: Caller): void {
+    const change = { sizeBytes: 0, mtime: "now", killSetId: caller.uid !== 0 } as const;
+    this.#commands.apply(setAttributesOf(inode.ino, change, { ...caller, groups: null }, this.#commands.now()));
+  }
+
+  #handleOf(inode: Inode, flags: number, caller: Caller): OpenFile {
+    const { ino } = inode;
+    const mustSeeWrites = isAppendOnly(inode) && (flags & openAccessMask) !== 0;
+    const opened = this.files.open((handle) => ({ handle, ino, flags, caller, mustSeeWrites, errorsSeen: this.errors.sample(ino) }));
+    this.#references.addOpen(ino);
+    if (canWrite(opened)) this.#entries.addWriter(inode, !mustSeeWrites);
+    // A read that is due to change the access time must reach us, and not end in the kernel's
+    // pages.
+    const mustSeeReads =
+      (flags & openAccessMask) !== openWriteOnly && (flags & openNoAtime) === 0 && inode.sizeBytes > 0 && this.#content.isAtimeDue(inode);
+    // The kernel appends at the size that it knows, which may be an old one, and would keep the
+    // bytes there.
+    const appendsHere = (flags & openAppend) !== 0 && !this.#options.kernelOwnsTimes;
+    // Where others use the file too, a write that waits for them must not hold pages locked. And a
+    // read by way of the page cache ends at the size that the kernel knows: it drops a newer one
+    // that comes while it is told to forget the file.
+    const isShared = this.#leases.isContested(ino);
+    // execve(2) looks at the mode before it opens, and while others may still write. With
+    // AUTO_INVAL_DATA its first read by way of the page cache asks again.
+    const isExecuted = this.#options.bypassPageCache && (flags & openExecute) !== 0;
+    const keepCache = this.#hasPages(ino) && !mustSeeReads && !isExecuted;
+    const mustClearSetId = canWrite(opened) && this.#entries.mayShowPrivileges(inode);
+    // mmap(2) needs a descriptor that can read.
+    const mayBeDirect = (flags & openAccessMask) === openWriteOnly || this.#options.mayMapDirect();
+    const direct = mayBeDirect && ((this.#options.bypassPageCache && !isExecuted) || ((appendsHere || isShared) && !mustClearSetId));
+    return { handle: opened.handle, keepCache, direct, mustSeeWrites, mustSeeClose: this.#locks.areOn(ino) };
+  }
+
+  /**
+   * Pages that the kernel has of an inode are good when they came while this mount had the lease,
+   * without a break.
+   */
+  #hasPages(ino: InodeNumber): boolean {
+    const cached = this.#state.peekInode(ino);
+    if (cached === undefined) return false;
+    const { hasPages } = cached;
+    cached.hasPages = true;
+    return hasPages;
+  }
+
+  #created(inode: Inode, file: OpenFile): Created {
+    this.#references.addLookup(inode.ino);
+    return { entry: this.#entries.of(inode), file };
+  }
+}
+
+function accessOf(flags: number): number {
+  return ((flags & openAccessMask) === openWriteOnly ? 0 : mayRead) | (isWriting(flags) ? mayWrite : 0);
+}
+
+/** Whether the result of an open is certain without the kernel, which alone knows the groups. */
+function needsNoCheck(inode: Inode, flags: number, caller: Caller): boolean {
+  if (inode.kind !== "file") return inode.kind === "directory";
+  if (caller.uid === 0) return true;
+  const allows = (shift: number): boolean => (accessOf(flags) & ~(inode.mode >> shift)) === 0;
+  if (caller.uid === inode.uid) return allows(6);
+  return !inode.xattrNames.includes(accessAclName) && allows(3) && (caller.gid === inode.gid || allows(0));
+}
+
+function isWriting(flags: number): boolean {
+  return (flags & openAccessMask) !== 0 || (flags & openTruncate) !== 0;
+}

@@ -1,0 +1,155 @@
+/**
+ * Who still needs an inode: lookups that the kernel holds, and open handles. When an unlinked inode
+ * has neither, it is reaped.
+ */
+import { rootInode, shardKeyCount } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
+import { CountTable } from "../cache/count-table.ts";
+import type { PartialState } from "../cache/partial-state.ts";
+import type { CommandRunner } from "../commands/command-runner.ts";
+import type { Durability } from "../commands/durability.ts";
+import type { Leases } from "../leases/leases.ts";
+import type { Entries } from "./entries.ts";
+
+export interface ReferencesParts {
+  readonly state: PartialState;
+  readonly commands: CommandRunner;
+  readonly entries: Entries;
+  readonly durability: Durability;
+}
+
+export class References {
+  readonly #state: PartialState;
+  readonly #commands: CommandRunner;
+  readonly #entries: Entries;
+  readonly #durability: Durability;
+  readonly #lookups: CountTable = new CountTable();
+  readonly #open: Map<InodeNumber, number> = new Map();
+  /** Open files that the server knows of, because their lease was given back meanwhile. */
+  readonly #reported: Set<InodeNumber> = new Set();
+  /** Unused orphans whose reaps would break up a series of unlinks across shards. */
+  readonly #deferred: InodeNumber[] = [];
+  /** Not null while late changes may still use a file without a name: the closes since then. */
+  #heldCloses: InodeNumber[] | null = null;
+  /** The last handle of a file that the server knows of is closed. */
+  onClosed: (ino: InodeNumber) => void = () => {};
+
+  constructor(parts: ReferencesParts) {
+    this.#durability = parts.durability;
+    this.#entries = parts.entries;
+    this.#state = parts.state;
+    this.#commands = parts.commands;
+    this.#state.isOpen = (ino) => this.isOpen(ino);
+    this.#commands.onOrphans = (orphans) => {
+      for (const ino of orphans) this.#reapIfUnused(ino);
+    };
+  }
+
+  /** Inodes that the kernel knows. */
+  get lookedUpCount(): number {
+    return this.#lookups.size;
+  }
+
+  /** The kernel knows the root without a lookup. */
+  lookedUp(): readonly InodeNumber[] {
+    return [rootInode].concat(this.#lookups.keys() as InodeNumber[]);
+  }
+
+  lookedUpIn(slot: number): readonly InodeNumber[] {
+    const known = this.#lookups.keys((ino) => ino % shardKeyCount === slot) as InodeNumber[];
+    return rootInode % shardKeyCount === slot ? [rootInode, ...known] : known;
+  }
+
+  open(): readonly InodeNumber[] {
+    return [...this.#open.keys()];
+  }
+
+  openIn(slot: number): readonly InodeNumber[] {
+    return this.open().filter((ino) => ino % shardKeyCount === slot);
+  }
+
+  /** From now on the server hears when these open files are closed. */
+  report(open: readonly InodeNumber[]): void {
+    for (const ino of open) this.#reported.add(ino);
+  }
+
+  /** For a claim: the reported files, and those whose lease has ended without a release. */
+  reported(leases: Pick<Leases, "isHeld">): readonly InodeNumber[] {
+    for (const ino of this.#open.keys()) if (!leases.isHeld(ino)) this.#reported.add(ino);
+    return [...this.#reported];
+  }
+
+  lookupCount(ino: InodeNumber): number {
+    return this.#lookups.get(ino);
+  }
+
+  addLookup(ino: InodeNumber): void {
+    this.#lookups.add(ino, 1);
+  }
+
+  forget(ino: InodeNumber, count: number): void {
+    if (this.#lookups.subtract(ino, count) !== 0) return;
+    this.#entries.forgotten(ino);
+    this.#reapIfUnused(ino);
+  }
+
+  addOpen(ino: InodeNumber): void {
+    this.#open.set(ino, (this.#open.get(ino) ?? 0) + 1);
+  }
+
+  removeOpen(ino: InodeNumber): void {
+    const left = (this.#open.get(ino) ?? 0) - 1;
+    if (left > 0) {
+      this.#open.set(ino, left);
+      return;
+    }
+    this.#open.delete(ino);
+    this.#closed(ino);
+  }
+
+  /** No file is reaped until the result is called. */
+  holdReaps(): () => void {
+    const closes: InodeNumber[] = (this.#heldCloses = []);
+    return () => {
+      this.#heldCloses = null;
+      for (const ino of closes) if (!this.#open.has(ino)) this.#closed(ino);
+      for (const ino of [...this.#state.orphans]) this.#reapIfUnused(ino);
+    };
+  }
+
+  #closed(ino: InodeNumber): void {
+    if (this.#heldCloses !== null) return void this.#heldCloses.push(ino);
+    if (!this.#reported.delete(ino)) return this.#reapIfUnused(ino);
+    // The server reaps an orphan when it hears of the close, whatever the kernel still knows.
+    if (this.#state.orphans.has(ino)) this.#commands.reap(ino);
+    this.onClosed(ino);
+  }
+
+  isOpen(ino: InodeNumber): boolean {
+    return this.#open.has(ino);
+  }
+
+  /** At the end of the session: nobody needs anything any more. */
+  reapAll(): void {
+    for (const ino of [...this.#state.orphans]) this.#commands.reap(ino);
+  }
+
+  /** Sends the reaps that wait, so that the next request sees their space as free. */
+  reapDeferred(): void {
+    for (const ino of this.#deferred.splice(0)) if (this.#isUnusedOrphan(ino)) this.#commands.reap(ino);
+  }
+
+  #reapIfUnused(ino: InodeNumber): void {
+    if (!this.#isUnusedOrphan(ino)) return;
+    if (!this.#durability.isCrossing) return this.#commands.reap(ino);
+    if (this.#deferred.push(ino) > 1) return;
+    // A lost session has no orphans, so then this only empties the list.
+    const reap = (): void => this.reapDeferred();
+    this.#durability.whenDurable().then(reap, reap);
+  }
+
+  #isUnusedOrphan(ino: InodeNumber): boolean {
+    if (this.#heldCloses !== null) return false;
+    return this.#state.orphans.size > 0 && this.#state.orphans.has(ino) && !this.#open.has(ino) && this.#lookups.get(ino) === 0;
+  }
+}

@@ -1,0 +1,274 @@
+/**
+ * Names and attributes: lookup, attributes, making, linking, renaming, removing, extended
+ * attributes.
+ *
+ * What may be done is decided by the namespace (applyCommand); here are only the reads, and the
+ * references that entries carry.
+ */
+import type { InodeNumber, Name } from "@cfs/core";
+import {
+  accessAclName,
+  defaultAclName,
+  capabilityName,
+  hasXattrNamespace,
+  isImmutable,
+  mayAccess,
+  mayExecute,
+  mayWrite,
+  nameBytesMax,
+  NotCached,
+} from "@cfs/namespace";
+import type { Inode, MakeNode } from "@cfs/namespace";
+import type { PartialState } from "../cache/partial-state.ts";
+import type { Attempts } from "../commands/attempts.ts";
+import type { CommandRunner } from "../commands/command-runner.ts";
+import type { Durability } from "../commands/durability.ts";
+import { quickError } from "../commands/quick-error.ts";
+import type { Seals } from "../leases/seals.ts";
+import type { AttributeChange, Awaitable, Caller, Entry, NewNode } from "../vfs.ts";
+import { setAttributesOf, withSetIdJudged } from "./attributes.ts";
+import type { Entries } from "./entries.ts";
+import type { FileContent } from "./file-content.ts";
+import type { FileLocks } from "./file-locks.ts";
+import type { References } from "./references.ts";
+
+export interface TreeParts {
+  readonly state: PartialState;
+  readonly durability: Durability;
+  readonly commands: CommandRunner;
+  readonly attempts: Attempts;
+  readonly references: References;
+  readonly content: FileContent;
+  readonly entries: Entries;
+  readonly seals: Seals;
+  readonly locks: FileLocks;
+}
+
+const renameWhiteout = 4;
+/** struct vfs_cap_data of version 2 (linux/capability.h). */
+const capabilityBytesUsual = 20;
+
+const labelName = "security.selinux";
+
+export class Tree {
+  readonly #state: PartialState;
+  readonly #durability: Durability;
+  readonly #commands: CommandRunner;
+  readonly #attempts: Attempts;
+  readonly #references: References;
+  readonly #content: FileContent;
+  readonly #entries: Entries;
+  readonly #seals: Seals;
+  readonly #locks: FileLocks;
+  /**
+   * This mount has seen a file with a label of SELinux. Until then it answers that there are none:
+   * `ls -l` asks for each file, and remembers that answer for the whole file system.
+   */
+  #hasLabels = false;
+
+  constructor(parts: TreeParts) {
+    this.#state = parts.state;
+    this.#durability = parts.durability;
+    this.#commands = parts.commands;
+    this.#attempts = parts.attempts;
+    this.#references = parts.references;
+    this.#content = parts.content;
+    this.#entries = parts.entries;
+    this.#seals = parts.seals;
+    this.#locks = parts.locks;
+  }
+
+  /** Any inode, inside a step. */
+  inodeOf(ino: InodeNumber): Inode {
+    const inode = this.#state.inode(ino);
+    if (inode === null) throw quickError("STALE_HANDLE", `inode ${ino} is gone`);
+    return inode;
+  }
+
+  mustHaveAccess(inode: Inode, caller: Caller, mask: number): void {
+    if (!mayAccess(this.#state, inode, caller, mask)) throw quickError("ACCESS_DENIED", `inode ${inode.ino}`);
+  }
+
+  lookup(parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
+    return this.#attempts.run(() => this.#counted(this.find(parent, name, caller)));
+  }
+
+  withdraw(change: Promise<unknown>): void {
+    this.#commands.withdraw(change);
+  }
+
+  lacksName(parent: InodeNumber, name: Name, caller: Caller): boolean {
+    const isOrdinary = caller.groups === null && name.length <= nameBytesMax && name !== "." && name !== "..";
+    if (!isOrdinary || this.#state.leasedInode(parent)?.kind !== "directory") return false;
+    const names = this.#state.directory(parent);
+    const known = names?.get(name);
+    return known === undefined ? names?.excludes(name) === true : known.ino === 0;
+  }
+
+  lacksXattr(ino: InodeNumber, name: string): boolean {
+    if (name !== capabilityName && name !== accessAclName && name !== defaultAclName) return false;
+    const inode = this.#state.leasedInode(ino);
+    return inode !== null && !isImmutable(inode) && !inode.xattrNames.includes(name);
+  }
+
+  /** The inode behind a name, inside a step. */
+  find(parent: InodeNumber, name: Name, caller: Caller): Inode {
+    const directory = this.inodeOf(parent);
+    // An NFS export and open_by_handle_at(2) ask like that for an inode of any kind.
+    if (name === ".") return directory;
+    if (directory.kind !== "directory") throw quickError("NOT_DIRECTORY", `inode ${parent} is a ${directory.kind}`);
+    if (name.length > nameBytesMax) throw quickError("NAME_TOO_LONG", `a name of ${name.length} bytes`);
+    this.mustHaveAccess(directory, caller, mayExecute);
+    if (name === "..") return this.inodeOf(directory.parent === 0 ? parent : directory.parent);
+    const dirent = this.#state.dirent(parent, name);
+    if (dirent === null) throw quickError("NOT_FOUND", `${name} in directory ${parent}`);
+    const inode = this.#state.inode(dirent.ino);
+    if (inode !== null) return inode;
+    // The server refused a command that we had taken for done: what we know of this directory is
+    // wrong.
+    this.#state.voidInode(parent, this.#durability.lastSeq);
+    throw new NotCached({ kind: "inode", ino: parent, withInline: false });
+  }
+
+  getAttributes(ino: InodeNumber, isExact = true): Awaitable<Entry> {
+    let asksLeft = isExact ? 2 : 0;
+    let askedSeq: number | undefined;
+    return this.#attempts.run(() => {
+      const inode = this.inodeOf(ino);
+      if (inode.isAllocatedStale && asksLeft-- > 0) {
+        // The first fetch may join an older one. A file that has changed again gets a guess.
+        const seq = this.#state.peekInode(ino)?.seq;
+        if ((askedSeq ??= seq) === seq) throw new NotCached({ kind: "inode", ino, withInline: false });
+      }
+      return this.#entries.of(inode);
+    });
+  }
+
+  setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry> {
+    if (change.ctime !== undefined) this.#commands.changedByKernel(change.ctime);
+    return this.#commands.change(() => {
+      const inode = this.inodeOf(ino);
+      if (change.handle !== undefined) this.#locks.refuseIfLost({ ino, handle: change.handle });
+      this.#seals.judgeChange(inode, change);
+      const judged = withSetIdJudged(inode, change, caller);
+      this.#content.sendAtime(inode);
+      this.#commands.apply(setAttributesOf(ino, judged, caller, this.#commands.now()));
+      return this.#entries.of(this.inodeOf(ino));
+    });
+  }
+
+  setFlags(ino: InodeNumber, flags: number, caller: Caller): Awaitable<void> {
+    return this.#commands.change(() => this.#commands.apply({ type: "setFlags", ino, flags, caller, time: this.#commands.now() }));
+  }
+
+  readSymlink(ino: InodeNumber): Awaitable<Uint8Array> {
+    return this.#attempts.run(() => {
+      const inode = this.inodeOf(ino);
+      if (inode.kind !== "symlink" || inode.target === null) throw quickError("INVALID", `inode ${ino} is a ${inode.kind}`);
+      this.#content.touchAtime(inode);
+      return inode.target;
+    });
+  }
+
+  makeNode(parent: InodeNumber, name: Name, node: NewNode, caller: Caller): Awaitable<Entry> {
+    return this.#commands.change(() => this.#counted(this.make(parent, name, node, caller)));
+  }
+
+  /** The new inode, inside a change. `name` null: without a name. */
+  make(parent: InodeNumber, name: Name | null, node: NewNode, caller: Caller): Inode {
+    const { kind, mode, umask, rdev, target } = node;
+    const make = (ino: InodeNumber): MakeNode => ({
+      type: "makeNode",
+      parent,
+      name,
+      ino,
+      kind,
+      mode,
+      umask,
+      rdev,
+      target,
+      caller,
+      time: this.#commands.now(),
+    });
+    return this.inodeOf(this.#commands.applyNew({ kind, parent, name }, make));
+  }
+
+  link(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
+    return this.#commands.change(() => {
+      this.#commands.apply({ type: "link", ino, parent, name, caller, time: this.#commands.now() });
+      return this.#counted(this.inodeOf(ino));
+    });
+  }
+
+  unlink(parent: InodeNumber, name: Name, directory: boolean, caller: Caller): Awaitable<void> {
+    return this.#commands.change(() => {
+      this.#commands.apply({ type: "unlink", parent, name, directory, caller, time: this.#commands.now() });
+    });
+  }
+
+  rename(parent: InodeNumber, name: Name, newParent: InodeNumber, newName: Name, flags: number, caller: Caller): Awaitable<void> {
+    const common = { type: "rename", parent, name, newParent, newName, flags, caller } as const;
+    return this.#commands.change(() => {
+      if ((flags & renameWhiteout) === 0) this.#commands.apply({ ...common, whiteout: 0, time: this.#commands.now() });
+      else
+        this.#commands.applyNew({ kind: "character", parent, name }, (whiteout) => ({ ...common, whiteout, time: this.#commands.now() }));
+    });
+  }
+
+  getXattr(ino: InodeNumber, name: string): Awaitable<Uint8Array> {
+    if (!hasXattrNamespace(name)) throw quickError("NOT_SUPPORTED", `${name} is in no namespace of attributes`);
+    if (name.indexOf(".") === name.length - 1) throw quickError("INVALID", `${name} names no attribute`);
+    return this.#attempts.run(() => {
+      const value = this.inodeOf(ino).xattrNames.includes(name) ? this.#state.xattr(ino, name) : null;
+      if (name === labelName && value !== null) this.#hasLabels = true;
+      if (name === labelName && !this.#hasLabels) throw quickError("NOT_SUPPORTED", "no file here has a label");
+      if (value === null) throw quickError("NO_DATA", `${name} of inode ${ino}`);
+      return value;
+    });
+  }
+
+  capabilityBytes(ino: InodeNumber): Awaitable<number> {
+    return this.#attempts.run(() => {
+      const inode = this.inodeOf(ino);
+      if (isImmutable(inode)) return capabilityBytesUsual;
+      const value = inode.xattrNames.includes(capabilityName) ? this.#state.xattr(ino, capabilityName) : null;
+      if (value === null) throw quickError("NO_DATA", `${capabilityName} of inode ${ino}`);
+      return value.length;
+    });
+  }
+
+  setXattr(ino: InodeNumber, name: string, value: Uint8Array | null, flags: number, killSetGid: boolean, caller: Caller): Awaitable<void> {
+    const own = value === null ? null : new Uint8Array(value);
+    if (name === labelName) this.#hasLabels = true;
+    return this.#commands.change(() => {
+      this.#commands.apply({ type: "setXattr", ino, name, value: own, flags, killSetGid, caller, time: this.#commands.now() });
+    });
+  }
+
+  listXattr(ino: InodeNumber, caller: Caller): Awaitable<readonly string[]> {
+    return this.#attempts.run(() => {
+      const names = this.inodeOf(ino).xattrNames;
+      const isForRoot = (name: string): boolean => name.startsWith("trusted.");
+      return names.some(isForRoot) && caller.uid !== 0 ? names.filter((name) => !isForRoot(name)) : names;
+    });
+  }
+
+  access(ino: InodeNumber, mask: number, caller: Caller): Awaitable<void> {
+    return this.#attempts.run(() => {
+      const inode = this.inodeOf(ino);
+      if ((mask & mayWrite) !== 0 && this.#commands.isReadOnly && isWrittenHere(inode))
+        throw quickError("READ_ONLY", "this mount is read-only");
+      this.mustHaveAccess(inode, caller, mask);
+    });
+  }
+
+  #counted(inode: Inode): Entry {
+    this.#references.addLookup(inode.ino);
+    return this.#entries.of(inode);
+  }
+}
+
+/** Devices, pipes and sockets are written elsewhere, also on a read-only mount. */
+function isWrittenHere(inode: Inode): boolean {
+  return inode.kind === "file" || inode.kind === "directory" || inode.kind === "symlink";
+}

@@ -1,0 +1,106 @@
+/** What a vfs does when its session reports something: leases, progress, rejections and outages. */
+import { CfsError } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import type { InodeNumbers } from "../commands/inode-numbers.ts";
+import type { LatchedErrors } from "../commands/latched-errors.ts";
+import { forgetAllSlots } from "../leases/slot-forgetting.ts";
+import type { SlotForgettingParts } from "../leases/slot-forgetting.ts";
+import type { FileLocks } from "../operations/file-locks.ts";
+import type { Rejection, RemoteListener } from "../remote.ts";
+import type { Invalidation } from "../vfs.ts";
+import type { Conflicts } from "./conflicts.ts";
+import type { LateChanges } from "./late-changes.ts";
+
+export interface SessionEventsParts {
+  readonly forgetting: SlotForgettingParts;
+  readonly numbers: InodeNumbers;
+  readonly locks: FileLocks;
+  readonly errors: LatchedErrors;
+  readonly late: LateChanges;
+  readonly conflicts: Conflicts;
+  readonly logger: Logger;
+  readonly invalidate: (what: Invalidation) => void;
+}
+
+export function sessionEvents(parts: SessionEventsParts): RemoteListener {
+  const { forgetting, numbers, locks, late, logger } = parts;
+  const { leases, references, durability } = forgetting;
+  return {
+    onLeases: (granted, isFresh) => {
+      leases.granted(granted);
+      if (isFresh) numbers.addSlots(granted);
+    },
+    onClaimed: () => leases.voidAnswers(),
+    onRecall: (lease) => leases.recall(lease),
+    onLeasesExpired: () => {
+      logger.warn("the server has been away for longer than the lease, dropping all caches");
+      endLeases(parts);
+    },
+    onSuspended: (hasLate) => {
+      endLeases(parts);
+      late.suspended(hasLate);
+    },
+    onResumed: (list) => late.redo(list),
+    onLockTaken: (file, wasHeld) => {
+      late.lockTaken(file.ino);
+      if (!wasHeld) return;
+      logger.error("another mount has taken a lock of this one; reads and writes under it fail", { ...file });
+      locks.lose(file);
+    },
+    claim: () => ({ leases: leases.claim(), openFiles: references.reported(leases) }),
+    onProgress: (progress) => {
+      durability.progress(progress);
+      if (durability.isAllDurable) parts.conflicts.forgetPlaces();
+    },
+    onRejected: (rejection) => rejected(parts, rejection),
+    onSessionLost: (message) => sessionLost(parts, message),
+  };
+}
+
+function rejected({ forgetting, errors, logger, invalidate }: SessionEventsParts, { seq, errno, message, ino }: Rejection): void {
+  const { state, durability } = forgetting;
+  logger.error("the server rejected a change that the mount had already confirmed", { seq, errno, reason: message, ino });
+  const error = CfsError.fromErrno(errno, `${message} (inode ${ino})`, { details: { seq, ino } });
+  // A write has changed no names.
+  if (!durability.addsContent(seq)) invalidate({ kind: "names" });
+  if (ino === 0) {
+    errors.latchAnywhere(error);
+    state.voidAll(durability.lastSeq);
+    return;
+  }
+  errors.latch(ino, error);
+  state.voidInode(ino, durability.lastSeq);
+  invalidate({ kind: "inode", ino });
+}
+
+/**
+ * Whatever was not durable never happened: errors for those who have files open, and nothing
+ * cached is true any more.
+ */
+function sessionLost({ forgetting, errors, locks, numbers, late, conflicts, logger }: SessionEventsParts, message: string): void {
+  const { state, durability, leases } = forgetting;
+  const error = new CfsError("IO", `the session with the server has ended: ${message}`);
+  logger.error("session lost", { reason: message, undurableBytes: durability.memoryBytes });
+  if (!durability.isAllDurable) {
+    for (const ino of state.changedAfter(durability.durableSeq)) errors.latch(ino, error);
+    errors.latchAnywhere(error);
+    conflicts.noteLoss(`${message}, so its last ${durability.lastSeq - durability.durableSeq} changes may be lost`);
+  }
+  locks.loseAll();
+  durability.reset(error);
+  numbers.reset();
+  state.orphans.clear();
+  leases.clear();
+  state.voidAll(0);
+  forgetAllSlots(forgetting).catch(() => undefined); // It never rejects.
+  late.abandon();
+}
+
+/** Others may change everything now. What was submitted waits until the server is back. */
+function endLeases({ forgetting, conflicts }: SessionEventsParts): void {
+  const { state, durability, leases } = forgetting;
+  conflicts.notePlaces(state.changedAfter(durability.durableSeq));
+  leases.clear();
+  state.voidAll(durability.lastSeq);
+  forgetAllSlots(forgetting).catch(() => undefined); // It never rejects.
+}

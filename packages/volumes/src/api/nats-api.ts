@@ -1,0 +1,86 @@
+/**
+ * The verbs as NATS requests, and the events on the subject `ebs.events`.
+ *
+ * Gateways are one queue group, so one of them answers each request. The connection comes back by
+ * itself after the NATS server was away.
+ */
+import { CfsError } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import type { Msg, NatsConnection } from "@nats-io/transport-node";
+import type { VolumeEvent, VolumeEvents } from "../volume-events.ts";
+import { failureOf, parseRequest } from "./verbs.ts";
+import type { CallVerb, Verb } from "./verbs.ts";
+
+export interface NatsParts {
+  readonly call: CallVerb;
+  readonly events: VolumeEvents;
+  readonly logger: Logger;
+}
+
+const verbBySubject: Readonly<Record<string, Verb>> = {
+  "ebs.createvolume": "create",
+  "ebs.deletevolume": "delete",
+  "ebs.attachvolume": "attach",
+  "ebs.detachvolume": "detach",
+  "ebs.describevolumes": "list",
+  "ebs.mount": "mount",
+  "ebs.unmount": "unmount",
+};
+const runningMax = 1024;
+
+async function connectTo(text: string): Promise<NatsConnection> {
+  const url = URL.parse(text.includes("://") ? text : `nats://${text}`);
+  if (url === null || !["nats:", "tls:"].includes(url.protocol))
+    throw new CfsError("INVALID", "the address of NATS is not valid; expected nats://HOST:PORT or tls://HOST:PORT");
+  const { connect } = await import("@nats-io/transport-node");
+  try {
+    const [user, pass] = [decodeURIComponent(url.username), decodeURIComponent(url.password)];
+    const login = pass !== "" ? { user, pass } : user !== "" ? { token: user } : {};
+    const retry = { maxReconnectAttempts: -1, ignoreAuthErrorAbort: true };
+    return await connect({
+      servers: url.host,
+      name: "cfs gateway nbd",
+      ...retry,
+      ...login,
+      ...(url.protocol === "tls:" ? { tls: {} } : {}),
+    });
+  } catch (cause) {
+    throw new CfsError("UNREACHABLE", `cannot connect to NATS at ${url.host}: ${(cause as Error).message}`, {
+      details: { next: "check the address and the password in --nats" },
+    });
+  }
+}
+
+export async function serveNats({ call, events, logger }: NatsParts, url: string): Promise<AsyncDisposable> {
+  const connection = await connectTo(url);
+  const running = new Set<Promise<void>>();
+  const warn = (reason: unknown): void => logger.warn("a NATS message was not delivered", { reason: CfsError.from(reason).text });
+  const resultOf = async (verb: Verb, message: Msg): Promise<unknown> => {
+    if (running.size >= runningMax) throw new CfsError("AGAIN", "the gateway has too many requests");
+    return call(verb, parseRequest(message.string()));
+  };
+  const answer = (verb: Verb, message: Msg): void => {
+    const work: Promise<void> = resultOf(verb, message)
+      .catch(failureOf)
+      .then((result) => void message.respond(JSON.stringify(result)))
+      .catch(warn)
+      .finally(() => running.delete(work));
+    running.add(work);
+  };
+  const subscriptions = Object.entries(verbBySubject).map(([subject, verb]) =>
+    connection.subscribe(subject, { queue: "cfs", callback: (error, message) => (error === null ? answer(verb, message) : warn(error)) }),
+  );
+  const publish = (event: VolumeEvent): void => {
+    if (!connection.isClosed()) connection.publish("ebs.events", JSON.stringify(event));
+  };
+  events.listeners.add(publish);
+  await connection.flush().catch(warn);
+  return {
+    async [Symbol.asyncDispose]() {
+      for (const subscription of subscriptions) subscription.unsubscribe();
+      await Promise.all(running);
+      events.listeners.delete(publish);
+      await connection.close();
+    },
+  };
+}

@@ -1,0 +1,10 @@
+/** The composition root of `cfs gateway nbd` and `cfs volume`. */
+export type { CallVerb } from "../api/verbs.ts";
+export type { VolumeInfo } from "../volumes.ts";
+export type { StoreChoice } from "./backends.ts";
+export type { Endpoint } from "./listen.ts";
+export { startNbdGateway } from "./nbd-gateway.ts";
+export { clusterTls, directoryTls, writeClientFiles } from "./nbd-tls.ts";
+export { exportVolume, importVolume } from "./transfer.ts";
+export type { TransferOptions } from "./transfer.ts";
+export { reachVolumes } from "./volume-access.ts";

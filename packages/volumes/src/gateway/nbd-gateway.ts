@@ -1,0 +1,79 @@
+/** The parts of `cfs gateway nbd`, in the order in which they start. They stop in reverse. */
+import { chmodSync } from "node:fs";
+import type { Logger } from "@cfs/core";
+import { pollBeforeSleep } from "@cfs/native";
+import { httpApi } from "../api/http-api.ts";
+import { serveNats } from "../api/nats-api.ts";
+import { volumeVerbs } from "../api/verbs.ts";
+import type { CallVerb } from "../api/verbs.ts";
+import { Exports } from "../exports.ts";
+import type { NbdSecurity } from "../nbd/connection.ts";
+import { NbdServer } from "../nbd/nbd-server.ts";
+import { VolumeEvents } from "../volume-events.ts";
+import type { Volumes } from "../volumes.ts";
+import type { StoreChoice } from "./backends.ts";
+import { endpointText, listen, nbdUri } from "./listen.ts";
+import type { Endpoint } from "./listen.ts";
+import { openPatiently } from "./open-when-free.ts";
+import { socketOf } from "./volume-directory.ts";
+
+export interface NbdGatewayOptions {
+  readonly store: StoreChoice;
+  /** At least one. The verb `mount` names the first. */
+  readonly endpoints: readonly Endpoint[];
+  /** For TCP. A Unix socket has its permissions instead. */
+  readonly security: NbdSecurity | null;
+  readonly api: Endpoint | null;
+  readonly natsUrl: string | null;
+  readonly signal: AbortSignal;
+}
+
+export interface RunningGateway {
+  readonly location: string;
+  readonly uris: readonly string[];
+  readonly api: string | null;
+}
+
+/** Longer than a fast disk needs for a request. */
+const pollMicros = 300;
+
+export function serveNbd(stack: AsyncDisposableStack, volumes: Volumes): NbdServer {
+  const exports = stack.adopt(new Exports(volumes), (opened) => opened.close());
+  return stack.adopt(new NbdServer({ ...volumes.catalog.parts, exports }), (server) => server.close());
+}
+
+/** `stack` stops the gateway. */
+export async function startNbdGateway(stack: AsyncDisposableStack, logger: Logger, options: NbdGatewayOptions): Promise<RunningGateway> {
+  const { store, endpoints, security, api, natsUrl, signal } = options;
+  const volumes = await openPatiently(stack, logger, store, signal);
+  const nbd = serveNbd(stack, volumes);
+  for (const endpoint of endpoints) await listen(nbd.newListener("path" in endpoint ? null : security), endpoint, logger);
+  const events = stack.adopt(await VolumeEvents.open(volumes.catalog), (opened) => opened.close());
+  const serveApi = async (endpoint: Endpoint, call: CallVerb): Promise<void> => {
+    await listen(
+      stack.adopt(httpApi(call, events), (server) => server.close().closeAllConnections()),
+      endpoint,
+      logger,
+    );
+  };
+  const call = volumeVerbs(volumes, (exportName) => nbdUri(endpoints[0] as Endpoint, exportName, security !== null));
+  if (api !== null) await serveApi(api, call);
+  if (natsUrl !== null) stack.use(await serveNats({ call, events, logger }, natsUrl));
+  if ("directory" in store) {
+    const [ownNbd, ownApi] = [socketOf(store.directory, "nbd"), socketOf(store.directory, "api")];
+    if (!endpoints.map(endpointText).includes(ownNbd.path)) await listen(nbd.newListener(null), ownNbd, logger);
+    if (api === null || endpointText(api) !== ownApi.path)
+      await serveApi(
+        ownApi,
+        volumeVerbs(volumes, (name) => nbdUri(ownNbd, name)),
+      );
+    for (const { path } of [ownNbd, ownApi]) chmodSync(path, 0o600);
+  }
+  // The nodes of a cluster take longer, and may need the core.
+  if (!("server" in store)) pollBeforeSleep(pollMicros);
+  return {
+    location: volumes.catalog.parts.backend.location,
+    uris: endpoints.map((endpoint) => nbdUri(endpoint, "VOLUME", security !== null)),
+    api: api === null ? null : endpointText(api),
+  };
+}

@@ -1,0 +1,66 @@
+/** How `cfs volume` reaches volumes: by itself, or through the API of the gateway that has them. */
+import { once } from "node:events";
+import { mkdtempSync, rmSync } from "node:fs";
+import { request } from "node:http";
+import type { IncomingMessage } from "node:http";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { json } from "node:stream/consumers";
+import { CfsError } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import { volumeVerbs } from "../api/verbs.ts";
+import type { CallVerb, Failure } from "../api/verbs.ts";
+import type { StoreChoice } from "./backends.ts";
+import { endpointText, listen, nbdUri } from "./listen.ts";
+import type { Endpoint } from "./listen.ts";
+import { serveNbd } from "./nbd-gateway.ts";
+import { openWhenFree } from "./open-when-free.ts";
+import { socketOf } from "./volume-directory.ts";
+import type { DirectoryChoice } from "./volume-directory.ts";
+
+function throughApi(endpoint: Endpoint, signal: AbortSignal): CallVerb {
+  const target = "path" in endpoint ? { socketPath: endpoint.path } : endpoint;
+  return async (verb, fields) => {
+    let result: Partial<Failure>;
+    try {
+      const sent = request({ ...target, signal, agent: false, method: "POST", path: `/v1/${verb}` }).end(JSON.stringify(fields));
+      const [response] = (await once(sent, "response")) as [IncomingMessage];
+      result = (await json(response)) as Partial<Failure>;
+    } catch (cause) {
+      signal.throwIfAborted();
+      throw new CfsError(
+        "UNREACHABLE",
+        `the API of the gateway at ${endpointText(endpoint)} does not answer (${(cause as Error).message})`,
+        {
+          details: { next: "check that cfs gateway nbd runs, and compare its --api" },
+        },
+      );
+    }
+    if (result.error === undefined) return result as never;
+    const { code, message, next } = result.error;
+    throw new CfsError(code, message, { details: next === undefined ? {} : { next } });
+  };
+}
+
+/** `stack` closes all that this opens. */
+export async function reachVolumes(
+  stack: AsyncDisposableStack,
+  logger: Logger,
+  choice: StoreChoice | { readonly api: Endpoint },
+  signal: AbortSignal,
+): Promise<CallVerb> {
+  if ("api" in choice) return throughApi(choice.api, signal);
+  const volumes = await openWhenFree(stack, logger, choice, signal);
+  if (volumes instanceof Error) return throughApi(socketOf((choice as DirectoryChoice).directory, "api"), signal);
+  let socket: Endpoint | null = null;
+  const call = volumeVerbs(volumes, (exportName) => nbdUri(socket as Endpoint, exportName));
+  return async (verb, fields) => {
+    // Import and export need a gateway, so this process becomes one for itself.
+    if (verb === "locate" && socket === null) {
+      const directory = stack.adopt(mkdtempSync(join(tmpdir(), "cfs-nbd-")), (path) => rmSync(path, { recursive: true, force: true }));
+      socket = socketOf(directory, "nbd");
+      await listen(serveNbd(stack, volumes).newListener(null), socket, logger);
+    }
+    return call(verb, fields);
+  };
+}

@@ -1,0 +1,47 @@
+/**
+ * The folders of some packages are layers too: no chain of imports may lead from one of them back
+ * to it. The linter sees only circles of files, and none through types.
+ */
+import { dirname, join } from "node:path";
+import { folderOf, importsOf } from "./arrows.ts";
+import { type Finding, isTestFile, type Project } from "./project.ts";
+
+const layeredPackages: readonly string[] = ["server"];
+
+interface Edge {
+  readonly from: string;
+  readonly to: string;
+  readonly path: string;
+  readonly start: number;
+}
+
+function edgesOf(project: Project, name: string): readonly Edge[] {
+  return project.scripts
+    .filter(({ path }) => path.startsWith(`packages/${name}/src/`) && !isTestFile(path))
+    .flatMap(({ path }) =>
+      importsOf(project, path)
+        .filter(({ specifier }) => specifier.startsWith("."))
+        .map(({ specifier, start }) => ({ from: folderOf(path), to: folderOf(join(dirname(path), specifier)), path, start })),
+    )
+    .filter(({ from, to }) => from !== to);
+}
+
+function reaches(edges: readonly Edge[], start: string, goal: string): boolean {
+  // The loop also visits what it adds.
+  const reached = new Set([start]);
+  for (const folder of reached) for (const { from, to } of edges) if (from === folder) reached.add(to);
+  return reached.has(goal);
+}
+
+export function circleRule(project: Project): readonly Finding[] {
+  return layeredPackages.flatMap((name) => {
+    const edges = edgesOf(project, name);
+    return edges
+      .filter(({ from, to }) => reaches(edges, to, from))
+      .map(({ from, to, path, start }) => ({
+        path,
+        line: project.lineOf(path, start),
+        message: `this import of ${join("src", to)}/ is part of a circle that leads back to ${join("src", from)}/`,
+      }));
+  });
+}
