@@ -9,7 +9,7 @@
  * Invariant: nobody serves in an epoch before all earlier epochs have lost all shards. Nothing here
  * is stored, and no timeout decides about safety.
  */
-import { CfsError, Periodic, waitAtMost } from "@cfs/core";
+import { CfsError, pause, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { clientsOf, epochsPerTerm, firstGroup } from "@cfs/engine";
 import type { Replicas, Roster } from "@cfs/engine";
@@ -115,7 +115,7 @@ export class Coordinator {
       const { text } = CfsError.from(reason);
       if (text !== this.problem && !this.#isClosed) logger.warn("the nodes do not serve yet", { reason: text });
       this.problem = text;
-      await new Promise<void>((resolve) => void clock.after(retryMs, resolve));
+      await pause(clock, retryMs);
     }
   }
 

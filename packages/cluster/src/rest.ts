@@ -1,4 +1,5 @@
 /** The time for which a node serves no shard. It doubles when the node fails again soon. */
+import { BackOff } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 
 const restMaxMs = 600_000;
@@ -7,13 +8,12 @@ const provenMs = 20_000;
 
 export class Rest {
   readonly #clock: Pick<Clock, "monotonicMs">;
-  readonly #shortestMs: number;
-  #lengthMs = 0;
+  readonly #lengths: BackOff;
   #untilMs = Number.NEGATIVE_INFINITY;
 
   constructor(clock: Pick<Clock, "monotonicMs">, shortestMs: number) {
     this.#clock = clock;
-    this.#shortestMs = shortestMs;
+    this.#lengths = new BackOff(shortestMs, restMaxMs);
   }
 
   get isOn(): boolean {
@@ -23,7 +23,7 @@ export class Rest {
   begin(): void {
     if (this.isOn) return;
     const nowMs = this.#clock.monotonicMs();
-    this.#lengthMs = nowMs - this.#untilMs > provenMs ? this.#shortestMs : Math.min(2 * this.#lengthMs, restMaxMs);
-    this.#untilMs = nowMs + this.#lengthMs;
+    if (nowMs - this.#untilMs > provenMs) this.#lengths.reset();
+    this.#untilMs = nowMs + this.#lengths.next();
   }
 }

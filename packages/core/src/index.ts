@@ -41,4 +41,6 @@ export type {
   WantedLease,
 } from "./lease.ts";
 export type { NamesMark, NewNamesAnswer } from "./new-names.ts";
-export { stopStep, waitAtMost } from "./wait-at-most.ts";
+export { pause, stopStep, waitAtMost } from "./waits.ts";
+export { BackOff } from "./back-off.ts";
+export { inParallel, slicesOf } from "./in-parallel.ts";

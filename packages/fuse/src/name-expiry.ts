@@ -8,6 +8,7 @@
  * Invariant: after `expire` has resolved, no new path walk uses one of its names without asking.
  * `expire` waits for no request.
  */
+import { pause } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import type { Invalidator } from "./invalidate.ts";
 import type { NameRecord, NameTable } from "./name-table.ts";
@@ -141,7 +142,7 @@ export class NameExpiry {
       waitMs = Math.max(waitMs, sentMs + settleMs - nowMs);
       clock.after(repeatMs, () => void invalidator.invalidate({ kind: "entry", parent, name }).catch(() => undefined)); // It never rejects.
     }
-    if (waitMs > 0) await new Promise<void>((resolve) => clock.after(waitMs, resolve));
+    if (waitMs > 0) await pause(clock, waitMs);
   }
 
   #dropOldReplies(beforeMs: number): void {

@@ -5,7 +5,7 @@
  * Invariants: proposals are applied in the order of the calls; what a promise has resolved for is
  * durable, and `state` shows it.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber } from "@cfs/core";
 import { isLocked, payloadKey } from "@cfs/namespace";
 import type { Command, KvSnapshot, KvState, Outcome } from "@cfs/namespace";
@@ -220,7 +220,7 @@ export class Shard {
     const { driver, clock } = this.#parts;
     while (!this.#isClosed && driver.broken === null && !driver.hasRoom(this.id, payloadBytes)) {
       driver.compact(this.id);
-      await new Promise<void>((resolve) => clock.after(this.#options.roomIntervalMs, resolve));
+      await pause(clock, this.#options.roomIntervalMs);
     }
   }
 

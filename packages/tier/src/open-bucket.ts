@@ -1,8 +1,7 @@
 /** The bucket at an address, and the checks of who owns it. */
-import { CfsError } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
 import type { Clock, Random } from "@cfs/core";
 import { S3Store } from "@cfs/object-store";
-import { pause } from "./bucket/breaker.ts";
 import { Bucket } from "./bucket/bucket.ts";
 import { mustBeFree, readOwner, writeLeaseMs, writeOwner } from "./bucket/owner.ts";
 import type { BucketAddress } from "./settings.ts";

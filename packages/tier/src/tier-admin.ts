@@ -1,16 +1,15 @@
 /** What operators ask of the tier: `cfs admin tier`, `cfs admin drill` and `cfs warmup`. */
 import type { TierSetRequest } from "@cfs/api";
-import { CfsError, formatBytes, rootInode } from "@cfs/core";
+import { CfsError, formatBytes, inParallel, pause, rootInode } from "@cfs/core";
 import type { Name, SegmentId } from "@cfs/core";
 import { filesIn, heldFiles } from "@cfs/engine";
 import { rulesWithTier } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
-import { pause } from "./bucket/breaker.ts";
 import type { TierOptions } from "./bucket/catalog.ts";
 import { rotatedKeys } from "./bucket/keyring.ts";
 import { claim, writeOwner } from "./bucket/owner.ts";
 import { takeBack } from "./data/take-back.ts";
-import { beginPhase, eachAtOnce } from "./job.ts";
+import { beginPhase } from "./job.ts";
 import type { Job } from "./job.ts";
 import { mustOwn, openBucket } from "./open-bucket.ts";
 import type { BucketAddress } from "./settings.ts";
@@ -78,7 +77,7 @@ export class TierAdmin {
       throw new CfsError("NOT_SUPPORTED", "the file system still uses the rules of a release without an S3 tier", {
         details: { next: "upgrade and start all servers, then run: cfs admin tier set" },
       });
-    await eachAtOnce(host.parts.engine.shards.team.nodes, 8, (node) =>
+    await inParallel(host.parts.engine.shards.team.nodes, 8, (node) =>
       host
         .callsOf(node)
         .tierCheck(address)
@@ -181,7 +180,7 @@ export class TierAdmin {
         if (failures.size < failuresMax) failures.set(id, CfsError.from(reason).text);
         return true;
       });
-    await eachAtOnce(segments, recallsAtOnce, async ({ id, segmentBytes }) => {
+    await inParallel(segments, recallsAtOnce, async ({ id, segmentBytes }) => {
       for (let waitCount = 0; !job.signal.aborted && !(await recall(id)); waitCount++) {
         if (waitCount === (isEvicting ? 60 : 4)) throw full;
         await pause(tier.clock, 500);

@@ -1,12 +1,11 @@
 /** What the parts of the tier on one node share. */
-import { CfsError } from "@cfs/core";
+import { CfsError, inParallel, slicesOf } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
 import { computeCapacity } from "@cfs/drives";
 import type { CapacityReport } from "@cfs/drives";
 import type { Engine } from "@cfs/engine";
 import type { TierChange } from "@cfs/namespace";
 import type { Bucket } from "./bucket/bucket.ts";
-import { eachAtOnce, slicesOf } from "./job.ts";
 import { leaseLeftMs, Ownership } from "./ownership.ts";
 import type { TierSettings } from "./settings.ts";
 import type { TierHostParts } from "./tier-host.ts";
@@ -97,7 +96,7 @@ export class TierContext {
 
   /** Sends each change to the shard of its segment. */
   commit(all: readonly SegmentChange[]): Promise<void> {
-    return eachAtOnce(
+    return inParallel(
       Map.groupBy(all, ({ segment }) => this.engine.shards.ofSegment(segment)),
       32,
       async ([shard, own]) => {

@@ -1,11 +1,11 @@
 /** What only the coordinator does for the tier: sets, policies, garbage, drills and the status. */
 import type { TierStatus } from "@cfs/api";
-import { CfsError, formatBytes, formatDuration, Periodic, Serial, waitAtMost } from "@cfs/core";
+import { CfsError, formatBytes, formatDuration, inParallel, Periodic, Serial, waitAtMost } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
 import { Collector } from "./data/collector.ts";
 import { noHoldings } from "./data/inventory.ts";
-import { eachAtOnce, newProgress } from "./job.ts";
+import { newProgress } from "./job.ts";
 import type { Job } from "./job.ts";
 import { runDrill } from "./recovery/drill.ts";
 import { SetKeeper } from "./recovery/set-keeper.ts";
@@ -64,7 +64,7 @@ export class TierLead {
       }),
       every(1_000, "following user.cfs.tier", () => this.#walkPolicies()),
       every(1_000, "fetching pinned files", () =>
-        eachAtOnce(this.#pinnedInBucket.splice(0), 16, (id) => this.recall(id, fullness.recallEnds)),
+        inParallel(this.#pinnedInBucket.splice(0), 16, (id) => this.recall(id, fullness.recallEnds)),
       ),
       every(1_000, "tidying the bucket", () => this.#collect()),
       every(1_000, "a drill", () => this.#drillIfDue()),

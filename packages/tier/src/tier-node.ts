@@ -2,7 +2,7 @@
  * The tier on one node in one epoch. It uploads, evicts and fetches for the shards that this node
  * leads, and answers the calls of the coordinator.
  */
-import { Periodic, waitAtMost } from "@cfs/core";
+import { inParallel, Periodic, slicesOf, waitAtMost } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Called } from "@cfs/engine";
 import { parseNumberKey, shardOf, shardOfSegment } from "@cfs/namespace";
@@ -17,7 +17,6 @@ import { Evictor } from "./data/evictor.ts";
 import { Inventory } from "./data/inventory.ts";
 import type { BlobUse, Holdings } from "./data/inventory.ts";
 import { Uploader } from "./data/uploader.ts";
-import { eachAtOnce, slicesOf } from "./job.ts";
 import { openBucket } from "./open-bucket.ts";
 import { digestOf } from "./recovery/drill.ts";
 import type { Sample } from "./recovery/drill.ts";
@@ -213,7 +212,7 @@ export class TierNode {
     for (const slice of slicesOf(ids, 64)) await this.#uploader.upload(slice, { isDue, check: () => this.tier.mustBeActive() });
     // A segment that is thin itself comes back to the drives, where the compactor finds it.
     const thin = await this.#inventory.find((segment) => isEvicted(segment) && shards.ofSegment(segment.id).state.isCandidate(segment.id));
-    await eachAtOnce(thin.slice(0, thinSegmentsMax), 4, ({ id }) => this.cold.recall(id, fullness.evictionBegins));
+    await inParallel(thin.slice(0, thinSegmentsMax), 4, ({ id }) => this.cold.recall(id, fullness.evictionBegins));
   }
 
   follow(settings: TierSettings): void {

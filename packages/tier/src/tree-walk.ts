@@ -1,10 +1,9 @@
 /** Finds the segments of a file or a tree, over the shards of all nodes. */
+import { inParallel, pause } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import { listDirectory, parseXattrKey, policyName, policyOf, shardOf } from "@cfs/namespace";
 import type { KvWrite, TierPolicy } from "@cfs/namespace";
-import { pause } from "./bucket/breaker.ts";
 import { segmentsOf } from "./data/segment-ages.ts";
-import { eachAtOnce } from "./job.ts";
 import type { Job } from "./job.ts";
 import { recordPages } from "./recovery/record-pages.ts";
 import type { TierContext } from "./tier-context.ts";
@@ -58,7 +57,7 @@ export async function segmentsBelow(node: TierNode, root: InodeNumber, isForPoli
   const segments = new Map<SegmentId, number>();
   for (const open: Visit["next"] = [[root, 0]]; open.length > 0;) {
     job.signal.throwIfAborted();
-    await eachAtOnce(open.splice(-8), 8, async ([ino, cookie]) => {
+    await inParallel(open.splice(-8), 8, async ([ino, cookie]) => {
       const found = await node.ofInode(ino).tierVisit(ino, cookie, isForPolicy ? root : null);
       for (const [id, evictedBytes] of found.segments) segments.set(id, evictedBytes);
       open.push(...found.next);

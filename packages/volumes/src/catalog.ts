@@ -4,7 +4,7 @@
  * Invariant: a record names an image before the image exists, and until it is gone. So a crash
  * never leaves space that nobody can free.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import type { Backend } from "./backend.ts";
 import { checkName, recordFormat, recordLimits, writerClaim } from "./volume-record.ts";
@@ -58,7 +58,7 @@ export class Catalog {
   async inSteps<T, R>(items: readonly T[], work: (item: T) => Promise<R>): Promise<R[]> {
     const results: R[] = [];
     for (let at = 0; at < items.length; at += volumesPerStep) {
-      if (at > 0) await new Promise<void>((resolve) => void this.parts.clock.after(0, resolve));
+      if (at > 0) await pause(this.parts.clock, 0);
       results.push(...(await Promise.all(items.slice(at, at + volumesPerStep).map(work))));
     }
     return results;
@@ -109,7 +109,7 @@ export class Catalog {
     const endMs = clock.monotonicMs() + leavingMs;
     while (await backend.isClaimed(key)) {
       if (clock.monotonicMs() > endMs) return true;
-      await new Promise<void>((resolve) => void clock.after(leavingPollMs, resolve));
+      await pause(clock, leavingPollMs);
     }
     return false;
   }

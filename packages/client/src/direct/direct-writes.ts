@@ -5,7 +5,7 @@
  * Invariant: this is only a shortcut. The session keeps each write until it is durable, and sends
  * it to the serving node if anything fails here.
  */
-import { CfsError } from "@cfs/core";
+import { BackOff, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { packSegment } from "@cfs/native";
 import type { PayloadPool } from "@cfs/rpc";
@@ -56,7 +56,7 @@ export class DirectWrites implements SegmentSender {
   readonly #links: BlockLinks;
   readonly #packer: NativePacker;
   readonly #budget = new ByteBudget(busyBytesMax);
-  #restMs = restMsMin;
+  readonly #rests = new BackOff(restMsMin, restMsMax);
   #restEndsMs = Number.NEGATIVE_INFINITY;
   #lastReason = "";
   /** Since the start of the mount. */
@@ -136,9 +136,8 @@ export class DirectWrites implements SegmentSender {
   #rest({ message: reason }: CfsError): void {
     const { clock, logger } = this.#parts;
     if (this.#isResting) return;
-    const isAgain = clock.monotonicMs() < this.#restEndsMs + calmMs;
-    this.#restMs = isAgain ? Math.min(2 * this.#restMs, restMsMax) : restMsMin;
-    this.#restEndsMs = clock.monotonicMs() + this.#restMs;
+    if (clock.monotonicMs() >= this.#restEndsMs + calmMs) this.#rests.reset();
+    this.#restEndsMs = clock.monotonicMs() + this.#rests.next();
     if (reason !== this.#lastReason) logger.info("large writes go through the serving node for a while", { reason });
     this.#lastReason = reason;
   }

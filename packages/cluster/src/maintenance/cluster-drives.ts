@@ -8,7 +8,7 @@
  */
 import { maintenanceService } from "@cfs/api";
 import type { Drive } from "@cfs/api";
-import { CfsError, Periodic } from "@cfs/core";
+import { CfsError, pause, Periodic } from "@cfs/core";
 import type { Clock, ErrorCode, Logger, Serial } from "@cfs/core";
 import type { DriveSet, Member, NodeCalls } from "@cfs/drives";
 import { blankDrive, driveName, memberNamed, takesData } from "@cfs/drives";
@@ -147,7 +147,7 @@ export class ClusterDrives {
     await Promise.all([engine.table.follow(), reports.ask(node)]);
     // Another node shows its new drive with its next sign of life.
     for (let look = 0; look < arrivalLooks && !engine.segments.isHere(record.index); look++) {
-      await new Promise<void>((resolve) => void this.#parts.clock.after(lookMs, resolve));
+      await pause(this.#parts.clock, lookMs);
     }
     await engine.capacity.refresh();
     return this.#member(record);

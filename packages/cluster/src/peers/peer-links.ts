@@ -5,7 +5,7 @@
  * node does not take in time is dropped. A stream that breaks is opened again, with longer and
  * longer pauses.
  */
-import { CfsError } from "@cfs/core";
+import { BackOff, CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { decodePeerBatch } from "@cfs/replication";
 import type { PeerId, PeerItem, Peers } from "@cfs/replication";
@@ -232,7 +232,7 @@ class PeerLink {
 
   async #run(): Promise<void> {
     const { signal } = this.#stop;
-    let pauseMs = pauseMinMs;
+    const pauses = new BackOff(pauseMinMs, pauseMaxMs);
     let isTold = false;
     while (!signal.aborted) {
       try {
@@ -241,7 +241,7 @@ class PeerLink {
           service: "Raft",
           signal,
         });
-        pauseMs = pauseMinMs;
+        pauses.reset();
         isTold = false;
         await this.#use(connection);
       } catch (reason) {
@@ -251,8 +251,7 @@ class PeerLink {
       }
       if (signal.aborted) return;
       this.#onLink(false);
-      await this.#pause(pauseMs);
-      pauseMs = Math.min(2 * pauseMs, pauseMaxMs);
+      await this.#pause(pauses.next());
     }
   }
 

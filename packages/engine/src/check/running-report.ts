@@ -3,6 +3,7 @@
  *
  * When the reader goes away the work is told by its signal and waited for, so nothing goes on unheard.
  */
+import { waitAtMost } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 
 export const reportIntervalMs = 500;
@@ -24,7 +25,7 @@ export async function* reportWhile<Report>(
   );
   try {
     while (!isSettled) {
-      await waitFor(clock, settled);
+      await waitAtMost(clock, reportIntervalMs, settled);
       if (!isSettled) yield report(false);
     }
     await running;
@@ -33,13 +34,4 @@ export async function* reportWhile<Report>(
     stop.abort();
     await settled;
   }
-}
-
-async function waitFor(clock: Clock, settled: Promise<void>): Promise<void> {
-  let cancel = (): void => undefined;
-  const tick = new Promise<void>((resolve) => {
-    cancel = clock.after(reportIntervalMs, resolve);
-  });
-  await Promise.race([settled, tick]);
-  cancel();
 }

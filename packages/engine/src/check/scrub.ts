@@ -7,7 +7,7 @@
  * foreground keeps its drives.
  */
 import type { ScrubProgress, ScrubRequest } from "@cfs/api";
-import { CfsError } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
 import { nameOfMember } from "@cfs/drives";
 import type { NamedMember } from "@cfs/drives";
@@ -124,9 +124,7 @@ class ScrubRun {
     for (;;) {
       const aheadMs = (this.bytesChecked * 1000) / bytesPerSecondMax - (clock.monotonicMs() - this.#startedMs);
       if (aheadMs <= 0 || signal.aborted) return;
-      await new Promise<void>((resolve) => {
-        clock.after(Math.min(aheadMs, 500), resolve);
-      });
+      await pause(clock, Math.min(aheadMs, 500));
     }
   }
 

@@ -9,7 +9,7 @@
  * A write whose payload cannot be read waits aside, and is tried again later.
  * When it runs: see pack-pace.ts.
  */
-import { allEnded } from "@cfs/core";
+import { allEnded, pause } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { locate } from "@cfs/namespace";
 import type { ExtentSource, KvState, Swap } from "@cfs/namespace";
@@ -176,8 +176,7 @@ export class Packer {
     } catch (reason) {
       queue.putBack(items);
       // A close does not wait for the whole pause: this node may have to serve again.
-      for (let waitedMs = 0; waitedMs < retryMs && !this.#isClosed; waitedMs += retryStepMs)
-        await new Promise<void>((resolve) => void this.#parts.clock.after(retryStepMs, resolve));
+      for (let waitedMs = 0; waitedMs < retryMs && !this.#isClosed; waitedMs += retryStepMs) await pause(this.#parts.clock, retryStepMs);
       throw reason;
     }
   }

@@ -9,7 +9,7 @@
  * its error is reported only after the log has stored an entry, which proves that this server goes
  * on.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
 import type { FileRange, FileReader } from "@cfs/session/server";
 
@@ -45,7 +45,7 @@ export class PatientReader implements FileReader {
       const { code } = CfsError.from(reason);
       if (code === "STALE_HANDLE" || isClosed()) throw reason;
       if (!wasAway && !isNodeAway() && (await this.#isFinal(ino))) throw reason;
-      await new Promise<void>((resolve) => void clock.after(retryMs, resolve));
+      await pause(clock, retryMs);
       return this.read(ino, offsetBytes, lengthBytes);
     });
   }

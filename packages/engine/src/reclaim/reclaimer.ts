@@ -9,7 +9,7 @@
  * What is to be done stands in the state (orphan, zombie and candidate records), so nothing is
  * forgotten over a restart.
  */
-import { Periodic } from "@cfs/core";
+import { inParallel, Periodic } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { listCandidates, listOrphans, listZombies } from "@cfs/namespace";
 import type { Command, Segment } from "@cfs/namespace";
@@ -115,9 +115,7 @@ export class Reclaimer {
    */
   async endSession(clientId: ClientId): Promise<void> {
     const used = this.#parts.shards.list.filter(({ id, state }) => id === firstGroup || state.session(clientId) !== null);
-    for (let begin = 0; begin < used.length; begin += shardsInParallel) {
-      await Promise.all(used.slice(begin, begin + shardsInParallel).map((shard) => this.#endSessionIn(shard, clientId)));
-    }
+    await inParallel(used, shardsInParallel, (shard) => this.#endSessionIn(shard, clientId));
   }
 
   /**
@@ -180,9 +178,7 @@ export class Reclaimer {
       if (since === undefined) this.#deadSince.set(id, now);
       else if (now - since >= this.#options.graceMs) due.push(segment);
     }
-    for (let begin = 0; begin < due.length && !this.#isClosed; begin += segmentsInParallel) {
-      await Promise.all(due.slice(begin, begin + segmentsInParallel).map((segment) => this.#dropSegment(shard, segment)));
-    }
+    await inParallel(due, segmentsInParallel, async (segment) => (this.#isClosed ? undefined : this.#dropSegment(shard, segment)));
     if (!this.#isClosed && thin.length > 0) await this.#parts.compact(thin);
     return page.length;
   }

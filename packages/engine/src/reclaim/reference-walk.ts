@@ -10,7 +10,7 @@
  * is used: swaps hold only where the extent is still the same, and segment-proof.ts says why a
  * segment that was found nowhere stays so.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
 import { listRegions, regionBytes } from "@cfs/namespace";
 import type { KvState, ListedRegion } from "@cfs/namespace";
@@ -143,7 +143,7 @@ export class ReferenceWalk {
         const last: ListedRegion | undefined = page.at(-1);
         if (page.length < regionsPerPage || last === undefined) break;
         after = last;
-        await new Promise<void>((resolve) => void clock.after(Math.ceil(clock.monotonicMs() - begunMs), resolve));
+        await pause(clock, Math.ceil(clock.monotonicMs() - begunMs));
       }
     }
   }

@@ -11,7 +11,7 @@
  * that is free: two fragments on one drive are lost together. Where that is so already, the second
  * one moves.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { SegmentStore } from "@cfs/storage";
@@ -205,9 +205,7 @@ export class Repairer {
       const error = CfsError.from(reason);
       task.attempts++;
       if (task.attempts < attemptsMax) {
-        await new Promise<void>((resolve) => {
-          this.#parts.clock.after(200 * task.attempts, resolve);
-        });
+        await pause(this.#parts.clock, 200 * task.attempts);
         this.#queue.set(key, task);
         return;
       }

@@ -4,7 +4,7 @@
  * A node takes over the shards that the roster of an epoch gives to it (`lead`), and other leaders
  * give way to it.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { crc32c } from "@cfs/native";
 import { ChangedKeys, MultiRaft, NamespaceMachine } from "@cfs/replication";
@@ -364,11 +364,9 @@ class Roles {
   }
 
   async changed(clock: Clock, timeoutMs: number): Promise<void> {
-    const late = Promise.withResolvers<void>();
-    const cancel = clock.after(timeoutMs, late.resolve);
-    this.#waiting.add(late.resolve);
-    await late.promise;
-    this.#waiting.delete(late.resolve);
-    cancel();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    this.#waiting.add(resolve);
+    await waitAtMost(clock, timeoutMs, promise);
+    this.#waiting.delete(resolve);
   }
 }

@@ -3,7 +3,7 @@
  *
  * Invariant: a call reaches only a node that is in the same epoch. It fails when the epoch is over.
  */
-import { assert, CfsError } from "@cfs/core";
+import { assert, BackOff, CfsError, pause } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 
 export interface Roster {
@@ -114,14 +114,14 @@ export class Team {
   }
 
   async #insist(node: number, name: string, args: readonly unknown[]): Promise<unknown> {
-    for (let pauseMs = retryMs; ; pauseMs = Math.min(2 * pauseMs, retryMaxMs)) {
+    for (const pauses = new BackOff(retryMs, retryMaxMs); ;) {
       try {
         return await this.#call(node, name, args);
       } catch (reason) {
         this.mustLast();
         if (!isPassing(reason)) throw reason;
       }
-      await new Promise<void>((resolve) => void this.#clock.after(pauseMs, resolve));
+      await pause(this.#clock, pauses.next());
     }
   }
 

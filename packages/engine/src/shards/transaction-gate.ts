@@ -5,6 +5,7 @@
  * of them in one turn. So new ones wait there, and those under way come to their end. Commands
  * inside one shard go on: they change nothing that two shards have to agree on.
  */
+import { pause } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { KvSnapshot } from "@cfs/namespace";
 import type { Shard, ShardAccess } from "@cfs/replication";
@@ -50,7 +51,7 @@ export class TransactionGate {
   /** Closes the gate, and resolves when this node has no transaction, or the gate is open again. */
   async quiet(): Promise<void> {
     this.#opened ??= Promise.withResolvers();
-    while (this.#opened !== null && !this.#isQuiet) await new Promise<void>((resolve) => void this.#parts.clock.after(lookMs, resolve));
+    while (this.#opened !== null && !this.#isQuiet) await pause(this.#parts.clock, lookMs);
   }
 
   open(): void {

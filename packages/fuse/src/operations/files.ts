@@ -1,5 +1,5 @@
 /** Operations on open files: open, create, read, write, sync, space, copy. */
-import { CfsError, type InodeNumber } from "@cfs/core";
+import { CfsError, type InodeNumber, waitAtMost } from "@cfs/core";
 import type { Awaitable, Caller, Entry, OpenFile, ReadResult, WriteOptions } from "@cfs/vfs";
 import { AwaitedChange } from "../awaited-change.ts";
 import { undoNothing, Wait, type Context, type Operation, type ReplyWith, type Undo } from "../context.ts";
@@ -153,11 +153,8 @@ const dropMsMax = 100;
 async function dropAppendedPages(context: Context, ino: InodeNumber, offsetBytes: number, writing: Awaitable<number>): Promise<number> {
   const count = await writing;
   const lengthBytes = count - ((offsetBytes + count) % pageBytes);
-  if (lengthBytes >= pageBytes) {
-    const late = Promise.withResolvers<void>();
-    const cancel = context.clock.after(dropMsMax, late.resolve);
-    await Promise.race([context.invalidate({ kind: "pages", ino, offsetBytes, lengthBytes }), late.promise]).finally(cancel);
-  }
+  if (lengthBytes >= pageBytes)
+    await waitAtMost(context.clock, dropMsMax, context.invalidate({ kind: "pages", ino, offsetBytes, lengthBytes }));
   context.invalidate({ kind: "pages", ino, offsetBytes, lengthBytes: 0 }).catch(() => undefined); // It never rejects.
   return count;
 }

@@ -4,12 +4,11 @@
  *
  * Invariant: a file that moves keeps its old body until one commit has the complete new one.
  */
-import { Serial } from "@cfs/core";
+import { inParallel, Serial } from "@cfs/core";
 import { quickError } from "@cfs/vfs/rules";
 import type { Body } from "../catalog/body.ts";
 import type { Item } from "../catalog/tree.ts";
 import type { Drive } from "../drives/drive.ts";
-import { inParallel } from "../in-parallel.ts";
 import type { Commits } from "../parity/commits.ts";
 import type { Store } from "../store.ts";
 import type { BlockReader } from "./block-reader.ts";

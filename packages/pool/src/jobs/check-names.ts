@@ -6,11 +6,11 @@
  */
 import type { BigIntStats } from "node:fs";
 import { lstat, readdir } from "node:fs/promises";
+import { inParallel } from "@cfs/core";
 import { bodiesDirectory, type Body, ownDirectory } from "../catalog/body.ts";
 import type { Item } from "../catalog/tree.ts";
 import { contentPaths } from "../config.ts";
 import type { Drive } from "../drives/drive.ts";
-import { inParallel } from "../in-parallel.ts";
 import { bytePath, childPath, pathBelow, shownPath } from "../paths.ts";
 import type { Pool } from "../pool.ts";
 import type { Store } from "../store.ts";

@@ -2,12 +2,11 @@
  * Moves all files of a drive to the others, and takes it out of the pool. The drive may be missing.
  */
 import { rm } from "node:fs/promises";
-import { CfsError, formatBytes } from "@cfs/core";
+import { CfsError, formatBytes, inParallel } from "@cfs/core";
 import type { Body } from "../catalog/body.ts";
 import { changeDrive, type ConfigChange, contentPaths } from "../config.ts";
 import type { Drive } from "../drives/drive.ts";
 import { removeOwnFiles } from "../drives/own-files.ts";
-import { inParallel } from "../in-parallel.ts";
 import type { Pool } from "../pool.ts";
 import { refusal } from "../refusal.ts";
 import type { Job } from "./job.ts";

@@ -6,14 +6,13 @@
  */
 import type { BigIntStats } from "node:fs";
 import { readlink } from "node:fs/promises";
-import { CfsError, type Name } from "@cfs/core";
+import { CfsError, inParallel, type Name } from "@cfs/core";
 import { type FileKind, fileKinds } from "@cfs/namespace";
 import { FileBatch } from "@cfs/native/files";
 import type { Body } from "../catalog/body.ts";
 import { blankInode, type Item, type Link } from "../catalog/tree.ts";
 import type { Drive } from "../drives/drive.ts";
 import { isAclAlias, typeBits } from "../drives/mirror.ts";
-import { inParallel } from "../in-parallel.ts";
 import { bytePath, pathBelow, shownPath } from "../paths.ts";
 import type { Pool } from "../pool.ts";
 import { mustSucceed, refusal } from "../refusal.ts";

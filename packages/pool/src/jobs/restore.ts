@@ -5,12 +5,11 @@
  * Invariant: the catalog notes progress only after the drive has synced it. So a rebuild can be
  * killed.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, inParallel } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
 import type { Body } from "../catalog/body.ts";
 import type { Stripe } from "../catalog/stripe-format.ts";
 import type { Drive } from "../drives/drive.ts";
-import { inParallel } from "../in-parallel.ts";
 import { syncBodies } from "../parity/data-writer.ts";
 import type { Pool } from "../pool.ts";
 import { mustSucceed, refusal } from "../refusal.ts";

@@ -4,14 +4,13 @@
  * Each block of data and of parity has its own checksum, so a scrub knows which side is wrong. What
  * looks wrong is checked again between two commits before it counts.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, inParallel } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
 import type { Body } from "../catalog/body.ts";
 import type { Piece, Stripe } from "../catalog/stripe-format.ts";
 import type { Drive } from "../drives/drive.ts";
 import { readLabel } from "../drives/label.ts";
 import { keepCopy } from "../drives/own-files.ts";
-import { inParallel } from "../in-parallel.ts";
 import { syncBodies } from "../parity/data-writer.ts";
 import { weighted } from "../parity/parity-writer.ts";
 import { shownPath } from "../paths.ts";

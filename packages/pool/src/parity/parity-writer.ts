@@ -6,11 +6,10 @@
  * pieces.
  * Invariant: this runs before the commit overwrites anything on a data drive.
  */
-import { assert } from "@cfs/core";
+import { assert, inParallel } from "@cfs/core";
 import { type CodedRange, FileBatch, parityWeights, type WeightedRange } from "@cfs/native/files";
 import { type Piece, type Stripe, wholePages } from "../catalog/stripe-format.ts";
 import type { Drive } from "../drives/drive.ts";
-import { inParallel } from "../in-parallel.ts";
 import { errnoText, firstError } from "../refusal.ts";
 import type { Store } from "../store.ts";
 import type { Draft } from "./stripe-plan.ts";

@@ -6,10 +6,10 @@
  * drive is read, and not written.
  * Invariant: a repack uses only its own stripes, and frees some. So repacking comes to an end.
  */
+import { inParallel } from "@cfs/core";
 import { unitsPerBlock } from "../catalog/column-space.ts";
 import type { Piece } from "../catalog/stripe-format.ts";
 import type { Drive } from "../drives/drive.ts";
-import { inParallel } from "../in-parallel.ts";
 import type { Store } from "../store.ts";
 
 /** Gaps may hide one part in this many of the free space. A smaller gain is not worth the work. */

@@ -10,7 +10,7 @@
  * before, the stream carries it. So a failure of the provider loses nothing, and ends no
  * connection.
  */
-import { assert } from "@cfs/core";
+import { assert, BackOff } from "@cfs/core";
 import { limits } from "../limits.ts";
 import type { Frame } from "../transport.ts";
 import { costOf, encodeControl, keyBytes, probeBytes } from "./control-format.ts";
@@ -48,7 +48,7 @@ export class Sender {
   #laneCount = 0;
   #quietChecks = 0;
   #cancelCheck: () => void = () => {};
-  #retryMs = retryMsMin;
+  readonly #retries = new BackOff(retryMsMin, retryMsMax);
   #retryAtMs = Number.NEGATIVE_INFINITY;
 
   /** `onMoved` is called after waiting frames have left. */
@@ -153,9 +153,8 @@ export class Sender {
     if (this.problem === null)
       logger.warn("payloads use TCP until the fabric works again", { peer: stream.peer, provider, reason: problem });
     this.problem = problem;
-    if (clock.monotonicMs() > this.#retryAtMs + retryMsMax) this.#retryMs = retryMsMin;
-    this.#retryAtMs = clock.monotonicMs() + this.#retryMs;
-    this.#retryMs = Math.min(retryMsMax, 2 * this.#retryMs);
+    if (clock.monotonicMs() > this.#retryAtMs + retryMsMax) this.#retries.reset();
+    this.#retryAtMs = clock.monotonicMs() + this.#retries.next();
   }
 
   onControl(control: Control): void {

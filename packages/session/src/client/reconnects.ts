@@ -1,5 +1,5 @@
 /** Whether a mount is connected, and its attempts to connect again. They go on without a limit. */
-import { CfsError } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
 import type { Clock, ErrorCode, Logger } from "@cfs/core";
 import type { SessionState } from "./session-parts.ts";
 
@@ -43,7 +43,7 @@ export class Reconnects {
   }
 
   pause(delayMs: number = this.#parts.retryMs): Promise<void> {
-    return new Promise((resolve) => void this.#parts.clock.after(delayMs, resolve));
+    return pause(this.#parts.clock, delayMs);
   }
 
   get #isAway(): boolean {

@@ -12,7 +12,7 @@
  * When the server no longer knows the session, the listener is told, everything that waits fails
  * with STALE_HANDLE, and a new session under a new client id begins: what was not durable is gone.
  */
-import { CfsError, Periodic, shardKeyCount } from "@cfs/core";
+import { CfsError, Periodic, shardKeyCount, waitAtMost } from "@cfs/core";
 import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import { encodeBasis } from "./kept-basis.ts";
@@ -473,12 +473,9 @@ export class SessionClient extends SessionQueries implements Remote {
     if (this.state.kind === "closed") return;
     this.openWrite?.end();
     if (this.#lanes !== null) {
-      const gone = new Promise<void>((resolve) => {
-        this.#goodbye = resolve;
-        this.#parts.clock.after(1_000, resolve);
-      });
+      const gone = new Promise<void>((resolve) => (this.#goodbye = resolve));
       this.#lanes.send(this.#lanes.first, { type: "goodbye" }, "all");
-      await gone;
+      await waitAtMost(this.#parts.clock, 1_000, gone);
     }
     this.#reconnects.state = { kind: "closed" };
     await Promise.all([this.#pings.close(), this.#connections?.close()]);

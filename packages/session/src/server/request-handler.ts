@@ -2,7 +2,7 @@
  * Answers the requests of a session: reads of metadata and data. Each looks at the state in the
  * turn in which it is called.
  */
-import { assert, CfsError, isLeaseToWrite, unreachable } from "@cfs/core";
+import { assert, CfsError, isLeaseToWrite, pause, unreachable } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
 import { listDirectory, nameCookie, promisedBytes, seek } from "@cfs/namespace";
 import { encodePlan } from "../format/plan-format.ts";
@@ -358,7 +358,7 @@ export class RequestHandler {
 
   /** A search through a large file lets others work between its steps. */
   async #seek({ ino, offsetBytes, whence }: Request & { kind: "seek" }): Promise<ReplyBody> {
-    for (let at = offsetBytes; ; await new Promise<void>((resolve) => void this.#parts.clock.after(0, resolve))) {
+    for (let at = offsetBytes; ; await pause(this.#parts.clock, 0)) {
       const state = this.#stateOf(ino);
       const inode = state.inode(ino);
       if (!inode) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer exists`);

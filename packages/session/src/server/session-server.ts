@@ -7,7 +7,7 @@
  * The coordinator admits, suspends and ends sessions for all servers.
  * Invariant: of one client, commands of one connection at a time are on their way to the log.
  */
-import { CfsError, Periodic, Serial } from "@cfs/core";
+import { CfsError, Periodic, Serial, waitAtMost } from "@cfs/core";
 import type { ClientId, Random } from "@cfs/core";
 import { rulesWithSuspension } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
@@ -470,10 +470,7 @@ export class SessionServer {
    * by `close`.
    */
   async farewell(): Promise<void> {
-    const { promise: late, resolve } = Promise.withResolvers<void>();
-    const cancel = this.#parts.clock.after(farewellMs, resolve);
-    await Promise.race([late, Promise.all([...this.#links].map((link) => link.farewell()))]);
-    cancel();
+    await waitAtMost(this.#parts.clock, farewellMs, Promise.all([...this.#links].map((link) => link.farewell())));
   }
 
   async close(): Promise<void> {

@@ -6,7 +6,7 @@
  */
 import { matchesGlob } from "node:path";
 
-import { assert, CfsError } from "@cfs/core";
+import { assert, CfsError, pause } from "@cfs/core";
 import type { Clock, ErrorCode } from "@cfs/core";
 
 import type { BufferPool } from "./buffer-pool.ts";
@@ -183,7 +183,7 @@ export class FaultyIo implements Io {
   async #slow<T>(path: string, delayMs: number, work: () => Promise<T>): Promise<T> {
     const clock = this.#clock;
     assert(clock !== undefined, "a slow rule needs a clock");
-    const pending = { path, begun: new Promise<void>((resolve) => void clock.after(delayMs, resolve)) };
+    const pending = { path, begun: pause(clock, delayMs) };
     this.#slowRequests.add(pending);
     await pending.begun;
     this.#slowRequests.delete(pending);

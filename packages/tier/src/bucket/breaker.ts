@@ -4,7 +4,7 @@
  * After three failures in a row only one request at a time goes out, with growing pauses. The
  * others wait. When the store has failed for `patienceMs`, they fail at once instead.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, pause } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 
 const failuresToOpen = 3;
@@ -12,10 +12,6 @@ const attemptsMax = 12;
 const pauseMinMs = 50;
 const pauseMaxMs = 5_000;
 const patienceMs = 20_000;
-
-export function pause(clock: Pick<Clock, "after">, delayMs: number): Promise<void> {
-  return new Promise((resolve) => void clock.after(delayMs, resolve));
-}
 
 export class Breaker {
   readonly #clock: Clock;

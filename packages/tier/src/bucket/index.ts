@@ -1,6 +1,5 @@
 /** The bucket of an S3 tier: its objects, their encryption, and the patience with its store. */
 export { BlobBuilder, blobBytesMax, blobKey, sealedBytesOf } from "./blob.ts";
-export { pause } from "./breaker.ts";
 export { Bucket } from "./bucket.ts";
 export { isSnapshotDue, retained, setAt } from "./catalog.ts";
 export type { ConsistentSet, DrillResult, Head, StreamEnd, TierOptions } from "./catalog.ts";

@@ -7,8 +7,7 @@
  * cluster reads it before each set, eviction and deletion, and stops when it names another cluster.
  */
 import { hash } from "node:crypto";
-import { CfsError } from "@cfs/core";
-import { pause } from "./breaker.ts";
+import { CfsError, pause } from "@cfs/core";
 import { readTwins, twinsOf } from "./bucket.ts";
 import type { Bucket } from "./bucket.ts";
 import { Keyring, newDataKey } from "./keyring.ts";

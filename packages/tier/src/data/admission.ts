@@ -4,8 +4,7 @@
  * A mount never has more unacknowledged data than the free space that it knows. So a small window
  * and late acknowledgements slow it down to the speed of the store, and it gets no ENOSPC.
  */
-import { Serial } from "@cfs/core";
-import { pause } from "../bucket/breaker.ts";
+import { pause, Serial } from "@cfs/core";
 import { fullness } from "../tier-context.ts";
 import type { TierContext } from "../tier-context.ts";
 import type { Evictor } from "./evictor.ts";

@@ -6,11 +6,10 @@
  * count, so each listed object that is still needed is known to some node.
  */
 import type { TierStatus } from "@cfs/api";
-import { CfsError } from "@cfs/core";
+import { CfsError, inParallel } from "@cfs/core";
 import { blobKey } from "../bucket/blob.ts";
 import { dueForDeletion, unitOf } from "../bucket/garbage.ts";
 import type { Condemned } from "../bucket/garbage.ts";
-import { eachAtOnce } from "../job.ts";
 import { nullIfDamaged } from "../ownership.ts";
 import type { SetKeeper } from "../recovery/set-keeper.ts";
 import { partKeysOf } from "../recovery/set-loader.ts";
@@ -89,7 +88,7 @@ export class Collector {
     await tier.engine.shards.first.confirm();
     if (JSON.stringify(condemned) !== JSON.stringify(stored ?? [])) await bucket.putJson(listKey, condemned);
     const keysOf = ({ unit }: Condemned): string[] => units.get(unit) ?? [];
-    await eachAtOnce(
+    await inParallel(
       condemned.filter((one) => known.has(one.unit) && dueForDeletion(one, head, nowMs)),
       4,
       async (one) => {
@@ -112,11 +111,11 @@ export class Collector {
       logger.error("the bucket has lost an object", { key });
       return true;
     };
-    await eachAtOnce(partKeysOf(this.#sets.head?.sets.at(-1)?.streams ?? []), 8, async (key) => {
+    await inParallel(partKeysOf(this.#sets.head?.sets.at(-1)?.streams ?? []), 8, async (key) => {
       if (await isLost(key, 1)) await this.#sets.startAnew();
     });
     const lost: string[] = [];
-    await eachAtOnce(uses, 8, async ([blob, own]) => {
+    await inParallel(uses, 8, async ([blob, own]) => {
       if (await isLost(blobKey(blob), Math.max(...own.map(({ endBytes }) => endBytes)))) lost.push(blob);
     });
     const gone = lost.length === 0 ? [] : await this.#node.everywhere((calls) => calls.tierForget(lost));

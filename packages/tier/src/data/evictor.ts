@@ -5,13 +5,12 @@
  * Invariant: a segment loses its fragments only if the store has confirmed its blob, still has that
  * blob now, and still belongs to this cluster.
  */
+import { inParallel, pause, slicesOf } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { blobKey, sealedBytesOf } from "../bucket/blob.ts";
-import { pause } from "../bucket/breaker.ts";
 import type { Bucket } from "../bucket/bucket.ts";
-import { eachAtOnce, slicesOf } from "../job.ts";
 import { fullness } from "../tier-context.ts";
 import type { TierContext } from "../tier-context.ts";
 import { rankSegments } from "./segment-ages.ts";
@@ -162,7 +161,7 @@ export class Evictor {
     });
     // The sweeper of the next epoch frees what is left when this one ends.
     for (let waitedMs = 0; waitedMs < freeDelayMs && !tier.isClosed; waitedMs += 100) await pause(tier.clock, 100);
-    await eachAtOnce(evicted, 8, async (segment) => (tier.isClosed ? undefined : segments.freeAll(segment)));
+    await inParallel(evicted, 8, async (segment) => (tier.isClosed ? undefined : segments.freeAll(segment)));
     if (!tier.isClosed) await capacity.refresh();
   }
 
@@ -194,7 +193,7 @@ export function isBroken({ engine }: TierContext, segment: Segment): boolean {
 /** The segments whose blobs are missing, or end too early. */
 export async function absentCopies(bucket: Bucket, segments: readonly Segment[]): Promise<Segment[]> {
   const absent: Segment[] = [];
-  await eachAtOnce(
+  await inParallel(
     Map.groupBy(segments, ({ copy }) => copy?.blob),
     8,
     async ([blob, own]) => {

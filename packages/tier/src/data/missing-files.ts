@@ -1,12 +1,12 @@
 /** Finds the files of a loaded set whose data the bucket does not have. */
-import { CfsError } from "@cfs/core";
+import { CfsError, inParallel } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import { findPaths } from "@cfs/engine";
 import { decodeRegion, decodeSegment, KvState, parseRegionKey, shardOfSegment } from "@cfs/namespace";
 import type { KeySpace, KvEntry, Segment } from "@cfs/namespace";
 import { blobKey } from "../bucket/blob.ts";
 import type { Bucket } from "../bucket/bucket.ts";
-import { beginPhase, eachAtOnce } from "../job.ts";
+import { beginPhase } from "../job.ts";
 import type { Job } from "../job.ts";
 import { recordPages } from "../recovery/record-pages.ts";
 import { endOfCopy } from "./evictor.ts";
@@ -51,7 +51,7 @@ export async function findGaps(bucket: Bucket, shards: readonly KeySpace[], isTh
   };
   for (const kv of shards)
     for await (const page of recordPages(kv, "S"))
-      await eachAtOnce(
+      await inParallel(
         page.map(({ value }) => decodeSegment(value)).filter(({ liveBytes }) => liveBytes > 0),
         16,
         check,

@@ -2,12 +2,10 @@
  * Packs segments into blobs and uploads them. A record names its copy only after the store has
  * confirmed the blob.
  */
-import { CfsError, Serial } from "@cfs/core";
+import { CfsError, inParallel, pause, Serial } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import type { BlobCopy, Segment } from "@cfs/namespace";
 import { BlobBuilder, blobBytesMax, blobKey } from "../bucket/blob.ts";
-import { pause } from "../bucket/breaker.ts";
-import { eachAtOnce } from "../job.ts";
 import type { TierContext } from "../tier-context.ts";
 
 /** One is filled while the others travel. */
@@ -58,7 +56,7 @@ export class Uploader {
   async upload(ids: readonly SegmentId[], order: UploadOrder): Promise<void> {
     const line: Line = { memory: [], travellingCount: 0, msPerByte: 0, last: { atMs: 0, sizeBytes: 0 } };
     if (ids.length > 0)
-      await this.#turns.run(() => eachAtOnce(this.#batches(ids, order), blobsAtOnce, (batch) => this.#uploadBlob(batch, order, line)));
+      await this.#turns.run(() => inParallel(this.#batches(ids, order), blobsAtOnce, (batch) => this.#uploadBlob(batch, order, line)));
   }
 
   *#batches(ids: readonly SegmentId[], { isDue = ({ copy }) => copy === undefined }: UploadOrder): Generator<Segment[]> {
@@ -87,7 +85,7 @@ export class Uploader {
     const blob = new BlobBuilder(bucket, segments, line.memory.pop());
     const changes: { kind: "copy"; segment: SegmentId; copy: BlobCopy }[] = [];
     await this.#fills.run(() =>
-      eachAtOnce(segments, 2, async ({ id, segmentBytes }) => {
+      inParallel(segments, 2, async ({ id, segmentBytes }) => {
         await this.pace(segmentBytes, order);
         const copy = await this.#add(blob, id);
         if (copy !== null) changes.push({ kind: "copy", segment: id, copy });

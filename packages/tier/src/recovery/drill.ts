@@ -5,7 +5,7 @@
 import { createHash } from "node:crypto";
 import { mkdir, rm } from "node:fs/promises";
 import { join } from "node:path";
-import { CfsError, formatBytes } from "@cfs/core";
+import { CfsError, formatBytes, inParallel } from "@cfs/core";
 import type { InodeNumber, Random, SegmentId } from "@cfs/core";
 import type { ReadPath } from "@cfs/engine";
 import { findPaths } from "@cfs/engine";
@@ -15,7 +15,7 @@ import { MirroredKv } from "@cfs/storage";
 import { FetchCache } from "../data/fetch-cache.ts";
 import { filesWithGaps, findGaps } from "../data/missing-files.ts";
 import type { Gap } from "../data/missing-files.ts";
-import { beginPhase, eachAtOnce } from "../job.ts";
+import { beginPhase } from "../job.ts";
 import type { Job } from "../job.ts";
 import type { TierNode } from "../tier-node.ts";
 import { recordPages } from "./record-pages.ts";
@@ -128,7 +128,7 @@ async function compare(node: TierNode, { shards, gaps, samples }: Restored, job:
       });
     });
   beginPhase(job, "compare", samples.length * windowBytes);
-  await eachAtOnce(samples, 4, async (sample) => {
+  await inParallel(samples, 4, async (sample) => {
     job.signal.throwIfAborted();
     const kv = shards[shardOf(sample.ino, shards.length)] as KeySpace;
     const state = new KvState(kv);

@@ -5,17 +5,15 @@
  * Invariant: from a cut to the end of its upload, nothing that the cut uses is freed. After any
  * failure a new stream continues the last set. A shard whose changes are not known gets a snapshot.
  */
-import { assert, CfsError, Serial } from "@cfs/core";
+import { assert, CfsError, pause, Serial, slicesOf } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { decodeRegion, decodeSegment, encodeSegment, logRunKey, payloadKey, runOf, segmentKey } from "@cfs/namespace";
 import type { KvKey, KvSnapshot, KvWrite, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
-import { pause } from "../bucket/breaker.ts";
 import type { StreamEnd } from "../bucket/catalog.ts";
 import { StreamWriter } from "../bucket/stream.ts";
 import type { Chain } from "../bucket/stream.ts";
 import type { Uploader, UploadOrder } from "../data/uploader.ts";
-import { slicesOf } from "../job.ts";
 import { fullness } from "../tier-context.ts";
 import type { TierContext } from "../tier-context.ts";
 import { recordPages } from "./record-pages.ts";

@@ -11,7 +11,7 @@
  * request that needs a lease which this mount gets only after it gave this one back. Then nobody
  * waits for the kernel (docs/internals/leases.md).
  */
-import { isSlotKey } from "@cfs/core";
+import { isSlotKey, waitAtMost } from "@cfs/core";
 import type { Clock, GrantedLease, InodeNumber, LeaseKey, LeaseMode, ReleaseDetails } from "@cfs/core";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Durability } from "../commands/durability.ts";
@@ -123,7 +123,7 @@ async function forget(
     isDone = true;
   });
   while (!isDone) {
-    await Promise.race([done, new Promise<void>((resolve) => clock.after(patienceMs, resolve))]);
+    await waitAtMost(clock, patienceMs, done);
     if (isDone) break;
     if (leases.isBlocked(key)) return false;
     onWait();

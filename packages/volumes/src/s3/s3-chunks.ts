@@ -5,7 +5,7 @@
  * the changed chunks as new objects, and then a manifest. Only then it deletes the old log and the
  * old objects. So the bucket alone always has all volumes as they were at one moment.
  */
-import { allEnded, CfsError, formatBytes, Periodic, Serial } from "@cfs/core";
+import { allEnded, CfsError, formatBytes, inParallel, pause, Periodic, Serial } from "@cfs/core";
 import type { ObjectStore } from "@cfs/object-store";
 import { blockBytes } from "../backend.ts";
 import { BlockSet } from "../local/block-set.ts";
@@ -114,7 +114,7 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
       } finally {
         this.#reads.delete(reading);
       }
-      await new Promise<void>((resolve) => void clock.after(retryMs, resolve));
+      await pause(clock, retryMs);
     }
   }
 
@@ -240,15 +240,11 @@ export class S3Chunks implements ChunkStore<S3Chunk> {
     // While the store is away, writers get the whole log at once.
     if (!this.#hasUploadFailed) this.#logSpace.setProgress(0);
     this.#hasUploadFailed = false;
-    const queue = uploads.entries();
-    const work = async (): Promise<void> => {
-      for (const [object, chunk] of queue) {
-        await this.#uploadChunk(object, chunk);
-        uploads.delete(object);
-        this.#logSpace.setProgress((1 - sweepShare) * (1 - uploads.size / uploadCount));
-      }
-    };
-    await allEnded(Array.from({ length: uploadsAtOnce }, work));
+    await inParallel(uploads, uploadsAtOnce, async ([object, chunk]) => {
+      await this.#uploadChunk(object, chunk);
+      uploads.delete(object);
+      this.#logSpace.setProgress((1 - sweepShare) * (1 - uploads.size / uploadCount));
+    });
     const manifest = manifestOf();
     await this.#bucket.publish(manifest);
     this.table.endCheckpoint(this.#log);

@@ -1,14 +1,15 @@
-/**
- * For work on drives that may hang: who waits has something better to do than to hang with them, or
- * says at least what it waits for.
- */
+/** Waits on a `Clock`: for a time, or for work that may hang. */
 import type { Clock, Logger } from "./ports.ts";
+
+export function pause(clock: Pick<Clock, "after">, delayMs: number): Promise<void> {
+  return new Promise((resolve) => void clock.after(delayMs, resolve));
+}
 
 /**
  * Resolves when the work is done, or goes on without it after the time; throws what the work throws
  * before that.
  */
-export async function waitAtMost(clock: Clock, timeoutMs: number, work: Promise<unknown>): Promise<void> {
+export async function waitAtMost(clock: Pick<Clock, "after">, timeoutMs: number, work: Promise<unknown>): Promise<void> {
   const tooLate = Promise.withResolvers<void>();
   const cancel = clock.after(timeoutMs, tooLate.resolve);
   await Promise.race([work, tooLate.promise]).finally(cancel);
