@@ -5,8 +5,3 @@ import { loadAddon } from "./binding.ts";
 export function pollBeforeSleep(durationMicros: number): void {
   (loadAddon() as { pollBeforeSleep(durationMicros: number): void }).pollBeforeSleep(durationMicros);
 }
-
-/** Counts whether it is called before `pollBeforeSleep` or after it. */
-export function allowPolling(isAllowed: boolean): void {
-  (loadAddon() as { allowPolling(isAllowed: boolean): void }).allowPolling(isAllowed);
-}

@@ -59,4 +59,4 @@ export {
 } from "./pack.ts";
 export type { CodecPreference, NativeFragmentHeader, PackedChunk, PackedSegment, PackOptions, Piece, RebuildRequest } from "./pack.ts";
 export { FabricEndpoint, loadFabric } from "./fabric.ts";
-export { allowPolling, pollBeforeSleep } from "./awake.ts";
+export { pollBeforeSleep } from "./awake.ts";

@@ -9,7 +9,6 @@ use cfs_fuse::Patience;
 use napi::{Env, Error, Result};
 use napi_derive::napi;
 use std::ffi::c_int;
-use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::{Duration, Instant};
 
 unsafe extern "C" {
@@ -19,8 +18,6 @@ unsafe extern "C" {
     fn uv_prepare_init(event_loop: *mut UvLoop, handle: *mut UvPoll) -> c_int;
     fn uv_prepare_start(handle: *mut UvPoll, callback: unsafe extern "C" fn(*mut UvPoll)) -> c_int;
 }
-
-static IS_ALLOWED: AtomicBool = AtomicBool::new(true);
 
 struct Poller {
     epoll: c_int,
@@ -55,7 +52,7 @@ impl Poller {
 unsafe extern "C" fn before_sleep(handle: *mut UvPoll) {
     // SAFETY: the poller is never freed, and only this function uses it.
     unsafe {
-        if IS_ALLOWED.load(Ordering::Relaxed) && uv_backend_timeout(uv_default_loop()) != 0 {
+        if uv_backend_timeout(uv_default_loop()) != 0 {
             (*uv::uv_handle_get_data(handle).cast::<Poller>()).poll();
         }
     }
@@ -79,10 +76,4 @@ pub fn poll_before_sleep(env: Env, micros: u32) -> Result<()> {
         uv::uv_unref(handle);
     }
     Ok(())
-}
-
-/// Counts whether it is called before `poll_before_sleep` or after it.
-#[napi]
-pub fn allow_polling(is_allowed: bool) {
-    IS_ALLOWED.store(is_allowed, Ordering::Relaxed);
 }

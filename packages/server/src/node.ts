@@ -23,7 +23,6 @@ import type { Health } from "./admin/health.ts";
 import { ownCalls } from "./admin/own-calls.ts";
 import { withVisibleWaits } from "./admin/waits.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
-import { stopPolling } from "./polling.ts";
 import { openService } from "./service.ts";
 import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
 import { auditedCalls } from "./trust/audited-calls.ts";
@@ -364,7 +363,6 @@ export class Node {
 
   #openMembers(seeds: readonly string[], onMember: MembersParts["onMember"]): Promise<Members> {
     const { clusterId, nodeId } = this.#parts.drives;
-    stopPolling();
     return Members.open(
       { ...this.#parts, onMember },
       { clusterId, nodeId, listen: this.#listen, address: this.#address, seeds, keys: () => this.#parts.trust()?.gossipKeys ?? null },

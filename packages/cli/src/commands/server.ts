@@ -229,7 +229,7 @@ export function sizeThreadPool(): void {
 export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = ""): Promise<void> {
   sizeThreadPool();
   // Loaded here, because no other command needs a server's parts.
-  const { endAnyway, endStopped, pollIfAlone, startServer } = await import("@cfs/server");
+  const { endAnyway, endStopped, startServer } = await import("@cfs/server");
   const log = new StartLog((line) => ui.stderr.write(line));
   let server: RunningServer;
   try {
@@ -241,7 +241,6 @@ export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = "
     throw startError(reason, options);
   }
   log.open();
-  pollIfAlone(options.data);
   // At once, because a server may be killed at any moment, and then its next start would compile
   // everything again.
   flushCompileCache();
