@@ -10,6 +10,7 @@ import { jsonOf, structOf } from "@cfs/rpc";
 import type { ClientEvictReply, ClientEvictRequest, ClientListReply, ClientListRequest, Wait } from "./client-messages.ts";
 import { messageCodec } from "./schema.ts";
 import type { TierProgress, TierReply, TierSetRequest } from "./tier-messages.ts";
+import type { WorkerListReply } from "./worker-messages.ts";
 
 export type DriveState =
   | "DRIVE_UNKNOWN"
@@ -208,6 +209,8 @@ export interface AdminService {
   readonly tierRemove: ServerStreamMethod<Readonly<Record<never, never>>, TierProgress>;
   readonly warmup: ServerStreamMethod<{ readonly path: string }, TierProgress>;
   readonly drill: ServerStreamMethod<{ readonly sampleCount: number }, TierProgress>;
+  readonly workerList: UnaryMethod<Readonly<Record<never, never>>, WorkerListReply>;
+  readonly workerStart: UnaryMethod<{ readonly name: string }, { readonly nodes: readonly number[] }>;
   readonly shutdown: UnaryMethod<ShutdownRequest, ShutdownReply>;
 }
 
@@ -258,5 +261,7 @@ export const adminService: AdminService = {
   tierRemove: method("serverStream", "TierRemove", "TierProgress"),
   warmup: method("serverStream", "Warmup", "TierProgress"),
   drill: method("serverStream", "Drill", "TierProgress"),
+  workerList: method("unary", "WorkerList", "WorkerListReply"),
+  workerStart: method("unary", "WorkerStart", "WorkerStartReply"),
   shutdown: method("unary", "Shutdown", "ShutdownReply"),
 };

@@ -147,7 +147,10 @@ describe.each(["on this machine", "between machines"])("%s", (where) => {
     expect(await call("DriveAdd", { path: "/x" })).toEqual({ drive: { ...drive, path: "/x" } });
     expect(await call("DriveRemove", { driveId: "a", force: true })).toEqual({ drive: null });
     expect(await call("Shutdown", { graceMs: 1 })).toEqual({ pid: 7, pidSpace: "boot pid:[1]" });
-    await expect(call("DriveReplace", { oldDriveId: "old" })).rejects.toMatchObject({ code: grpcCode.INTERNAL, details: "a bug near old" });
+    await expect(call("DriveReplace", { oldDriveId: "old" })).rejects.toMatchObject({
+      code: grpcCode.INTERNAL,
+      details: "a defect of cfs: a bug near old",
+    });
   });
 
   test("both server streams", async () => {

@@ -35,3 +35,4 @@ export type {
   TrustService,
   WireRole,
 } from "./trust-service.ts";
+export type { WorkerListReply, WorkerReport } from "./worker-messages.ts";

@@ -3,8 +3,15 @@
  *
  * Formats are checked in pairs: before bytes are written and after they are read.
  */
+import { defects } from "./defects.ts";
+
 export class AssertionError extends Error {
   override readonly name: string = "AssertionError";
+
+  constructor(message: string, options?: ErrorOptions) {
+    super(message, options);
+    defects.onDefect?.(this);
+  }
 }
 
 /** States what holds; `claim` reads as a sentence, such as "index is inside the ring". */

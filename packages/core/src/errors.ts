@@ -5,6 +5,8 @@
  * docs/operating/errors.md with cause and cure. The numbers are Linux errno values (errno(3));
  * every outside world maps codes by one total table of its own.
  */
+import { defects, isDefect } from "./defects.ts";
+
 export const errnoByCode = {
   NOT_PERMITTED: 1,
   NOT_FOUND: 2,
@@ -84,10 +86,15 @@ export class CfsError extends Error {
 
   /**
    * Walks the cause chain for a CfsError; anything else becomes IO with the reason as its cause.
+   * A defect ends a server instead, and is named as one elsewhere.
    */
   static from(reason: unknown): CfsError {
     for (let at: unknown = reason; at instanceof Error; at = at.cause) {
       if (at instanceof CfsError) return at;
+    }
+    if (isDefect(reason)) {
+      defects.onDefect?.(reason);
+      return new CfsError("IO", `a defect of cfs: ${reason.message}`, { cause: reason });
     }
     return new CfsError("IO", reason instanceof Error ? reason.message : String(reason), { cause: reason });
   }

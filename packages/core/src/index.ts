@@ -44,3 +44,6 @@ export type { NamesMark, NewNamesAnswer } from "./new-names.ts";
 export { pause, stopStep, waitAtMost } from "./waits.ts";
 export { BackOff } from "./back-off.ts";
 export { inParallel, slicesOf } from "./in-parallel.ts";
+export { defects, isDefect } from "./defects.ts";
+export { jointProgress, progressOf } from "./progress.ts";
+export type { Progress } from "./progress.ts";

@@ -1,4 +1,5 @@
 /** Work that is done again and again, with a pause after each time. */
+import { isDefect } from "./defects.ts";
 import { CfsError } from "./errors.ts";
 import type { Clock, Logger } from "./ports.ts";
 
@@ -10,7 +11,10 @@ export interface PeriodicParts {
 export interface PeriodicOptions {
   /** From the end of one time to the begin of the next, milliseconds. */
   readonly intervalMs: number;
-  /** What the log says when a promise of the work rejects. The work is done again all the same. */
+  /**
+   * What the log says when a promise of the work rejects. The work is done again all the same,
+   * except after a defect: that stays an unhandled rejection, which ends the process.
+   */
   readonly failure: string;
 }
 
@@ -46,10 +50,11 @@ export class Periodic {
 
   async #ended(work: Promise<void | "done">): Promise<void> {
     const { failure } = this.#options;
-    // Work that a stop cuts short is no reason for alarm.
-    const result = await work.catch((reason: unknown) =>
-      this.#isClosed ? undefined : this.#parts.logger.warn(failure, { reason: CfsError.from(reason).message }),
-    );
+    const result = await work.catch((reason: unknown) => {
+      if (isDefect(reason)) throw reason;
+      // Work that a stop cuts short is no reason for alarm.
+      if (!this.#isClosed) this.#parts.logger.warn(failure, { reason: CfsError.from(reason).message });
+    });
     this.#running = null;
     if (result !== "done") this.start();
   }

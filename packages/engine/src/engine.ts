@@ -11,8 +11,7 @@ import { CfsError, errnoByCode, Serial, stopStep } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SegmentId } from "@cfs/core";
 import type { EngineDrive, OtherNodes, OwnDrives } from "@cfs/drives";
 import { Capacity, payloadPool } from "@cfs/drives";
-import { listLogRuns, listRegions, regionBytes } from "@cfs/namespace";
-import type { FragmentPlace, KvState, ListedRegion, Segment } from "@cfs/namespace";
+import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { FileGroupLog } from "@cfs/replication";
 import type { Connection } from "@cfs/rpc";
 import { SessionServer, Sharing } from "@cfs/session/server";
@@ -48,6 +47,11 @@ import { clientsOf } from "./shards/shards.ts";
 import type { Shards } from "./shards/shards.ts";
 import { SessionSpace } from "./tier-hooks.ts";
 import type { TierHooks } from "./tier-hooks.ts";
+import { addEngineWorkers } from "./workers/engine-workers.ts";
+import type { EngineWorkers } from "./workers/engine-workers.ts";
+import { WorkerGuard } from "./workers/worker-guard.ts";
+import type { Worker } from "./workers/worker.ts";
+import { Workers } from "./workers/workers.ts";
 import { PushedSegments } from "./write/pushed-segments.ts";
 import { ReservedSpace } from "./write/reserved-space.ts";
 import { SegmentWriter } from "./write/segment-writer.ts";
@@ -66,6 +70,8 @@ export interface EngineParts {
   readonly packer?: SegmentPacker;
   /** Default: a new one. The simulator watches its own. */
   readonly sharing?: Sharing;
+  /** Default: no worker is stopped. */
+  readonly guard?: WorkerGuard;
   /** Drives come and go while the engine runs. */
   readonly drives: readonly EngineDrive[];
   /** What is on the drives, and their space. */
@@ -121,6 +127,7 @@ export class Engine {
   readonly packQueue: PackQueue;
   readonly packer: Packer;
   readonly compactor: Compactor;
+  readonly references: ReferenceWalk;
   readonly reclaimer: Reclaimer;
   readonly repairer: Repairer;
   readonly healer: Healer;
@@ -132,6 +139,8 @@ export class Engine {
   readonly paths: PathSearch;
   readonly allShards: AllShards;
   readonly overview: Overview;
+  readonly workers: Workers;
+  readonly #own: EngineWorkers;
   /** Null without an S3 tier. */
   tier: TierHooks | null = null;
   readonly #background: Serial = new Serial();
@@ -158,6 +167,8 @@ export class Engine {
     this.others = others;
     this.capacity = capacity;
     this.figures = figures;
+    this.workers = new Workers({ guard: parts.guard ?? new WorkerGuard(), clock, logger }, shards.team);
+    const own = (this.#own = addEngineWorkers(this.workers, this));
     const { pool } = io;
     const store = segments;
     const packerOfBytes = parts.packer ?? new NativePacker(pool, clusterId);
@@ -170,12 +181,42 @@ export class Engine {
     this.pushed = new PushedSegments({ ...parts, ...parts.directReads, ...writing, inbox: parts.own.inbox });
     const availableBytes = (): number => capacity.availableBytes;
     const logBytes = (): number => log.totalBytes;
-    this.packer = new Packer({ shards, logBytes, queue: this.packQueue, writer: this.writer, availableBytes, clock, logger });
-    const walk = new ReferenceWalk({ shards, availableBytes, clock, logger });
+    this.packer = new Packer({
+      shards,
+      logBytes,
+      queue: this.packQueue,
+      worker: own.packer,
+      writer: this.writer,
+      availableBytes,
+      clock,
+      logger,
+    });
+    const walk = (this.references = new ReferenceWalk({ shards, availableBytes, clock }));
     this.compactor = new Compactor({ shards, store, reads: this.reads, writer: this.writer, walk, rate, availableBytes, clock, logger });
-    this.sweeper = new Sweeper({ shards, store, clock, logger });
+    this.sweeper = new Sweeper({ shards, store, logger });
+    this.reclaimer = this.#openReclaimer();
+    this.repairer = new Repairer({
+      shards,
+      store,
+      rate,
+      worker: own.repairer,
+      rebuild: (...what) => this.#rebuild(...what),
+      clock,
+      logger,
+    });
+    const startRepairs = (): void => own.repairer.start(0);
+    this.healer = new Healer({ shards, store, unnamed, repairer: this.repairer, startRepairs, compactor: this.compactor, clock, logger });
+    this.inspection = new Inspection(shards);
+    this.paths = new PathSearch(shards);
+    this.allShards = new AllShards(this);
+    this.overview = new Overview({ engine: this, reserved, clock, logger });
+    this.sessions = this.#openSessions(sessionKeepMs);
+  }
 
-    this.reclaimer = new Reclaimer({
+  #openReclaimer(): Reclaimer {
+    const { shards, segments: store, references: walk } = this;
+    const { clock, logger } = this.#parts;
+    return new Reclaimer({
       shards,
       heirOf: (ino, clientId) => this.sharing.heirOf(ino, clientId),
       store,
@@ -184,15 +225,8 @@ export class Engine {
       logger,
       isHeld: (segment) => this.tier?.needs(segment) === true,
       onDropped: (id) => this.sweeper.dropped(id),
-      compact: (segments) => this.compactor.compact(segments),
+      compact: (segments) => this.#own.compactor.run(() => this.compactor.compact(segments)),
     });
-    this.repairer = new Repairer({ shards, store, rate, rebuild: (...what) => this.#rebuild(...what), clock, logger });
-    this.healer = new Healer({ shards, store, unnamed, repairer: this.repairer, compactor: this.compactor, clock, logger });
-    this.inspection = new Inspection(shards);
-    this.paths = new PathSearch(shards);
-    this.allShards = new AllShards(this);
-    this.overview = new Overview({ engine: this, reserved, clock, logger });
-    this.sessions = this.#openSessions(sessionKeepMs);
   }
 
   #openSessions(sessionKeepMs: number | undefined): SessionServer {
@@ -225,7 +259,10 @@ export class Engine {
       clock,
       logger,
       figures,
-      onApplied: (command, entryIndex) => this.packQueue.addApplied(shards, command, entryIndex),
+      onApplied: (command, entryIndex) => {
+        // The queue would grow without a limit. The packer finds these writes when it starts again.
+        if (!this.#own.packer.isStopped) this.packQueue.addApplied(shards, command, entryIndex);
+      },
       endSession: (clientId) => this.reclaimer.endSession(clientId),
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
       sessionKeepMs,
@@ -270,11 +307,9 @@ export class Engine {
     await this.#expectClients(clientIds);
     this.others.onPresence = (drive, before) => this.#drivePresence(drive, before);
     this.table.onOwnDrive = (drive) => this.#drivePresence(drive, "lost");
-    this.reclaimer.start();
-    this.compactor.start();
-    this.#inBackground(() => this.#requeue());
-    this.sweeper.start();
-    this.healer.start();
+    const { repairer: _startedByHealer, packer, sweeper, ...later } = this.#own;
+    for (const worker of [packer, sweeper]) worker.start(0);
+    for (const worker of Object.values(later)) worker.start();
     if (!this.shards.team.isCoordinator) return;
     await this.overview.start();
     // The time of the mounts begins when all nodes are ready for them.
@@ -288,11 +323,9 @@ export class Engine {
   #drivePresence({ index, presence }: FragmentDrive, before: DrivePresence): void {
     this.table.plan();
     if (presence !== "here") return;
-    this.sweeper.start();
-    this.#inBackground(async () => {
-      await this.segments.freeOwed(index);
-      if (before === "lost") await this.repairer.addWrong(index);
-    });
+    this.#own.sweeper.start(0);
+    this.#inBackground(this.#own.sweeper, () => this.segments.freeOwed(index));
+    if (before === "lost") this.#inBackground(this.#own.repairer, () => this.repairer.addWrong(index));
   }
 
   async #rebuild(segment: Segment, fragment: number, to: number): Promise<FragmentPlace | null> {
@@ -322,32 +355,13 @@ export class Engine {
   }
 
   /** One thing after the other, none of them unheard. */
-  #inBackground(work: () => Promise<void>): void {
+  #inBackground(worker: Worker, work: () => Promise<void>): void {
     if (this.#isClosed) return;
-    this.#background.run(work).catch((reason: unknown) => {
-      this.#parts.logger[this.#isClosed ? "debug" : "error"]("background work failed", { reason: CfsError.from(reason).message });
-    });
-  }
-
-  /** What still lies in the log from before the start is queued for packing. */
-  async #requeue(): Promise<void> {
-    for (const { state } of this.shards.list) await this.#requeueOf(state);
-  }
-
-  async #requeueOf(state: KvState): Promise<void> {
-    if ((await listLogRuns(state, -1, 10_000)).every(({ liveExtents }) => liveExtents === 0)) return;
-    let after: Pick<ListedRegion, "ino" | "index"> | null = null;
-    for (let isEnd = false; !isEnd && !this.#isClosed;) {
-      const page: readonly ListedRegion[] = await listRegions(state, after, 1_000);
-      for (const { ino, index, region } of page) {
-        const beginBytes = index * regionBytes;
-        const placed = region.extents.map((extent) => ({ ...extent, offsetBytes: beginBytes + extent.offsetBytes }));
-        this.packQueue.addPlaced(ino, placed);
-      }
-      const last: ListedRegion | undefined = page.at(-1);
-      isEnd = page.length < 1_000 || last === undefined;
-      after = last ?? null;
-    }
+    this.#background
+      .run(() => worker.run(work))
+      .catch((reason: unknown) => {
+        this.#parts.logger[this.#isClosed ? "debug" : "error"]("background work failed", { reason: CfsError.from(reason).message });
+      });
   }
 
   /** Log and replicas stay. */
@@ -358,17 +372,13 @@ export class Engine {
   async #close(): Promise<void> {
     this.#isClosed = true;
     this.#rate.close();
-    // The repairer first: what runs in the background may wait for it.
-    const { sessions, repairer, sweeper, reclaimer, compactor, packer, capacity, shards, others } = this;
-    const parts = { reclaimer, compactor, packer, capacity, shards, others, overview: this.overview, inspection: this.inspection };
+    const { sessions, capacity, shards, others, overview, inspection } = this;
+    const closing = (parts: Readonly<Record<string, { close(): Promise<void> }>>) =>
+      Object.entries(parts).map(([what, part]) => [what, () => part.close()] as const);
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
-      ["sessions", () => sessions.close()],
-
-      ["repairer", () => repairer.close()],
-      ["healer", () => this.healer.close()],
-      ["sweeper", () => sweeper.close()],
+      ...closing({ sessions, ...this.#own }),
       ["background work", () => this.#background.ended()],
-      ...Object.entries(parts).map(([what, part]) => [what, () => part.close()] as const),
+      ...closing({ capacity, shards, others, overview, inspection }),
     ];
     const failures: unknown[] = [];
     const run = ([what, step]: (typeof steps)[number]): Promise<unknown> =>

@@ -4,13 +4,12 @@
  *
  * Invariant: a drive counts as empty only when every node says so, and knew the present tables.
  */
-import { Periodic } from "@cfs/core";
-import type { Clock, ErrorCode, Logger } from "@cfs/core";
+import { CfsError, jointProgress, Periodic } from "@cfs/core";
+import type { Clock, ErrorCode, Logger, Progress } from "@cfs/core";
 import type { FragmentPlace, Usage } from "@cfs/namespace";
 import type { Damage } from "@cfs/storage";
 import type { Engine } from "./engine.ts";
 import { Census } from "./repair/census.ts";
-import type { HealingProgress } from "./repair/healer.ts";
 import { sumOf } from "./shards/shards.ts";
 import type { Called, Team } from "./shards/team.ts";
 import { summaryOf } from "./summary.ts";
@@ -89,7 +88,7 @@ export class Overview {
     if (place === undefined || segment.liveBytes === 0 || reason.code === "UNREACHABLE" || reason.code === "NO_DEVICE") return;
     this.#callsOf(this.#team.coordinator)
       .damaged(place, reason.code)
-      .catch((failure: unknown) => this.#parts.logger.debug("damage was not reported", { reason: String(failure) }));
+      .catch((failure: unknown) => this.#parts.logger.debug("damage was not reported", { reason: CfsError.from(failure).message }));
   }
 
   async #answer({ reservedBytes, suspects, healerCount }: News, wish: Wish): Promise<Summary> {
@@ -181,15 +180,13 @@ export class Overview {
     return this.#parts.engine.healer.isEmpty(drive) && this.#allOthersSay(({ emptyDrives }) => emptyDrives.includes(drive));
   }
 
-  get #healings(): readonly HealingProgress[] {
+  get #healings(): readonly Progress[] {
     return [this.#parts.engine.healer.progress, ...this.#others.map(({ healing }) => healing)].filter((one) => one !== null);
   }
 
   /** Null when nothing has to move. */
-  get progress(): HealingProgress | null {
-    if (this.#healings.length === 0) return null;
-    const sums = sumOf(this.#healings.map((healing) => ({ ...healing, remainingMs: 0 })));
-    return { ...sums, remainingMs: sums.bytesPerSecond === 0 ? null : Math.round((sums.remainingBytes * 1000) / sums.bytesPerSecond) };
+  get progress(): Progress | null {
+    return this.#healings.length === 0 ? null : jointProgress(this.#healings);
   }
 
   close(): Promise<void> {

@@ -1,13 +1,24 @@
 /** What the engine of one node reports to the coordinator about its shards. Plain data. */
+import type { Progress } from "@cfs/core";
 import type { Usage } from "@cfs/namespace";
 import type { Engine } from "./engine.ts";
 import type { CensusResult } from "./repair/census.ts";
-import type { HealingProgress } from "./repair/healer.ts";
 import type { RepairProblem } from "./repair/repairer.ts";
 
 export type SummaryParts = Pick<
   Engine,
-  "shards" | "table" | "segments" | "healer" | "repairer" | "compactor" | "reclaimer" | "packer" | "packQueue" | "inspection" | "sessions"
+  | "shards"
+  | "table"
+  | "segments"
+  | "healer"
+  | "repairer"
+  | "compactor"
+  | "reclaimer"
+  | "packer"
+  | "packQueue"
+  | "inspection"
+  | "sessions"
+  | "workers"
 >;
 
 /** Counters begin with the epoch. */
@@ -43,12 +54,14 @@ export interface Summary {
   readonly isCurrent: boolean;
   readonly isBalancing: boolean;
   readonly hasSpace: boolean;
-  readonly healing: HealingProgress | null;
+  readonly healing: Progress | null;
   /** The node stores nothing more on these drives, and its shards have nothing there. */
   readonly emptyDrives: readonly number[];
   readonly slowDrives: readonly number[];
   readonly problems: readonly RepairProblem[];
   readonly contradictions: readonly string[];
+  /** An older release does not report them. */
+  readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   /** The number of leases, by client. */
   readonly leases: Readonly<Record<string, number>>;
 }
@@ -72,6 +85,7 @@ export function summaryOf(parts: SummaryParts): Summary {
     slowDrives: drives.filter((drive) => segments.slow.has(drive)),
     problems: repairer.progress.problems.slice(0, problemsMax),
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),
+    stoppedWorkers: [...parts.workers.guard.stopped.keys()].map((name) => ({ node: shards.team.self, name })),
     leases: Object.fromEntries(sessions.sessions.filter(({ leases }) => leases > 0).map(({ clientId, leases }) => [clientId, leases])),
   };
 }

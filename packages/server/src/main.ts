@@ -25,6 +25,7 @@ import type { NodeOptions, NodeParts } from "./node.ts";
 import { openOrJoin } from "./open-or-join.ts";
 import { connectionsOfThisProcess } from "./process-limits.ts";
 import { StartTimes } from "./start-times.ts";
+import { endAtDefects, openWorkerGuard } from "./stopped-workers.ts";
 import { NodeTrust, serveAlone } from "./trust/node-trust.ts";
 import type { FirstTokens, NodeTrustOptions } from "./trust/node-trust.ts";
 import { ownAddress } from "./trust/reachable.ts";
@@ -88,9 +89,11 @@ export interface ServerEvents {
    * The server begins to stop; `reason` is what it cannot go on from, null where it was told to.
    */
   readonly onStopping?: (reason: CfsError | null) => void;
+  /** The process is this server alone, and a defect ends it. Default: false. */
+  readonly ownsProcess?: boolean;
 }
 
-export async function startServer(options: ServerOptions, { writeLog, onStopping }: ServerEvents): Promise<RunningServer> {
+export async function startServer(options: ServerOptions, { writeLog, onStopping, ownsProcess }: ServerEvents): Promise<RunningServer> {
   const logger = jsonLogger(writeLog, options.logLevel);
   const [machineClock, random] = [systemClock(fileTime), systemRandom()];
   const [ended, failedEarly] = [Promise.withResolvers<void>(), new AbortController()];
@@ -111,6 +114,8 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   logger.info("disk access", { by: io.description });
   const { drives, shardCount } = await openOrJoin({ io, random, clock, logger }, options);
   stack.defer(() => drives.close());
+  if (ownsProcess === true) endAtDefects(drives.list);
+  const guard = await openWorkerGuard(drives.list);
   times.done("drivesMs");
   let onStateFailed = (_directory: string): void => undefined;
   const freeOldState = await keepStateFiles(logger, await stateDirectories(drives.list));
@@ -119,7 +124,7 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
   times.done("stateMs");
   let onFailed = (reason: CfsError): void => failedEarly.abort(reason);
   let trust: NodeTrust | null = null;
-  const parts = { io, store, drives, clock, machineClock, driveClock, random, logger, choice, trust: () => trust };
+  const parts = { io, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
   const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
   onStateFailed = (directory) =>
@@ -149,16 +154,9 @@ export async function startServer(options: ServerOptions, { writeLog, onStopping
     Promise.allSettled([close(error)]).then(() => ended.reject(error), ended.reject);
   };
   onShutdown = () => void close().then(ended.resolve, ended.reject);
-  return {
-    address: rpc.address,
-    node: number,
-    httpAddress: http?.address ?? null,
-    drives: node.drives,
-    tokens,
-    hasNewTier,
-    ended: ended.promise,
-    close: () => close().then(ended.resolve),
-  };
+  const addresses = { address: rpc.address, httpAddress: http?.address ?? null };
+  const stopped = (): Promise<void> => close().then(ended.resolve);
+  return { ...addresses, node: number, drives: node.drives, tokens, hasNewTier, ended: ended.promise, close: stopped };
 }
 
 /** Null where the server serves this machine alone. */

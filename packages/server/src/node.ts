@@ -11,14 +11,14 @@ import type { ClientId, Clock, Logger, Random, SteadyClock } from "@cfs/core";
 import type { DrivePresence, OpenDrives } from "@cfs/drives";
 import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool, Tickets } from "@cfs/drives";
 import { firstGroup, openNodeLog, openReplicas } from "@cfs/engine";
-import type { NodeLog, Replicas, Shards } from "@cfs/engine";
+import type { NodeLog, Replicas, Shards, WorkerGuard } from "@cfs/engine";
 import { encodeCommand, rulesVersionMax } from "@cfs/namespace";
 import { addressOf, limits, NetworkTransport, Relay, serveUnary } from "@cfs/rpc";
 import type { Address, Connection, Handlers, Route, StreamService, TransportChoice, Transport } from "@cfs/rpc";
 import type { AbandonableIo, MirroredKv } from "@cfs/storage";
 import { decodeSettings, loadTierEarly, mustBeRestored } from "@cfs/tier";
 import type { StartTier } from "@cfs/tier";
-import { driveWarnings } from "./admin/health.ts";
+import { driveWarnings, workerWarnings } from "./admin/health.ts";
 import type { Health } from "./admin/health.ts";
 import { ownCalls } from "./admin/own-calls.ts";
 import { withVisibleWaits } from "./admin/waits.ts";
@@ -43,6 +43,7 @@ export interface NodeParts {
   readonly random: Random;
   readonly logger: Logger;
   readonly choice: TransportChoice;
+  readonly guard: WorkerGuard;
   /** Null without certificates, and before they are opened. */
   readonly trust: () => NodeTrust | null;
 }
@@ -389,7 +390,8 @@ export class Node {
     const { fatal } = this;
     const admin = this.#serving.current?.admin ?? null;
     if (admin !== null) return { ...admin.status.health(), fatal };
-    const warnings = driveWarnings(this.#upkeep.driveSet.list());
+    const stopped = [...this.#parts.guard.stopped.keys()].map((name) => ({ node: this.#replicas.self, name }));
+    const warnings = [...driveWarnings(this.#upkeep.driveSet.list()), ...workerWarnings(stopped)];
     if (this.#replicas.leader === 0) warnings.unshift("this server knows of no server that serves; see: cfs admin node list");
     return { level: fatal === null ? (warnings.length === 0 ? "ok" : "warning") : "critical", warnings, notes: [], fatal };
   }

@@ -10,7 +10,7 @@ import type { Clock, Logger, Random } from "@cfs/core";
 import type { NodeCallsParts, OpenDrives, OwnDrives } from "@cfs/drives";
 import { NodeCalls } from "@cfs/drives";
 import { Engine } from "@cfs/engine";
-import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions } from "@cfs/engine";
+import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions, WorkerGuard } from "@cfs/engine";
 import type { AbandonableIo } from "@cfs/storage";
 import { TierHost } from "@cfs/tier";
 import { adminHandlers } from "./admin/admin-service.ts";
@@ -28,6 +28,7 @@ export interface ServiceParts {
   readonly log: NodeLog;
   readonly replicas: Replicas;
   readonly own: OwnDrives;
+  readonly guard: WorkerGuard;
   readonly directReads: EngineParts["directReads"];
   readonly connectDrives: EngineParts["connectDrives"];
   readonly addressOf: NodeCallsParts["addressOf"];

@@ -48,7 +48,7 @@ export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
     handlers: {
       report: (request) => ownReport.answer(request),
       openDrive: async ({ path }) => ({ drive: await driveSet.add(path) }),
-      rebuild: (request, { signal }) => rebuilder.rebuild(request, signal),
+      rebuild: (request, { signal }) => parts.guard.run("repairer", () => rebuilder.rebuild(request, signal)),
     },
     async close() {
       await rebuilder.close();

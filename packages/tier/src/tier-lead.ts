@@ -1,8 +1,9 @@
 /** What only the coordinator does for the tier: sets, policies, garbage, drills and the status. */
 import type { TierStatus } from "@cfs/api";
-import { CfsError, formatBytes, formatDuration, inParallel, Periodic, Serial, waitAtMost } from "@cfs/core";
+import { CfsError, formatBytes, formatDuration, inParallel, isDefect, Periodic, Serial, waitAtMost } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
+import type { Worker, WorkerPlan } from "@cfs/engine";
 import { Collector } from "./data/collector.ts";
 import { noHoldings } from "./data/inventory.ts";
 import { newProgress } from "./job.ts";
@@ -24,7 +25,7 @@ export class TierLead {
   readonly node: TierNode;
   readonly sets: SetKeeper;
   readonly #collector: Collector;
-  readonly #rounds: readonly Periodic[];
+  readonly #rounds: readonly (Worker | Periodic)[];
   readonly #closed = new AbortController();
   readonly #drills = new Serial();
   readonly #startedMs: number;
@@ -51,23 +52,29 @@ export class TierLead {
     this.sets = new SetKeeper(node);
     this.#collector = new Collector(node, this.sets);
     this.#startedMs = tier.nowMs;
+    // The log has one line for an outage, and none for work that a stop has ended.
+    const isQuiet = (): boolean => !tier.isActive || this.#problem !== null;
     const every = (intervalMs: number, what: string, work: () => Promise<void>): Periodic =>
       new Periodic(tier, { intervalMs, failure: `${what} failed; the server tries again` }, () =>
-        // The log has one line for an outage, and none for work that a stop has ended.
-        work().catch((reason: unknown) => (tier.isActive && this.#problem === null ? Promise.reject(reason) : undefined)),
+        work().catch((reason: unknown) => (isQuiet() && !isDefect(reason) ? undefined : Promise.reject(reason))),
       );
+    const worker = (name: string, task: string, step: WorkerPlan["step"], more: Partial<WorkerPlan> = {}): Worker =>
+      tier.engine.workers.add({ name, task, intervalMs: 1_000, step, isQuiet, ...more });
     this.#rounds = [
-      every(100, "the upload of a set", () => this.#makeSet()),
+      worker("tier-uploader", "uploads recovery points and data", () => this.#makeSet(), {
+        intervalMs: 100,
+        progress: () => ({ doneBytes: this.#figures.uploadedBytes, remainingBytes: this.status.atRiskBytes }),
+      }),
       every(1_000, "asking for the figures of the tier", () => this.#refresh(false)),
       every(2_000, "a look at the bucket", async () => {
         if (tier.settings.state !== "reading" && (await tier.ownership.answerKnock())) this.sets.isStampDue = true;
       }),
-      every(1_000, "following user.cfs.tier", () => this.#walkPolicies()),
-      every(1_000, "fetching pinned files", () =>
+      worker("tier-policies", "finds the files that user.cfs.tier applies to", () => this.#walkPolicies()),
+      worker("tier-fetcher", "fetches pinned files", () =>
         inParallel(this.#pinnedInBucket.splice(0), 16, (id) => this.recall(id, fullness.recallEnds)),
       ),
-      every(1_000, "tidying the bucket", () => this.#collect()),
-      every(1_000, "a drill", () => this.#drillIfDue()),
+      worker("tier-collector", "deletes garbage in the bucket", () => this.#collect()),
+      worker("tier-drill", "tests a restore", () => this.#drillIfDue()),
     ];
   }
 

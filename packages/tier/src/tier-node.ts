@@ -2,9 +2,9 @@
  * The tier on one node in one epoch. It uploads, evicts and fetches for the shards that this node
  * leads, and answers the calls of the coordinator.
  */
-import { inParallel, Periodic, slicesOf, waitAtMost } from "@cfs/core";
+import { inParallel, slicesOf, waitAtMost } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
-import type { Called } from "@cfs/engine";
+import type { Called, Worker } from "@cfs/engine";
 import { parseNumberKey, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { Segment, TierPolicy } from "@cfs/namespace";
 import type { Shard, StateWatcher } from "@cfs/replication";
@@ -80,14 +80,14 @@ export class TierNode {
   readonly #admission: Admission;
   readonly #inventory: Inventory;
   readonly #roots: PolicyRoots;
-  readonly #rounds: readonly Periodic[];
+  readonly #rounds: readonly Worker[];
   readonly #stack = new DisposableStack();
   readonly #writtenBefore: number;
   #firstNew = new Map<Shard, number>();
   #isUrgent = false;
 
   private constructor(tier: TierContext, sync: () => Promise<void>) {
-    const { shards, figures } = tier.engine;
+    const { shards, figures, workers } = tier.engine;
     this.tier = tier;
     this.#writtenBefore = figures.bytesWritten;
     this.#uploader = new Uploader(tier);
@@ -99,11 +99,21 @@ export class TierNode {
     this.#admission = new Admission({ tier, evictor: this.#evictor, sync: () => this.callsOf(shards.team.coordinator).tierSync() });
     this.callsOf = shards.team.offer(this.#calls(sync), ["tierBegin", "tierCut", "tierShip", "tierSync"]);
     this.#rounds = [
-      new Periodic(tier, { intervalMs: 250, failure: "eviction failed; the server tries again" }, async () => {
-        this.cold.trim();
-        if (this.#admission.isStoreUp) await this.#evictor.round();
+      workers.add({
+        name: "tier-evictor",
+        task: "frees drives of data that the bucket has",
+        intervalMs: 250,
+        step: async () => {
+          this.cold.trim();
+          if (this.#admission.isStoreUp) await this.#evictor.round();
+        },
       }),
-      new Periodic(tier, { intervalMs: 5_000, failure: "deleting restored payloads failed" }, () => dropRestoredPayloads(tier)),
+      workers.add({
+        name: "tier-restore",
+        task: "frees what a restore left in the state",
+        intervalMs: 5_000,
+        step: () => dropRestoredPayloads(tier),
+      }),
     ];
   }
 
@@ -142,6 +152,7 @@ export class TierNode {
   #calls(tierSync: () => Promise<void>): TierNodeCalls {
     const { tier } = this;
     const { shards, reads } = tier.engine;
+    const { guard } = tier.engine.workers;
     return {
       tierSync,
       tierFigures: (news) => this.#figures(news),
@@ -150,7 +161,8 @@ export class TierNode {
       tierCut: async () => ({ ...this.#mark, changeCount: await this.#shipper.cut() }),
       tierShip: () => {
         const withSegments = tier.settings.options.mode === "cache" || this.#admission.isWritingThrough || this.#isUrgent;
-        return this.#shipper.ship(withSegments, () => this.#isUrgent || tier.fullness > fullness.evictionBegins);
+        const isUrgent = (): boolean => this.#isUrgent || tier.fullness > fullness.evictionBegins;
+        return guard.run("tier-uploader", () => this.#shipper.ship(withSegments, isUrgent));
       },
       tierBegin: (chains) => this.#shipper.begin(chains),
       tierDrop: () => this.#shipper.drop(),
@@ -172,13 +184,13 @@ export class TierNode {
         if (policyRoot === null) for (const [id] of found.segments) this.#evictor.noteUse(id);
         return found;
       },
-      tierRecall: (id, fullnessMax) => this.cold.recall(id, fullnessMax),
+      tierRecall: (id, fullnessMax) => guard.run("tier-fetcher", () => this.cold.recall(id, fullnessMax)),
       tierUses: async () => {
         // These first: a blob leaves this list only when the records name it.
         const open = [...[...this.#uploader.unnamed].map(blobKey), ...this.#shipper.streamIds.map((id) => `meta/${id}`)];
         return { open, blobs: await this.#inventory.blobUses() };
       },
-      tierCompact: (blobs) => this.#compact(new Set(blobs)),
+      tierCompact: (blobs) => guard.run("tier-collector", () => this.#compact(new Set(blobs))),
       tierForget: (blobs) => this.#inventory.forget(blobs),
       tierUploadAll: async () =>
         this.#uploader.upload(

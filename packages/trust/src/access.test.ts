@@ -25,7 +25,7 @@ const ofClients = [
   "Admin/TierStatus",
 ];
 const ofAdministrators = [
-  ..."TierSet TierFlush TierRemove Warmup Drill".split(" ").map((name) => `Admin/${name}`),
+  ..."TierSet TierFlush TierRemove Warmup Drill WorkerList WorkerStart".split(" ").map((name) => `Admin/${name}`),
   ..."AuthorityList AuthorityRotate TokenCreate TokenList TokenRevoke EnrolmentList EnrolmentRevoke Audit"
     .split(" ")
     .map((name) => `Trust/${name}`),

@@ -47,6 +47,8 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Admin/TierRemove": "admin",
   "/cfs.v1.Admin/Warmup": "admin",
   "/cfs.v1.Admin/Drill": "admin",
+  "/cfs.v1.Admin/WorkerList": "admin",
+  "/cfs.v1.Admin/WorkerStart": "admin",
   "/cfs.v1.Admin/Shutdown": "admin",
   "/cfs.v1.Maintenance/Report": "node",
   "/cfs.v1.Maintenance/OpenDrive": "node",

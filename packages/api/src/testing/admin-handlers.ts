@@ -116,6 +116,8 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     },
     ...tierHandlers,
     nodeDrain: async () => ({}),
+    workerList: async () => ({ workers: [], silentNodes: [] }),
+    workerStart: async () => ({ nodes: [] }),
     rebalance: async () => ({ remainingBytes: 0 }),
     async trustChange() {
       return { errno: 0 };

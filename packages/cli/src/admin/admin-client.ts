@@ -29,6 +29,7 @@ import type {
   Token,
   TokenCreateReply,
   TokenCreateRequest,
+  WorkerListReply,
 } from "@cfs/api";
 import { OwnCertificate } from "@cfs/client";
 import { silentLogger, SteadyClock, systemClock } from "@cfs/core";
@@ -125,6 +126,15 @@ export class AdminClient {
   /** Resolves with the bytes that still have to move. */
   async rebalance(): Promise<number> {
     return (await this.#call(adminService.rebalance, {}, driveTimeoutMs)).remainingBytes;
+  }
+
+  workerList(): Promise<WorkerListReply> {
+    return this.#call(adminService.workerList, {}, callTimeoutMs);
+  }
+
+  /** Resolves with the nodes on which it was stopped. */
+  async workerStart(name: string): Promise<readonly number[]> {
+    return (await this.#call(adminService.workerStart, { name }, callTimeoutMs)).nodes;
   }
 
   tierStatus(): Promise<TierReply> {

@@ -16,6 +16,7 @@ import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminDrillCommand, adminTierCommand } from "./admin-tier.ts";
 import { adminTokenCommand } from "./admin-token.ts";
+import { adminWorkersCommand } from "./admin-workers.ts";
 import { newCommand } from "./command.ts";
 
 interface StatusFlags extends ServerFlags {
@@ -92,6 +93,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminNodeCommand(ui, ended))
     .addCommand(adminDriveCommand(ui, ended))
     .addCommand(adminRebalanceCommand(ui, ended))
+    .addCommand(adminWorkersCommand(ui, ended))
     .addCommand(adminScrubCommand(ui, ended))
     .addCommand(adminTierCommand(ui, ended))
     .addCommand(adminDrillCommand(ui, ended))

@@ -235,7 +235,7 @@ export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = "
   try {
     // Timers of a server do not keep the process alive, and a start may wait for one.
     using _alive = setInterval(() => undefined, 60_000);
-    server = await startServer(options, { writeLog: (line) => log.write(line), onStopping: endAnyway });
+    server = await startServer(options, { writeLog: (line) => log.write(line), onStopping: endAnyway, ownsProcess: true });
   } catch (reason) {
     log.fail();
     throw startError(reason, options);

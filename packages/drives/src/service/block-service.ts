@@ -47,7 +47,8 @@ export class BlockService {
   accept(connection: Connection): void {
     const mount: Mount = { connection, budget: new ByteBudget(busyBytesPerMountMax), openCount: 0, isClosed: false };
     const drop = (reason: unknown): Promise<void> => {
-      if (!mount.isClosed) this.#parts.logger.info("closing a stream of blocks", { peer: connection.peer, reason: String(reason) });
+      if (!mount.isClosed)
+        this.#parts.logger.info("closing a stream of blocks", { peer: connection.peer, reason: CfsError.from(reason).message });
       mount.isClosed = true;
       return connection.close();
     };

@@ -9,13 +9,14 @@
  * A write whose payload cannot be read waits aside, and is tried again later.
  * When it runs: see pack-pace.ts.
  */
-import { allEnded, pause } from "@cfs/core";
+import { allEnded, CfsError, pause } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { locate } from "@cfs/namespace";
-import type { ExtentSource, KvState, Swap } from "@cfs/namespace";
+import { listLogRuns, listRegions, locate, regionBytes } from "@cfs/namespace";
+import type { ExtentSource, KvState, ListedRegion, Swap } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { ByteBudget } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
+import type { Worker } from "../workers/worker.ts";
 import { segmentRawBytesMax } from "../write/segment-writer.ts";
 import type { Piece, SegmentWriter } from "../write/segment-writer.ts";
 import { PackPace } from "./pack-pace.ts";
@@ -33,10 +34,11 @@ const roundBytesMax = 32 << 20;
 const roundItemsMax = 8_192;
 
 export interface PackerParts {
-  readonly shards: Pick<Shards, "ofInode">;
+  readonly shards: Pick<Shards, "ofInode" | "list">;
   /** Length of one copy of the log. */
   readonly logBytes: () => number;
   readonly queue: PackQueue;
+  readonly worker: Pick<Worker, "run" | "isStopped">;
   readonly writer: SegmentWriter;
   /** User data that still fits the drives. */
   readonly availableBytes: () => number;
@@ -86,11 +88,35 @@ export class Packer {
   #urgentCount = 0;
   /** Segments published so far. */
   segmentsPacked = 0;
+  bytesPacked = 0;
 
   constructor(parts: PackerParts, pace: PackPace = new PackPace()) {
     this.#parts = parts;
     this.#pace = pace;
     parts.queue.onAdded = () => this.#added();
+  }
+
+  /**
+   * What still lies in the log from before the start, or from a stop of the packer, is queued.
+   */
+  async requeue(): Promise<void> {
+    for (const { state } of this.#parts.shards.list) await this.#requeueOf(state);
+  }
+
+  async #requeueOf(state: KvState): Promise<void> {
+    if ((await listLogRuns(state, -1, 10_000)).every(({ liveExtents }) => liveExtents === 0)) return;
+    let after: Pick<ListedRegion, "ino" | "index"> | null = null;
+    for (let isEnd = false; !isEnd && !this.#isClosed;) {
+      const page: readonly ListedRegion[] = await listRegions(state, after, 1_000);
+      for (const { ino, index, region } of page) {
+        const beginBytes = index * regionBytes;
+        const placed = region.extents.map((extent) => ({ ...extent, offsetBytes: beginBytes + extent.offsetBytes }));
+        this.#parts.queue.addPlaced(ino, placed);
+      }
+      const last: ListedRegion | undefined = page.at(-1);
+      isEnd = page.length < 1_000 || last === undefined;
+      after = last ?? null;
+    }
   }
 
   /** Packs as much as waits now, also while programs write. */
@@ -105,7 +131,7 @@ export class Packer {
   }
 
   #wake(): void {
-    if (this.#isClosed || this.#running || this.#parts.queue.length === 0) return;
+    if (this.#isClosed || this.#running || this.#parts.worker.isStopped || this.#parts.queue.length === 0) return;
     const waitMs = this.#pace.waitMs(this.#load());
     if (waitMs <= 0 || this.#urgentCount > 0) this.#start();
     // One timer at most: while items come it is not set anew, but looks again when it fires.
@@ -131,8 +157,8 @@ export class Packer {
     this.#cancelTimer?.();
     this.#cancelTimer = null;
     if (this.#running || this.#isClosed) return;
-    this.#running = this.#packAll()
-      .catch((reason: unknown) => this.#parts.logger.warn("packing failed; the server tries again", { reason: String(reason) }))
+    this.#running = this.#parts.worker
+      .run(() => this.#packAll())
       .finally(() => {
         this.#running = null;
         if (this.#parts.queue.length === 0) this.#pace.emptied();
@@ -186,12 +212,16 @@ export class Packer {
     const swaps = sources.flatMap((source, index) => swapsOf(source, stored.extents[index] ?? []));
     await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
     this.segmentsPacked++;
+    for (const { piece } of sources) this.bytesPacked += piece.lengthBytes;
   }
 
   #setAside(item: PackItem, reason: unknown): void {
     const { queue, clock, logger } = this.#parts;
     if (this.#isClosed || this.#aside.push(item) > 1) return;
-    logger.warn("a write in the journal cannot be read; the server packs the others, and tries again", { ...item, reason: String(reason) });
+    logger.warn("a write in the journal cannot be read; the server packs the others, and tries again", {
+      ...item,
+      reason: CfsError.from(reason).message,
+    });
     this.#cancelAside = clock.after(retryMs, () => {
       for (const again of this.#aside.splice(0)) queue.add(again);
     });

@@ -11,7 +11,7 @@
  * and a segment goes only when its count of references, which the state machine keeps, is zero. So
  * a crash, a write or a copy at any moment costs only that it is tried again.
  */
-import { CfsError, Periodic, Serial } from "@cfs/core";
+import { CfsError, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { locate } from "@cfs/namespace";
 import type { ExtentSource, KvState, Segment } from "@cfs/namespace";
@@ -29,8 +29,6 @@ import { RestingSegments } from "./resting-segments.ts";
 
 /** Of one call: they bound how long the caller waits. */
 const segmentsMax = 8;
-/** Between two calls that re-encode: at most 32 MiB/s, unless the safety of data waits for it. */
-const reencodeMs = 500;
 /** New copies need space before the old ones go; so much stays free for others. */
 const freeBytesMin = 256 << 20;
 /**
@@ -74,7 +72,6 @@ export class Compactor {
    */
   readonly #resting: RestingSegments;
   readonly #runs: Serial = new Serial();
-  readonly #reencoding: Periodic;
   readonly narrow: NarrowSegments;
   segmentsCompacted = 0;
   bytesMoved = 0;
@@ -84,12 +81,6 @@ export class Compactor {
     this.#parts = parts;
     this.#resting = new RestingSegments(parts.clock);
     this.narrow = new NarrowSegments(parts);
-    const options = { intervalMs: reencodeMs, failure: "re-encoding failed; the server tries again" };
-    this.#reencoding = new Periodic(parts, options, () => this.reencode());
-  }
-
-  start(): void {
-    this.#reencoding.start();
   }
 
   /** Whether the next segment may be re-encoded. The loss of a node must not fill the others. */
@@ -149,7 +140,6 @@ export class Compactor {
       if (references.length > 0) this.segmentsCompacted++;
     }
     await this.#flush(load);
-    this.#parts.walk.wake();
     return this.bytesMoved - movedBefore;
   }
 
@@ -210,7 +200,10 @@ export class Compactor {
     const chunk = await this.#readPieces(pieces).catch((reason: unknown) => {
       // A mount may have packed a chunk that does not unpack. It must not hold up other data.
       if (CfsError.from(reason).code !== "CORRUPT") throw reason;
-      this.#parts.logger.warn("a damaged chunk stays in its segment", { ino: references[0]?.ino ?? 0, reason: String(reason) });
+      this.#parts.logger.warn("a damaged chunk stays in its segment", {
+        ino: references[0]?.ino ?? 0,
+        reason: CfsError.from(reason).message,
+      });
       return null;
     });
     if (chunk === null) return load;
@@ -269,10 +262,8 @@ export class Compactor {
     }
   }
 
-  async close(): Promise<void> {
-    await this.#reencoding.close();
-    await this.#runs.ended();
-    await this.#parts.walk.close();
+  close(): Promise<void> {
+    return this.#runs.ended();
   }
 }
 

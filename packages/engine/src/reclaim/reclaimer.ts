@@ -9,7 +9,7 @@
  * What is to be done stands in the state (orphan, zombie and candidate records), so nothing is
  * forgotten over a restart.
  */
-import { inParallel, Periodic } from "@cfs/core";
+import { inParallel } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { listCandidates, listOrphans, listZombies } from "@cfs/namespace";
 import type { Command, Segment } from "@cfs/namespace";
@@ -37,11 +37,10 @@ export interface ReclaimerParts {
 }
 
 export interface ReclaimerOptions {
-  readonly intervalMs: number;
   readonly graceMs: number;
 }
 
-export const reclaimerDefaults: ReclaimerOptions = { intervalMs: 500, graceMs: 3_000 };
+export const reclaimerDefaults: ReclaimerOptions = { graceMs: 3_000 };
 
 /**
  * Regions of lost content dropped by one command, and segments looked at in one round: both bound
@@ -68,35 +67,32 @@ export class Reclaimer {
   readonly #parts: ReclaimerParts;
   readonly #options: ReclaimerOptions;
   /** When a candidate was first seen without live bytes, on the monotonic clock. */
-  readonly #deadSince = new Map<SegmentId, number>();
+  readonly #deadSince = new Map<SegmentId, { readonly sinceMs: number; readonly sizeBytes: number }>();
   /**
    * Those of which a node that is away still has fragments: the record stays until that is settled.
    */
   readonly #halfFreed = new Set<SegmentId>();
-  readonly #rounds: Periodic;
   #isClosed = false;
   readonly #places = new Map<Shard, Place>();
   segmentsDropped = 0;
+  bytesDropped = 0;
 
   constructor(parts: ReclaimerParts, options: ReclaimerOptions = reclaimerDefaults) {
     this.#parts = parts;
     this.#options = options;
-    const { intervalMs } = options;
-    this.#rounds = new Periodic(parts, { intervalMs, failure: "freeing space failed; the server tries again" }, () => this.round());
-  }
-
-  start(): void {
-    this.#rounds.start();
   }
 
   get deadSegments(): number {
     return this.#deadSince.size;
   }
 
+  get deadBytes(): number {
+    return [...this.#deadSince.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  }
+
   /** One shard after the other. */
   async round(): Promise<void> {
     for (const shard of this.#parts.shards.list) if (!this.#isClosed) await this.#roundOf(shard);
-    if (!this.#isClosed) this.#parts.proof.wake();
   }
 
   async #roundOf(shard: Shard): Promise<void> {
@@ -174,8 +170,8 @@ export class Reclaimer {
         if (segment.places.length > 0) thin.push(segment);
         continue;
       }
-      const since = this.#deadSince.get(id);
-      if (since === undefined) this.#deadSince.set(id, now);
+      const since = this.#deadSince.get(id)?.sinceMs;
+      if (since === undefined) this.#deadSince.set(id, { sinceMs: now, sizeBytes: segment.segmentBytes });
       else if (now - since >= this.#options.graceMs) due.push(segment);
     }
     await inParallel(due, segmentsInParallel, async (segment) => (this.#isClosed ? undefined : this.#dropSegment(shard, segment)));
@@ -201,6 +197,7 @@ export class Reclaimer {
     onDropped(id);
     this.#deadSince.delete(id);
     this.segmentsDropped++;
+    this.bytesDropped += now.segmentBytes;
   }
 
   async #run(shard: Shard, command: Command): Promise<void> {
@@ -208,8 +205,7 @@ export class Reclaimer {
     if (errno !== 0) this.#parts.logger.warn("a command that frees space failed", { type: command.type, errno });
   }
 
-  async close(): Promise<void> {
+  close(): void {
     this.#isClosed = true;
-    await this.#rounds.close();
   }
 }

@@ -1,11 +1,9 @@
 /** What walks say of suspects: who is needed at once, who is not until somebody takes it. */
-import { silentLogger, systemClock } from "@cfs/core";
+import { systemClock } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { expect, test, vi } from "vitest";
+import { expect, test } from "vitest";
 import { ReferenceWalk } from "./reference-walk.ts";
 import { EngineBed } from "../testing/engine-bed.ts";
-
-const soon = { timeout: 25_000, interval: 50 };
 
 /** Stands until it is told to go on; what is due after any time is due after a millisecond. */
 class StandingClock {
@@ -18,15 +16,13 @@ class StandingClock {
 /** A walk over the bed's state; `walked` makes it walk once more, for these suspects. */
 function walkOf(bed: EngineBed): { walk: ReferenceWalk; walked: (...suspects: readonly SegmentId[]) => Promise<void> } {
   const clock = new StandingClock();
-  const walk = new ReferenceWalk({ shards: bed.engine.shards, availableBytes: () => 0, clock, logger: silentLogger });
+  const walk = new ReferenceWalk({ shards: bed.engine.shards, availableBytes: () => 0, clock });
   const walked = async (...suspects: readonly SegmentId[]): Promise<void> => {
     const before = walk.walks;
     for (const id of suspects) walk.suspect(id);
     clock.nowMs += 60_000;
-    await vi.waitFor(() => {
-      walk.wake();
-      expect(walk.walks).toBe(before + 1);
-    }, soon);
+    await walk.walkIfDue();
+    expect(walk.walks).toBe(before + 1);
   };
   return { walk, walked };
 }
@@ -44,7 +40,6 @@ test("what was found for the compactor stays over later walks until it is taken"
   expect(walk.take(first)?.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0)).toBe(100_000);
   expect(walk.take(first)).toBeUndefined();
   expect(walk.take(second)).not.toHaveLength(0);
-  await walk.close();
 });
 
 test("a suspect that is needed is told, one that is not stays unneeded over later walks, once", async () => {
@@ -62,5 +57,4 @@ test("a suspect that is needed is told, one that is not stays unneeded over late
   expect(needed).toEqual([living]);
   await walked(living);
   expect([walk.takeUnneeded(living), walk.takeUnneeded(dead), walk.takeUnneeded(dead)]).toEqual([false, true, false]);
-  await walk.close();
 });

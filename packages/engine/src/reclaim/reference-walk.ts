@@ -10,8 +10,8 @@
  * is used: swaps hold only where the extent is still the same, and segment-proof.ts says why a
  * segment that was found nowhere stays so.
  */
-import { CfsError, pause } from "@cfs/core";
-import type { Clock, Logger, SegmentId } from "@cfs/core";
+import { pause } from "@cfs/core";
+import type { Clock, SegmentId } from "@cfs/core";
 import { listRegions, regionBytes } from "@cfs/namespace";
 import type { KvState, ListedRegion } from "@cfs/namespace";
 import type { Shards } from "../shards/shards.ts";
@@ -40,7 +40,6 @@ export interface ReferenceWalkParts {
   /** User data that still fits the drives. */
   readonly availableBytes: () => number;
   readonly clock: Clock;
-  readonly logger: Logger;
 }
 
 export class ReferenceWalk {
@@ -55,7 +54,6 @@ export class ReferenceWalk {
   readonly #unneeded = new Set<SegmentId>();
   /** Hears of each suspect that an extent points at. */
   onNeeded: (segment: SegmentId) => void = () => undefined;
-  #running: Promise<void> | null = null;
   #restUntilMs = 0;
   #isClosed = false;
   walks = 0;
@@ -94,25 +92,21 @@ export class ReferenceWalk {
     if (this.#suspects.size + this.#unneeded.size < suspectsMax && !this.#underWalk.has(segment)) this.#suspects.add(segment);
   }
 
-  /** Begins a walk when one is due; does not wait for it. */
-  wake(): void {
-    const { clock, logger } = this.#parts;
+  async walkIfDue(): Promise<void> {
+    const { clock } = this.#parts;
     const begunMs = clock.monotonicMs();
-    if (this.#isClosed || this.#running || this.#wanted.size + this.#suspects.size === 0 || begunMs < this.#restUntilMs) return;
+    if (this.#isClosed || this.#wanted.size + this.#suspects.size === 0 || begunMs < this.#restUntilMs) return;
     this.#looksFor = new Set(this.#wanted);
     this.#wanted.clear();
     this.#underWalk = new Set(this.#suspects);
     this.#suspects.clear();
     const isSoon = this.#underWalk.size * suspectBytesMax > this.#parts.availableBytes() * waitingShareMax;
-    this.#running = this.#walk(this.#looksFor, new Set(this.#underWalk))
-      .catch((reason: unknown) => logger.warn("the search for references failed", { reason: CfsError.from(reason).message }))
-      .finally(() => {
-        const nowMs = clock.monotonicMs();
-        this.#restUntilMs = nowMs + Math.max(idleMsMin, (isSoon ? 1 : idleTimes) * (nowMs - begunMs));
-        this.#looksFor = new Set();
-        this.#underWalk = new Set();
-        this.#running = null;
-      });
+    await this.#walk(this.#looksFor, new Set(this.#underWalk)).finally(() => {
+      const nowMs = clock.monotonicMs();
+      this.#restUntilMs = nowMs + Math.max(idleMsMin, (isSoon ? 1 : idleTimes) * (nowMs - begunMs));
+      this.#looksFor = new Set();
+      this.#underWalk = new Set();
+    });
   }
 
   async #walk(wanted: ReadonlySet<SegmentId>, suspects: Set<SegmentId>): Promise<void> {
@@ -163,9 +157,8 @@ export class ReferenceWalk {
     }
   }
 
-  async close(): Promise<void> {
+  close(): void {
     this.#isClosed = true;
-    await this.#running;
   }
 }
 

@@ -62,11 +62,6 @@ export class SegmentProof {
     this.#resting.add(id);
   }
 
-  /** Begins a walk for those that wait for one, when it is due. */
-  wake(): void {
-    this.#parts.walk.wake();
-  }
-
   async #table(segment: Segment): Promise<SegmentTable | null> {
     try {
       return await readSegmentTable(this.#parts.store, segment);

@@ -1,5 +1,5 @@
 /** When the count of segments proves that nothing was overlooked. */
-import { silentLogger, systemClock } from "@cfs/core";
+import { silentLogger } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { expect, test } from "vitest";
 import { Sweeper } from "./sweeper.ts";
@@ -13,7 +13,7 @@ async function bedWithSegments(count: number): Promise<EngineBed> {
 }
 
 function sweeperOf({ engine }: EngineBed): Sweeper {
-  return new Sweeper({ shards: engine.shards, store: engine.segments, clock: systemClock(), logger: silentLogger });
+  return new Sweeper({ shards: engine.shards, store: engine.segments, logger: silentLogger });
 }
 
 test("segments that come since the start do not keep the sweep from its proof", async () => {

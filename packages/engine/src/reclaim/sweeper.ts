@@ -10,8 +10,7 @@
  * segments as there are, with none dropped meanwhile, or nothing is given back and the walk is made
  * again later.
  */
-import { Periodic } from "@cfs/core";
-import type { Clock, Logger, SegmentId } from "@cfs/core";
+import type { Logger, SegmentId } from "@cfs/core";
 import { listSegments } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import type { FragmentDrive, SegmentStore } from "@cfs/storage";
@@ -22,12 +21,8 @@ import type { Called } from "../shards/team.ts";
 export interface SweeperParts {
   readonly shards: Pick<Shards, "list" | "ofSegment" | "team">;
   readonly store: SegmentStore;
-  readonly clock: Clock;
   readonly logger: Logger;
 }
-
-/** Between walks, milliseconds: long enough for a burst of deletes to end. */
-const againMs = 3_000;
 
 interface Range {
   readonly begin: number;
@@ -46,7 +41,6 @@ export class Sweeper {
   readonly #newFrom: ReadonlyMap<KvState, number>;
   /** How many of them are there. */
   #oldCount: number;
-  readonly #sweeps: Periodic;
   #isClosed = false;
   bytesGivenBack = 0;
 
@@ -57,8 +51,6 @@ export class Sweeper {
     const states = parts.shards.list.map(({ state }) => state);
     this.#newFrom = new Map(states.map((state) => [state, state.superblock()?.nextSegment ?? 1]));
     this.#oldCount = states.reduce((sum, state) => sum + state.usage().segments, 0);
-    const options = { intervalMs: againMs, failure: "sweeping old containers failed; the server tries again" };
-    this.#sweeps = new Periodic(parts, options, async () => ((await this.sweep()) ? "done" : undefined));
   }
 
   /** The record of a segment went. */
@@ -70,13 +62,8 @@ export class Sweeper {
     return id < (this.#newFrom.get(state) ?? 0);
   }
 
-  start(): void {
-    if (this.#parts.shards.team.isCoordinator) this.#sweeps.start(0);
-  }
-
-  async close(): Promise<void> {
+  close(): void {
     this.#isClosed = true;
-    await this.#sweeps.close();
   }
 
   /** One walk, and what it proves; false when it proves nothing. */

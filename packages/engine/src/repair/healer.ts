@@ -5,8 +5,8 @@
  * Rebuild, drain, growth and rebalance are all this one loop. It stores nothing, so the next node
  * that serves goes on where this one has stopped.
  */
-import { Periodic } from "@cfs/core";
-import type { Clock, Logger } from "@cfs/core";
+import { progressOf } from "@cfs/core";
+import type { Clock, Logger, Progress } from "@cfs/core";
 import type { Planner, SegmentStore } from "@cfs/storage";
 import type { Compactor } from "../reclaim/compactor.ts";
 import type { Shards } from "../shards/shards.ts";
@@ -19,20 +19,13 @@ export interface HealerParts {
   readonly store: Pick<SegmentStore, "planner" | "detours" | "nodeCount">;
   readonly unnamed: UnnamedSegments;
   readonly repairer: Repairer;
+  /** Has the repairer queue all that is missing or misplaced. */
+  readonly startRepairs: () => void;
   readonly compactor: Pick<Compactor, "narrow" | "bytesReencoded">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
 
-export interface HealingProgress {
-  readonly doneBytes: number;
-  readonly remainingBytes: number;
-  readonly bytesPerSecond: number;
-  /** Null as long as nothing has moved. */
-  readonly remainingMs: number | null;
-}
-
-const tickMs = 250;
 /** The pause after a census: at least `ms`, and `walks` times what the census took. */
 const pauses = { changed: { ms: 0, walks: 1 }, busy: { ms: 500, walks: 10 }, idle: { ms: 60_000, walks: 500 } } as const;
 /** A census of fewer segments is taken again for everybody who asks. */
@@ -44,8 +37,6 @@ const retryMs = 10_000;
 
 export class Healer {
   readonly #parts: HealerParts;
-  readonly #ticks: Periodic;
-  readonly #queueing: Periodic;
   #census: Census;
   /** Of the last census. It has seen every write and every repair that began before `coversMs`. */
   #taken = { coversMs: Number.NEGATIVE_INFINITY, endedMs: 0, tookMs: 0, movedBytes: 0 };
@@ -64,15 +55,6 @@ export class Healer {
     this.#census = new Census(planner, false);
     // Nothing was written before the start.
     this.#seen = { planner, detours, atMs: Number.NEGATIVE_INFINITY };
-    this.#ticks = new Periodic(parts, { intervalMs: tickMs, failure: "looking where the data lies failed" }, () => this.#tick());
-    this.#queueing = new Periodic(parts, { intervalMs: retryMs, failure: "looking for fragments to rebuild failed" }, async () => {
-      await parts.repairer.addMissing();
-      return "done" as const;
-    });
-  }
-
-  start(): void {
-    this.#ticks.start();
   }
 
   /** The last one. */
@@ -108,14 +90,12 @@ export class Healer {
   }
 
   /** Null when nothing has to move. */
-  get progress(): HealingProgress | null {
+  get progress(): Progress | null {
     if (this.#work === null) return null;
     const { moveBytes, reencodeBytes } = this.#census;
     const doneBytes = this.#movedBytes - this.#work.movedBytes;
-    const remainingBytes = Math.max(0, moveBytes + reencodeBytes - (this.#movedBytes - this.#taken.movedBytes));
-    const bytesPerSecond = Math.round((doneBytes * 1000) / Math.max(1, this.#parts.clock.monotonicMs() - this.#work.beganMs));
-    const remainingMs = bytesPerSecond === 0 ? null : Math.round((remainingBytes * 1000) / bytesPerSecond);
-    return { doneBytes, remainingBytes, bytesPerSecond, remainingMs };
+    const remainingBytes = moveBytes + reencodeBytes - (this.#movedBytes - this.#taken.movedBytes);
+    return progressOf(doneBytes, remainingBytes, this.#parts.clock.monotonicMs() - this.#work.beganMs);
   }
 
   #noteChanges(): void {
@@ -126,7 +106,7 @@ export class Healer {
     this.#seen = { planner, detours, atMs };
   }
 
-  async #tick(): Promise<void> {
+  async tick(): Promise<void> {
     this.#noteChanges();
     this.#parts.unnamed.prune();
     const { coversMs, endedMs, tookMs } = this.#taken;
@@ -179,12 +159,12 @@ export class Healer {
     if (isNew) this.#queued = { planner, atMs: nowMs };
     if (isNew ? moveBytes + problems.length === 0 : moveBytes === 0 || !isIdle) return;
     this.#queued = { planner, atMs: nowMs };
-    this.#queueing.start(0);
+    this.#parts.startRepairs();
   }
 
   /** The repairer is closed before. */
   async close(): Promise<void> {
     this.#isClosed = true;
-    await Promise.allSettled([this.#ticks.close(), this.#queueing.close(), this.#taking]);
+    await Promise.allSettled([this.#taking]);
   }
 }

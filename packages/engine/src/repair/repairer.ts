@@ -16,6 +16,7 @@ import type { Clock, Logger, SegmentId } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { SegmentStore } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
+import type { Worker } from "../workers/worker.ts";
 import type { RateLimit } from "./rate-limit.ts";
 
 const queueMax = 65_536;
@@ -44,6 +45,7 @@ export interface RepairerParts {
   readonly store: SegmentStore;
   /** Writes a fragment again on the drive `to`; null when that drive has gone. */
   readonly rebuild: (segment: Segment, fragment: number, to: number) => Promise<FragmentPlace | null>;
+  readonly worker: Pick<Worker, "run" | "noteFailure" | "isStopped">;
   readonly rate: Pick<RateLimit, "take">;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -101,7 +103,7 @@ export class Repairer {
     const key = keyOf(segment, fragment);
     const known = this.#queue.get(key) ?? this.#urgent.get(key);
     if (known !== undefined) known.isDamaged ||= isDamaged;
-    if (this.#isClosed || known !== undefined || this.#problems.has(key)) return;
+    if (this.#isClosed || this.#parts.worker.isStopped || known !== undefined || this.#problems.has(key)) return;
     if (this.#underWay.get(segment)?.fragment === fragment) return;
     if (this.#queue.size + this.#urgent.size >= queueMax) {
       this.#isRescanNeeded = true;
@@ -178,9 +180,10 @@ export class Repairer {
       this.#urgent.delete(key);
       this.#queue.delete(key);
       this.#underWay.set(task.segment, { fragment: task.fragment, beganMs: this.#parts.clock.monotonicMs() });
-      this.#run(key, task)
+      this.#parts.worker
+        .run(() => this.#run(key, task))
         .finally(() => this.#ended(task))
-        .catch((reason: unknown) => this.#parts.logger.error("repairing failed", { reason: String(reason) }));
+        .catch((reason: unknown) => this.#parts.logger.error("repairing failed", { reason: CfsError.from(reason).message }));
     }
   }
 
@@ -209,6 +212,7 @@ export class Repairer {
         this.#queue.set(key, task);
         return;
       }
+      this.#parts.worker.noteFailure(error);
       this.#problems.set(key, { segment: task.segment, fragment: task.fragment, reason: error.message.slice(error.code.length + 2) });
       this.#parts.logger.error("a fragment could not be repaired", {
         segment: task.segment,
@@ -255,7 +259,7 @@ export class Repairer {
       this.#frees.delete(cancel);
       store
         .free(place, fragmentBytes)
-        .catch((reason: unknown) => logger.debug("an old fragment was not freed", { reason: String(reason) }));
+        .catch((reason: unknown) => logger.debug("an old fragment was not freed", { reason: CfsError.from(reason).message }));
     });
     this.#frees.add(cancel);
   }

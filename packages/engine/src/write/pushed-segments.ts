@@ -119,7 +119,9 @@ export class PushedSegments implements MountSegments {
     for (const one of storing) {
       one
         .then(({ place, digest }) => store.free(place, digest.fragmentBytes))
-        .catch((reason: unknown) => logger.debug("an unused fragment may stay until the next sweep", { reason: String(reason) }));
+        .catch((reason: unknown) =>
+          logger.debug("an unused fragment may stay until the next sweep", { reason: CfsError.from(reason).message }),
+        );
     }
   }
 }

@@ -1,5 +1,6 @@
 /** What a long piece of work reports, and how it is stopped. */
-import type { Logger } from "@cfs/core";
+import { progressOf } from "@cfs/core";
+import type { Logger, Progress } from "@cfs/core";
 import { refusal } from "../refusal.ts";
 
 const findingsMax = 1000;
@@ -12,13 +13,7 @@ export interface Finding {
   readonly isResolved: boolean;
 }
 
-export interface JobProgress {
-  readonly label: string;
-  readonly doneBytes: number;
-  readonly totalBytes: number;
-  /** The mean since the job began. */
-  readonly bytesPerSecond: number;
-}
+export type JobProgress = Progress & { readonly label: string };
 
 export interface JobResult {
   readonly files: number;
@@ -50,8 +45,7 @@ export class Job {
 
   get progress(): JobProgress {
     const { label, doneBytes } = this;
-    const bytesPerSecond = Math.round((doneBytes * 1000) / Math.max(1, performance.now() - this.#begunMs));
-    return { label, doneBytes, totalBytes: Math.max(this.totalBytes, doneBytes), bytesPerSecond };
+    return { label, ...progressOf(doneBytes, this.totalBytes - doneBytes, performance.now() - this.#begunMs) };
   }
 
   get result(): JobResult {

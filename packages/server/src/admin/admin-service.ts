@@ -78,6 +78,8 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
       const { moveBytes, reencodeBytes } = await engine.overview.current("balance");
       return { remainingBytes: moveBytes + reencodeBytes };
     },
+    workerList: () => engine.workers.everywhere(),
+    workerStart: async ({ name }) => ({ nodes: await engine.workers.startEverywhere(name) }),
     trustChange: async ({ command: bytes }) => {
       const command = decodeCommand(bytes);
       if (command.type !== "changeTrust") throw new CfsError("INVALID", `a node may not send the command ${command.type}`);

@@ -7,8 +7,8 @@
  */
 import type { Client, Node, TierStatus } from "@cfs/api";
 import type { ConnectionDetails, DrainDetails, MoveDetails } from "@cfs/cluster";
+import type { Progress } from "@cfs/core";
 import type { SpaceReport } from "@cfs/drives";
-import type { HealingProgress } from "@cfs/engine";
 import type { HealthLevel } from "./health.ts";
 
 /** Which losses the stored data survives now. The sizes are explained in census.ts. */
@@ -36,7 +36,7 @@ export interface NodeDetails {
   readonly nodes: readonly Node[];
   readonly protection: ProtectionDetails;
   /** Data that is being rebuilt, moved or re-encoded; null when there is none. */
-  readonly healing: HealingProgress | null;
+  readonly healing: Progress | null;
   readonly drains: readonly DrainDetails[];
   readonly health: { readonly level: HealthLevel; readonly notes: readonly string[] };
   readonly space: SpaceReport;

@@ -27,6 +27,7 @@ export interface HealthFacts extends ClusterFacts {
   /** Fragments of a segment that new data gets, and how many of them may be lost. */
   readonly layout: { readonly k: number; readonly m: number } | null;
   readonly tierWarnings?: readonly string[];
+  readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   readonly repairQueued: number;
   /** Segments that were written to fewer drives and wait to be re-encoded. */
   readonly reencodeWaiting: number;
@@ -126,8 +127,12 @@ export function driveWarnings(drives: HealthFacts["drives"]): string[] {
   });
 }
 
+export function workerWarnings(stopped: NonNullable<HealthFacts["stoppedWorkers"]>): string[] {
+  return stopped.map(({ node, name }) => `the worker ${name} of server ${node} is stopped after a defect of cfs; see: cfs admin workers`);
+}
+
 function warningsOf(facts: HealthFacts): string[] {
-  const found = [...driveWarnings(facts.drives), ...clusterWarnings(facts)];
+  const found = [...driveWarnings(facts.drives), ...workerWarnings(facts.stoppedWorkers ?? []), ...clusterWarnings(facts)];
   for (const { node, silentMs, stateCopies, stateCopiesWanted } of facts.reports) {
     if (silentMs > 0) found.push(`no drive of server ${node} has answered for ${Math.round(silentMs / 1000)} s; look into its kernel log`);
     if (stateCopies < stateCopiesWanted) found.push(`the state of server ${node} has ${stateCopies} of ${stateCopiesWanted} copies`);

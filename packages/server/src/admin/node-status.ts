@@ -105,6 +105,7 @@ export class NodeStatus {
       }),
       layout: engine.segments.layout,
       tierWarnings: this.tier?.warnings ?? [],
+      stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
       repairQueued: counts.repairQueued,
       reencodeWaiting: counts.reencodeWaiting,
       unplacedFragments: engine.overview.census.unplacedFragments,

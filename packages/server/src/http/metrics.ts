@@ -13,6 +13,7 @@ import type { JournalStatistics } from "@cfs/storage";
 import { Counter, Gauge, Registry } from "prom-client";
 import type { NodeStatus } from "../admin/node-status.ts";
 import { registerLatency } from "./latency-metric.ts";
+import { registerWorkers } from "./worker-metrics.ts";
 
 export interface ClusterParts {
   readonly drives: ClusterDrives;
@@ -31,6 +32,7 @@ export class Metrics {
     this.#addJournal();
     this.#addSegments();
     this.#addRepair();
+    registerWorkers(this.#registry, () => engine.workers.reports);
     if (cluster === null) return;
     this.#addSpace();
     this.#addDrives(cluster);

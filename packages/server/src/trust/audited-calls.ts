@@ -51,6 +51,7 @@ export function auditedCalls(calls: Handlers<AdminService>, audit: Pick<AuditLog
     clientEvict: unary("evict client", calls.clientEvict),
     nodeDrain: unary("drain node", calls.nodeDrain),
     nodeRemove: unary("remove node", calls.nodeRemove),
+    workerStart: unary("start worker", calls.workerStart),
     rebalance: unary("rebalance", calls.rebalance),
     // The server stops a moment after this call, so nothing may delay its answer.
     shutdown: (request, context) => writerOf("shut down", request, context)("begun").then(() => calls.shutdown(request, context)),

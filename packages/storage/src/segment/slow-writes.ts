@@ -87,7 +87,7 @@ export class SlowWrites {
     placing
       .finally(() => mustPin && pool.unpin(bytes))
       .then((place) => drives.free(place, bytes.length - blockBytes))
-      .catch((reason: unknown) => logger.debug("an unused fragment stays until the next sweep", { reason: String(reason) }));
+      .catch((reason: unknown) => logger.debug("an unused fragment stays until the next sweep", { reason: CfsError.from(reason).message }));
   }
 
   /** To be called about every second. */

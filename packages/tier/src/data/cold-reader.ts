@@ -121,7 +121,9 @@ export class ColdReader {
         (bytes) => (isKept() ? this.#store(id, bytes) : undefined),
         () => this.#forget(id),
       )
-      .catch((reason: unknown) => this.#tier.logger.debug("a fetched segment was not kept", { segment: id, reason: String(reason) }));
+      .catch((reason: unknown) =>
+        this.#tier.logger.debug("a fetched segment was not kept", { segment: id, reason: CfsError.from(reason).message }),
+      );
     return fetching;
   }
 

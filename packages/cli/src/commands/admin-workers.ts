@@ -1,0 +1,79 @@
+/** `cfs admin workers`: the background work of the servers. */
+import type { WorkerReport } from "@cfs/api";
+import { formatBytes, formatDuration, formatThroughput, shownText } from "@cfs/core";
+import type { Command } from "commander";
+import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { exitCodes } from "../exit.ts";
+import type { Ui } from "../output/output.ts";
+import type { Ended } from "../program.ts";
+import { newCommand } from "./command.ts";
+
+interface WorkersFlags extends ServerFlags {
+  readonly start?: string;
+}
+
+function progressText({ progress }: WorkerReport): string {
+  if (progress === null) return "";
+  const { doneBytes, remainingBytes, bytesPerSecond, remainingMs } = progress;
+  if (remainingBytes === 0) return `${formatBytes(doneBytes)} done`;
+  const pace = remainingMs === 0 ? "" : `, ${formatThroughput(bytesPerSecond)}, about ${formatDuration(remainingMs / 1000)}`;
+  return `${formatBytes(doneBytes)} done, ${formatBytes(remainingBytes)} left${pace}`;
+}
+
+function printWorkers(workers: readonly WorkerReport[], ui: Ui): void {
+  const stateOf = ({ state }: WorkerReport): string => state.slice("WORKER_".length).toLowerCase();
+  ui.table(
+    [{ title: "server", align: "right" }, { title: "worker" }, { title: "state" }, { title: "task" }, { title: "progress" }],
+    workers.map((worker) => [String(worker.node), shownText(worker.name), stateOf(worker), shownText(worker.task), progressText(worker)]),
+  );
+  for (const { node, name, state, failures, lastError, lastErrorMs } of workers) {
+    if (lastError === "") continue;
+    const who = `${shownText(name)} on server ${node}`;
+    ui.print();
+    if (state === "WORKER_STOPPED") {
+      ui.print(`${who} is stopped after a defect of cfs: ${shownText(lastError)}`);
+      ui.print(`  please report it with the file stopped-${shownText(name)}.txt, which is on each drive of that server`);
+      ui.print(`  after an upgrade, or to try again: cfs admin workers --start ${shownText(name)}`);
+    } else
+      ui.print(
+        `${who} failed ${failures === 1 ? "once" : `${failures} times, last`} at ${new Date(lastErrorMs).toISOString()}: ${shownText(lastError)}`,
+      );
+  }
+}
+
+/** False while a worker is stopped. */
+async function runWorkers({ server, start }: WorkersFlags, ui: Ui): Promise<boolean> {
+  if (start !== undefined) {
+    const nodes = await withAdmin(server, ui, (admin) => admin.workerStart(start));
+    const where = `on server${nodes.length === 1 ? "" : "s"} ${nodes.join(", ")}`;
+    ui.result({ worker: start, nodes }, () =>
+      ui.print(`${shownText(start)} ${nodes.length === 0 ? "was not stopped" : `runs again ${where}`}`),
+    );
+    return true;
+  }
+  const { workers, silentNodes } = await withAdmin(server, ui, (admin) => admin.workerList());
+  ui.result({ workers, silentNodes }, () => {
+    printWorkers(
+      workers.toSorted((one, other) => one.node - other.node),
+      ui,
+    );
+    for (const node of silentNodes) ui.print(`server ${node} did not report its workers; it may run an older release`);
+  });
+  return workers.every(({ state }) => state !== "WORKER_STOPPED");
+}
+
+export function adminWorkersCommand(ui: Ui, ended: Ended): Command {
+  return newCommand({
+    name: "workers",
+    description: "show the background work of the servers, with its progress and last error",
+    examples: [
+      ["cfs admin workers", "the exit code is 3 if a defect has stopped a worker"],
+      ["cfs admin workers --start reclaimer", "starts a stopped worker again"],
+    ],
+  })
+    .addOption(serverOption())
+    .option("--start <worker>", "start this worker wherever a defect has stopped it")
+    .action(async (flags: WorkersFlags) => {
+      if (!(await runWorkers(flags, ui))) ended.exitCode = exitCodes.unhealthy;
+    });
+}

@@ -1,0 +1,66 @@
+/**
+ * The background work of an engine. It closes in this order: later workers wait for earlier ones.
+ */
+import type { Engine } from "../engine.ts";
+import type { Worker, WorkerPlan } from "./worker.ts";
+import type { Workers } from "./workers.ts";
+
+export type EngineWorkers = Readonly<
+  Record<"repairer" | "healer" | "sweeper" | "reclaimer" | "compactor" | "references" | "packer", Worker>
+>;
+
+/** Reads the parts of `engine` only later, because some of them are built with their worker. */
+export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorkers {
+  const add = (name: string, plan: Omit<WorkerPlan, "name">): Worker => workers.add({ name, ...plan });
+  return {
+    repairer: add("repairer", {
+      task: "rebuilds and moves fragments",
+      intervalMs: 10_000,
+      step: () => engine.repairer.addMissing().then(() => "done"),
+      progress: () => ({ doneBytes: engine.repairer.repairedBytes, remainingBytes: engine.healer.census.moveBytes }),
+      close: () => engine.repairer.close(),
+    }),
+    healer: add("healer", {
+      task: "finds data that has to move",
+      intervalMs: 250,
+      step: () => engine.healer.tick(),
+      close: () => engine.healer.close(),
+    }),
+    sweeper: add("sweeper", {
+      task: "frees what a crash left behind",
+      // Long enough for a burst of deletes to end.
+      intervalMs: 3_000,
+      step: async () => (!engine.shards.team.isCoordinator || (await engine.sweeper.sweep()) ? "done" : undefined),
+      progress: () => ({ doneBytes: engine.sweeper.bytesGivenBack, remainingBytes: 0 }),
+      close: async () => engine.sweeper.close(),
+    }),
+    reclaimer: add("reclaimer", {
+      task: "frees deleted data",
+      intervalMs: 500,
+      step: () => engine.reclaimer.round(),
+      progress: () => ({ doneBytes: engine.reclaimer.bytesDropped, remainingBytes: engine.reclaimer.deadBytes }),
+      close: async () => engine.reclaimer.close(),
+    }),
+    compactor: add("compactor", {
+      task: "compacts and re-encodes segments",
+      // At most 32 MiB/s are re-encoded, unless the safety of data waits for it.
+      intervalMs: 500,
+      step: () => engine.compactor.reencode(),
+      progress: () => ({ doneBytes: engine.compactor.bytesMoved, remainingBytes: engine.healer.census.reencodeBytes }),
+      close: () => engine.compactor.close(),
+    }),
+    references: add("references", {
+      task: "finds the files that share a segment",
+      intervalMs: 500,
+      step: () => engine.references.walkIfDue(),
+      close: async () => engine.references.close(),
+    }),
+    packer: add("packer", {
+      task: "moves data from the journal to segments",
+      intervalMs: 2_000,
+      step: () => engine.packer.requeue().then(() => "done"),
+      progress: () => ({ doneBytes: engine.packer.bytesPacked, remainingBytes: engine.packQueue.bytes }),
+      close: () => engine.packer.close(),
+    }),
+  };
+}

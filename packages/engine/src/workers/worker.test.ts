@@ -1,0 +1,83 @@
+import { CfsError, defects, silentLogger } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
+import { expect, onTestFinished, test } from "vitest";
+import { currentWorker, WorkerGuard } from "./worker-guard.ts";
+import { Worker } from "./worker.ts";
+import type { WorkerPlan } from "./worker.ts";
+
+function workerOf(plan: Pick<WorkerPlan, "step" | "progress">, guard = new WorkerGuard()) {
+  const clock = new ManualClock();
+  const worker = new Worker({ guard, clock, logger: silentLogger }, { name: "mover", task: "moves", intervalMs: 100, ...plan });
+  return { clock, worker };
+}
+
+async function runFor(clock: ManualClock, ms: number): Promise<void> {
+  for (let at = 0; at < ms; at += 100) await clock.run(100);
+}
+
+test("failures double the pause, a success ends that, and the last error stays", async () => {
+  const times: number[] = [];
+  const { clock, worker } = workerOf({
+    step: () => {
+      if (times.push(clock.monotonicMs()) <= 3) throw new CfsError("IO", `attempt ${times.length}`);
+    },
+  });
+  worker.start();
+  await runFor(clock, 500);
+  expect(worker.report).toMatchObject({ state: "WORKER_FAILING", failures: 3, lastError: "IO: attempt 3" });
+  await runFor(clock, 500);
+  expect(times.slice(1, 6).map((time, at) => time - (times[at] ?? 0))).toEqual([100, 200, 400, 100, 100]);
+  expect(worker.report).toMatchObject({ state: "WORKER_IDLE", failures: 3, lastError: "IO: attempt 3" });
+  await worker.close();
+});
+
+test("the rate counts only the time in which the worker was busy", async () => {
+  const { clock, worker } = workerOf({ step: () => "done", progress: () => ({ doneBytes: 1000, remainingBytes: 3000 }) });
+  clock.advance(60_000);
+  await worker.run(() => {
+    clock.advance(2_000);
+    expect(worker.report.state).toBe("WORKER_BUSY");
+  });
+  expect(worker.report.progress).toEqual({
+    doneBytes: 1000,
+    remainingBytes: 3000,
+    totalBytes: 4000,
+    bytesPerSecond: 500,
+    remainingMs: 6000,
+  });
+});
+
+test("a defect is heard with its worker, also where the work would hide it", async () => {
+  const heard: unknown[] = [];
+  defects.onDefect = ({ message }) => heard.push([currentWorker(), message]);
+  onTestFinished(() => void (defects.onDefect = null));
+  const { worker } = workerOf({ step: () => "done" });
+  await worker.run(() => Promise.reject(new TypeError("hidden")).catch((reason: unknown) => CfsError.from(reason)));
+  await expect(worker.run(() => Promise.reject(new RangeError("thrown")))).rejects.toThrow(RangeError);
+  const later = Promise.withResolvers<void>();
+  await worker.run(() => void later.promise.then(() => CfsError.from(new TypeError("after the work"))));
+  later.resolve();
+  await later.promise;
+  expect(heard).toEqual([
+    ["mover", "hidden"],
+    ["mover", "thrown"],
+    [null, "after the work"],
+  ]);
+});
+
+test("a stopped worker does nothing, for no node, until it is released", async () => {
+  const forgotten: string[] = [];
+  const guard = new WorkerGuard(new Map([["mover", "it broke"]]), async (name) => void forgotten.push(name));
+  let count = 0;
+  const { clock, worker } = workerOf({ step: () => void count++ }, guard);
+  worker.start();
+  await worker.run(() => count++);
+  await expect(guard.run("mover", () => count++)).rejects.toThrow("stopped after a defect");
+  await runFor(clock, 300);
+  expect([count, worker.report.state, worker.report.lastError]).toEqual([0, "WORKER_STOPPED", "it broke"]);
+  expect([await guard.release("mover"), await guard.release("mover"), forgotten]).toEqual([true, false, ["mover"]]);
+  worker.start();
+  await runFor(clock, 300);
+  expect(count).toBe(3);
+  await worker.close();
+});

@@ -1,0 +1,130 @@
+/**
+ * One kind of background work: repeats its step, slows down after failures, and tells how it is.
+ */
+import type { WorkerReport } from "@cfs/api";
+import { BackOff, CfsError, isDefect, Periodic, progressOf } from "@cfs/core";
+import type { Clock, Logger, PeriodicWork, Progress } from "@cfs/core";
+import type { WorkerGuard } from "./worker-guard.ts";
+
+export interface WorkerParts {
+  readonly guard: WorkerGuard;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export interface WorkerPlan {
+  /** Part of file names, metrics and commands, so it never changes. */
+  readonly name: string;
+  /** What it does, for people: "frees what nobody needs". */
+  readonly task: string;
+  /** Between two steps. A failure doubles it. */
+  readonly intervalMs: number;
+  /** "done": the worker rests until something starts it again. */
+  readonly step: PeriodicWork;
+  /** Since the epoch began. Absent where the work has no size. */
+  readonly progress?: () => Pick<Progress, "doneBytes" | "remainingBytes">;
+  /** True while failures have a cause that the log has told already. */
+  readonly isQuiet?: () => boolean;
+  /** Makes work that is under way end soon, and resolves when it has. */
+  readonly close?: () => Promise<void>;
+}
+
+const pauseMsMax = 5_000;
+
+export class Worker {
+  readonly name: string;
+  readonly #parts: WorkerParts;
+  readonly #plan: WorkerPlan;
+  readonly #steps: Periodic;
+  readonly #pauses: BackOff;
+  readonly #pace: { intervalMs: number; readonly failure: string };
+  /** Pieces of work under way. The rate counts only time in which there is one. */
+  #busyCount = 0;
+  #busySinceMs = 0;
+  #busyMs = 0;
+  #failureCount = 0;
+  #last: { readonly error: string; readonly timeMs: number } | null = null;
+  #isFailing = false;
+  isClosed = false;
+
+  constructor(parts: WorkerParts, plan: WorkerPlan) {
+    this.name = plan.name;
+    this.#parts = parts;
+    this.#plan = plan;
+    this.#pauses = new BackOff(plan.intervalMs, Math.max(plan.intervalMs, pauseMsMax));
+    this.#pace = { intervalMs: plan.intervalMs, failure: "a worker failed" };
+    this.#steps = new Periodic(parts, this.#pace, () => this.#step());
+  }
+
+  get isStopped(): boolean {
+    return this.#parts.guard.stopped.has(this.name);
+  }
+
+  /** Does nothing while a step runs or waits for its time. */
+  start(delayMs?: number): void {
+    if (!this.isStopped) this.#steps.start(delayMs);
+  }
+
+  async #step(): Promise<void | "done"> {
+    const result = await this.run(this.#plan.step);
+    if (!this.#isFailing) this.#pauses.reset();
+    this.#pace.intervalMs = this.#pauses.next();
+    return result;
+  }
+
+  /**
+   * Runs a step, or work that an event has caused. Resolves with nothing after a failure, and when
+   * the worker is stopped. Rejects only with a defect.
+   */
+  async run<Result>(work: () => Result | Promise<Result>): Promise<Result | undefined> {
+    if (this.isStopped) return undefined;
+    const { guard, clock, logger } = this.#parts;
+    const failuresBefore = this.#failureCount;
+    if (this.#busyCount++ === 0) this.#busySinceMs = clock.monotonicMs();
+    try {
+      const result = await guard.run(this.name, work);
+      if (this.#failureCount === failuresBefore) this.#isFailing = false;
+      return result;
+    } catch (reason) {
+      if (isDefect(reason)) throw reason;
+      const error = CfsError.from(reason);
+      this.noteFailure(error);
+      if (!this.isClosed && this.#plan.isQuiet?.() !== true)
+        logger.warn("a worker failed; the server tries again", { worker: this.name, reason: error.message });
+      return undefined;
+    } finally {
+      if (--this.#busyCount === 0) this.#busyMs += clock.monotonicMs() - this.#busySinceMs;
+    }
+  }
+
+  /** For a failure that the work has dealt with by itself. */
+  noteFailure(error: CfsError): void {
+    const { sec, nsec } = this.#parts.clock.wallTime();
+    this.#failureCount++;
+    this.#isFailing = true;
+    this.#last = { error: error.message, timeMs: sec * 1000 + Math.floor(nsec / 1e6) };
+  }
+
+  get report(): Omit<WorkerReport, "node"> {
+    const { guard, clock } = this.#parts;
+    const { doneBytes = 0, remainingBytes = 0 } = this.#plan.progress?.() ?? {};
+    const busyMs = this.#busyMs + (this.#busyCount > 0 ? clock.monotonicMs() - this.#busySinceMs : 0);
+    const { remainingMs, ...progress } = progressOf(doneBytes, remainingBytes, busyMs);
+    const defect = guard.stopped.get(this.name);
+    const activity = this.#busyCount > 0 ? "WORKER_BUSY" : "WORKER_IDLE";
+    return {
+      name: this.name,
+      task: this.#plan.task,
+      state: defect !== undefined ? "WORKER_STOPPED" : this.#isFailing ? "WORKER_FAILING" : activity,
+      progress: this.#plan.progress === undefined ? null : { ...progress, remainingMs: remainingMs ?? 0 },
+      failures: this.#failureCount,
+      lastError: defect ?? this.#last?.error ?? "",
+      lastErrorMs: defect === undefined ? (this.#last?.timeMs ?? 0) : 0,
+    };
+  }
+
+  async close(): Promise<void> {
+    this.isClosed = true;
+    await Promise.all([this.#steps.close(), this.#plan.close?.()]);
+  }
+}
