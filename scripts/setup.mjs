@@ -18,6 +18,7 @@ import { installMoto } from "./setup/moto.mjs";
 import { buildNative } from "./setup/native.mjs";
 import { checkSystem } from "./setup/system.mjs";
 import { installToolchain } from "./setup/toolchain.mjs";
+import { generateTypes } from "./setup/types.mjs";
 import { SetupProblem, lockCheckout, pinnedEnvironment, pinnedNode, root } from "./setup/step.mjs";
 
 const scriptByTask = { quickstart: "quickstart.ts", test: "test.ts", "test:system": "test-system.ts" };
@@ -35,6 +36,7 @@ async function setUp() {
     await checkSystem(isTest ? "test" : "run");
     await installToolchain();
     await installPackages();
+    await generateTypes();
     // pip waits for the network while cargo compiles. The lock stays until both have ended.
     const steps = [buildNative(), ...(isTest ? [installMoto()] : [])];
     await Promise.allSettled(steps);

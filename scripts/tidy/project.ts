@@ -36,7 +36,7 @@ interface Parsed {
   readonly problem: string | null;
 }
 
-const skippedFolders = new Set(["node_modules", "dist", "target", ".git", ".toolchain", ".cfs-quickstart", "mnt", "coverage"]);
+const skippedFolders = new Set(["node_modules", "dist", "generated", "target", ".git", ".toolchain", ".cfs-quickstart", "mnt", "coverage"]);
 const textEndings = /\.(ts|mjs|rs|c|h|json|toml|yaml|yml|md|sh)$|\/run$|\/cfs$/;
 
 export class Project {

@@ -11,8 +11,8 @@ import { callUnary, tokenSecurity } from "@cfs/rpc";
 import type { Address, ClientSecurity } from "@cfs/rpc";
 import { createRequest, lifetimes } from "@cfs/trust";
 import type { JoinToken } from "@cfs/trust";
-import { trustService } from "./trust-service.ts";
-import type { CertificateReply } from "./trust-service.ts";
+import type { CertificateReply } from "./generated/messages.ts";
+import { trustService } from "./services.ts";
 
 export interface EnrolParts {
   readonly clock: Clock;

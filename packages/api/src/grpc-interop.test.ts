@@ -9,12 +9,12 @@ import { machineClock, SecureParts } from "@cfs/rpc/testing";
 import { nodeHostName } from "@cfs/trust";
 import { credentials, makeGenericClientConstructor, Metadata, status as grpcCode } from "@grpc/grpc-js";
 import type { ClientDuplexStream, ClientReadableStream, ServiceDefinition, ServiceError } from "@grpc/grpc-js";
-import protobuf from "protobufjs";
+import type protobuf from "protobufjs";
 import { afterEach, beforeEach, describe, expect, onTestFinished, test } from "vitest";
-import { adminService } from "./admin-service.ts";
-import { protoFiles } from "./schema.ts";
+import { adminService } from "./services.ts";
 import { adminHandlers, drive, status } from "./testing/admin-handlers.ts";
 import type { Observed } from "./testing/admin-handlers.ts";
+import { stockRoot } from "./testing/stock-root.ts";
 
 type Reply = Readonly<Record<string, unknown>>;
 type Callback = (error: ServiceError | null, reply?: Reply) => void;
@@ -25,7 +25,7 @@ interface StockClient {
   readonly [method: string]: (...args: unknown[]) => unknown;
 }
 
-const root = new protobuf.Root().loadSync([...protoFiles]);
+const root = stockRoot();
 
 /** A service definition from the .proto file alone. */
 function definitionOf(name: string): ServiceDefinition {
@@ -112,14 +112,6 @@ async function all(stream: ClientReadableStream<Reply>): Promise<Reply[]> {
   for await (const reply of stream) replies.push(reply as Reply);
   return replies;
 }
-
-test("the table of methods is that of the .proto file", () => {
-  const table = Object.values(adminService).map(({ path, kind }: { path: string; kind: string }) => `${path} ${kind}`);
-  const file = root
-    .lookupService("cfs.v1.Admin")
-    .methodsArray.map(({ name, responseStream }) => `/cfs.v1.Admin/${name} ${responseStream === true ? "serverStream" : "unary"}`);
-  expect(table).toEqual(file);
-});
 
 /** One frame as session.proto describes it. */
 function packed(head: string, payload: Uint8Array): Buffer {

@@ -10,9 +10,9 @@ import { machineClock, SecureParts } from "@cfs/rpc/testing";
 import { accessOf } from "@cfs/trust";
 import protobuf from "protobufjs";
 import { afterEach, beforeAll, beforeEach, expect, test } from "vitest";
-import { adminService } from "./admin-service.ts";
-import { protoFiles } from "./schema.ts";
+import { adminService } from "./services.ts";
 import { adminHandlers } from "./testing/admin-handlers.ts";
+import { stockRoot } from "./testing/stock-root.ts";
 
 const parts = { clock: machineClock };
 const timeoutMs = 10_000;
@@ -168,7 +168,7 @@ test("plain text and old TLS get no answer", async () => {
 });
 
 test("every method of every service has a rule of who may call it", () => {
-  const root = new protobuf.Root().loadSync([...protoFiles]);
+  const root = stockRoot();
   const services = (root.lookup("cfs.v1") as protobuf.Namespace).nestedArray.filter((one) => one instanceof protobuf.Service);
   const methods = services.flatMap((service) => service.methodsArray.map(({ name }) => `/cfs.v1.${service.name}/${name}`));
   expect(methods.length).toBeGreaterThan(15);

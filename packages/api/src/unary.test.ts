@@ -9,7 +9,7 @@ import { callServerStream, callUnary, RpcServer, serveUnary, UnaryClient } from 
 import type { Connection } from "@cfs/rpc";
 import { errorOfTrailers, machineClock, trailersOf } from "@cfs/rpc/testing";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { adminService } from "./admin-service.ts";
+import { adminService } from "./services.ts";
 import { adminHandlers, drive, status } from "./testing/admin-handlers.ts";
 import type { Observed } from "./testing/admin-handlers.ts";
 

@@ -1,9 +1,18 @@
 /** Handlers of the admin service with fixed answers, for the tests of calls. */
 import { CfsError } from "@cfs/core";
 import type { Handlers } from "@cfs/rpc";
-import type { AdminService, Drive, FsckProgress, Node, ScrubProgress, StatusReply } from "../admin-service.ts";
-import type { Client, Wait } from "../client-messages.ts";
-import type { TierProgress, TierReply } from "../tier-messages.ts";
+import type {
+  AdminService,
+  Client,
+  Drive,
+  FsckProgress,
+  Node,
+  ScrubProgress,
+  StatusReply,
+  TierProgress,
+  TierReply,
+  Wait,
+} from "../generated/messages.ts";
 
 const wait: Wait = {
   waiter: "0123456789abcdef0123456789abcdef",

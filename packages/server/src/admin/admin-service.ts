@@ -45,7 +45,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
       await status.askNodes();
       return { drives: drives.members };
     },
-    driveAdd: async ({ node = 0, path }) => ({ drive: await drives.add(node, path) }),
+    driveAdd: async ({ node, path }) => ({ drive: await drives.add(node, path) }),
     driveRemove: async ({ driveId, force }) => ({ drive: await drives.remove(driveId, force) }),
     driveReplace: async ({ oldDriveId, newPath }) => ({ drive: await drives.replace(oldDriveId, newPath) }),
     scrub: (request, { signal }): AsyncIterable<ScrubProgress> => {
@@ -68,7 +68,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
       return { clusterId, number, shards };
     },
     nodeDrain: ({ number, undo }) => (undo ? nodes.undrain(number) : nodes.drain(number)).then(() => ({})),
-    nodeRemove: ({ number, force = false }) => nodes.remove(number, force).then(() => ({})),
+    nodeRemove: ({ number, force }) => nodes.remove(number, force).then(() => ({})),
     rebalance: async () => {
       // The data would move again when the server is back.
       const away = engine.segments.table.find(({ index, isLeaving }) => !isLeaving && engine.segments.isAway(index));

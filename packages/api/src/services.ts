@@ -1,0 +1,24 @@
+/** The services of the .proto files as tables of methods, for servers and clients. */
+import type protobuf from "protobufjs";
+import type { AdminService, MaintenanceService, TrustService } from "./generated/messages.ts";
+import { messageCodec } from "./message-codec.ts";
+import { keyOf, loadProtoFiles } from "./proto-files.ts";
+
+const definitions: protobuf.Namespace = loadProtoFiles();
+
+function tableOf<Service>(name: string): Service {
+  const methods = definitions.lookupService(name).methodsArray.map((method) => [
+    keyOf(method),
+    {
+      kind: method.responseStream === true ? "serverStream" : "unary",
+      path: `/cfs.v1.${name}/${method.name}`,
+      request: messageCodec(definitions.lookupType(method.requestType)),
+      reply: messageCodec(definitions.lookupType(method.responseType)),
+    },
+  ]);
+  return Object.fromEntries(methods) as Service;
+}
+
+export const adminService: AdminService = tableOf("Admin");
+export const maintenanceService: MaintenanceService = tableOf("Maintenance");
+export const trustService: TrustService = tableOf("Trust");
