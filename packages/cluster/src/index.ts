@@ -18,6 +18,6 @@ export { Neighbours } from "./peers/neighbours.ts";
 export { PeerLinks } from "./peers/peer-links.ts";
 export { mustHaveNoTwin } from "./peers/twin-check.ts";
 export { ReplicaOverview } from "./replicas/replica-overview.ts";
-export { callsOfNode, enterBy } from "./serving-calls.ts";
+export { callsOfNode, enterBy, lostMajority } from "./serving-calls.ts";
 export type { OwnCalls, ServingCalls, ServingCallsParts } from "./serving-calls.ts";
 export { Serving } from "./serving.ts";

@@ -77,15 +77,19 @@ async function targetOf(
     }
     await replicas.changed(lookMs);
   }
-  const down = replicas.voters.filter((node) => !isUp(node));
-  const hasMajority = down.length === 0 || 2 * down.length < replicas.voters.length;
-  const why = hasMajority
-    ? problem() || "one is about to take over"
-    : `it takes a majority of the servers ${replicas.voters.join(", ")}, and ${down.join(", ")} cannot be reached`;
+  const lost = lostMajority(replicas.voters, isUp);
+  const why = lost ?? (problem() || "one is about to take over");
   throw new CfsError("UNREACHABLE", `no node serves this file system at the moment: ${why}`, {
     cause: failure,
-    details: { next: `${hasMajority ? "try again" : "start them, or repair the network"}; see: cfs admin node list` },
+    details: { next: `${lost === null ? "try again" : "start them, or repair the network"}; see: cfs admin node list` },
   });
+}
+
+/** Says who is missing if too few voters answer. Null otherwise, so also during a fail-over. */
+export function lostMajority(voters: readonly number[], isUp: (node: number) => boolean): string | null {
+  const down = voters.filter((node) => !isUp(node));
+  if (down.length === 0 || 2 * down.length < voters.length) return null;
+  return `it takes a majority of the servers ${voters.join(", ")}, and ${down.join(", ")} cannot be reached`;
 }
 
 async function* passOn<Request, Reply>(

@@ -4,7 +4,7 @@
  */
 import { adminService, maintenanceService } from "@cfs/api";
 import type { AdminService, Client } from "@cfs/api";
-import { callsOfNode, enterBy, JournalMarks, Members, mustHaveNoTwin, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
+import { callsOfNode, enterBy, JournalMarks, lostMajority, Members, mustHaveNoTwin, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
 import type { MembersParts, NodeCard, ReplicaOverview, ServingCallsParts } from "@cfs/cluster";
 import { CfsError, stopStep } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SteadyClock } from "@cfs/core";
@@ -386,12 +386,15 @@ export class Node {
     this.#serving.start();
   }
 
+  /** `fatal`: why no program can work through this node now; null while one can. */
   get health(): Health & { readonly fatal: string | null } {
     const { fatal } = this;
+    const lost = lostMajority(this.#replicas.voters, (node) => this.#neighbours.isUp(node));
     const admin = this.#serving.current?.admin ?? null;
-    if (admin !== null) return { ...admin.status.health(), fatal };
+    if (admin !== null && lost === null) return { ...admin.status.health(), fatal };
     const stopped = [...this.#parts.guard.stopped.keys()].map((name) => ({ node: this.#replicas.self, name }));
     const warnings = [...driveWarnings(this.#upkeep.driveSet.list()), ...workerWarnings(stopped)];
+    if (lost !== null) return { level: "critical", warnings: [`no server serves: ${lost}`, ...warnings], notes: [], fatal: fatal ?? lost };
     if (this.#replicas.leader === 0) warnings.unshift("this server knows of no server that serves; see: cfs admin node list");
     return { level: fatal === null ? (warnings.length === 0 ? "ok" : "warning") : "critical", warnings, notes: [], fatal };
   }
