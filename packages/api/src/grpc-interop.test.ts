@@ -162,6 +162,7 @@ describe.each(["on this machine", "between machines"])("%s", (where) => {
     );
     expect(error).toMatchObject({ code: grpcCode.INVALID_ARGUMENT, details: "a drive needs a path: größer als 0 %" });
     expect((error as ServiceError).metadata.get("cfs-error-code")).toEqual(["INVALID"]);
+    await expect(call("DriveAdd", { path: "/a".repeat(3 << 19) })).rejects.toMatchObject({ code: grpcCode.INVALID_ARGUMENT });
   });
 
   test("deadlines and cancelling reach the handler", async () => {

@@ -10,6 +10,7 @@ import { CfsError } from "@cfs/core";
 import { jsonOf, structOf } from "@cfs/rpc";
 import type { JsonObject, MessageCodec, WireStruct } from "@cfs/rpc";
 import type protobuf from "protobufjs";
+import { mustBeInLimits } from "./field-limits.ts";
 import { structName } from "./proto-files.ts";
 
 export type Message = Record<string, unknown>;
@@ -38,6 +39,22 @@ export function messageCodec(type: protobuf.Type): MessageCodec<Message> {
       } catch (error) {
         throw new CfsError("CORRUPT", `${bytes.length} bytes are not a ${name}: ${reasonText(error)}`, { cause: error });
       }
+    },
+  };
+}
+
+/**
+ * A server decodes a request before all else, so no audit log or handler sees one that is too
+ * large.
+ */
+export function requestCodec(type: protobuf.Type): MessageCodec<Message> {
+  const codec = messageCodec(type);
+  return {
+    encode: codec.encode,
+    decode(bytes) {
+      const request = codec.decode(bytes);
+      mustBeInLimits(type, request);
+      return request;
     },
   };
 }

@@ -13,6 +13,8 @@ export const structName = ".google.protobuf.Struct";
 export interface FieldOptions {
   readonly "(values)"?: string;
   readonly "(is_complete)"?: boolean;
+  readonly "(max)"?: number;
+  readonly "(count_max)"?: number;
 }
 
 export function optionsOf(field: protobuf.Field): FieldOptions {

@@ -1,7 +1,7 @@
 /** The services of the .proto files as tables of methods, for servers and clients. */
 import type protobuf from "protobufjs";
 import type { AdminService, MaintenanceService, TrustService } from "./generated/messages.ts";
-import { messageCodec } from "./message-codec.ts";
+import { messageCodec, requestCodec } from "./message-codec.ts";
 import { keyOf, loadProtoFiles } from "./proto-files.ts";
 
 const definitions: protobuf.Namespace = loadProtoFiles();
@@ -12,7 +12,7 @@ function tableOf<Service>(name: string): Service {
     {
       kind: method.responseStream === true ? "serverStream" : "unary",
       path: `/cfs.v1.${name}/${method.name}`,
-      request: messageCodec(definitions.lookupType(method.requestType)),
+      request: requestCodec(definitions.lookupType(method.requestType)),
       reply: messageCodec(definitions.lookupType(method.responseType)),
     },
   ]);

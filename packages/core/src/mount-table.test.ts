@@ -39,3 +39,11 @@ test("a path is followed through links up to a cfs mount, and not into it", () =
   expect(placeOf(`${base}/mnt2`, mounts)).toEqual({ path: `${base}/mnt2`, mount: null });
   expect(() => placeOf(`${base}/loop`, mounts)).toThrow(/SYMLINK_LOOP/);
 });
+
+test("a path of a million names has a place", () => {
+  const base = folder();
+  const rest = "/a".repeat(1 << 20);
+  const mounts = [entry(`${base}/mnt`)];
+  expect(placeOf(`${base}${rest}`, mounts).path === `${base}${rest}`).toBe(true);
+  expect(placeOf(`${base}/mnt${rest}`, mounts).mount).toBe(mounts[0]);
+});

@@ -52,20 +52,23 @@ export interface Place {
 
 /** As many as the kernel follows. */
 const linksMax = 40;
+/** The kernel looks up no longer path. This bounds the cost of each name. */
+const pathLengthMax = 4096;
 
 /** Where an absolute path leads. Names that do not exist are kept as they are. */
 export function placeOf(path: string, mounts: readonly MountEntry[] = listMounts()): Place {
-  const names = namesOf(path);
+  // The next name is the last one.
+  const names = namesOf(path).reverse();
   let at = "/";
   let links = 0;
-  for (let name = names.shift(); name !== undefined; name = names.shift()) {
+  for (let name = names.pop(); name !== undefined; name = names.pop()) {
     if (name === "..") {
       at = dirname(at);
       continue;
     }
     const next = join(at, name);
     const mount = mountAt(next, mounts);
-    if (mount?.type === "fuse.cfs") return { path: join(next, ...names), mount };
+    if (mount?.type === "fuse.cfs" || next.length > pathLengthMax) return { path: join(next, names.reverse().join("/")), mount };
     const target = linkAt(next);
     if (target === null) {
       at = next;
@@ -73,7 +76,7 @@ export function placeOf(path: string, mounts: readonly MountEntry[] = listMounts
     }
     links++;
     if (links > linksMax) throw new CfsError("SYMLINK_LOOP", `${path} leads through more than ${linksMax} symbolic links`);
-    names.unshift(...namesOf(target));
+    names.push(...namesOf(target).reverse());
     if (target.startsWith("/")) at = "/";
   }
   return { path: at, mount: null };

@@ -137,11 +137,14 @@ function bareMessage(error: CfsError): string {
   return error.message.startsWith(prefix) ? error.message.slice(prefix.length) : error.message;
 }
 
-/** Space to "~" without "%" stay; every other byte of the UTF-8 text becomes %XX. */
+/**
+ * Space to "~" without "%" stay; every other byte of the UTF-8 text becomes %XX. So does a space at
+ * either end, which HTTP/2 forbids.
+ */
 export function encodeGrpcMessage(text: string): string {
-  return encodeURIComponent(text.toWellFormed()).replace(/%(?:2[0-46-9A-F]|3[A-F]|40|5[B-E]|60|7[B-E])/g, (escaped) =>
-    decodeURIComponent(escaped),
-  );
+  return encodeURIComponent(text.toWellFormed())
+    .replace(/%(?:2[0-46-9A-F]|3[A-F]|40|5[B-E]|60|7[B-E])/g, (escaped) => decodeURIComponent(escaped))
+    .replace(/^ | $/g, "%20");
 }
 
 /**

@@ -296,6 +296,9 @@ function remoteOf({ remoteAddress, remotePort }: Socket): string | null {
 
 /** Answers with a status and nothing else. */
 export function refuse(stream: WireStream, error: CfsError): void {
-  stream.respond({ ":status": "200", "content-type": grpcContentType, ...trailersOf(error) }, { hasBody: false });
+  stream.respond(
+    { ":status": "200", "content-type": grpcContentType, "grpc-accept-encoding": "identity", ...trailersOf(error) },
+    { hasBody: false },
+  );
   stream.resume();
 }
