@@ -103,7 +103,7 @@ function report(failure: Failure, ui: Ui): void {
     ui.note(`${ui.paintError("red", "cfs:")} ${failure.code}: ${shownText(failure.message)}`);
     if (failure.next !== "") ui.note(`  ${shownText(failure.next)}`);
   }
-  if (failure.stack !== null) ui.note(failure.stack);
+  if (failure.stack !== null) for (const line of failure.stack.split("\n")) ui.note(line);
 }
 
 function asksForJson(args: readonly string[]): boolean {

@@ -47,3 +47,5 @@ export { inParallel, slicesOf } from "./in-parallel.ts";
 export { defects, isDefect } from "./defects.ts";
 export { jointProgress, progressOf } from "./progress.ts";
 export type { Progress } from "./progress.ts";
+export { mustNotAbandon, readConfigText, typedPath } from "./typed-paths.ts";
+export { countBetween, oneOf, parseDuration, parseRate, parseSize, parseSwitch, UsageError } from "./typed-values.ts";

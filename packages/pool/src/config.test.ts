@@ -22,6 +22,8 @@ test.each([
   ["parity 7 /no/r", "from 1 to 6"],
   ["content /no/p", "/no/p is used twice"],
   ["mountpoint /no", "overlap"],
+  ['content "/no/x"', "without quotes"],
+  ["content /no/x# old", "a blank before a comment"],
   ["placement best", "is not one of mostfree"],
   ["blocksize 6", "a multiple of 4"],
 ])("%s is refused", (line, message) => {

@@ -3,9 +3,9 @@
  *
  * A path is the rest of its line, so it may contain blanks. A relative path starts at the file.
  */
-import { readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { existsSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { CfsError } from "@cfs/core";
+import { CfsError, parseSwitch, readConfigText, typedPath } from "@cfs/core";
 import { isInside, realPath } from "./paths.ts";
 import { refusal } from "./refusal.ts";
 
@@ -67,8 +67,17 @@ function driveOf(line: string): [name: string, path: string] | null {
   return /^\d-parity$/.test(word) ? [`parity${word[0]}`, rest] : null;
 }
 
+function pathInFile(file: string, text: string): string {
+  if (text === "") invalid("the path is missing");
+  const path = resolve(dirname(file), typedPath(text, dirname(file)));
+  if (/^["'“‘]/.test(text) && !existsSync(path))
+    invalid(`${text} begins with a quote; write the path without quotes, also if it has blanks`);
+  if (/#\s/.test(text) && !existsSync(path)) invalid(`"#" in ${text} would be a part of the path; put a blank before a comment`);
+  return path;
+}
+
 function readLine(config: Config, line: string): void {
-  const absolute = (path: string): string => (path === "" ? invalid("the path is missing") : resolve(dirname(config.path), path));
+  const absolute = (path: string): string => pathInFile(config.path, path);
   const [word, rest] = firstWord(line);
   const drive = driveOf(line);
   if (drive !== null) {
@@ -85,7 +94,7 @@ function readLine(config: Config, line: string): void {
   else if (word === "placement") config.placement = oneOf(rest, placements);
   else if (word === "parity_threads") config.parityThreads = numberIn(rest, 1, 64);
   else if (word === "bitmap_interval") config.retrySeconds = numberIn(rest, 1, 86_400);
-  else if (word === "passthrough") config.hasPassthrough = oneOf(rest, ["on", "off"]) === "on";
+  else if (word === "passthrough") config.hasPassthrough = parseSwitch(rest);
   else if (word !== "") invalid(`"${word}" is not a directive`);
 }
 
@@ -137,7 +146,7 @@ export function parseConfig(path: string, text: string): Config {
 export function readConfig(path: string): Config {
   if (statSync(path, { throwIfNoEntry: false })?.isFile() !== true)
     throw refusal("NOT_FOUND", `there is no configuration file ${path}`, "name it with -c FILE, or make one: cfs pool create --help");
-  return parseConfig(realPath(resolve(path)), readFileSync(path, "utf8"));
+  return parseConfig(realPath(resolve(path)), readConfigText(path));
 }
 
 export function driveLine(name: string, path: string): string {
@@ -156,7 +165,7 @@ export interface ConfigChange {
  * result is not valid. All other lines stay as they are.
  */
 export function changeDrive(old: Config, name: string, path: string | null): ConfigChange {
-  const lines = readFileSync(old.path, "utf8").trimEnd().split("\n");
+  const lines = readConfigText(old.path).trimEnd().split("\n");
   const found = lines.findIndex((line) => driveOf(line)?.[0] === name);
   const after = lines.findLastIndex((line) => driveOf(line) !== null) + 1;
   lines.splice(found < 0 ? after : found, found < 0 ? 0 : 1, ...(path === null ? [] : [driveLine(name, path)]));
@@ -165,7 +174,7 @@ export function changeDrive(old: Config, name: string, path: string | null): Con
   const to = path ?? others.find((other) => !old.content.some((content) => isInside(content, other))) ?? others[0];
   const moved = lines.map((line) => {
     const [word, rest] = firstWord(line);
-    const content = word === "content" ? realPath(resolve(dirname(old.path), rest)) : "";
+    const content = word === "content" ? realPath(pathInFile(old.path, rest)) : "";
     return from !== undefined && isInside(content, from) ? `content ${to}${content.slice(from.length)}` : line;
   });
   const text = `${moved.join("\n")}\n`;

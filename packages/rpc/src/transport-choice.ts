@@ -48,7 +48,7 @@ export const helloHeader = "cfs-fabric";
 const devicesPath = "/sys/class/infiniband";
 
 function defaultMode(): TransportMode {
-  const text = process.env["CFS_TRANSPORT"] || "auto";
+  const text = process.env["CFS_TRANSPORT"]?.trim().toLowerCase() || "auto";
   const mode = transportModes.find((name) => name === text);
   if (mode === undefined) throw new CfsError("INVALID", `CFS_TRANSPORT is "${text}"; set it to one of ${transportModes.join(", ")}`);
   return mode;

@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
-import { countBetween, flag, parseDuration, parseSize, UsageError } from "../input/parse.ts";
+import { countBetween, flag, parseDuration, parseRate, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import {
@@ -70,7 +70,7 @@ async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
       ui.note("--key-file counts only for a new tier; see: cfs admin tier rotate-key --help");
     const { tier } = await insist(admin, { url, endpoint, options, key: keyFile === null ? undefined : await keyForNewTier(keyFile) });
     ui.result({ tier, keyFile }, () => printTier(tier, ui));
-    if (keyFile !== null) ui.print(keyAdvice(keyFile));
+    if (keyFile !== null) ui.printLines(keyAdvice(keyFile));
   });
 }
 
@@ -86,8 +86,8 @@ function setCommand(ui: Ui): Command {
     .option("--age <duration>", "in tiered mode, a file is old after this time without use (at first: 7d)", flag(parseDuration))
     .option("--interval <duration>", "the time from one consistent set to the next (at first: 5s)", flag(parseDuration))
     .option("--retention <duration>", "how long older sets and their data stay (at first: 7d)", flag(parseDuration))
-    .option("--upload-rate <size>", "bytes per second for each server; 0 is no limit", flag(parseSize))
-    .option("--download-rate <size>", "bytes per second for each server; 0 is no limit", flag(parseSize))
+    .option("--upload-rate <size>", "bytes per second for each server; 0 is no limit", flag(parseRate))
+    .option("--download-rate <size>", "bytes per second for each server; 0 is no limit", flag(parseRate))
     .option(
       "--drill-every <duration>",
       "run a drill by itself; 0 is never",
@@ -108,7 +108,9 @@ function rotateCommand(ui: Ui): Command {
         if (tier === null) throw new UsageError("this file system has no S3 tier");
         const keyFile = keyFileOf(tier.url, flags);
         await insist(admin, { isNewKey: true, key: await addKey(keyFile) });
-        ui.result({ keyFile }, () => ui.print(`older copies of the key file do not open the bucket any more\n${keyAdvice(keyFile)}`));
+        ui.result({ keyFile }, () =>
+          ui.printLines(["older copies of the key file do not open the bucket any more", ...keyAdvice(keyFile)]),
+        );
       }),
     );
 }

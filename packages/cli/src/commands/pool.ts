@@ -128,7 +128,8 @@ export function poolCommand(ui: Ui, ended: Ended): Command {
     const meaning = `the configuration (default: /etc/cfs/pool.conf${name === "create" || name === "mount" ? "" : ", or that of the only mounted pool"})`;
     return command.option("-c, --config <file>", meaning, flag(parsePath)).action(async () => {
       const { withPool } = await import("../pool/pool-actions.ts");
-      await withPool(command.opts<PoolFlags>(), ui, ended, (actions) => action(actions, command.args[0] ?? "", command.args[1] ?? ""));
+      const [first = "", second = ""] = command.processedArgs as (string | undefined)[];
+      await withPool(command.opts<PoolFlags>(), ui, ended, (actions) => action(actions, first, second));
     });
   };
   defineUse(define);

@@ -73,7 +73,7 @@ async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void
   using _alive = setInterval(() => undefined, 60_000);
   if (flags.list === true) {
     const sets = (await (await import("@cfs/server/restore")).listSets(source)).map((timeMs) => new Date(timeMs).toISOString());
-    return ui.result({ sets }, () => ui.print(sets.join("\n")));
+    return ui.result({ sets }, () => ui.printLines(sets));
   }
   sizeThreadPool();
   const server = serverOptions(flags, flags.init === true ? "init" : "start");
@@ -100,7 +100,7 @@ async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void
   ui.result({ ...report, nodeToken }, () => {
     printReport(report, ui);
     if (options.server === null) return printNextSteps(options, ui);
-    if (nodeToken !== undefined) ui.print(`add a server on another machine:\n  cfs server join --token ${nodeToken} --data DIR`);
+    if (nodeToken !== undefined) ui.printLines(["add a server on another machine:", `  cfs server join --token ${nodeToken} --data DIR`]);
     if (server.isInit) ui.print("tokens for more machines: cfs admin token create --help");
     return ui.print("the server starts now; the next time use cfs server start with the same --data");
   });

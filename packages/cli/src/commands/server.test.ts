@@ -1,5 +1,5 @@
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
-import { tmpdir } from "node:os";
+import { homedir, tmpdir } from "node:os";
 import { join } from "node:path";
 import { CfsError, type ErrorCode, errnoByCode } from "@cfs/core";
 import { expect, onTestFinished, test, vi } from "vitest";
@@ -60,4 +60,17 @@ test("no next step of a failed start needs a server that runs", () => {
   for (const code of Object.keys(errnoByCode) as ErrorCode[]) expect(nextOf(code), code).not.toMatch(/cfs admin (?:scrub|status|drive)/);
   expect(nextOf("CORRUPT")).toContain("--degraded");
   expect(nextOf("CORRUPT", true)).not.toContain("--degraded");
+});
+
+test("a relative drive begins at the file, unless the working directory has data of that name", () => {
+  const config = configFile("data: no-such-drive\nlog: WARNING\ndegraded: yes\nrebuildRate: 200MB/s");
+  expect(serverOptions({ config })).toMatchObject({
+    data: [join(config, "../no-such-drive")],
+    logLevel: "warn",
+    degraded: true,
+    rebuildBytesPerSecond: 2e8,
+  });
+  expect(() => serverOptions({ config: configFile("data: .") })).toThrow("which holds data");
+  expect(serverOptions({ config: configFile("data: ~/no-such-drive") }).data).toEqual([join(homedir(), "no-such-drive")]);
+  expect(() => serverOptions({ config: "/dev/zero" })).toThrow("larger than 1 MiB");
 });

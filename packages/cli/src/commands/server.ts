@@ -9,7 +9,7 @@
 import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { CfsError, type ErrorCode, logLevels, type LogLevel } from "@cfs/core";
+import { CfsError, type ErrorCode, type LogLevel, logLevels, mustNotAbandon, oneOf, parseSwitch } from "@cfs/core";
 import type { RunningServer, ServerOptions } from "@cfs/server";
 import { belongToCluster, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
@@ -23,7 +23,7 @@ import {
   parseDuration,
   parsePath,
   parseServers,
-  parseSize,
+  parseRate,
   repeatedFlag,
   type ServerAddress,
   UsageError,
@@ -38,19 +38,25 @@ import type { BucketFlags } from "../tier/tier-key.ts";
 import { newCommand } from "./command.ts";
 
 export function parseLogLevel(text: string): LogLevel {
-  const level = logLevels.find((name) => name === text);
-  if (level === undefined) throw new UsageError(`"${text}" is not a log level; expected ${logLevels.join(", ")}`);
-  return level;
-}
-
-function parseSwitch(text: string): boolean {
-  if (text === "true" || text === "false") return text === "true";
-  throw new UsageError(`"${text}" is neither true nor false`);
+  return oneOf(logLevels, "a log level")(text.replace(/^(\s*warn)ing/i, "$1"));
 }
 
 function parseDirectory(text: string): string {
   if (text === "") throw new UsageError("--data needs a directory, not an empty text");
-  return resolve(text);
+  return resolve(parsePath(text));
+}
+
+/** A path of the file begins at the file. In 0.1.0 it began at the working directory. */
+function pathInFile(file: string, text: string): string {
+  const path = resolve(file, "..", parsePath(text));
+  mustNotAbandon(text, path, resolve(text));
+  return path;
+}
+
+/** The port is 0 if the text has none: then it is the port that the server listens on. */
+function parseAdvertised(text: string): Address {
+  const address = parseAddress(text);
+  return /:\d+$/.test(text.trim()) ? address : { ...address, port: 0 };
 }
 
 function parseShards(text: string): number {
@@ -71,13 +77,14 @@ function parseEvictAfter(text: string): number {
   throw new UsageError(`"${text}" is not a time to wait for a mount; say 1s to 8760h`);
 }
 
-function parseRate(text: string): number {
-  const bytes = parseSize(text);
+function parseRebuildRate(text: string): number {
+  const bytes = parseRate(text);
   if (bytes >= 64 << 10) return bytes;
   throw new UsageError(`a rebuild at "${text}" bytes per second would never end; say 64K or more`);
 }
 
 function parseLabel(text: string): string {
+  if (/,\s*[\w.-]+=/.test(text)) throw new UsageError(`"${text}" has several labels; repeat --label, or write a list: [rack=r7, host=a]`);
   if (/^[!-<>-~]{1,32}=[!-~]{1,64}$/.test(text)) return text;
   throw new UsageError(`"${text}" is not a label; expected NAME=VALUE, such as rack=r7`);
 }
@@ -92,19 +99,19 @@ function testShards(): number | null {
 }
 
 const configSchema = {
-  data: list(parseDirectory),
+  data: list(parsePath),
   listen: single(parseAddress),
   http: single(parseAddress),
   log: single(parseLogLevel),
   degraded: single(parseSwitch),
   shards: single(parseShards),
-  advertise: list(parseAddress),
+  advertise: list(parseAdvertised),
   labels: list(parseLabel),
   authoritySecret: single(parsePath),
   strictAudit: single(parseSwitch),
   rebuildAfter: single(parseGrace),
   evictAfter: single(parseEvictAfter),
-  rebuildRate: single(parseRate),
+  rebuildRate: single(parseRebuildRate),
   transport: single(parseTransport),
   privateNetwork: single(parseSwitch),
 } satisfies ConfigSchema;
@@ -154,7 +161,8 @@ const clusterDefault: Address = { host: "0.0.0.0", port: defaultPort };
  */
 export function serverOptions(flags: ServerStartFlags, kind: "init" | "join" | "start" = "start"): ServerOptions {
   const file = flags.config === undefined ? {} : readConfig(flags.config, configSchema);
-  const data = flags.data ?? file.data ?? [];
+  const inFile = (text: string): string => pathInFile(flags.config ?? "", text);
+  const data = flags.data ?? file.data?.map(inFile) ?? [];
   if (data.length === 0) throw new UsageError("no drive is given; use --data DIR, or the key `data` in the configuration file");
   const twice = data.find((path, index) => data.indexOf(path) !== index);
   if (twice !== undefined) throw new UsageError(`${twice} is given twice; each drive needs its own directory`);
@@ -171,7 +179,7 @@ export function serverOptions(flags: ServerStartFlags, kind: "init" | "join" | "
     home: homedir(),
     advertise: flags.advertise ?? file.advertise ?? [],
     labels: flags.label ?? file.labels ?? [],
-    authoritySecret: flags.authoritySecret ?? file.authoritySecret ?? null,
+    authoritySecret: flags.authoritySecret ?? (file.authoritySecret === undefined ? null : inFile(file.authoritySecret)),
     isAuditStrict: flags.strictAudit ?? file.strictAudit,
     sessionKeepMs: flags.evictAfter ?? file.evictAfter,
     nodeGraceMs: flags.rebuildAfter ?? file.rebuildAfter,
@@ -254,7 +262,7 @@ export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = "
     const metrics = http === null ? "" : `; metrics on http://${http}/metrics`;
     const what = node === 1 ? "cfs serves" : `node ${node} of a cluster runs`;
     ui.print(`${what} on ${address} with ${driveCount} drive${driveCount === 1 ? "" : "s"}${missing}${metrics}`);
-    if (server.hasNewTier) ui.print(keyAdvice(keyFile));
+    if (server.hasNewTier) ui.printLines(keyAdvice(keyFile));
     if (tokens === null) return;
     ui.print("it is a cluster now; within an hour, mount it on another machine:");
     ui.print(`  cfs mount --token ${tokens.clientToken} DIR`);
@@ -279,7 +287,7 @@ export function withServerFlags(command: Command): Command {
     .option(
       "--advertise <address>",
       "where other machines reach this server; repeat it (default: the addresses of this machine)",
-      repeatedFlag(parseAddress),
+      repeatedFlag(parseAdvertised),
     )
     .option(
       "--authority-secret <file>",
@@ -300,7 +308,7 @@ export function withServerFlags(command: Command): Command {
       "how long a mount may be away before its unsent changes are lost (default: 24h)",
       flag(parseEvictAfter),
     )
-    .option("--rebuild-rate <size>", "bytes per second that a rebuild may write for each server (default: 200M)", flag(parseRate))
+    .option("--rebuild-rate <size>", "bytes per second that a rebuild may write for each server (default: 200M)", flag(parseRebuildRate))
     .option(
       "--label <name=value>",
       "where the server stands, such as rack=r7; data is spread over the values of zone, rack or host",

@@ -9,6 +9,11 @@ import { withVolumeOptions, withVolumes } from "../volumes/volume-store.ts";
 import { newCommand } from "./command.ts";
 import { certificatesCommand, exportCommand, importCommand } from "./volume-files.ts";
 
+/** Decimal sizes such as 20GB are rarely whole blocks, so they are rounded up. */
+function parseVolumeSize(text: string): number {
+  return /[kmgt]b\s*$/i.test(text) ? Math.ceil(parseSize(text) / 4096) * 4096 : parseSize(text);
+}
+
 function clientsOf({ attachments }: VolumeInfo): string {
   return attachments.map(({ client, isReadOnly }) => (isReadOnly ? `${client} (read-only)` : client)).join(", ");
 }
@@ -39,7 +44,7 @@ function createCommand(ui: Ui): Command {
     ],
   })
     .argument("<volume>", "its name")
-    .requiredOption("--size <size>", "a multiple of 4K, up to 64T", flag(parseSize))
+    .requiredOption("--size <size>", "a multiple of 4K, up to 64T", flag(parseVolumeSize))
     .action(async (name: string, { size }: { size: number }, command: Command) => {
       const volume = await withVolumes(command, ui, (call) => call("create", { name, sizeBytes: size }));
       ui.result(volume, () => ui.print(`created volume ${name} with ${formatBytes(size)}`));
@@ -91,7 +96,7 @@ function resizeCommand(ui: Ui): Command {
     examples: [["cfs volume resize db --size 50G", "then grow its file system"]],
   })
     .argument("<volume>", "its name")
-    .requiredOption("--size <size>", "the new size", flag(parseSize))
+    .requiredOption("--size <size>", "the new size", flag(parseVolumeSize))
     .action(async (name: string, { size }: { size: number }, command: Command) => {
       const volume = await withVolumes(command, ui, (call) => call("resize", { name, sizeBytes: size }));
       const remark = volume.isWriterConnected ? "; its client sees that when it connects again" : "";

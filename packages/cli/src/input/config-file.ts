@@ -8,11 +8,12 @@
  * file, line and the keys there are, because a misspelt key that is silently ignored is found only
  * when it was needed. A flag on the command line goes before the file.
  */
-import { readFileSync } from "node:fs";
 import { createRequire } from "node:module";
+import { readConfigText } from "@cfs/core";
 import type * as Yaml from "yaml";
 import { fromNodeError } from "../node-error.ts";
 import { UsageError } from "./parse.ts";
+import { yamlHint } from "./yaml-hint.ts";
 
 /** The library has 72 modules. Commands without a configuration file start faster without them. */
 const yaml = (): typeof Yaml => createRequire(import.meta.url)("yaml") as typeof Yaml;
@@ -61,6 +62,7 @@ class ConfigReader {
   }
 
   #scalar(name: string, node: unknown, parse: (text: string) => unknown): unknown {
+    if (name === "labels" && yaml().isMap(node)) throw this.error(node, '"labels" needs a list of NAME=VALUE, such as [rack=r7]');
     if (!yaml().isScalar(node) || node.value === null) throw this.error(node, `"${name}" needs a value`);
     try {
       // As written, so that 0644 and 1e3 reach the parser unchanged.
@@ -88,7 +90,7 @@ export function parseConfig<Schema extends ConfigSchema>(text: string, file: str
   const document = yaml().parseDocument(text, { lineCounter: lines, uniqueKeys: true, prettyErrors: false });
   const reader = new ConfigReader(file, lines);
   const [problem] = document.errors;
-  if (problem !== undefined) throw reader.error({ range: [problem.pos[0]] }, problem.message);
+  if (problem !== undefined) throw reader.error({ range: [problem.pos[0]] }, problem.message + yamlHint(text, problem.pos[0]));
   const { contents } = document;
   if (contents === null) return {};
   if (!yaml().isMap(contents)) throw reader.error(contents, "expected lines of the form KEY: VALUE");
@@ -107,7 +109,7 @@ export function parseConfig<Schema extends ConfigSchema>(text: string, file: str
 export function readConfig<Schema extends ConfigSchema>(file: string, schema: Schema): ConfigOf<Schema> {
   let text: string;
   try {
-    text = readFileSync(file, "utf8");
+    text = readConfigText(file);
   } catch (reason) {
     throw fromNodeError(reason, `the configuration file ${file}`);
   }

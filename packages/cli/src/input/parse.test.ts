@@ -13,7 +13,7 @@ test.each([
 });
 
 test("several servers of one cluster", () => {
-  const servers = parseServers("a,b:1,[::1]:2");
+  const servers = parseServers("a, b:1,[::1]:2\r");
   expect(servers).toEqual({
     host: "a",
     port: 9400,
@@ -42,6 +42,7 @@ test.each([
   ["1MB", 1_000_000],
   ["1.5G", 1.5 * 1024 ** 3],
   ["12b", 12],
+  ["20Gi\r", 20 * 1024 ** 3],
 ])("size %s", (text, bytes) => {
   expect(parseSize(text)).toBe(bytes);
 });
@@ -54,13 +55,15 @@ test.each([
   ["500ms", 500],
   ["10s", 10_000],
   ["1.5m", 90_000],
-  ["2h", 7_200_000],
+  ["2H", 7_200_000],
+  ["1h30m", 5_400_000],
+  ["1w", 604_800_000],
   ["1d", 86_400_000],
 ])("duration %s", (text, milliseconds) => {
   expect(parseDuration(text)).toBe(milliseconds);
 });
 
-test.each(["10", "s", "-1s", "1w"])("duration %j is refused", (text) => {
+test.each(["10", "s", "-1s", "1M", "1h30", ""])("duration %j is refused", (text) => {
   expect(() => parseDuration(text)).toThrow("is not a duration");
 });
 

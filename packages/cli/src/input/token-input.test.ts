@@ -13,6 +13,6 @@ test("the token may come late", async () => {
     stdout.write(await reading);`;
   const child = spawn(process.execPath, ["--input-type=module", "--eval", code]);
   await once(child.stderr, "data");
-  child.stdin.end("token\n");
+  child.stdin.end("to\r\n ken\n");
   expect(await text(child.stdout)).toBe("token");
 });

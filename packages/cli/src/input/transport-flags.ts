@@ -1,18 +1,15 @@
 /** The flags by which `cfs mount` and `cfs server` choose how large payloads travel. */
+import { oneOf } from "@cfs/core";
 import { type TransportMode, transportModes } from "@cfs/rpc";
 import type { Command } from "commander";
-import { flag, UsageError } from "./parse.ts";
+import { flag } from "./parse.ts";
 
 export interface TransportFlags {
   readonly transport?: TransportMode | undefined;
   readonly privateNetwork?: true | undefined;
 }
 
-export function parseTransport(text: string): TransportMode {
-  const mode = transportModes.find((name) => name === text);
-  if (mode === undefined) throw new UsageError(`"${text}" is not a transport; expected ${transportModes.join(", ")}`);
-  return mode;
-}
+export const parseTransport: (text: string) => TransportMode = oneOf(transportModes, "a transport");
 
 export function withTransportFlags(command: Command): Command {
   return command

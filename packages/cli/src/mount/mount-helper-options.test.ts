@@ -37,6 +37,10 @@ test("everything that fstab may say is taken in silence", () => {
 
 test.each([
   ["ro", { readOnly: true }],
+  [
+    'auto_unmount,bg,netdev,iversion,fsname=a,subtype=b,max_read=1,blksize=1,user_id=0,rootmode=4,context="u:r:t:s0:c1,c2",ro',
+    { readOnly: true },
+  ],
   ["ro,rw", { readOnly: false }],
   ["remount,ro,user_id=0,group_id=0", { isRemount: true, readOnly: true }],
   ["nodev,nosuid", { dev: false, suid: false }],
@@ -62,12 +66,6 @@ test("flags of mount(8): sloppy, fake, read only, namespace, type", () => {
 
 test.each([
   [["h:1", "/m", "-o", "made-up"], 'unknown mount option "made-up"'],
-  [["h:1", "/m", "-o", "auto_unmount"], 'mount option "auto_unmount" is refused: a mount whose process has ended stays'],
-  [
-    ["h:1", "/m", "-o", "ro,context=system_u:object_r:nfs_t"],
-    'mount option "context=system_u:object_r:nfs_t" is refused: cfs sets no labels',
-  ],
-  [["h:1", "/m", "-o", "user_id=1000"], "uid= says whose the files are"],
   [["h:1", "/m", "-o", "cache_mode=fast"], "cache_mode=fast is not one of writethrough, writeback, none"],
   [["h:1", "/m", "-o", "uid=joe"], '"joe" is not a whole number'],
   [["h:1"], "expected HOST:PORT and MOUNTPOINT"],

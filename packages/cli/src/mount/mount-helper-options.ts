@@ -3,14 +3,13 @@
  *
  * Options fall in four kinds: those of cfs, flags of a mount (mount-flag-words.ts), words for
  * mount(8) and the boot scripts that mean nothing here (_netdev, nofail, x-…), and those that cfs
- * does not know or does not keep, which are refused unless `-s` asks for silence. So an option that
- * is taken has its effect.
+ * does not know, which are refused unless `-s` asks for silence.
  * Source: mount(8) "External helpers", fuse(8).
  */
 import type { LogLevel } from "@cfs/core";
 import { type CacheMode, cacheModes } from "@cfs/mount";
 import { parseLogLevel } from "../commands/server.ts";
-import { countBetween, parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
+import { countBetween, parsePath, parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
 import { parseTransport, type TransportFlags } from "../input/transport-flags.ts";
 import { FlagWords } from "./mount-flag-words.ts";
 
@@ -42,39 +41,11 @@ const idleWords: ReadonlySet<string> = new Set([
 ]); // prettier-ignore
 const idlePrefixes = ["x-", "X-", "comment="];
 
-/**
- * The kernel lists these of a FUSE mount, so mount(8) repeats them with a remount; then they ask
- * for nothing new.
- */
-const kernelPrefixes = [
-  "user_id=",
-  "group_id=",
-  "rootmode=",
-  "max_read=",
-  "blksize=",
-  "context=",
-  "fscontext=",
-  "defcontext=",
-  "rootcontext=",
-];
-
-/** What cfs does not do, though other file systems take the option: by its name, up to the "=". */
-const refusals: Readonly<Record<string, string>> = {
-  iversion: "cfs counts no versions of inodes",
-  auto_unmount: "a mount whose process has ended stays, so that nobody writes below it; take it away with: cfs umount --lazy MOUNTPOINT",
-  bg: "mount(8) tries cfs once; use x-systemd.automount, or nofail",
-  user_id: "the mount belongs to the user who mounts; uid= says whose the files are",
-  group_id: "the mount belongs to the user who mounts; gid= says whose the files are",
-  rootmode: "the root has the mode that it has on the server",
-  fsname: "the source of a mount is its server, HOST:PORT",
-  subtype: "the type of a mount is fuse.cfs",
-  max_read: "cfs reads as much at once as the kernel allows",
-  blksize: "only for mounts of block devices",
-  context: "cfs sets no labels of SELinux",
-  fscontext: "cfs sets no labels of SELinux",
-  defcontext: "cfs sets no labels of SELinux",
-  rootcontext: "cfs sets no labels of SELinux",
-};
+/** Other FUSE file systems take these, and fstab files of earlier releases have them. */
+const foreignWords: ReadonlySet<string> = new Set([
+  "iversion", "auto_unmount", "bg", "netdev", "user_id", "group_id", "rootmode", "fsname", "subtype", "max_read", "blksize",
+  "context", "fscontext", "defcontext", "rootcontext",
+]); // prettier-ignore
 
 interface Draft {
   isRemount: boolean;
@@ -119,7 +90,7 @@ const valueEffects: Readonly<Record<string, (draft: Draft, value: string) => voi
   cache_mode: (draft, value) => void (draft.cacheMode = parseCacheMode(value)),
   uid: (draft, value) => void (draft.uid = parseId(value)),
   gid: (draft, value) => void (draft.gid = parseId(value)),
-  log: (draft, value) => void (draft.log = value),
+  log: (draft, value) => void (draft.log = parsePath(value)),
   transport: (draft, value) => void (draft.transport = parseTransport(value)),
   log_level: (draft, value) => void (draft.logLevel = parseLogLevel(value)),
 };
@@ -144,15 +115,8 @@ function applyOption(draft: Draft, option: string): boolean {
     if (option.startsWith("user")) draft.flags.say("noexec");
     return true;
   }
-  if (draft.isRemount && kernelPrefixes.some((prefix) => option.startsWith(prefix))) return true;
+  if (foreignWords.has(word)) return true;
   return idleWords.has(option) || idlePrefixes.some((prefix) => option.startsWith(prefix));
-}
-
-function refusalOf(option: string): string {
-  const [word] = splitOnce(option, "=");
-  const reason = Object.hasOwn(refusals, word) ? refusals[word] : undefined;
-  if (reason !== undefined) return `mount option "${option}" is refused: ${reason}`;
-  return `unknown mount option "${option}"; docs/operating/cli.md lists those that there are`;
 }
 
 function splitOnce(text: string, by: string): readonly [string, string | null] {
@@ -176,7 +140,7 @@ function readWords(args: readonly string[]): HelperWords {
     if (withValue !== null) {
       const value = withValue[2] === "" ? args[++at] : withValue[2];
       if (value === undefined) throw new UsageError(`${arg} needs a value`);
-      if (withValue[1] === "o") words.options.push(...value.split(",").filter((option) => option !== ""));
+      if (withValue[1] === "o") words.options.push(...(value.match(/(?:"[^"]*"|[^,])+/g) ?? []));
     } else if (/^-[sfnvrw]+$/.test(arg)) {
       words.isFake ||= arg.includes("f");
       words.isSloppy ||= arg.includes("s");
@@ -200,7 +164,8 @@ export function parseHelperArguments(args: readonly string[]): HelperRequest {
   }; // prettier-ignore
   draft.isRemount = options.includes("remount");
   for (const option of options) {
-    if (!applyOption(draft, option) && !isSloppy) throw new UsageError(refusalOf(option));
+    if (!applyOption(draft, option) && !isSloppy)
+      throw new UsageError(`unknown mount option "${option}"; docs/operating/cli.md lists those that there are`);
   }
   const { flags, ...rest } = draft;
   return { ...rest, flagWords: flags.words, server: parseServers(source), mountpoint, isFake };

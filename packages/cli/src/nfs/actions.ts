@@ -1,9 +1,8 @@
 /** What the commands of `cfs gateway nfs` do. Only they load this file. */
 import { once } from "node:events";
-import { readFileSync } from "node:fs";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { CfsError, formatBytes, formatCount, jsonLogger, shownText } from "@cfs/core";
+import { CfsError, formatBytes, formatCount, jsonLogger, readConfigText, shownText } from "@cfs/core";
 import type { LogLevel } from "@cfs/core";
 import { askGateway, checkPlaces, exitAfter, startNfsGateway } from "@cfs/nfs/gateway";
 import type { GatewayConfig, GatewayReport, ShareConfig } from "@cfs/nfs/gateway";
@@ -37,7 +36,7 @@ function named(reason: unknown): never {
 
 export function configOfFile(file: string, flags: Overrides): GatewayConfig {
   try {
-    return configOfText(readFileSync(file, "utf8"), file, flags);
+    return configOfText(readConfigText(file), file, flags);
   } catch (reason) {
     throw fromNodeError(reason, `the configuration file ${file}`);
   }
@@ -115,7 +114,7 @@ export function check(file: string, ui: Ui): void {
 }
 
 export function printSchema(ui: Ui): void {
-  ui.result(jsonSchema(), () => ui.print(JSON.stringify(jsonSchema(), null, 2)));
+  ui.result(jsonSchema(), () => ui.printLines(JSON.stringify(jsonSchema(), null, 2).split("\n")));
 }
 
 async function ask(flags: NfsFlags, disconnected?: string): Promise<GatewayReport> {

@@ -1,6 +1,6 @@
 /** The keys of the configuration file. The checks and the JSON schema both come from here. */
 import { z } from "zod";
-import { parseDuration, parsePath, parseServers, parseSize, UsageError } from "../input/parse.ts";
+import { parseDuration, parseServers, parseSize, UsageError } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
 import { durabilityLevels, parseListen, parseMetrics, parseNetwork, parseSharePath, squashModes } from "./values.ts";
 import type { Listen } from "./values.ts";
@@ -56,16 +56,28 @@ function keys<Shape extends z.ZodRawShape>(shape: Shape): z.ZodObject<Shape, z.c
   });
 }
 
+/** read-config.ts reads it, because it knows the directory of the file. */
+const uncheckedPath = (text: string): string => text;
+
 const id = z.int().min(0).max(4_294_967_294).optional();
 
 const store = z.discriminatedUnion(
   "type",
   [
-    keys({ type: z.literal("memory"), size: parsed(parseSize).prefault("1G").describe("The limit for all shares of this store.") }),
-    keys({ type: z.literal("disk"), path: parsed(parsePath).describe("An empty directory, for data in the format of cfs.") }),
+    keys({
+      type: z.literal("memory"),
+      size: parsed(parseSize)
+        .refine((bytes) => bytes >= 4096, "expected a size with its unit, such as 2G")
+        .prefault("1G")
+        .describe("The limit for all shares of this store."),
+    }),
+    keys({ type: z.literal("disk"), path: parsed(uncheckedPath).describe("An empty directory, for data in the format of cfs.") }),
     keys({
       type: z.literal("s3"),
-      url: z.string().regex(/^s3:\/\/[\w.-]+(\/.*)?$/, "expected s3://BUCKET/PREFIX"),
+      url: z
+        .string()
+        .overwrite((url) => url.replace(/^S3:/, "s3:"))
+        .regex(/^s3:\/\/[\w.-]+(\/.*)?$/, "expected s3://BUCKET/PREFIX"),
       endpoint: z
         .url({ protocol: /^https?$/ })
         .optional()
@@ -81,7 +93,7 @@ const store = z.discriminatedUnion(
 
 const share = keys({
   name: parsed(parseSharePath).describe("The path that clients mount."),
-  directory: parsed(parsePath).optional().describe("An ordinary directory, with the files that are in it."),
+  directory: parsed(uncheckedPath).optional().describe("An ordinary directory, with the files that are in it."),
   metadata: z.string().optional().describe("The store for names and attributes."),
   content: z.string().optional().describe("The store for file data. Default: the same store."),
   path: parsed(parseSharePath)
@@ -104,7 +116,7 @@ export const configSchema: z.ZodType<ConfigFile> = keys({
   listen: parsed(parseListen).optional().describe("HOST:PORT or PORT. Default: 2049."),
   portmapper: z.boolean().optional().describe("Announce the port on port 111. Default: only for port 2049."),
   metrics: parsed(parseMetrics).optional().describe("HOST:PORT for Prometheus."),
-  state: parsed(parsePath).optional().describe("What the gateway keeps over a restart. Default: ~/.local/state/cfs/nfs."),
+  state: parsed(uncheckedPath).optional().describe("What the gateway keeps over a restart. Default: ~/.local/state/cfs/nfs."),
   "max-connections": z.int().min(2).default(16_384),
   lease: parsed(parseDuration)
     .refine((ms) => ms >= 5000 && ms <= 3_600_000, "expected 5s to 1h")

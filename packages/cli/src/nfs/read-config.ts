@@ -2,9 +2,11 @@
  * Turns the file or the flags into a configuration. An error names the file, the line and the key.
  */
 import { resolve } from "node:path";
+import { typedPath } from "@cfs/core";
 import type { GatewayConfig, ShareConfig, StoreConfig } from "@cfs/nfs/gateway";
-import { isNode, LineCounter, parseDocument } from "yaml";
+import { isNode, isScalar, LineCounter, parseDocument, visit } from "yaml";
 import { UsageError } from "../input/parse.ts";
+import { yamlHint } from "../input/yaml-hint.ts";
 import { configSchema } from "./config-schema.ts";
 import type { ConfigFile, ShareEntry, StoreEntry } from "./config-schema.ts";
 import { defaultStateDirectory, nfsPort, ownMachine } from "./values.ts";
@@ -13,6 +15,9 @@ import { defaultStateDirectory, nfsPort, ownMachine } from "./values.ts";
 export type Overrides = Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state">;
 type Complain = (path: readonly PropertyKey[], message: string) => never;
 
+/** Aliases within aliases multiply. */
+const aliasUsesMax = 10_000;
+
 /** Relative paths begin at the directory of the file. */
 export function configOfText(text: string, file: string, overrides: Overrides): GatewayConfig {
   const lines = new LineCounter();
@@ -20,10 +25,21 @@ export function configOfText(text: string, file: string, overrides: Overrides): 
   const errorAt = (offset: number, message: string): UsageError =>
     new UsageError(`${file}:${Math.max(1, lines.linePos(offset).line)}: ${message}`, "see the example in: cfs gateway nfs check --help");
   const [problem] = document.errors;
-  if (problem !== undefined) throw errorAt(problem.pos[0], problem.message);
+  if (problem !== undefined) throw errorAt(problem.pos[0], problem.message + yamlHint(text, problem.pos[0]));
+  visit(document, {
+    Pair(_, { key, value: node }) {
+      if (!isScalar(key) || !isScalar(node) || typeof node.value !== "number" || String(node.value) === node.source) return;
+      // 0.1.0 read 2024.10 as 2024.1, and data may lie there. Only the user knows which is meant.
+      if (["name", "directory", "path", "state"].includes(String(key.value)))
+        throw errorAt(
+          node.range?.[0] ?? 0,
+          `put ${node.source} in quotes; without them it is a number, which cfs 0.1.0 read as "${node.value}"`,
+        );
+    },
+  });
   let value: unknown;
   try {
-    value = document.toJS();
+    value = document.toJS({ maxAliasCount: aliasUsesMax });
   } catch (reason) {
     throw errorAt(0, (reason as Error).message);
   }
@@ -59,7 +75,7 @@ export function configOf(value: unknown, base: string, overrides: Overrides, com
     port,
     usesPortmapper: overrides.portmapper ?? file.portmapper ?? port === nfsPort,
     metrics: overrides.metrics ?? file.metrics ?? null,
-    stateDirectory: overrides.state === undefined ? resolve(base, file.state ?? defaultStateDirectory()) : resolve(overrides.state),
+    stateDirectory: overrides.state === undefined ? pathAt(base, file.state ?? defaultStateDirectory()) : resolve(overrides.state),
     connectionsMax: file["max-connections"],
     leaseSeconds: Math.ceil(file.lease / 1000),
     stores,
@@ -67,9 +83,13 @@ export function configOf(value: unknown, base: string, overrides: Overrides, com
   };
 }
 
+function pathAt(base: string, text: string): string {
+  return resolve(base, typedPath(text, base));
+}
+
 function storeOf(store: StoreEntry, base: string): StoreConfig {
   if (store.type === "memory") return { type: "memory", sizeBytes: store.size };
-  return store.type === "disk" ? { type: "disk", path: resolve(base, store.path) } : store;
+  return store.type === "disk" ? { type: "disk", path: pathAt(base, store.path) } : store;
 }
 
 type Wrong = (key: keyof ShareEntry, message: string) => never;
@@ -101,7 +121,7 @@ function sourceOf(
   if (entry.directory !== undefined) {
     for (const key of ["metadata", "content", "path"] as const)
       if (entry[key] !== undefined) wrong(key, "a share of a directory uses no store");
-    return { source: { directory: resolve(base, entry.directory) }, level: "local" };
+    return { source: { directory: pathAt(base, entry.directory) }, level: "local" };
   }
   const { metadata = wrong("name", 'this share needs "directory: PATH" or "metadata: STORE"'), content = metadata } = entry;
   const typeOf = (key: "metadata" | "content", name: string): StoreConfig["type"] =>

@@ -6,7 +6,8 @@
  * Colours appear on a terminal only, and not where NO_COLOR is set (no-color.org) or TERM is
  * "dumb".
  */
-import { stripVTControlCharacters } from "node:util";
+import { randomUUID } from "node:crypto";
+import { shownText } from "@cfs/core";
 
 /** Where text goes: stdout or stderr in the program, memory in tests. */
 export interface Terminal {
@@ -27,10 +28,19 @@ const codesByStyle: Readonly<Record<Style, readonly [number, number]>> = {
   yellow: [33, 39],
 };
 
+/** `paint` leaves marks that no name can contain, and only `shownLine` turns them into colours. */
+const mark = randomUUID();
+const marks = new RegExp(`${mark}(\\d+)m`, "g");
+
 export function painter(terminal: Terminal, env: Readonly<Record<string, string | undefined>>): Paint {
   const isOn = terminal.isTerminal && (env["NO_COLOR"] ?? "") === "" && env["TERM"] !== "dumb";
   if (!isOn) return (_style, text) => text;
-  return (style, text) => `\u001B[${codesByStyle[style][0]}m${text}\u001B[${codesByStyle[style][1]}m`;
+  return (style, text) => `${mark}${codesByStyle[style][0]}m${text}${mark}${codesByStyle[style][1]}m`;
+}
+
+/** Every line for people passes here, so a name cannot break a line or control the terminal. */
+function shownLine(line: string): string {
+  return `${shownText(line).replaceAll(marks, "\u001B[$1m")}\n`;
 }
 
 export interface UiParts {
@@ -64,12 +74,16 @@ export class Ui {
 
   /** A line for people; says nothing with `--json`. */
   print(line = ""): void {
-    if (!this.isJson) this.stdout.write(`${line}\n`);
+    if (!this.isJson) this.stdout.write(shownLine(line));
+  }
+
+  printLines(lines: readonly string[]): void {
+    for (const line of lines) this.print(line);
   }
 
   /** A remark that is not part of the result: stderr, with and without `--json`. */
   note(line: string): void {
-    this.stderr.write(`${line}\n`);
+    this.stderr.write(shownLine(line));
   }
 
   /** The result: `value` as JSON with `--json`, otherwise whatever `show` prints. */
@@ -95,7 +109,7 @@ export interface Column {
 }
 
 function widthOf(text: string): number {
-  return Array.from(stripVTControlCharacters(text)).length;
+  return Array.from(shownText(text).replaceAll(marks, "")).length;
 }
 
 /**

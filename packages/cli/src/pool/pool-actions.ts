@@ -21,7 +21,7 @@ import {
   unmountPool,
 } from "@cfs/pool";
 import { exitCodes } from "../exit.ts";
-import { UsageError } from "../input/parse.ts";
+import { parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
@@ -71,7 +71,7 @@ export class PoolActions {
   async create(): Promise<void> {
     const [ui, { config = defaultPath, data = [], parity = [] }] = [this.#ui, this.#flags];
     if ([...data, ...parity].includes("")) throw new UsageError("the path of a drive is empty", "see: cfs pool create --help");
-    const status = statusIn(await createPool(config, data, parity, ui));
+    const status = statusIn(await createPool(config, data.map(parsePath), parity.map(parsePath), ui));
     ui.result({ ...status, pid: null }, () => {
       ui.print(`wrote ${shownText(config)}: the pool is ${healthLine(status, ui)}`);
       printRemarks(status, ui);

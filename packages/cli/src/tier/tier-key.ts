@@ -24,7 +24,7 @@ export interface BucketFlags {
 }
 
 export function parseBucket(text: string): string {
-  const url = text.replace(/\/+$/, "");
+  const url = text.trim().replace(/^S3:/, "s3:").replace(/\/+$/, "");
   if (/^s3:\/\/[\w.-]+(\/[\w@=+-][\w@=+.-]*)*$/.test(url) && url.length <= 200) return url;
   throw new UsageError(`"${text}" names no bucket; expected s3://BUCKET/PREFIX, with letters, digits and . _ - in the prefix`);
 }
@@ -80,8 +80,11 @@ export async function keyForNewTier(path: string): Promise<string> {
   return (await readKeys(path)).at(-1) ?? addKey(path);
 }
 
-export function keyAdvice(path: string): string {
-  return `the key of the bucket is in ${path}\n  copy this file to a safe place outside the cluster now: without it, nobody can restore anything`;
+export function keyAdvice(path: string): string[] {
+  return [
+    `the key of the bucket is in ${path}`,
+    `  copy this file to a safe place outside the cluster now: without it, nobody can restore anything`,
+  ];
 }
 
 /** From the key file, or from the person at the terminal. */

@@ -7,6 +7,7 @@
  */
 import type { TierStatus } from "@cfs/api";
 import type { ClusterDrives } from "@cfs/cluster";
+import { shownText } from "@cfs/core";
 import type { Engine } from "@cfs/engine";
 import type { Usage } from "@cfs/namespace";
 import type { JournalStatistics } from "@cfs/storage";
@@ -166,7 +167,8 @@ export class Metrics {
         registers: [this.#registry],
         collect() {
           gauge.reset();
-          for (const drive of drives.members) gauge.set({ node: drive.node, drive: drive.driveId, path: drive.path }, read(drive));
+          for (const drive of drives.members)
+            gauge.set({ node: drive.node, drive: drive.driveId, path: shownText(drive.path) }, read(drive));
         },
       });
     };

@@ -9,7 +9,7 @@ const addressesMax = 4;
 
 /** `advertised`: what the operator says; if that is nothing, the addresses of this machine. */
 export function reachableAt(listen: Address, advertised: readonly Address[]): readonly string[] {
-  if (advertised.length > 0) return advertised.map(addressText);
+  if (advertised.length > 0) return advertised.map(({ host, port }) => addressText({ host, port: port || listen.port }));
   if (!everywhere.has(listen.host)) return [addressText(listen)];
   const found = Object.values(networkInterfaces())
     .flatMap((addresses) => addresses ?? [])

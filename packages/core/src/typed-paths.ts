@@ -1,0 +1,64 @@
+/**
+ * The paths that people type, and the text of their configuration files.
+ *
+ * Invariant: a path never leads away from data that an earlier release stored under the same text.
+ */
+import { closeSync, existsSync, openSync, readdirSync, readSync, realpathSync, statSync } from "node:fs";
+import { homedir } from "node:os";
+import { resolve } from "node:path";
+import { shellWord } from "./shown-text.ts";
+import { UsageError } from "./typed-values.ts";
+
+const pathBytesMax = 4095;
+const configBytesMax = 1 << 20;
+
+function holdsData(path: string): boolean {
+  try {
+    return !statSync(path).isDirectory() || readdirSync(path).length > 0;
+  } catch {
+    // A directory that this user cannot list may hold data.
+    return existsSync(path);
+  }
+}
+
+/** Refuses `text` if it means `path` now, and there is data where cfs 0.1.0 looked for it. */
+export function mustNotAbandon(text: string, path: string, oldPath: string): void {
+  if (path === oldPath || !holdsData(oldPath) || (existsSync(path) && realpathSync(path) === realpathSync(oldPath))) return;
+  throw new UsageError(
+    `"${text}" means ${path}, but cfs 0.1.0 read it as ${oldPath}, which holds data; write the absolute path that you mean`,
+    `to go on as before, write ${shellWord(oldPath)}`,
+  );
+}
+
+/** Expands a leading "~". Other paths stay as typed; relative ones begin at `base`. */
+export function typedPath(text: string, base: string): string {
+  if (text === "") throw new UsageError("the path is empty");
+  if (text.includes("\0")) throw new UsageError("a path cannot contain a NUL byte");
+  if (Buffer.byteLength(text) > pathBytesMax) throw new UsageError(`a path has at most ${pathBytesMax} bytes`);
+  if (!/^~(?:\/|$)/.test(text)) {
+    if (/^~[a-z_][\w-]*\//.test(text) && !existsSync(resolve(base, text.slice(0, text.indexOf("/")))))
+      throw new UsageError(`cfs does not expand ~USER in "${text}"; write the absolute path`);
+    return text;
+  }
+  const path = resolve(homedir(), `.${text.slice(1)}`);
+  mustNotAbandon(text, path, resolve(base, text));
+  return path;
+}
+
+/** Reads UTF-8, or UTF-16 with a byte order mark. The limit also holds for pipes and devices. */
+export function readConfigText(path: string): string {
+  const bytes = Buffer.alloc(configBytesMax + 1);
+  const descriptor = openSync(path, "r");
+  let length = 0;
+  try {
+    for (let count = 1; count > 0 && length < bytes.length; length += count)
+      count = readSync(descriptor, bytes, length, bytes.length - length, null);
+  } finally {
+    closeSync(descriptor);
+  }
+  if (length > configBytesMax) throw new UsageError(`${path} is larger than 1 MiB, the limit of a configuration file`, "check the name");
+  const encoding = { 0xff_fe: "utf-16le", 0xfe_ff: "utf-16be" }[bytes.readUInt16BE(0)] ?? "utf-8";
+  const text = new TextDecoder(encoding).decode(bytes.subarray(0, length));
+  if (text.includes("\0")) throw new UsageError(`${path} contains NUL bytes, so it is no text or it is UTF-16`, "save it as UTF-8");
+  return text;
+}
