@@ -6,6 +6,7 @@
  *                      | 8 count v, value … | 9 count v, name, value … |
  *
  * Fields have names, so a newer release can add some. Nothing that is read refers to the input.
+ * This is not MessagePack, so no library can replace it while nodes of earlier releases speak it.
  */
 import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import { readList } from "@cfs/namespace";

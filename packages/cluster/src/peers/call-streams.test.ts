@@ -19,6 +19,13 @@ test("plain data comes back as it was, and other bytes are CORRUPT or data", () 
   );
 });
 
+test("the bytes are those that earlier releases write and read", () => {
+  const value = [undefined, null, false, true, 300, -1.5, "ä", Uint8Array.of(7), { a: 1 }];
+  const hex = "08090001020304ac0205042d312e350602c3a4070107090101610401";
+  expect(Buffer.from(encodeValue(value)).toString("hex")).toBe(hex);
+  expect(decodeValue(Buffer.from(hex, "hex"))).toEqual(value);
+});
+
 test("large calls arrive whole, and an error says whether the call may have arrived", async () => {
   const transport = new MemoryTransport();
   const address = { host: "node", port: 2 };
