@@ -47,6 +47,11 @@ export class Rebuilder {
   }
 
   rebuild(request: RebuildRequest, signal?: AbortSignal): Promise<FragmentPlace> {
+    const { k, fragment, places } = request;
+    if (k < 1 || k > places.length || fragment >= places.length)
+      return Promise.reject(
+        new CfsError("INVALID", `a segment of ${places.length} fragments, ${k} of them data, has no fragment ${fragment} to rebuild`),
+      );
     this.#idle.start();
     return (this.#lanes[this.#begunCount++ % inParallel] as Serial).run(() => {
       signal?.throwIfAborted();
