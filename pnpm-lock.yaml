@@ -371,6 +371,9 @@ importers:
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs
+      prom-client:
+        specifier: 15.1.3
+        version: 15.1.3
 
   packages/object-store:
     dependencies:

@@ -12,6 +12,7 @@ import type { SessionTroubles } from "@cfs/client";
 import { CfsError } from "@cfs/core";
 import type { NfsReport } from "../nfs-server.ts";
 import type { GatewayConfig } from "./gateway-config.ts";
+import { metricsOf } from "./gateway-metrics.ts";
 
 export interface GatewayReport extends NfsReport, SessionTroubles {
   readonly pid: number;
@@ -74,27 +75,4 @@ export async function askGateway({ stateDirectory, port }: Place, disconnected =
       details: { next: "run this command as the user of the gateway, and read its log" },
     });
   }
-}
-
-function metricsOf({ calls, clients, ...report }: GatewayReport): string {
-  const byCall = (value: "count" | "seconds"): string[] =>
-    calls.map((row) => `{program="${row.program}",procedure="${row.procedure}",status="${row.status}"} ${row[value]}`);
-  const total = (value: "connections" | "locks"): number => clients.reduce((sum, client) => sum + client[value], 0);
-  return Object.entries({
-    calls_total: byCall("count"),
-    call_seconds_total: byCall("seconds"),
-    evicted_connections_total: report.evictedConnections,
-    connections: total("connections"),
-    locks: total("locks"),
-    grace_seconds: report.graceSeconds,
-    buffer_bytes: report.bufferBytes,
-    undurable_bytes: report.undurableBytes,
-    conflicts_total: report.conflictCount,
-    detours: report.detours.length,
-  })
-    .flatMap(([name, samples]) => [
-      `# TYPE cfs_nfs_${name} ${name.endsWith("_total") ? "counter" : "gauge"}\n`,
-      ...(typeof samples === "number" ? [` ${samples}`] : samples).map((sample) => `cfs_nfs_${name}${sample}\n`),
-    ])
-    .join("");
 }
