@@ -4,13 +4,14 @@
 import { closeSync, existsSync, mkdirSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { Clock, InodeNumber, Logger } from "@cfs/core";
+import { type Clock, type InodeNumber, type Logger, shellWord } from "@cfs/core";
 import { FileBatch } from "@cfs/native/files";
 import type { Config } from "./config.ts";
 import { hasOwnDisk, labelPathOf, lockLabel } from "./drives/drive.ts";
 import { encodeStamp, sectorBytes } from "./drives/label.ts";
 import { allocateReserves, attach, join, mustBeUsable } from "./drives/members.ts";
 import { FileData } from "./files/file-data.ts";
+import { isLiveraidContent } from "./jobs/liveraid.ts";
 import { configuredDrives, loadStore } from "./load-store.ts";
 import { Commits } from "./parity/commits.ts";
 import { bytePath } from "./paths.ts";
@@ -77,6 +78,17 @@ async function noteDisks({ config, drives, logger }: Store): Promise<void> {
   await writeFile(path, "This pool is on disks of its own.\n").catch(() => logger.warn("a file cannot be written", { path }));
 }
 
+/** It comes before the refusal of liveraid's parity file, so that nobody deletes both. */
+async function mustNotBeLiveraid({ content }: Store): Promise<void> {
+  for (const { path, isUnknown } of content.files)
+    if (isUnknown && (await isLiveraidContent(path)))
+      throw refusal(
+        "EXISTS",
+        `${path} belongs to liveraid, and is the only place that has its symbolic links`,
+        `keep it, name new content and parity files in the configuration, and run: cfs pool import --liveraid ${shellWord(path)}`,
+      );
+}
+
 function prepareNewPool({ content, config }: Store): void {
   if (existsSync(`${config.path}.disks`) && ![...config.data].some(([name, path]) => hasOwnDisk(name, path)))
     throw refusal(
@@ -85,7 +97,7 @@ function prepareNewPool({ content, config }: Store): void {
       `mount them; for a new pool on the system disk, remove ${config.path}.disks`,
     );
   const unknown = content.files.find(({ isUnknown }) => isUnknown);
-  if (unknown !== undefined) throw refusal("EXISTS", `${unknown.path} is not a content file of cfs`, "remove it, or use another path");
+  if (unknown !== undefined) throw refusal("EXISTS", `${unknown.path} is not a content file of cfs`, "keep it, and use another path");
   for (const { path } of content.files) mkdirSync(dirname(path), { recursive: true });
 }
 
@@ -100,6 +112,7 @@ export async function openPool(config: Config, clock: Clock, logger: Logger, isF
   try {
     for (const drive of store.drives.online) drive.lock();
     const joining = (await configuredDrives(config)).filter(({ name }) => !store.drives.all.some(({ record }) => record.name === name));
+    if (store.catalog.seq === 0) await mustNotBeLiveraid(store);
     for (const drive of joining) mustBeUsable(store, drive);
     if (store.catalog.seq === 0) prepareNewPool(store);
     await recover(store);

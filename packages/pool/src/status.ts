@@ -156,6 +156,9 @@ export async function poolStatus(store: Store, running: Running | null): Promise
   const unimported = store.drives.data.filter(({ record }) => record.isImporting === true).map(({ record }) => record.name);
   if (unimported.length > 0 && running?.job?.label !== "import")
     problems.push(`the import of ${unimported.join(", ")} has not finished, so some files there have no parity. Run: cfs pool import`);
+  for (const { name, leftOut } of catalog.header.drives)
+    if (leftOut !== undefined)
+      problems.push(`the import has left files of ${name} without parity, such as ${leftOut}. Correct that, and run: cfs pool import`);
   if (catalog.damaged.size > 0)
     problems.push(`damaged on their drives: ${listOf(store, [...catalog.damaged])}. Run: cfs pool scrub --repair`);
   if (catalog.stripes.uncoveredCount > 0)

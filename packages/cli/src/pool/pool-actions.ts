@@ -38,6 +38,7 @@ export interface PoolFlags {
   readonly allowOther?: true;
   readonly force?: true;
   readonly reset?: true;
+  readonly liveraid?: string;
   readonly repair?: true;
   readonly drive?: string;
   readonly spread?: true;
@@ -112,7 +113,8 @@ export class PoolActions {
   }
 
   import(): Promise<void> {
-    return this.#run({ command: "import" }, "imported");
+    const { liveraid } = this.#flags;
+    return this.#run({ command: "import", ...(liveraid === undefined ? {} : { liveraid: resolve(liveraid) }) }, "imported");
   }
 
   scrub(): Promise<void> {

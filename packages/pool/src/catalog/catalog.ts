@@ -25,6 +25,8 @@ export interface DriveRecord {
   isDraining: boolean;
   /** An import has begun here, and has not finished. */
   isImporting?: boolean;
+  /** The first thing that the last import could not adopt, and why. */
+  leftOut?: string;
   /** A parity file has wrong blocks, or may have some, until a scrub has repaired them. */
   isDamaged: boolean;
   /** It was on another file system than "/". If that changes, its disk is not mounted. */

@@ -6,7 +6,7 @@
  */
 import type { BigIntStats } from "node:fs";
 import { readlink } from "node:fs/promises";
-import { CfsError, inParallel, type Name } from "@cfs/core";
+import { CfsError, inParallel, type Name, shellWord } from "@cfs/core";
 import { type FileKind, fileKinds } from "@cfs/namespace";
 import { FileBatch } from "@cfs/native/files";
 import type { Body } from "../catalog/body.ts";
@@ -18,6 +18,7 @@ import type { Pool } from "../pool.ts";
 import { mustSucceed, refusal } from "../refusal.ts";
 import { NameCheck, statusOf } from "./check-names.ts";
 import type { Job } from "./job.ts";
+import { addLinks, isLiveraidContent, readLinkRecords } from "./liveraid.ts";
 
 const groupFiles = 2048;
 const groupBytes = 256 << 20;
@@ -262,8 +263,19 @@ class Import {
   }
 }
 
-export async function importFiles(pool: Pool, job: Job): Promise<void> {
+/** Whoever has given cfs new content paths would not learn otherwise that links are missing. */
+async function reportLiveraid({ root, path }: Drive, { foreign }: NameCheck, job: Job): Promise<void> {
+  for (const entry of foreign) {
+    if (!/content[^/]*$/.test(entry.path) || !(await isLiveraidContent(pathBelow(root, entry.path)).catch(() => false))) continue;
+    const file = `${path}/${shownPath(entry.path)}`;
+    job.report(file, null, `liveraid has its symbolic links only here. Run: cfs pool import --liveraid ${shellWord(file)}`, false);
+  }
+}
+
+/** `liveraid` is the path of a content file of liveraid. */
+export async function importFiles(pool: Pool, job: Job, liveraid: string | null = null): Promise<void> {
   pool.commits.mustBeWritable();
+  const records = liveraid === null ? [] : await readLinkRecords(liveraid);
   // The parity of an interrupted import must go before these files can change.
   while (pool.commits.isDeleting && pool.catalog.dead.values().some((body) => !body.ownsNames && body.stripes.count > 0)) {
     job.advance();
@@ -280,9 +292,14 @@ export async function importFiles(pool: Pool, job: Job): Promise<void> {
     await check.dropNewBodies();
     for (const { isDirectory, sizeBytes } of new Map(check.foreign.map((entry) => [entry.ino, entry])).values())
       if (!isDirectory) job.totalBytes += sizeBytes;
+    if (liveraid === null) await reportLiveraid(drive, check, job);
     await new Import(pool, drive, job).run(check);
     await check.addMissing();
+    const first = job.firstUnresolved.get(drive.record.name);
+    if (first === undefined) delete drive.record.leftOut;
+    else drive.record.leftOut = first;
     delete drive.record.isImporting;
   });
   await pool.commits.commit();
+  if (liveraid !== null) await addLinks(pool, liveraid, records, job);
 }

@@ -31,6 +31,8 @@ export class Job {
   totalBytes = 0;
   files = 0;
   onFinding: (finding: Finding) => void = () => undefined;
+  /** By drive: the path and the problem of its first finding that is not resolved. */
+  readonly firstUnresolved: Map<string, string> = new Map();
   readonly #logger: Logger;
   readonly #begunMs = performance.now();
   readonly #findings: Finding[] = [];
@@ -72,6 +74,7 @@ export class Job {
 
   report(path: string, drive: string | null, problem: string, isResolved: boolean): void {
     const finding = { path, drive, problem, isResolved };
+    if (drive !== null && !isResolved && !this.firstUnresolved.has(drive)) this.firstUnresolved.set(drive, `${path}: ${problem}`);
     this.#problems++;
     this.#resolved += Number(isResolved);
     this.#logger.warn("a job found a problem", { job: this.label, ...finding });

@@ -12,7 +12,7 @@ import { scrub } from "./scrub.ts";
 
 export type JobRequest =
   | { readonly command: "scrub"; readonly repair: boolean }
-  | { readonly command: "import" }
+  | { readonly command: "import"; readonly liveraid?: string }
   | { readonly command: "rebuild" | "drain"; readonly drive: string }
   | { readonly command: "add" | "replace"; readonly drive: string; readonly path: string };
 
@@ -27,7 +27,7 @@ const rank = { healing: 0, scrub: 1, other: 2 } as const;
 
 async function work(pool: Pool, request: JobRequest, job: Job): Promise<void> {
   if (request.command === "scrub") return scrub(pool, request.repair, job);
-  if (request.command === "import") return importFiles(pool, job);
+  if (request.command === "import") return importFiles(pool, job, request.liveraid);
   const { mountpoint } = pool.config;
   if ("path" in request && mountpoint !== null) checkApart({ ...pool.config, content: [request.path] }, mountpoint);
   if (request.command === "add") return add(pool, request.drive, request.path, job);

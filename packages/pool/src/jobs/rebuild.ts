@@ -47,6 +47,7 @@ async function takeEmptyDrive(pool: Pool, drive: Drive, path: string, keepsParit
   record.isDamaged = record.role === "parity" && keepsParity;
   if (record.role === "data") {
     for (const body of catalog.bodies.values()) if (body.column === record.index) catalog.setAbsent(body, true);
+    delete record.leftOut;
     Object.assign(record, { formerRoot, mustCheckNames: true });
   } else if (!keepsParity) {
     catalog.stripes.forgetLevel(record.index);
