@@ -49,3 +49,4 @@ export { jointProgress, progressOf } from "./progress.ts";
 export type { Progress } from "./progress.ts";
 export { mustNotAbandon, readConfigText, typedPath } from "./typed-paths.ts";
 export { countBetween, oneOf, parseDuration, parseRate, parseSize, parseSwitch, UsageError } from "./typed-values.ts";
+export { FrameLog } from "./frame-log.ts";

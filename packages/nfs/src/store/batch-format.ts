@@ -7,7 +7,7 @@
  *
  * The cluster has checksums of its own. The one here shows a batch that was written only in part.
  */
-import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import { ByteReader, ByteWriter, CfsError, FrameLog } from "@cfs/core";
 import type { KvWrite } from "@cfs/namespace";
 
 type Checksum = (bytes: Uint8Array) => number;
@@ -20,7 +20,7 @@ export interface Head {
 
 export const writerBytes = 16;
 export const headBytes = 25;
-export const batchHeaderBytes = 8;
+const batchHeaderBytes = 8;
 const version = 1;
 
 export function encodeHead({ writer, beginBytes }: Head): Uint8Array {
@@ -39,20 +39,15 @@ export function encodeBatch(records: readonly KvWrite[], crc32c: Checksum): Buff
     writer.latin1(key).u8(value === null ? 0 : 1);
     if (value !== null) writer.bytes(value);
   }
-  const batch = Buffer.from(writer.lend());
-  batch.writeUInt32LE(batch.length - batchHeaderBytes, 4);
-  batch.writeUInt32LE(crc32c(batch.subarray(4)), 0);
-  return batch;
+  return batchLog(crc32c).seal(Buffer.from(writer.lend()));
 }
 
-/** The length of the batch that begins with this header. */
-export function batchBytesOf(header: Buffer): number {
-  return batchHeaderBytes + header.readUInt32LE(4);
+export function batchLog(crc32c: Checksum): FrameLog {
+  return new FrameLog({ checksum: crc32c });
 }
 
-/** Null if the batch is not whole. The records borrow its bytes. */
-export function decodeBatch(batch: Buffer, crc32c: Checksum): KvWrite[] | null {
-  if (batch.length < batchHeaderBytes || crc32c(batch.subarray(4)) !== batch.readUInt32LE(0)) return null;
+/** The batch is a whole frame. The records borrow its bytes. */
+export function decodeBatch(batch: Buffer): KvWrite[] {
   const reader = new ByteReader(batch.subarray(batchHeaderBytes), "a batch of the metadata of a share");
   const records: KvWrite[] = [];
   while (reader.remaining > 0) records.push({ key: reader.latin1(), value: reader.u8() === 0 ? null : reader.bytes() });

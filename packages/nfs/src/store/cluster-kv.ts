@@ -17,16 +17,7 @@ import type { KvEntry, KvRange, KvWrite, OrderedKv } from "@cfs/namespace";
 import { crc32c } from "@cfs/native";
 import type { VfsWait } from "@cfs/vfs";
 import { superuser } from "../shares/file-tree.ts";
-import {
-  batchBytesOf,
-  batchHeaderBytes,
-  decodeBatch,
-  decodeHead,
-  encodeBatch,
-  encodeHead,
-  headBytes,
-  writerBytes,
-} from "./batch-format.ts";
+import { batchLog, decodeBatch, decodeHead, encodeBatch, encodeHead, headBytes, writerBytes } from "./batch-format.ts";
 import type { Head } from "./batch-format.ts";
 import type { ClusterFile, ClusterFiles } from "./cluster-files.ts";
 
@@ -42,7 +33,6 @@ export interface ClusterKvParts {
 const lockWaitMs = 5000;
 const retryMs = 1000;
 const recordsPerBatch = 1000;
-const readAheadBytes = 1 << 20;
 /** FALLOC_FL_PUNCH_HOLE with FALLOC_FL_KEEP_SIZE. */
 const punchHole = 3;
 
@@ -114,24 +104,17 @@ export class ClusterKv implements OrderedKv {
   async #load(file: ClusterFile): Promise<void> {
     const { files } = this.#parts;
     const { sizeBytes } = (await files.vfs.getAttributes(file.ino)).attributes;
-    let rest = Buffer.alloc(0);
-    const fill = async (lengthBytes: number): Promise<boolean> => {
-      if (this.#endBytes + lengthBytes > sizeBytes) return false;
-      if (rest.length >= lengthBytes) return true;
-      rest = Buffer.alloc(lengthBytes + readAheadBytes);
-      await files.readInto(file, this.#endBytes, rest);
-      return true;
-    };
-    while ((await fill(batchHeaderBytes)) && (await fill(batchBytesOf(rest)))) {
-      const lengthBytes = batchBytesOf(rest);
-      const records = decodeBatch(rest.subarray(0, lengthBytes), crc32c);
-      if (records === null && this.#endBytes + lengthBytes < sizeBytes)
-        throw new CfsError("CORRUPT", `${this.#path} in ${files.location} is damaged at byte ${this.#endBytes}; restore it from a backup`);
-      if (records === null) return;
-      this.#apply(records);
-      this.#endBytes += lengthBytes;
-      rest = rest.subarray(lengthBytes);
+    const log = batchLog(crc32c);
+    for await (const batch of log.read((position, target) => files.readInto(file, position, target), this.#endBytes, sizeBytes)) {
+      this.#apply(decodeBatch(batch));
+      this.#endBytes += batch.length;
     }
+    if (this.#endBytes + log.headerBytes > sizeBytes) return;
+    const header = Buffer.alloc(log.headerBytes);
+    await files.readInto(file, this.#endBytes, header);
+    // Only the last batch can be torn.
+    if (this.#endBytes + log.lengthOf(header) < sizeBytes)
+      throw new CfsError("CORRUPT", `${this.#path} in ${files.location} is damaged at byte ${this.#endBytes}; restore it from a backup`);
   }
 
   #writeHead(file: ClusterFile, beginBytes: number): Promise<void> {

@@ -8,7 +8,7 @@
  * The mark is a record of the metadata. Each start draws a new nonce, which no client knows. So
  * neither an old frame nor file data can pass for a frame.
  */
-import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import { ByteReader, ByteWriter, CfsError, FrameLog } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { readCommand, writeCommand } from "@cfs/namespace";
 import type { Command } from "@cfs/namespace";
@@ -29,8 +29,6 @@ export interface LogMark {
 }
 
 export const nonceBytes = 16;
-const lengthAt = 20;
-const headerBytes = 24;
 const version = 1;
 const shared = new ByteWriter();
 
@@ -49,17 +47,16 @@ export function encodeFrame(nonce: Uint8Array, entries: Iterable<LogEntry>, targ
   }
   const { length } = shared;
   target.set(shared.lend());
-  target.writeUInt32LE(length - headerBytes, lengthAt);
-  target.writeUInt32LE(crc32c(target.subarray(lengthAt, length)), nonceBytes);
+  new FrameLog({ mark: nonce, checksum: crc32c }).seal(target.subarray(0, length));
   return length;
 }
 
 /** Returns no entries unless the bytes begin with a whole frame. The entries borrow the bytes. */
 export function decodeFrame(nonce: Uint8Array, bytes: Buffer, crc32c: Checksum): LogEntry[] {
-  if (bytes.length < headerBytes || !bytes.subarray(0, nonceBytes).equals(nonce)) return [];
-  const end = headerBytes + bytes.readUInt32LE(lengthAt);
-  if (end > bytes.length || crc32c(bytes.subarray(lengthAt, end)) !== bytes.readUInt32LE(nonceBytes)) return [];
-  const reader = new ByteReader(bytes.subarray(headerBytes, end), "a frame of an intent log");
+  const log = new FrameLog({ mark: nonce, checksum: crc32c });
+  const frame = log.first(bytes);
+  if (frame === null) return [];
+  const reader = new ByteReader(log.firstPart(frame), "a frame of an intent log");
   const entries: LogEntry[] = [];
   while (reader.remaining > 0) {
     const [seq, command, data] = [reader.varint(), readCommand(reader), reader.bytes()];

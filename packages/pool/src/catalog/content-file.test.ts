@@ -29,3 +29,9 @@ test("wherever a file is cut or damaged, it yields exactly the whole commits bef
   for (const [at, byte] of whole.entries())
     for (const bytes of [whole.subarray(0, at), whole.with(at, byte ^ 1)]) expect(await read(bytes)).toBe(at < firstBytes ? "" : "ab");
 });
+
+test("a commit keeps the bytes of release 0.1.0", () => {
+  expect(Buffer.concat(framesOf("ab".repeat(16), 300, [Buffer.from("a"), Buffer.from("bc")])).toString("hex")).toMatchInlineSnapshot(
+    `"7d38cac101000000abababababababababababababababab2c01000000000000611b20f53902000000abababababababababababababababab2c010000000001006263"`,
+  );
+});

@@ -8,42 +8,29 @@
  */
 import { type FileHandle, open, rename, rm, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import { CfsError } from "@cfs/core";
+import { CfsError, FrameLog } from "@cfs/core";
 import { crc32c } from "@cfs/native";
 import { FileBatch } from "@cfs/native/files";
 import { bytePath } from "../paths.ts";
 import { mustSucceed, refusal } from "../refusal.ts";
 
 const magic = Buffer.from("cfs pool content 1\n");
-const headBytes = 32;
-const readBytes = 4 << 20;
-const frameBytesMax = 1 << 30;
+const log = new FrameLog({ fieldBytes: 24, checksum: crc32c });
 const logBytesMin = 1 << 20;
 
 export function framesOf(poolId: string, seq: number, chunks: readonly Uint8Array[]): Buffer[] {
   return chunks.map((chunk, index) => {
-    const frame = Buffer.concat([Buffer.alloc(headBytes), chunk]);
-    frame.writeUInt32LE(chunk.length, 4);
+    const frame = Buffer.concat([Buffer.alloc(log.headerBytes), chunk]);
     frame.write(poolId, 8, "hex");
     frame.writeUIntLE(seq, 24, 6);
     frame[30] = Number(index === chunks.length - 1);
-    frame.writeUInt32LE(crc32c(frame.subarray(4)));
-    return frame;
+    return log.seal(frame);
   });
 }
 
 async function* readFrames(file: FileHandle): AsyncGenerator<Buffer> {
   const { size } = await file.stat();
-  for (let offset = magic.length, wanted = headBytes; offset + wanted <= size && wanted < frameBytesMax;) {
-    const { buffer, bytesRead } = await file.read({ buffer: Buffer.allocUnsafe(Math.max(wanted, readBytes)), position: offset });
-    if (bytesRead < wanted) return;
-    for (let rest = buffer.subarray(0, bytesRead); ; rest = rest.subarray(wanted), offset += wanted) {
-      wanted = headBytes + (rest.length < headBytes ? 0 : rest.readUInt32LE(4));
-      if (rest.length < wanted) break;
-      if (rest.readUInt32LE() !== crc32c(rest.subarray(4, wanted))) return;
-      yield rest.subarray(0, wanted);
-    }
-  }
+  yield* log.read(async (position, buffer) => (await file.read({ buffer, position })).bytesRead, magic.length, size);
 }
 
 export class ContentFile {
@@ -97,7 +84,7 @@ export class ContentFile {
   async load(take: (chunk: Uint8Array) => void): Promise<void> {
     await using file = await open(this.path);
     for await (const frame of readFrames(file)) {
-      take(frame.subarray(headBytes));
+      take(log.firstPart(frame));
       if (frame[30] === 1 && frame.readUIntLE(24, 6) === this.seq) return;
     }
     throw refusal("AGAIN", `${this.path} changed while it was read`, "try again");

@@ -7,6 +7,7 @@
  *   list: | seq v | for each body: id v, count v, for each block: number v, part v |
  *   part: where the saved bytes begin in the block, times 2^25, plus their number
  *
+ * It is no `FrameLog`: its checksum does not cover the length.
  * One copy on the same drive is enough. If the drive is lost, its blocks are missing either way,
  * and the old parity still matches all other drives.
  * Invariant: the log is synced before the first byte of an existing file changes.

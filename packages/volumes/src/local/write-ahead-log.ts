@@ -9,7 +9,7 @@
  * The checksums begin with the salt, so that data of a client never passes for an entry.
  */
 import { crc32 } from "node:zlib";
-import { CfsError } from "@cfs/core";
+import { CfsError, FrameLog } from "@cfs/core";
 import type { Random } from "@cfs/core";
 import type { Io, IoFile, OpenOptions } from "@cfs/storage";
 
@@ -21,18 +21,15 @@ const headerBytes = 22;
 const readBytesMax = 64 << 20;
 const noData = new Uint8Array(0);
 
-/** Null unless a whole entry begins at `at`. */
-function entryAt(bytes: Buffer, at: number, salt: number): { dataAt: number; end: number; syncedBytes: number } | null {
-  if (at + headerBytes > bytes.length || bytes.toString("latin1", at, at + 4) !== entryMagic) return null;
-  const dataAt = at + headerBytes + bytes.readUInt32LE(at + 8);
-  const end = dataAt + bytes.readUInt32LE(at + 12);
-  if (end > bytes.length || crc32(bytes.subarray(at + 8, end), salt) !== bytes.readUInt32LE(at + 4)) return null;
-  return { dataAt, end, syncedBytes: bytes.readUIntLE(at + 16, 6) };
+function framesOf(salt: number): FrameLog {
+  const checksum = (bytes: Uint8Array, more?: Uint8Array): number =>
+    more === undefined ? crc32(bytes, salt) : crc32(more, crc32(bytes, salt));
+  return new FrameLog({ mark: Buffer.from(entryMagic), partCount: 2, fieldBytes: 6, checksum });
 }
 
-function wasSynced(bytes: Buffer, position: number, salt: number): boolean {
+function wasSynced(bytes: Buffer, position: number, frames: FrameLog): boolean {
   for (let at = position; at !== -1; at = bytes.indexOf(entryMagic, at + 1)) {
-    if ((entryAt(bytes, at, salt)?.syncedBytes ?? 0) > position) return true;
+    if ((frames.first(bytes.subarray(at))?.readUIntLE(frames.fieldsAt, 6) ?? 0) > position) return true;
   }
   return position < bytes.readUIntLE(12, 6);
 }
@@ -48,6 +45,7 @@ export class WriteAheadLog<Entry> {
   readonly #io: Io;
   readonly #file: IoFile;
   readonly #salt: number;
+  readonly #frames: FrameLog;
   #sizeBytes = headerBytes;
   #syncedBytes = 0;
   /** After a failed sync the kernel has dropped the pages, and the next sync would succeed. */
@@ -58,6 +56,7 @@ export class WriteAheadLog<Entry> {
     this.#io = io;
     this.#file = file;
     this.#salt = salt;
+    this.#frames = framesOf(salt);
   }
 
   /** The log appears with all `entries` or not at all. It replaces an older one. */
@@ -93,11 +92,13 @@ export class WriteAheadLog<Entry> {
       if (bytes.toString("latin1", 0, 8) !== fileMagic || crc32(bytes.subarray(0, 18)) !== bytes.readUInt32LE(18)) throw damaged(path, 0);
       const salt = bytes.readUInt32LE(8);
       const log = new WriteAheadLog<Entry>(io, path, file, salt);
-      for (let found = entryAt(bytes, headerBytes, salt); found !== null; found = entryAt(bytes, found.end, salt)) {
-        replay(JSON.parse(bytes.toString("utf8", log.#sizeBytes + headerBytes, found.dataAt)) as Entry, log, found.dataAt);
-        log.#sizeBytes = found.end;
+      const frames = log.#frames;
+      for (let frame = frames.first(bytes.subarray(headerBytes)); frame !== null; frame = frames.first(bytes.subarray(log.#sizeBytes))) {
+        const json = frames.firstPart(frame);
+        replay(JSON.parse(json.toString()) as Entry, log, log.#sizeBytes + frames.headerBytes + json.length);
+        log.#sizeBytes += frame.length;
       }
-      if (wasSynced(bytes, log.#sizeBytes, salt)) throw damaged(path, log.#sizeBytes);
+      if (wasSynced(bytes, log.#sizeBytes, frames)) throw damaged(path, log.#sizeBytes);
       await io.truncate(file, log.#sizeBytes);
       await log.sync();
       return log;
@@ -121,12 +122,9 @@ export class WriteAheadLog<Entry> {
    */
   async append(entry: Entry, data: Uint8Array = noData): Promise<number> {
     if (this.#failure !== null) throw this.#failure;
-    const head = Buffer.from(entryMagic.padEnd(headerBytes) + JSON.stringify(entry));
-    head.writeUInt32LE(head.length - headerBytes, 8);
-    head.writeUInt32LE(data.length, 12);
-    head.writeUIntLE(this.#syncedBytes, 16, 6);
-    const headCrc = crc32(head.subarray(8), this.#salt);
-    head.writeUInt32LE(data.length === 0 ? headCrc : crc32(data, headCrc), 4);
+    const head = Buffer.from(" ".repeat(this.#frames.headerBytes) + JSON.stringify(entry));
+    head.writeUIntLE(this.#syncedBytes, this.#frames.fieldsAt, 6);
+    this.#frames.seal(head, data);
     await this.#io.write(this.#file, data.length === 0 ? [head] : [head, data], this.#sizeBytes);
     this.#sizeBytes += head.length + data.length;
     return this.#sizeBytes - data.length;
