@@ -18,6 +18,7 @@ import { troublesOf } from "@cfs/client";
 import type { SessionTroubles } from "@cfs/client";
 import { CfsError, listCfsMounts, SteadyClock, systemClock } from "@cfs/core";
 import type { Clock, MountEntry } from "@cfs/core";
+import { isNobodyThere, listenOn } from "@cfs/rpc";
 import type { MountFlag } from "./mount-flags.ts";
 
 /** A mount of an older release reports no troubles. */
@@ -143,10 +144,9 @@ export async function serveControl(mountpoint: string, phase: Phase, status: () 
     await removeDeadSockets(directory, listCfsMounts());
     // Left over from a process that was killed: this one holds the mount now.
     rmSync(path, { force: true });
-    await new Promise<void>((resolve, reject) => {
-      server.once("error", reject);
-      server.listen(path, resolve);
-    });
+    await listenOn(server, { path });
+    // An asker that cannot be accepted must not end the mount. It asks again.
+    server.on("error", () => undefined);
   } catch (cause) {
     const { errno = -5, code = "EIO" } = cause as NodeJS.ErrnoException;
     throw CfsError.fromErrno(-errno, `the directory ${directory} cannot be used (${code}); a mount needs it to answer cfs status`, {
@@ -224,9 +224,9 @@ function hold(path: string, timeoutMs: number, clock: Clock): Promise<HeldMount>
       resolve(nobody(answer));
     };
     const cancelTimer = clock.after(timeoutMs, () => give({ kind: "silent" }));
-    socket.on("error", ({ code }: NodeJS.ErrnoException) => {
-      if (code === "EACCES" || code === "EPERM") give({ kind: "hidden", ownerUid: 0 });
-      else give({ kind: code === "ENOENT" || code === "ECONNREFUSED" || code === "ENOTDIR" ? "dead" : "silent" });
+    socket.on("error", (error: NodeJS.ErrnoException) => {
+      if (error.code === "EACCES" || error.code === "EPERM") give({ kind: "hidden", ownerUid: 0 });
+      else give({ kind: isNobodyThere(error) ? "dead" : "silent" });
     });
     socket.on("end", () => give({ kind: "silent" }));
     socket.on("data", (chunk: string) => {

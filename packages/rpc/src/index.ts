@@ -7,6 +7,8 @@ export { Relay } from "./relay.ts";
 export type { RelayReport } from "./relay.ts";
 export type { Detour } from "./route.ts";
 export { Routes } from "./routes.ts";
+export { askJson, isListening, isNobodyThere, listenOn } from "./control-socket.ts";
+export type { Endpoint } from "./control-socket.ts";
 export { limits } from "./limits.ts";
 export { RpcServer } from "./rpc-server.ts";
 export type { Route } from "./rpc-server.ts";

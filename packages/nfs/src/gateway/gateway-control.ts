@@ -2,14 +2,12 @@
  * How operators look into a running gateway. Commands use HTTP on a socket in the state directory,
  * which only its user can reach. Prometheus gets the metrics on a TCP port.
  */
-import { once } from "node:events";
-import { chmod, open, rm } from "node:fs/promises";
-import { createServer, request } from "node:http";
-import type { IncomingMessage } from "node:http";
-import type { ListenOptions } from "node:net";
-import { json } from "node:stream/consumers";
+import { chmod, open } from "node:fs/promises";
+import { createServer } from "node:http";
 import type { SessionTroubles } from "@cfs/client";
 import { CfsError } from "@cfs/core";
+import { askJson, isNobodyThere, listenOn } from "@cfs/rpc";
+import type { Endpoint } from "@cfs/rpc";
 import type { NfsReport } from "../nfs-server.ts";
 import type { GatewayConfig } from "./gateway-config.ts";
 import { metricsOf } from "./gateway-metrics.ts";
@@ -31,7 +29,7 @@ function socketPath(directory: { readonly fd: number }, port: number): string {
   return `/proc/self/fd/${directory.fd}/control-${port}`;
 }
 
-async function serve(owner: AsyncDisposableStack, where: ListenOptions, answer: (path: string) => Promise<string | null>): Promise<void> {
+async function serve(owner: AsyncDisposableStack, where: Endpoint, answer: (path: string) => Promise<string | null>): Promise<void> {
   const server = createServer(({ url = "" }, response) => {
     answer(url).then(
       (text) => response.writeHead(text === null ? 404 : 200, { "content-type": "text/plain; version=0.0.4" }).end(text ?? ""),
@@ -39,13 +37,12 @@ async function serve(owner: AsyncDisposableStack, where: ListenOptions, answer: 
     );
   });
   server.maxConnections = 32;
-  await once(server.listen(where), "listening");
+  await listenOn(server, where);
   owner.defer(() => server.close().closeAllConnections());
 }
 
 export async function serveControl(owner: AsyncDisposableStack, config: GatewayConfig, gateway: Controlled): Promise<void> {
   const path = socketPath(owner.use(await open(config.stateDirectory)), config.port);
-  await rm(path, { force: true });
   await serve(owner, { path }, async (url) => {
     const before = JSON.stringify(gateway.report());
     if (url !== "/") await gateway.disconnect(decodeURIComponent(url.slice(1)));
@@ -59,17 +56,11 @@ export async function serveControl(owner: AsyncDisposableStack, config: GatewayC
 export async function askGateway({ stateDirectory, port }: Place, disconnected = ""): Promise<GatewayReport | null> {
   try {
     await using directory = await open(stateDirectory);
-    const asking = request({
-      socketPath: socketPath(directory, port),
-      path: `/${encodeURIComponent(disconnected)}`,
-      agent: false,
-      signal: AbortSignal.timeout(20_000),
-    });
-    const [response] = (await once(asking.end(), "response")) as [IncomingMessage];
-    return (await json(response)) as GatewayReport;
+    const path = socketPath(directory, port);
+    return (await askJson({ path }, `/${encodeURIComponent(disconnected)}`, AbortSignal.timeout(20_000))) as GatewayReport;
   } catch (cause) {
     const { code } = cause as NodeJS.ErrnoException;
-    if (code === "ENOENT" || code === "ECONNREFUSED") return null;
+    if (isNobodyThere(cause)) return null;
     throw new CfsError("UNREACHABLE", `the gateway on port ${port} does not answer in ${stateDirectory} (${code})`, {
       cause,
       details: { next: "run this command as the user of the gateway, and read its log" },

@@ -2,10 +2,10 @@
 import { setTimeout as delay } from "node:timers/promises";
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
+import { isListening } from "@cfs/rpc";
 import type { Volumes } from "../volumes.ts";
 import { openVolumes, withoutServer } from "./backends.ts";
 import type { StoreChoice } from "./backends.ts";
-import { isListening } from "./listen.ts";
 import { readSettings, socketOf } from "./volume-directory.ts";
 
 const retryMs = 50;

@@ -1,13 +1,10 @@
 /** How `cfs volume` reaches volumes: by itself, or through the API of the gateway that has them. */
-import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
-import { request } from "node:http";
-import type { IncomingMessage } from "node:http";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { json } from "node:stream/consumers";
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
+import { askJson } from "@cfs/rpc";
 import { volumeVerbs } from "../api/verbs.ts";
 import type { CallVerb, Failure } from "../api/verbs.ts";
 import type { StoreChoice } from "./backends.ts";
@@ -19,13 +16,10 @@ import { socketOf } from "./volume-directory.ts";
 import type { DirectoryChoice } from "./volume-directory.ts";
 
 function throughApi(endpoint: Endpoint, signal: AbortSignal): CallVerb {
-  const target = "path" in endpoint ? { socketPath: endpoint.path } : endpoint;
   return async (verb, fields) => {
     let result: Partial<Failure>;
     try {
-      const sent = request({ ...target, signal, agent: false, method: "POST", path: `/v1/${verb}` }).end(JSON.stringify(fields));
-      const [response] = (await once(sent, "response")) as [IncomingMessage];
-      result = (await json(response)) as Partial<Failure>;
+      result = (await askJson(endpoint, `/v1/${verb}`, signal, fields)) as Partial<Failure>;
     } catch (cause) {
       signal.throwIfAborted();
       throw new CfsError(
