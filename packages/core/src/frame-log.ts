@@ -6,6 +6,7 @@
  * Invariant: a reader gets only whole frames, and none behind the first one that is not whole.
  * Whether that place is a torn write or damage, only the owner knows, because it decides the syncs.
  * An owner that uses space again changes the mark or the checksum's seed, so old frames fail too.
+ * The checksum does not cover the mark. So a mark that changes needs its header inside one sector.
  */
 
 export interface FrameLayout {

@@ -59,7 +59,7 @@ test("the status names what an import has left out, until one takes all", async 
   mkdirSync(`${drive.path}/volume`);
   // A subvolume is a directory with another device number than its drive.
   const { device } = drive;
-  Object.defineProperty(drive, "device", { get: () => device + 1, set: vi.fn() });
+  Object.defineProperty(drive, "device", { get: () => device + 1, set: vi.fn<() => void>() });
   await problemsOf(pool);
   expect(await poolStatus(pool, null)).toMatchObject({
     problems: expect.arrayContaining([expect.stringContaining("/volume: it is another")]) as unknown,
