@@ -34,6 +34,8 @@ function defineUse(define: Define): void {
   )
     .argument("[mountpoint]", "an existing directory (default: that of the configuration)", flag(parsePath))
     .option("-f, --foreground", "stay in the foreground and log there; Ctrl-C unmounts")
+    .option("-d, --debug", "the same as -f, for scripts of liveraid")
+    .option("-o, --options <list>", "options of FUSE, such as allow_other", (list: string, all?: string[]) => [...(all ?? []), list])
     .option("--log <file>", "the log file (default: /var/log/cfs-pool.log, or beside a configuration outside of /etc)", flag(parsePath))
     .option("--allow-other", "let other users in, as owners, modes and ACLs allow (default for root)")
     .option("--force", "accept changes although too many drives are missing; this gives up their files");

@@ -25,6 +25,7 @@ import { parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
+import { allowsOthers } from "./fuse-options.ts";
 import { healthLine, printPoolStatus, printRemarks } from "./pool-status.ts";
 
 const defaultPath = "/etc/cfs/pool.conf";
@@ -34,6 +35,8 @@ export interface PoolFlags {
   readonly data?: readonly string[];
   readonly parity?: readonly string[];
   readonly foreground?: true;
+  readonly debug?: true;
+  readonly options?: readonly string[];
   readonly log?: string;
   readonly allowOther?: true;
   readonly force?: true;
@@ -80,7 +83,8 @@ export class PoolActions {
   }
 
   async mount(mountpoint: string): Promise<void> {
-    const [ui, { foreground = false, force = false, log, allowOther = process.geteuid?.() === 0 }] = [this.#ui, this.#flags];
+    const [ui, { debug = false, foreground = debug, force = false, log, options = [] }] = [this.#ui, this.#flags];
+    const allowOther = allowsOthers(options) || (this.#flags.allowOther ?? process.geteuid?.() === 0);
     const config = readConfig(this.#flags.config ?? defaultPath);
     const logPath = log === undefined ? (foreground ? null : defaultLogPath(config)) : resolve(log);
     const { answer, worker } = await mountPool(config, { mountpoint: mountpoint || null, allowOther, isForced: force, logPath }, ui);
