@@ -141,6 +141,7 @@ export class Rocks {
 const codes: readonly (readonly [RegExp, ErrorCode])[] = [
   [/^Closed:/, "BAD_HANDLE"],
   [/No space left/, "NO_SPACE"],
+  [/[Qq]uota exceeded/, "QUOTA"],
   [/While lock file|lock hold by current process/, "BUSY"],
   [/^Corruption:|^Not implemented:|No such file.*for (random|sequentially) read/s, "CORRUPT"],
 ];

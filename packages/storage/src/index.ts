@@ -47,3 +47,4 @@ export { headBytesMax, recordHeaderBytes, sectorBytes } from "./journal/journal-
 export type { Crc32c } from "./journal/journal-format.ts";
 export type { JournalOptions } from "./journal/journal-options.ts";
 export { Journal } from "./journal/journal.ts";
+export { lacksSpace } from "./device/lack-of-space.ts";

@@ -110,7 +110,10 @@ export class DriveSet {
       drives: () => [...parts.open],
       write: () => this.#pendingWrite(),
       onFailed: (drive, reason) => this.fail(drive.driveId, reason),
-      onProbed: ({ driveId }, tookMs) => this.#judge(driveId, ({ health }, nowMs) => health.noteProbe(nowMs, tookMs)),
+      onProbed: ({ driveId }, tookMs) => {
+        this.#judge(driveId, ({ health }, nowMs) => health.noteProbe(nowMs, tookMs));
+        this.#inBackground("copying the state to a drive that was full", () => this.#stateCopies.retry());
+      },
     });
     this.#return = new DriveReturn({
       ...parts,
@@ -119,7 +122,7 @@ export class DriveSet {
       bringBack: (lost) => this.#inTurn(() => this.#bringBack(lost)),
     });
     const isOk = (drive: Drive): boolean => this.#member(drive.driveId)?.exit === "stays";
-    this.#stateCopies = new StateCopies({ store: parts.store, drives: () => parts.open.filter(isOk) });
+    this.#stateCopies = new StateCopies({ store: parts.store, clock: parts.clock, drives: () => parts.open.filter(isOk) });
   }
 
   /** What log and state wait for: another name as soon as they get on. */

@@ -13,7 +13,7 @@
  */
 import { CfsError, Periodic } from "@cfs/core";
 import type { Clock, Logger, SteadyClock } from "@cfs/core";
-import { probeDrive, readIdentity } from "@cfs/storage";
+import { lacksSpace, probeDrive, readIdentity } from "@cfs/storage";
 import type { Drive, DriveParts } from "@cfs/storage";
 
 export interface DriveWatchOptions {
@@ -136,7 +136,7 @@ export class DriveWatch {
   #failed(drive: Drive, error: CfsError): void {
     // A full drive is no failed drive: it takes no new data, which its capacity says. One that is
     // out of service is known already.
-    if (error.code === "NO_SPACE" || this.#isClosed || !this.#parts.drives().includes(drive)) return;
+    if (lacksSpace(error) || this.#isClosed || !this.#parts.drives().includes(drive)) return;
     this.#parts.onFailed(drive, error);
   }
 

@@ -48,6 +48,29 @@ async function content(kv: MirroredKv): Promise<[string, string][]> {
   return entries.map((entry) => [entry.key, Buffer.from(entry.value).toString()]);
 }
 
+it.each(["NO_SPACE", "QUOTA"] as const)("keeps all copies while their drives answer %s, and goes on later", async (code) => {
+  let [isFull, refusals] = [false, 0];
+  const engines: EngineMaker = {
+    destroy: (directory) => RocksEngine.destroy(directory),
+    open: async (...parts) => {
+      const engine = await RocksEngine.open(...parts);
+      const write = engine.write.bind(engine);
+      engine.write = (...batch) => (isFull ? Promise.reject(new CfsError(code, `refusal ${++refusals}`)) : write(...batch));
+      return engine;
+    },
+  };
+  await using kv = await openOn(["a", "b"], {}, engines);
+  isFull = true;
+  kv.write([{ key: "k", value: bytes("v") }]);
+  const flushed = kv.flush({ sync: true });
+  await expect.poll(() => refusals).toBeGreaterThan(2);
+  expect(await content(kv)).toEqual([["k", "v"]]);
+  expect(failed).toEqual([]);
+  isFull = false;
+  await flushed;
+  expect(kv.directories).toEqual(directories("a", "b"));
+});
+
 /** Engines that fail or hang when told to. */
 class Saboteur implements EngineMaker {
   readonly broken: Set<string> = new Set();

@@ -25,6 +25,7 @@ import { overlay, PendingWrites } from "./pending-writes.ts";
 import { noCopy, StateSnapshot } from "./state-snapshot.ts";
 import type { SnapshotCopy } from "./state-snapshot.ts";
 import { writeToEach } from "./write-to-each.ts";
+import { writeWhenSpace } from "./write-when-space.ts";
 
 /** Entries that are copied in one step of a resync; flushes wait for a step. */
 const resyncEntries = 1000;
@@ -291,7 +292,8 @@ export class MirroredKv implements SnapshotKv {
 
   async #writeAll(values: ReadonlyMap<KvKey, Uint8Array | null>, marker: Marker): Promise<void> {
     const batch = encodeBatch(values);
-    const write = ({ engine, isComplete }: Member): Promise<void> => engine.write(batch, { ...marker, isComplete });
+    const once = ({ engine, isComplete }: Member): Promise<void> => engine.write(batch, { ...marker, isComplete });
+    const write = writeWhenSpace(this.#parts, () => this.#isClosing, once);
     const { clock } = this.#parts;
     const { stallMs } = this.#options;
     await writeToEach(this.#members, write, { clock, stallMs, onFailed: (member, error) => this.#writeFailed(member, error) });

@@ -17,6 +17,7 @@
 import { assert, CfsError, ChurnMap } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
 import type { Io, IoFile } from "../device/io.ts";
+import { lacksSpace } from "../device/lack-of-space.ts";
 import { readServingTerm, writeServingTerm } from "./serving-term.ts";
 import type { ServingTerm } from "./serving-term.ts";
 
@@ -197,7 +198,7 @@ export class Containers {
     try {
       return await this.allocate(sizeBytes);
     } catch (reason) {
-      if (CfsError.from(reason).code !== "NO_SPACE" || !(await this.onFull?.())) throw reason;
+      if (!lacksSpace(reason) || !(await this.onFull?.())) throw reason;
       return this.allocate(sizeBytes);
     }
   }
@@ -259,7 +260,7 @@ export class Containers {
         await this.#io.allocate(file, 0, sizeBytes);
         return sizeBytes;
       } catch (reason) {
-        if (CfsError.from(reason).code !== "NO_SPACE" || sizeBytes === leastBytes) throw reason;
+        if (!lacksSpace(reason) || sizeBytes === leastBytes) throw reason;
         // What was reserved before the drive was full goes back.
         await this.#io.truncate(file, 0);
       }

@@ -11,6 +11,7 @@ import { CfsError, assert } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { BufferPool } from "../device/buffer-pool.ts";
+import { lacksSpace } from "../device/lack-of-space.ts";
 import type { FragmentDrive } from "./fragment-drive.ts";
 import type { FragmentCodec } from "./fragment-codec.ts";
 import { FragmentReader } from "./fragment-reader.ts";
@@ -162,7 +163,7 @@ export class SegmentStore extends StoreDrives {
       const error = CfsError.from(reason);
       // A full drive is not a failed one, nor is one whose node does not answer or works for
       // somebody else.
-      const isFull = error.code === "NO_SPACE";
+      const isFull = lacksSpace(error);
       if (isFull) this.onSpent?.(drive, Number.POSITIVE_INFINITY);
       if (isFull) this.#parts.logger.warn("a drive is full", { drive, reason: error.message });
       else if (error.code === "UNREACHABLE" || error.code === "STALE_HANDLE")
