@@ -61,6 +61,8 @@ export interface DrivesOptions {
 
 export class JournalDrives {
   readonly states: DriveState[] = [];
+  /** No file is made on a drive during its scan, which would take that file for a leftover. */
+  readonly #scans = new Map<DriveState, Promise<unknown>>();
   readonly #io: Io;
   readonly #random: Random;
   readonly #options: DrivesOptions;
@@ -86,6 +88,13 @@ export class JournalDrives {
     if (before >= 0) this.states.splice(before, 1);
     // Before the first wait: drives keep the order in which they were named, though they are looked at together.
     this.states.push(state);
+    const scan = this.#scan(state).finally(() => this.#scans.delete(state));
+    this.#scans.set(state, scan);
+    return { state, fileIds: await scan };
+  }
+
+  async #scan(state: DriveState): Promise<number[]> {
+    const { drive, directory } = state;
     await this.#io.makeDirectory(directory);
     await this.#io.syncDirectory(drive.path);
     const fileIds: number[] = [];
@@ -95,7 +104,7 @@ export class JournalDrives {
       else if (fillingPattern.test(name)) await this.#io.unlink(`${directory}/${name}`);
       else if (sparePattern.test(name)) await this.#keepOrRemove(state, `${directory}/${name}`);
     }
-    return { state, fileIds: fileIds.toSorted((a, b) => a - b) };
+    return fileIds.toSorted((a, b) => a - b);
   }
 
   /** A spare from before the start: needed where there are few, and of the size that files have in this run. */
@@ -128,6 +137,7 @@ export class JournalDrives {
    * that is durable on the drive. Smaller than a full file means in haste: its blocks are allotted and not zero-filled, unless a spare is there.
    */
   async create(state: DriveState, fileId: number, header: Uint8Array, sizeBytes: number): Promise<{ file: IoFile; path: string }> {
+    if (this.#scans.has(state)) await this.#scans.get(state);
     const spare = state.spares.pop() ?? (await this.#make(state, sizeBytes));
     const file = await this.#io.open(spare, openDurable);
     const block = await this.#io.pool.takeOrWait(blockBytes);
