@@ -37,10 +37,21 @@ function flagsOf(options: OpenOptions): number {
   return flags;
 }
 
+/** Some file systems refuse O_DIRECT. Syncs make writes durable without it too. */
+async function openAnyhow(path: string, options: OpenOptions): Promise<number> {
+  try {
+    return await openDescriptor(path, flagsOf(options), fileMode);
+  } catch (reason) {
+    if (!options.direct || (reason as NodeJS.ErrnoException).code !== "EINVAL") throw reason;
+    // Linux has created the file before it refuses the flag.
+    return openDescriptor(path, flagsOf({ ...options, direct: false, exclusive: false }), fileMode);
+  }
+}
+
 /** An open descriptor (close-on-exec, as all of Node's) and the size of the file. */
 export async function openPath(path: string, options: OpenOptions): Promise<{ fd: number; sizeBytes: number }> {
   return named(`open ${path}${options.direct ? " with O_DIRECT" : ""}`, async () => {
-    const fd = await openDescriptor(path, flagsOf(options), fileMode);
+    const fd = await openAnyhow(path, options);
     try {
       return { fd, sizeBytes: (await statDescriptor(fd)).size };
     } catch (reason) {

@@ -42,11 +42,11 @@ const nothing = new Uint8Array(0);
 const mebibyte = 1024 * 1024;
 
 /** Source: include/rocksdb/options.h, advanced_options.h and table.h. */
-function optionString({ cacheBytes = 8 * mebibyte, writeBufferBytes = 2 * mebibyte }: EngineOptions): string {
+function optionString({ cacheBytes = 8 * mebibyte, writeBufferBytes = 2 * mebibyte }: EngineOptions, checksum: string): string {
   return [
     "create_if_missing=true;paranoid_checks=true;wal_recovery_mode=kPointInTimeRecovery",
     // Distributions build RocksDB without the CRC instruction, so XXH3 is much faster.
-    `block_based_table_factory={block_cache=${cacheBytes};checksum=kXXH3;format_version=5;filter_policy=bloomfilter:10:false}`,
+    `block_based_table_factory={block_cache=${cacheBytes};checksum=${checksum};format_version=5;filter_policy=bloomfilter:10:false}`,
     `write_buffer_size=${writeBufferBytes};compression=kLZ4Compression;memtable_prefix_bloom_size_ratio=0.02;memtable_whole_key_filtering=true`,
     // The allocator maps larger buffers anew each time, and their page faults take longer than
     // filling them.
@@ -92,7 +92,11 @@ export class RocksEngine {
     // RocksDB would begin a new database there, and delete the tables.
     if (!names.includes("CURRENT") && names.some((name) => name.endsWith(".sst")))
       throw new CfsError("CORRUPT", `the database ${directory} has tables, but its file CURRENT is missing`);
-    const db = await Rocks.open(directory, optionString(options));
+    const db = await Rocks.open(directory, optionString(options, "kXXH3")).catch((reason: unknown) => {
+      // RocksDB before 6.27 rejects that option, before it touches the directory.
+      if (!CfsError.from(reason).message.includes("Invalid argument")) throw reason;
+      return Rocks.open(directory, optionString(options, "kxxHash64"));
+    });
     try {
       return new RocksEngine(directory, db, await lastStamp(directory, db));
     } catch (reason) {
