@@ -192,8 +192,16 @@ export class ClusterDrives {
       const member = memberNamed(this.members, word);
       if (takesData(member) && member.path === path)
         throw new CfsError("INVALID", `${path} is already in use as drive ${member.driveId}; choose another directory`);
+      // An earlier attempt may have added the new drive, or have begun the move too.
+      const present = this.members.find((one) => one.node === member.node && one.path === path && takesData(one));
+      if (present !== undefined && this.#moves.has(member.index)) return present;
       if (this.#moves.has(member.index))
         throw new CfsError("BUSY", `drive ${member.driveId} is already being moved or rebuilt; see: cfs admin status`);
+      if (present !== undefined && takesData(member)) {
+        const facts = { table: engine.segments.table, census: await engine.overview.current(), spaces: engine.capacity.report.drives };
+        const why = whyNeeded(facts, ({ index }) => index === member.index);
+        if (why !== null) throw new CfsError("INVALID", `${path} is already a drive, and ${why}; choose an empty directory`);
+      }
       const added = await this.#add(member.node, path);
       if (added.driveId === member.driveId) return added;
       const { unreadableBytes } = await engine.overview.current();

@@ -306,7 +306,10 @@ export class DriveSet {
   }
 
   async #add(path: string): Promise<Member> {
-    if (this.#parts.open.some((drive) => drive.path === path)) throw new CfsError("EXISTS", `${path} is already a drive of this server`);
+    const known = this.#members.find(({ drive }) => drive?.path === path);
+    // A command that stopped halfway is given again.
+    if (known?.exit === "stays") return known;
+    if (known !== undefined) throw new CfsError("EXISTS", `${path} is a drive that leaves this server; see: cfs admin status`);
     if (this.#parts.hasSecrets()) await mustBePrivate([path]);
     return this.#take(path, (parts, owner) =>
       openOrFormat(
