@@ -55,7 +55,12 @@ it.each(["NO_SPACE", "QUOTA"] as const)("keeps all copies while their drives ans
     open: async (...parts) => {
       const engine = await RocksEngine.open(...parts);
       const write = engine.write.bind(engine);
-      engine.write = (...batch) => (isFull ? Promise.reject(new CfsError(code, `refusal ${++refusals}`)) : write(...batch));
+      // As in RocksDB, no write works after a failed one.
+      let hasFailed = false;
+      engine.write = (...batch) => {
+        hasFailed ||= isFull;
+        return hasFailed ? Promise.reject(new CfsError(code, `refusal ${++refusals}`)) : write(...batch);
+      };
       return engine;
     },
   };

@@ -31,7 +31,7 @@ import { writeWhenSpace } from "./write-when-space.ts";
 const resyncEntries = 1000;
 
 interface Member {
-  readonly engine: Engine;
+  engine: Engine;
   /** Not read, and not counted, before it is whole. */
   isComplete: boolean;
   isDamaged?: boolean;
@@ -293,7 +293,8 @@ export class MirroredKv implements SnapshotKv {
   async #writeAll(values: ReadonlyMap<KvKey, Uint8Array | null>, marker: Marker): Promise<void> {
     const batch = encodeBatch(values);
     const once = ({ engine, isComplete }: Member): Promise<void> => engine.write(batch, { ...marker, isComplete });
-    const write = writeWhenSpace(this.#parts, () => this.#isClosing, once);
+    const copies = (): Member[] => (this.#isClosing ? [] : this.#members);
+    const write = writeWhenSpace({ ...this.#parts, copies, open: (path) => this.#engines.open(path, this.#options) }, once);
     const { clock } = this.#parts;
     const { stallMs } = this.#options;
     await writeToEach(this.#members, write, { clock, stallMs, onFailed: (member, error) => this.#writeFailed(member, error) });

@@ -124,17 +124,12 @@ export class RocksEngine {
   }
 
   /** All of it or nothing, on stable storage when it resolves. */
-  async write(batch: StoredBatch, { storeId, batchNumber, isComplete }: Marker): Promise<void> {
+  write(batch: StoredBatch, { storeId, batchNumber, isComplete }: Marker): Promise<void> {
     const marker = new ByteWriter().u8(markerVersion).latin1(storeId).i64(batchNumber).u8(Number(isComplete)).take();
     const own = new Map<KvKey, Uint8Array | null>([[markerKey, marker]]);
     own.set(stampKey(this.#stamp), this.#stamp === 0 ? nothing : null);
-    own.set(stampKey(this.#stamp + 1), nothing);
-    const stamp = this.#stamp++;
-    await this.#db.write([...batch, encodeRocksWrites(own)]).catch((reason: unknown) => {
-      // The write may be repeated, and must leave no gap then.
-      this.#stamp = stamp;
-      throw reason;
-    });
+    own.set(stampKey(++this.#stamp), nothing);
+    return this.#db.write([...batch, encodeRocksWrites(own)]);
   }
 
   /** Null in a directory that was never written to. */
