@@ -41,7 +41,7 @@ export async function runFsck({ server, repair }: FsckFlags, ui: Ui): Promise<bo
     }
     const { problemsFound, problemsRepaired } = last ?? { problemsFound: 0, problemsRepaired: 0 };
     ui.result({ problemsFound, problemsRepaired, findings, isClean: problemsFound === problemsRepaired }, () => {
-      if (problemsFound === 0) ui.print("clean: all names, file contents and counters agree");
+      if (problemsFound === 0) ui.print("clean: all names, records and counters agree; only cfs admin scrub reads the file data");
       else ui.print(`${formatCount(problemsFound)} problem${problemsFound === 1 ? "" : "s"}, ${formatCount(problemsRepaired)} repaired`);
     });
     return problemsFound === problemsRepaired;
