@@ -5,7 +5,7 @@
  * `runX(options, ui)` that does the work. To add one, list it in `commands`. Failures of all kinds
  * end here: one line for people, one JSON object with `--json`.
  */
-import { shownText } from "@cfs/core";
+import { ownVersion, shownText } from "@cfs/core";
 import { Command, type CommanderError } from "commander";
 import { adminCommand } from "./commands/admin.ts";
 import { benchCommand } from "./commands/bench.ts";
@@ -18,7 +18,7 @@ import { repairCommand } from "./commands/repair.ts";
 import { serverCommand } from "./commands/server.ts";
 import { statusCommand } from "./commands/status.ts";
 import { umountCommand } from "./commands/umount.ts";
-import { ownVersion, versionCommand } from "./commands/version.ts";
+import { versionCommand } from "./commands/version.ts";
 import { volumeCommand } from "./commands/volume.ts";
 import { warmupCommand } from "./commands/warmup.ts";
 import { describeFailure, exitCodes, type ExitCode, type Failure } from "./exit.ts";

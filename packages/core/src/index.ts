@@ -50,3 +50,4 @@ export type { Progress } from "./progress.ts";
 export { mustNotAbandon, readConfigText, typedPath } from "./typed-paths.ts";
 export { countBetween, oneOf, parseDuration, parseRate, parseSize, parseSwitch, UsageError } from "./typed-values.ts";
 export { FrameLog } from "./frame-log.ts";
+export { ownVersion } from "./own-version.ts";

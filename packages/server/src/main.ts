@@ -202,11 +202,6 @@ export async function checkMachine({ data, listen, http, shardCount, isInit, joi
       details: { next: "make a cluster of this server, with its data: cfs server init --data DIR" },
     });
   }
-  if (http !== null && !isLoopback(http.host)) {
-    throw new CfsError("INVALID", `--http is ${http.host}, but metrics are served without encryption, to this machine only`, {
-      details: { next: "use 127.0.0.1, and a proxy with TLS for other machines" },
-    });
-  }
   if (shardCount !== null && (shardCount < 1 || shardCount > shardCountMax))
     throw new CfsError("INVALID", `a file system has 1 to ${shardCountMax} shards, and --shards is ${shardCount}`);
   const connectionsMax = connectionsOfThisProcess(data.length);

@@ -5,7 +5,7 @@
 import { maintenanceService } from "@cfs/api";
 import type { Beat, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
 import { ClusterDrives, ClusterNodes, NodeBook, NodeReports } from "@cfs/cluster";
-import { CfsError, Serial, stopStep } from "@cfs/core";
+import { CfsError, ownVersion, Serial, stopStep } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import type { NodeCallsParts, OpenDrives, OwnDrives } from "@cfs/drives";
 import { NodeCalls } from "@cfs/drives";
@@ -15,7 +15,6 @@ import type { AbandonableIo } from "@cfs/storage";
 import { TierHost } from "@cfs/tier";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { NodeStatus } from "./admin/node-status.ts";
-import { ownVersion } from "./admin/version.ts";
 import { Waits } from "./admin/waits.ts";
 import { Metrics } from "./http/metrics.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";

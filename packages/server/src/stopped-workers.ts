@@ -6,10 +6,9 @@
  */
 import { existsSync, writeFileSync } from "node:fs";
 import { readdir, readFile, rm } from "node:fs/promises";
-import { defects, shownText, writeToStderr } from "@cfs/core";
+import { defects, ownVersion, shownText, writeToStderr } from "@cfs/core";
 import { currentWorker, WorkerGuard } from "@cfs/engine";
 import { exitAfter } from "@cfs/native";
-import { ownVersion } from "./admin/version.ts";
 
 /** The drives that are in service now. */
 type Drives = readonly { readonly path: string }[];

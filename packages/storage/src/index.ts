@@ -48,3 +48,5 @@ export type { Crc32c } from "./journal/journal-format.ts";
 export type { JournalOptions } from "./journal/journal-options.ts";
 export { Journal } from "./journal/journal.ts";
 export { lacksSpace } from "./device/lack-of-space.ts";
+export { driveFormat } from "./device/identity.ts";
+export { formatVersion as journalFormat } from "./journal/journal-format.ts";

@@ -9,9 +9,31 @@ import { clientName, clientState, printWaits } from "../mount/mount-waits.ts";
 import type { Style, Ui } from "../output/output.ts";
 import { lagText } from "../tier/tier-status.ts";
 
-/** The server's own record behind the JSON tree; both ends are of one release. */
+/** What a server from before clusters reports under other names. */
+interface FirstDetails {
+  readonly recode: { readonly waiting: number; readonly recoded: number; readonly bytes: number };
+  readonly repair: { readonly homeless: number };
+  readonly journal: { readonly durableIndex: number };
+}
+
+/** The server's own record behind the JSON tree, in today's shape also if the server is older. */
 export function detailsOf(status: StatusReply): NodeDetails {
-  return status.details as unknown as NodeDetails;
+  const details = status.details as unknown as NodeDetails;
+  if (Object.hasOwn(details, "reencode")) return details;
+  const { recode, repair, journal } = status.details as unknown as FirstDetails;
+  const risks = { unreadableBytes: 0, degradedBytes: 0, nodeRiskBytes: 0, domainRiskBytes: 0, exposedLogBytes: 0 };
+  return {
+    ...details,
+    nodes: [],
+    drains: [],
+    healing: null,
+    shards: 1,
+    // Such a server does not count what may fail, so `printStatus` leaves that out.
+    protection: { isCurrent: true, drives: 0, nodes: 0, domains: 0, domainLabel: null, ...risks },
+    journal: { ...details.journal, appliedIndex: journal.durableIndex },
+    repair: { ...details.repair, unplaced: repair.homeless },
+    reencode: { waiting: recode.waiting, done: recode.recoded, bytes: recode.bytes, hasSpace: true },
+  };
 }
 
 const styleByLevel: Readonly<Record<HealthLevel, Style>> = { ok: "green", warning: "yellow", critical: "red" };
@@ -174,7 +196,7 @@ function rows(status: StatusReply, details: NodeDetails): string[][] {
     ["node", `${status.nodeId}, cfs ${status.version}, up ${formatDuration(status.uptimeMs / 1000)}`],
     ["files", `${formatCount(details.inodes)} inodes; free space for ${formatBytes(status.availableBytes)} of user data`],
     ["redundancy", layout === null ? "none: no healthy drive" : `new data is stored ${layout.k}+${layout.m}`],
-    ["may fail now", spareText(details)],
+    ...(details.nodes.length === 0 ? [] : [["may fail now", spareText(details)]]),
     ["not packed yet", `${formatBytes(packing.waitingBytes)} in ${formatCount(packing.waitingWrites)} writes; ${formatCount(packing.segmentsPacked)} segments packed since the start`],
     ["journal", `${formatCount(journal.files)} files on ${journal.copies} drives, entry ${formatCount(journal.appliedIndex)}, ${formatBytes(journal.pendingBytes)} under way`],
     ["segments", `${formatCount(segments.count)}, ${formatCount(segments.dead)} to be deleted; ${formatCount(segments.compacted)} compacted and ${formatCount(segments.dropped)} deleted since the start`],

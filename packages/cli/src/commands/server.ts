@@ -295,7 +295,7 @@ export function withServerFlags(command: Command): Command {
       flag(parsePath),
     )
     .option("--strict-audit", "refuse admin commands and certificates while no drive takes the audit log")
-    .option("--http <address>", "the address for /metrics and /healthz, on this machine (default: off)", flag(parseAddress))
+    .option("--http <address>", "the address for /metrics and /healthz, without encryption (default: off)", flag(parseAddress))
     .option("--config <file>", `a YAML file with the keys ${Object.keys(configSchema).join(", ")}`, flag(parsePath))
     .option("--log <level>", `how much to log: ${logLevels.join(", ")} (default: info)`, flag(parseLogLevel))
     .option(

@@ -1,6 +1,8 @@
 /** `cfs version`: what runs here, for bug reports and for comparing two machines. */
-import { readFileSync } from "node:fs";
+import { spawnSync } from "node:child_process";
 import { release } from "node:os";
+import { fileURLToPath } from "node:url";
+import { ownVersion } from "@cfs/core";
 import type { Command } from "commander";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
@@ -10,17 +12,28 @@ export interface VersionReport {
   readonly node: string;
   readonly kernel: string;
   readonly architecture: string;
+  readonly commit: string | null;
+  readonly formats: Readonly<Record<string, number>>;
 }
 
-/** Read from the package itself, so that there is one place to change at a release. */
-export function ownVersion(): string {
-  const manifest = JSON.parse(readFileSync(new URL("../../package.json", import.meta.url), "utf8")) as { readonly version: string };
-  return manifest.version;
+/** Null where the program is no git checkout. Git must not find the repository of a parent. */
+function ownCommit(): string | null {
+  const repository = fileURLToPath(new URL("../../../../.git", import.meta.url));
+  const { status, stdout } = spawnSync("git", ["--git-dir", repository, "rev-parse", "HEAD"], { encoding: "utf8", timeout: 10_000 });
+  return status === 0 ? stdout.trim() : null;
 }
 
-export function runVersion(ui: Ui): void {
-  const report: VersionReport = { cfs: ownVersion(), node: process.versions.node, kernel: release(), architecture: process.arch };
-  ui.result(report, () => ui.print(`cfs ${report.cfs} (Node ${report.node}, Linux ${report.kernel}, ${report.architecture})`));
+export async function runVersion(ui: Ui): Promise<void> {
+  // Loaded here, so that other commands start without a server's parts.
+  const { formats } = await import("@cfs/server");
+  const machine = { node: process.versions.node, kernel: release(), architecture: process.arch };
+  const report: VersionReport = { cfs: ownVersion(), ...machine, commit: ownCommit(), formats };
+  ui.result(report, () => {
+    ui.print(`cfs ${report.cfs} (Node ${report.node}, Linux ${report.kernel}, ${report.architecture})`);
+    ui.print(`commit ${report.commit ?? "unknown"}`);
+    const versions = Object.entries(formats).map(([name, version]) => `${name} ${version}`);
+    ui.print(`formats: ${versions.join(", ")}`);
+  });
 }
 
 export function versionCommand(ui: Ui): Command {
@@ -28,7 +41,7 @@ export function versionCommand(ui: Ui): Command {
     name: "version",
     description: "show the version of cfs, Node and the kernel",
     examples: [
-      ["cfs version", "cfs 0.1.0 (Node 26.10.0, Linux 6.18.5, x64)"],
+      ["cfs version", "also the commit and the formats"],
       ["cfs version --json", "the same as fields"],
     ],
   }).action(() => runVersion(ui));

@@ -16,6 +16,7 @@ import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
 import type { NodeDetails, ProtectionDetails } from "./details.ts";
 import { judgeHealth } from "./health.ts";
 import type { Health } from "./health.ts";
+import { withOldFields } from "./old-fields.ts";
 import { nodesOf } from "./own-calls.ts";
 
 export interface NodeStatusParts {
@@ -79,7 +80,7 @@ export class NodeStatus {
       connections: engine.sessions.sessions.filter(({ isConnected }) => isConnected).length,
       drives: drives.members,
       warnings: health.warnings,
-      details: { ...this.details(health) } as unknown as JsonObject,
+      details: withOldFields(this.details(health)) as JsonObject,
     };
   }
 

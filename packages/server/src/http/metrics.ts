@@ -33,6 +33,7 @@ export class Metrics {
     this.#addJournal();
     this.#addSegments();
     this.#addRepair();
+    this.#addOldNames();
     registerWorkers(this.#registry, () => engine.workers.reports);
     if (cluster === null) return;
     this.#addSpace();
@@ -68,6 +69,14 @@ export class Metrics {
         counter.inc(read());
       },
     });
+  }
+
+  /** Dashboards of earlier releases ask for these. */
+  #addOldNames(): void {
+    const { compactor, healer } = this.#engine;
+    this.#counter("cfs_recoded_segments_total", "Deprecated: cfs_reencoded_segments_total", () => compactor.narrow.reencoded);
+    this.#gauge("cfs_recode_waiting_segments", "Deprecated: cfs_reencode_waiting_segments", () => compactor.narrow.waiting);
+    this.#gauge("cfs_homeless_fragments", "Deprecated: cfs_unplaced_fragments", () => healer.census.unplacedFragments);
   }
 
   #addTraffic(): void {
