@@ -93,8 +93,9 @@ export interface ServerEvents {
   readonly ownsProcess?: boolean;
 }
 
-export async function startServer(options: ServerOptions, { writeLog, onStopping, ownsProcess }: ServerEvents): Promise<RunningServer> {
-  const logger = jsonLogger(writeLog, options.logLevel);
+export async function startServer(asked: ServerOptions, { writeLog, onStopping, ownsProcess }: ServerEvents): Promise<RunningServer> {
+  const logger = jsonLogger(writeLog, asked.logLevel);
+  const options = withSafeAddress(asked, logger);
   const [machineClock, random] = [systemClock(fileTime), systemRandom()];
   const [ended, failedEarly] = [Promise.withResolvers<void>(), new AbortController()];
   const times = new StartTimes(machineClock);
@@ -193,10 +194,24 @@ function serveFigures(node: Node, logger: Logger, address: Address): Promise<Htt
   return HttpServer.listen({ metrics: node.metrics, health: () => node.health, logger }, address);
 }
 
+function hasCertificates({ data, isInit, join }: ServerOptions): boolean {
+  return isInit || (join?.token ?? null) !== null || belongToCluster(data);
+}
+
+/** Without certificates, everybody who reaches the port could read and delete all data. */
+function withSafeAddress(options: ServerOptions, logger: Logger): ServerOptions {
+  const { host, port } = options.listen;
+  if ((host !== "0.0.0.0" && host !== "::") || hasCertificates(options)) return options;
+  const next = "for other machines, make a cluster of it, with its data: cfs server init --data DIR";
+  logger.warn("this server has no certificates, so it listens on 127.0.0.1 only", { asked: host, next });
+  return { ...options, listen: { host: "127.0.0.1", port } };
+}
+
 /** Before any drive is touched. Returns how many connections the server may take. */
-export async function checkMachine({ data, listen, http, shardCount, isInit, join }: ServerOptions): Promise<number> {
+export async function checkMachine(options: ServerOptions): Promise<number> {
+  const { data, listen, http, shardCount } = options;
   mustBeOutsideCfs(data);
-  if (isInit || (join?.token ?? null) !== null || belongToCluster(data)) await mustBePrivate(data);
+  if (hasCertificates(options)) await mustBePrivate(data);
   else if (!isLoopback(listen.host)) {
     throw new CfsError("INVALID", `only a cluster is reached from other machines, and --listen is ${listen.host}`, {
       details: { next: "make a cluster of this server, with its data: cfs server init --data DIR" },
