@@ -20,6 +20,7 @@ test.skipIf(whySkipped("old scripts") !== null)("addresses, metrics and status f
   );
   for (const name of ["recoded_segments_total", "recode_waiting_segments", "homeless_fragments"])
     expect(stdout).toContain(`\ncfs_${name} 0\n`);
+  expect(stdout).toMatch(/^cfs_journal_depth_entries \d+$/m);
   const status = await site.run(process.execPath, ...programArguments(["admin", "status", "--json"]));
   const index: unknown = expect.any(Number);
   expect(JSON.parse(status.stdout)).toMatchObject({

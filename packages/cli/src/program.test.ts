@@ -65,7 +65,7 @@ test("with --json a failure is one JSON value on stdout", async () => {
 
 test("version is a line, and fields with --json", async () => {
   expect((await cfs("version")).out).toMatch(/^cfs \d+\.\d+\.\d+ \(Node \d+/);
-  expect(JSON.parse((await cfs("version", "--json")).out)).toMatchObject({ node: process.versions.node });
+  expect(JSON.parse((await cfs("version", "--json")).out)).toMatchObject({ node: process.versions.node, formats: { drive: 2 } });
 });
 
 test("bench measures every step and leaves nothing behind", async () => {

@@ -1,7 +1,7 @@
-import type { Drive } from "@cfs/api";
+import type { Drive, StatusReply } from "@cfs/api";
 import { expect, test } from "vitest";
 import { memoryUi } from "../testing.ts";
-import { printDrives } from "./server-status.ts";
+import { printDrives, printServerLine } from "./server-status.ts";
 
 const drive: Drive = {
   driveId: "3f2a91bc".repeat(4),
@@ -35,4 +35,17 @@ test("a drive that cannot be measured is not shown as empty, and names cannot mo
     "   2  3f2a91bc  missing   0 B         ?        ?       6  /srv/d\\n2  it was not there",
     "",
   ]);
+});
+
+test("the status of a server from before clusters is shown", () => {
+  const memory = memoryUi({});
+  const details = {
+    health: { level: "ok" },
+    recode: { waiting: 7, recoded: 0, bytes: 0 },
+    repair: { homeless: 0 },
+    journal: { durableIndex: 1 },
+  };
+  const status = { details, drives: [drive], warnings: [], capacityBytes: 2, availableBytes: 1, connections: 0, uptimeMs: 1000 };
+  printServerLine("127.0.0.1:9400", status as unknown as StatusReply, memory.ui);
+  expect(memory.outText()).toContain("7 segments to re-encode");
 });

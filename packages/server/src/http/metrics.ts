@@ -73,7 +73,9 @@ export class Metrics {
 
   /** Dashboards of earlier releases ask for these. */
   #addOldNames(): void {
-    const { compactor, healer } = this.#engine;
+    const { compactor, healer, log } = this.#engine;
+    const depth = (): number => log.statistics.journal.lastIndex - log.statistics.journal.durableIndex;
+    this.#gauge("cfs_journal_depth_entries", "Deprecated: entries of the journal that are not durable yet", depth);
     this.#counter("cfs_recoded_segments_total", "Deprecated: cfs_reencoded_segments_total", () => compactor.narrow.reencoded);
     this.#gauge("cfs_recode_waiting_segments", "Deprecated: cfs_reencode_waiting_segments", () => compactor.narrow.waiting);
     this.#gauge("cfs_homeless_fragments", "Deprecated: cfs_unplaced_fragments", () => healer.census.unplacedFragments);

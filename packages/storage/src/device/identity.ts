@@ -59,7 +59,8 @@ export function parseIdentity(text: string, path: string): DriveIdentity {
     );
   }
   if (format < driveFormat) {
-    const cure = "start the older cfs that wrote it, and copy the files to a new file system on other drives";
+    const cure =
+      "start the cfs that wrote it (git checkout 6281954 in a second clone), and copy the files to a new file system on other drives";
     throw new CfsError("NOT_SUPPORTED", `${path} has the old format ${format}, and this cfs reads format ${driveFormat}; ${cure}`);
   }
   for (const [name, id] of Object.entries({ clusterId, nodeId, driveId })) {
