@@ -14,7 +14,7 @@ interface StreamBinding {
   resume(): void;
   pause(): void;
   target(target: Uint8Array): void;
-  write(views: readonly Uint8Array[], skip: number, mayPost: boolean): number;
+  write(views: readonly Uint8Array[], skip: number): number;
   shutdown(): void;
   close(): void;
 }
@@ -135,11 +135,10 @@ export class LocalStream {
 
   /**
    * Writes `views` from their byte `skip` on. Gives how many bytes were taken, or a negative errno;
-   * fewer than all: `onRoom` follows. With `mayPost`, another thread sends a copy of a small
-   * message. That takes longer, but frees this thread. Such a stream must not use `shutdown`.
+   * fewer than all: `onRoom` follows.
    */
-  write(views: readonly Uint8Array[], skip: number, mayPost = false): number {
-    return this.#binding.write(views, skip, mayPost);
+  write(views: readonly Uint8Array[], skip: number): number {
+    return this.#binding.write(views, skip);
   }
 
   /** Ends this direction. */

@@ -64,7 +64,7 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
 
   test("a power cut loses nothing that was acknowledged as stable", async () => {
     await using site = new Site();
-    const names = ["commit", "early", "late", "stable", "rename", "store", "logged"];
+    const names = ["commit", "late", "stable", "rename", "store", "logged"];
     const textOf = (name: string): string => (name === "logged" ? mebibyte.slice(0, 9000) : mebibyte);
     const onEach = (script: string): Promise<string> =>
       site.must("bash", "-ec", `cd ${site.base}; for d in ${names.join(" ")}; do ${script}; done`);
@@ -76,9 +76,8 @@ describe.skipIf(whySkipped("NFS") !== null)("storage", () => {
     for (const name of names) {
       const top = await first.mount(name);
       const file = await first.create(top, name === "rename" ? "draft" : "file");
-      // After this, the gateway syncs a write before its COMMIT. That does not cover the next one.
-      if (name === "early" || name === "late") for (const text of "abc") await first.write(file, 0, text).then(() => first.commit(file));
-      if (name === "late") await first.write(file, 0, "y").then(() => site.must("sync", "-f", join(site.base, name)));
+      // An earlier COMMIT of the file does not cover the next write.
+      if (name === "late") await first.write(file, 0, "y").then(() => first.commit(file));
       await first.write(file, 0, textOf(name), name === "stable" ? 1 : 0);
       if (name !== "stable") await first.commit(file);
       if (name === "rename") await first.call("RENAME", top, "draft", top, "file");

@@ -101,11 +101,10 @@ impl LocalStreamBinding {
     }
 
     /// Writes `views` from their byte `skip` on: how many bytes the kernel took, or a negative
-    /// errno. When they are fewer than all, event 1 tells when there is room again. With
-    /// `may_post`, another thread sends a copy of a small message.
+    /// errno. When they are fewer than all, event 1 tells when there is room again.
     #[napi]
-    pub fn write(&self, env: Env, views: Array<'_>, skip: u32, may_post: bool) -> Result<i32> {
-        self.stream.write(env.raw(), views.raw(), views.len(), skip as usize, may_post)
+    pub fn write(&self, env: Env, views: Array<'_>, skip: u32) -> Result<i32> {
+        self.stream.write(env.raw(), views.raw(), views.len(), skip as usize)
     }
 
     /// Ends our direction.

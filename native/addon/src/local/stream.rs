@@ -72,7 +72,7 @@ impl LocalStream {
         Ok(())
     }
 
-    pub fn write(&self, env: sys::napi_env, views: sys::napi_value, count: u32, skip: usize, may_post: bool) -> Result<i32> {
+    pub fn write(&self, env: sys::napi_env, views: sys::napi_value, count: u32, skip: usize) -> Result<i32> {
         let mut gathered = self.views.borrow_mut();
         gathered.clear();
         let mut total = 0;
@@ -84,7 +84,7 @@ impl LocalStream {
         let mut stream = self.stream.borrow_mut();
         // SAFETY: each view is a live Uint8Array that the array, an argument of this call, keeps
         // alive.
-        let written = stream.as_mut().map_or(Err(EBADF), |stream| unsafe { stream.write(gathered.iter().copied(), skip, may_post) });
+        let written = stream.as_mut().map_or(Err(EBADF), |stream| unsafe { stream.write(gathered.iter().copied(), skip) });
         drop(stream);
         if let Ok(bytes) = written {
             self.wait_for_room(skip + bytes < total);

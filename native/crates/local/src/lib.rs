@@ -7,7 +7,6 @@
 //! covers it.
 
 mod name;
-mod outbox;
 mod shared;
 mod stream;
 

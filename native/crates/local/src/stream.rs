@@ -3,32 +3,21 @@
 //! Invariant: a call moves as many bytes as the kernel takes or has now, and says how many; EAGAIN
 //! is 0 bytes to write, None to read.
 
-use crate::outbox::Outbox;
 use libc::{c_int, iovec};
 use std::io::Error;
 use std::os::fd::{AsRawFd, OwnedFd, RawFd};
-use std::sync::Arc;
 
 /// UIO_MAXIOV: what does not fit into one call waits for the next.
 pub const VIEWS_MAX: usize = 1024;
 
 pub struct Stream {
-    fd: Arc<OwnedFd>,
+    fd: OwnedFd,
     vectors: Vec<iovec>,
-    outbox: Option<Arc<Outbox>>,
-}
-
-impl Drop for Stream {
-    fn drop(&mut self) {
-        if let Some(outbox) = &self.outbox {
-            outbox.close();
-        }
-    }
 }
 
 impl Stream {
     pub fn new(fd: OwnedFd) -> Self {
-        Self { fd: Arc::new(fd), vectors: Vec::new(), outbox: None }
+        Self { fd, vectors: Vec::new() }
     }
 
     pub fn raw_fd(&self) -> RawFd {
@@ -58,16 +47,10 @@ impl Stream {
     }
 
     /// Writes the views from byte `skip` of them on; returns how many bytes were taken.
-    /// With `may_post`, another thread sends a copy of a small message.
     ///
     /// # Safety
     /// Every view must point at that many readable bytes.
-    pub unsafe fn write(
-        &mut self,
-        views: impl Iterator<Item = (*const u8, usize)>,
-        mut skip: usize,
-        may_post: bool,
-    ) -> Result<usize, c_int> {
+    pub unsafe fn write(&mut self, views: impl Iterator<Item = (*const u8, usize)>, mut skip: usize) -> Result<usize, c_int> {
         self.vectors.clear();
         for (address, length) in views {
             let skipped = skip.min(length);
@@ -77,12 +60,6 @@ impl Stream {
                 let begin = unsafe { address.add(skipped) };
                 self.vectors.push(iovec { iov_base: begin.cast_mut().cast(), iov_len: length - skipped });
             }
-        }
-        if may_post && self.post() {
-            return Ok(self.vectors.iter().map(|vector| vector.iov_len).sum());
-        }
-        if self.outbox.as_ref().is_some_and(|outbox| !outbox.flush()) {
-            return Ok(if self.post() { self.vectors.iter().map(|vector| vector.iov_len).sum() } else { 0 });
         }
         // SAFETY: all zeros is a valid msghdr.
         let mut message: libc::msghdr = unsafe { std::mem::zeroed() };
@@ -101,12 +78,6 @@ impl Stream {
                 errno => return Err(errno),
             }
         }
-    }
-
-    fn post(&mut self) -> bool {
-        // SAFETY: `write` has just made the vectors from readable memory.
-        let parts = self.vectors.iter().map(|vector| unsafe { std::slice::from_raw_parts(vector.iov_base.cast::<u8>(), vector.iov_len) });
-        self.outbox.get_or_insert_with(|| Outbox::new(Arc::clone(&self.fd))).post(parts)
     }
 
     /// Ends our direction; the peer reads what is on its way and then the end.
@@ -131,7 +102,7 @@ mod tests {
 
     fn write(stream: &mut Stream, views: &[&[u8]], skip: usize) -> Result<usize, c_int> {
         // SAFETY: slices are readable.
-        unsafe { stream.write(views.iter().map(|view| (view.as_ptr(), view.len())), skip, false) }
+        unsafe { stream.write(views.iter().map(|view| (view.as_ptr(), view.len())), skip) }
     }
 
     fn read(stream: &Stream, first: &mut [u8], second: &mut [u8]) -> Result<Option<usize>, c_int> {
@@ -149,37 +120,6 @@ mod tests {
         assert_eq!((&first, &second[..3]), (b"cdef", &b"ghi"[..]));
         near.shutdown();
         assert_eq!(read(&far, &mut [], &mut second), Ok(Some(0)));
-    }
-
-    #[test]
-    fn posted_bytes_keep_their_order_also_in_a_full_socket_and_at_the_end() {
-        let (mut near, far) = pair("posted");
-        let (mut sent, mut received, mut scratch) = (Vec::new(), Vec::new(), vec![0; 3000]);
-        for round in 0..20_000_usize {
-            let message = vec![round as u8; if round % 50 == 0 { 20_000 } else { 1 + round % 300 }];
-            // SAFETY: the slice is readable.
-            let taken = unsafe { near.write([(message.as_ptr(), message.len())].into_iter(), 0, round % 3 != 0) }.expect("open");
-            sent.extend_from_slice(&message[..taken]);
-            // The socket is full most of the time, and at the end.
-            if round % 20 == 0 && round < 19_000 {
-                let count = read(&far, &mut [], &mut scratch).expect("open").unwrap_or(0);
-                received.extend_from_slice(&scratch[..count]);
-            }
-        }
-        while received.len() < sent.len() {
-            let count = read(&far, &mut [], &mut scratch).expect("open").unwrap_or(0);
-            received.extend_from_slice(&scratch[..count]);
-        }
-        // SAFETY: the text is readable.
-        assert_eq!(unsafe { near.write([(b"end".as_ptr(), 3)].into_iter(), 0, true) }, Ok(3));
-        drop(near);
-        loop {
-            match read(&far, &mut [], &mut scratch).expect("open") {
-                Some(0) => break,
-                count => received.extend_from_slice(&scratch[..count.unwrap_or(0)]),
-            }
-        }
-        assert!(received == [&sent[..], b"end"].concat());
     }
 
     #[test]

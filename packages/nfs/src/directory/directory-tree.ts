@@ -10,7 +10,6 @@ import type { Clock, Logger, Name } from "@cfs/core";
 import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult, Time } from "@cfs/vfs";
 import { nameBytesMax } from "../limits.ts";
 import type { RecordMemory } from "../rpc/record-format.ts";
-import { CommitHabit } from "../shares/commit-habit.ts";
 import { andThen, superuser } from "../shares/file-tree.ts";
 import type { FileId, FileStatus, FileTree, Found, Listed, Made, OwnerLocks, StatusChange } from "../shares/file-tree.ts";
 import { isDots, setIdBits } from "../shares/shared-file.ts";
@@ -61,7 +60,6 @@ export class DirectoryTree implements FileTree {
   readonly #finder: FileFinder;
   readonly #syncsNames: boolean;
   readonly #files = new Map<FileId, HostFile>();
-  readonly #habit = new CommitHabit();
   /** The newest sync that no client has asked for. It never fails. */
   #lastWriteBehind: Promise<void> = Promise.resolve();
   #cancelSweep: (() => void) | null = null;
@@ -178,7 +176,6 @@ export class DirectoryTree implements FileTree {
 
   change(id: FileId, { sizeBytes, uid = -1, gid = -1, mode, atime, mtime }: StatusChange, caller: Caller): Awaitable<void> {
     const file = this.#file(id);
-    file.earlySync = null;
     const fd = sizeBytes === undefined ? file.fd : file.writer;
     const setTimes = (): void => {
       if (atime !== undefined || mtime !== undefined) checked(calls.fdSetTimes(fd, ...timespecOf(atime), ...timespecOf(mtime)));
@@ -214,7 +211,6 @@ export class DirectoryTree implements FileTree {
 
   link(id: FileId, directory: FileId, name: Name, caller: Caller): void {
     const [source, target] = [this.#file(id).fd, this.#file(directory).fd];
-    this.#file(id).earlySync = null;
     checked(actingAs(caller, () => calls.fdLink(terminated(pathOf(source)), target, terminated(name))));
     this.#peek(directory, name);
   }
@@ -269,9 +265,7 @@ export class DirectoryTree implements FileTree {
     const { writer } = file;
     const count = actingAs(caller, () => fs.writeSync(writer, data, 0, data.length, offsetBytes));
     file.dirtyBytes += count;
-    const isLast = this.#habit.expectsCommitAfter(++file.writeCount);
-    file.earlySync = null;
-    if (isLast || file.dirtyBytes >= writeBehindBytes) this.#writeBehind(file);
+    if (file.dirtyBytes >= writeBehindBytes) this.#writeBehind(file);
     return mustWait ? this.#lastWriteBehind.then(() => count) : count;
   }
 
@@ -279,8 +273,7 @@ export class DirectoryTree implements FileTree {
 
   #writeBehind(file: HostFile): void {
     if (file.isBusy) return;
-    file.earlySync = file.sync(this.#onLoss);
-    this.#lastWriteBehind = file.earlySync.catch((reason: unknown) =>
+    this.#lastWriteBehind = file.sync(this.#onLoss).catch((reason: unknown) =>
       this.#parts.logger.error("the disk has lost writes; clients will send them again", { reason: String(reason) }),
     );
   }
@@ -288,11 +281,6 @@ export class DirectoryTree implements FileTree {
   /** Only files and directories can be opened safely. Other kinds share the journal of the root. */
   sync(id: FileId): Promise<void> {
     const file = this.#file(id);
-    const { writeCount, earlySync } = file;
-    this.#habit.committed(writeCount);
-    file.writeCount = 0;
-    file.earlySync = null;
-    if (earlySync !== null) return earlySync;
     const { kind } = statusOfFd(file.fd);
     return (kind === "file" || kind === "directory" ? file : this.#file(this.root)).sync(this.#onLoss);
   }

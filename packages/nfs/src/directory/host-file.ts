@@ -20,10 +20,6 @@ export class HostFile {
   readonly fd: number;
   /** Bytes that were written since the last sync began. */
   dirtyBytes = 0;
-  /** Since a client last asked for a sync. */
-  writeCount = 0;
-  /** A sync that began after the last change, before a client asked for it. */
-  earlySync: Promise<void> | null = null;
   wasUsed = true;
   #reader: number | null = null;
   #writer: number | null = null;
@@ -75,10 +71,7 @@ export class HostFile {
   /** `finish` runs afterwards, while the file is still open. */
   truncate(sizeBytes: number, finish: () => void): Promise<void> {
     return this.#use(
-      inPool(() => truncateAsync(this.writer, sizeBytes)).then(() => {
-        this.earlySync = null;
-        finish();
-      }),
+      inPool(() => truncateAsync(this.writer, sizeBytes)).then(finish),
     );
   }
 

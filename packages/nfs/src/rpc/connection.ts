@@ -24,8 +24,6 @@ export interface ConnectionOwner {
   readonly callsMax: number;
   /** A coarse clock. */
   readonly nowSeconds: number;
-  /** Is asked for each reply. True while several clients keep the event loop busy. */
-  isCrowded(connection: Connection): boolean;
   onHeld(changeBytes: number): void;
   onClosed(connection: Connection): void;
 }
@@ -162,7 +160,7 @@ export class Connection {
 
   #flush(): void {
     for (let reply = this.#unsent.first; reply !== undefined; reply = this.#unsent.first) {
-      const count = this.#stream.write(reply.views(), this.#skipBytes, this.#owner.isCrowded(this));
+      const count = this.#stream.write(reply.views(), this.#skipBytes);
       if (count < 0) return this.close();
       this.sentBytes += count;
       this.#skipBytes += count;

@@ -15,7 +15,6 @@ import { descriptorCalls } from "@cfs/native";
 import { recordBytesMax } from "../limits.ts";
 import { Connection } from "./connection.ts";
 import type { ConnectionOwner } from "./connection.ts";
-import { Crowd } from "./crowd.ts";
 import type { Dispatcher } from "./dispatcher.ts";
 import type { RecordMemory } from "./record-format.ts";
 
@@ -50,7 +49,6 @@ export class RpcServer implements ConnectionOwner {
   readonly #connectionsMax: number;
   readonly #calls = descriptorCalls();
   readonly #listeners: { close(): unknown }[] = [];
-  readonly #crowd = new Crowd();
   #datagramCount = 0;
   #onEmpty: (() => void) | null = null;
 
@@ -126,10 +124,6 @@ export class RpcServer implements ConnectionOwner {
         this.#evict(one, "closing an idle connection, because there are too many");
     }
     this.connections.add(new Connection(this, fd, peer, isKnown ? recordBytesMax : strangerRecordBytesMax));
-  }
-
-  isCrowded(connection: Connection): boolean {
-    return this.#crowd.noteReply(connection, this.#parts.clock.monotonicMs());
   }
 
   onHeld(changeBytes: number): void {

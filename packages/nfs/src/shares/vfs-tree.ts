@@ -9,7 +9,6 @@ import type { Awaitable, Caller, Entry, FileSystemStatistics, Finding, GuardedVf
 import { RecentMap } from "../recent-map.ts";
 import { XdrWriter } from "../rpc/xdr-format.ts";
 import { refusal, statusOf } from "../status.ts";
-import { CommitHabit } from "./commit-habit.ts";
 import { andThen, superuser } from "./file-tree.ts";
 import type { FileId, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange } from "./file-tree.ts";
 import { VfsLocks } from "./vfs-locks.ts";
@@ -19,12 +18,6 @@ export interface VfsTreeHooks {
   readonly beforeUse?: () => void;
   /** Whether no new file fits. The vfs checks only the space for data. */
   readonly isFull?: () => boolean;
-}
-
-interface Unsynced {
-  readonly writeCount: number;
-  /** Began after the last change of the file. It waits for no later change of other files. */
-  readonly earlySync: Promise<void> | null;
 }
 
 const readOnly = 0;
@@ -44,8 +37,6 @@ export class VfsTree implements FileTree {
   readonly #rejections = new RecentMap<number, CfsError>(4096);
   /** By file and by directory: the last conflict of a late change, and its number. */
   readonly #conflicts = new RecentMap<number, { readonly number: number; readonly error: CfsError }>(4096);
-  readonly #habit = new CommitHabit();
-  readonly #unsynced = new RecentMap<FileId, Unsynced>(1024);
   #conflictCount = 0;
 
   constructor(vfs: GuardedVfs, hooks: VfsTreeHooks = {}) {
@@ -108,8 +99,8 @@ export class VfsTree implements FileTree {
 
   change(id: FileId, { sizeBytes, ...rest }: StatusChange, caller: Caller): Awaitable<unknown> {
     const others = (): Awaitable<unknown> => Object.keys(rest).length > 0 && this.#vfs.setAttributes(inoOf(id), rest, caller);
-    if (sizeBytes === undefined) return this.#changed(id, others());
-    return this.#changed(id, andThen(this.#resize(inoOf(id), sizeBytes, caller), others));
+    if (sizeBytes === undefined) return others();
+    return andThen(this.#resize(inoOf(id), sizeBytes, caller), others);
   }
 
   /** As a write, it must not outlast the locks under which it began. The vfs checks the handle. */
@@ -131,7 +122,7 @@ export class VfsTree implements FileTree {
   }
 
   link(id: FileId, directory: FileId, name: Name, caller: Caller): Awaitable<unknown> {
-    return this.#changed(id, andThen(this.#vfs.link(inoOf(id), inoOf(directory), name, caller), this.#found));
+    return andThen(this.#vfs.link(inoOf(id), inoOf(directory), name, caller), this.#found);
   }
 
   remove(directory: FileId, name: Name, isDirectory: boolean, caller: Caller): Awaitable<void> {
@@ -149,7 +140,7 @@ export class VfsTree implements FileTree {
   write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Awaitable<number> {
     const options = { killSetId: caller.uid !== 0, fromPageCache: false, caller };
     const locks = this.#locks.heldOn(inoOf(id));
-    const writing = this.#whileOpen(id, writeOnly, (handle) => {
+    return this.#whileOpen(id, writeOnly, (handle) => {
       // The lock can be lost while the write waits. Its client then repeats it, and gets an error.
       if (locks !== undefined)
         this.#vfs.guardChanges(handle, () => {
@@ -157,18 +148,6 @@ export class VfsTree implements FileTree {
         });
       return this.#vfs.write(handle, offsetBytes, data, options);
     });
-    return andThen(writing, (count) => {
-      const writeCount = (this.#unsynced.get(id)?.writeCount ?? 0) + 1;
-      const syncing = this.#habit.expectsCommitAfter(writeCount) ? this.#vfs.whenDurable() : null;
-      // It fails only with the session, and `lossCount` reports that.
-      this.#unsynced.set(id, { writeCount, earlySync: syncing instanceof Promise ? syncing.catch(() => undefined) : null });
-      return count;
-    });
-  }
-
-  /** An early sync does not cover this change. */
-  #changed(id: FileId, changing: Awaitable<unknown>): Awaitable<void> {
-    return andThen(changing, () => this.#unsynced.delete(id));
   }
 
   #whileOpen<T>(id: FileId, flags: number, use: (handle: number) => Awaitable<T>): Awaitable<T> {
@@ -219,11 +198,8 @@ export class VfsTree implements FileTree {
   }
 
   sync(id: FileId): Awaitable<void> {
-    const unsynced = this.#unsynced.get(id);
-    this.#unsynced.delete(id);
-    this.#habit.committed(unsynced?.writeCount ?? 0);
     const conflictCount = this.#conflictCount;
-    return andThen(unsynced?.earlySync ?? this.#vfs.whenDurable(), () => {
+    return andThen(this.#vfs.whenDurable(), () => {
       this.#reportRejection(id);
       const conflict = conflictCount === this.#conflictCount ? undefined : this.#conflicts.get(inoOf(id));
       if (conflict !== undefined && conflict.number > conflictCount) throw conflict.error;
