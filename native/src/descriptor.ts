@@ -27,14 +27,10 @@ export interface DescriptorCalls {
   fdSetTimes(fd: number, accessSec: number, accessNsec: number, modifySec: number, modifyNsec: number): number;
   /** access(2) for the effective ids. */
   fdAccess(fd: number, mask: number): number;
-  /** F_OFD_GETLK or F_OFD_SETLK. */
-  fdLock(
-    fd: number,
-    isTest: boolean,
-    kind: number,
-    start: number,
-    length: number,
-  ): [result: number, kind: number, start: number, length: number];
+  /**
+   * F_OFD_GETLK or F_OFD_SETLK. `fields` has the kind, start and length, which a test overwrites.
+   */
+  fdLock(fd: number, isTest: boolean, fields: BigInt64Array): number;
   /** Sets the effective ids of this thread only. It needs a process of root. */
   threadActAs(uid: number, gid: number, groups: readonly number[]): number;
 }

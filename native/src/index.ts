@@ -8,6 +8,8 @@ export type { Ring, RingEngine, RingOptions } from "./ring.ts";
 export { localConnect, localPeerUid, LocalListener, LocalStream } from "./local.ts";
 export type { LocalListenerHandlers, LocalStreamHandlers } from "./local.ts";
 // Between machines
+export { listenForDatagrams } from "./datagram.ts";
+export type { Datagram } from "./datagram.ts";
 export { WireSession } from "./wire.ts";
 export type { WireHeaders, WireLoss, WireOptions, WireStream } from "./wire.ts";
 export { encodeRocksWrites, Rocks } from "./rocks.ts";

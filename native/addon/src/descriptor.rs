@@ -119,13 +119,16 @@ pub fn fd_access(fd: i32, mask: i32) -> i32 {
     outcome(unsafe { libc::syscall(libc::SYS_faccessat2, fd, c"".as_ptr(), mask, libc::AT_EMPTY_PATH | libc::AT_EACCESS) })
 }
 
-/// F_OFD_SETLK or F_OFD_GETLK. Returns the outcome, and the kind, start and length afterwards.
+/// F_OFD_SETLK or F_OFD_GETLK. `fields` has the kind, start and length, which a test overwrites.
 #[napi]
-pub fn fd_lock(fd: i32, is_test: bool, kind: i32, start: i64, length: i64) -> Vec<i64> {
-    let mut lock = libc::flock { l_type: kind as i16, l_whence: 0, l_start: start, l_len: length, l_pid: 0 };
+pub fn fd_lock(fd: i32, is_test: bool, mut fields: BigInt64Array) -> i32 {
+    // SAFETY: JavaScript does not run during this call, so nothing else uses the array.
+    let [kind, start, length] = (unsafe { fields.as_mut() }) else { return -libc::EINVAL };
+    let mut lock = libc::flock { l_type: *kind as i16, l_whence: 0, l_start: *start, l_len: *length, l_pid: 0 };
     // SAFETY: both commands take a struct flock.
     let result = outcome(unsafe { libc::fcntl(fd, if is_test { libc::F_OFD_GETLK } else { libc::F_OFD_SETLK }, &raw mut lock) });
-    vec![result.into(), lock.l_type.into(), lock.l_start, lock.l_len]
+    (*kind, *start, *length) = (lock.l_type.into(), lock.l_start, lock.l_len);
+    result
 }
 
 /// Sets the effective ids of this thread. The C library would set them for all threads.

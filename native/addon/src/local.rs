@@ -5,6 +5,7 @@
 // The registration that uses everything here is left out of test builds.
 #![cfg_attr(test, allow(dead_code))]
 
+mod datagram;
 mod listener;
 mod stream;
 

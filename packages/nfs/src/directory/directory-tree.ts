@@ -273,9 +273,11 @@ export class DirectoryTree implements FileTree {
 
   #writeBehind(file: HostFile): void {
     if (file.isBusy) return;
-    this.#lastWriteBehind = file.sync(this.#onLoss).catch((reason: unknown) =>
-      this.#parts.logger.error("the disk has lost writes; clients will send them again", { reason: String(reason) }),
-    );
+    this.#lastWriteBehind = file
+      .sync(this.#onLoss)
+      .catch((reason: unknown) =>
+        this.#parts.logger.error("the disk has lost writes; clients will send them again", { reason: String(reason) }),
+      );
   }
 
   /** Only files and directories can be opened safely. Other kinds share the journal of the root. */

@@ -70,9 +70,7 @@ export class HostFile {
 
   /** `finish` runs afterwards, while the file is still open. */
   truncate(sizeBytes: number, finish: () => void): Promise<void> {
-    return this.#use(
-      inPool(() => truncateAsync(this.writer, sizeBytes)).then(finish),
-    );
+    return this.#use(inPool(() => truncateAsync(this.writer, sizeBytes)).then(finish));
   }
 
   /** All callers that come during one sync share the next one. */

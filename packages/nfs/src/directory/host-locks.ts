@@ -12,8 +12,10 @@ const kinds = { read: 0, write: 1, none: 2 } as const;
 export function openHostLocks(file: HostFile, isReadOnly: boolean): OwnerLocks {
   const writable = isReadOnly ? -system.errno.EROFS : file.open(constants.O_RDWR);
   const fd = writable >= 0 ? writable : checked(reopen(file.fd, constants.O_RDONLY));
-  const call = (isTest: boolean, kind: number, { begin, end }: ByteLock): ReturnType<typeof calls.fdLock> =>
-    calls.fdLock(fd, isTest, kind, begin, end === lockEndMax ? 0 : end - begin + 1);
+  const call = (isTest: boolean, kind: number, { begin, end }: ByteLock): [number, number, number, number] => {
+    const fields = BigInt64Array.from([kind, begin, end === lockEndMax ? 0 : end - begin + 1], BigInt);
+    return [calls.fdLock(fd, isTest, fields), Number(fields[0]), Number(fields[1]), Number(fields[2])];
+  };
   return {
     set(lock) {
       if (lock.type === "write") checked(writable);

@@ -4,14 +4,13 @@
  * NFS clients connect again and repeat their calls. So the server may close any connection, and at
  * a limit it closes the least useful one instead of rejecting a new client.
  */
-import { createSocket } from "node:dgram";
-import type { Socket as UdpSocket } from "node:dgram";
 import { once } from "node:events";
 import { createServer } from "node:net";
 import type { AddressInfo, Socket } from "node:net";
 import { CfsError } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { descriptorCalls } from "@cfs/native";
+import { descriptorCalls, listenForDatagrams } from "@cfs/native";
+import type { Datagram } from "@cfs/native";
 import { recordBytesMax } from "../limits.ts";
 import { Connection } from "./connection.ts";
 import type { ConnectionOwner } from "./connection.ts";
@@ -68,17 +67,14 @@ export class RpcServer implements ConnectionOwner {
   async listen(host: string | null, port: number): Promise<void> {
     const options = { pauseOnConnect: true, noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
     const tcp = createServer(options, (socket) => this.#accept(socket));
-    let udp: UdpSocket | null = null;
     try {
       await once(tcp.listen({ port, backlog: 4096, ...(host === null ? {} : { host }) }), "listening");
       const bound = tcp.address() as AddressInfo;
-      udp = this.#datagrams(createSocket(bound.family === "IPv6" ? "udp6" : "udp4"));
-      await Promise.all([once(udp, "listening"), Promise.resolve(udp.bind(bound.port, bound.address))]);
+      const udp = listenForDatagrams(bound.address, bound.port, (datagram) => this.#answer(datagram));
       const warn = ({ message }: Error): void => this.logger.warn("a listening socket failed", { reason: message });
-      this.#listeners.push(tcp.on("error", warn), udp.on("error", warn));
+      this.#listeners.push(tcp.on("error", warn), udp);
     } catch (cause) {
       tcp.close();
-      udp?.close();
       const { errno = -5, code } = cause as NodeJS.ErrnoException;
       const why =
         code === "EADDRINUSE"
@@ -94,17 +90,18 @@ export class RpcServer implements ConnectionOwner {
     }
   }
 
-  #datagrams(udp: UdpSocket): UdpSocket {
-    return udp.on("message", (message, { address, port }) => {
-      const peer = { address: plainAddress(address), port, localAddress: null };
-      // A reply to a forged sender would attack that sender.
-      if (!this.#parts.isKnown(peer.address) || this.#datagramCount >= datagramsMax) return;
-      this.#datagramCount++;
-      const answer = async (): Promise<void> => udp.send((await this.dispatcher.answer(message, peer)).views(4), port, address);
-      answer()
-        .finally(() => this.#datagramCount--)
-        .catch((reason: unknown) => this.logger.debug("a datagram got no reply", { client: address, reason: String(reason) }));
-    });
+  #answer(datagram: Datagram): void {
+    const { bytes, address, port } = datagram;
+    // A reply to a forged sender would attack that sender.
+    if (!this.#parts.isKnown(address) || this.#datagramCount >= datagramsMax) return;
+    this.#datagramCount++;
+    const answer = async (): Promise<void> => {
+      const reply = await this.dispatcher.answer(bytes, { address, port, localAddress: null });
+      datagram.answer(Buffer.concat(reply.views(4)));
+    };
+    answer()
+      .finally(() => this.#datagramCount--)
+      .catch((reason: unknown) => this.logger.debug("a datagram got no reply", { client: address, reason: String(reason) }));
   }
 
   /** Takes the descriptor from Node, whose streams would copy every record. */
