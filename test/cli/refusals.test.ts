@@ -86,7 +86,7 @@ test("no drive, and one drive twice", () => {
 test("an unknown key in the configuration file is told with its line", () => {
   const file = place.path("cfs.yaml");
   writeFileSync(file, `data: [${old.join(", ")}]\ndrivse: 6\n`);
-  unchanged(old, () => expectRefusal(start([], "--config", file), 2, /^cfs: USAGE: .*cfs\.yaml:2: unknown key "drivse"/));
+  unchanged(old, () => expectRefusal(start([], "--config", file), 2, /^cfs: USAGE: .*cfs\.yaml:2: "drivse": unknown key/));
 });
 
 test("an address in use", async () => {

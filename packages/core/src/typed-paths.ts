@@ -60,5 +60,5 @@ export function readConfigText(path: string): string {
   const encoding = { 0xff_fe: "utf-16le", 0xfe_ff: "utf-16be" }[bytes.readUInt16BE(0)] ?? "utf-8";
   const text = new TextDecoder(encoding).decode(bytes.subarray(0, length));
   if (text.includes("\0")) throw new UsageError(`${path} contains NUL bytes, so it is no text or it is UTF-16`, "save it as UTF-8");
-  return text;
+  return text.includes("\n") ? text : text.replaceAll("\r", "\n");
 }

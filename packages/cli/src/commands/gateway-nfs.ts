@@ -4,11 +4,20 @@ import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { flag, parsePath, repeatedFlag, UsageError } from "../input/parse.ts";
+import { parseLogLevel } from "../input/server-values.ts";
 import type * as Actions from "../nfs/actions.ts";
-import { durabilityLevels, parseListen, parseMetrics, parseNetwork, parseSharePath, squashModes } from "../nfs/values.ts";
+import {
+  durabilityLevels,
+  parseConnectionsMax,
+  parseListen,
+  parseMetrics,
+  parseNetwork,
+  parseSharePath,
+  parseStopTimeout,
+  squashModes,
+} from "../nfs/values.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
-import { parseLogLevel } from "./server.ts";
 
 const actions = (): Promise<typeof Actions> => import("../nfs/actions.ts");
 const serverFlags = ["server", "token", "path"];
@@ -60,11 +69,19 @@ export function nfsCommand(ui: Ui): Command {
     .option("--portmapper", "announce the port on port 111, which locks of NFS 3 need (default for port 2049)")
     .option("--no-portmapper", "leave port 111 alone")
     .option("--metrics <address>", "serve /metrics for Prometheus at HOST:PORT", flag(parseMetrics))
+    .option("--max-connections <count>", "above it, idle connections are closed (default: 16384)", flag(parseConnectionsMax))
+    .option("--stop-timeout <duration>", "how long a stop waits for the stores (default: 30s)", flag(parseStopTimeout))
+    .addOption(
+      new Option("--content-path <directory>", "serve /export from a store of cfs in this directory")
+        .argParser(flag(parsePath))
+        .conflicts(["config", "token", "path"]),
+    )
     .option("--state <directory>", "what the gateway keeps over a restart (default: ~/.local/state/cfs/nfs)", flag(parsePath))
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info");
   for (const child of subcommands(() => command.opts<Actions.NfsFlags>(), ui)) command.addCommand(child);
-  return command.action(async (directory: string | undefined, flags: Actions.NfsFlags) => {
-    const { config } = flags;
+  return command.action(async (given: string | undefined, flags: Actions.NfsFlags) => {
+    const { config, contentPath: directory = given } = flags;
+    if (given !== undefined && flags.contentPath !== undefined) throw new UsageError("name a directory or --content-path, not both");
     const excluded = config !== undefined ? [...serverFlags, ...shareFlags] : directory !== undefined ? serverFlags : [];
     const wrong = excluded.find((name) => command.getOptionValueSource(name) === "cli");
     if (config !== undefined && (wrong ?? directory) !== undefined)

@@ -10,12 +10,12 @@ import { serverOption } from "../admin/admin-client.ts";
 import { exitCodes } from "../exit.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { countBetween, flag, parsePath, type ServerAddress } from "../input/parse.ts";
+import { parseLogLevel } from "../input/server-values.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
 import { parseFlagList } from "../mount/mount-flag-words.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
-import { parseLogLevel } from "./server.ts";
 
 /** uid_t without the one that means "unchanged". */
 const idMax = 4_294_967_294;

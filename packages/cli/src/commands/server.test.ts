@@ -15,8 +15,8 @@ function configFile(text: string): string {
   return path;
 }
 
-test("without flags but drives, loopback is listened on and nothing is served over HTTP", () => {
-  expect(serverOptions({ data: ["/a"] })).toMatchObject({
+test("without flags but drives, loopback is listened on and nothing is served over HTTP", async () => {
+  expect(await serverOptions({ data: ["/a"] })).toMatchObject({
     data: ["/a"],
     listen: { host: "127.0.0.1", port: 9400 },
     http: null,
@@ -24,22 +24,26 @@ test("without flags but drives, loopback is listened on and nothing is served ov
   });
 });
 
-test("flags go before the file", () => {
+test("flags go before the file", async () => {
   const config = configFile("data: [/a, /b]\nlisten: 0.0.0.0:9000\nhttp: 127.0.0.1:9001\nlog: debug\n");
-  expect(serverOptions({ config })).toMatchObject({
+  expect(await serverOptions({ config })).toMatchObject({
     data: ["/a", "/b"],
     listen: { host: "0.0.0.0", port: 9000 },
     http: { port: 9001 },
     logLevel: "debug",
   });
-  expect(serverOptions({ config, data: ["/c"], log: "warn" })).toMatchObject({ data: ["/c"], listen: { port: 9000 }, logLevel: "warn" });
+  expect(await serverOptions({ config, data: ["/c"], log: "warn" })).toMatchObject({
+    data: ["/c"],
+    listen: { port: 9000 },
+    logLevel: "warn",
+  });
 });
 
-test("the number of shards is left to the file system unless somebody names it", () => {
+test("the number of shards is left to the file system unless somebody names it", async () => {
   vi.stubEnv("CFS_TEST_SHARDS", undefined);
   const config = configFile("data: /a\nshards: 3\n");
-  expect(serverOptions({ data: ["/a"] }).shardCount).toBe(null);
-  expect([serverOptions({ config }).shardCount, serverOptions({ config, shards: 5 }).shardCount]).toEqual([3, 5]);
+  expect((await serverOptions({ data: ["/a"] })).shardCount).toBe(null);
+  expect([(await serverOptions({ config })).shardCount, (await serverOptions({ config, shards: 5 })).shardCount]).toEqual([3, 5]);
 });
 
 test.each([
@@ -47,12 +51,19 @@ test.each([
   ["data: /a\nshards: many", '"many" is not a number of shards'],
   ["data: [/a, /a]", "/a is given twice"],
   ["data: /a\nlog: loud", '"loud" is not a log level'],
-  ["data: /a\ndrives: 6", 'unknown key "drives"'],
+  ["data: /a\ndrives: 6", 'cfs.yaml:2: "drives": unknown key'],
+  ["data: /a\rlog: loud", "cfs.yaml:2:"],
+  ["data: /a\nlog:\u00A0info\nshards: 1", "no-break space"],
+  ["data: ~", "expected one value"],
+  ["data: /a\ndata: /b", "cfs.yaml:2: Map keys must be unique"],
+  ["data: /a\nlabels: {rack: r7}", "NAME=VALUE"],
+  ["data: /a\nlabels: rack=r7,host=a", "several labels"],
+  ["listen: [::1]:9400", "in quotes"],
   ["data: /a\nlisten: nowhere at all", "is not an address"],
-])("a file that says %j is refused", (text, message) => {
+])("a file that says %j is refused", async (text, message) => {
   const config = configFile(text);
-  expect(() => serverOptions({ config })).toThrow(UsageError);
-  expect(() => serverOptions({ config })).toThrow(message);
+  await expect(serverOptions({ config })).rejects.toThrow(UsageError);
+  await expect(serverOptions({ config })).rejects.toThrow(message);
 });
 
 test("no next step of a failed start needs a server that runs", () => {
@@ -62,15 +73,15 @@ test("no next step of a failed start needs a server that runs", () => {
   expect(nextOf("CORRUPT", true)).not.toContain("--degraded");
 });
 
-test("a relative drive begins at the file, unless the working directory has data of that name", () => {
+test("a relative drive begins at the file, unless the working directory has data of that name", async () => {
   const config = configFile("data: no-such-drive\nlog: WARNING\ndegraded: yes\nrebuildRate: 200MB/s");
-  expect(serverOptions({ config })).toMatchObject({
+  expect(await serverOptions({ config })).toMatchObject({
     data: [join(config, "../no-such-drive")],
     logLevel: "warn",
     degraded: true,
     rebuildBytesPerSecond: 2e8,
   });
-  expect(() => serverOptions({ config: configFile("data: .") })).toThrow("which holds data");
-  expect(serverOptions({ config: configFile("data: ~/no-such-drive") }).data).toEqual([join(homedir(), "no-such-drive")]);
-  expect(() => serverOptions({ config: "/dev/zero" })).toThrow("larger than 1 MiB");
+  await expect(serverOptions({ config: configFile("data: .") })).rejects.toThrow("which holds data");
+  expect((await serverOptions({ config: configFile("data: ~/no-such-drive") })).data).toEqual([join(homedir(), "no-such-drive")]);
+  await expect(serverOptions({ config: "/dev/zero" })).rejects.toThrow("larger than 1 MiB");
 });

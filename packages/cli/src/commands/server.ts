@@ -9,37 +9,39 @@
 import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { CfsError, type ErrorCode, type LogLevel, logLevels, mustNotAbandon, oneOf, parseSwitch } from "@cfs/core";
+import { CfsError, type ErrorCode, type LogLevel, logLevels, mustNotAbandon } from "@cfs/core";
 import type { RunningServer, ServerOptions } from "@cfs/server";
 import { belongToCluster, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
-import { type ConfigSchema, list, readConfig, single } from "../input/config-file.ts";
 import {
   type Address,
   defaultPort,
   flag,
   formatAddress,
   parseAddress,
-  parseDuration,
   parsePath,
   parseServers,
-  parseRate,
   repeatedFlag,
   type ServerAddress,
   UsageError,
 } from "../input/parse.ts";
+import {
+  parseAdvertised,
+  parseEvictAfter,
+  parseGrace,
+  parseLabel,
+  parseLogLevel,
+  parseRebuildRate,
+  parseShards,
+} from "../input/server-values.ts";
 import { tokenText } from "../input/token-input.ts";
-import { parseTransport, type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
+import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
 import type { Ui } from "../output/output.ts";
 import { notifyReady } from "../server/service-manager.ts";
 import { StartLog } from "../server/start-log.ts";
 import { keyAdvice, keyFileOf, keyForNewTier, parseBucket, withBucketFlags } from "../tier/tier-key.ts";
 import type { BucketFlags } from "../tier/tier-key.ts";
 import { newCommand } from "./command.ts";
-
-export function parseLogLevel(text: string): LogLevel {
-  return oneOf(logLevels, "a log level")(text.replace(/^(\s*warn)ing/i, "$1"));
-}
 
 function parseDirectory(text: string): string {
   if (text === "") throw new UsageError("--data needs a directory, not an empty text");
@@ -53,42 +55,6 @@ function pathInFile(file: string, text: string): string {
   return path;
 }
 
-/** The port is 0 if the text has none: then it is the port that the server listens on. */
-function parseAdvertised(text: string): Address {
-  const address = parseAddress(text);
-  return /:\d+$/.test(text.trim()) ? address : { ...address, port: 0 };
-}
-
-function parseShards(text: string): number {
-  if (/^[1-9]\d{0,8}$/.test(text)) return Number(text);
-  throw new UsageError(`"${text}" is not a number of shards; say 1 to 4096`);
-}
-
-/** Timers end at 24 days. */
-function parseGrace(text: string): number {
-  const graceMs = parseDuration(text);
-  if (graceMs >= 1_000 && graceMs <= 168 * 3_600_000) return graceMs;
-  throw new UsageError(`"${text}" is not a time to wait for a server; say 1s to 168h`);
-}
-
-function parseEvictAfter(text: string): number {
-  const keepMs = parseDuration(text);
-  if (keepMs >= 1_000 && keepMs <= 8_760 * 3_600_000) return keepMs;
-  throw new UsageError(`"${text}" is not a time to wait for a mount; say 1s to 8760h`);
-}
-
-function parseRebuildRate(text: string): number {
-  const bytes = parseRate(text);
-  if (bytes >= 64 << 10) return bytes;
-  throw new UsageError(`a rebuild at "${text}" bytes per second would never end; say 64K or more`);
-}
-
-function parseLabel(text: string): string {
-  if (/,\s*[\w.-]+=/.test(text)) throw new UsageError(`"${text}" has several labels; repeat --label, or write a list: [rack=r7, host=a]`);
-  if (/^[!-<>-~]{1,32}=[!-~]{1,64}$/.test(text)) return text;
-  throw new UsageError(`"${text}" is not a label; expected NAME=VALUE, such as rack=r7`);
-}
-
 /**
  * For tests: a new file system has so many shards, and each new directory goes to another one than
  * its parent.
@@ -97,24 +63,6 @@ function testShards(): number | null {
   const text = process.env["CFS_TEST_SHARDS"];
   return text === undefined ? null : parseShards(text);
 }
-
-const configSchema = {
-  data: list(parsePath),
-  listen: single(parseAddress),
-  http: single(parseAddress),
-  log: single(parseLogLevel),
-  degraded: single(parseSwitch),
-  shards: single(parseShards),
-  advertise: list(parseAdvertised),
-  labels: list(parseLabel),
-  authoritySecret: single(parsePath),
-  strictAudit: single(parseSwitch),
-  rebuildAfter: single(parseGrace),
-  evictAfter: single(parseEvictAfter),
-  rebuildRate: single(parseRebuildRate),
-  transport: single(parseTransport),
-  privateNetwork: single(parseSwitch),
-} satisfies ConfigSchema;
 
 export interface ServerStartFlags extends BucketFlags, TransportFlags {
   readonly s3?: string;
@@ -141,12 +89,12 @@ export interface ServerJoinFlags extends ServerStartFlags {
 }
 
 /** Without a token a server joins others of this machine only. */
-export function joinOptions({ seed, token: text, ...flags }: ServerJoinFlags): ServerOptions {
+export async function joinOptions({ seed, token: text, ...flags }: ServerJoinFlags): Promise<ServerOptions> {
   const token = text === undefined ? null : parseToken(text);
   const named = seed === undefined ? (token?.addresses ?? []).map(parseAddress) : [seed, ...(seed.others ?? [])];
   const seeds = named.map(({ host, port }) => ({ host, port }));
   if (seeds.length === 0) throw new UsageError("no server of the cluster is named; use --token TOKEN, or --seed HOST:PORT on one machine");
-  return { ...serverOptions(flags, token === null ? "start" : "join"), join: { seeds, token } };
+  return { ...(await serverOptions(flags, token === null ? "start" : "join")), join: { seeds, token } };
 }
 
 /** More than six drives can hold at once. */
@@ -159,8 +107,8 @@ const clusterDefault: Address = { host: "0.0.0.0", port: defaultPort };
 /**
  * What the flags and the file say together; throws UsageError where that is nothing to start with.
  */
-export function serverOptions(flags: ServerStartFlags, kind: "init" | "join" | "start" = "start"): ServerOptions {
-  const file = flags.config === undefined ? {} : readConfig(flags.config, configSchema);
+export async function serverOptions(flags: ServerStartFlags, kind: "init" | "join" | "start" = "start"): Promise<ServerOptions> {
+  const file = flags.config === undefined ? {} : (await import("../input/server-file.ts")).readServerFile(flags.config);
   const inFile = (text: string): string => pathInFile(flags.config ?? "", text);
   const data = flags.data ?? file.data?.map(inFile) ?? [];
   if (data.length === 0) throw new UsageError("no drive is given; use --data DIR, or the key `data` in the configuration file");
@@ -296,7 +244,7 @@ export function withServerFlags(command: Command): Command {
     )
     .option("--strict-audit", "refuse admin commands and certificates while no drive takes the audit log")
     .option("--http <address>", "the address for /metrics and /healthz, without encryption (default: off)", flag(parseAddress))
-    .option("--config <file>", `a YAML file with the keys ${Object.keys(configSchema).join(", ")}`, flag(parsePath))
+    .option("--config <file>", "a YAML file with these options as keys, such as data, listen, labels and rebuildAfter", flag(parsePath))
     .option("--log <level>", `how much to log: ${logLevels.join(", ")} (default: info)`, flag(parseLogLevel))
     .option(
       "--rebuild-after <duration>",
@@ -331,13 +279,13 @@ function withTier(command: Command): Command {
   );
 }
 
-function runWithTier(flags: ServerStartFlags, kind: "init" | "start", ui: Ui): Promise<void> {
+async function runWithTier(flags: ServerStartFlags, kind: "init" | "start", ui: Ui): Promise<void> {
   const { s3: url, s3Endpoint: endpoint = "" } = flags;
   if (url === undefined && (flags.s3Endpoint ?? flags.keyFile) !== undefined)
     throw new UsageError("--s3-endpoint and --key-file need --s3");
-  if (url === undefined) return runServerStart(serverOptions(flags, kind), ui);
+  if (url === undefined) return runServerStart(await serverOptions(flags, kind), ui);
   const keyFile = keyFileOf(url, flags);
-  return runServerStart({ ...serverOptions(flags, kind), tier: { url, endpoint, key: () => keyForNewTier(keyFile) } }, ui, keyFile);
+  return runServerStart({ ...(await serverOptions(flags, kind)), tier: { url, endpoint, key: () => keyForNewTier(keyFile) } }, ui, keyFile);
 }
 
 function initCommand(ui: Ui): Command {
@@ -371,7 +319,7 @@ function joinCommand(ui: Ui): Command {
     )
     .action(async (flags: ServerJoinFlags) => {
       const read = flags.token === undefined ? {} : { token: await tokenText(flags.token, ui.signal) };
-      await runServerStart(joinOptions({ ...flags, ...read }), ui);
+      await runServerStart(await joinOptions({ ...flags, ...read }), ui);
     });
 }
 

@@ -1,117 +1,94 @@
 /**
- * The configuration file of `cfs server start --config FILE`: YAML with the long flags as keys.
+ * Configuration files in YAML. Only commands that have such a file load this one and its libraries.
  *
- *     data: [/srv/drive1, /srv/drive2]   # as --data
- *     listen: 127.0.0.1:9400             # as --listen
- *
- * Invariant: a file is read whole or refused whole; a key that nobody knows is an error with its
- * file, line and the keys there are, because a misspelt key that is silently ignored is found only
- * when it was needed. A flag on the command line goes before the file.
+ * Invariant: a file is read whole or refused whole. An error names the file, the line and the key.
+ * An unknown key is an error, because a misspelt key would be found only when it was needed.
  */
-import { createRequire } from "node:module";
-import { readConfigText } from "@cfs/core";
-import type * as Yaml from "yaml";
+import { parseSwitch, readConfigText, UsageError } from "@cfs/core";
+import { type Document, isNode, LineCounter, parseDocument, type SchemaOptions } from "yaml";
+import { z } from "zod";
 import { fromNodeError } from "../node-error.ts";
-import { UsageError } from "./parse.ts";
-import { yamlHint } from "./yaml-hint.ts";
 
-/** The library has 72 modules. Commands without a configuration file start faster without them. */
-const yaml = (): typeof Yaml => createRequire(import.meta.url)("yaml") as typeof Yaml;
+/** Aliases within aliases multiply. */
+const aliasUsesMax = 10_000;
 
-/** How one key is read. `parse` takes the text as written and throws UsageError. */
-export interface ConfigKey<T> {
-  readonly isList: boolean;
-  readonly parse: (text: string) => T;
+export type Complain = (path: readonly PropertyKey[], message: string) => never;
+
+export interface YamlFile {
+  readonly document: Document;
+  readonly value: unknown;
+  readonly errorAt: (offset: number, message: string) => UsageError;
+  readonly complain: Complain;
 }
 
-export type ConfigSchema = Readonly<Record<string, ConfigKey<unknown>>>;
-
-type ValueOf<Key> = Key extends { readonly isList: true; readonly parse: (text: string) => infer T }
-  ? readonly T[]
-  : Key extends ConfigKey<infer T>
-    ? T
-    : never;
-
-/** What a file may say; keys that it does not name are absent. */
-export type ConfigOf<Schema extends ConfigSchema> = { readonly [Name in keyof Schema]?: ValueOf<Schema[Name]> };
-
-/** A key with one value. */
-export function single<T>(parse: (text: string) => T): { readonly isList: false; readonly parse: (text: string) => T } {
-  return { isList: false, parse };
-}
-
-/** A key with a list; a lone value counts as a list of one. */
-export function list<T>(parse: (text: string) => T): { readonly isList: true; readonly parse: (text: string) => T } {
-  return { isList: true, parse };
-}
-
-class ConfigReader {
-  readonly #file: string;
-  readonly #lines: Yaml.LineCounter;
-
-  constructor(file: string, lines: Yaml.LineCounter) {
-    this.#file = file;
-    this.#lines = lines;
-  }
-
-  /** An error that names file and line; `node` is any part of the document. */
-  error(node: unknown, message: string): UsageError {
-    const offset = (node as { readonly range?: readonly [number, number, number] | null } | null)?.range?.[0];
-    const line = offset === undefined ? "" : `:${this.#lines.linePos(offset).line}`;
-    return new UsageError(`${this.#file}${line}: ${message}`);
-  }
-
-  #scalar(name: string, node: unknown, parse: (text: string) => unknown): unknown {
-    if (name === "labels" && yaml().isMap(node)) throw this.error(node, '"labels" needs a list of NAME=VALUE, such as [rack=r7]');
-    if (!yaml().isScalar(node) || node.value === null) throw this.error(node, `"${name}" needs a value`);
-    try {
-      // As written, so that 0644 and 1e3 reach the parser unchanged.
-      return parse(node.source ?? JSON.stringify(node.value));
-    } catch (reason) {
-      if (reason instanceof UsageError) throw this.error(node, `"${name}": ${reason.message}`);
-      throw reason;
-    }
-  }
-
-  value(name: string, key: ConfigKey<unknown>, pair: Yaml.Pair): unknown {
-    const node = pair.value;
-    if (!key.isList) {
-      if (yaml().isSeq(node)) throw this.error(node, `"${name}" needs one value, not a list`);
-      return this.#scalar(name, node ?? pair.key, key.parse);
-    }
-    if (yaml().isSeq(node)) return node.items.map((item) => this.#scalar(name, item, key.parse));
-    return [this.#scalar(name, node ?? pair.key, key.parse)];
-  }
-}
-
-/** `file` is used in messages only. */
-export function parseConfig<Schema extends ConfigSchema>(text: string, file: string, schema: Schema): ConfigOf<Schema> {
-  const lines = new (yaml().LineCounter)();
-  const document = yaml().parseDocument(text, { lineCounter: lines, uniqueKeys: true, prettyErrors: false });
-  const reader = new ConfigReader(file, lines);
-  const [problem] = document.errors;
-  if (problem !== undefined) throw reader.error({ range: [problem.pos[0]] }, problem.message + yamlHint(text, problem.pos[0]));
-  const { contents } = document;
-  if (contents === null) return {};
-  if (!yaml().isMap(contents)) throw reader.error(contents, "expected lines of the form KEY: VALUE");
-  const known = Object.keys(schema);
-  const values: Record<string, unknown> = {};
-  for (const pair of contents.items) {
-    const name = yaml().isScalar(pair.key) ? String(pair.key.value) : "";
-    const key = Object.hasOwn(schema, name) ? schema[name] : undefined;
-    if (key === undefined) throw reader.error(pair.key, `unknown key "${name}"; known are ${known.join(", ")}`);
-    values[name] = reader.value(name, key, pair);
-  }
-  return values as ConfigOf<Schema>;
-}
-
-/** Reads and parses a file; a file that cannot be read is a CfsError that names it. */
-export function readConfig<Schema extends ConfigSchema>(file: string, schema: Schema): ConfigOf<Schema> {
-  let text: string;
+export function configText(file: string): string {
   try {
-    text = readConfigText(file);
+    return readConfigText(file);
   } catch (reason) {
     throw fromNodeError(reason, `the configuration file ${file}`);
   }
-  return parseConfig(text, file, schema);
 }
+
+/** Some ordinary values are syntax in YAML, and the library's message does not name the cure. */
+function hintAt(text: string, offset: number): string {
+  const line = text.slice(text.lastIndexOf("\n", offset - 1) + 1).split("\n", 1)[0] ?? "";
+  if (line.includes("\u00A0")) return "; this line has a no-break space, so type its blanks again";
+  if (line.startsWith("```")) return "; remove the lines with ```";
+  const [value] = /\[[\da-f.]{0,4}:[\da-f:.]{0,45}\]:\d+|\*(?![\w"'])/i.exec(line) ?? [];
+  return value === undefined ? "" : `; put ${value} in quotes: "${value}"`;
+}
+
+/** `file` and `next` are for messages. */
+export function parseYaml(text: string, file: string, next: string, options: SchemaOptions = {}): YamlFile {
+  const lines = new LineCounter();
+  const document = parseDocument(text, { ...options, lineCounter: lines, prettyErrors: false, merge: true });
+  const errorAt = (offset: number, message: string): UsageError =>
+    new UsageError(`${file}:${Math.max(1, lines.linePos(offset).line)}: ${message}`, next);
+  const [problem] = document.errors;
+  if (problem !== undefined) throw errorAt(problem.pos[0], problem.message + hintAt(text, problem.pos[0]));
+  const complain: Complain = (path, message) => {
+    const node = path.map((_, index) => document.getIn(path.slice(0, index + 1), true)).findLast(isNode);
+    const key = path.findLast((part) => typeof part === "string");
+    throw errorAt(node?.range?.[0] ?? 0, key === undefined ? message : `"${key}": ${message}`);
+  };
+  try {
+    return { document, value: document.toJS({ maxAliasCount: aliasUsesMax }), errorAt, complain };
+  } catch (reason) {
+    throw errorAt(0, (reason as Error).message);
+  }
+}
+
+export function checked<T>(schema: z.ZodType<T>, value: unknown, complain: Complain): T {
+  const result = schema.safeParse(value);
+  if (result.success) return result.data;
+  // A misspelt key is also a missing one.
+  const unknown = result.error.issues.find((issue) => issue.code === "unrecognized_keys");
+  const { path = [], message = "" } = unknown ?? result.error.issues[0] ?? {};
+  return complain([...path, ...(unknown?.keys.slice(0, 1) ?? [])], message);
+}
+
+export function parsed<T>(parse: (text: string) => T, expected = "expected one value"): z.ZodType<T, string | number> {
+  return z.union([z.string(), z.number()], expected).transform((value, context) => {
+    try {
+      return parse(String(value));
+    } catch (reason) {
+      if (!(reason instanceof UsageError)) throw reason;
+      context.addIssue(reason.message);
+      return z.NEVER;
+    }
+  });
+}
+
+export function keys<Shape extends z.ZodRawShape>(shape: Shape): z.ZodObject<Shape, z.core.$strict> {
+  const known = Object.keys(shape).join(", ");
+  return z.strictObject(shape, {
+    error: (issue) => (issue.code === "unrecognized_keys" ? `unknown key; known are ${known}` : `expected the keys ${known}`),
+  });
+}
+
+/** A lone value counts as a list of one. */
+export function listOf<T>(item: z.ZodType<T>): z.ZodType<T[]> {
+  return z.preprocess((value): unknown => (Array.isArray(value) ? value : [value]), z.array(item));
+}
+
+export const yesOrNo: z.ZodType<boolean> = z.union([z.boolean(), parsed(parseSwitch)], "expected true or false");

@@ -8,8 +8,8 @@
  */
 import type { LogLevel } from "@cfs/core";
 import { type CacheMode, cacheModes } from "@cfs/mount";
-import { parseLogLevel } from "../commands/server.ts";
 import { countBetween, parsePath, parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
+import { parseLogLevel } from "../input/server-values.ts";
 import { parseTransport, type TransportFlags } from "../input/transport-flags.ts";
 import { FlagWords } from "./mount-flag-words.ts";
 

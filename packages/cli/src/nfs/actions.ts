@@ -2,10 +2,11 @@
 import { once } from "node:events";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { CfsError, formatBytes, formatCount, jsonLogger, readConfigText, shownText } from "@cfs/core";
+import { CfsError, formatBytes, formatCount, jsonLogger, shownText } from "@cfs/core";
 import type { LogLevel } from "@cfs/core";
 import { askGateway, checkPlaces, exitAfter, startNfsGateway } from "@cfs/nfs/gateway";
 import type { GatewayConfig, GatewayReport, ShareConfig } from "@cfs/nfs/gateway";
+import { configText } from "../input/config-file.ts";
 import { formatServers, UsageError } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
 import { printTroubles } from "../mount/session-troubles.ts";
@@ -21,6 +22,7 @@ export interface NfsFlags extends Overrides {
   readonly config?: string;
   readonly name?: string;
   readonly path?: string;
+  readonly contentPath?: string;
   readonly ro?: true;
   readonly allow?: readonly string[];
   readonly squash?: ShareConfig["squash"];
@@ -28,36 +30,36 @@ export interface NfsFlags extends Overrides {
   readonly logLevel: LogLevel;
 }
 
-const stopMs = 30_000;
-
 function named(reason: unknown): never {
   throw fromNodeError(reason, (reason as NodeJS.ErrnoException).path ?? "the gateway cannot start");
 }
 
 export function configOfFile(file: string, flags: Overrides): GatewayConfig {
-  try {
-    return configOfText(readConfigText(file), file, flags);
-  } catch (reason) {
-    throw fromNodeError(reason, `the configuration file ${file}`);
-  }
+  return configOfText(configText(file), file, flags);
 }
 
 export function configOfFlags(source: string | ServerAddress, flags: NfsFlags): GatewayConfig {
   const { name, path, squash, durability, allow = [] } = flags;
   const rules = { squash, durability, "read-only": flags.ro, allow: [...new Set([...allow, ...ownMachine])] };
   const file =
-    typeof source === "string"
-      ? { shares: [{ ...rules, name: name ?? resolve(source), directory: source }] }
-      : {
-          stores: { cluster: { type: "cluster", server: formatServers(source) } },
-          shares: [{ ...rules, name: name ?? path ?? "/cfs", metadata: "cluster", path }],
-        };
+    typeof source === "string" && flags.contentPath !== undefined
+      ? {
+          stores: { disk: { type: "disk", path: source } },
+          shares: [{ ...rules, name: name ?? "/export", metadata: "disk", path: "/export" }],
+        }
+      : typeof source === "string"
+        ? { shares: [{ ...rules, name: name ?? resolve(source), directory: source }] }
+        : {
+            stores: { cluster: { type: "cluster", server: formatServers(source) } },
+            shares: [{ ...rules, name: name ?? path ?? "/cfs", metadata: "cluster", path }],
+          };
   return configOf(file, ".", flags, (keys, message) => {
     throw new UsageError(`--${String(keys.at(-1))}: ${message}`);
   });
 }
 
 export async function serve(config: GatewayConfig, flags: NfsFlags, ui: Ui): Promise<void> {
+  const stopMs = config.stopTimeoutMs;
   const logger = jsonLogger((line) => ui.stderr.write(line), flags.logLevel);
   // The timers of the gateway do not keep the process alive while it waits for a server.
   using _alive = setInterval(() => undefined, stopMs);

@@ -1,8 +1,18 @@
 /** The keys of the configuration file. The checks and the JSON schema both come from here. */
 import { z } from "zod";
-import { parseDuration, parseServers, parseSize, UsageError } from "../input/parse.ts";
+import { keys, listOf, parsed, yesOrNo } from "../input/config-file.ts";
+import { parseDuration, parseServers, parseSize } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
-import { durabilityLevels, parseListen, parseMetrics, parseNetwork, parseSharePath, squashModes } from "./values.ts";
+import {
+  durabilityLevels,
+  parseConnectionsMax,
+  parseListen,
+  parseMetrics,
+  parseNetwork,
+  parseSharePath,
+  parseStopTimeout,
+  squashModes,
+} from "./values.ts";
 import type { Listen } from "./values.ts";
 
 export type StoreEntry =
@@ -32,28 +42,10 @@ export interface ConfigFile {
   readonly metrics?: ReturnType<typeof parseMetrics> | undefined;
   readonly state?: string | undefined;
   readonly "max-connections": number;
+  readonly "stop-timeout": number;
   readonly lease: number;
   readonly stores: Readonly<Record<string, StoreEntry>>;
   readonly shares: readonly ShareEntry[];
-}
-
-function parsed<T>(parse: (text: string) => T): z.ZodType<T, string | number> {
-  return z.union([z.string(), z.number()], "expected one value").transform((value, context) => {
-    try {
-      return parse(String(value));
-    } catch (reason) {
-      if (!(reason instanceof UsageError)) throw reason;
-      context.addIssue(reason.message);
-      return z.NEVER;
-    }
-  });
-}
-
-function keys<Shape extends z.ZodRawShape>(shape: Shape): z.ZodObject<Shape, z.core.$strict> {
-  const known = Object.keys(shape).join(", ");
-  return z.strictObject(shape, {
-    error: (issue) => (issue.code === "unrecognized_keys" ? `unknown key; known are ${known}` : `expected the keys ${known}`),
-  });
 }
 
 /** read-config.ts reads it, because it knows the directory of the file. */
@@ -99,25 +91,25 @@ const share = keys({
   path: parsed(parseSharePath)
     .optional()
     .describe("A directory of a cluster that is both stores (default /), or else a tree (default: the name)."),
-  "read-only": z.boolean().default(false),
+  "read-only": yesOrNo.default(false),
   squash: z.enum(squashModes).default("root").describe("Which users of clients act as the anonymous user."),
   "anonymous-uid": id.describe("Default: the owner of the top directory, or 65534 if that is root."),
   "anonymous-gid": id.describe("Default: the group of the top directory, or 65534 if it belongs to root."),
-  allow: z
-    .array(parsed(parseNetwork), "expected a list such as [192.168.1.0/24]")
-    .min(1)
+  allow: listOf(parsed(parseNetwork))
+    .refine((list) => list.length > 0, "expected a list such as [192.168.1.0/24]")
     .optional()
     .describe("Addresses, networks or '*'. Default: this machine."),
-  "privileged-ports": z.boolean().default(false).describe("Accept only calls from ports below 1024."),
+  "privileged-ports": yesOrNo.default(false).describe("Accept only calls from ports below 1024."),
   durability: z.enum(durabilityLevels).optional().describe("Default: the best level that the stores have."),
 });
 
 export const configSchema: z.ZodType<ConfigFile> = keys({
   listen: parsed(parseListen).optional().describe("HOST:PORT or PORT. Default: 2049."),
-  portmapper: z.boolean().optional().describe("Announce the port on port 111. Default: only for port 2049."),
+  portmapper: yesOrNo.optional().describe("Announce the port on port 111. Default: only for port 2049."),
   metrics: parsed(parseMetrics).optional().describe("HOST:PORT for Prometheus."),
   state: parsed(uncheckedPath).optional().describe("What the gateway keeps over a restart. Default: ~/.local/state/cfs/nfs."),
-  "max-connections": z.int().min(2).default(16_384),
+  "max-connections": parsed(parseConnectionsMax).prefault(16_384),
+  "stop-timeout": parsed(parseStopTimeout).prefault("30s").describe("How long a stop waits for the stores."),
   lease: parsed(parseDuration)
     .refine((ms) => ms >= 5000 && ms <= 3_600_000, "expected 5s to 1h")
     .prefault("60s")

@@ -56,3 +56,29 @@ test("the JSON schema rejects unknown keys too", () => {
     properties: { shares: { items: { additionalProperties: false } } },
   });
 });
+
+test("a file of DittoFS is translated, and a limit of access that cfs lacks is refused", () => {
+  const text = `metadata: {stores: {main: {type: badger, badger: {db_path: /m}}}}
+content: {stores: {main: {type: s3, s3: {bucket: b, key_prefix: p/, endpoint: ""}}}}
+adapters: {nfs: {port: 12049, max_connections: 100, timeouts: {shutdown: 1m}}}
+shares:
+- {name: /a, metadata_store: main, content_store: main, read_only: yes, denied_clients: []}`;
+  const config = configOfText(text, "nfs.yaml", {});
+  expect(config).toMatchObject({
+    port: 12_049,
+    connectionsMax: 100,
+    stopTimeoutMs: 60_000,
+    shares: [{ isReadOnly: true, squash: "root" }],
+  });
+  expect([...config.stores.values()]).toEqual([
+    { type: "disk", path: "/m" },
+    { type: "s3", url: "s3://b/p" },
+  ]);
+  expect(() => configOfText(text.replace("[]", "[10.0.0.1]"), "nfs.yaml", {})).toThrow('nfs.yaml:5: "denied_clients": cfs lacks');
+});
+
+test("an alias can be used often, and a name that looks like a number is not changed in silence", () => {
+  const more = Array.from({ length: 150 }, (_, index) => `- {name: s${index}, directory: d, allow: *lan}\n`).join("");
+  expect(configOfText(`shares:\n- {name: a, directory: d, allow: &lan [10.0.0.0/8]}\n${more}`, "nfs.yaml", {}).shares).toHaveLength(151);
+  expect(() => configOfText("shares: [{name: 2024.10, directory: d}]", "nfs.yaml", {})).toThrow("put 2024.10 in quotes");
+});

@@ -4,28 +4,22 @@
 import { resolve } from "node:path";
 import { typedPath } from "@cfs/core";
 import type { GatewayConfig, ShareConfig, StoreConfig } from "@cfs/nfs/gateway";
-import { isNode, isScalar, LineCounter, parseDocument, visit } from "yaml";
-import { UsageError } from "../input/parse.ts";
-import { yamlHint } from "../input/yaml-hint.ts";
+import { isScalar, visit } from "yaml";
+import { checked, type Complain, parseYaml } from "../input/config-file.ts";
 import { configSchema } from "./config-schema.ts";
 import type { ConfigFile, ShareEntry, StoreEntry } from "./config-schema.ts";
+import { fromDittoFs } from "./dittofs.ts";
 import { defaultStateDirectory, nfsPort, ownMachine } from "./values.ts";
 
 /** Flags that go before the file. */
-export type Overrides = Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state">;
-type Complain = (path: readonly PropertyKey[], message: string) => never;
-
-/** Aliases within aliases multiply. */
-const aliasUsesMax = 10_000;
+export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state"> {
+  readonly maxConnections?: number;
+  readonly stopTimeout?: number;
+}
 
 /** Relative paths begin at the directory of the file. */
 export function configOfText(text: string, file: string, overrides: Overrides): GatewayConfig {
-  const lines = new LineCounter();
-  const document = parseDocument(text, { lineCounter: lines, prettyErrors: false, merge: true });
-  const errorAt = (offset: number, message: string): UsageError =>
-    new UsageError(`${file}:${Math.max(1, lines.linePos(offset).line)}: ${message}`, "see the example in: cfs gateway nfs check --help");
-  const [problem] = document.errors;
-  if (problem !== undefined) throw errorAt(problem.pos[0], problem.message + yamlHint(text, problem.pos[0]));
+  const { document, value, errorAt, complain } = parseYaml(text, file, "see the example in: cfs gateway nfs check --help");
   visit(document, {
     Pair(_, { key, value: node }) {
       if (!isScalar(key) || !isScalar(node) || typeof node.value !== "number" || String(node.value) === node.source) return;
@@ -37,27 +31,11 @@ export function configOfText(text: string, file: string, overrides: Overrides): 
         );
     },
   });
-  let value: unknown;
-  try {
-    value = document.toJS({ maxAliasCount: aliasUsesMax });
-  } catch (reason) {
-    throw errorAt(0, (reason as Error).message);
-  }
-  return configOf(value, resolve(file, ".."), overrides, (path, message) => {
-    const node = path.map((_, index) => document.getIn(path.slice(0, index + 1), true)).findLast(isNode);
-    const key = path.findLast((part) => typeof part === "string");
-    throw errorAt(node?.range?.[0] ?? 0, key === undefined ? message : `"${key}": ${message}`);
-  });
+  return configOf(fromDittoFs(value, complain), resolve(file, ".."), overrides, complain);
 }
 
 export function configOf(value: unknown, base: string, overrides: Overrides, complain: Complain): GatewayConfig {
-  const { data: file, error } = configSchema.safeParse(value);
-  if (file === undefined) {
-    // A misspelt key is also a missing one.
-    const unknown = error.issues.find((issue) => issue.code === "unrecognized_keys");
-    const { path = [], message = "" } = unknown ?? error.issues[0] ?? {};
-    complain([...path, ...(unknown?.keys.slice(0, 1) ?? [])], message);
-  }
+  const file = checked(configSchema, value, complain);
   const stores = new Map(Object.entries(file.stores).map(([name, store]) => [name, storeOf(store, base)]));
   for (const name of stores.keys())
     if (!/^[\w.-]+$/.test(name)) complain(["stores", name], "expected a name of letters, digits, dots and dashes");
@@ -76,7 +54,8 @@ export function configOf(value: unknown, base: string, overrides: Overrides, com
     usesPortmapper: overrides.portmapper ?? file.portmapper ?? port === nfsPort,
     metrics: overrides.metrics ?? file.metrics ?? null,
     stateDirectory: overrides.state === undefined ? pathAt(base, file.state ?? defaultStateDirectory()) : resolve(overrides.state),
-    connectionsMax: file["max-connections"],
+    connectionsMax: overrides.maxConnections ?? file["max-connections"],
+    stopTimeoutMs: overrides.stopTimeout ?? file["stop-timeout"],
     leaseSeconds: Math.ceil(file.lease / 1000),
     stores,
     shares,

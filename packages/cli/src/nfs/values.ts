@@ -2,7 +2,7 @@
 import { isIP } from "node:net";
 import { homedir } from "node:os";
 import { join } from "node:path";
-import { parseAddress, UsageError } from "../input/parse.ts";
+import { countBetween, parseAddress, parseDuration, UsageError } from "../input/parse.ts";
 
 export const nfsPort = 2049;
 export const squashModes = ["none", "root", "all"] as const;
@@ -43,4 +43,15 @@ export function parseSharePath(text: string): string {
   const isWrong = (name: string): boolean => name === "." || name === ".." || name.includes("\0") || Buffer.byteLength(name) > 255;
   if (text === "" || names.some(isWrong) || Buffer.byteLength(text) > 1000) throw new UsageError(`"${text}" is not a path such as /photos`);
   return `/${names.join("/")}`;
+}
+
+/** 0 means as many as the limit of open files allows. */
+export function parseConnectionsMax(text: string): number {
+  return text.trim() === "0" ? Number.MAX_SAFE_INTEGER : countBetween(2, Number.MAX_SAFE_INTEGER)(text);
+}
+
+export function parseStopTimeout(text: string): number {
+  const timeoutMs = parseDuration(text);
+  if (timeoutMs >= 1_000 && timeoutMs <= 86_400_000) return timeoutMs;
+  throw new UsageError(`"${text}" is not a time to wait for a stop; say 1s to 24h`);
 }

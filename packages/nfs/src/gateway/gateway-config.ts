@@ -40,6 +40,7 @@ export interface GatewayConfig {
   readonly metrics: { readonly host: string; readonly port: number } | null;
   readonly stateDirectory: string;
   readonly connectionsMax: number;
+  readonly stopTimeoutMs: number;
   readonly leaseSeconds: number;
   readonly stores: ReadonlyMap<string, StoreConfig>;
   readonly shares: readonly ShareConfig[];

@@ -1,0 +1,53 @@
+/** The file of `cfs server start --config FILE`. Its keys are the long flags. */
+import { type LogLevel, parseSwitch } from "@cfs/core";
+import type { TransportMode } from "@cfs/rpc";
+import type { z } from "zod";
+import { checked, configText, keys, listOf, parsed, parseYaml } from "./config-file.ts";
+import { type Address, parseAddress, parsePath } from "./parse.ts";
+import { parseAdvertised, parseEvictAfter, parseGrace, parseLabel, parseLogLevel, parseRebuildRate, parseShards } from "./server-values.ts";
+import { parseTransport } from "./transport-flags.ts";
+
+export interface ServerFile {
+  readonly data?: readonly string[] | undefined;
+  readonly listen?: Address | undefined;
+  readonly http?: Address | undefined;
+  readonly log?: LogLevel | undefined;
+  readonly degraded?: boolean | undefined;
+  readonly shards?: number | undefined;
+  readonly advertise?: readonly Address[] | undefined;
+  readonly labels?: readonly string[] | undefined;
+  readonly authoritySecret?: string | undefined;
+  readonly strictAudit?: boolean | undefined;
+  readonly rebuildAfter?: number | undefined;
+  readonly evictAfter?: number | undefined;
+  readonly rebuildRate?: number | undefined;
+  readonly transport?: TransportMode | undefined;
+  readonly privateNetwork?: boolean | undefined;
+}
+
+const schema: z.ZodType<ServerFile> = keys({
+  data: listOf(parsed(parsePath)),
+  listen: parsed(parseAddress),
+  http: parsed(parseAddress),
+  log: parsed(parseLogLevel),
+  degraded: parsed(parseSwitch),
+  shards: parsed(parseShards),
+  advertise: listOf(parsed(parseAdvertised)),
+  labels: listOf(parsed(parseLabel, "expected a list of NAME=VALUE, such as [rack=r7]")),
+  authoritySecret: parsed(parsePath),
+  strictAudit: parsed(parseSwitch),
+  rebuildAfter: parsed(parseGrace),
+  evictAfter: parsed(parseEvictAfter),
+  rebuildRate: parsed(parseRebuildRate),
+  transport: parsed(parseTransport),
+  privateNetwork: parsed(parseSwitch),
+}).partial();
+
+export function readServerFile(file: string): ServerFile {
+  // Values stay text, so that 0644 and 2024.10 reach their parser as they were written.
+  const { value, complain } = parseYaml(configText(file), file, "see: cfs server start --help", {
+    schema: "failsafe",
+    customTags: ["null"],
+  });
+  return checked(schema, value ?? {}, complain);
+}

@@ -1,0 +1,38 @@
+import fc from "fast-check";
+import { expect, test } from "vitest";
+import { parseDuration, parseRate, parseSize, UsageError } from "./typed-values.ts";
+
+const blank = fc.constantFrom("", " ", "\t", "\r");
+
+test("case, blanks and the spelling of a binary unit do not change a size", () => {
+  fc.assert(
+    fc.property(fc.nat(4000), fc.nat(3), fc.constantFrom("", "i", "iB"), blank, (count, unit, suffix, gap) => {
+      const text = `${gap}${count}${gap}${"KMGT"[unit]}${suffix}`;
+      const bytes = count * 1024 ** (unit + 1);
+      expect([parseSize(text + gap), parseSize(text.toLowerCase()), parseRate(`${text}/s`)]).toEqual([bytes, bytes, bytes]);
+    }),
+  );
+});
+
+test("a duration is the sum of its parts", () => {
+  fc.assert(
+    fc.property(fc.nat(99), fc.nat(99), fc.nat(99), blank, (days, hours, minutes, gap) => {
+      expect(parseDuration(`${days}${gap}days${gap}${hours}H${gap}${minutes}m${gap}`)).toBe(((days * 24 + hours) * 60 + minutes) * 60_000);
+    }),
+  );
+});
+
+test("any text is a whole number or a UsageError", () => {
+  const texts = fc.string({ unit: fc.constantFrom("1", "999999999", ".", ",", "-", " ", "k", "M", "h", "s", "B", "/", "e") });
+  fc.assert(
+    fc.property(texts, fc.constantFrom(parseSize, parseRate, parseDuration), (text, parse) => {
+      let isSound: boolean;
+      try {
+        isSound = Number.isSafeInteger(parse(text)) && !/[,-]/.test(text);
+      } catch (reason) {
+        isSound = reason instanceof UsageError;
+      }
+      expect(isSound).toBe(true);
+    }),
+  );
+});
