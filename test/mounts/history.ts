@@ -106,7 +106,13 @@ function judgeLocks(deeds: readonly Deed[]): number {
     }
     if (call.kind !== "lock" || answer !== true || answeredAt === null) continue;
     const { type, begin, end, file } = call;
-    const range = { kind: call.range, type, owner: clientId, pid: 1, ...(call.range === "whole" ? { begin: 0, end: 0 } : { begin, end }) };
+    const range = {
+      kind: call.range,
+      type,
+      owner: clientId,
+      pid: 1,
+      ...(call.range === "whole" ? { begin: 0n, end: 0n } : { begin: BigInt(begin), end: BigInt(end) }),
+    };
     const lock = { clientId, ino: file as InodeNumber, range, suspensions: 0 };
     held.set(life, lock);
     moments.push({ at: answeredAt, happen: () => watch.enter(lock) });

@@ -9,8 +9,8 @@ export type LockType = "read" | "write";
 
 /** Both ends count; to the end of the file and beyond: `lockEndMax`. */
 export interface LockedRange {
-  readonly begin: number;
-  readonly end: number;
+  readonly begin: bigint;
+  readonly end: bigint;
   readonly type: LockType;
   /** Of the process that set it, for F_GETLK. */
   readonly pid: number;
@@ -32,11 +32,11 @@ export function withRange(
       kept.push(range);
       continue;
     }
-    if (range.begin < begin) kept.push({ ...range, end: begin - 1 });
-    if (range.end > end) kept.push({ ...range, begin: end + 1 });
+    if (range.begin < begin) kept.push({ ...range, end: begin - 1n });
+    if (range.end > end) kept.push({ ...range, begin: end + 1n });
   }
   if (added !== null) kept.push(added);
-  kept.sort((one, other) => one.begin - other.begin);
+  kept.sort((one, other) => (one.begin < other.begin ? -1 : 1));
   return joined(kept);
 }
 
@@ -44,7 +44,7 @@ function joined(ranges: readonly LockedRange[]): LockedRange[] {
   const result: LockedRange[] = [];
   for (const range of ranges) {
     const last = result.at(-1);
-    if (last !== undefined && last.type === range.type && last.end + 1 === range.begin)
+    if (last !== undefined && last.type === range.type && last.end + 1n === range.begin)
       result[result.length - 1] = { ...last, end: range.end };
     else result.push(range);
   }

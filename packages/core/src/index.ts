@@ -27,7 +27,7 @@ export { countedMs, SteadyTime } from "./steady-time.ts";
 export type { CountedMs } from "./steady-time.ts";
 export { jsonLogger, logLevels, systemClock, systemRandom, writeToStderr } from "./system.ts";
 export type { LogLevel } from "./system.ts";
-export { isLeaseToWrite, isSlotKey, leaseStrength, lockEndMax, slotOfKey } from "./lease.ts";
+export { isLeaseToWrite, isSlotKey, leaseStrength, lockEndMax, posixLockEndMax, slotOfKey } from "./lease.ts";
 export type {
   FileLock,
   GrantedLease,

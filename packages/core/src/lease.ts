@@ -75,11 +75,13 @@ export interface FileLock {
   readonly ino: InodeNumber;
   readonly type: "read" | "write";
   /** Both ends count; `lockEndMax` is the end of any file. */
-  readonly begin: number;
-  readonly end: number;
+  readonly begin: bigint;
+  readonly end: bigint;
   /** The number that the kernel of the mount has for who asks: 16 hex digits. */
   readonly owner: string;
   readonly pid: number;
 }
 
-export const lockEndMax: number = Number.MAX_SAFE_INTEGER;
+export const lockEndMax: bigint = 2n ** 64n - 1n;
+/** The last byte that fcntl(2) can name. Only NFS has locks beyond it. */
+export const posixLockEndMax: bigint = 2n ** 63n - 1n;

@@ -7,7 +7,7 @@ import { seededRandom } from "@cfs/storage";
 import { expect, test, vi } from "vitest";
 import { EngineBed } from "./testing/engine-bed.ts";
 
-const first: FileLock = { ino: inodeNumber(7, 1), kind: "range", type: "write", begin: 0, end: 9, owner: "1".repeat(16), pid: 1 };
+const first: FileLock = { ino: inodeNumber(7, 1), kind: "range", type: "write", begin: 0n, end: 9n, owner: "1".repeat(16), pid: 1 };
 const second: FileLock = { ...first, owner: "2".repeat(16), pid: 2 };
 
 async function lockOften(client: SessionClient, lock: FileLock, count = 10): Promise<void> {
@@ -29,15 +29,17 @@ test("a mount that locks a file again and again hardly asks the server, which le
   await lockOften(client, first, 1_000);
   await client.lock(first, false);
   await expect(client.lock(second, false)).rejects.toMatchObject({ code: "AGAIN" });
-  expect(await client.testLock(second)).toMatchObject({ begin: 0, end: 9, pid: 1 });
+  expect(await client.testLock(second)).toMatchObject({ begin: 0n, end: 9n, pid: 1 });
   expect(tried.mock.calls.length).toBeLessThan(20);
-  await expect.poll(() => [...locks.held()], { timeout: 20_000 }).toMatchObject([{ begin: 0, end: 9, pid: 1 }]);
+  await expect.poll(() => [...locks.held()], { timeout: 20_000 }).toMatchObject([{ begin: 0n, end: 9n, pid: 1 }]);
 });
 
 test("a mount that has many locks on a file does not send them again after each delegation", async () => {
   await using bed = await EngineBed.start({ driveCount: 1 });
   const [one, other] = [await bed.connect(), await bed.connect()];
-  await Promise.all(Array.from({ length: 1_000 }, (_, at) => one.lock({ ...second, begin: 100 + 2 * at, end: 100 + 2 * at }, false)));
+  await Promise.all(
+    Array.from({ length: 1_000 }, (_, at) => one.lock({ ...second, begin: BigInt(100 + 2 * at), end: BigInt(100 + 2 * at) }, false)),
+  );
   const tried = vi.spyOn(bed.engine.sharing.locks, "tryLock");
   await lockOften(one, first);
   expect(await other.testLock(first)).toBeNull();
@@ -79,7 +81,7 @@ test("three mounts and one table agree on each call, also when connections break
     const [client, ino] = [clients[below(3)] as SessionClient, inodeNumber(2 + Math.floor(turn / 4), 1)];
     for (let left = below(25); left > 0; left--) {
       const [begin, id] = [below(30), String(below(2)).repeat(16)];
-      const range = below(8) === 0 ? { begin: 0, end: lockEndMax } : { begin, end: begin + below(5) };
+      const range = below(8) === 0 ? { begin: 0n, end: lockEndMax } : { begin: BigInt(begin), end: BigInt(begin + below(5)) };
       const lock: FileLock = { ...first, ...range, ino, owner: id, type: below(2) === 0 ? "read" : "write" };
       const request = { ...lock, owner: { session: client.clientId, id } };
       const action = below(4);

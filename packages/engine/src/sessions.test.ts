@@ -47,7 +47,9 @@ test("a mount has more locks and open files than one frame holds", async () => {
   const areOpen = (): boolean => openFiles.every((ino) => sharing.heirOf(ino, "0".repeat(32) as ClientId) !== null);
   const lock = { ino: inodeNumber(2 ** 35, 1), kind: "range", type: "write", owner: "0".repeat(16), pid: 1 } as const;
   for (let first = 2 ** 50; first < 2 ** 50 + 50_000; first += 1_000)
-    await Promise.all(Array.from({ length: 500 }, (_, at) => client.lock({ ...lock, begin: first + 2 * at, end: first + 2 * at }, false)));
+    await Promise.all(
+      Array.from({ length: 500 }, (_, at) => client.lock({ ...lock, begin: BigInt(first + 2 * at), end: BigInt(first + 2 * at) }, false)),
+    );
   Object.assign(client.listener ?? {}, { claim: () => ({ leases: [], openFiles }) });
 
   bed.cut();

@@ -6,7 +6,7 @@
  * their owner only after the flush that sent them. A reply that the kernel no longer wants (ENOENT) gives back what it handed
  * out: its lookups are forgotten, its open file is released.
  */
-import { assert, errnoByCode, lockEndMax, type InodeNumber } from "@cfs/core";
+import { assert, errnoByCode, posixLockEndMax, type InodeNumber } from "@cfs/core";
 import type { Entry, LockRange, OpenFile, ReadResult, Vfs } from "@cfs/vfs";
 import type { Device } from "./device.ts";
 import { encodeAttributes, encodeEntry, encodeValidity, encodeZeroes, type Presented } from "./encode.ts";
@@ -229,10 +229,10 @@ export class Replies {
   /** fuse_lk_out. */
   lock(low: number, upper: number, lock: LockRange | null): void {
     const at = this.open(low, upper, 24);
-    this.u64(at, lock?.begin ?? 0);
-    this.u64(at + 2, lock?.end ?? 0);
-    // The end of any file, as the kernel writes it.
-    if (lock?.end === lockEndMax) this.words.set([0xffff_ffff, 0x7fff_ffff], at + 2);
+    for (const [index, offset] of [lock?.begin ?? 0n, lock?.end ?? 0n].entries()) {
+      const shown = offset < posixLockEndMax ? offset : posixLockEndMax;
+      this.words.set([Number(shown & 0xffff_ffffn), Number(shown >> 32n)], at + 2 * index);
+    }
     this.words[at + 4] = lock === null ? lockType.none : lockType[lock.type];
     this.words[at + 5] = lock?.pid ?? 0;
   }

@@ -110,9 +110,8 @@ export class Request {
     return this.#lastHex.text;
   }
 
-  /** What passes 2^53-1 becomes that. */
-  u64Clamped(offset: number): number {
-    return this.u32(offset + 4) > highSafeMax ? Number.MAX_SAFE_INTEGER : this.u64(offset);
+  bigint(offset: number): bigint {
+    return (BigInt(this.u32(offset + 4)) << 32n) | BigInt(this.u32(offset));
   }
 
   /** A file offset or size: FILE_TOO_LARGE past 2^53-1. */

@@ -5,7 +5,7 @@
  * Invariant: a program that waits for a lock ends its wait with any signal, as fcntl(2) has it; the
  * kernel starts the call again where SA_RESTART says so.
  */
-import { CfsError, lockEndMax } from "@cfs/core";
+import { CfsError, lockEndMax, posixLockEndMax } from "@cfs/core";
 import type { LockRange } from "@cfs/vfs";
 import { Wait, type Context, type Operation, type ReplyWith } from "../context.ts";
 import { lockIsWhole, lockType, opcode } from "../protocol.ts";
@@ -14,14 +14,13 @@ import { replyEmpty } from "./namespace.ts";
 
 const lockInBytes = 48;
 
-/** Ends beyond 2^53 are the end of the file. */
 function rangeOf(request: Request): LockRange {
-  const type = request.u32(32);
+  const [type, end] = [request.u32(32), request.bigint(24)];
   return {
     kind: (request.u32(40) & lockIsWhole) === 0 ? "range" : "whole",
     type: type === lockType.write ? "write" : "read",
-    begin: Math.min(request.u64Clamped(16), lockEndMax),
-    end: Math.min(request.u64Clamped(24), lockEndMax),
+    begin: request.bigint(16),
+    end: end >= posixLockEndMax ? lockEndMax : end,
     owner: request.hex64(8),
     pid: request.u32(36),
   };

@@ -3,7 +3,7 @@
  * what, so that it can release the locks of a client, and can refuse the writes of a client that
  * has lost one.
  */
-import { lockEndMax, overlaps, Serial, withRange } from "@cfs/core";
+import { lockEndMax, overlaps, posixLockEndMax, Serial, withRange } from "@cfs/core";
 import type { LockedRange, Logger } from "@cfs/core";
 import type { ByteLock, OwnerLocks } from "../shares/file-tree.ts";
 import type { Share } from "../shares/share.ts";
@@ -23,13 +23,13 @@ interface Holder {
   ranges: LockedRange[];
 }
 
-export const wholeFile: ByteLock = { type: "read", begin: 0, end: lockEndMax };
+export const wholeFile: ByteLock = { type: "read", begin: 0n, end: lockEndMax };
 const rangesMax = 4096;
 
-/** A length of 0 reaches to the end. Locks beyond the largest file share its last byte. */
-export function lockOf(isWrite: boolean, offset: number, length: number): ByteLock {
-  const end = length === 0 ? lockEndMax : Math.min(offset + (length - 1), lockEndMax);
-  return { type: isWrite ? "write" : "read", begin: Math.min(offset, lockEndMax), end };
+/** A length of 0 reaches to the end, and so does one that passes it. */
+export function lockOf(isWrite: boolean, begin: bigint, length: bigint): ByteLock {
+  const end = length === 0n || begin + length > lockEndMax ? lockEndMax : begin + length - 1n;
+  return { type: isWrite ? "write" : "read", begin, end };
 }
 
 export function keyOf({ share, id, client, name }: LockOwner): string {
@@ -81,6 +81,8 @@ export class LockRegistry {
     return this.#with(owner, async (holder) => {
       if (holder.ranges.length >= rangesMax) throw this.#tooMany(owner, `${rangesMax} ranges of one process in one file`);
       await this.grace.remember(owner.client);
+      const beyond = this.#conflictBeyondPosix(holder, lock);
+      if (beyond !== null) return beyond;
       if (!(await holder.locks.set(lock))) return (await this.#conflict(holder, lock)) ?? { ...lock, pid: 0 };
       holder.ranges = withRange(holder.ranges, lock, { ...lock, pid });
       return null;
@@ -94,9 +96,20 @@ export class LockRegistry {
 
   async #conflict(holder: Holder, lock: ByteLock): Promise<LockedRange | null> {
     const found = await holder.locks.conflict(lock);
-    if (found === null) return null;
+    if (found === null) return this.#conflictBeyondPosix(holder, lock);
     const others = [...(this.#byFile.get(holder.owner.id) ?? [])].filter((other) => other !== holder);
     return { ...found, pid: others.flatMap(({ ranges }) => ranges).find((range) => overlaps(range, found))?.pid ?? 0 };
+  }
+
+  /** The kernel has no locks from byte 2^63 on, so a directory cannot decide those. */
+  #conflictBeyondPosix(holder: Holder, lock: ByteLock): LockedRange | null {
+    if (lock.end <= posixLockEndMax) return null;
+    for (const other of this.#byFile.get(holder.owner.id) ?? []) {
+      if (other === holder || other.owner.share.tree !== holder.owner.share.tree || other.locks.isLost === true) continue;
+      const found = other.ranges.find((one) => one.end > posixLockEndMax && overlaps(one, lock) && [one.type, lock.type].includes("write"));
+      if (found !== undefined) return found;
+    }
+    return null;
   }
 
   unlock(owner: LockOwner, lock: ByteLock): Promise<void> {

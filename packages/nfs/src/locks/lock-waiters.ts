@@ -115,8 +115,8 @@ export class LockWaiters {
     let { begin } = lock;
     for (const kept of before.filter((range) => overlaps(range, lock))) {
       await this.#locks.lock(owner, kept, false, kept.pid);
-      if (begin < kept.begin) await this.#locks.unlock(owner, { ...lock, begin, end: kept.begin - 1 });
-      begin = kept.end + 1;
+      if (begin < kept.begin) await this.#locks.unlock(owner, { ...lock, begin, end: kept.begin - 1n });
+      begin = kept.end + 1n;
     }
     if (begin <= lock.end) await this.#locks.unlock(owner, { ...lock, begin });
   }

@@ -77,7 +77,7 @@ function readRequest({ shares }: NlmParts, call: Call, isWrite: boolean): NlmReq
   const { args, peer } = call;
   const { rest } = args;
   const [host, handle, , pid] = [args.string(hostBytesMax), args.string(objectBytesMax), args.string(objectBytesMax), args.u32()];
-  const range = lockOf(isWrite, args.u64(), args.u64());
+  const range = lockOf(isWrite, args.bigint(), args.bigint());
   const owner = { ...shares.locate(handle, call), client: nlmClientKey(peer, host), name: String(pid) };
   return { peer, handle, owner, lock: range, pid, encoded: rest.toString("latin1", 0, rest.length - args.rest.length) };
 }
@@ -91,7 +91,7 @@ async function test(parts: NlmParts, call: Call): Promise<NlmStatus> {
     .bool(held.type === "write")
     .u32(held.pid)
     .string("");
-  call.reply.u64(held.begin).u64(held.end === lockEndMax ? 0 : held.end - held.begin + 1);
+  call.reply.bigint(held.begin).bigint(held.end === lockEndMax ? 0n : held.end - held.begin + 1n);
   return "DENIED";
 }
 

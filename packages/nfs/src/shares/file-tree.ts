@@ -37,8 +37,8 @@ export interface Listed {
 /** Both ends count. `lockEndMax` is the end of any file. */
 export interface ByteLock {
   readonly type: "read" | "write";
-  readonly begin: number;
-  readonly end: number;
+  readonly begin: bigint;
+  readonly end: bigint;
 }
 
 /** The locks of one owner on one file. They also exclude programs that do not use NFS. */

@@ -83,7 +83,7 @@ export class ClusterKv implements OrderedKv {
     });
     try {
       const owner = this.#writer.toString("hex", 0, 8);
-      await files.vfs.lock(file.handle, { kind: "whole", type: "write", begin: 0, end: lockEndMax, owner, pid: 0 }, true, wait);
+      await files.vfs.lock(file.handle, { kind: "whole", type: "write", begin: 0n, end: lockEndMax, owner, pid: 0 }, true, wait);
     } catch (reason) {
       throw CfsError.from(reason).code === "INTERRUPTED" ? this.#taken() : reason;
     } finally {

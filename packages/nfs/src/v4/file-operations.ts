@@ -180,11 +180,11 @@ function readIsWrite(args: XdrReader): boolean {
 function readRange(args: XdrReader, isWrite: boolean): ByteLock {
   const [offset, length] = [args.bigint(), args.bigint()];
   if (length === 0n || (length !== toTheEnd && offset + length > toTheEnd)) throw refusal("INVAL");
-  return lockOf(isWrite, Number(offset), Number(length));
+  return lockOf(isWrite, offset, length);
 }
 
 function denied(reply: XdrWriter, { type, begin, end }: ByteLock): Status {
-  reply.u64(begin).bigint(end === lockEndMax ? toTheEnd : BigInt(end - begin + 1));
+  reply.bigint(begin).bigint(end === lockEndMax ? toTheEnd : end - begin + 1n);
   reply
     .u32(type === "write" ? 2 : 1)
     .u64(0)

@@ -52,7 +52,7 @@ function ownLock({ owner, ...lock }: FileLock): LockRequest {
 }
 
 function wholeFile({ ino, kind }: LockedFile, action: LockAction, owner = nobody): LockMessage {
-  return { ino, kind, action, owner, type: "write", begin: 0, end: lockEndMax, pid: 0 };
+  return { ino, kind, action, owner, type: "write", begin: 0n, end: lockEndMax, pid: 0 };
 }
 
 export class MountLocks {

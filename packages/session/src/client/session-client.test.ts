@@ -222,7 +222,7 @@ test("a write that grows while the connection breaks is sent once, as a whole", 
 test("a wait for a lock ends when its interruption is lost with the connection", async () => {
   const { transport, clock, client, listener } = await connected();
   const wait = { isInterrupted: false, onInterrupt: null as (() => void) | null };
-  const lock = { ino: 65_537 as InodeNumber, kind: "whole", type: "write", begin: 0, end: 9, owner: "1".repeat(16), pid: 1 } as const;
+  const lock = { ino: 65_537 as InodeNumber, kind: "whole", type: "write", begin: 0n, end: 9n, owner: "1".repeat(16), pid: 1 } as const;
   let code = "";
   client.lock(lock, true, wait).catch((reason: unknown) => (code = CfsError.from(reason).code));
   wait.isInterrupted = true;

@@ -3,6 +3,7 @@ import type { FileLock, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLeas
 import type { Inode, NamedDirent } from "@cfs/namespace";
 import { decodeAllotment } from "../format/allotment-format.ts";
 import type { Allotment } from "../format/allotment-format.ts";
+import { testNumberCount, testOfNumbers } from "../format/lease-format.ts";
 import { decodePlan } from "../format/plan-format.ts";
 import type { PlanPiece } from "../format/plan-format.ts";
 import {
@@ -49,8 +50,8 @@ export abstract class SessionQueries {
 
   async testLock(lock: FileLock): Promise<FileLock | null> {
     const { body } = await this.ask({ kind: "lock", lock: { ...lock, action: "test" } });
-    const [isHeld, isWrite, begin, end, pid] = decodeNumbersReply(body, 5) as [number, number, number, number, number];
-    return isHeld === 0 ? null : { ...lock, type: isWrite === 1 ? "write" : "read", begin, end, pid };
+    const held = testOfNumbers(decodeNumbersReply(body, testNumberCount));
+    return held && { ...lock, ...held };
   }
 
   async takeGrant(shard: number): Promise<{ readonly begin: number; readonly end: number }> {

@@ -4,13 +4,16 @@
  *     lease   | slot u16 | bits u8 | count of the inode v, only with bit 2 | number v |
  *     leases  | count v | lease … |
  *     details | is ahead u8 | leases |
- *     lock    | action u8 | kind u8 | ino v | type u8: 1 read, 2 write | begin v | end v | owner u64 as 16 hex digits | pid v |
+ *     lock    | action u8 | kind u8 | ino v | type u8: 1 read, 2 write | begin | end | owner u64 as 16 hex digits | pid v |
  *     file    | kind u8 | ino v |
  *
  * Bits 0 and 1 are the mode: 0 none, 1 read, 2 write. Bit 3 marks an urgent request. Bits 4 and 5
  * are the kind of a recall: 1 split, 2 unused. Sessions of version 12 use the mode only.
+ *
+ * With bit 7 of the action, begin and end are two varints each: the high 32 bits, and the low ones.
+ * Version 12 sends one varint for each, and 2^53 - 1 is its end of any file.
  */
-import { CfsError, isSlotKey, shardKeyCount, slotOfKey } from "@cfs/core";
+import { CfsError, isSlotKey, lockEndMax, shardKeyCount, slotOfKey } from "@cfs/core";
 import type {
   ByteReader,
   ByteWriter,
@@ -32,6 +35,8 @@ export type LockAction = "test" | "try" | "wait" | "unlock" | "delegate" | "give
 
 export interface LockMessage extends FileLock {
   readonly action: LockAction;
+  /** It came in the form of version 12, and so must the answer to a test. */
+  readonly isNarrow?: true;
 }
 
 export type LockedFile = Pick<FileLock, "ino" | "kind">;
@@ -45,6 +50,8 @@ const recallKindShift = 4;
 /** All slots, and more inodes than a mount keeps leases on. */
 const leasesMax = 2 * shardKeyCount;
 const actions: readonly LockAction[] = ["test", "try", "wait", "unlock", "delegate", "giveBack"];
+const wideFlag = 0x80;
+const narrowEndMax = BigInt(Number.MAX_SAFE_INTEGER);
 const kinds = ["range", "whole"] as const;
 const types = ["read", "write"] as const;
 
@@ -106,8 +113,13 @@ export function readInodes(reader: ByteReader): InodeNumber[] {
 }
 
 export function writeLock(writer: ByteWriter, lock: LockMessage): ByteWriter {
-  writer.u8(actions.indexOf(lock.action)).u8(kinds.indexOf(lock.kind)).varint(lock.ino).u8(types.indexOf(lock.type));
-  return writer.varint(lock.begin).varint(lock.end).latin1(lock.owner).varint(lock.pid);
+  writer
+    .u8(actions.indexOf(lock.action) | wideFlag)
+    .u8(kinds.indexOf(lock.kind))
+    .varint(lock.ino)
+    .u8(types.indexOf(lock.type));
+  for (const half of [lock.begin, lock.end].flatMap(halvesOf)) writer.varint(half);
+  return writer.latin1(lock.owner).varint(lock.pid);
 }
 
 export function writeLockedFile(writer: ByteWriter, { kind, ino }: LockedFile): ByteWriter {
@@ -124,18 +136,47 @@ export function writeLocks(writer: ByteWriter, locks: readonly LockMessage[]): B
   return writer;
 }
 
+function halvesOf(offset: bigint): number[] {
+  return [Number(offset >> 32n), Number(offset & 0xffff_ffffn)];
+}
+
+function offsetOf(high: number, low: number): bigint {
+  if (Math.max(high, low) > 0xffff_ffff) throw new CfsError("CORRUPT", "session message with a lock beyond 64 bits");
+  return (BigInt(high) << 32n) | BigInt(low);
+}
+
+type TestedLock = Pick<FileLock, "type" | "begin" | "end" | "pid">;
+
+/** The answer to a test: is a lock in the way, is it a write lock, begin, end, pid. */
+export function numbersOfTest(held: TestedLock | null, isNarrow: boolean): number[] {
+  const { type, begin, end, pid } = held ?? { type: "read", begin: 0n, end: 0n, pid: 0 };
+  const offsets = [begin, end].flatMap(isNarrow ? (offset) => [Number(offset < narrowEndMax ? offset : narrowEndMax)] : halvesOf);
+  return [held === null ? 0 : 1, types.indexOf(type), ...offsets, pid];
+}
+
+export const testNumberCount = 7;
+
+export function testOfNumbers(numbers: readonly number[]): TestedLock | null {
+  const [isHeld, type = 0, beginHigh = 0, beginLow = 0, endHigh = 0, endLow = 0, pid = 0] = numbers;
+  if (isHeld === 0) return null;
+  return { type: pick(types, type, "lock type"), begin: offsetOf(beginHigh, beginLow), end: offsetOf(endHigh, endLow), pid };
+}
+
 export function readLock(reader: ByteReader): LockMessage {
+  const bits = reader.u8();
+  const isNarrow = (bits & wideFlag) === 0;
+  const readOffset = (): bigint => (isNarrow ? BigInt(reader.varint()) : offsetOf(reader.varint(), reader.varint()));
   const lock = {
-    action: pick(actions, reader.u8(), "lock action"),
+    action: pick(actions, bits & ~wideFlag, "lock action"),
     kind: pick(kinds, reader.u8(), "lock kind"),
     ino: reader.varint() as InodeNumber,
     type: pick(types, reader.u8(), "lock type"),
-    begin: reader.varint(),
-    end: reader.varint(),
+    begin: readOffset(),
+    end: readOffset(),
     owner: reader.latin1(),
     pid: reader.varint(),
   };
   if (lock.begin > lock.end || !/^[0-9a-f]{16}$/.test(lock.owner))
     throw new CfsError("CORRUPT", "session message with a lock that makes no sense");
-  return lock;
+  return isNarrow ? { ...lock, end: lock.end === narrowEndMax ? lockEndMax : lock.end, isNarrow } : lock;
 }

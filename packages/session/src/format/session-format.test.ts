@@ -26,12 +26,12 @@ const lock = fc
     kind: fc.constantFrom("range" as const, "whole" as const),
     ino,
     type: fc.constantFrom("read" as const, "write" as const),
-    begin: count,
-    end: count,
+    begin: fc.bigInt(0n, 2n ** 64n - 1n),
+    end: fc.bigInt(0n, 2n ** 64n - 1n),
     owner: fc.constant("0123456789abcdef"),
     pid: count,
   })
-  .map((drawn) => ({ ...drawn, end: Math.max(drawn.begin, drawn.end) }));
+  .map((drawn) => ({ ...drawn, end: drawn.begin > drawn.end ? drawn.begin : drawn.end }));
 const request: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("lease" as const), leases: fc.array(lease) }),
   fc.record({ kind: fc.constant("lock" as const), lock }),

@@ -187,7 +187,7 @@ export class LockTable {
     const [ranges, added] = [file.owned.get(key)?.ranges ?? [], { begin, end, type, pid }];
     const last = ranges.at(-1);
     // A claim names its ranges in order. Sorting them again for each one would stall the server.
-    if (last !== undefined && last.end + 1 < begin) ranges.push(added);
+    if (last !== undefined && last.end + 1n < begin) ranges.push(added);
     else file.owned.set(key, { owner, ranges: withRange(ranges, added, added) });
   }
 

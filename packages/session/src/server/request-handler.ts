@@ -5,6 +5,7 @@
 import { assert, CfsError, isLeaseToWrite, pause, unreachable } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
 import { listDirectory, nameCookie, promisedBytes, seek } from "@cfs/namespace";
+import { numbersOfTest } from "../format/lease-format.ts";
 import { encodePlan } from "../format/plan-format.ts";
 import {
   encodeDirectoryReply,
@@ -309,7 +310,7 @@ export class RequestHandler {
       // The session may have ended meanwhile, and then nobody would free its lock.
       if (isOver) return sendError(send, new CfsError("INTERRUPTED", "nobody waits for the lock any more"));
       if (lock.action === "unlock") sharing.locks.unlock(request);
-      else if (lock.action === "test") return this.#testLock(request, send);
+      else if (lock.action === "test") return this.#testLock(request, lock.isNarrow === true, send);
       else if (!sharing.locks.tryLock(request))
         return sendError(send, new CfsError("AGAIN", `inode ${lock.ino} is locked by somebody else`));
       done();
@@ -317,13 +318,11 @@ export class RequestHandler {
     return () => void (isOver = true);
   }
 
-  /**
-   * Numbers: is there one, is it a write lock, begin, end, pid (0 for a process of another mount).
-   */
-  #testLock(request: LockRequest, send: SendReply): void {
+  /** The pid is 0 for a process of another mount. */
+  #testLock(request: LockRequest, isNarrow: boolean, send: SendReply): void {
     const held = this.#parts.sharing.locks.conflict(request);
     const pid = held?.owner.session === request.owner.session ? held.pid : 0;
-    sendNumbers(send, held === null ? [0, 0, 0, 0, 0] : [1, held.type === "write" ? 1 : 0, held.begin, held.end, pid]);
+    sendNumbers(send, numbersOfTest(held && { ...held, pid }, isNarrow));
   }
 
   /** Empty if it is not found. */

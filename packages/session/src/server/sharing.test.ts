@@ -28,7 +28,7 @@ test("who gave up waiting for clients from before a restart gets no lease when t
 
 test("a mount whose leases ended while it was connected keeps its locks, and waits on for others", () => {
   const sharing = new Sharing();
-  const lock = { action: "wait", kind: "whole", type: "write", begin: 0, end: 9, owner: "1".repeat(16), pid: 1 } as const;
+  const lock = { action: "wait", kind: "whole", type: "write", begin: 0n, end: 9n, owner: "1".repeat(16), pid: 1 } as const;
   const [own, foreign] = [65_537, 65_538] as [InodeNumber, InodeNumber];
   const given: string[] = [];
   sharing.lock(ada, { ...lock, ino: own }, () => given.push("own"));
@@ -68,7 +68,7 @@ test("a mount gets an answer for a slot that it has, although another mount has 
 
 test("a deadlock of locks that waited for a claim fails one of them, and all other requests go on", () => {
   const sharing = new Sharing();
-  const lock = { action: "wait", kind: "range", type: "write", begin: 0, end: 9, pid: 1 } as const;
+  const lock = { action: "wait", kind: "range", type: "write", begin: 0n, end: 9n, pid: 1 } as const;
   const answers: string[] = [];
   const ask = (owner: string, ino: number): unknown =>
     sharing.lock(ada, { ...lock, owner, ino: ino as InodeNumber }, (error) => answers.push(error?.code ?? "held"));
@@ -78,11 +78,11 @@ test("a deadlock of locks that waited for a claim fails one of them, and all oth
   expect(answers).toEqual(["held", "held", "DEADLOCK", "held"]);
 });
 
-const range = { action: "try", kind: "range", ino: 65_537 as InodeNumber, type: "write", begin: 0, end: 9, owner: "1", pid: 1 } as const;
+const range = { action: "try", kind: "range", ino: 65_537 as InodeNumber, type: "write", begin: 0n, end: 9n, owner: "1", pid: 1 } as const;
 
 test("a mount that comes back keeps its second lock on a file, although another mount waits for it", () => {
   const sharing = new Sharing();
-  const locks = [range, { ...range, begin: 20, end: 29 }] as const;
+  const locks = [range, { ...range, begin: 20n, end: 29n }] as const;
   const given: string[] = [];
   for (const lock of locks) sharing.lock(ada, lock, nothing);
   sharing.lock(bob, locks[1], () => given.push("bob"));
@@ -101,7 +101,7 @@ test("a claim keeps a lock that was granted by a change from write to read whose
 
 test("the list of waits names who has the lease, the lock or the delegation", () => {
   const sharing = new Sharing();
-  const lock = { action: "wait", kind: "whole", type: "write", begin: 0, end: 9, owner: "1".repeat(16), pid: 1 } as const;
+  const lock = { action: "wait", kind: "whole", type: "write", begin: 0n, end: 9n, owner: "1".repeat(16), pid: 1 } as const;
   const [locked, delegated] = [65_537, 65_538] as [InodeNumber, InodeNumber];
   sharing.take(bob, wanted, nothing);
   sharing.lock(bob, { ...lock, ino: locked }, nothing);

@@ -156,10 +156,10 @@ const leases: Readonly<Record<string, Case>> = {
   "a lock keeps others out until it is given back": async (mount) => {
     const [one, other] = [await mount(), await mount()];
     const ino = await one.make("file");
-    const lock = { kind: "range", ino, type: "write", begin: 5, end: 9, owner: "1".repeat(16), pid: 7 } as const;
+    const lock = { kind: "range", ino, type: "write", begin: 5n, end: 9n, owner: "1".repeat(16), pid: 7 } as const;
     await one.remote.lock(lock, false);
     await expect(other.remote.lock(lock, false)).rejects.toMatchObject({ code: "AGAIN" });
-    expect(await other.remote.testLock({ ...lock, begin: 0 })).toMatchObject({ type: "write", begin: 5, end: 9 });
+    expect(await other.remote.testLock({ ...lock, begin: 0n })).toMatchObject({ type: "write", begin: 5n, end: 9n });
     const waiting = other.remote.lock(lock, true);
     await one.remote.unlock(lock);
     await waiting;
@@ -169,7 +169,7 @@ const leases: Readonly<Record<string, Case>> = {
   "who gives up waiting for a lock does not get it later": async (mount) => {
     const [one, other] = [await mount(), await mount()];
     const ino = await one.make("file");
-    const lock = { kind: "whole", ino, type: "write", begin: 0, end: lockEndMax, owner: "1".repeat(16), pid: 7 } as const;
+    const lock = { kind: "whole", ino, type: "write", begin: 0n, end: lockEndMax, owner: "1".repeat(16), pid: 7 } as const;
     await one.remote.lock(lock, false);
     const wait: VfsWait = { isInterrupted: false, onInterrupt: null };
     const waiting = other.remote.lock(lock, true, wait).catch((reason: unknown) => reason);

@@ -7,7 +7,7 @@ import { MemoryServer } from "../memory-server.ts";
 import { ada, Mounted, newDirectory, newFile, turn } from "./fixture.ts";
 
 function lockOf(owner: string, kind: LockRange["kind"], type: LockRange["type"] = "write"): LockRange {
-  return { owner: owner.repeat(16), kind, type, begin: 0, end: lockEndMax, pid: 1 };
+  return { owner: owner.repeat(16), kind, type, begin: 0n, end: lockEndMax, pid: 1 };
 }
 
 async function openTwice(): Promise<{ at: Mounted; one: number; other: number }> {
@@ -72,7 +72,7 @@ test("a create that comes second does not open a file that the kernel has not ch
 test("a lock that waits for the claims of others does not go to a session that has ended", () => {
   const server = new MemoryServer();
   const [late, dead] = [server.newSession(), server.newSession()];
-  const lock = { action: "try", ino: rootInode, kind: "whole", type: "write", begin: 0, end: 9, owner: "1", pid: 1 } as const;
+  const lock = { action: "try", ino: rootInode, kind: "whole", type: "write", begin: 0n, end: 9n, owner: "1", pid: 1 } as const;
   server.sharing.expect([late]);
   server.handler.answer({ kind: "lock", lock }, dead, () => undefined)?.();
   server.sharing.drop(dead);

@@ -90,7 +90,7 @@ export class FileLocks {
     const lock = { ...range, ino };
     const known = this.#owners.get(ino)?.some(({ owner }) => isSame(owner, lock)) ?? false;
     if (!known) return undefined;
-    if (range.begin === 0 && range.end === lockEndMax) return this.#end(ino, ({ owner }) => isSame(owner, lock));
+    if (range.begin === 0n && range.end === lockEndMax) return this.#end(ino, ({ owner }) => isSame(owner, lock));
     return this.#remote.unlock(lock);
   }
 
@@ -114,7 +114,7 @@ export class FileLocks {
     const rest = owners.filter((one) => !isOver(one));
     if (rest.length === 0) this.#owners.delete(ino);
     else this.#owners.set(ino, rest);
-    return Promise.all(over.map(({ owner }) => this.#remote.unlock({ ...owner, type: "read", begin: 0, end: lockEndMax, pid: 0 }))).then(
+    return Promise.all(over.map(({ owner }) => this.#remote.unlock({ ...owner, type: "read", begin: 0n, end: lockEndMax, pid: 0 }))).then(
       () => undefined,
     );
   }

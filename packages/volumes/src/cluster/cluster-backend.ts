@@ -200,11 +200,11 @@ export class ClusterBackend implements Backend {
   }
 
   async #unlock(owner: string): Promise<void> {
-    await this.#vfs.unlock(this.#locks.handle, { kind: "range", type: "read", begin: 0, end: lockEndMax, owner, pid: 0 });
+    await this.#vfs.unlock(this.#locks.handle, { kind: "range", type: "read", begin: 0n, end: lockEndMax, owner, pid: 0 });
   }
 }
 
 function lockOf(key: string, type: LockRange["type"], owner: string): LockRange {
-  const byte = hash("sha256", key, "buffer").readUIntBE(0, 6);
+  const byte = BigInt(hash("sha256", key, "buffer").readUIntBE(0, 6));
   return { kind: "range", type, begin: byte, end: byte, owner, pid: 0 };
 }

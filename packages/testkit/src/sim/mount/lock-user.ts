@@ -62,9 +62,9 @@ export class LockUser {
     const { random } = this.#parts;
     const type = random.chance(0.7) ? "write" : "read";
     const common = { type, owner: this.#owner, pid: 1 } as const;
-    if (random.chance(0.6)) return { ...common, kind: "whole", begin: 0, end: lockEndMax };
+    if (random.chance(0.6)) return { ...common, kind: "whole", begin: 0n, end: lockEndMax };
     const begin = random.below(10);
-    return { ...common, kind: "range", begin, end: begin + random.below(10) };
+    return { ...common, kind: "range", begin: BigInt(begin), end: BigInt(begin + random.below(10)) };
   }
 
   async #lock(ino: InodeNumber, range: LockRange): Promise<void> {
@@ -80,7 +80,7 @@ export class LockUser {
     const suspensions = watch.suspensionsOf(session.clientId);
     await vfs.lock(handle, range, true);
     const seen = { clientId: session.clientId, ino, range, suspensions };
-    sim.note(node.process.id, "has a lock", ino, range.kind, range.type, range.begin, range.end);
+    sim.note(node.process.id, "has a lock", ino, range.kind, range.type, Number(range.begin), Number(range.end));
     watch.enter(seen);
     await this.#pause(keptMeanUs);
     if (watch.hasRival(seen) && (await this.#mayChange(handle))) watch.trusted(seen);

@@ -302,7 +302,7 @@ describe("a mount that is killed", () => {
 });
 
 describe.each([1, 3])("the locks of a silent mount, with %i servers", (serverCount) => {
-  const lockOf = (kind: "whole" | "range", type: "read" | "write", begin = 0, end = lockEndMax): LockRange => {
+  const lockOf = (kind: "whole" | "range", type: "read" | "write", begin = 0n, end = lockEndMax): LockRange => {
     return { kind, type, begin, end, owner: "0".repeat(16), pid: 1 };
   };
 
@@ -334,7 +334,7 @@ describe.each([1, 3])("the locks of a silent mount, with %i servers", (serverCou
 
   test.each(["never", "before", "after"] as const)("only the one that another mount has had is lost (restart: %s)", async (restart) => {
     expect(await afterOutage(lockOf("whole", "write"), lockOf("whole", "read"), restart)).toEqual([false, true]);
-    expect(await afterOutage(lockOf("range", "read", 0, 9), lockOf("range", "write", 9, 9), restart)).toEqual([false, true]);
+    expect(await afterOutage(lockOf("range", "read", 0n, 9n), lockOf("range", "write", 9n, 9n), restart)).toEqual([false, true]);
   });
 
   /** The far mount has appended under a lock, and released that, all without its network. */
@@ -376,7 +376,7 @@ describe.each([1, 3])("the locks of a silent mount, with %i servers", (serverCou
 
   test("stay if the lock of the other mount does not exclude them", async () => {
     expect(await afterOutage(lockOf("whole", "read"), lockOf("whole", "read"), "never")).toEqual([true, true]);
-    expect(await afterOutage(lockOf("range", "write", 0, 9), lockOf("range", "write", 10, 19), "after")).toEqual([true, true]);
+    expect(await afterOutage(lockOf("range", "write", 0n, 9n), lockOf("range", "write", 10n, 19n), "after")).toEqual([true, true]);
   });
 });
 
