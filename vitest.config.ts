@@ -19,7 +19,7 @@ const firstSystemTests = [
   "test/tier/read-only.test.ts",
 ];
 const part = process.env["CFS_SYSTEM_TESTS"];
-const setupFiles = ["scripts/fixed-seeds.ts"];
+const setupFiles = ["scripts/fixed-seeds.ts", "scripts/child-limits.ts"];
 const conditions = ["cfs-source"];
 /** The default of one second is too short for a loaded machine. */
 const expect = { poll: { timeout: 20_000 } };
