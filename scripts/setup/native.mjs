@@ -1,4 +1,7 @@
-/** The native addon: built when a Rust source, a manifest or the compiler has changed. */
+/**
+ * The native addon: built when a Rust source, a manifest, the compiler or a library has changed.
+ */
+import { spawnSync } from "node:child_process";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
 import { contentStamp, filesBelow, isStamped, pinnedNode, probe, root, run, say, writeStamp } from "./step.mjs";
@@ -9,7 +12,12 @@ export async function buildNative() {
     [...sources, join(root, "scripts", "build-native.ts")],
     `${probe("rustc", ["--version"]) ?? ""} ${process.arch}`,
   );
-  if (isStamped("native", stamp) && existsSync(join(root, "native", "cfs.node"))) return;
+  const addon = join(root, "native", "cfs.node");
+  // An upgrade of the distribution can take away the version of a library that it is linked with.
+  const lacksLibrary = existsSync(addon) && (spawnSync("ldd", [addon], { encoding: "utf8" }).stdout ?? "").includes("not found");
+  if (isStamped("native", stamp) && existsSync(addon) && !lacksLibrary) return;
+  if (lacksLibrary)
+    await run("cargo", ["clean", "--release", "--package", "cfs-addon", "--manifest-path", join(root, "native", "Cargo.toml")], {});
   say("building the native addon (release mode; the first time takes a few minutes)");
   await run(pinnedNode, [join(root, "scripts", "build-native.ts")], { cure: "The compiler's messages above say what is wrong." });
   writeStamp("native", stamp);

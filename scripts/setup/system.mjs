@@ -38,13 +38,15 @@ function hasLibrary(file) {
 
 /** `for: "run"` is needed to build and mount; `for: "test"` only by the system tests. */
 const needs = [
-  { apt: "gcc", for: "run", found: () => onPath("cc") || onPath("gcc") },
-  { apt: "libc6-dev", for: "run", found: () => existsSync("/usr/include/stdio.h") },
-  { apt: "make", for: "run", found: () => onPath("make") },
-  { apt: "librocksdb-dev", for: "run", found: () => hasLibrary("librocksdb.so") },
-  { apt: "libisal-dev", for: "run", found: () => hasLibrary("libisal.so") },
-  { apt: "libfabric-dev", for: "run", found: () => hasLibrary("libfabric.so") },
-  { apt: "fuse3", for: "run", found: () => onPath("fusermount3") },
+  { apt: "gcc", dnf: "gcc", for: "run", found: () => onPath("cc") || onPath("gcc") },
+  { apt: "libc6-dev", dnf: "glibc-devel", for: "run", found: () => existsSync("/usr/include/stdio.h") },
+  { apt: "make", dnf: "make", for: "run", found: () => onPath("make") },
+  { apt: "librocksdb-dev", dnf: "rocksdb-devel", for: "run", found: () => hasLibrary("librocksdb.so") },
+  { apt: "libisal-dev", dnf: "isa-l-devel", for: "run", found: () => hasLibrary("libisal.so") },
+  { apt: "libfabric-dev", dnf: "libfabric-devel", for: "run", found: () => hasLibrary("libfabric.so") },
+  // The pinned Node is linked with it.
+  { apt: "libatomic1", dnf: "libatomic", for: "run", found: () => hasLibrary("libatomic.so.1") },
+  { apt: "fuse3", dnf: "fuse3", for: "run", found: () => onPath("fusermount3") },
   { apt: "attr", for: "test", found: () => onPath("setfattr") },
   { apt: "acl", for: "test", found: () => onPath("setfacl") },
   { apt: "git", for: "test", found: () => onPath("git") },
@@ -148,7 +150,11 @@ async function install(packages) {
 /** `level` is "run" or "test". */
 export async function checkSystem(level) {
   checkPlatform();
-  const missing = needs.filter((need) => (level === "test" || need.for === "run") && !need.found()).map((need) => need.apt);
+  const unmet = needs.filter((need) => (level === "test" || need.for === "run") && !need.found());
+  const missing = unmet.map((need) => need.apt);
+  const forDnf = unmet.flatMap((need) => need.dnf ?? []).join(" ");
+  if (forDnf !== "" && !onPath("apt-get") && onPath("dnf"))
+    throw new SetupProblem(`system packages are missing: ${forDnf}`, `Run: sudo dnf install ${forDnf} (RHEL has some of them in EPEL)`);
   if (missing.length > 0) {
     if (!onPath("apt-get"))
       throw new SetupProblem(
