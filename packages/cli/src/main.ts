@@ -6,13 +6,14 @@
  */
 import { performance } from "node:perf_hooks";
 import type { WriteStream } from "node:tty";
+import "./no-debugger.ts";
 import type { Terminal } from "./output/output.ts";
 import type { runCli } from "./program.ts";
 import { setupFailure } from "./setup-failure.ts";
 
 await import("./resolve-hook.ts");
 // The workers of mounts and pools get these arguments.
-process.execArgv.push("--import", import.meta.resolve("./resolve-hook.ts"));
+for (const file of ["./no-debugger.ts", "./resolve-hook.ts"]) process.execArgv.push("--import", import.meta.resolve(file));
 
 function terminal(stream: WriteStream, write = (text: string): void => void stream.write(text)): Terminal {
   stream.on("error", (reason: NodeJS.ErrnoException) => {
