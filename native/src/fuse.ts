@@ -47,7 +47,7 @@ export interface FuseMountOptions {
   /** Who owns the mount. Default: this process's. */
   readonly uid?: number;
   readonly gid?: number;
-  /** The longest READ in bytes; 0 (default) lets the negotiated maximum rule. */
+  /** The longest READ in bytes; 0 lets the negotiated maximum rule. Default: 1 MiB in effect. */
   readonly maxReadBytes?: number;
   readonly method?: FuseMountMethod;
 }
@@ -125,6 +125,17 @@ function addon(): FuseAddon {
   return loaded;
 }
 
+/** The session negotiates a count of pages, which is more than 1 MiB where pages are larger. */
+const maxReadBytesDefault = process.arch === "x64" ? 0 : 1 << 20;
+
+/** fusermount3 does not name these causes. */
+function helperHint(message: string): { readonly next?: string } {
+  if (!message.includes("fusermount3")) return {};
+  if (message.includes("nosymfollow")) return { next: "mount without nosymfollow, or as root; fusermount3 knows it from 3.17 on" };
+  if (!message.includes("mount failed: Permission denied")) return {};
+  return { next: "AppArmor may forbid this place: mount below your home, /mnt, /media or /tmp, or see /etc/apparmor.d/fusermount3" };
+}
+
 /** Mounts and gives the descriptor, which the caller owns. Runs off the event loop. */
 export async function fuseMount(options: FuseMountOptions): Promise<number> {
   const root = process.geteuid?.() === 0;
@@ -141,10 +152,10 @@ export async function fuseMount(options: FuseMountOptions): Promise<number> {
     rootMode: options.rootMode ?? 0o040755,
     uid: options.uid ?? process.geteuid?.() ?? 0,
     gid: options.gid ?? process.getegid?.() ?? 0,
-    maxReadBytes: options.maxReadBytes ?? 0,
+    maxReadBytes: options.maxReadBytes ?? maxReadBytesDefault,
     method: options.method ?? "automatic",
   });
-  if (errno !== 0) throw CfsError.fromErrno(errno, message, { details: { errno, mountpoint: options.mountpoint } });
+  if (errno !== 0) throw CfsError.fromErrno(errno, message, { details: { errno, mountpoint: options.mountpoint, ...helperHint(message) } });
   return fd;
 }
 

@@ -61,8 +61,8 @@ export interface Mounted {
   readonly ended: Promise<number>;
 }
 
-/** A small or emulated machine needs half a minute to load the program. */
-const startTimeoutMs = 60_000;
+/** Only ends a hang: an emulated or overloaded machine can need minutes to load the program. */
+const startTimeoutMs = 300_000;
 /**
  * A mount stays below 300 MiB, buffers included, also while a million files are walked. The
  * collector is left in peace until the heap and the buffers that hang on it reach the initial size:
@@ -281,8 +281,9 @@ async function whenServing(worker: ChildProcess, options: MountOptions, signal: 
   using clock = new SteadyClock(systemClock());
   const failed = Promise.withResolvers<never>();
   const ready = Promise.withResolvers<void>();
+  const next = "check the load and the free memory of this machine, then try again; --log FILE shows how far it comes";
   const cancelTimer = clock.after(startTimeoutMs, () =>
-    failed.reject(new CfsError("TIMED_OUT", `the mount process did not answer within ${startTimeoutMs / 1000} s; see its log`)),
+    failed.reject(new CfsError("TIMED_OUT", `the mount process did not start within ${startTimeoutMs / 1000} s`, { details: { next } })),
   );
   const onAbort = (): void => failed.reject(new CfsError("INTERRUPTED", "the mount was cancelled before it answered"));
   signal.addEventListener("abort", onAbort, { once: true });
