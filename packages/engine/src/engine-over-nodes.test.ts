@@ -36,6 +36,19 @@ test("a node that reaches no other stores no segment, and its reads wait", async
   expect(Buffer.concat((await reading).parts).equals(bytes)).toBe(true);
 });
 
+test("data that was collected before a node became slow is stored with that node", async () => {
+  await using cluster = await ClusterBed.start(3, 600_000);
+  const { bed } = cluster;
+  const { writer, segments } = bed.engine;
+  const [ino, lengthBytes] = [await bed.create(), writer.rawBytesMax];
+  vi.spyOn(segments, "setFast").mockReturnValue();
+  expect(segments.trySetSlow([4, 5])).toBe(true);
+  expect(writer.rawBytesMax).toBeLessThan(lengthBytes);
+  await bed.write({ ino, offsetBytes: 0, lengthBytes });
+  expect(await cluster.nodes()).toEqual(["112233"]);
+  expect(await bed.check()).toEqual([]);
+});
+
 test("any of three nodes can be lost, and what is written meanwhile is safe as well", async () => {
   await using cluster = await ClusterBed.start(3, 600_000);
   const { bed, others } = cluster;

@@ -95,15 +95,19 @@ export class SegmentWriter {
 
   async #write(pieces: readonly Piece[], mayGiveUp: boolean): Promise<StoredSegment> {
     const { packer, store, pool, nextSegment } = this.#parts;
-    const { layout } = store;
-    if (!layout) throw new CfsError("IO", "no drive is healthy");
+    const { layout: usual, fullLayout } = store.planner;
+    if (usual === null || fullLayout === null) throw new CfsError("IO", "no drive is healthy");
+    // Pieces that were collected before a drive became slow can be too many for the layout without
+    // it. They wait for that drive.
+    const needsAll = (usual.k !== fullLayout.k || usual.m !== fullLayout.m) && !packer.fits(pieces, usual);
+    const layout = needsAll ? fullLayout : usual;
     const [first] = pieces;
     assert(first !== undefined, "a segment has a piece");
     const id = nextSegment(first.ino as InodeNumber);
     const packed = await packer.pack(pieces, { id, generation: 1, ...layout });
     this.#parts.unnamed.add(id);
     try {
-      const places = await store.write(id, layout.k, layout.m, packed.fragmentBytes, packed.fragments, mayGiveUp);
+      const places = await store.write(id, layout.k, layout.m, packed.fragmentBytes, packed.fragments, mayGiveUp && !needsAll);
       const { fragmentBytes, segmentBytes, chunks } = packed;
       return describeSegment({ id, ...layout, fragmentBytes, segmentBytes, places }, chunks, pieces.length);
     } catch (reason) {

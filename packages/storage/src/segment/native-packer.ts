@@ -25,6 +25,10 @@ export function decodeOrigin(bytes: Uint8Array): { ino: number; offsetBytes: num
   return origin;
 }
 
+function nativePieces(pieces: readonly PackPiece[]): Parameters<typeof packSegment>[0] {
+  return pieces.map(({ views, ino, offsetBytes }) => ({ views, phase: offsetBytes % pageBytes, origin: encodeOrigin(ino, offsetBytes) }));
+}
+
 export class NativePacker implements SegmentPacker {
   readonly #pool: Pick<BufferPool, "takeOrWait" | "give">;
   readonly #clusterId: string;
@@ -38,14 +42,14 @@ export class NativePacker implements SegmentPacker {
     this.#clusterId = clusterId;
   }
 
+  fits(pieces: readonly PackPiece[], { k, m }: Pick<PackTarget, "k" | "m">): boolean {
+    return packOutputBytes(nativePieces(pieces), k, m) <= bufferBytesMax;
+  }
+
   async pack(pieces: readonly PackPiece[], target: PackTarget): Promise<PackedSegment> {
-    const native = pieces.map(({ views, ino, offsetBytes }) => ({
-      views,
-      phase: offsetBytes % pageBytes,
-      origin: encodeOrigin(ino, offsetBytes),
-    }));
+    const native = nativePieces(pieces);
     const outBytes = packOutputBytes(native, target.k, target.m);
-    // The layout can have become narrower since the caller collected the pieces.
+    // A drive can have been lost since the caller collected the pieces.
     if (outBytes > bufferBytesMax) throw new CfsError("IO", `the data does not fit one segment of ${target.k}+${target.m}`);
     const out = await this.#pool.takeOrWait(outBytes);
     try {

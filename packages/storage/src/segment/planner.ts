@@ -51,6 +51,8 @@ export class Planner {
   readonly preferred: readonly PlannedDrive[];
   /** The layout of new segments; null without a healthy drive. */
   readonly layout: Layout | null;
+  /** The layout if no drive were avoided. */
+  readonly fullLayout: Layout | null;
 
   /** `memberCount`: the drives that there should be, missing ones too. */
   constructor(drives: readonly PlannedDrive[], memberCount: number) {
@@ -62,11 +64,14 @@ export class Planner {
     const good = this.writable.filter(({ isAvoided }) => isAvoided !== true);
     this.preferred = isAsSafe(good, this.writable, memberCount) ? good : this.writable;
     this.layout = layoutOver(this.preferred, memberCount);
+    this.fullLayout = layoutOver(this.writable, memberCount);
   }
 
   /** The drives of a new segment; null when there are too few. */
   choose({ k, m }: Layout, segment: number): number[] | null {
-    return chooseDrives(this.preferred, k + m, segment, m) ?? chooseDrives(this.writable, k + m, segment, m);
+    const isUsual = k === this.layout?.k && m === this.layout.m;
+    // In another layout, the preferred drives alone may put too many fragments on one node.
+    return chooseDrives(isUsual ? this.preferred : this.writable, k + m, segment, m);
   }
 
   /** One more drive for a segment that has fragments on `taken`; it is none of `tried`. */

@@ -33,6 +33,8 @@ export interface PackTarget {
 }
 
 export interface SegmentPacker {
+  /** Whether `pack` takes so much data in this layout. */
+  fits(pieces: readonly PackPiece[], layout: Pick<PackTarget, "k" | "m">): boolean;
   /** The pieces are borrowed until the promise settles. */
   pack(pieces: readonly PackPiece[], target: PackTarget): Promise<PackedSegment>;
   /** Undoes a chunk's codec into `target`, which is exactly `rawBytes` long. CORRUPT when it does not come out so. */

@@ -386,3 +386,14 @@ describe("frozen nodes", () => {
     expect(six.damages).toHaveLength(300);
   });
 });
+
+test("a segment in the layout of all drives uses slow ones where its safety needs them", async () => {
+  const { store } = await Node.start(9, (drive) => drive % 3);
+  expect(store.trySetSlow([2, 5, 8])).toBe(true);
+  const { layout, fullLayout } = store.planner;
+  expect([layout, fullLayout]).toEqual([
+    { k: 2, m: 2 },
+    { k: 4, m: 2 },
+  ]);
+  expect(store.planner.choose({ k: 4, m: 2 }, 1)?.filter((drive) => drive % 3 === 2)).toHaveLength(2);
+});
