@@ -51,7 +51,7 @@ export async function runFsck({ server, repair }: FsckFlags, ui: Ui): Promise<bo
 export function fsckCommand(ui: Ui, ended: Ended): Command {
   return newCommand({
     name: "fsck",
-    description: "check that names, file contents and counters agree",
+    description: "check that names, records and counters agree; cfs admin scrub checks the file data",
     examples: [
       ["cfs fsck", "changes nothing; the exit code is 3 if there are problems"],
       ["cfs fsck --repair", "repair what can be repaired safely"],

@@ -65,3 +65,17 @@ test("what cannot be repaired says what is missing for that", async () => {
   for (const finding of findings)
     expect(finding).toContain("not repaired (segment 4097: only 3 of the 4 fragments that are needed can be read)");
 });
+
+test("a check reports the files that a scrub could not repair, although their headers are right", async () => {
+  await using bed = await EngineBed.start();
+  const parts = { engine: bed.engine, drives: { members: [], noteDamage: () => undefined }, clock, logger: silentLogger };
+  await bed.write({ ino: await bed.create(), offsetBytes: 0, lengthBytes: 100_000 });
+  const [segment] = await bed.segments();
+  for (const place of segment?.places.slice(0, 3) ?? []) await bed.damage({ ...place, offsetBytes: place.offsetBytes + 4096 });
+  await findingsOf(scrub(parts, { driveId: "", bytesPerSecondMax: 0 }, null, never));
+  for (const repair of [false, true, false]) {
+    const steps = await Array.fromAsync(fsck(parts, { repair }, never));
+    expect(steps.at(-1)).toMatchObject({ problemsFound: 3, problemsRepaired: 0 });
+    expect(steps.flatMap(({ findings }) => findings).join()).toContain("holds parts of /f3");
+  }
+});

@@ -4,7 +4,8 @@
  *
  * The namespace of all shards is recounted on snapshots, so mounts go on meanwhile. Fragments are
  * looked at in the living state: one that is wrong counts only if the segment still names that
- * place. Reads only; `repair` rebuilds fragments and mends what the check can prove (fsck-mend.ts),
+ * place. Of a fragment it reads the header, and all bytes if a repair of it has failed.
+ * Reads only; `repair` rebuilds fragments and mends what the check can prove (fsck-mend.ts),
  * everything else is only told, with the names of the files concerned.
  */
 import type { FsckProgress, FsckRequest } from "@cfs/api";
@@ -46,6 +47,8 @@ class FsckRun {
   readonly #absent = new AbsentDrives();
   /** Of this run, until the files that lie there are known. */
   readonly #wrongFragments: { readonly segment: SegmentId; readonly finding: string }[] = [];
+  /** "SEGMENT/FRAGMENT" of those that the repairers have given up. */
+  readonly #unrepaired = new Set<string>();
   #findings: string[] = [];
   #phase = "namespace";
   #itemsChecked = 0;
@@ -149,6 +152,8 @@ class FsckRun {
     this.#phase = "fragments";
     this.#itemsChecked = 0;
     this.#itemsTotal = engine.overview.usage.segments;
+    for (const { problems } of engine.overview.summaries)
+      for (const { segment, fragment } of problems) this.#unrepaired.add(`${segment}/${fragment}`);
     const working = new Set<Promise<unknown>>();
     for await (const segment of engine.allShards.segments()) {
       signal.throwIfAborted();
@@ -199,7 +204,8 @@ class FsckRun {
   async #wrong(segment: Segment, fragment: number): Promise<CfsError | null> {
     const { allShards, segments } = this.#parts.engine;
     try {
-      await segments.checkHeader(segment, fragment);
+      if (this.#unrepaired.has(`${segment.id}/${fragment}`)) await segments.checkFragment(segment, fragment);
+      else await segments.checkHeader(segment, fragment);
       const first = segment.places.findIndex(({ drive }) => drive === segment.places[fragment]?.drive);
       return first === fragment ? null : new CfsError("CORRUPT", `it is on the same drive as fragment ${first}`);
     } catch (reason) {
