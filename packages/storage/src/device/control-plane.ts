@@ -49,11 +49,12 @@ async function openAnyhow(path: string, options: OpenOptions): Promise<number> {
 }
 
 /** An open descriptor (close-on-exec, as all of Node's) and the size of the file. */
-export async function openPath(path: string, options: OpenOptions): Promise<{ fd: number; sizeBytes: number }> {
+export async function openPath(path: string, options: OpenOptions): Promise<{ fd: number; sizeBytes: number; device: number }> {
   return named(`open ${path}${options.direct ? " with O_DIRECT" : ""}`, async () => {
     const fd = await openAnyhow(path, options);
     try {
-      return { fd, sizeBytes: (await statDescriptor(fd)).size };
+      const { size, dev } = await statDescriptor(fd);
+      return { fd, sizeBytes: size, device: dev };
     } catch (reason) {
       await closeDescriptor(fd);
       throw reason;

@@ -6,7 +6,7 @@ import { mkdtemp, readFile, rm } from "node:fs/promises";
 import { join } from "node:path";
 import { fileURLToPath } from "node:url";
 
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
 
 import { openDurable, openPlain } from "./io.ts";
 import { RingIo } from "./ring-io.ts";
@@ -70,6 +70,21 @@ describe.each(["automatic", "threads"] as const)("engine %s", (engine) => {
     );
     expect(child).toMatchObject({ status: 0, signal: null, stdout: "done\n", stderr: "" });
   });
+});
+
+test("on threads, the requests of one file system do not keep another one waiting", async () => {
+  const other = await mkdtemp("/dev/shm/ring-io-");
+  onTestFinished(() => rm(other, { recursive: true }));
+  // One thread works in the order of arrival.
+  await using io = await RingIo.open({ engine: "threads", poolBytes, threadCount: 1, threadsPerDevice: 2 });
+  const busy = await io.open(join(folder, "busy"), { ...openPlain, create: true });
+  const calm = await io.open(join(other, "calm"), { ...openPlain, create: true });
+  const ended: string[] = [];
+  const files = [...Array.from({ length: 20 }, () => busy), calm];
+  const writes = files.map((file, at) => io.write(file, [Uint8Array.of(at)], at).then(() => ended.push(file.path)));
+  await Promise.all([...writes, io.close(busy)]);
+  expect(ended.indexOf(calm.path)).toBe(2);
+  expect([...(await readFile(busy.path))]).toEqual([...files.keys()].slice(0, 20));
 });
 
 /** A machine that refuses system calls, played by strace(1). */

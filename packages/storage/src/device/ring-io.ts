@@ -14,6 +14,7 @@ import type { Ring, RingEngine } from "@cfs/native";
 
 import { BufferPool } from "./buffer-pool.ts";
 import * as controlPlane from "./control-plane.ts";
+import { DeviceTurns } from "./device-turns.ts";
 import { blockBytes, lengthOf, transferBytesMax } from "./io.ts";
 import type { Io, IoFile, OpenOptions } from "./io.ts";
 
@@ -28,6 +29,8 @@ export interface RingIoOptions {
   readonly waitingMax?: number;
   /** Threads, where the engine is threads; default 4. */
   readonly threadCount?: number;
+  /** How many of the threads one file system may hold; default: all. */
+  readonly threadsPerDevice?: number;
 }
 
 type Operation = keyof typeof ringOperation;
@@ -39,6 +42,7 @@ class RingFile implements IoFile {
   readonly sizeBytes: number;
   readonly options: OpenOptions;
   readonly fd: number;
+  readonly device: number;
   state: "open" | "closing" | "closed" = "open";
   /** Requests queued or in flight. */
   requestCount = 0;
@@ -46,9 +50,10 @@ class RingFile implements IoFile {
   /** Set by the one who closes it. */
   closed: Promise<void> | null = null;
 
-  constructor(path: string, opened: { fd: number; sizeBytes: number }, options: OpenOptions) {
+  constructor(path: string, opened: { fd: number; sizeBytes: number; device: number }, options: OpenOptions) {
     this.path = path;
     this.fd = opened.fd;
+    this.device = opened.device;
     this.sizeBytes = opened.sizeBytes;
     this.options = options;
   }
@@ -74,6 +79,7 @@ export class RingIo implements Io {
   readonly kind: "io_uring" | "threads";
   readonly #ring: Ring;
   readonly #waitingMax: number;
+  readonly #turns: DeviceTurns | null;
   readonly #active: (Request | null)[];
   readonly #freeSlots: number[];
   readonly #files: Set<RingFile> = new Set();
@@ -105,6 +111,8 @@ export class RingIo implements Io {
       (count) => this.#complete(count),
     );
     this.kind = this.#ring.kind;
+    const { threadsPerDevice } = options;
+    this.#turns = this.kind === "threads" && threadsPerDevice !== undefined ? new DeviceTurns(threadsPerDevice, this.#waitingMax) : null;
     this.pool = new BufferPool(this.#ring.memory, { sizeBytes: this.#ring.poolBytes });
   }
 
@@ -242,8 +250,26 @@ export class RingIo implements Io {
         checkViews(own, views, offsetBytes, lengthBytes, this.#ring.memory);
         if (lengthBytes === 0) return resolve(0);
       }
-      this.#accept({ operation, file: own, views, offsetBytes, lengthBytes, resolve, reject });
+      const request = { operation, file: own, views, offsetBytes, lengthBytes, resolve, reject };
+      if (this.#turns === null) this.#accept(request);
+      else this.#inTurn(this.#turns, request).then(resolve, reject);
     });
+  }
+
+  /** The file stays open while the request waits. */
+  async #inTurn(turns: DeviceTurns, request: Request): Promise<number> {
+    const { file } = request;
+    const send = (): Promise<number> =>
+      new Promise((resolve, reject) => {
+        if (this.#broken === null) this.#accept({ ...request, resolve, reject });
+        else reject(this.#broken);
+      });
+    file.requestCount++;
+    try {
+      return await turns.run(file.device, file.path, send);
+    } finally {
+      this.#leave(file);
+    }
   }
 
   #accept(request: Request): void {
