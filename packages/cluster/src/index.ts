@@ -16,6 +16,7 @@ export type { NodeCard } from "./node-book.ts";
 export { JournalMarks } from "./peers/journal-marks.ts";
 export { Neighbours } from "./peers/neighbours.ts";
 export { PeerLinks } from "./peers/peer-links.ts";
+export { mustNotBeRemoved } from "./peers/removal-check.ts";
 export { mustHaveNoTwin } from "./peers/twin-check.ts";
 export { ReplicaOverview } from "./replicas/replica-overview.ts";
 export { callsOfNode, enterBy, lostMajority } from "./serving-calls.ts";

@@ -16,6 +16,7 @@ import type { Address, TransportOptions } from "@cfs/rpc";
 import { AbandonableIo, MirroredKv, RingIo } from "@cfs/storage";
 import type { StartTier } from "@cfs/tier";
 import { belongToCluster, isLoopback } from "@cfs/trust";
+import { noteCluster } from "./cluster-note.ts";
 import { checkAddress } from "./http/check-address.ts";
 import { HttpServer } from "./http/http-server.ts";
 import { LoopWatch } from "./loop-watch.ts";
@@ -74,11 +75,8 @@ export interface RunningServer {
 }
 
 const ioCloseWaitMs = 3_000;
-/**
- * Where io_uring is refused: a drive that hangs holds some of them, and the others need some as
- * well.
- */
-const ioThreads = 32;
+/** Where io_uring is refused: three drives that hang leave threads for the others. */
+const ioThreads = { threadCount: 64, threadsPerDevice: 16 };
 const poolBytes = 64 << 20;
 const stateCacheBytes = 8 << 20;
 
@@ -107,7 +105,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const startedMs = clock.monotonicMs();
 
   const [connectionsMax, choice] = [await checkMachine(options), await TransportChoice.open({ clock, logger, random }, options)];
-  const io = new AbandonableIo(await RingIo.open({ poolBytes, threadCount: ioThreads }));
+  const io = new AbandonableIo(await RingIo.open({ poolBytes, ...ioThreads }));
   const atStop = (what: string, step: () => Promise<void>): void =>
     stack.defer(() => stopStep({ clock: machineClock, logger }, what, step()));
   // Requests to a drive that hangs are given up with the process.
@@ -161,14 +159,16 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
 }
 
 /** Null where the server serves this machine alone. */
-function openTrust(
+async function openTrust(
   node: Node,
   { drives, machineClock: clock, random, logger }: NodeParts,
   options: ServerOptions,
 ): Promise<NodeTrust | null> {
   const { clusterId, nodeId, list } = drives;
   const paths = (): string[] => list.map(({ path }) => path);
-  return NodeTrust.open({ log: node.trustLog, clock, random, logger, paths }, { ...options, clusterId, nodeId });
+  const trust = await NodeTrust.open({ log: node.trustLog, clock, random, logger, paths }, { ...options, clusterId, nodeId });
+  if (trust !== null) await noteCluster(logger, options.home, drives);
+  return trust;
 }
 
 interface ListenOptions {
@@ -179,7 +179,7 @@ interface ListenOptions {
 
 /** The port for mounts, commands and other nodes. */
 async function listen(node: Node, parts: NodeParts, { listen: address, connectionsMax, onShutdown }: ListenOptions): Promise<RpcServer> {
-  await node.mustBeUnique();
+  await node.mustBeMember();
   const { clock, io, choice } = parts;
   const trust = parts.trust();
   const trusting = trust === null ? [] : serveUnary({ clock }, trustService, trustHandlers({ trust, mounts: () => node.clients }));

@@ -4,7 +4,18 @@
  */
 import { adminService, maintenanceService } from "@cfs/api";
 import type { AdminService, Client } from "@cfs/api";
-import { callsOfNode, enterBy, JournalMarks, lostMajority, Members, mustHaveNoTwin, Neighbours, PeerLinks, Serving } from "@cfs/cluster";
+import {
+  callsOfNode,
+  enterBy,
+  JournalMarks,
+  lostMajority,
+  Members,
+  mustHaveNoTwin,
+  mustNotBeRemoved,
+  Neighbours,
+  PeerLinks,
+  Serving,
+} from "@cfs/cluster";
 import type { MembersParts, NodeCard, ReplicaOverview, ServingCallsParts } from "@cfs/cluster";
 import { CfsError, stopStep } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SteadyClock } from "@cfs/core";
@@ -370,12 +381,15 @@ export class Node {
     );
   }
 
-  /** Throws if another server runs on a copy of these drives. */
-  async mustBeUnique(): Promise<void> {
+  /** Throws if another server runs on a copy of these drives, or if this one was removed. */
+  async mustBeMember(): Promise<void> {
     const security = this.#parts.trust()?.security ?? null;
     const nodes = this.#replicas.map?.nodes ?? [];
     const own = nodes.find(({ number }) => number === this.#replicas.self);
-    if (security !== null && own !== undefined && nodes.length > 1) await mustHaveNoTwin({ ...this.#parts, security }, own);
+    if (own === undefined || nodes.length === 1) return;
+    const { clock, logger } = this.#parts;
+    await mustNotBeRemoved({ clock, security }, own, nodes);
+    if (security !== null) await mustHaveNoTwin({ clock, logger, security }, own);
   }
 
   /** Others reach the node now: it takes part, and serves whenever it leads. */

@@ -13,6 +13,7 @@ import { newId, openDrives } from "@cfs/drives";
 import type { OpenDrives } from "@cfs/drives";
 import { clusterSecurity } from "@cfs/rpc";
 import type { NodeSecrets } from "@cfs/trust";
+import { mustNotBeOfCluster } from "./cluster-note.ts";
 import type { ServerOptions } from "./main.ts";
 import { enrolNode } from "./trust/enrol-node.ts";
 import { ownAddress } from "./trust/reachable.ts";
@@ -23,11 +24,12 @@ const enrolTimeoutMs = 15_000;
 /** The drives of this node. New ones join the cluster that `options` names, or make a new one. */
 export async function openOrJoin(
   parts: Parameters<typeof openDrives>[0],
-  { data, degraded: isDegraded, join, listen, advertise, labels, shardCount, tier }: ServerOptions,
+  { data, degraded: isDegraded, join, listen, advertise, labels, shardCount, tier, home, isInit }: ServerOptions,
 ): Promise<{ readonly drives: OpenDrives; readonly shardCount: number | null }> {
+  const isNew = !data.some((path) => existsSync(`${path}/identity.json`));
+  if (isNew && join === null && !isInit) mustNotBeOfCluster(home, data);
   // A wrong bucket must leave new drives empty.
-  if (tier !== undefined && !data.some((path) => existsSync(`${path}/identity.json`)))
-    await (await import("@cfs/tier/recovery")).checkBucket(parts, tier, null);
+  if (tier !== undefined && isNew) await (await import("@cfs/tier/recovery")).checkBucket(parts, tier, null);
   if (join === null) return { drives: await openDrives(parts, data, { isDegraded }), shardCount };
   let secrets: NodeSecrets | null = null;
   let enrolment: Enrolment | null = null;

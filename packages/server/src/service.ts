@@ -108,7 +108,7 @@ export async function openService(
   const reports = new NodeReports({ table: engine.table, self, ownReport: upkeep.ownReport, calls: nodeCalls, clock, logger });
   atStop("reports of nodes", () => reports.close());
   const turns = new Serial();
-  const drives = new ClusterDrives({ engine, self, driveSet: upkeep.driveSet, reports, calls: nodeCalls, book, turns, clock, logger });
+  const drives = new ClusterDrives({ ...parts, engine, self, driveSet: upkeep.driveSet, reports, calls: nodeCalls, book, turns });
   atStop("work on drives", () => drives.close());
 
   const nodes = new ClusterNodes({ ...parts, engine, keeper, reports, book, turns, revoke: (id) => revoke(parts.trust(), id) });

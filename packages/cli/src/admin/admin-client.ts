@@ -32,7 +32,7 @@ import type {
   WorkerListReply,
 } from "@cfs/api";
 import { OwnCertificate } from "@cfs/client";
-import { silentLogger, SteadyClock, systemClock } from "@cfs/core";
+import { CfsError, silentLogger, SteadyClock, systemClock } from "@cfs/core";
 import { UnaryClient } from "@cfs/rpc";
 import type { ServerStreamMethod, UnaryMethod } from "@cfs/rpc";
 import { Option } from "commander";
@@ -220,10 +220,21 @@ export async function withAdmin<T>(
   const options = { timeoutMs: connectTimeoutMs, signal: ui.signal };
   const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, homedir(), server, options);
   const parts = { clock, security: certificate?.security ?? null };
-  await using client = await (mayAskAny
-    ? UnaryClient.openAny(parts, certificate?.cluster ?? server, { ...options, headStartMs })
-    : UnaryClient.openAny(parts, server, options));
-  return await work(new AdminClient(client, ui.signal));
+  try {
+    await using client = await (mayAskAny
+      ? UnaryClient.openAny(parts, certificate?.cluster ?? server, { ...options, headStartMs })
+      : UnaryClient.openAny(parts, server, options));
+    return await work(new AdminClient(client, ui.signal));
+  } catch (reason) {
+    throw certificate === null ? withUserHint(reason) : reason;
+  }
+}
+
+/** A server of a cluster gives a certificate only to the user who runs it, and none to root. */
+function withUserHint(reason: unknown): unknown {
+  if (!(reason instanceof CfsError) || reason.code !== "UNREACHABLE" || !reason.text.includes("needs a certificate")) return reason;
+  const next = "on a server of a cluster, be the user who runs it; with the systemd unit: runuser -u cfs -- cfs admin status";
+  return new CfsError(reason.code, reason.text, { cause: reason, details: { ...reason.details, next } });
 }
 
 /** Gives this machine a new certificate if the cluster has other authorities now. */

@@ -74,8 +74,12 @@ export async function runDriveReplace(name: string, newPath: string, flags: Wait
     const drive = driveIn(await admin.driveReplace(name, resolve(newPath)), "drive replace");
     const { moves } = detailsOf(await admin.status()).repair;
     // None where the drive itself came back, or where everything was moved in the meantime.
-    const old = moves.find(({ driveId, kind }) => kind === "replace" && !movesBefore.has(driveId));
-    const isBack = before.drives.some(({ driveId }) => driveId === drive.driveId);
+    const begun = moves.find(({ driveId, kind }) => kind === "replace" && !movesBefore.has(driveId));
+    // A command that is given again follows the move that the first one began.
+    const named = before.drives.filter(({ driveId, path }) => path === name || driveId.startsWith(name));
+    const old = begun ?? moves.find((move) => named.some(({ driveId }) => driveId === move.driveId));
+    const wasOut = ({ state }: Drive): boolean => state !== "DRIVE_ONLINE" && state !== "DRIVE_SUSPECT";
+    const isBack = before.drives.some((one) => one.driveId === drive.driveId && wasOut(one));
     const fragments = old?.totalFragments ?? 0;
     const isDone =
       flags.wait && old !== undefined

@@ -38,9 +38,24 @@ function isStuck({ repair, reencode, protection }: NodeDetails): boolean {
   return repair.problems.length + repair.unplaced + protection.unreadableBytes > 0;
 }
 
+export interface Shown {
+  readonly doneBytes: number;
+  readonly totalBytes: number;
+}
+
+/**
+ * The cluster counts only the servers that still have work, and begins anew after a fail-over. So
+ * its figure of what is done can fall, and only its figure of what remains holds.
+ */
+export function advanced(shown: Shown, now: { readonly doneBytes: number; readonly remainingBytes: number }): Shown {
+  const doneBytes = Math.max(shown.doneBytes, now.doneBytes, shown.totalBytes - now.remainingBytes);
+  return { doneBytes, totalBytes: doneBytes + now.remainingBytes };
+}
+
 export async function followWork(server: ServerAddress, { label, isDone }: Work, ui: Ui): Promise<WorkEnd> {
   using progress = new Progress(ui, { label, unit: "bytes", total: null });
   let [servers, answeredMs, stuckLooks] = [server, ui.nowMs(), 0];
+  let shown: Shown = { doneBytes: 0, totalBytes: 0 };
   const look = async (admin: AdminClient): Promise<WorkEnd> => {
     for (; ; await delay(pollMs, undefined, { signal: ui.signal })) {
       const status: StatusReply = await admin.status();
@@ -49,7 +64,10 @@ export async function followWork(server: ServerAddress, { label, isDone }: Work,
       answeredMs = ui.nowMs();
       servers = { ...server, others: [...server.others, ...nodes.map(({ address }) => parseAddress(address))] };
       if (await isDone(details, admin)) return { isDone: true, details };
-      if (healing !== null) progress.update(healing.doneBytes, healing.doneBytes + healing.remainingBytes);
+      if (healing !== null) {
+        shown = advanced(shown, healing);
+        progress.update(shown.doneBytes, shown.totalBytes);
+      }
       stuckLooks = isStuck(details) ? stuckLooks + 1 : 0;
       if (stuckLooks < stuckLooksMax) continue;
       progress.end();

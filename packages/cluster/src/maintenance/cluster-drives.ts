@@ -37,6 +37,7 @@ export interface ClusterDrivesParts {
   readonly reports: NodeReports;
   readonly calls: NodeCalls;
   readonly book: NodeBook;
+  readonly isUp: (node: number) => boolean;
   /** Drives and nodes leave one after the other, because each check counts on the rest. */
   readonly turns: Serial;
   readonly clock: Clock;
@@ -103,8 +104,10 @@ export class ClusterDrives {
   }
 
   #stateOf({ index, node, state }: DriveRecord, reported: Drive): Pick<Drive, "state" | "reason"> {
-    const { engine, reports } = this.#parts;
-    if (!reports.nodes.includes(node)) return { state: "DRIVE_AWAY", reason: "its server does not answer" };
+    const { engine, reports, isUp } = this.#parts;
+    // A new server at the address of a lost one answers for it, without its drives.
+    const isDisplaced = !isUp(node) && reported.state === "DRIVE_UNKNOWN" && !engine.segments.isHere(index);
+    if (isDisplaced || !reports.nodes.includes(node)) return { state: "DRIVE_AWAY", reason: "its server does not answer" };
     if (reported.state === "DRIVE_FAILED" || reported.state === "DRIVE_MISSING") return reported;
     if (state === "draining") return { state: "DRIVE_DRAINING", reason: "its data is moved to the other drives" };
     if (engine.table.nodes[node - 1]?.state === "draining") return { state: "DRIVE_DRAINING", reason: "its server takes no data" };

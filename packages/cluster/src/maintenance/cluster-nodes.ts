@@ -144,6 +144,8 @@ export class ClusterNodes {
   remove(number: number, force: boolean): Promise<void> {
     const { engine, book, isUp, revoke, turns } = this.#parts;
     return turns.run(async () => {
+      // The command is given again, to follow the rebuild.
+      if (engine.table.nodes[number - 1]?.state === "removed") return;
       const { id } = book.node(number);
       const census = await engine.overview.current();
       if (!this.drains.some(({ node, isSafe }) => node === number && isSafe)) {
@@ -153,7 +155,7 @@ export class ClusterNodes {
           });
         if (!force) mustBeReadable(census, `server ${number}`, `cfs admin node remove --force ${number}`);
       }
-      // First, because a command that is interrupted can be repeated only while the node is there.
+      // First, because a repeated command does nothing once the node is removed.
       await revoke(id);
       await book.setNodeState(number, "removed");
       await engine.table.follow();

@@ -42,7 +42,10 @@ function isDrained({ drains }: Pick<ClusterFacts, "drains">, number: number): bo
   return drains.some(({ node, isSafe }) => node === number && isSafe);
 }
 
-function downLine({ number, address, graceLeftMs, isGivenUp }: ServerFacts): string {
+function downLine({ number, address, graceLeftMs, isGivenUp }: ServerFacts, servers: readonly ServerFacts[]): string {
+  const heir = servers.find((other) => other.isUp && other.address === address);
+  if (heir !== undefined)
+    return `server ${number} is down, and server ${heir.number} has its address now; give the old one up: cfs admin node remove ${number}`;
   const when = graceLeftMs === null ? "" : `; in ${formatDuration(graceLeftMs / 1000)} the others begin to rebuild its data`;
   const plan = isGivenUp ? " for so long that the others take over its data" : when;
   return `server ${number} (${address}) is down${plan}; start it again (cfs server start), or give it up: cfs admin node remove ${number}`;
@@ -67,7 +70,7 @@ function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts
 
 export function clusterWarnings(facts: ClusterFacts): string[] {
   const { servers, protection } = facts;
-  const found = servers.filter(({ isUp, number }) => !isUp && !isDrained(facts, number)).map(downLine);
+  const found = servers.filter(({ isUp, number }) => !isUp && !isDrained(facts, number)).map((server) => downLine(server, servers));
   found.push(...facts.lagging.map((node) => `server ${node} is behind with the journal and cannot take over; if this lasts, see its log`));
   if (protection.degradedBytes > 0)
     found.push(`${formatBytes(protection.degradedBytes)} of file data lack fragments; reads rebuild them from parity`);

@@ -1,0 +1,41 @@
+/**
+ * A server that was removed must not start: it would wait for the others forever.
+ *
+ * It was down at its removal as a rule, so its own tables do not know. Only a revoked certificate
+ * is proof from another node. One that merely does not list this node may be behind.
+ */
+import { adminService } from "@cfs/api";
+import { CfsError } from "@cfs/core";
+import type { Clock } from "@cfs/core";
+import type { NodeRecord } from "@cfs/namespace";
+import { addressOf, UnaryClient } from "@cfs/rpc";
+import type { ClientSecurity } from "@cfs/rpc";
+
+export interface RemovalCheckParts {
+  readonly clock: Clock;
+  readonly security: ClientSecurity | null;
+}
+
+const askedMax = 3;
+const options = { timeoutMs: 1_000 };
+
+/** Takes the record of this node, and those of all. */
+export async function mustNotBeRemoved(parts: RemovalCheckParts, own: NodeRecord, nodes: readonly NodeRecord[]): Promise<void> {
+  const others = nodes.filter(({ number, state }) => number !== own.number && state !== "removed");
+  const asked = parts.security === null ? [] : others.slice(0, askedMax);
+  const answers = await Promise.all(asked.map(({ address }) => isRevokedAt(parts, address)));
+  if (own.state !== "removed" && !answers.includes(true)) return;
+  throw new CfsError("NOT_PERMITTED", `server ${own.number} was removed from its cluster`, {
+    details: { next: "it can join again with empty drives: cfs server join --help" },
+  });
+}
+
+async function isRevokedAt(parts: RemovalCheckParts, address: string): Promise<boolean> {
+  try {
+    await using client = await UnaryClient.open(parts, addressOf(address), options);
+    await client.call(adminService.nodeList, {}, options);
+    return false;
+  } catch (reason) {
+    return CfsError.from(reason).code === "KEY_REVOKED";
+  }
+}
