@@ -6,15 +6,30 @@ import { encode, statusName } from "./raw-client.ts";
 import type { Field } from "./raw-client.ts";
 
 export const op = {
+  access: 3,
+  close: 4,
+  getAttributes: 9,
   lock: 12,
+  testLock: 13,
+  lookup: 15,
+  lookupParent: 16,
   open: 18,
   putHandle: 22,
+  putRoot: 24,
+  read: 25,
+  readDirectory: 26,
   remove: 28,
+  setAttributes: 34,
+  verify: 37,
   write: 38,
+  backChannel: 40,
+  bindConnection: 41,
   exchangeId: 42,
   createSession: 43,
+  destroySession: 44,
   freeState: 45,
   sequence: 53,
+  reclaimComplete: 58,
 } as const;
 
 /** The reply begins behind the status of the first operation. */
@@ -23,7 +38,7 @@ export interface Outcome {
   readonly reply: XdrReader;
 }
 
-async function compound(rpc: RpcClient, ...operations: Field[][]): Promise<Outcome> {
+export async function compound(rpc: RpcClient, ...operations: Field[][]): Promise<Outcome> {
   const reply = await rpc.call(programs.nfs, 4, 1, encode("", 1, operations.length, ...operations.flat()));
   const status = statusName(reply.u32());
   reply.skip(16);
@@ -31,20 +46,37 @@ async function compound(rpc: RpcClient, ...operations: Field[][]): Promise<Outco
 }
 
 export interface RawSession {
+  readonly id: { readonly fixed: string };
+  readonly clientId: bigint;
   sequence: number;
+  /** Runs operations after a SEQUENCE that asks to keep the reply. */
+  send(...operations: Field[][]): Promise<Outcome>;
   /** Runs one operation on a file. */
   run(handle: string, ...operation: Field[]): Promise<Outcome>;
 }
 
-export async function openSession(rpc: RpcClient): Promise<RawSession> {
-  const { status, reply } = await compound(rpc, [op.exchangeId, 1n, randomUUID(), 0, 0, 0]);
+/** Padding, the sizes of a request, a reply and a kept reply, operations, slots, and no RDMA. */
+export const channel: readonly number[] = [0, 1 << 20, 1 << 20, 8192, 8, 1, 0];
+
+/** The client has not sent RECLAIM_COMPLETE. */
+export async function beginSession(rpc: RpcClient, name: string = randomUUID(), fore = channel): Promise<RawSession> {
+  const { status, reply } = await compound(rpc, [op.exchangeId, 1n, name, 0, 0, 0]);
   if (status !== "OK") throw new Error(status);
-  const channel = [0, 1 << 20, 1 << 20, 8192, 8, 1, 0];
-  const fixed = (await compound(rpc, [op.createSession, reply.bigint(), reply.u32(), 0, ...channel, ...channel, 0, 0])).reply.fixed(16);
-  return {
+  const clientId = reply.bigint();
+  const created = await compound(rpc, [op.createSession, clientId, reply.u32(), 0, ...fore, ...channel, 0, 0]);
+  if (created.status !== "OK") throw new Error(created.status);
+  const session: RawSession = {
+    id: { fixed: created.reply.fixed(16) },
+    clientId,
     sequence: 0,
-    run(this: RawSession, handle, ...operation) {
-      return compound(rpc, [op.sequence, { fixed }, ++this.sequence, 0, 0, 1], [op.putHandle, handle], operation);
-    },
+    send: (...operations) => compound(rpc, [op.sequence, session.id, ++session.sequence, 0, 0, 1], ...operations),
+    run: (handle, ...operation) => session.send([op.putHandle, handle], operation),
   };
+  return session;
+}
+
+export async function openSession(rpc: RpcClient, name?: string): Promise<RawSession> {
+  const session = await beginSession(rpc, name);
+  await session.send([op.reclaimComplete, 0]);
+  return session;
 }

@@ -91,6 +91,7 @@ export class NfsServer {
     const clients = new ClientTable({ locks, random, logger }, options.leaseSeconds);
     const root = new PseudoDirectory("/", parts.shares, clock.wallTime());
     locks.onReleased = (file) => waiters.retry(file);
+    locks.clientsWithOpenFiles = () => clients.keysWithOpenFiles();
     this.#options = options;
     this.#logger = logger;
     this.#locks = locks;

@@ -43,7 +43,7 @@ export function greeting(config: GatewayConfig, gateway: NfsGateway, hasFile: bo
   else if (lacks("nsm"))
     lines.push("", "rpc.statd runs here. Locks of an NFS 3 client that crashes stay until: cfs gateway nfs disconnect");
   if (gateway.graceSeconds > 0)
-    lines.push("", `New locks wait up to ${gateway.graceSeconds} s, until clients have taken their earlier locks again.`);
+    lines.push("", `New locks and opens may wait up to ${gateway.graceSeconds} s, until clients have taken their earlier ones again.`);
   return lines;
 }
 

@@ -1,8 +1,8 @@
 /**
  * What a gateway keeps over a restart. The gateways of one user share the directory.
  *
- * "key" signs the handles of shared directories. "locks-PORT.json" lists the clients with locks.
- * "verifiers-PORT" exists only after an orderly stop.
+ * "key" signs the handles of shared directories. "locks-PORT.json" lists the clients with locks
+ * or open files. "verifiers-PORT" exists only after an orderly stop.
  */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
@@ -10,6 +10,7 @@ import { link, mkdir, open, readFile, rename, rm, writeFile } from "node:fs/prom
 import { dirname, join } from "node:path";
 import { CfsError } from "@cfs/core";
 import type { LockRecords } from "../locks/grace.ts";
+import { nlmClientOf } from "../locks/status-monitor.ts";
 
 export const keyBytes = 32;
 
@@ -51,7 +52,7 @@ export async function openLockRecords(directory: string, port: number): Promise<
   const save = (clients: readonly string[]): Promise<void> =>
     writeWhole(path, JSON.stringify({ startCount, clients }), rename).catch((reason: unknown) => Promise.reject(CfsError.from(reason)));
   // Without clients to notify, a gateway can start on a full disk.
-  if (earlier.clients.length > 0) await save(earlier.clients);
+  if (earlier.clients.some((key) => nlmClientOf(key) !== null)) await save(earlier.clients);
   return { startCount, clients: earlier.clients, save };
 }
 

@@ -1,15 +1,15 @@
 /**
- * Which clients may take their locks again after a restart.
+ * Which clients may take their locks and open files again after a restart.
  *
- * Invariant: a client is on stable storage before it gets its first lock. The grace period blocks
- * only new locks. It does not happen if nobody had a lock, and ends when all clients are back.
+ * Invariant: a client is on stable storage before it gets its first lock or share reservation. The
+ * grace period does not happen if no client is recorded, and ends when all of them are back.
  */
 import { Serial } from "@cfs/core";
 
 export interface LockRecords {
   /** It is higher than at any earlier start that gave a lock. */
   readonly startCount: number;
-  /** The clients that had locks when it stopped. */
+  /** The clients that had locks or open files when it stopped. */
   readonly clients: readonly string[];
   save(clients: readonly string[]): Promise<void>;
 }
@@ -43,9 +43,9 @@ export class Grace {
     }
   }
 
-  /** Removes the record of every client that has no locks. */
-  async keepOnly(hasLocks: (client: string) => boolean): Promise<void> {
-    const idle = [...this.#current.keys()].filter((client) => !hasLocks(client));
+  /** Removes the record of every client that has nothing to reclaim. */
+  async keepOnly(hasState: (client: string) => boolean): Promise<void> {
+    const idle = [...this.#current.keys()].filter((client) => !hasState(client));
     for (const client of idle) this.#current.delete(client);
     if (idle.length > 0) await this.#save();
   }

@@ -17,6 +17,11 @@ export interface LockOwner extends Located {
   readonly name: string;
 }
 
+/** A lock that is in the way. It has no owner here if no client of this gateway holds it. */
+export interface Conflict extends LockedRange {
+  readonly owner?: LockOwner;
+}
+
 interface Holder {
   readonly owner: LockOwner;
   readonly locks: OwnerLocks;
@@ -32,6 +37,10 @@ export function lockOf(isWrite: boolean, begin: bigint, length: bigint): ByteLoc
   return { type: isWrite ? "write" : "read", begin, end };
 }
 
+function excludes(one: ByteLock, other: ByteLock): boolean {
+  return overlaps(one, other) && (one.type === "write" || other.type === "write");
+}
+
 export function keyOf({ share, id, client, name }: LockOwner): string {
   return JSON.stringify([share.tag, id, client, name]);
 }
@@ -39,6 +48,8 @@ export function keyOf({ share, id, client, name }: LockOwner): string {
 export class LockRegistry {
   readonly grace: Grace;
   onReleased: (file: Located) => void = () => undefined;
+  /** These stay recorded without a lock. */
+  clientsWithOpenFiles: () => readonly string[] = () => [];
   readonly #logger: Logger;
   readonly #holdersMax: number;
   readonly #holders = new Map<string, Holder>();
@@ -75,7 +86,7 @@ export class LockRegistry {
   }
 
   /** Returns the lock that is in the way, or null if the owner has got its lock. */
-  async lock(owner: LockOwner, lock: ByteLock, isReclaim: boolean, pid = 0): Promise<LockedRange | null> {
+  async lock(owner: LockOwner, lock: ByteLock, isReclaim: boolean, pid = 0): Promise<Conflict | null> {
     if (isReclaim && !this.grace.awaited.has(owner.client)) throw refusal("NO_GRACE");
     if (!isReclaim && this.grace.secondsLeft > 0) throw refusal("GRACE");
     return this.#with(owner, async (holder) => {
@@ -89,25 +100,29 @@ export class LockRegistry {
     });
   }
 
-  async test(owner: LockOwner, lock: ByteLock): Promise<LockedRange | null> {
+  async test(owner: LockOwner, lock: ByteLock): Promise<Conflict | null> {
     if (this.grace.secondsLeft > 0) throw refusal("GRACE");
     return this.#with(owner, (holder) => this.#conflict(holder, lock));
   }
 
-  async #conflict(holder: Holder, lock: ByteLock): Promise<LockedRange | null> {
+  async #conflict(holder: Holder, lock: ByteLock): Promise<Conflict | null> {
     const found = await holder.locks.conflict(lock);
     if (found === null) return this.#conflictBeyondPosix(holder, lock);
-    const others = [...(this.#byFile.get(holder.owner.id) ?? [])].filter((other) => other !== holder);
-    return { ...found, pid: others.flatMap(({ ranges }) => ranges).find((range) => overlaps(range, found))?.pid ?? 0 };
+    for (const other of this.#byFile.get(holder.owner.id) ?? []) {
+      if (other === holder || other.locks.isLost === true) continue;
+      const held = other.ranges.find((range) => overlaps(range, found) && excludes(range, lock));
+      if (held !== undefined) return { ...found, pid: held.pid, owner: other.owner };
+    }
+    return { ...found, pid: 0 };
   }
 
   /** The kernel has no locks from byte 2^63 on, so a directory cannot decide those. */
-  #conflictBeyondPosix(holder: Holder, lock: ByteLock): LockedRange | null {
+  #conflictBeyondPosix(holder: Holder, lock: ByteLock): Conflict | null {
     if (lock.end <= posixLockEndMax) return null;
     for (const other of this.#byFile.get(holder.owner.id) ?? []) {
       if (other === holder || other.owner.share.tree !== holder.owner.share.tree || other.locks.isLost === true) continue;
-      const found = other.ranges.find((one) => one.end > posixLockEndMax && overlaps(one, lock) && [one.type, lock.type].includes("write"));
-      if (found !== undefined) return found;
+      const found = other.ranges.find((one) => one.end > posixLockEndMax && excludes(one, lock));
+      if (found !== undefined) return { ...found, owner: other.owner };
     }
     return null;
   }
@@ -132,8 +147,8 @@ export class LockRegistry {
   }
 
   forgetIdleClients(): Promise<void> {
-    const counts = this.counts();
-    return this.grace.keepOnly((client) => counts.has(client));
+    const kept = new Set([...this.counts().keys(), ...this.clientsWithOpenFiles()]);
+    return this.grace.keepOnly((client) => kept.has(client));
   }
 
   /** A client of NFSv4 can only report this as a full disk. */
@@ -172,7 +187,7 @@ export class LockRegistry {
     await holder.locks.close();
   }
 
-  /** The records of clients with locks stay, so that they can reclaim them. */
+  /** The records of clients with locks or open files stay, so that they can reclaim them. */
   async close(): Promise<void> {
     await this.forgetIdleClients();
     const holders = [...this.#holders.values()];

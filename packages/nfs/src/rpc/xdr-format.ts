@@ -23,6 +23,11 @@ export class XdrReader {
     this.#bytes = bytes;
   }
 
+  /** Of the whole message. */
+  get lengthBytes(): number {
+    return this.#bytes.length;
+  }
+
   /** What has not been read yet. */
   get rest(): Buffer {
     return this.#bytes.subarray(this.#at);

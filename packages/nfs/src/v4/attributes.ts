@@ -1,6 +1,6 @@
 /**
  * The attributes of NFSv4.1 (RFC 8881, section 5). A bitmap names them, and their values follow in
- * the order of their numbers. Owners are numbers in text, as usual with AUTH_SYS.
+ * the order of their numbers. Replies have owners as numbers in text, as usual with AUTH_SYS.
  */
 import type { FileSystemStatistics, Time } from "@cfs/vfs";
 import { fileBytesMax, linkCountMax, nameBytesMax, transferBytesMax } from "../limits.ts";
@@ -11,6 +11,7 @@ import { typeOf, writeDevice } from "../shares/file-types.ts";
 import type { SharedFile } from "../shares/shared-file.ts";
 import { refusal } from "../status.ts";
 import type { Node } from "./compound.ts";
+import { idOfOwner } from "./owner-names.ts";
 
 export interface Surroundings {
   readonly leaseSeconds: number;
@@ -21,6 +22,7 @@ type Encoder = (out: XdrWriter, node: Node, around: Surroundings) => unknown;
 
 export const attribute = {
   size: 4,
+  readError: 11,
   fileId: 20,
   mode: 33,
   owner: 36,
@@ -33,6 +35,7 @@ export const attribute = {
   mountedOn: 55,
 } as const;
 export const statisticsAttributes: readonly number[] = [21, 22, 23, 42, 43, 44];
+const bitmapWordsMax = 256;
 
 const word =
   (value: number): Encoder =>
@@ -110,7 +113,7 @@ export function bitmapOf(numbers: readonly number[]): number[] {
 
 export function readBitmap(args: XdrReader): number[] {
   const numbers: number[] = [];
-  args.words(8).forEach((bits, index) => {
+  args.words(bitmapWordsMax).forEach((bits, index) => {
     for (let left = bits; left !== 0; left &= left - 1) numbers.push(32 * index + 31 - Math.clz32(left & -left));
   });
   return numbers;
@@ -146,20 +149,14 @@ export function readChange(args: XdrReader): { readonly change: StatusChange; re
   for (const number of numbers) {
     if (number === attribute.size) change.sizeBytes = values.u64();
     else if (number === attribute.mode) change.mode = values.u32() & 0o7777;
-    else if (number === attribute.owner) change.uid = readOwner(values);
-    else if (number === attribute.group) change.gid = readOwner(values);
+    else if (number === attribute.owner) change.uid = idOfOwner(values.string(), "/etc/passwd");
+    else if (number === attribute.group) change.gid = idOfOwner(values.string(), "/etc/group");
     else if (number === attribute.setAtime) change.atime = readNewTime(values);
     else if (number === attribute.setMtime) change.mtime = readNewTime(values);
     else throw refusal(encoders.has(number) ? "INVAL" : "ATTRNOTSUPP");
   }
   if (values.rest.length > 0) throw new XdrError("there are more values than attributes");
   return { change, numbers };
-}
-
-function readOwner(values: XdrReader): number {
-  const text = values.string();
-  if (!/^\d{1,10}$/.test(text) || Number(text) > 0xffff_ffff) throw refusal("BADOWNER");
-  return Number(text);
 }
 
 function readNewTime(values: XdrReader): Time | "now" {

@@ -14,6 +14,8 @@ export interface Client {
   readonly key: string;
   /** Changes when the client restarts. */
   readonly verifier: string;
+  /** The user who made it, before any squashing. Null for AUTH_NONE. */
+  readonly creatorUid: number | null;
   readonly sessions: Set<Session>;
   readonly states: Map<string, State>;
   address: string;
@@ -34,7 +36,9 @@ export interface Session {
   readonly client: Client;
   readonly slots: readonly Slot[];
   readonly operationsMax: number;
+  readonly requestBytesMax: number;
   readonly replyBytesMax: number;
+  readonly keptReplyBytesMax: number;
 }
 
 export interface StateId {
@@ -49,6 +53,9 @@ export interface OpenState extends StateId {
   /** Bit 1 is reading, bit 2 is writing. */
   access: number;
   deny: number;
+  /** The first users whom OPEN has allowed to read and to write. */
+  readerUid: number | null;
+  writerUid: number | null;
 }
 
 export interface LockState extends StateId {
@@ -59,6 +66,8 @@ export interface LockState extends StateId {
 
 export type State = OpenState | LockState;
 
+/** Tells the keys of these clients from those of NLM. It is part of the records on disk. */
+export const keyPrefix = "nfs4 ";
 const clientsMax = 4096;
 const statesMax = 1 << 20;
 const statesPerClient = 1 << 17;
@@ -84,19 +93,29 @@ export class ClientTable {
     return [...this.clients.values()].filter((client) => client.key === key);
   }
 
-  add(key: string, verifier: string, address: string): Client {
+  /** A call that runs may be an OPEN, which has recorded its client but has no state yet. */
+  keysWithOpenFiles(): string[] {
+    return [...this.clients.values()].filter((client) => client.states.size > 0 || isWaiting(client)).map(({ key }) => key);
+  }
+
+  /** NLM has no share reservations, so its clients delay no OPEN. */
+  get awaitsOpens(): boolean {
+    return [...this.#parts.locks.grace.awaited].some((key) => key.startsWith(keyPrefix));
+  }
+
+  add(identity: Pick<Client, "key" | "verifier" | "creatorUid" | "address">): Client {
+    const { key } = identity;
     for (const other of this.clients.values()) {
       if (other.creation.reply === null && (other.key === key || this.clients.size >= clientsMax)) this.clients.delete(other.id);
     }
     if (this.clients.size >= clientsMax) throw refusal("DELAY");
     const client: Client = {
       id: this.newId(8),
-      key,
-      verifier,
-      address,
+      ...identity,
       sessions: new Set(),
       states: new Map(),
-      creation: newSlot(),
+      // A denied lock shows the id to other clients. Without this number, they get no session.
+      creation: { ...newSlot(), sequence: Buffer.from(this.newId(4), "latin1").readUInt32BE() >>> 1 },
       hasReclaimed: false,
       silentSeconds: 0,
     };
@@ -150,12 +169,15 @@ export class ClientTable {
   async tick(): Promise<void> {
     const expired: Client[] = [];
     for (const client of this.clients.values()) {
-      if (++client.silentSeconds <= 1.5 * this.leaseSeconds) continue;
-      if (![...client.sessions.values()].some(({ slots }) => slots.some(({ isBusy }) => isBusy))) expired.push(client);
+      if (++client.silentSeconds > 1.5 * this.leaseSeconds && !isWaiting(client)) expired.push(client);
     }
     for (const { address } of expired) this.#parts.logger.info("the lease of a client has ended", { client: address });
     await Promise.all(expired.map((client) => this.remove(client)));
   }
+}
+
+function isWaiting({ sessions }: Client): boolean {
+  return [...sessions].some(({ slots }) => slots.some(({ isBusy }) => isBusy));
 }
 
 export function newSlot(): Slot {

@@ -1,5 +1,6 @@
 /** What the operations of one COMPOUND call share: its session, current file and current state. */
 import type { Logger } from "@cfs/core";
+import { nameBytesMax } from "../limits.ts";
 import type { LockRegistry } from "../locks/lock-registry.ts";
 import type { Call } from "../rpc/dispatcher.ts";
 import type { XdrReader, XdrWriter } from "../rpc/xdr-format.ts";
@@ -83,6 +84,7 @@ export class Compound {
     const name = this.args.string();
     if (name === "") throw refusal("INVAL");
     if (isDots(name) || name.includes("/") || name.includes("\0")) throw refusal("BADNAME");
+    if (name.length > nameBytesMax) throw refusal("NAMETOOLONG");
     return name;
   }
 

@@ -1,12 +1,12 @@
 /**
  * The operations of NFSv4.1 on open files, their data and their locks (RFC 8881, sections 9 and
- * 18). OPEN checks the permissions, and its state id stands for them afterwards.
+ * 18). OPEN checks the permissions, and its state id stands for them afterwards, for the same user.
  */
 import { lockEndMax } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
 import { lockOf, wholeFile } from "../locks/lock-registry.ts";
-import type { LockOwner } from "../locks/lock-registry.ts";
-import type { XdrReader, XdrWriter } from "../rpc/xdr-format.ts";
+import type { Conflict, LockOwner } from "../locks/lock-registry.ts";
+import type { XdrReader } from "../rpc/xdr-format.ts";
 import { createFile, readVerifier } from "../shares/create-file.ts";
 import type { Creation } from "../shares/create-file.ts";
 import { mayRead, mayWrite } from "../shares/file-tree.ts";
@@ -18,11 +18,16 @@ import type { LockState, OpenState, State } from "./client-table.ts";
 import { zeros } from "./compound.ts";
 import type { Compound } from "./compound.ts";
 import { lookup } from "./name-operations.ts";
-import { ownerBytesMax } from "./session-operations.ts";
+import { ownerBytesMax, warnOfRecords } from "./session-operations.ts";
 
 const reading = 1;
 const writing = 2;
 const claims = { name: 0, previous: 1, handle: 4 };
+/**
+ * The answer to each wish for a delegation: none, read, write, any, no delegation, and cancel. 3 is
+ * NONE_EXT, and its reasons are NOT_SUPP_FTYPE, NOT_WANTED and CANCELLED.
+ */
+const noDelegation = [[0], [3, 3], [3, 3], [3, 3], [3, 0], [3, 7]];
 const hasPosixLocks = 4;
 const toTheEnd = 0xffff_ffff_ffff_ffffn;
 
@@ -49,12 +54,36 @@ function readCreation(args: XdrReader): Creation & { readonly numbers: number[] 
   };
 }
 
+/** RFC 8881, sections 8.4.2.1 and 18.51.3. */
+function checkGrace({ client, parts }: Compound, isReclaim: boolean): void {
+  if (isReclaim && (client.hasReclaimed || !parts.locks.grace.awaited.has(client.key))) throw refusal("NO_GRACE");
+  if (!isReclaim && (!client.hasReclaimed || parts.clients.awaitsOpens)) throw refusal("GRACE");
+}
+
+/**
+ * A full disk must not keep clients from their files. Without its record, a client opens them again
+ * after a restart. Only a share reservation would be lost by that.
+ */
+async function recordClient({ client, parts }: Compound, deny: number): Promise<void> {
+  try {
+    await parts.locks.grace.remember(client.key);
+  } catch (reason) {
+    warnOfRecords(parts.logger, reason);
+    if (deny !== 0) throw reason;
+  }
+}
+
 export async function open(compound: Compound): Promise<void> {
   const { args, reply } = compound;
-  const [, access, deny, ownerName] = [args.u32(), args.u32() & 0xff, args.u32(), readOwnerName(args)];
+  const [, wanted, deny, ownerName] = [args.u32(), args.u32(), args.u32(), readOwnerName(args)];
+  const [access, delegation] = [wanted & 0xff, noDelegation[(wanted >> 8) & 0xff]];
   const creation = args.bool() ? readCreation(args) : null;
   const claim = args.u32();
   if (access < 1 || access > 3 || deny > 3 || (creation !== null && claim !== claims.name)) throw refusal("INVAL");
+  if (delegation === undefined) throw refusal("INVAL");
+  const isReclaim = claim === claims.previous;
+  checkGrace(compound, isReclaim);
+  await recordClient(compound, deny);
   const start = compound.current;
   let isNew = false;
   if (creation !== null) {
@@ -62,22 +91,22 @@ export async function open(compound: Compound): Promise<void> {
     compound.moveTo(created.file);
     isNew = created.isNew;
   } else if (claim === claims.name) await lookup(compound);
-  else if (claim === claims.previous) args.u32();
+  else if (isReclaim) args.u32();
   else if (claim !== claims.handle) throw refusal("NOTSUPP");
   // After this error, Linux looks a special file up and opens it by itself.
   if (!["file", "directory"].includes(compound.node().status.kind)) throw refusal("SYMLINK");
   const file = compound.regularFile();
   const truncates = !isNew && creation?.change.sizeBytes === 0;
-  if (!isNew && (access & reading) !== 0) await file.mustAllowData(mayRead, claim === claims.previous);
-  if (!isNew && ((access & writing) !== 0 || truncates)) await file.mustAllowData(mayWrite, claim === claims.previous);
+  if (!isNew && (access & reading) !== 0) await file.mustAllowData(mayRead, isReclaim);
+  if (!isNew && ((access & writing) !== 0 || truncates)) await file.mustAllowData(mayWrite, isReclaim);
   const owner = ownerOf(compound, ownerName);
   if (truncates) {
-    ownOpen(compound, owner, access | writing, deny);
+    ownOpen(compound, owner, access | writing, deny, isReclaim);
     await file.change({ sizeBytes: 0 }, true);
   }
   const { clients } = compound.parts;
   const state =
-    ownOpen(compound, owner, access, deny) ??
+    ownOpen(compound, owner, access, deny, isReclaim) ??
     clients.addState<OpenState>(compound.client, {
       kind: "open",
       sequence: 0,
@@ -86,24 +115,29 @@ export async function open(compound: Compound): Promise<void> {
       locks: new Set(),
       access,
       deny,
+      readerUid: null,
+      writerUid: null,
     });
   state.access |= access;
   state.deny |= deny;
+  if ((access & reading) !== 0) state.readerUid ??= file.caller.uid;
+  if ((access & writing) !== 0) state.writerUid ??= file.caller.uid;
   compound.writeChanged(state);
   const directory = compound.shared(start);
   // Linux takes equal values as the sign that the file existed, and then checks its mode.
   if (isNew && directory.before === null) reply.bool(false).u64(0).u32(directory.status.ctime.sec).u32(directory.status.ctime.nsec);
   else writeChangeInfo(reply, directory);
   reply.u32(hasPosixLocks).words(bitmapOf(isNew ? (creation?.numbers ?? []) : truncates ? [attribute.size] : []));
-  // There is no delegation.
-  reply.u32(0);
+  for (const word of delegation) reply.u32(word);
 }
 
-/** The state that the owner has already. Throws if that of another owner is in the way. */
-function ownOpen({ parts }: Compound, owner: LockOwner, access: number, deny: number): OpenState | undefined {
+/** The state that the owner has already. Throws if any state is in the way, also that one. */
+function ownOpen({ parts }: Compound, owner: LockOwner, access: number, deny: number, isReclaim: boolean): OpenState | undefined {
   const opens = parts.clients.opensOf(owner);
   const own = opens.find((other) => other.owner.client === owner.client && other.owner.name === owner.name);
-  if (opens.some((other) => other !== own && ((other.deny & access) | (other.access & deny)) !== 0)) throw refusal("SHARE_DENIED");
+  // A client may repeat a reclaim, or reclaim a state in parts.
+  if (opens.some((other) => !(isReclaim && other === own) && ((other.deny & access) | (other.access & deny)) !== 0))
+    throw refusal(isReclaim ? "RECLAIM_CONFLICT" : "SHARE_DENIED");
   return own;
 }
 
@@ -135,11 +169,18 @@ export async function close(compound: Compound): Promise<void> {
 function mustAllow(compound: Compound, state: State | null, access: number, trustsOwner = true): Awaitable<void> {
   const file = compound.regularFile();
   const opened = state?.kind === "lock" ? state.open : state;
-  if (opened !== null && (opened.access & access) !== 0) return undefined;
+  const mask = access === writing ? mayWrite : mayRead;
+  if (opened !== null && (opened.access & access) !== 0) {
+    // Linux sends the opener's credentials also for a descriptor that another user has inherited.
+    const isOpener = file.caller.uid === (access === writing ? opened.writerUid : opened.readerUid);
+    return isOpener ? undefined : file.mustAllowData(mask, trustsOwner);
+  }
+  // A share reservation that is not reclaimed yet may forbid this.
+  if (opened === null && compound.parts.clients.awaitsOpens) throw refusal("GRACE");
   // A client reads a page before it writes a part of it, also if it has opened only for writing.
   if (opened !== null && access === writing) throw refusal("OPENMODE");
   if (compound.parts.clients.opensOf(file).some((other) => other !== opened && (other.deny & access) !== 0)) throw refusal("LOCKED");
-  return file.mustAllowData(access === writing ? mayWrite : mayRead, trustsOwner);
+  return file.mustAllowData(mask, trustsOwner);
 }
 
 export async function read(compound: Compound): Promise<void> {
@@ -183,12 +224,12 @@ function readRange(args: XdrReader, isWrite: boolean): ByteLock {
   return lockOf(isWrite, offset, length);
 }
 
-function denied(reply: XdrWriter, { type, begin, end }: ByteLock): Status {
+function denied({ reply, parts }: Compound, { type, begin, end, owner }: Conflict): Status {
   reply.bigint(begin).bigint(end === lockEndMax ? toTheEnd : end - begin + 1n);
-  reply
-    .u32(type === "write" ? 2 : 1)
-    .u64(0)
-    .string("");
+  reply.u32(type === "write" ? 2 : 1);
+  const client = owner && parts.clients.withKey(owner.client).find(({ creation }) => creation.reply !== null);
+  if (owner === undefined || client === undefined) reply.u64(0).string("");
+  else reply.fixed(client.id).string(owner.name);
   return "DENIED";
 }
 
@@ -209,9 +250,10 @@ export async function lock(compound: Compound): Promise<Status> {
   const [isWrite, isReclaim] = [readIsWrite(args), args.bool()];
   const [range, state] = [readRange(args, isWrite), readLocker(compound)];
   try {
-    if (isWrite && (state.open.access & writing) === 0) throw refusal("OPENMODE");
+    if ((state.open.access & (isWrite ? writing : reading)) === 0) throw refusal("OPENMODE");
+    checkGrace(compound, isReclaim);
     const held = await parts.locks.lock(state.owner, range, isReclaim);
-    if (held !== null) return isReclaim ? "RECLAIM_CONFLICT" : denied(compound.reply, held);
+    if (held !== null) return isReclaim ? "RECLAIM_CONFLICT" : denied(compound, held);
     if (!client.states.has(state.other)) {
       await parts.locks.unlock(state.owner, range);
       return "BAD_STATEID";
@@ -228,7 +270,7 @@ export async function testLock(compound: Compound): Promise<Status> {
   const { args } = compound;
   const range = readRange(args, readIsWrite(args));
   const held = await compound.parts.locks.test(ownerOf(compound, readOwnerName(args)), range);
-  return held === null ? "OK" : denied(compound.reply, held);
+  return held === null ? "OK" : denied(compound, held);
 }
 
 export async function unlock(compound: Compound): Promise<void> {

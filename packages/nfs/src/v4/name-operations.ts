@@ -14,6 +14,18 @@ import type { Surroundings } from "./attributes.ts";
 import type { Compound, Node } from "./compound.ts";
 import { PseudoDirectory } from "./pseudo-directory.ts";
 
+/**
+ * NFSv4 reserves the cookies 1 and 2, but some file systems give them to entries. Clients see
+ * those two with this number added.
+ */
+const cookieShift = 2n ** 63n - 4n;
+/** The verifier and the two words that end a listing. */
+const emptyListingBytes = 16;
+
+function isReserved(cookie: bigint): boolean {
+  return cookie === 1n || cookie === 2n;
+}
+
 function enter({ parts, call }: Compound, child: PseudoDirectory | Share): Awaitable<Node> {
   return child instanceof PseudoDirectory ? child : parts.shares.openRoot(child, call);
 }
@@ -64,6 +76,7 @@ export async function lookup(compound: Compound): Promise<void> {
 
 export async function lookupParent(compound: Compound): Promise<void> {
   const node = compound.node();
+  if (node.status.kind === "symlink") throw refusal("SYMLINK");
   if (node instanceof SharedFile && node.id !== node.share.root) return compound.moveTo(await node.lookup(".."));
   const parent = compound.parts.root.all().find(({ children }) => [...children.values()].some((child) => child === (node.share ?? node)));
   if (parent === undefined || node.share?.path === "/") throw refusal("NOENT");
@@ -84,7 +97,9 @@ export async function securityOfHandle(compound: Compound): Promise<void> {
 }
 
 export async function access(compound: Compound): Promise<void> {
-  const [node, wanted] = [compound.node(), compound.args.u32() & 0x3f];
+  const node = compound.node();
+  // LOOKUP and DELETE have a meaning only for directories, and EXECUTE only for other files.
+  const wanted = compound.args.u32() & (node.status.kind === "directory" ? 0x1f : 0x2d);
   compound.reply.u32(wanted).u32(node instanceof SharedFile ? await node.access(wanted) : wanted & 0x03);
 }
 
@@ -103,6 +118,7 @@ export async function getAttributes(compound: Compound): Promise<void> {
 
 export async function verify(compound: Compound, mustBeSame: boolean): Promise<void> {
   const [numbers, expected] = [readBitmap(compound.args), compound.args.string()];
+  if (numbers.includes(attribute.readError)) throw refusal("INVAL");
   if (readable(numbers).length < numbers.length) throw refusal("ATTRNOTSUPP");
   const actual = writeValues(new XdrWriter(), numbers, compound.node(), await surroundings(compound, numbers)).text(4);
   if ((actual === expected) !== mustBeSame) throw refusal(mustBeSame ? "NOT_SAME" : "SAME");
@@ -144,16 +160,21 @@ export async function link(compound: Compound): Promise<void> {
 
 export async function readDirectory(compound: Compound): Promise<void> {
   const { args, reply } = compound;
-  const [directory, cookie] = [compound.node(), args.bigint()];
+  const [directory, sent] = [compound.node(), args.bigint()];
+  if (isReserved(sent)) throw refusal("BAD_COOKIE");
+  const cookie = isReserved(sent - cookieShift) ? sent - cookieShift : sent;
   args.skip(12);
-  const markMax = reply.mark + Math.min(args.u32(), listingBytesMax) - 8;
+  const bytesMax = Math.min(args.u32(), listingBytesMax);
+  if (bytesMax < emptyListingBytes) throw refusal("TOOSMALL");
+  const markMax = reply.mark + bytesMax - 8;
   const numbers = readable(readBitmap(args));
   const around = await surroundings(compound, numbers);
   const idsOnly = numbers.filter((number) => number === attribute.fileId || number === attribute.mountedOn);
   const firstMark = reply.u64(0).mark;
   const add = (next: bigint, name: string, node: Node, known = numbers): boolean => {
     const { mark } = reply;
-    writeValues(reply.bool(true).bigint(next).string(name).words(bitmapOf(known)), known, node, around);
+    reply.bool(true).bigint(isReserved(next) ? next + cookieShift : next);
+    writeValues(reply.string(name).words(bitmapOf(known)), known, node, around);
     if (reply.mark <= markMax) return true;
     reply.rewind(mark);
     return false;

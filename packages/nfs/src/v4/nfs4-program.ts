@@ -49,6 +49,7 @@ const operations: Readonly<Record<number, Operation>> = {
   34: ["SETATTR", files.setAttributes],
   37: ["VERIFY", (compound) => names.verify(compound, true)],
   38: ["WRITE", files.write],
+  40: ["BACKCHANNEL_CTL", sessions.readCallback],
   41: ["BIND_CONN_TO_SESSION", sessions.bindConnection, "alone"],
   42: ["EXCHANGE_ID", sessions.exchangeId, "alone"],
   43: ["CREATE_SESSION", sessions.createSession, "alone"],
@@ -116,8 +117,7 @@ async function runOperation({ shares, counts, clock }: Parts, compound: Compound
   try {
     checkPlace(compound, operation, index);
     status = (await run(compound)) ?? "OK";
-    if (reply.lengthBytes > (compound.session?.replyBytesMax ?? Infinity)) throw refusal("REP_TOO_BIG");
-    if (compound.mustKeepReply && reply.lengthBytes > sessions.keptReplyBytesMax) throw refusal("REP_TOO_BIG_TO_CACHE");
+    if (compound.session !== null) sessions.checkReplySize(compound.session, compound.mustKeepReply, reply.lengthBytes);
   } catch (reason) {
     status = reason instanceof XdrError ? "BADXDR" : shares.statusOf(reason, epoch);
     reply.rewind(mark);

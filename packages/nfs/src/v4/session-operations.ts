@@ -2,24 +2,37 @@
  * Clients and sessions of NFSv4.1 (RFC 8881, sections 2.4 and 2.10). Each call takes a slot of its
  * session with the next sequence number, so a repeated call never runs twice.
  */
+import { CfsError } from "@cfs/core";
+import type { Logger } from "@cfs/core";
 import { recordBytesMax } from "../limits.ts";
+import { authSys, readCredentials } from "../rpc/message-format.ts";
+import { XdrError } from "../rpc/xdr-format.ts";
 import type { XdrReader } from "../rpc/xdr-format.ts";
 import { refusal } from "../status.ts";
-import { newSlot } from "./client-table.ts";
+import { keyPrefix, newSlot } from "./client-table.ts";
 import type { Client, Session } from "./client-table.ts";
 import type { Compound } from "./compound.ts";
 
-export const keptReplyBytesMax = 8192;
 export const ownerBytesMax = 1024;
 const sessionsPerClient = 4;
 /** Header padding, request, reply, kept reply, operations and slots. */
-const channelMax = [0, recordBytesMax, recordBytesMax, keptReplyBytesMax, 32, 64];
-const exchangeFlag = { withoutPnfs: 0x1_0000, update: 0x4000_0000, confirmed: 0x8000_0000 };
+const foreChannelMax = [0, recordBytesMax, recordBytesMax, 8192, 32, 64];
+/** A server must not change the last two for the back channel. */
+const backChannelMax = [...foreChannelMax.slice(0, 4), Infinity, Infinity];
+/** `allowed` has all flags that a client may send. */
+const exchangeFlag = { withoutPnfs: 0x1_0000, update: 0x4000_0000, confirmed: 0x8000_0000, allowed: 0x4007_0103 };
+const sessionFlagsMax = 7;
+const direction = { fore: 1, back: 2, foreOrBoth: 3, backOrBoth: 7 };
+const authGss = 6;
+const recordMarkBytes = 4;
+const sequenceReplyBytes = 36;
 
-export function exchangeId({ args, reply, parts, call }: Compound): void {
+/** The cases are those of RFC 8881, section 18.35.4. */
+export async function exchangeId({ args, reply, parts, call }: Compound): Promise<void> {
   const { clients, serverName } = parts;
   const { address } = call.peer;
-  const [verifier, key, flags] = [args.fixed(8), `nfs4 ${args.string(ownerBytesMax)}`, args.u32()];
+  const [verifier, key, flags] = [args.fixed(8), keyPrefix + args.string(ownerBytesMax), args.u32()];
+  if ((flags & ~exchangeFlag.allowed) !== 0) throw refusal("INVAL");
   // Every kind of state protection needs Kerberos.
   if (args.u32() !== 0) throw refusal("INVAL");
   if (args.bool()) {
@@ -30,16 +43,24 @@ export function exchangeId({ args, reply, parts, call }: Compound): void {
   }
   if (!parts.root.allows(call.peer)) parts.shares.refuse(parts.shares.list, call.peer);
   const known = clients.withKey(key).find(({ creation }) => creation.reply !== null);
-  const isSame = known?.verifier === verifier;
-  if ((flags & exchangeFlag.update) !== 0 && !isSame) throw refusal(known === undefined ? "NOENT" : "NOT_SAME");
-  if (known !== undefined && !isSame && known.address !== address && known.states.size > 0) {
+  const creatorUid = call.credentials?.uid ?? null;
+  const isStranger = known !== undefined && known.creatorUid !== creatorUid;
+  const isSame = known?.verifier === verifier && !isStranger;
+  if ((flags & exchangeFlag.update) !== 0 && !isSame)
+    throw refusal(known === undefined ? "NOENT" : known.verifier === verifier ? "PERM" : "NOT_SAME");
+  if (known !== undefined && !isSame && (isStranger ? isInUse(known) : known.address !== address && known.states.size > 0)) {
     parts.logger.warn("two clients have the same name; give them different host names", { client: address, other: known.address });
     throw refusal("CLID_INUSE");
   }
-  const client = isSame ? known : clients.add(key, verifier, address);
+  const client = isSame ? known : clients.add({ key, verifier, creatorUid, address });
+  if (isStranger) await clients.remove(known);
   reply.fixed(client.id).u32(client.creation.sequence + 1);
   reply.u32(exchangeFlag.withoutPnfs + (isSame ? exchangeFlag.confirmed : 0)).u32(0);
   reply.u64(0).string(serverName).string(serverName).u32(0);
+}
+
+function isInUse({ sessions, states }: Client): boolean {
+  return sessions.size > 0 || states.size > 0;
 }
 
 function readClient({ args, parts }: Compound): Client {
@@ -54,24 +75,44 @@ function readSession({ args, parts }: Compound): Session {
   return session;
 }
 
-function readChannel(args: XdrReader): number[] {
-  const limits = channelMax.map((max) => Math.min(max, args.u32()));
+/** `messageBytesMin` leaves room for the headers and a first operation. */
+function readChannel(args: XdrReader, maxima: readonly number[], messageBytesMin: number): number[] {
+  const limits = maxima.map((max) => Math.min(max, args.u32()));
   args.words(1);
+  const [, requestBytes = 0, replyBytes = 0] = limits;
+  if (Math.min(requestBytes, replyBytes) < messageBytesMin) throw refusal("TOOSMALL");
   return limits;
 }
 
-/** The gateway never calls a client, so the session has no back channel. */
+/** Reads how to call the client. The gateway never does that, so it keeps nothing. */
+export function readCallback({ args }: Compound): void {
+  args.u32();
+  for (let left = args.upTo(16); left > 0; left--) {
+    const flavor = args.u32();
+    if (flavor === authSys) readCredentials(args);
+    // The client names a context of Kerberos, and the gateway has none.
+    else if (flavor === authGss) throw refusal("NOENT");
+    else if (flavor !== 0) throw new XdrError(`${flavor} is no security flavor`);
+  }
+}
+
 export async function createSession(compound: Compound): Promise<void> {
-  const { args, reply } = compound;
+  const { args, reply, call } = compound;
   const { clients } = compound.parts;
-  const [client, number, , fore, back] = [readClient(compound), args.u32(), args.u32(), readChannel(args), readChannel(args)];
+  const [client, number, flags] = [readClient(compound), args.u32(), args.u32()];
+  const [fore, back] = [readChannel(args, foreChannelMax, 256), readChannel(args, backChannelMax, 64)];
+  readCallback(compound);
+  if (flags > sessionFlagsMax) throw refusal("INVAL");
   const { creation } = client;
   if (number === creation.sequence && creation.reply !== null) return void reply.fixed(creation.reply);
   if (number !== (creation.sequence + 1) >>> 0) throw refusal("SEQ_MISORDERED");
-  const [, , replyBytesMax = 0, , operationsMax = 0, slotCount = 0] = fore;
-  if (replyBytesMax < 256 || slotCount === 0) throw refusal("TOOSMALL");
-  for (const old of client.sessions) if (client.sessions.size >= sessionsPerClient) clients.removeSession(old);
-  const session = { id: clients.newId(16), client, slots: Array.from({ length: slotCount }, newSlot), operationsMax, replyBytesMax };
+  // Only the confirmation is bound to the creator (RFC 8881, section 18.36.4).
+  if (creation.reply === null && client.creatorUid !== (call.credentials?.uid ?? null)) throw refusal("CLID_INUSE");
+  const [, requestBytesMax = 0, replyBytesMax = 0, keptReplyBytesMax = 0, operationsMax = 0, slotCount = 0] = fore;
+  if (operationsMax === 0 || slotCount === 0) throw refusal("TOOSMALL");
+  if (client.sessions.size >= sessionsPerClient) throw refusal("NOSPC");
+  const slots = Array.from({ length: slotCount }, newSlot);
+  const session = { id: clients.newId(16), client, slots, operationsMax, requestBytesMax, replyBytesMax, keptReplyBytesMax };
   client.sessions.add(session);
   clients.sessions.set(session.id, session);
   const { mark } = reply;
@@ -83,12 +124,21 @@ export async function createSession(compound: Compound): Promise<void> {
   for (const earlier of clients.withKey(client.key)) if (earlier !== client) await clients.remove(earlier);
 }
 
+/** `lengthBytes` is that of the writer, which begins with the record mark. */
+export function checkReplySize(session: Session, mustKeepReply: boolean, lengthBytes: number): void {
+  if (lengthBytes - recordMarkBytes > session.replyBytesMax) throw refusal("REP_TOO_BIG");
+  if (mustKeepReply && lengthBytes - recordMarkBytes > session.keptReplyBytesMax) throw refusal("REP_TOO_BIG_TO_CACHE");
+}
+
+/** A SEQUENCE that fails must leave its slot as it was. */
 export function sequence(compound: Compound): void {
   const { args, reply } = compound;
   const [session, number, index, , mustKeepReply] = [readSession(compound), args.u32(), args.u32(), args.u32(), args.bool()];
   const slot = session.slots[index];
   if (slot === undefined) throw refusal("BADSLOT");
   if (compound.operationCount > session.operationsMax) throw refusal("TOO_MANY_OPS");
+  if (args.lengthBytes > session.requestBytesMax) throw refusal("REQ_TOO_BIG");
+  checkReplySize(session, mustKeepReply, reply.lengthBytes + sequenceReplyBytes);
   if (slot.isBusy) throw refusal(number === slot.sequence ? "DELAY" : "SEQ_MISORDERED");
   if (number === slot.sequence) compound.repeated = slot.reply;
   else if (number === (slot.sequence + 1) >>> 0) compound.slot = Object.assign(slot, { sequence: number, isBusy: true, reply: null });
@@ -102,10 +152,15 @@ export function sequence(compound: Compound): void {
 }
 
 export function bindConnection(compound: Compound): void {
-  const { id } = readSession(compound);
-  compound.args.skip(8);
-  // The fore channel, without RDMA.
-  compound.reply.fixed(id).u32(1).bool(false);
+  if (compound.operationCount > 1) throw refusal("NOT_ONLY_OP");
+  const [{ id }, wanted] = [readSession(compound), compound.args.u32(), compound.args.bool()];
+  if (!Object.values(direction).includes(wanted)) throw refusal("INVAL");
+  const isBack = wanted === direction.back || wanted === direction.backOrBoth;
+  // The last word declines RDMA.
+  compound.reply
+    .fixed(id)
+    .u32(isBack ? direction.back : direction.fore)
+    .bool(false);
 }
 
 export function destroySession(compound: Compound): void {
@@ -114,7 +169,7 @@ export function destroySession(compound: Compound): void {
 
 export async function destroyClient(compound: Compound): Promise<void> {
   const client = readClient(compound);
-  if (client.sessions.size > 0) throw refusal("CLIENTID_BUSY");
+  if (isInUse(client)) throw refusal("CLIENTID_BUSY");
   await compound.parts.clients.remove(client);
 }
 
@@ -123,5 +178,11 @@ export async function reclaimComplete({ args, client, parts }: Compound): Promis
   if (isForOneShare) return;
   if (client.hasReclaimed) throw refusal("COMPLETE_ALREADY");
   client.hasReclaimed = true;
-  await parts.locks.grace.complete(client.key);
+  // A record that stays only makes the next grace period longer.
+  await parts.locks.grace.complete(client.key).catch((reason: unknown) => warnOfRecords(parts.logger, reason));
+}
+
+export function warnOfRecords(logger: Logger, reason: unknown): void {
+  if (!(reason instanceof CfsError)) throw reason;
+  logger.warn("the gateway cannot record its clients; check the disk of its state directory", { reason: reason.text });
 }
