@@ -37,15 +37,17 @@ const byStatus: Partial<Record<Status, NlmStatus>> = {
   BADHANDLE: "STALE",
 };
 const objectBytesMax = 1024;
+const lingeringMax = 64;
 
 export function nlmProgram(parts: NlmParts): Program {
+  const lingering = new Set<RpcClient>();
   const procedures: Record<number, Procedure> = {
     22: { name: "NM_LOCK", run: (call) => answer(parts, call, lock) },
     23: { name: "FREE_ALL", run: (call) => parts.monitor.restarted(call) },
   };
   Object.entries({ TEST: test, LOCK: lock, CANCEL: cancel, UNLOCK: unlock }).forEach(([name, handler], index) => {
     procedures[1 + index] = { name, run: (call) => answer(parts, call, handler) };
-    procedures[6 + index] = { name: `${name}_MSG`, run: (call) => answerByCall(parts, call, handler, 11 + index) };
+    procedures[6 + index] = { name: `${name}_MSG`, run: (call) => answerByCall(parts, call, handler, 11 + index, lingering) };
   });
   return { name: "nlm", number: programs.nlm, version: 4, allowsUdp: true, procedures };
 }
@@ -58,17 +60,38 @@ async function answer(parts: NlmParts, call: Call, handler: Handler): Promise<Nl
   return status;
 }
 
-/** The BSD family wants the result as a call to its own lock service. */
-async function answerByCall(parts: NlmParts, call: Call, handler: Handler, procedure: number): Promise<NlmStatus> {
+/**
+ * The BSD family wants the result as a call to its own lock service. macOS never answers that call,
+ * so nothing waits for the answer. The connection lingers until then or until its time limit,
+ * because a service may drop the unread calls of a closed connection.
+ */
+async function answerByCall(
+  parts: NlmParts,
+  call: Call,
+  handler: Handler,
+  procedure: number,
+  lingering: Set<RpcClient>,
+): Promise<NlmStatus> {
   const { address, localAddress } = call.peer;
   if (!parts.shares.list.some((share) => share.allows(call.peer))) return "FAILED";
   const reply = new XdrWriter();
   const status = await answer(parts, { ...call, reply }, handler);
-  try {
-    using client = await RpcClient.connectTo(address, localAddress, programs.nlm, 4);
-    await client.call(programs.nlm, 4, procedure, reply);
-  } catch (reason) {
+  const note = (reason: unknown): void =>
     parts.logger.debug("a client did not confirm the result of its lock request", { client: address, reason: String(reason) });
+  const end = (client: RpcClient): void => {
+    lingering.delete(client);
+    client[Symbol.dispose]();
+  };
+  try {
+    const client = await RpcClient.connectTo(address, localAddress, programs.nlm, 4);
+    for (const oldest of lingering) if (lingering.size >= lingeringMax) end(oldest);
+    lingering.add(client);
+    void client
+      .call(programs.nlm, 4, procedure, reply)
+      .catch(note)
+      .finally(() => end(client));
+  } catch (reason) {
+    note(reason);
   }
   return status;
 }
