@@ -141,6 +141,9 @@ importers:
       '@cfs/mount':
         specifier: workspace:*
         version: link:../mount
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
       '@cfs/nfs':
         specifier: workspace:*
         version: link:../nfs

@@ -46,7 +46,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   volumes: ["core", "native", "object-store", "trust", "namespace", "storage", "rpc", "api", "vfs", "client"],
   nfs: ["core", "native", "object-store", "namespace", "storage", "rpc", "vfs", "session", "client"],
   mount: ["core", "native", "rpc", "api", "vfs", "session", "fuse", "client"],
-  cli: ["core", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "mount"],
+  cli: ["core", "native", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "mount"],
 };
 
 /** The testkit joins any parts, and only tests import it. */

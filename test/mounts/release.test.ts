@@ -2,32 +2,19 @@
  * The last release beside this checkout. Needs root, /dev/fuse, Python, the history of the
  * repository and CFS_LONG=1, because it builds that release in `.toolchain/` once.
  */
-import { existsSync } from "node:fs";
 import { readFile, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { freePort, run } from "@cfs/testkit";
+import { freePort } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { Site } from "../nfs/site.ts";
+import { buildMs, builtRelease } from "../releases/built-release.ts";
 import { isLong, whySkipped } from "../settings.ts";
-
-const commit = "e887cd6e";
-const root = join(import.meta.dirname, "../..");
-const longMs = 1_800_000;
-
-async function builtRelease(): Promise<string> {
-  const checkout = join(root, ".toolchain", `release-${commit}`);
-  const fetch = existsSync(checkout) ? "" : 'git clone -q -n "$1" "$2"; git -C "$2" checkout -q "$3";';
-  const script = `${fetch} node "$2/scripts/setup.mjs"`;
-  const { code, stderr } = await run("bash", ["-ec", script, "build", root, checkout, commit], { timeoutMs: longMs });
-  if (code !== 0) throw new Error(`the release was not built: ${stderr}`);
-  return join(checkout, "cfs");
-}
 
 test.skipIf(!isLong || whySkipped("the release") !== null)(
   "a new server takes over the drives and mounts of the release, which share files with a new mount",
-  { timeout: longMs },
+  { timeout: buildMs },
   async () => {
-    const release = await builtRelease();
+    const release = await builtRelease("e887cd6e");
     await using site = new Site();
     const port = await freePort();
     const address = `127.0.0.1:${port}`;

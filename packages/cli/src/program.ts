@@ -18,6 +18,7 @@ import { repairCommand } from "./commands/repair.ts";
 import { serverCommand } from "./commands/server.ts";
 import { statusCommand } from "./commands/status.ts";
 import { umountCommand } from "./commands/umount.ts";
+import { upgradeCommand } from "./commands/upgrade.ts";
 import { versionCommand } from "./commands/version.ts";
 import { volumeCommand } from "./commands/volume.ts";
 import { warmupCommand } from "./commands/warmup.ts";
@@ -45,6 +46,7 @@ const commands: readonly CommandFactory[] = [
   fsckCommand,
   warmupCommand,
   repairCommand,
+  upgradeCommand,
   benchCommand,
   versionCommand,
   mountHelperCommand,

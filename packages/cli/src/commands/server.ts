@@ -41,6 +41,7 @@ import { notifyReady } from "../server/service-manager.ts";
 import { StartLog } from "../server/start-log.ts";
 import { keyAdvice, keyFileOf, keyForNewTier, parseBucket, withBucketFlags } from "../tier/tier-key.ts";
 import type { BucketFlags } from "../tier/tier-key.ts";
+import { mustBeFinished } from "../upgrade/unfinished-mark.ts";
 import { newCommand } from "./command.ts";
 
 function parseDirectory(text: string): string {
@@ -183,6 +184,7 @@ export function sizeThreadPool(): void {
 }
 
 export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = ""): Promise<void> {
+  mustBeFinished(options.data);
   sizeThreadPool();
   // Loaded here, because no other command needs a server's parts.
   const { endAnyway, endStopped, startServer } = await import("@cfs/server");

@@ -104,7 +104,7 @@ describe("a drive", () => {
       "an old format",
       "/a",
       () => put("/a/identity.json", JSON.stringify({ format: 1 })),
-      /NOT_SUPPORTED: .* has the old format 1.*copy the files/,
+      /NOT_SUPPORTED: .* has the old format 1.*cfs upgrade --old-cfs .*git checkout 6281954/,
     ],
   ])("is not opened from %s", async (_, path, prepare, message) => {
     await prepare();

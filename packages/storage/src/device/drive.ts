@@ -58,8 +58,18 @@ export interface ProbeResult {
 }
 
 const directories = ["journal", "segments", "state"] as const;
-/** What a new file system may hold before cfs comes, or holds where cfs was stopped while it made a drive of it. */
-const harmless: ReadonlySet<string> = new Set(["lost+found", "lock", "lock-journal", "probe.tmp", `${identityName}.tmp`]);
+/**
+ * What a new file system may hold before cfs comes, or holds where cfs was stopped while it made a
+ * drive of it; and the mark of `cfs upgrade`.
+ */
+const harmless: ReadonlySet<string> = new Set([
+  "lost+found",
+  "lock",
+  "lock-journal",
+  "probe.tmp",
+  `${identityName}.tmp`,
+  "upgrade-unfinished",
+]);
 const gibibyte = 2 ** 30;
 
 /** 2 %, at least 1 GiB, but never more than 10 % of a small drive. */

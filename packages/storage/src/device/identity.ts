@@ -60,7 +60,7 @@ export function parseIdentity(text: string, path: string): DriveIdentity {
   }
   if (format < driveFormat) {
     const cure =
-      "start the cfs that wrote it (git checkout 6281954 in a second clone), and copy the files to a new file system on other drives";
+      "copy the files to new drives: cfs upgrade --old-cfs OLD/cfs --from DIR… --data DIR…; to get the old program, make a second clone OLD of cfs, and run there: git checkout 6281954 && node scripts/setup.mjs";
     throw new CfsError("NOT_SUPPORTED", `${path} has the old format ${format}, and this cfs reads format ${driveFormat}; ${cure}`);
   }
   for (const [name, id] of Object.entries({ clusterId, nodeId, driveId })) {
