@@ -13,7 +13,7 @@ import type * as Sdk from "@aws-sdk/client-s3";
 import { CfsError } from "@cfs/core";
 import { checkKey } from "./object-store.ts";
 import type { ByteRange, ListedObject, ObjectStore } from "./object-store.ts";
-import { fromS3Error, statusOf } from "./s3-error.ts";
+import { fromS3Error, isRefusal, statusOf } from "./s3-error.ts";
 
 export interface S3StoreOptions {
   /** s3://BUCKET or s3://BUCKET/PREFIX */
@@ -50,17 +50,27 @@ async function bodyOf(body: Readable, lengthBytes: number | undefined): Promise<
   return bytes;
 }
 
+/** They share their keys, and keep them for good. */
+interface Clients {
+  readonly usual: Sdk.S3;
+  /** For large uploads, without a limit on silence: Node sees no progress in a write over TLS. */
+  readonly patient: Sdk.S3;
+}
+
 export class S3Store implements ObjectStore {
   readonly location: string;
-  readonly #client: Sdk.S3;
+  readonly #newClients: () => Clients;
+  #clients: Clients;
+  #renewal: Promise<void> | null = null;
   readonly #bucket: string;
   readonly #prefix: string;
   readonly #timeoutMs: number;
   readonly #closed = new AbortController();
 
-  private constructor(client: Sdk.S3, bucket: string, prefix: string, { endpoint, timeoutMs = 60_000 }: S3StoreOptions) {
+  private constructor(newClients: () => Clients, bucket: string, prefix: string, { endpoint, timeoutMs = 60_000 }: S3StoreOptions) {
     this.location = `s3://${bucket}/${prefix}${endpoint === undefined ? "" : ` at ${new URL(endpoint).origin}`}`;
-    this.#client = client;
+    this.#newClients = newClients;
+    this.#clients = newClients();
     this.#bucket = bucket;
     this.#prefix = prefix;
     this.#timeoutMs = timeoutMs;
@@ -74,34 +84,43 @@ export class S3Store implements ObjectStore {
     if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
       throw new CfsError("INVALID", `"${endpoint}" is not an endpoint; expected http://HOST:PORT or https://HOST`);
     const { S3 } = await import("@aws-sdk/client-s3");
-    const client = new S3({
-      // The SDK fails where nothing names a region, but most stores need none.
-      region: await new S3().config.region().catch(() => "us-east-1"),
-      followRegionRedirects: true,
-      // A process that runs already finds new credentials in ~/.aws.
-      ...{ ignoreCache: true },
-      requestHandler: { socketTimeout: 20_000 },
-      requestChecksumCalculation: "WHEN_REQUIRED",
-      responseChecksumValidation: "WHEN_REQUIRED",
-      ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
-      ...(credentials === undefined ? {} : { credentials: { ...credentials } }),
-    });
-    // The signature covers Content-MD5. A second hash of the body would block the event loop.
-    client.middlewareStack.add(
-      (next) => (call) => {
-        const { method, headers } = call.request as { method: string; headers: Record<string, string> };
-        if (method === "PUT") headers["x-amz-content-sha256"] = "UNSIGNED-PAYLOAD";
-        return next(call);
-      },
-      { step: "build" },
-    );
-    return new S3Store(client, bucket, prefix === "" ? "" : `${checkKey(prefix)}/`, options);
+    const { AWS_REGION, AWS_DEFAULT_REGION } = process.env;
+    // The SDK fails where nothing names a region, but most stores need none.
+    const region = AWS_REGION || AWS_DEFAULT_REGION || (await new S3().config.region().catch(() => "us-east-1"));
+    const newClient = (own: Sdk.S3ClientConfig): Sdk.S3 => {
+      const client = new S3({
+        region,
+        followRegionRedirects: true,
+        // A process that runs already finds new credentials in ~/.aws.
+        ...{ ignoreCache: true },
+        requestChecksumCalculation: "WHEN_REQUIRED",
+        responseChecksumValidation: "WHEN_REQUIRED",
+        ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
+        ...(credentials === undefined ? {} : { credentials: { ...credentials } }),
+        ...own,
+      });
+      // The signature covers Content-MD5. A second hash of the body would block the event loop.
+      client.middlewareStack.add(
+        (next) => (call) => {
+          const { method, headers } = call.request as { method: string; headers: Record<string, string> };
+          if (method === "PUT") headers["x-amz-content-sha256"] = "UNSIGNED-PAYLOAD";
+          return next(call);
+        },
+        { step: "build" },
+      );
+      return client;
+    };
+    const newClients = (): Clients => {
+      const usual = newClient({ requestHandler: { socketTimeout: 20_000 } });
+      return { usual, patient: newClient({ requestHandler: { socketTimeout: 0 }, credentials: usual.config.credentials }) };
+    };
+    return new S3Store(newClients, bucket, prefix === "" ? "" : `${checkKey(prefix)}/`, options);
   }
 
   async get(key: string, range?: ByteRange): Promise<Uint8Array | null> {
     const request = { ...this.#place(key), Range: range && `bytes=${range.offsetBytes}-${range.offsetBytes + range.lengthBytes - 1}` };
     try {
-      const { Body, ContentLength, ContentRange } = await this.#client.getObject(request, this.#limit());
+      const { Body, ContentLength, ContentRange } = await this.#send(({ usual }) => usual.getObject(request, this.#limit()));
       const bytes = await bodyOf(Body as Readable, ContentLength);
       // HTTP allows a server to ignore the range.
       return range && ContentRange === undefined ? bytes.slice(range.offsetBytes, range.offsetBytes + range.lengthBytes) : bytes;
@@ -114,7 +133,11 @@ export class S3Store implements ObjectStore {
   async put(key: string, bytes: Uint8Array): Promise<void> {
     const md5 = await md5Of(bytes);
     const request = { ...this.#place(key), Body: bytes, ContentMD5: md5.toString("base64") };
-    const { ETag = "" } = await this.#client.putObject(request, this.#limit(bytes.length)).catch(this.#fail);
+    const { ETag = "", ServerSideEncryption = "" } = await this.#send(({ usual, patient }) =>
+      (bytes.length > hashStepBytes ? patient : usual).putObject(request, this.#limit(bytes.length)),
+    ).catch(this.#fail);
+    // With SSE-KMS the ETag is never the MD5. Content-MD5 is the check there.
+    if (ServerSideEncryption.startsWith("aws:kms")) return;
     if (ETag.toLowerCase().includes(md5.toString("hex"))) return;
     // A store that encrypts has other ETags, and a store may ignore Content-MD5.
     const stored = await this.get(key);
@@ -123,14 +146,18 @@ export class S3Store implements ObjectStore {
   }
 
   async delete(key: string): Promise<void> {
-    await this.#client.deleteObject(this.#place(key), this.#limit()).catch(this.#fail);
+    const request = this.#place(key);
+    await this.#send(({ usual }) => usual.deleteObject(request, this.#limit())).catch((reason: unknown) => {
+      // AWS answers 204 for a missing object, and some other stores 404.
+      if (statusOf(reason) !== 404 || (reason as Error).name === "NoSuchBucket") this.#fail(reason);
+    });
   }
 
   async *list(prefix: string): AsyncIterable<ListedObject> {
     let token: string | undefined;
     do {
       const request = { Bucket: this.#bucket, Prefix: this.#prefix + prefix, ContinuationToken: token };
-      const page = await this.#client.listObjectsV2(request, this.#limit()).catch(this.#fail);
+      const page = await this.#send(({ usual }) => usual.listObjectsV2(request, this.#limit())).catch(this.#fail);
       for (const { Key = "", Size = 0 } of page.Contents ?? []) yield { key: Key.slice(this.#prefix.length), sizeBytes: Size };
       token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
     } while (token !== undefined);
@@ -138,7 +165,29 @@ export class S3Store implements ObjectStore {
 
   close(): void {
     this.#closed.abort();
-    this.#client.destroy();
+    this.#clients.usual.destroy();
+    this.#clients.patient.destroy();
+  }
+
+  /** Repeats a refused request once, if there are other keys by now. */
+  async #send<Result>(request: (clients: Clients) => Promise<Result>): Promise<Result> {
+    const used = this.#clients;
+    try {
+      return await request(used);
+    } catch (reason) {
+      if (!isRefusal(reason)) throw reason;
+      if (this.#clients === used) await (this.#renewal ??= this.#renew().finally(() => (this.#renewal = null)));
+      if (this.#clients === used) throw reason;
+      return request(this.#clients);
+    }
+  }
+
+  /** The old clients stay open, because other requests can be under way there. */
+  async #renew(): Promise<void> {
+    const next = this.#newClients();
+    const [old, found] = await Promise.all([this.#clients, next].map(({ usual }) => usual.config.credentials().catch(() => null)));
+    const parts = ["accessKeyId", "secretAccessKey", "sessionToken"] as const;
+    if (found && parts.some((part) => found[part] !== old?.[part])) this.#clients = next;
   }
 
   #place(key: string): { Bucket: string; Key: string } {

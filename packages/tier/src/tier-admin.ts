@@ -85,7 +85,10 @@ export class TierAdmin {
           const { code, text, details } = CfsError.from(cause);
           const next =
             "each server needs the credentials itself: in ~/.aws/credentials, or in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY at its start";
-          throw new CfsError(code, `server ${node}: ${text}`, { cause, details: code === "ACCESS_DENIED" ? { next } : details });
+          throw new CfsError(code, `server ${node}: ${text}`, {
+            cause,
+            details: code === "ACCESS_DENIED" ? { next: `${details["next"] ?? "check the keys"}; ${next}` } : details,
+          });
         }),
     );
     using bucket = await openBucket(host.parts, address);

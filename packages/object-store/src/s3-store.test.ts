@@ -1,0 +1,57 @@
+/** What stores answer that the two test servers do not. */
+import { once } from "node:events";
+import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:http";
+import type { AddressInfo } from "node:net";
+import { tmpdir } from "node:os";
+import { join } from "node:path";
+import { expect, onTestFinished, test, vi } from "vitest";
+import { S3Store } from "./index.ts";
+
+test("rotated keys, the region, SSE-KMS, a 404 for a DELETE, and hints", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "cfs-keys-"));
+  const file = join(directory, "credentials");
+  const env = {
+    AWS_SHARED_CREDENTIALS_FILE: file,
+    AWS_CONFIG_FILE: join(directory, "none"),
+    AWS_EC2_METADATA_DISABLED: "true",
+    AWS_DEFAULT_REGION: "here",
+  };
+  for (const name of Object.keys(process.env)) if (name.startsWith("AWS_")) vi.stubEnv(name, undefined);
+  for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
+  let key = "";
+  const rotate = (next: string): void => writeFileSync(file, `[default]\naws_access_key_id = ${(key = next)}\naws_secret_access_key = x\n`);
+  rotate("first");
+  let failure: readonly [number, string] = [404, "NoSuchKey"];
+  await using server = createServer((request, response) => {
+    request.resume().on("end", () => {
+      const isKnown = new RegExp(`=${key}/\\d+/here/`).test(request.headers.authorization ?? "");
+      const [status, code] = isKnown ? failure : [403, "InvalidAccessKeyId"];
+      if (isKnown && request.method === "PUT") response.writeHead(200, { etag: "other", "x-amz-server-side-encryption": "aws:kms" }).end();
+      else response.writeHead(status).end(`<Error><Code>${code}</Code></Error>`);
+    });
+  }).listen(0, "127.0.0.1");
+  await once(server, "listening");
+  const store = await S3Store.open({ url: "s3://bucket", endpoint: `http://127.0.0.1:${(server.address() as AddressInfo).port}` });
+  onTestFinished(() => {
+    store.close();
+    vi.unstubAllEnvs();
+    rmSync(directory, { recursive: true });
+  });
+
+  await store.delete("a");
+  for (const sizeBytes of [1, 2 << 20]) {
+    rotate(`key${sizeBytes}`);
+    await store.put("a", new Uint8Array(sizeBytes));
+  }
+  for (const [status, name, code, hint] of [
+    [404, "NoSuchBucket", "NOT_FOUND", "create it"],
+    [400, "ExpiredToken", "ACCESS_DENIED", "renew"],
+    [400, "XMinioAdminBucketQuotaExceeded", "NO_SPACE", "quota"],
+    [403, "QuotaExceeded", "NO_SPACE", "quota"],
+    [403, "AccessDenied", "ACCESS_DENIED", "s3:ListBucket"],
+  ] as const) {
+    failure = [status, name];
+    await expect(store.delete("a")).rejects.toMatchObject({ code, details: { next: expect.stringContaining(hint) } });
+  }
+});
