@@ -30,6 +30,17 @@ test("only machines with the grant root get in, and only until they are revoked"
   };
 
   await qemuIo("vm", "write -P 4 0 8M", "read -P 4 0 8M");
+  const files = [
+    "-certfile",
+    "vm/client-cert.pem",
+    "-keyfile",
+    "vm/client-key.pem",
+    "-cacertfile",
+    "vm/ca-cert.pem",
+    "-tlshostname",
+    "node.cfs",
+  ];
+  expect(await site.must("nbd-client", "-l", ...files, "127.0.0.1", String(site.port))).toMatch(/^db$/m);
   await expect(site.qemuIo(name, "read 0 4k")).rejects.toThrow("requires TLS");
   await expect(qemuIo("none", "read 0 4k")).rejects.toThrow("no valid certificate");
   await expect(qemuIo("weak", "read 0 4k")).rejects.toThrow("lacks the grant root");

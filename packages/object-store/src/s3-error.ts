@@ -31,6 +31,8 @@ export function fromS3Error(cause: unknown, location: string): CfsError {
       `${location} refuses the session token (${name})`,
       "renew it in ~/.aws/credentials, or start again with a new one",
     );
+  if (name === "SecondLevelDomainForbidden" || name === "PathStyleDomainForbidden")
+    return error("IO", `${location} wants the bucket in the host name`, "write the endpoint as https://{bucket}.HOST");
   if (quotaErrors.includes(name)) return error("NO_SPACE", `the quota of ${location} is full`, "raise the quota, or free some space");
   if (name === "AccessDenied")
     return error(

@@ -1,7 +1,9 @@
 /** What stores answer that the two test servers do not. */
+import { execFileSync } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -52,6 +54,49 @@ test("rotated keys, the region, SSE-KMS, a 404 for a DELETE, and hints", async (
     [403, "AccessDenied", "ACCESS_DENIED", "s3:ListBucket"],
   ] as const) {
     failure = [status, name];
-    await expect(store.delete("a")).rejects.toMatchObject({ code, details: { next: expect.stringContaining(hint) } });
+    await expect(store.delete("a")).rejects.toMatchObject({ code, details: { next: expect.stringContaining(hint) as unknown } });
   }
+});
+
+test("a store with HTTPS, an own authority and a virtual host, behind a proxy, with a profile", async () => {
+  const directory = mkdtempSync(join(tmpdir(), "cfs-https-"));
+  const [key, cert, keys] = [join(directory, "key"), join(directory, "cert"), join(directory, "keys")];
+  const request = "req -x509 -newkey ed25519 -nodes -subj /CN=store -addext subjectAltName=DNS:bucket.store.localhost".split(" ");
+  execFileSync("openssl", [...request, "-keyout", key, "-out", cert], { stdio: "ignore", timeout: 20_000 });
+  writeFileSync(keys, "[own]\naws_access_key_id = OWN\naws_secret_access_key = x\n");
+  const seen: string[] = [];
+  const server = createTlsServer({ key: readFileSync(key), cert: readFileSync(cert) }, (asked, response) => {
+    seen.push(`${asked.url} ${asked.headers.authorization}`);
+    asked.resume().on("end", () => response.writeHead(200, { "x-amz-server-side-encryption": "aws:kms" }).end());
+  });
+  const proxy = createServer().on("connect", ({ url }, socket) => {
+    seen.push(String(url));
+    socket.write("HTTP/1.1 200 OK\r\n\r\n");
+    server.emit("connection", socket);
+  });
+  await once(proxy.listen(0, "127.0.0.1"), "listening");
+  const { port } = proxy.address() as AddressInfo;
+  for (const name of Object.keys(process.env)) if (/^AWS_|_proxy$/i.test(name)) vi.stubEnv(name, undefined);
+  const env = {
+    AWS_SHARED_CREDENTIALS_FILE: keys,
+    AWS_CONFIG_FILE: keys,
+    AWS_EC2_METADATA_DISABLED: "true",
+    AWS_CA_BUNDLE: cert,
+    HTTPS_PROXY: `127.0.0.1:${port}`,
+  };
+  for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
+  const store = await S3Store.open({
+    url: "s3://bucket",
+    endpoint: `https://{bucket}.store.localhost:${port}`,
+    region: "there",
+    profile: "own",
+  });
+  onTestFinished(() => {
+    store.close();
+    proxy.close();
+    vi.unstubAllEnvs();
+    rmSync(directory, { recursive: true });
+  });
+  await store.put("a", new Uint8Array(4 << 20));
+  expect(seen).toEqual([`bucket.store.localhost:${port}`, expect.stringMatching(/^\/a\b.*=OWN\/\d+\/there\//)]);
 });

@@ -11,6 +11,7 @@ import { finished } from "node:stream/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type * as Sdk from "@aws-sdk/client-s3";
 import { CfsError } from "@cfs/core";
+import { httpsAgentOf } from "./https-agent.ts";
 import { checkKey } from "./object-store.ts";
 import type { ByteRange, ListedObject, ObjectStore } from "./object-store.ts";
 import { fromS3Error, isRefusal, statusOf } from "./s3-error.ts";
@@ -18,8 +19,11 @@ import { fromS3Error, isRefusal, statusOf } from "./s3-error.ts";
 export interface S3StoreOptions {
   /** s3://BUCKET or s3://BUCKET/PREFIX */
   readonly url: string;
-  /** Another server than AWS. Requests to it name the bucket in the path. */
+  /** Another server than AWS. With "{bucket}." before its host, requests name the bucket there. */
   readonly endpoint?: string | undefined;
+  readonly region?: string | undefined;
+  /** In ~/.aws. */
+  readonly profile?: string | undefined;
   /** Default: the environment, the files in ~/.aws, or the role of the machine. */
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string };
   /** For one call, with its three attempts and its body. Default: 60,000. */
@@ -78,15 +82,19 @@ export class S3Store implements ObjectStore {
 
   /** Sends no request. */
   static async open(options: S3StoreOptions): Promise<S3Store> {
-    const { url, endpoint, credentials } = options;
+    const { url, endpoint, credentials, profile } = options;
     const [, bucket, prefix = ""] = /^s3:\/\/([\w.-]+)(?:\/(.*?))?\/*$/.exec(url) ?? [];
     if (bucket === undefined) throw new CfsError("INVALID", `"${url}" names no bucket; expected s3://BUCKET/PREFIX`);
     if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
       throw new CfsError("INVALID", `"${endpoint}" is not an endpoint; expected http://HOST:PORT or https://HOST`);
+    const httpsAgent = endpoint?.startsWith("http:") === true ? null : httpsAgentOf(process.env);
+    const agent = httpsAgent === null ? {} : { httpsAgent };
+    const named = profile === undefined ? {} : { profile };
+    const host = endpoint?.replace("://{bucket}.", "://");
     const { S3 } = await import("@aws-sdk/client-s3");
     const { AWS_REGION, AWS_DEFAULT_REGION } = process.env;
     // The SDK fails where nothing names a region, but most stores need none.
-    const region = AWS_REGION || AWS_DEFAULT_REGION || (await new S3().config.region().catch(() => "us-east-1"));
+    const region = options.region || AWS_REGION || AWS_DEFAULT_REGION || (await new S3(named).config.region().catch(() => "us-east-1"));
     const newClient = (own: Sdk.S3ClientConfig): Sdk.S3 => {
       const client = new S3({
         region,
@@ -95,7 +103,8 @@ export class S3Store implements ObjectStore {
         ...{ ignoreCache: true },
         requestChecksumCalculation: "WHEN_REQUIRED",
         responseChecksumValidation: "WHEN_REQUIRED",
-        ...(endpoint === undefined ? {} : { endpoint, forcePathStyle: true }),
+        ...(host === undefined ? {} : { endpoint: host, forcePathStyle: host === endpoint }),
+        ...named,
         ...(credentials === undefined ? {} : { credentials: { ...credentials } }),
         ...own,
       });
@@ -111,8 +120,8 @@ export class S3Store implements ObjectStore {
       return client;
     };
     const newClients = (): Clients => {
-      const usual = newClient({ requestHandler: { socketTimeout: 20_000 } });
-      return { usual, patient: newClient({ requestHandler: { socketTimeout: 0 }, credentials: usual.config.credentials }) };
+      const usual = newClient({ requestHandler: { socketTimeout: 20_000, ...agent } });
+      return { usual, patient: newClient({ requestHandler: { socketTimeout: 0, ...agent }, credentials: usual.config.credentials }) };
     };
     return new S3Store(newClients, bucket, prefix === "" ? "" : `${checkKey(prefix)}/`, options);
   }

@@ -19,6 +19,8 @@ const firstCollectMsMax = 60_000;
 /** A walk over the trees with a policy takes at most this share of the time. */
 const walkShare = 1 / 10;
 const lagWarningMs = 300_000;
+/** The limit of the lag while no upload ends. */
+const stallWarningMs = 60_000;
 const scheduledSampleCount = 100;
 
 export class TierLead {
@@ -43,6 +45,8 @@ export class TierLead {
     unreadableCount: 0,
   };
   #isCurrent = false;
+  /** Since 1970: when an upload of any node ended last. */
+  #uploadedMs = 0;
   /** People who wait for a set. */
   flushCount = 0;
 
@@ -166,7 +170,9 @@ export class TierLead {
 
   async #refresh(isWanted: boolean): Promise<void> {
     const news = { isStoreUp: this.sets.problem === null, isUrgent: this.flushCount > 0, isWanted };
+    const { uploadedBytes } = this.#figures;
     this.#figures = sumOf(await this.node.everywhere((calls) => calls.tierFigures(news)));
+    if (this.#figures.uploadedBytes !== uploadedBytes || !this.node.tier.isActive) this.#uploadedMs = this.node.tier.nowMs;
     this.#isCurrent = await this.sets.isCurrent();
   }
 
@@ -199,11 +205,15 @@ export class TierLead {
       return [`this cluster only reads ${url}, whose owner deletes old data; to fetch all of it: cfs admin tier remove`];
     const problem = this.#problem;
     const { lostBytes } = this.#collector.figures;
+    const stallMs = Math.min(lagMs - options.intervalMs, this.node.tier.nowMs - (this.#uploadedMs || this.#startedMs));
     const { listingProblem } = this.#collector;
     return [
       state === "paused" && "the S3 tier is paused; to go on: cfs admin tier resume",
       problem !== null && `the S3 tier does not work: ${problem.text}; ${problem.details["next"] ?? "the server tries again"}`,
       lagMs > lagWarningMs + options.intervalMs && `the bucket is ${formatDuration(lagMs / 1000)} behind the cluster`,
+      problem === null &&
+        stallMs > stallWarningMs &&
+        `no upload to the bucket has ended for ${formatDuration(stallMs / 1000)}; check the speed of the link, and the store`,
       lostBytes > 0 && `the bucket has lost ${formatBytes(lostBytes)} that the drives do not have; cfs admin drill names the files`,
       listingProblem !== null && `garbage stays in the bucket: ${listingProblem.text}; allow s3:ListBucket`,
       unreadableCount > 0 && `${unreadableCount} segments cannot be read for their upload; cfs admin scrub names the files`,

@@ -18,7 +18,13 @@ import type { Listen } from "./values.ts";
 export type StoreEntry =
   | { readonly type: "memory"; readonly size: number }
   | { readonly type: "disk"; readonly path: string }
-  | { readonly type: "s3"; readonly url: string; readonly endpoint?: string | undefined }
+  | {
+      readonly type: "s3";
+      readonly url: string;
+      readonly endpoint?: string | undefined;
+      readonly region?: string | undefined;
+      readonly profile?: string | undefined;
+    }
   | { readonly type: "cluster"; readonly server: ServerAddress };
 
 export interface ShareEntry {
@@ -70,6 +76,11 @@ const store = z.discriminatedUnion(
         .string()
         .overwrite((url) => url.replace(/^S3:/, "s3:"))
         .regex(/^s3:\/\/[\w.-]+(\/.*)?$/, "expected s3://BUCKET/PREFIX"),
+      region: z
+        .string()
+        .regex(/^[\w-]{1,63}$/, "expected a region, such as eu-west-1")
+        .optional(),
+      profile: z.string().min(1).max(200).optional().describe("The profile in ~/.aws that has the keys."),
       endpoint: z
         .url({ protocol: /^https?$/ })
         .optional()

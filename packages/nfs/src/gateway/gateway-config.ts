@@ -6,7 +6,13 @@ import type { ServerAddress } from "@cfs/rpc";
 export type StoreConfig =
   | { readonly type: "memory"; readonly sizeBytes: number }
   | { readonly type: "disk"; readonly path: string }
-  | { readonly type: "s3"; readonly url: string; readonly endpoint?: string | undefined }
+  | {
+      readonly type: "s3";
+      readonly url: string;
+      readonly endpoint?: string | undefined;
+      readonly region?: string | undefined;
+      readonly profile?: string | undefined;
+    }
   | { readonly type: "cluster"; readonly server: ServerAddress };
 
 export interface ShareConfig {

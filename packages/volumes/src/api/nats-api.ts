@@ -51,6 +51,14 @@ async function connectTo(text: string): Promise<NatsConnection> {
   }
 }
 
+/** A reply that is too large would be dropped, and its caller would wait. */
+export function replyOf(result: unknown, bytesMax: number = Number.POSITIVE_INFINITY): string {
+  const text = JSON.stringify(result);
+  if (Buffer.byteLength(text) <= bytesMax) return text;
+  const details = { next: "name one volume, use the HTTP API, or raise max_payload of NATS" };
+  return JSON.stringify(failureOf(new CfsError("TOO_BIG", `the reply has more than ${bytesMax} bytes`, { details })));
+}
+
 export async function serveNats({ call, events, logger }: NatsParts, url: string): Promise<AsyncDisposable> {
   const connection = await connectTo(url);
   const running = new Set<Promise<void>>();
@@ -62,7 +70,7 @@ export async function serveNats({ call, events, logger }: NatsParts, url: string
   const answer = (verb: Verb, message: Msg): void => {
     const work: Promise<void> = resultOf(verb, message)
       .catch(failureOf)
-      .then((result) => void message.respond(JSON.stringify(result)))
+      .then((result) => void message.respond(replyOf(result, connection.info?.max_payload)))
       .catch(warn)
       .finally(() => running.delete(work));
     running.add(work);

@@ -29,6 +29,8 @@ export interface ConnectionParts {
   readonly security: NbdSecurity | null;
 }
 
+/** NBD makes TLS 1.2 mandatory, and nbd-client offers nothing else. */
+const tlsVersions = { minVersion: "TLSv1.2", ciphers: "ECDHE+AESGCM:ECDHE+CHACHA20" } as const;
 const negotiationMs = 30_000;
 /** A client that must leave has so long to read its last replies. */
 const farewellMs = 5_000;
@@ -102,7 +104,7 @@ export class Connection {
 
   async #startTls(security: NbdSecurity): Promise<{ socket: Socket; refusal: CfsError | null }> {
     // The negotiation refuses a bad certificate, because it can say why.
-    const server = createServer({ ...(await security.credentials()), minVersion: "TLSv1.3", requestCert: true, rejectUnauthorized: false });
+    const server = createServer({ ...(await security.credentials()), ...tlsVersions, requestCert: true, rejectUnauthorized: false });
     if (!this.#socket.readable) throw peerLeft();
     const socket = await new Promise<TLSSocket>((resolve, reject) => {
       this.#socket.once("close", () => reject(peerLeft()));
