@@ -22,3 +22,4 @@ export { ReplicaOverview } from "./replicas/replica-overview.ts";
 export { callsOfNode, enterBy, lostMajority } from "./serving-calls.ts";
 export type { OwnCalls, ServingCalls, ServingCallsParts } from "./serving-calls.ts";
 export { Serving } from "./serving.ts";
+export { packetVersion as gossipFormat } from "@cfs/membership";

@@ -21,3 +21,4 @@ export type { SwimRules, ValueId } from "./swim/rules.ts";
 export { Swim } from "./swim/swim.ts";
 export type { SwimEffects, SwimIdentity, SwimParts, SwimPhase } from "./swim/swim.ts";
 export type { OutgoingPacket } from "./swim/sealed-wire.ts";
+export { packetVersion } from "./swim/packet-format.ts";

@@ -12,3 +12,5 @@ export type { JobResult } from "./jobs/job.ts";
 export type { JobRequest } from "./jobs/jobs.ts";
 export { fromSystem } from "./refusal.ts";
 export type { PoolStatus } from "./status.ts";
+export { labelFormat } from "./drives/label.ts";
+export { contentFormat } from "./catalog/content-file.ts";

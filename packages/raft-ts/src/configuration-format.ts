@@ -10,7 +10,7 @@ import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import { type Configuration, isSound, membersMax } from "./configuration.ts";
 import type { NodeId } from "./entry.ts";
 
-const version = 1;
+export const version = 1;
 const what = "raft configuration";
 
 export function writeConfiguration(writer: ByteWriter, configuration: Configuration): void {

@@ -42,3 +42,4 @@ export type { ShardAccess, TransactCall, TransactionsOptions, TransactionsParts 
 export type { LogPosition } from "raft-ts";
 export type { GroupLogOptions } from "./group-log/group-log-options.ts";
 export { FileGroupLog } from "./group-log/group-log.ts";
+export { configurationFormatVersion, messageFormatVersion } from "raft-ts";

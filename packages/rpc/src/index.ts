@@ -36,3 +36,4 @@ export type { JsonObject, WireStruct } from "./struct-json.ts";
 export { callServerStream, callUnary, UnaryClient } from "./unary-client.ts";
 export { serveUnary } from "./unary-server.ts";
 export { jsonOf, structOf } from "./struct-json.ts";
+export { fabricVersion } from "./fabric/control-format.ts";

@@ -1,11 +1,30 @@
-/** The versions that decide whether a server takes drives, other servers and mounts. */
-import { rulesVersionMax } from "@cfs/namespace";
-import { sessionVersion } from "@cfs/session";
-import { driveFormat, journalFormat } from "@cfs/storage";
+/** The versions that decide whether a server takes drives, a bucket, other servers and mounts. */
+import { gossipFormat } from "@cfs/cluster";
+import { rulesVersionMax, segmentFormat, tieredSegmentFormat } from "@cfs/namespace";
+import { configurationFormatVersion, messageFormatVersion, peerBatchVersion } from "@cfs/replication";
+import { fabricVersion } from "@cfs/rpc";
+import { keptChangesFormat, sessionVersion } from "@cfs/session";
+import { chunkTableFormat, driveFormat, fragmentFormat, journalFormat, stateFormat } from "@cfs/storage";
 
-export const formats: Readonly<Record<string, number>> = {
-  drive: driveFormat,
-  journal: journalFormat,
-  rules: rulesVersionMax,
-  session: sessionVersion,
-};
+export async function serverFormats(): Promise<Record<string, number>> {
+  // A server without a tier never loads this.
+  const { bucketFormat } = await import("@cfs/tier/bucket");
+  return {
+    rules: rulesVersionMax,
+    session: sessionVersion,
+    keptChanges: keptChangesFormat,
+    drive: driveFormat,
+    journal: journalFormat,
+    state: stateFormat,
+    fragment: fragmentFormat,
+    chunkTable: chunkTableFormat,
+    segment: segmentFormat,
+    tieredSegment: tieredSegmentFormat,
+    bucket: bucketFormat,
+    peerBatch: peerBatchVersion,
+    raftMessage: messageFormatVersion,
+    raftConfiguration: configurationFormatVersion,
+    fabric: fabricVersion,
+    gossip: gossipFormat,
+  };
+}

@@ -4,4 +4,4 @@ export type { Health, HealthFacts, HealthLevel } from "./admin/health.ts";
 export { endAnyway, endStopped } from "./end-anyway.ts";
 export { startServer } from "./main.ts";
 export type { RunningServer, ServerEvents, ServerOptions } from "./main.ts";
-export { formats } from "./formats.ts";
+export { serverFormats } from "./formats.ts";

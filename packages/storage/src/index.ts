@@ -50,3 +50,6 @@ export { Journal } from "./journal/journal.ts";
 export { lacksSpace } from "./device/lack-of-space.ts";
 export { driveFormat } from "./device/identity.ts";
 export { formatVersion as journalFormat } from "./journal/journal-format.ts";
+export { markerVersion as stateFormat } from "./kv/rocks-engine.ts";
+export { version as fragmentFormat } from "./segment/fragment-format.ts";
+export { version as chunkTableFormat } from "./segment/table-format.ts";

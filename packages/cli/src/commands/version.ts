@@ -23,16 +23,37 @@ function ownCommit(): string | null {
   return status === 0 ? stdout.trim() : null;
 }
 
+/** The products are loaded here, so that other commands start without them. */
+async function ownFormats(): Promise<Record<string, number>> {
+  const [server, volumes, pool, nfs] = await Promise.all([
+    import("@cfs/server"),
+    import("@cfs/volumes/gateway"),
+    import("@cfs/pool"),
+    import("@cfs/nfs/gateway"),
+  ]);
+  return {
+    ...(await server.serverFormats()),
+    volumeRecord: volumes.recordFormat,
+    volumeDirectory: volumes.directoryFormat,
+    volumeLog: volumes.logFormat,
+    volumeManifest: volumes.manifestFormat,
+    poolContent: pool.contentFormat,
+    poolLabel: pool.labelFormat,
+    nfsPack: nfs.nfsPackFormat,
+    nfsLog: nfs.nfsLogFormat,
+    nfsMetadata: nfs.nfsMetadataFormat,
+  };
+}
+
 export async function runVersion(ui: Ui): Promise<void> {
-  // Loaded here, so that other commands start without a server's parts.
-  const { formats } = await import("@cfs/server");
+  const formats = await ownFormats();
   const machine = { node: process.versions.node, kernel: release(), architecture: process.arch };
   const report: VersionReport = { cfs: ownVersion(), ...machine, commit: ownCommit(), formats };
   ui.result(report, () => {
     ui.print(`cfs ${report.cfs} (Node ${report.node}, Linux ${report.kernel}, ${report.architecture})`);
     ui.print(`commit ${report.commit ?? "unknown"}`);
-    const versions = Object.entries(formats).map(([name, version]) => `${name} ${version}`);
-    ui.print(`formats: ${versions.join(", ")}`);
+    ui.print("formats:");
+    for (const [name, version] of Object.entries(formats)) ui.print(`  ${name.padEnd(18)} ${version}`);
   });
 }
 

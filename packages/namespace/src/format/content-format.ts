@@ -41,8 +41,8 @@ import { corrupt } from "./record-format.ts";
 
 const version = 1;
 const bitmapsVersion = 2;
-const segmentVersion = 3;
-const tieredVersion = 4;
+export const segmentVersion = 3;
+export const tieredVersion = 4;
 const placeUnitBytes = 4096;
 const shared = new ByteWriter(8192);
 const reserved: ExtentSource = Object.freeze({ kind: "reserved" });

@@ -5,3 +5,6 @@ export type { GatewayReport } from "./gateway-control.ts";
 export { checkPlaces, startNfsGateway } from "./nfs-gateway.ts";
 export type { NfsGateway, ServedShare } from "./nfs-gateway.ts";
 export { exitAfter } from "@cfs/native";
+export { version as nfsPackFormat } from "../store/pack-format.ts";
+export { version as nfsLogFormat } from "../store/log-format.ts";
+export { version as nfsMetadataFormat } from "../store/batch-format.ts";

@@ -21,7 +21,7 @@ export interface Head {
 export const writerBytes = 16;
 export const headBytes = 25;
 const batchHeaderBytes = 8;
-const version = 1;
+export const version = 1;
 
 export function encodeHead({ writer, beginBytes }: Head): Uint8Array {
   return new ByteWriter().u8(version).raw(writer).i64(beginBytes).take();

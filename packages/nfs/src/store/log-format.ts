@@ -29,7 +29,7 @@ export interface LogMark {
 }
 
 export const nonceBytes = 16;
-const version = 1;
+export const version = 1;
 const shared = new ByteWriter();
 
 export function bytesOf(payload: readonly Uint8Array[]): number {

@@ -21,7 +21,7 @@ export interface PlacedBlock extends Block {
   readonly packOffsetBytes: number;
 }
 
-const version = 1;
+export const version = 1;
 const recordBytes = 32;
 const lengthAt = 24;
 

@@ -14,7 +14,8 @@ import { FileBatch } from "@cfs/native/files";
 import { bytePath } from "../paths.ts";
 import { mustSucceed, refusal } from "../refusal.ts";
 
-const magic = Buffer.from("cfs pool content 1\n");
+export const contentFormat = 1;
+const magic = Buffer.from(`cfs pool content ${contentFormat}\n`);
 const log = new FrameLog({ fieldBytes: 24, checksum: crc32c });
 const logBytesMin = 1 << 20;
 

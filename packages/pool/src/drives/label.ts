@@ -12,7 +12,9 @@ import { errnoText } from "../refusal.ts";
 
 export const sectorBytes = 512;
 export const labelBytes = 4096;
-const format = "cfs pool drive 1";
+/** It also stands for the intent log of the drive, which has no version of its own. */
+export const labelFormat = 1;
+const format = `cfs pool drive ${labelFormat}`;
 
 export interface Identity {
   readonly pool: string;

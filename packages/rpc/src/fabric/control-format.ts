@@ -7,6 +7,9 @@
  */
 import { CfsError } from "@cfs/core";
 
+/** The hello has it, and no frame. */
+export const fabricVersion = 1;
+
 const kinds = [
   // From the sender of payloads to their receiver:
   "open", //     number of the lane; the body has the key, if there is one, and the address

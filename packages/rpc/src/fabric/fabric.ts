@@ -12,7 +12,7 @@ import { limits } from "../limits.ts";
 import type { StreamConnection } from "../stream-connection.ts";
 import type { TransportOptions } from "../transport-choice.ts";
 import type { PayloadPool } from "../transport.ts";
-import { markerBytes } from "./control-format.ts";
+import { fabricVersion, markerBytes } from "./control-format.ts";
 import { FabricConnection } from "./fabric-connection.ts";
 import type { Lane } from "./lane.ts";
 import { isHardware, openEndpoint, providers } from "./providers.ts";
@@ -36,7 +36,7 @@ export interface Meeting {
   readonly peerHello: string | undefined;
 }
 
-const version = "1";
+const version = String(fabricVersion);
 
 export class Fabric {
   readonly #parts: FabricParts;

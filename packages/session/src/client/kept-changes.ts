@@ -59,7 +59,7 @@ export interface KeptMemory {
 }
 
 const magic = 0x4b53_4643;
-const version = 2;
+export const version = 2;
 const headerBytes = 4096;
 const textAt = 28;
 const recordHeadBytes = 32;

@@ -37,7 +37,7 @@ export type EngineSnapshot = ReturnType<Rocks["snapshot"]>;
 export const keyEnd: KvKey = "\xff".repeat(32);
 const markerKey = `${keyEnd}marker`;
 const stampPrefix = `${keyEnd}stamp`;
-const markerVersion = 3;
+export const markerVersion = 3;
 const nothing = new Uint8Array(0);
 const mebibyte = 1024 * 1024;
 

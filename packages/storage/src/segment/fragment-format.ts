@@ -25,7 +25,7 @@ export const dataCountMax = 32;
 export const parityCountMax = 8;
 
 const magic = 0x4653_4643;
-const version = 1;
+export const version = 1;
 const matrixCauchy = 1;
 const pageCrcOffset = headerBytes - 4;
 

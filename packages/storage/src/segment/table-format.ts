@@ -18,7 +18,7 @@ import type { SegmentId } from "@cfs/core";
 import type { Checksum } from "./fragment-format.ts";
 
 const magic = 0x5453_4643;
-const version = 1;
+export const version = 1;
 const chunkRecordBytes = 64;
 const pieceRecordBytes = 8;
 const headBytes = 32;

@@ -10,3 +10,4 @@ export { claim, Knock, knockWaitMs, mustBeFree, readOwner, unlock, writeLeaseMs,
 export type { Owner } from "./owner.ts";
 export { partKey, readChains, readPart, recordsOf, sectionsOf, StreamWriter } from "./stream.ts";
 export type { Chain } from "./stream.ts";
+export { format as bucketFormat } from "./owner.ts";

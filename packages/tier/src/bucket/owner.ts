@@ -18,7 +18,7 @@ export interface Owner {
   readonly sealedKeys: string;
 }
 
-const format = 3;
+export const format = 3;
 /** Of two clusters that claim a prefix at once, the later write wins within this time. */
 const claimWaitMs = 500;
 /** A coordinator looks for a knock every two seconds. */

@@ -8,3 +8,7 @@ export { clusterTls, directoryTls, writeClientFiles } from "./nbd-tls.ts";
 export { exportVolume, importVolume } from "./transfer.ts";
 export type { TransferOptions } from "./transfer.ts";
 export { reachVolumes } from "./volume-access.ts";
+export { recordFormat } from "../volume-record.ts";
+export { format as directoryFormat } from "./volume-directory.ts";
+export { manifestFormat } from "../s3/bucket.ts";
+export { logFormat } from "../local/write-ahead-log.ts";

@@ -34,7 +34,7 @@ export interface DirectorySettings {
   readonly bucket: BucketChoice | null;
 }
 
-const format = 1;
+export const format = 1;
 const settingsName = "volumes.json";
 
 export function socketOf(directory: string, kind: "api" | "nbd"): { readonly path: string } {

@@ -15,7 +15,8 @@ import type { Io, IoFile, OpenOptions } from "@cfs/storage";
 
 export const openExisting: OpenOptions = { direct: false, dataSync: false, create: false, exclusive: false, readOnly: false };
 
-const fileMagic = "cfs-wal1";
+export const logFormat = 1;
+const fileMagic = `cfs-wal${logFormat}`;
 const entryMagic = "NTRY";
 const headerBytes = 22;
 const readBytesMax = 64 << 20;
