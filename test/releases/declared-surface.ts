@@ -33,7 +33,7 @@ function* commandLines(command: Command, parent: string): Generator<string> {
   }
 }
 
-/** No release exports its tree of commands. So this takes it from a run, with what the help hides. */
+/** No release exports its tree of commands. So this takes it from a run, with hidden parts. */
 export async function commandsOf(checkout: string, runAny: () => Promise<unknown>): Promise<string[]> {
   const commander = createRequire(join(checkout, "packages/cli/"))("commander") as { Command: { prototype: { parseAsync: unknown } } };
   const { prototype } = commander.Command;

@@ -1,4 +1,4 @@
-/** Loaded before cfs: sets both of its clocks back by CFS_FIXTURE_AGE_SEC. Timers stay as they are. */
+/** Loaded before cfs: sets both of its clocks back by CFS_FIXTURE_AGE_SEC, but not its timers. */
 const ageSec = Number(process.env["CFS_FIXTURE_AGE_SEC"]);
 const [now, dlopen] = [Date.now.bind(Date), process.dlopen.bind(process)];
 

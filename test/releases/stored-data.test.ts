@@ -1,4 +1,4 @@
-/** What earlier releases stored (fixture.sh) opens whole. Needs root, /dev/fuse and network namespaces. */
+/** What earlier releases stored (fixture.sh) opens whole. Needs root, FUSE and namespaces. */
 import { globSync } from "node:fs";
 import { readFile } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";

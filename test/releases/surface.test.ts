@@ -1,4 +1,4 @@
-/** No name that a program of an earlier release may use disappears. Needs root, /dev/fuse and network namespaces. */
+/** No name that programs of a release may use disappears. Needs root, FUSE and namespaces. */
 import { globSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { scriptArguments } from "@cfs/testkit";
