@@ -6,7 +6,7 @@
 import { dirname, join, normalize } from "node:path";
 import { type Finding, isTestFile, type Project, type Source, type SyntaxNode, childOf, walk } from "./project.ts";
 
-/** Lower layers first; a package imports only what stands above it in this list and is named here. */
+/** The lowest layer comes first. A package imports only what is named beside it. */
 export const arrows: Readonly<Record<string, readonly string[]>> = {
   core: [],
   native: ["core"],

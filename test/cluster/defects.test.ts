@@ -45,6 +45,7 @@ test.skipIf(isSkipped)("a defect ends the server, and a worker that had it stays
     await endsWith(/cfs: BUG: .*'free'.*\n.*reclaimer stays stopped[^]*reclaimer\.ts/);
     await operator.until(/the worker reclaimer of server 1 is stopped/);
     expect(await operator.cfs("admin workers")).toMatchObject({ code: 3, stdout: expect.stringMatching(/reclaimer .* 'free'/) as unknown });
+    expect(await readFile(node.logPath, "utf8")).toContain("a worker stays stopped after a defect");
     expect(await operator.metrics(node)).toContain('cfs_worker_stopped{worker="reclaimer"} 1');
 
     await plant("packer");
@@ -56,7 +57,8 @@ test.skipIf(isSkipped)("a defect ends the server, and a worker that had it stays
 
     await plant("");
     expect((await operator.cfs("admin workers --start nobody")).stderr).toMatch(/NOT_FOUND[^]*reclaimer/);
-    for (const name of ["reclaimer", "packer"]) expect(await operator.must(`admin workers --start ${name}`)).toContain("runs again");
+    for (const name of ["reclaimer", "packer"])
+      expect(await operator.must(`admin workers --start ${name}`)).toContain("is no longer stopped");
     await operator.settled(({ segments }) => segments.dropped > 0);
     expect((await workersOf(operator, "packer"))[0]?.progress).toMatchObject({ doneBytes: 60_000, remainingBytes: 0 });
     await node.end("SIGKILL");

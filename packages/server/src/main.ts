@@ -114,7 +114,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const { drives, shardCount } = await openOrJoin({ io, random, clock, logger }, options);
   stack.defer(() => drives.close());
   if (ownsProcess === true) endAtDefects(drives.list);
-  const guard = await openWorkerGuard(drives.list);
+  const guard = await openWorkerGuard(drives.list, logger);
   times.done("drivesMs");
   let onStateFailed = (_directory: string): void => undefined;
   const freeOldState = await keepStateFiles(logger, await stateDirectories(drives.list));

@@ -7,6 +7,7 @@
 import { existsSync, writeFileSync } from "node:fs";
 import { readdir, readFile, rm } from "node:fs/promises";
 import { defects, ownVersion, shownText, writeToStderr } from "@cfs/core";
+import type { Logger } from "@cfs/core";
 import { currentWorker, WorkerGuard } from "@cfs/engine";
 import { exitAfter } from "@cfs/native";
 
@@ -20,7 +21,7 @@ const exitStatus = 1;
 /** A drive that hangs must not keep the process alive. */
 const writeMsMax = 3_000;
 
-export async function openWorkerGuard(drives: Drives): Promise<WorkerGuard> {
+export async function openWorkerGuard(drives: Drives, logger: Logger): Promise<WorkerGuard> {
   const stopped = new Map<string, string>();
   for (const { path } of drives) {
     // Others find out that a drive has failed.
@@ -29,9 +30,10 @@ export async function openWorkerGuard(drives: Drives): Promise<WorkerGuard> {
       if (worker === undefined) continue;
       const report = await readFile(`${path}/${name}`, "utf8").catch(() => "");
       const defect = report.slice(0, defectCharsMax).split("\n")[0] ?? "";
-      if (defect !== "" || !stopped.has(worker)) stopped.set(worker, defect || "a defect; the log has its report");
+      if (defect !== "" || !stopped.has(worker)) stopped.set(worker, defect || "its report is only in the log");
     }
   }
+  for (const [worker, defect] of stopped) logger.warn("a worker stays stopped after a defect; see: cfs admin workers", { worker, defect });
   return new WorkerGuard(stopped, async (worker) => {
     await Promise.all(drives.map(({ path }) => rm(`${path}/${fileOf(worker)}`, { force: true })));
   });

@@ -32,7 +32,7 @@ function printWorkers(workers: readonly WorkerReport[], ui: Ui): void {
     ui.print();
     if (state === "WORKER_STOPPED") {
       ui.print(`${who} is stopped after a defect of cfs: ${shownText(lastError)}`);
-      ui.print(`  please report it with the file stopped-${shownText(name)}.txt, which is on each drive of that server`);
+      ui.print(`  please report it with the file stopped-${shownText(name)}.txt from a drive of that server`);
       ui.print(`  after an upgrade, or to try again: cfs admin workers --start ${shownText(name)}`);
     } else
       ui.print(
@@ -47,7 +47,7 @@ async function runWorkers({ server, start }: WorkersFlags, ui: Ui): Promise<bool
     const nodes = await withAdmin(server, ui, (admin) => admin.workerStart(start));
     const where = `on server${nodes.length === 1 ? "" : "s"} ${nodes.join(", ")}`;
     ui.result({ worker: start, nodes }, () =>
-      ui.print(`${shownText(start)} ${nodes.length === 0 ? "was not stopped" : `runs again ${where}`}`),
+      ui.print(`${shownText(start)} ${nodes.length === 0 ? "was not stopped" : `is no longer stopped ${where}`}`),
     );
     return true;
   }

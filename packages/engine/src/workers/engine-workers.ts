@@ -27,7 +27,7 @@ export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorker
       close: () => engine.healer.close(),
     }),
     sweeper: add("sweeper", {
-      task: "frees what a crash left behind",
+      task: "frees unused space of earlier starts",
       // Long enough for a burst of deletes to end.
       intervalMs: 3_000,
       step: async () => (!engine.shards.team.isCoordinator || (await engine.sweeper.sweep()) ? "done" : undefined),

@@ -116,7 +116,8 @@ export class Worker {
       name: this.name,
       task: this.#plan.task,
       state: defect !== undefined ? "WORKER_STOPPED" : this.#isFailing ? "WORKER_FAILING" : activity,
-      progress: this.#plan.progress === undefined ? null : { ...progress, remainingMs: remainingMs ?? 0 },
+      // A stopped worker does not count what waits for it.
+      progress: this.#plan.progress === undefined || defect !== undefined ? null : { ...progress, remainingMs: remainingMs ?? 0 },
       failures: this.#failureCount,
       lastError: defect ?? this.#last?.error ?? "",
       lastErrorMs: defect === undefined ? (this.#last?.timeMs ?? 0) : 0,

@@ -46,7 +46,7 @@ export class Workers {
   get reports(): readonly WorkerReport[] {
     const absent = [...this.guard.stopped.keys()]
       .filter((stopped) => !this.list.some(({ name }) => name === stopped))
-      .map((name) => new Worker(this.#parts, { name, task: "", intervalMs: 0, step: () => "done" }));
+      .map((name) => new Worker(this.#parts, { name, task: "has no work on this server now", intervalMs: 0, step: () => "done" }));
     return [...this.list, ...absent].map(({ report }) => ({ node: this.#team.self, ...report }));
   }
 
@@ -72,7 +72,7 @@ export class Workers {
     const named = workers.filter((worker) => worker.name === name);
     if (named.length === 0) {
       const next = `use one of: ${[...new Set(workers.map((worker) => worker.name))].join(", ")}`;
-      throw new CfsError("NOT_FOUND", `there is no worker ${shownText(name.slice(0, 100))}`, { details: { next } });
+      throw new CfsError("NOT_FOUND", `no server has a worker ${shownText(name.slice(0, 100))} now`, { details: { next } });
     }
     const nodes = named.filter(({ state }) => state === "WORKER_STOPPED").map(({ node }) => node);
     await Promise.all(nodes.map((node) => this.#callsOf(node).workerStart(name)));
