@@ -1,3 +1,4 @@
+import { spawnSync } from "node:child_process";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -49,7 +50,8 @@ test.each([
   [["admin", "drive", "remove", "abcd"]],
   [["admin", "scrub"]],
   [["fsck"]],
-  [["mount", empty]],
+  // A mount looks at /dev/fuse first.
+  ...(spawnSync("test", ["-w", "/dev/fuse"]).status === 0 ? [[["mount", empty]]] : []),
 ])("cfs %j without a server names the address and the cause", async (args) => {
   const { code, out, err } = await cfs(...args, "--server", nowhere);
   expect([code, out]).toEqual([1, ""]);
