@@ -1,8 +1,8 @@
 /** The keys of the configuration file. The checks and the JSON schema both come from here. */
+import type { StoreConfig } from "@cfs/nfs/gateway";
 import { z } from "zod";
 import { keys, listOf, parsed, yesOrNo } from "../input/config-file.ts";
 import { parseDuration, parseServers, parseSize } from "../input/parse.ts";
-import type { ServerAddress } from "../input/parse.ts";
 import {
   durabilityLevels,
   parseConnectionsMax,
@@ -15,17 +15,7 @@ import {
 } from "./values.ts";
 import type { Listen } from "./values.ts";
 
-export type StoreEntry =
-  | { readonly type: "memory"; readonly size: number }
-  | { readonly type: "disk"; readonly path: string }
-  | {
-      readonly type: "s3";
-      readonly url: string;
-      readonly endpoint?: string | undefined;
-      readonly region?: string | undefined;
-      readonly profile?: string | undefined;
-    }
-  | { readonly type: "cluster"; readonly server: ServerAddress };
+export type StoreEntry = { readonly type: "memory"; readonly size: number } | Exclude<StoreConfig, { readonly type: "memory" }>;
 
 export interface ShareEntry {
   readonly name: string;
