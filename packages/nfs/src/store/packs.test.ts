@@ -73,3 +73,14 @@ test("a store in memory answers calls while it frees the space of many files", a
   expect(seen).toContain(0);
   expect(seen.size).toBeGreaterThan(3);
 });
+
+test("leaves the table of a pack when the pack is replaced, and not only when its object is gone", async () => {
+  const { kv, packs, runs } = await withPacks(1);
+  const [run = 0] = runs;
+  expect(packs.table(run)).not.toBeNull();
+  packs.thinned(run);
+  kv.write(packs.takeChanges());
+  await packs.collect();
+  kv.write(packs.takeChanges());
+  expect(packs.table(run)).toBeNull();
+});

@@ -73,6 +73,8 @@ export class Packs {
   takeChanges(): KvWrite[] {
     this.#held = [];
     this.#heldBytes = 0;
+    // With an old table, reads would use the replaced object for as long as it is open.
+    for (const { key } of this.#changes) if (key.startsWith(`${space}p`)) this.#forgetTable(Number(key.slice(2)));
     return this.#changes.splice(0);
   }
 
