@@ -6,7 +6,16 @@ import { placeOf } from "@cfs/core";
 /** The file on each drive that holds what node-secrets.ts describes. */
 export const secretsName = "secrets.json";
 
-export function belongToCluster(drives: readonly string[]): boolean {
+function anyHas(drives: readonly string[], name: string): boolean {
   // A directory inside a cfs mount is no drive, and a look at it could wait for its server.
-  return drives.filter((drive) => placeOf(drive).mount === null).some((directory) => existsSync(join(directory, secretsName)));
+  return drives.filter((drive) => placeOf(drive).mount === null).some((directory) => existsSync(join(directory, name)));
+}
+
+export function belongToCluster(drives: readonly string[]): boolean {
+  return anyHas(drives, secretsName);
+}
+
+/** Of a cluster, or of a server that runs alone. */
+export function holdFileSystem(drives: readonly string[]): boolean {
+  return anyHas(drives, "identity.json");
 }

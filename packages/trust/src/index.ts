@@ -7,7 +7,7 @@ export { createAuthority, createRequest, fingerprintOf, issueCertificate, nodeHo
 export type { CertificateRequest, KeyedCertificate, Validity } from "./certificates.ts";
 export { decodeCredentials, encodeCredentials } from "./client-credentials.ts";
 export type { ClientCredentials } from "./client-credentials.ts";
-export { belongToCluster, secretsName } from "./cluster-drives.ts";
+export { belongToCluster, holdFileSystem, secretsName } from "./cluster-drives.ts";
 export { CredentialStore, isLoopback } from "./credential-store.ts";
 export { grantNames, identityUri, isGrant, parseIdentityUri, roles } from "./identity.ts";
 export type { Grant, NamedIdentity, PeerIdentity, Role } from "./identity.ts";

@@ -24,6 +24,13 @@ test("without flags but drives, loopback is listened on and nothing is served ov
   });
 });
 
+test("--no-create starts only on drives that hold a file system", async () => {
+  const drive = join(configFile(""), "..");
+  await expect(serverOptions({ data: [drive], create: false })).rejects.toThrow("there is no file system of cfs");
+  writeFileSync(join(drive, "identity.json"), "");
+  expect((await serverOptions({ data: ["/a", drive], create: false })).data).toEqual(["/a", drive]);
+});
+
 test("flags go before the file", async () => {
   const config = configFile("data: [/a, /b]\nlisten: 0.0.0.0:9000\nhttp: 127.0.0.1:9001\nlog: debug\n");
   expect(await serverOptions({ config })).toMatchObject({

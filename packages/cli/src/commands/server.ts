@@ -11,7 +11,7 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { CfsError, type ErrorCode, type LogLevel, logLevels, mustNotAbandon } from "@cfs/core";
 import type { RunningServer, ServerOptions } from "@cfs/server";
-import { belongToCluster, parseToken } from "@cfs/trust";
+import { belongToCluster, holdFileSystem, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
 import {
   type Address,
@@ -82,6 +82,8 @@ export interface ServerStartFlags extends BucketFlags, TransportFlags {
   readonly evictAfter?: number;
   readonly rebuildRate?: number;
   readonly config?: string;
+  readonly create?: boolean;
+  readonly thenStop?: true;
 }
 
 export interface ServerJoinFlags extends ServerStartFlags {
@@ -115,6 +117,11 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
   if (data.length === 0) throw new UsageError("no drive is given; use --data DIR, or the key `data` in the configuration file");
   const twice = data.find((path, index) => data.indexOf(path) !== index);
   if (twice !== undefined) throw new UsageError(`${twice} is given twice; each drive needs its own directory`);
+  if (flags.create === false && !holdFileSystem(data)) {
+    throw new CfsError("NOT_FOUND", `there is no file system of cfs on ${data.join(", ")}`, {
+      details: { next: "mount the drives; for a new server, see: cfs setup --help" },
+    });
+  }
   return {
     data,
     listen: flags.listen ?? file.listen ?? (kind !== "start" || belongToCluster(data) ? clusterDefault : listenDefault),
@@ -183,7 +190,11 @@ export function sizeThreadPool(): void {
   process.env["UV_THREADPOOL_SIZE"] ??= poolThreads;
 }
 
-export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = ""): Promise<void> {
+interface StartExtras extends Pick<ServerStartFlags, "thenStop"> {
+  readonly keyFile?: string;
+}
+
+export async function runServerStart(options: ServerOptions, ui: Ui, { keyFile = "", thenStop }: StartExtras = {}): Promise<void> {
   mustBeFinished(options.data);
   sizeThreadPool();
   // Loaded here, because no other command needs a server's parts.
@@ -221,7 +232,7 @@ export async function runServerStart(options: ServerOptions, ui: Ui, keyFile = "
     ui.print("tokens for more machines: cfs admin token create --help");
   });
   notifyReady(ui);
-  await untilEnded(server, ui.signal);
+  await untilEnded(server, thenStop === true ? AbortSignal.abort() : ui.signal);
   endStopped();
 }
 
@@ -275,6 +286,10 @@ function withShards(command: Command): Command {
   );
 }
 
+function withThenStop(command: Command): Command {
+  return command.option("--then-stop", "stop as soon as the server runs, so that a service manager can take over");
+}
+
 function withTier(command: Command): Command {
   return withBucketFlags(
     command.option("--s3 <url>", "give the file system an S3 tier, if it has none: s3://BUCKET/PREFIX", flag(parseBucket)),
@@ -285,9 +300,12 @@ async function runWithTier(flags: ServerStartFlags, kind: "init" | "start", ui: 
   const { s3: url, s3Endpoint: endpoint = "" } = flags;
   if (url === undefined && (flags.s3Endpoint ?? flags.keyFile) !== undefined)
     throw new UsageError("--s3-endpoint and --key-file need --s3");
-  if (url === undefined) return runServerStart(await serverOptions(flags, kind), ui);
+  if (url === undefined) return runServerStart(await serverOptions(flags, kind), ui, flags);
   const keyFile = keyFileOf(url, flags);
-  return runServerStart({ ...(await serverOptions(flags, kind)), tier: { url, endpoint, key: () => keyForNewTier(keyFile) } }, ui, keyFile);
+  return runServerStart({ ...(await serverOptions(flags, kind)), tier: { url, endpoint, key: () => keyForNewTier(keyFile) } }, ui, {
+    ...flags,
+    keyFile,
+  });
 }
 
 function initCommand(ui: Ui): Command {
@@ -300,7 +318,9 @@ function initCommand(ui: Ui): Command {
       ["cfs server init --data /srv/d1 --advertise nas.example.org:9400", "the name by which other machines know this one"],
     ],
   });
-  return withTier(withShards(withServerFlags(command))).action(async (flags: ServerStartFlags) => runWithTier(flags, "init", ui));
+  return withThenStop(withTier(withShards(withServerFlags(command)))).action(async (flags: ServerStartFlags) =>
+    runWithTier(flags, "init", ui),
+  );
 }
 
 function joinCommand(ui: Ui): Command {
@@ -312,7 +332,7 @@ function joinCommand(ui: Ui): Command {
       ["cfs admin node list", "with three servers, any one can fail"],
     ],
   });
-  return withServerFlags(command)
+  return withThenStop(withServerFlags(command))
     .option("--token <token>", "lets this machine into the cluster, once; - reads it from standard input")
     .option(
       "--seed <addresses>",
@@ -321,7 +341,7 @@ function joinCommand(ui: Ui): Command {
     )
     .action(async (flags: ServerJoinFlags) => {
       const read = flags.token === undefined ? {} : { token: await tokenText(flags.token, ui.signal) };
-      await runServerStart(await joinOptions({ ...flags, ...read }), ui);
+      await runServerStart(await joinOptions({ ...flags, ...read }), ui, flags);
     });
 }
 
@@ -336,6 +356,7 @@ function startCommand(ui: Ui): Command {
     ],
   });
   return withTier(withShards(withServerFlags(command)))
+    .option("--no-create", "fail if the drives are empty, instead of creating a file system")
     .option("--degraded", "start without drives that are missing or damaged")
     .option("--accept-old-drives", "start once from a backup of the drives; can lose data")
     .action(async (flags: ServerStartFlags) => runWithTier(flags, "start", ui));
