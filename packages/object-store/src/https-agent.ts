@@ -3,8 +3,9 @@ import { readFileSync } from "node:fs";
 import { Agent } from "node:https";
 import { createSecureContext, getCACertificates } from "node:tls";
 import { CfsError } from "@cfs/core";
+import { agentOptions } from "./request-handler.ts";
 
-/** Null where the agent of the SDK will do. */
+/** Null where a plain agent will do. */
 export function httpsAgentOf(env: NodeJS.ProcessEnv): Agent | null {
   const [bundle, proxy] = [env["AWS_CA_BUNDLE"], env["https_proxy"] || env["HTTPS_PROXY"]];
   if (!bundle && !proxy) return null;
@@ -16,7 +17,7 @@ export function httpsAgentOf(env: NodeJS.ProcessEnv): Agent | null {
   };
   try {
     const trust = bundle ? { secureContext: createSecureContext({ ca: [...getCACertificates(), readFileSync(bundle, "utf8")] }) } : {};
-    return new Agent({ keepAlive: true, maxSockets: 50, proxyEnv, ...trust });
+    return new Agent({ ...agentOptions, proxyEnv, ...trust });
   } catch (reason) {
     // The message of Node would show the password of the proxy.
     throw new CfsError("INVALID", `AWS_CA_BUNDLE or HTTPS_PROXY cannot be used (${(reason as NodeJS.ErrnoException).code})`, {

@@ -1,5 +1,6 @@
 /** What stores answer that the two test servers do not. */
 import { execFileSync } from "node:child_process";
+import dns from "node:dns";
 import { once } from "node:events";
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { createServer } from "node:http";
@@ -85,12 +86,8 @@ test("a store with HTTPS, an own authority and a virtual host, behind a proxy, w
     HTTPS_PROXY: `127.0.0.1:${port}`,
   };
   for (const [name, value] of Object.entries(env)) vi.stubEnv(name, value);
-  const store = await S3Store.open({
-    url: "s3://bucket",
-    endpoint: `https://{bucket}.store.localhost:${port}`,
-    region: "there",
-    profile: "own",
-  });
+  const options = { url: "s3://bucket", endpoint: `https://{bucket}.store.localhost:${port}`, region: "there", profile: "own" };
+  const store = await S3Store.open(options);
   onTestFinished(() => {
     store.close();
     proxy.close();
@@ -99,4 +96,23 @@ test("a store with HTTPS, an own authority and a virtual host, behind a proxy, w
   });
   await store.put("a", new Uint8Array(4 << 20));
   expect(seen).toEqual([`bucket.store.localhost:${port}`, expect.stringMatching(/^\/a\b.*=OWN\/\d+\/there\//)]);
+
+  // A client that goes around the proxy looks up the name of the store.
+  const lookup = vi.spyOn(dns, "lookup").mockImplementation((...args: unknown[]) => {
+    process.nextTick(args.at(-1) as (error: Error) => void, new Error("it went directly"));
+  });
+  onTestFinished(() => lookup.mockRestore());
+  for (const [direct, isProxied] of [
+    ["other.localhost, store.localhost", false],
+    ["bucket.store.localhost", false],
+    [".store.localhost", false],
+    ["*", false],
+    ["ore.localhost", true],
+  ] as const) {
+    vi.stubEnv("NO_PROXY", direct);
+    const other = await S3Store.open(options);
+    const way = await other.put("a", new Uint8Array(1)).then(() => "proxy", String);
+    other.close();
+    expect(way, direct).toMatch(isProxied ? /^proxy$/ : /it went directly/);
+  }
 });

@@ -10,10 +10,11 @@ import type { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type * as Sdk from "@aws-sdk/client-s3";
-import { CfsError } from "@cfs/core";
+import { CfsError, systemClock } from "@cfs/core";
 import { httpsAgentOf } from "./https-agent.ts";
 import { checkKey } from "./object-store.ts";
 import type { ByteRange, ListedObject, ObjectStore } from "./object-store.ts";
+import { RequestHandler } from "./request-handler.ts";
 import { fromS3Error, isRefusal, statusOf } from "./s3-error.ts";
 
 export interface S3StoreOptions {
@@ -26,12 +27,10 @@ export interface S3StoreOptions {
   readonly profile?: string | undefined;
   /** Default: the environment, the files in ~/.aws, or the role of the machine. */
   readonly credentials?: { readonly accessKeyId: string; readonly secretAccessKey: string };
-  /** For one call, with its three attempts and its body. Default: 60,000. */
+  /** A call fails when no byte has moved for so long. Default: 60,000. */
   readonly timeoutMs?: number;
 }
 
-/** A large upload gets more time, so that it also ends on a slow line. */
-const uploadBytesPerMsMin = 16;
 const hashStepBytes = 1 << 20;
 
 /** Other work runs between the steps. */
@@ -54,50 +53,44 @@ async function bodyOf(body: Readable, lengthBytes: number | undefined): Promise<
   return bytes;
 }
 
-/** They share their keys, and keep them for good. */
-interface Clients {
-  readonly usual: Sdk.S3;
-  /** For large uploads, without a limit on silence: Node sees no progress in a write over TLS. */
-  readonly patient: Sdk.S3;
-}
-
 export class S3Store implements ObjectStore {
   readonly location: string;
-  readonly #newClients: () => Clients;
-  #clients: Clients;
+  readonly #handler: RequestHandler;
+  readonly #newClient: () => Sdk.S3;
+  /** It keeps its keys for good. */
+  #client: Sdk.S3;
   #renewal: Promise<void> | null = null;
   readonly #bucket: string;
   readonly #prefix: string;
-  readonly #timeoutMs: number;
-  readonly #closed = new AbortController();
 
-  private constructor(newClients: () => Clients, bucket: string, prefix: string, { endpoint, timeoutMs = 60_000 }: S3StoreOptions) {
+  private constructor(handler: RequestHandler, newClient: () => Sdk.S3, bucket: string, prefix: string, { endpoint }: S3StoreOptions) {
     this.location = `s3://${bucket}/${prefix}${endpoint === undefined ? "" : ` at ${new URL(endpoint).origin}`}`;
-    this.#newClients = newClients;
-    this.#clients = newClients();
+    this.#handler = handler;
+    this.#newClient = newClient;
+    this.#client = newClient();
     this.#bucket = bucket;
     this.#prefix = prefix;
-    this.#timeoutMs = timeoutMs;
   }
 
   /** Sends no request. */
   static async open(options: S3StoreOptions): Promise<S3Store> {
-    const { url, endpoint, credentials, profile } = options;
+    const { url, endpoint, credentials, profile, timeoutMs = 60_000 } = options;
     const [, bucket, prefix = ""] = /^s3:\/\/([\w.-]+)(?:\/(.*?))?\/*$/.exec(url) ?? [];
     if (bucket === undefined) throw new CfsError("INVALID", `"${url}" names no bucket; expected s3://BUCKET/PREFIX`);
     if (endpoint !== undefined && !(/^https?:\/\//.test(endpoint) && URL.canParse(endpoint)))
       throw new CfsError("INVALID", `"${endpoint}" is not an endpoint; expected http://HOST:PORT or https://HOST`);
     const httpsAgent = endpoint?.startsWith("http:") === true ? null : httpsAgentOf(process.env);
-    const agent = httpsAgent === null ? {} : { httpsAgent };
+    const requestHandler = new RequestHandler(systemClock(), httpsAgent, timeoutMs);
     const named = profile === undefined ? {} : { profile };
     const host = endpoint?.replace("://{bucket}.", "://");
     const { S3 } = await import("@aws-sdk/client-s3");
     const { AWS_REGION, AWS_DEFAULT_REGION } = process.env;
     // The SDK fails where nothing names a region, but most stores need none.
     const region = options.region || AWS_REGION || AWS_DEFAULT_REGION || (await new S3(named).config.region().catch(() => "us-east-1"));
-    const newClient = (own: Sdk.S3ClientConfig): Sdk.S3 => {
+    const newClient = (): Sdk.S3 => {
       const client = new S3({
         region,
+        requestHandler,
         followRegionRedirects: true,
         // A process that runs already finds new credentials in ~/.aws.
         ...{ ignoreCache: true },
@@ -106,7 +99,6 @@ export class S3Store implements ObjectStore {
         ...(host === undefined ? {} : { endpoint: host, forcePathStyle: host === endpoint }),
         ...named,
         ...(credentials === undefined ? {} : { credentials: { ...credentials } }),
-        ...own,
       });
       // The signature covers Content-MD5. A second hash of the body would block the event loop.
       client.middlewareStack.add(
@@ -119,17 +111,13 @@ export class S3Store implements ObjectStore {
       );
       return client;
     };
-    const newClients = (): Clients => {
-      const usual = newClient({ requestHandler: { socketTimeout: 20_000, ...agent } });
-      return { usual, patient: newClient({ requestHandler: { socketTimeout: 0, ...agent }, credentials: usual.config.credentials }) };
-    };
-    return new S3Store(newClients, bucket, prefix === "" ? "" : `${checkKey(prefix)}/`, options);
+    return new S3Store(requestHandler, newClient, bucket, prefix === "" ? "" : `${checkKey(prefix)}/`, options);
   }
 
   async get(key: string, range?: ByteRange): Promise<Uint8Array | null> {
     const request = { ...this.#place(key), Range: range && `bytes=${range.offsetBytes}-${range.offsetBytes + range.lengthBytes - 1}` };
     try {
-      const { Body, ContentLength, ContentRange } = await this.#send(({ usual }) => usual.getObject(request, this.#limit()));
+      const { Body, ContentLength, ContentRange } = await this.#send((client) => client.getObject(request));
       const bytes = await bodyOf(Body as Readable, ContentLength);
       // HTTP allows a server to ignore the range.
       return range && ContentRange === undefined ? bytes.slice(range.offsetBytes, range.offsetBytes + range.lengthBytes) : bytes;
@@ -142,9 +130,7 @@ export class S3Store implements ObjectStore {
   async put(key: string, bytes: Uint8Array): Promise<void> {
     const md5 = await md5Of(bytes);
     const request = { ...this.#place(key), Body: bytes, ContentMD5: md5.toString("base64") };
-    const { ETag = "", ServerSideEncryption = "" } = await this.#send(({ usual, patient }) =>
-      (bytes.length > hashStepBytes ? patient : usual).putObject(request, this.#limit(bytes.length)),
-    ).catch(this.#fail);
+    const { ETag = "", ServerSideEncryption = "" } = await this.#send((client) => client.putObject(request)).catch(this.#fail);
     // With SSE-KMS the ETag is never the MD5. Content-MD5 is the check there.
     if (ServerSideEncryption.startsWith("aws:kms")) return;
     if (ETag.toLowerCase().includes(md5.toString("hex"))) return;
@@ -156,7 +142,7 @@ export class S3Store implements ObjectStore {
 
   async delete(key: string): Promise<void> {
     const request = this.#place(key);
-    await this.#send(({ usual }) => usual.deleteObject(request, this.#limit())).catch((reason: unknown) => {
+    await this.#send((client) => client.deleteObject(request)).catch((reason: unknown) => {
       // AWS answers 204 for a missing object, and some other stores 404.
       if (statusOf(reason) !== 404 || (reason as Error).name === "NoSuchBucket") this.#fail(reason);
     });
@@ -166,46 +152,38 @@ export class S3Store implements ObjectStore {
     let token: string | undefined;
     do {
       const request = { Bucket: this.#bucket, Prefix: this.#prefix + prefix, ContinuationToken: token };
-      const page = await this.#send(({ usual }) => usual.listObjectsV2(request, this.#limit())).catch(this.#fail);
+      const page = await this.#send((client) => client.listObjectsV2(request)).catch(this.#fail);
       for (const { Key = "", Size = 0 } of page.Contents ?? []) yield { key: Key.slice(this.#prefix.length), sizeBytes: Size };
       token = page.IsTruncated === true ? page.NextContinuationToken : undefined;
     } while (token !== undefined);
   }
 
   close(): void {
-    this.#closed.abort();
-    this.#clients.usual.destroy();
-    this.#clients.patient.destroy();
+    this.#handler.close();
   }
 
   /** Repeats a refused request once, if there are other keys by now. */
-  async #send<Result>(request: (clients: Clients) => Promise<Result>): Promise<Result> {
-    const used = this.#clients;
+  async #send<Result>(request: (client: Sdk.S3) => Promise<Result>): Promise<Result> {
+    const used = this.#client;
     try {
       return await request(used);
     } catch (reason) {
       if (!isRefusal(reason)) throw reason;
-      if (this.#clients === used) await (this.#renewal ??= this.#renew().finally(() => (this.#renewal = null)));
-      if (this.#clients === used) throw reason;
-      return request(this.#clients);
+      if (this.#client === used) await (this.#renewal ??= this.#renew().finally(() => (this.#renewal = null)));
+      if (this.#client === used) throw reason;
+      return request(this.#client);
     }
   }
 
-  /** The old clients stay open, because other requests can be under way there. */
   async #renew(): Promise<void> {
-    const next = this.#newClients();
-    const [old, found] = await Promise.all([this.#clients, next].map(({ usual }) => usual.config.credentials().catch(() => null)));
+    const next = this.#newClient();
+    const [old, found] = await Promise.all([this.#client, next].map((client) => client.config.credentials().catch(() => null)));
     const parts = ["accessKeyId", "secretAccessKey", "sessionToken"] as const;
-    if (found && parts.some((part) => found[part] !== old?.[part])) this.#clients = next;
+    if (found && parts.some((part) => found[part] !== old?.[part])) this.#client = next;
   }
 
   #place(key: string): { Bucket: string; Key: string } {
     return { Bucket: this.#bucket, Key: this.#prefix + checkKey(key) };
-  }
-
-  #limit(uploadBytes = 0): { abortSignal: AbortSignal } {
-    const timeout = AbortSignal.timeout(this.#timeoutMs + (uploadBytes > hashStepBytes ? Math.ceil(uploadBytes / uploadBytesPerMsMin) : 0));
-    return { abortSignal: AbortSignal.any([timeout, this.#closed.signal]) };
   }
 
   readonly #fail = (reason: unknown): never => {
