@@ -7,12 +7,16 @@ import { programArguments, tail } from "@cfs/testkit";
 import type { TestDrive } from "@cfs/testkit";
 import type { Host } from "./network.ts";
 
+export const thisProgram: readonly string[] = [process.execPath, ...programArguments([])];
+
 export class Server {
   readonly host: Host;
   readonly drive: TestDrive;
   readonly logPath: string;
   /** Tests change it between two starts. */
   readonly environment: NodeJS.ProcessEnv;
+  /** Another release, if a test sets it. */
+  program: readonly string[] = thisProgram;
   #child: ChildProcess | null = null;
   #isWanted = false;
 
@@ -45,7 +49,7 @@ export class Server {
   async start(command: readonly string[] = ["start"]): Promise<void> {
     const flags = ["--data", this.drive.path, "--listen", "0.0.0.0:9400", "--advertise", this.address];
     const log = openSync(this.logPath, "a");
-    const words = this.host.enter([process.execPath, ...programArguments(["server", ...command, ...flags])]);
+    const words = this.host.enter([...this.program, "server", ...command, ...flags]);
     const child = spawn("nsenter", words, { env: this.environment, stdio: ["ignore", "pipe", log], cwd: "/" });
     closeSync(log);
     this.#child = child;
@@ -78,6 +82,6 @@ export class Server {
 
   /** Runs a command of cfs beside the server, as its operator does. */
   async cfs<Result>(...args: string[]): Promise<Result> {
-    return JSON.parse(await this.host.must([process.execPath, ...programArguments([...args, "--json"])], this.environment)) as Result;
+    return JSON.parse(await this.host.must([...this.program, ...args, "--json"], this.environment)) as Result;
   }
 }

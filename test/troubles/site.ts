@@ -10,12 +10,12 @@ import { chmodSync, cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, r
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout } from "node:timers/promises";
-import { Janitor, programArguments, run, tail, testbedVariable, TestDrive } from "@cfs/testkit";
+import { Janitor, run, tail, testbedVariable, TestDrive } from "@cfs/testkit";
 import type { CommandResult, DriveKind } from "@cfs/testkit";
 import { isLong, whySkipped } from "../settings.ts";
 import { Network } from "./network.ts";
 import type { Host } from "./network.ts";
-import { Server } from "./server.ts";
+import { Server, thisProgram } from "./server.ts";
 
 export const testTimeoutMs: number = isLong ? 7_200_000 : 600_000;
 /** A test fails when the cluster needs longer for one step. It is generous for loaded machines. */
@@ -48,6 +48,8 @@ export class Site {
   readonly shardCount: number = isLong ? 256 : 32;
   /** New servers get these flags. */
   flags: readonly string[] = [];
+  /** New servers and mounts run it. */
+  program: readonly string[] = thisProgram;
 
   constructor(base: string, network: Network) {
     this.base = base;
@@ -62,11 +64,13 @@ export class Site {
 
   async #newServer(): Promise<Server> {
     const host = await this.network.addHost();
-    return new Server(
+    const server = new Server(
       host,
       await TestDrive.make(this.base, `server-${host.address}`, this.driveKind, driveBytes),
       this.#environmentOf(host),
     );
+    server.program = this.program;
+    return server;
   }
 
   /** Runs a command on the first host, where `cfs server init` has left the admin's certificate. */
@@ -98,7 +102,7 @@ export class Site {
     const host = await this.network.addHost();
     const environment = this.#environmentOf(host);
     const path = join(this.base, `mount-${host.address}`);
-    const cfs = (...args: string[]): Promise<string> => host.must([process.execPath, ...programArguments([...args, path])], environment);
+    const cfs = (...args: string[]): Promise<string> => host.must([...this.program, ...args, path], environment);
     mkdirSync(path);
     await cfs("mount", "--log", `${path}.log`, "--token", await this.#token("--client", ...grants.flatMap((grant) => ["--grant", grant])));
     const remount = async (named: readonly Server[] = this.servers): Promise<void> => {
@@ -106,7 +110,7 @@ export class Site {
       await cfs("mount", "--log", `${path}.log`, "--server", named.map(({ address }) => address).join());
     };
     const ask = async (...args: string[]): Promise<string> =>
-      (await run("nsenter", host.enter([process.execPath, ...programArguments(args)]), { env: environment, timeoutMs: patienceMs })).stdout;
+      (await run("nsenter", host.enter([...this.program, ...args]), { env: environment, timeoutMs: patienceMs })).stdout;
     const logged = (message: string, { address }: Server): number =>
       readFileSync(`${path}.log`, "utf8").split(`:"${message}","server":"${address}"`).length - 1;
     return { host, path, remount, cfs: ask, logged };

@@ -1,0 +1,100 @@
+/**
+ * A cluster of the last release gets this one as docs/operating/upgrade.md says, while mounts of
+ * the release work. Needs what test/troubles needs, the history of the repository and CFS_LONG=1.
+ */
+import { writeFileSync } from "node:fs";
+import { join } from "node:path";
+import { expect, test } from "vitest";
+import { isLong } from "../settings.ts";
+import { Load, report } from "../troubles/load.ts";
+import { thisProgram } from "../troubles/server.ts";
+import type { Server } from "../troubles/server.ts";
+import { isSkipped, testTimeoutMs, withSite } from "../troubles/site.ts";
+import type { Mount, Site } from "../troubles/site.ts";
+import { builtRelease } from "./built-release.ts";
+
+function manifestOf(site: Site, path: string): Promise<string> {
+  return site.must("bash", join(import.meta.dirname, "manifest.sh"), path);
+}
+
+/** The mounts append to one file and share a database, in rounds, until the file "stop" exists. */
+function share(site: Site, mounts: readonly Mount[]): ReturnType<Site["run"]> {
+  const script = `until [ -e stop ]; do
+    round=$((round + 1))
+    python3 "$0/append.py" 20 "\${@/%//lines-$round}"
+    python3 "$0/sqlite.py" 2 "\${@/%//base-$round}"
+    sleep 1
+  done`;
+  return site.run("bash", ["-ec", script, join(import.meta.dirname, "../mounts/src"), ...mounts.map(({ path }) => path)]);
+}
+
+async function restart(site: Site, server: Server, program: readonly string[]): Promise<void> {
+  expect(await server.end("SIGTERM")).toBe(0);
+  await site.settled();
+  server.program = program;
+  await server.start();
+  await site.settled();
+  // The command fails unless the status is ok. Both releases ask.
+  for (const asking of new Set(site.servers.map((one) => one.program))) await site.until("the status is ok", () => isOk(site, asking));
+}
+
+function isOk(site: Site, program: readonly string[]): Promise<boolean> {
+  const { host, environment } = site.servers[0] as Server;
+  return host.must([...program, "admin", "status"], environment).then(
+    () => true,
+    () => false,
+  );
+}
+
+function hasNewRules({ servers }: Site): boolean {
+  return servers.some((server) => server.logged("the shards of this node use new rules").length > 0);
+}
+
+test.skipIf(!isLong || isSkipped())("a cluster is upgraded node by node under load", { timeout: testTimeoutMs }, async () => {
+  const release = [await builtRelease("e887cd6e")];
+  await withSite(async (site) => {
+    site.program = release;
+    await site.growTo(3);
+    const [one, other] = [await site.mount(), await site.mount()];
+    const resting = join(one.path, "resting");
+    await site.must("cp", "-a", join(import.meta.dirname, "../../docs"), resting);
+    const before = await manifestOf(site, resting);
+    const loads = [new Load(site, one, ["small", "large"]), new Load(site, other, ["small", "reread", "clone"])] as const;
+    const sharing = share(site, [one, other]);
+    const step = async (what: string, server: Server, program: readonly string[]): Promise<void> => {
+      expect(hasNewRules(site), "new rules while a node has the old release").toBe(false);
+      report(`stall ${what}`, await loads[0].stallMs(() => restart(site, server, program)));
+      await loads[1].goesOn();
+    };
+    const oldServers = (): Server[] => site.servers.filter(({ program }) => program === release);
+
+    const first = site.followers[0] as Server;
+    await step("in the first upgrade", first, thisProgram);
+    await step("on the way back", first, release);
+    // The coordinator goes first, so the service moves most often.
+    for (let left = oldServers(); left.length > 0; left = oldServers())
+      await step("in an upgrade", left.find((server) => server === site.serving) ?? (left[0] as Server), thisProgram);
+    await site.until("the shards use the new rules", () => hasNewRules(site));
+
+    site.program = thisProgram;
+    const present = await site.mount();
+    const presentLoad = new Load(site, present, ["small"]);
+    for (const load of [...loads, presentLoad]) await load.goesOn();
+    writeFileSync(join(site.base, "stop"), "");
+    expect(await sharing).toMatchObject({ code: 0, stderr: "", stdout: expect.stringContaining("all rows are there") });
+    for (const load of [...loads, presentLoad]) await load.stop();
+
+    const seen = await manifestOf(site, one.path);
+    expect(await manifestOf(site, present.path)).toBe(seen);
+    // This mounts again, with the new release.
+    for (const load of [...loads, presentLoad]) await load.verify();
+    expect(await manifestOf(site, one.path)).toBe(seen);
+    expect(await manifestOf(site, resting)).toBe(before);
+    // Each of them fails if it finds a problem.
+    for (const command of [["fsck"], ["admin", "scrub"]]) await site.admin(...command);
+
+    await first.end("SIGTERM");
+    first.program = release;
+    await expect(first.start()).rejects.toThrow("the file system uses rules version");
+  });
+});
