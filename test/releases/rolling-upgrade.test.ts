@@ -81,7 +81,9 @@ test.skipIf(!isLong || isSkipped())("a cluster is upgraded node by node under lo
     const presentLoad = new Load(site, present, ["small"]);
     for (const load of [...loads, presentLoad]) await load.goesOn();
     writeFileSync(join(site.base, "stop"), "");
-    expect(await sharing).toMatchObject({ code: 0, stderr: "", stdout: expect.stringContaining("all rows are there") });
+    const shared = await sharing;
+    expect(shared).toMatchObject({ code: 0, stderr: "" });
+    expect(shared.stdout).toContain("all rows are there");
     for (const load of [...loads, presentLoad]) await load.stop();
 
     const seen = await manifestOf(site, one.path);

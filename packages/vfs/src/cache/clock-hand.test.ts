@@ -34,7 +34,7 @@ test.each(["delete", "clear"])("a hand that rests keeps no entry alive after a %
 });
 
 test("a sweep goes on where the last one ended, and meets no entry twice", () => {
-  const map = new Map([..."abcde"].map((name) => [name, name]));
+  const map = new Map(["a", "b", "c", "d", "e"].map((name) => [name, name]));
   const hand = new ClockHand(map);
   const sweep = (count: number, evicted: string): string => {
     let met = "";
