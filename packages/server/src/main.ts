@@ -13,7 +13,7 @@ import { shardCountMax } from "@cfs/namespace";
 import { fileTime, trimMemory } from "@cfs/native";
 import { RpcServer, serveUnary, TransportChoice } from "@cfs/rpc";
 import type { Address, TransportOptions } from "@cfs/rpc";
-import { AbandonableIo, MirroredKv, RingIo } from "@cfs/storage";
+import { AbandonableIo, lacksSpace, MirroredKv, RingIo } from "@cfs/storage";
 import type { StartTier } from "@cfs/tier";
 import { belongToCluster, isLoopback } from "@cfs/trust";
 import { noteCluster } from "./cluster-note.ts";
@@ -145,7 +145,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const { clusterId, node: number, list } = drives;
   logger.info(node.isServing ? "serving" : "running", { ...rpc.address, node: number, drives: list.length, clusterId, ...times.fields });
 
-  const close = stopOnce(stack.move(), { logger, node, onStopping });
+  const close = stopOnce(stack.move(), { logger, node, store, onStopping });
   onFailed = (error) => {
     if (node.fatal !== null) return;
     logger.error("the server cannot continue", { reason: error.message });
@@ -264,6 +264,7 @@ export async function openState(
 interface StopParts {
   readonly logger: Logger;
   readonly node: Node;
+  readonly store: MirroredKv;
   readonly onStopping: ServerEvents["onStopping"];
 }
 
@@ -277,13 +278,17 @@ function stopOnce(stack: AsyncDisposableStack, { onStopping, ...parts }: StopPar
   };
 }
 
-async function stop(stack: AsyncDisposableStack, { logger, node }: Omit<StopParts, "onStopping">): Promise<void> {
+async function stop(stack: AsyncDisposableStack, { logger, node, store }: Omit<StopParts, "onStopping">): Promise<void> {
+  store.endWaitsForSpace();
   try {
     // Mounts first send what they have.
     if (node.fatal === null) await node.farewell();
     await stack.disposeAsync();
     logger.info("stopped");
   } catch (reason) {
+    // The next start takes from the journal what the state lacks, as after a kill.
+    if (await store.flush({ sync: true }).then(() => false, lacksSpace))
+      return logger.warn("stopped while the drives had no space for the state; the journal has all that was acknowledged");
     logger.error("stopping failed", { reason: CfsError.from(reason).message });
     throw reason;
   }

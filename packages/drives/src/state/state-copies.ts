@@ -13,7 +13,7 @@ import type { Drive, MirroredKv } from "@cfs/storage";
 import { stateCopies } from "./state-directories.ts";
 
 export interface StateCopiesParts {
-  readonly store: Pick<MirroredKv, "directories" | "resynced" | "addMember" | "released">;
+  readonly store: Pick<MirroredKv, "directories" | "resynced" | "addMember" | "released" | "hasSpaceFor">;
   readonly clock: Clock;
   /** Drives that may hold one. */
   readonly drives: () => readonly Drive[];
@@ -96,7 +96,8 @@ export class StateCopies {
   async #hasSpace(drive: Drive): Promise<boolean> {
     let hasSpace = true;
     const measuring = drive.capacity().then(
-      ({ freeBytes, reserveBytes }) => void (hasSpace = freeBytes >= reserveBytes / 2),
+      async ({ freeBytes, reserveBytes }) =>
+        void (hasSpace = freeBytes >= reserveBytes / 2 && (await this.#parts.store.hasSpaceFor(drive.statePath))),
       (reason: unknown) => void (hasSpace = !lacksSpace(reason)),
     );
     await waitAtMost(this.#parts.clock, measureWaitMs, measuring);

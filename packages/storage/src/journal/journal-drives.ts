@@ -12,6 +12,7 @@ import { CfsError } from "@cfs/core";
 
 import type { Io, IoFile } from "../device/io.ts";
 import { openDurable, openPlain } from "../device/io.ts";
+import { lacksSpace } from "../device/lack-of-space.ts";
 import { blockBytes } from "./journal-format.ts";
 
 /** One drive as the journal sees it. */
@@ -148,7 +149,9 @@ export class JournalDrives {
       await this.#io.rename(spare, path);
       return { file, path };
     } catch (reason) {
-      return await failAfter(reason, () => this.#io.close(file));
+      // Each attempt on a full drive would leave another spare that nobody knows.
+      const remove = async (): Promise<void> => (lacksSpace(reason) ? this.#io.unlink(spare) : undefined);
+      return await failAfter(reason, () => this.#io.close(file), remove);
     } finally {
       this.#io.pool.give(block);
     }
@@ -200,14 +203,16 @@ export class JournalDrives {
 
   /** The file's content is no longer wanted: it becomes a spare when it has the size and `mayReuse`, or goes. Its handle must be closed. */
   async discard(state: DriveState, path: string, sizeBytes: number, mayReuse: boolean): Promise<void> {
-    if (!mayReuse || state.spares.length >= sparesMax || sizeBytes !== this.#options.fileBytes) {
-      await this.#io.unlink(path);
-    } else {
+    if (mayReuse && state.spares.length < sparesMax && sizeBytes === this.#options.fileBytes) {
       const spare = `${state.directory}/${this.#randomName("spare", ".log")}`;
-      await this.#io.rename(path, spare);
-      state.spares.push(spare);
-      return;
+      try {
+        await this.#io.rename(path, spare);
+        return void state.spares.push(spare);
+      } catch (reason) {
+        if (!lacksSpace(reason)) throw reason;
+      }
     }
+    await this.#io.unlink(path);
     await this.#io.syncDirectory(state.directory);
   }
 }

@@ -9,6 +9,7 @@
  */
 import { assert, CfsError } from "@cfs/core";
 
+import { lacksSpace } from "../device/lack-of-space.ts";
 import type { DriveState, JournalDrive } from "./journal-drives.ts";
 import { JournalDrives } from "./journal-drives.ts";
 import type { FileCopy } from "./journal-file.ts";
@@ -295,14 +296,14 @@ export class JournalFiles {
       return true;
     } catch (reason) {
       const isSourceLost = copy !== null && file.copies.length === 0 && file.sentBytes > blockBytes;
-      if (!isSourceLost) this.#couldNotAdd(state, CfsError.from(reason));
+      if (!isSourceLost) this.#writeFailed(state, CfsError.from(reason));
       if (copy !== null) this.#abandon(copy);
       return false;
     }
   }
 
-  #couldNotAdd(state: DriveState, error: CfsError): void {
-    if (error.code === "NO_SPACE" || error.code === "QUOTA") {
+  #writeFailed(state: DriveState, error: CfsError): void {
+    if (lacksSpace(error)) {
       state.fullUntilMs = this.#parts.clock.monotonicMs() + fullMs;
       this.#parts.log.warn("a drive has no space for the journal", { drive: state.drive.path });
     } else if (state.isHealthy) {
@@ -366,17 +367,25 @@ export class JournalFiles {
   async #rewriteHeaders(file: LogFile): Promise<void> {
     file.header = { ...file.header, members: file.driveIds, generation: file.header.generation + 1 };
     const header = encodeHeader(file.header, this.#parts.crc32c);
-    await Promise.all([...file.copies].map((copy) => this.writeHeader(copy, header)));
+    const write = async (copy: FileCopy): Promise<void> => {
+      while (!(await this.writeHeader(copy, header)) && copy.state.isHealthy && !this.#isClosing) await this.#waitForSpace(file);
+    };
+    await Promise.all([...file.copies].map(write));
   }
 
-  async writeHeader(copy: FileCopy, header: Uint8Array): Promise<void> {
+  /** False when it failed. A file system that copies on write may lack space even for this. */
+  async writeHeader(copy: FileCopy, header: Uint8Array): Promise<boolean> {
     const { io } = this.#parts;
-    await withPages(io, blockBytes, async (block) => {
-      block.set(header);
-      await io.write(copy.file, [block], 0);
-    }).catch((reason: unknown) => {
-      if (copy.state.isHealthy) this.dropDrive(copy.state, CfsError.from(reason));
-    });
+    try {
+      await withPages(io, blockBytes, (block) => {
+        block.set(header);
+        return io.write(copy.file, [block], 0);
+      });
+      return true;
+    } catch (reason) {
+      this.#writeFailed(copy.state, CfsError.from(reason));
+      return false;
+    }
   }
 
   /**

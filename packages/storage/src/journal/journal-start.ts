@@ -207,7 +207,10 @@ async function repairHeaders(
   for (const file of all) {
     for (const copy of [...file.copies]) {
       if (found.find((one) => one.copy === copy)?.header !== null) continue;
-      await files.writeHeader(copy, encodeHeader(file.header, parts.crc32c));
+      if (!(await files.writeHeader(copy, encodeHeader(file.header, parts.crc32c)))) {
+        counts.unrepairedCount++;
+        continue;
+      }
       counts.repairedCount++;
       parts.log.warn("repaired a damaged journal header", { path: copy.path });
     }

@@ -16,6 +16,8 @@ export interface MirroredKvParts {
   readonly clock: Clock;
   readonly log: Logger;
   readonly engines?: EngineMaker;
+  /** Default: that of state-space.ts. */
+  readonly hasSpace?: (directory: string, source?: string) => Promise<boolean>;
 }
 
 export interface MirroredKvListener {

@@ -1,4 +1,4 @@
-import { mkdtemp, rm, writeFile } from "node:fs/promises";
+import { mkdtemp, readdir, rm, writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 
@@ -48,32 +48,85 @@ async function content(kv: MirroredKv): Promise<[string, string][]> {
   return entries.map((entry) => [entry.key, Buffer.from(entry.value).toString()]);
 }
 
-it.each(["NO_SPACE", "QUOTA"] as const)("keeps all copies while their drives answer %s, and goes on later", async (code) => {
-  let [isFull, refusals] = [false, 0];
-  const engines: EngineMaker = {
-    destroy: (directory) => RocksEngine.destroy(directory),
-    open: async (...parts) => {
-      const engine = await RocksEngine.open(...parts);
-      const write = engine.write.bind(engine);
-      // As in RocksDB, no write works after a failed one.
-      let hasFailed = false;
-      engine.write = (...batch) => {
-        hasFailed ||= isFull;
-        return hasFailed ? Promise.reject(new CfsError(code, `refusal ${++refusals}`)) : write(...batch);
-      };
-      return engine;
-    },
-  };
-  await using kv = await openOn(["a", "b"], {}, engines);
-  isFull = true;
-  kv.write([{ key: "k", value: bytes("v") }]);
-  const flushed = kv.flush({ sync: true });
-  await expect.poll(() => refusals).toBeGreaterThan(2);
-  expect(await content(kv)).toEqual([["k", "v"]]);
-  expect(failed).toEqual([]);
+/** Drives that statfs shows as empty, as under a quota. */
+class FullDrives implements EngineMaker {
   isFull = false;
-  await flushed;
-  expect(kv.directories).toEqual(directories("a", "b"));
+  /** Only the directories with this end do not open while the drives are full. */
+  unopened = "none";
+  refusals = 0;
+  readonly #code: "NO_SPACE" | "QUOTA";
+
+  constructor(code: "NO_SPACE" | "QUOTA") {
+    this.#code = code;
+  }
+
+  destroy(directory: string): Promise<void> {
+    return RocksEngine.destroy(directory);
+  }
+
+  async open(...parts: Parameters<EngineMaker["open"]>): Promise<Engine> {
+    const refuse = (): Promise<never> => Promise.reject(new CfsError(this.#code, `refusal ${++this.refusals}`));
+    if (this.isFull && parts[0].endsWith(this.unopened)) return refuse();
+    const engine = await RocksEngine.open(...parts);
+    const write = engine.write.bind(engine);
+    // As in RocksDB, no write works after a failed one.
+    let hasFailed = false;
+    engine.write = (...batch) => ((hasFailed ||= this.isFull) ? refuse() : write(...batch));
+    return engine;
+  }
+}
+
+describe("full drives", () => {
+  it.each([
+    ["NO_SPACE", ["a", "b"], "none"],
+    ["NO_SPACE", ["a"], "none"],
+    ["QUOTA", ["a", "b"], "/a"],
+    ["QUOTA", ["a"], "/a"],
+    ["QUOTA", ["a"], "standby"],
+  ] as const)("that answer %s keep the copies %j readable, also if %s does not open", async (code, names, unopened) => {
+    const engines = Object.assign(new FullDrives(code), { unopened });
+    const kv = await openOn([...names], {}, engines);
+    kv.write([{ key: "j", value: bytes("old") }]);
+    await kv.flush({ sync: true });
+    engines.isFull = true;
+    kv.write([{ key: "k", value: bytes("v") }]);
+    const flushed = kv.flush({ sync: true });
+    const seen = new Set<string | null>();
+    await expect.poll(() => (seen.add(text(kv.get("j"))), engines.refusals), { interval: 1 }).toBeGreaterThan(3 * names.length);
+    engines.isFull = false;
+    await flushed;
+    await kv.close();
+    expect([seen, failed, (await readdir(root)).toSorted()]).toEqual([new Set(["old"]), [], names]);
+    await using again = await openOn(["a"]);
+    expect((await content(again)).flat()).toEqual(["j", "old", "k", "v"]);
+  });
+
+  it.each(["endWaitsForSpace", "close"] as const)("fail the waiting batch after %s, and lose no copy", async (end) => {
+    const engines = new FullDrives("NO_SPACE");
+    await using kv = await openOn(["a", "b"], {}, engines);
+    engines.isFull = true;
+    kv.write([{ key: "k", value: bytes("v") }]);
+    const flushed = kv.flush({ sync: true });
+    await Promise.all([expect(flushed).rejects.toThrow(/^NO_SPACE/), kv[end]()]);
+    expect(failed).toEqual([]);
+  });
+
+  it("keep a stale copy at a start, until a new one fits", async () => {
+    await (await openOn(["a", "b"])).close();
+    const alone = await openOn(["b"]);
+    alone.write([{ key: "k", value: bytes("v") }]);
+    await alone.close();
+    let isFull = true;
+    const hasSpace = async (): Promise<boolean> => !isFull;
+    await using kv = await MirroredKv.open({ clock, log, hasSpace }, directories("a", "b"), listener, { storeId: "node" });
+    await kv.resynced();
+    const stale = await RocksEngine.open(join(root, "a"));
+    expect([stale.marker()?.batchNumber, failed]).toEqual([1, directories("a")]);
+    await stale.close();
+    isFull = false;
+    await kv.addMember(join(root, "a"));
+    expect(kv.directories).toEqual(directories("b", "a"));
+  });
 });
 
 /** Engines that fail or hang when told to. */

@@ -15,6 +15,7 @@
 import { assert, CfsError, Serial } from "@cfs/core";
 import type { KvEntry, KvKey, KvRange, KvWrite, SnapshotKv } from "@cfs/namespace";
 
+import { lacksSpace } from "../device/lack-of-space.ts";
 import { AbandonableEngines } from "./abandonable-engines.ts";
 import type { Marker } from "./rocks-engine.ts";
 import { encodeBatch, keyEnd, RocksEngine } from "./rocks-engine.ts";
@@ -24,8 +25,8 @@ import { freshest, openAll } from "./open-members.ts";
 import { overlay, PendingWrites } from "./pending-writes.ts";
 import { noCopy, StateSnapshot } from "./state-snapshot.ts";
 import type { SnapshotCopy } from "./state-snapshot.ts";
-import { writeToEach } from "./write-to-each.ts";
-import { writeWhenSpace } from "./write-when-space.ts";
+import { hasSpace } from "./state-space.ts";
+import { writeWhenSpace, type WriteWhenSpaceParts } from "./write-when-space.ts";
 
 /** Entries that are copied in one step of a resync; flushes wait for a step. */
 const resyncEntries = 1000;
@@ -38,7 +39,7 @@ interface Member {
 }
 
 export class MirroredKv implements SnapshotKv {
-  readonly #parts: MirroredKvParts;
+  readonly #parts: MirroredKvParts & { readonly hasSpace: typeof hasSpace };
   readonly #engines: AbandonableEngines;
   readonly #listener: MirroredKvListener;
   readonly #options: KvSettings;
@@ -48,6 +49,7 @@ export class MirroredKv implements SnapshotKv {
   #flushedSequence = 0;
   #broken: CfsError | null = null;
   #isClosing = false;
+  #mayWait = true;
   #closing: Promise<void> | null = null;
   #cancelDelay: (() => void) | null = null;
   /** Flushes, steps of a resync and changes of the members happen one after the other. */
@@ -65,7 +67,7 @@ export class MirroredKv implements SnapshotKv {
     options: KvSettings,
     marker: Marker,
   ) {
-    this.#parts = parts;
+    this.#parts = { hasSpace, ...parts };
     this.#engines = engines;
     this.#listener = listener;
     this.#options = options;
@@ -93,20 +95,17 @@ export class MirroredKv implements SnapshotKv {
       for (const { directory, engine, marker } of found) {
         const isFresh = marker === null ? best.batchNumber === 0 : marker.isComplete && marker.batchNumber === best.batchNumber;
         if (engine !== null && isFresh) kv.#members.push({ engine, isComplete: true });
-        else kv.#startRefill(directory, engine).catch((reason: unknown) => kv.#break(CfsError.from(reason)));
+        else kv.#track(directory, kv.#refillIfSpare(directory, engine)).catch((reason: unknown) => kv.#break(CfsError.from(reason)));
       }
-      if (best.batchNumber === 0) await kv.#begin();
+      if (best.batchNumber > 0) return kv;
+      // The first batch tells the directories of a new store from others.
+      kv.#pending.write([]);
+      await kv.#flushOnce();
       return kv;
     } catch (reason) {
       for (const { engine } of found) await engine?.close();
       throw reason;
     }
-  }
-
-  /** The first batch of a new store: from now on its directories are told from others. */
-  async #begin(): Promise<void> {
-    this.#pending.write([]);
-    await this.#flushOnce();
   }
 
   /** Of the last write that every member holds durably. */
@@ -213,6 +212,15 @@ export class MirroredKv implements SnapshotKv {
     return (await this.#snapshotOf(({ engine }) => engine.directory !== directory)).isReadable(() => this.#isClosing);
   }
 
+  hasSpaceFor(directory: string): Promise<boolean> {
+    return this.#parts.hasSpace(directory, this.directories[0]);
+  }
+
+  /** For a stop: from now on, a batch that lacks space fails with all later ones. Copies stay. */
+  endWaitsForSpace(): void {
+    this.#mayWait = false;
+  }
+
   /** Reads all copies and replaces the damaged ones. Resolves with how many were, and still are. */
   async scrub(): Promise<{ readonly damagedCount: number; readonly leftCount: number }> {
     const members = [...this.#members];
@@ -292,12 +300,16 @@ export class MirroredKv implements SnapshotKv {
 
   async #writeAll(values: ReadonlyMap<KvKey, Uint8Array | null>, marker: Marker): Promise<void> {
     const batch = encodeBatch(values);
-    const once = ({ engine, isComplete }: Member): Promise<void> => engine.write(batch, { ...marker, isComplete });
-    const copies = (): Member[] => (this.#isClosing ? [] : this.#members);
-    const write = writeWhenSpace({ ...this.#parts, copies, open: (path) => this.#engines.open(path, this.#options) }, once);
-    const { clock } = this.#parts;
-    const { stallMs } = this.#options;
-    await writeToEach(this.#members, write, { clock, stallMs, onFailed: (member, error) => this.#writeFailed(member, error) });
+    const parts: WriteWhenSpaceParts<Member> = {
+      ...this.#parts,
+      stallMs: this.#options.stallMs,
+      copies: this.#members,
+      batchNumber: this.#batchNumber,
+      mayWait: () => this.#mayWait && !this.#isClosing,
+      open: (path) => this.#engines.open(path, this.#options),
+      onFailed: (member, error) => this.#writeFailed(member, error),
+    };
+    await writeWhenSpace(parts, ({ engine, isComplete }) => engine.write(batch, { ...marker, isComplete }));
     if (!this.#members.some((member) => member.isComplete)) throw this.#broken ?? noCopy();
   }
 
@@ -325,7 +337,9 @@ export class MirroredKv implements SnapshotKv {
   }
 
   #break(error: CfsError): void {
-    this.#broken ??= new CfsError("IO", `no copy of the state store is left: ${error.message}`, { cause: error });
+    this.#broken ??= lacksSpace(error)
+      ? error
+      : new CfsError("IO", `no copy of the state store is left: ${error.message}`, { cause: error });
     this.#isFlushing = false;
     this.#cancelDelay?.();
     this.#cancelDelay = null;
@@ -360,7 +374,7 @@ export class MirroredKv implements SnapshotKv {
       "a directory becomes a member once",
     );
     this.#engines.restore(directory);
-    return this.#startRefill(directory, null);
+    return this.#track(directory, this.#refillIfSpare(directory, null));
   }
 
   /**
@@ -383,13 +397,10 @@ export class MirroredKv implements SnapshotKv {
     while (this.#resyncs.size > 0) await Promise.all(this.#resyncs);
   }
 
-  #startRefill(directory: string, old: Engine | null): Promise<void> {
-    return this.#track(directory, this.#refillIfSpare(directory, old));
-  }
-
   /** A copy that is behind may have the only intact version of a block. */
   async #refillIfSpare(directory: string, old: Engine | null): Promise<void> {
     await old?.close();
+    if (!(await this.hasSpaceFor(directory))) throw new CfsError("NO_SPACE", `${directory} stays as it is until a new copy fits its drive`);
     if (!(await this.canSpare(directory)))
       throw new CfsError("CORRUPT", `${directory} stays as it is, because the other copies of the state store cannot replace it`);
     await this.#refill(directory, null);

@@ -8,6 +8,7 @@ import { CfsError } from "@cfs/core";
 
 import type { Engine, EngineMaker, KvSettings, MirroredKvListener } from "./kv-options.ts";
 import type { Marker } from "./rocks-engine.ts";
+import { removeStandby } from "./standby.ts";
 
 export interface Found {
   readonly directory: string;
@@ -45,6 +46,7 @@ export async function openAll(
 async function openOne(engines: EngineMaker, directory: string, options: KvSettings): Promise<Found & { readonly error: CfsError | null }> {
   let engine: Engine | null = null;
   try {
+    await removeStandby(directory);
     engine = await engines.open(directory, options);
     return { directory, engine, marker: engine.marker(), error: null };
   } catch (reason) {

@@ -7,13 +7,13 @@ import type { Clock } from "@cfs/core";
 
 export interface WriteToEachOptions<Copy> {
   readonly clock: Clock;
-  /** After this time, once one copy is done, the others count as failed. */
+  /** After this time, once a complete copy is done, the others count as failed. */
   readonly stallMs: number;
   readonly onFailed: (copy: Copy, error: CfsError) => void;
 }
 
 /** Resolves when every copy is done or was given up. While none is done, all are waited for. */
-export function writeToEach<Copy extends { readonly engine: { readonly directory: string } }>(
+export function writeToEach<Copy extends { readonly engine: { readonly directory: string }; readonly isComplete: boolean }>(
   copies: readonly Copy[],
   write: (copy: Copy) => Promise<void>,
   { clock, stallMs, onFailed }: WriteToEachOptions<Copy>,
@@ -41,7 +41,7 @@ export function writeToEach<Copy extends { readonly engine: { readonly directory
     for (const copy of copies) {
       write(copy).then(
         () => {
-          doneCount++;
+          if (copy.isComplete) doneCount++;
           if (outstanding.delete(copy)) settle();
         },
         (reason: unknown) => {
