@@ -2,7 +2,7 @@
  * Other programs fill the drives to the last byte while the server is down, killed or stopped: it starts, serves reads and deletes, and says what is
  * wrong; when there is room again, all goes on. Needs root and /dev/fuse.
  */
-import { open, rm, stat } from "node:fs/promises";
+import { mkdir, open, readdir, readFile, rm, stat } from "node:fs/promises";
 import { join } from "node:path";
 import { type Cluster, withCluster } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
@@ -18,7 +18,7 @@ const fileCount = 40;
 
 /** Every byte that the drive has left, and every block of its directory. */
 async function fillDrive(path: string): Promise<void> {
-  await using file = await open(join(path, "others.bin"), "w");
+  await using file = await open(join(path, "others.bin"), "a");
   for (const bytes of [1 << 20, 4096, 1]) {
     const block = Buffer.alloc(bytes, 7);
     for (;;) {
@@ -79,5 +79,46 @@ describe.skipIf(reason !== null)("six tmpfs drives that others fill to the last 
       expect((await health(cluster)).level).toBe("ok");
       await expectCleanFsck(cluster);
     });
+  });
+});
+
+test.skipIf(reason !== null)("a server with one drive waits for space, and stops in order meanwhile", { timeout: 120_000 }, async () => {
+  await withCluster({ drives: 1, driveKind: "tmpfs", driveBytes, replay }, async (cluster) => {
+    const mount = await cluster.mount();
+    const drive = cluster.drives[0]?.path ?? "";
+    const count = async (text: string): Promise<number> => (await readFile(cluster.serverLog, "utf8")).split(text).length - 1;
+    const names: string[] = [];
+    /** The journal has its blocks already, so the state is the first to lack space. */
+    const starve = async (): Promise<void> => {
+      const before = await count("no space for the state");
+      const step = async (): Promise<number> => {
+        await fillDrive(drive);
+        await mkdir(join(mount.path, `${names.length}`)).then(
+          () => names.push(`${names.length}`),
+          () => undefined, // The server may have noticed that the drive is full.
+        );
+        await using directory = await open(mount.path);
+        await directory.utimes(new Date(), new Date());
+        await directory.sync();
+        return count("no space for the state");
+      };
+      await expect.poll(step).toBeGreaterThan(before);
+    };
+    const large = new Map([[join(mount.path, "large"), seed]]);
+    await writeSynced(join(mount.path, "large"), contentOf(seed, fileBytes));
+
+    await starve();
+    await expectFiles(large);
+    await rm(join(drive, "others.bin"));
+    await expectCleanFsck(cluster);
+
+    await starve();
+    expect(await cluster.stopServer()).toBe(0);
+    expect(await count("stopped while the drives had no space")).toBe(1);
+    await rm(join(drive, "others.bin"));
+    await cluster.startServer();
+    expect((await readdir(mount.path)).toSorted()).toEqual([...names, "large"].toSorted());
+    await expectFiles(large);
+    await expectCleanFsck(cluster);
   });
 });

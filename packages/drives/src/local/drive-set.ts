@@ -39,7 +39,7 @@ export interface DriveSetParts {
   readonly hasSecrets: () => boolean;
   readonly store: Pick<
     MirroredKv,
-    "directories" | "resynced" | "addMember" | "dropMember" | "canSpare" | "released" | "isWriting" | "batchNumber"
+    "directories" | "resynced" | "addMember" | "dropMember" | "canSpare" | "hasSpaceFor" | "released" | "isWriting" | "batchNumber"
   >;
   /** Drives that fail are given up there. */
   readonly io: AbandonableIo;
