@@ -21,6 +21,7 @@ import type { ShardChoice } from "./replicas/leader-plan.ts";
 import { ReplicaOverview } from "./replicas/replica-overview.ts";
 import { chooseVoters, metadataNodesMax } from "./replicas/replica-plan.ts";
 import { Rest } from "./rest.ts";
+import { lostMajority } from "./serving-calls.ts";
 
 export interface CoordinatorParts {
   readonly replicas: Replicas;
@@ -74,6 +75,8 @@ export class Coordinator {
   #wanted: readonly number[] = [];
   #failureCount = 0;
   #beatCount = 0;
+  /** Names a shard that had no majority at the last attempt. Only the offers tell its voters. */
+  #lostMajority = "";
   #isClosed = false;
   /** Why the last epoch did not begin; empty when it did. */
   problem = "";
@@ -103,6 +106,7 @@ export class Coordinator {
     const { replicas, clock, logger } = this.#parts;
     if (this.#round === null && replicas.leader !== replicas.self) {
       this.problem = "";
+      this.#lostMajority = "";
       return replicas.changed(beatMs);
     }
     try {
@@ -125,6 +129,7 @@ export class Coordinator {
     const epoch = this.#nextEpoch();
     const offers = await this.#offers(epoch);
     if (this.#isClosed) throw new CfsError("AGAIN", "this node stops");
+    this.#lostMajority = "";
     const owners = replaceLeaders(replicas.groups.map((group) => this.#choiceFor(group - 1, offers)));
     const overview = new ReplicaOverview(owners, () => basisOf(replicas.map?.mapEpoch ?? 0, this.#view()));
     const found = { text: "", sinceMs: 0, isLogged: false };
@@ -145,6 +150,7 @@ export class Coordinator {
     const reason = await Promise.race([round.ended.promise, this.#open(round)]);
     if (reason !== undefined) throw new CfsError("AGAIN", reason);
     round.isServing = true;
+    this.#lostMajority = "";
     this.#failureCount = 0;
     this.problem = "";
     logger.info("this node coordinates", { node: replicas.self, epoch, serving: [...new Set(owners)].join() });
@@ -187,7 +193,7 @@ export class Coordinator {
     const most = Promise.withResolvers<void>();
     const asked = this.#up;
     const ask = async (node: number): Promise<void> => {
-      offers.set(node, await this.#call(node, epoch, "offer"));
+      offers.set(node, await this.#call(node, epoch, "offer", this.#lostMajority));
       if (2 * offers.size > asked.length) most.resolve();
     };
     const all = Promise.allSettled(asked.map(ask));
@@ -206,8 +212,13 @@ export class Coordinator {
     const [best] = [...offers.keys()]
       .flatMap((node) => viewOf(node) ?? [])
       .toSorted((one, other) => other.lastTerm - one.lastTerm || other.lastIndex - one.lastIndex);
-    if (best === undefined) throw new CfsError("UNREACHABLE", `no server that has shard ${shard} can be reached`);
+    if (best === undefined) {
+      this.#lostMajority = `no server that has shard ${shard} can be reached`;
+      throw new CfsError("UNREACHABLE", this.#lostMajority);
+    }
     const { voters } = best;
+    const lost = lostMajority(voters, isUp);
+    if (lost !== null) this.#lostMajority = `shard ${shard} cannot work: ${lost}`;
     const able = voters.filter((node) => viewOf(node)?.voters.includes(node) === true);
     if (able.length === 0 || 2 * voters.filter(isUp).length < voters.length) {
       const missing = voters.filter((node) => !offers.has(node)).join(", ");

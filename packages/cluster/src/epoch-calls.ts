@@ -69,7 +69,8 @@ export interface Pulse {
 
 /** Any call of a newer epoch ends the older one on its node. */
 export interface EpochCalls {
-  offer(): Offer;
+  /** `lostMajority`: what the coordinator has found at its last attempt; empty for nothing. */
+  offer(lostMajority?: string): Offer;
   /**
    * Resolves when the node leads its shards, and has applied what earlier epochs have committed.
    */

@@ -55,6 +55,8 @@ export class Serving<Service extends Served> {
   /** The newest of this epoch. */
   #lastBeat: Beat | null = null;
   #reportText = "";
+  /** The coordinator repeats it with each attempt, and says nothing when one succeeds. */
+  #lost = { text: "", untilMs: 0 };
   #duty: Duty<Service> | null = null;
   /** No proposal of an earlier epoch is under way after this. */
   #settled: Promise<unknown> = Promise.resolve();
@@ -70,7 +72,7 @@ export class Serving<Service extends Served> {
     this.#rest = new Rest(parts.clock, slowRestMs);
     this.#spares = new SpareReplicas(parts);
     this.#calls = {
-      offer: () => this.#offer(),
+      offer: (lostMajority) => this.#offer(lostMajority),
       lead: (owners) => this.#lead(owners),
       serve: (clientIds, mapEpoch) => this.#serve(clientIds, mapEpoch),
       beat: (beat, releases) => this.#beat(beat, releases),
@@ -88,6 +90,12 @@ export class Serving<Service extends Served> {
   get current(): Service | null {
     const duty = this.#duty;
     return duty === null || duty.team.isOver || (duty.team.isCoordinator && !this.coordinator.isServing) ? null : duty.service;
+  }
+
+  /** Names a shard without a majority, which stops all shards. Null if the coordinator has none. */
+  get lostMajority(): string | null {
+    const { text, untilMs } = this.#lost;
+    return text !== "" && this.current === null && this.#parts.clock.monotonicMs() < untilMs ? text : null;
   }
 
   /** For a node that needs nobody else: resolves when it serves, or throws why it cannot. */
@@ -129,7 +137,8 @@ export class Serving<Service extends Served> {
     return this.#duty;
   }
 
-  #offer(): Offer {
+  #offer(lostMajority = ""): Offer {
+    this.#lost = { text: lostMajority, untilMs: this.#parts.clock.monotonicMs() + forsakenMs };
     const { groups, driver } = this.#parts.replicas;
     const replicas = groups.map((group) => {
       const { configuration, lastTerm, stableIndex, role } = driver.status(group);

@@ -403,7 +403,7 @@ export class Node {
   /** `fatal`: why no program can work through this node now; null while one can. */
   get health(): Health & { readonly fatal: string | null } {
     const { fatal } = this;
-    const lost = lostMajority(this.#replicas.voters, (node) => this.#neighbours.isUp(node));
+    const lost = lostMajority(this.#replicas.voters, (node) => this.#neighbours.isUp(node)) ?? this.#serving.lostMajority;
     const admin = this.#serving.current?.admin ?? null;
     if (admin !== null && lost === null) return { ...admin.status.health(), fatal };
     const stopped = [...this.#parts.guard.stopped.keys()].map((name) => ({ node: this.#replicas.self, name }));

@@ -48,7 +48,9 @@ function downLine({ number, address, graceLeftMs, isGivenUp }: ServerFacts, serv
     return `server ${number} is down, and server ${heir.number} has its address now; give the old one up: cfs admin node remove ${number}`;
   const when = graceLeftMs === null ? "" : `; in ${formatDuration(graceLeftMs / 1000)} the others begin to rebuild its data`;
   const plan = isGivenUp ? " for so long that the others take over its data" : when;
-  return `server ${number} (${address}) is down${plan}; start it again (cfs server start), or give it up: cfs admin node remove ${number}`;
+  // Nothing tells a replacement at another address from a server that has joined for more space.
+  const next = `if it has lost its drives or was replaced, give it up: cfs admin node remove ${number}; else start it again`;
+  return `server ${number} (${address}) is down${plan}; ${next}`;
 }
 
 function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts): string[] {
