@@ -28,7 +28,7 @@ test("a request at its limits passes, and one past them is INVALID", () => {
   expect(received(adminService.driveAdd, { path: "ä".repeat(2049) })).toThrow(/INVALID: path of DriveAddRequest has 4098 bytes.* 4096/);
   expect(received(trustService.enrol, { secret: new Uint8Array(257) })).toThrow(/INVALID: secret/);
   expect(received(trustService.tokenCreate, { grants: new Array(1025).fill("root") })).toThrow(/1025 items/);
-  expect(received(trustService.tokenCreate, { role: 9 })).toThrow(/none of ROLE_UNKNOWN/);
+  expect(received(trustService.tokenCreate, { role: 9 })).toThrow(/none of ROLE_UNSPECIFIED/);
   expect(received(maintenanceService.report, { errors: [{ driveId: "a".repeat(257) }] })).toThrow(/driveId of DriveErrors/);
   expect(received(adminService.tierSet, { options: { mode: "fast" } })).toThrow(/none of cache, tiered/);
   expect(received(adminService.scrub, { bytesPerSecondMax: 2 ** 53 })).toThrow(/INVALID: bytesPerSecondMax/);

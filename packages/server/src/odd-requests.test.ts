@@ -32,7 +32,7 @@ function requestsOf(method: AnyMethod, base: string, own: string): fc.Arbitrary<
     path,
     newPath: path,
     address: fc.constantFrom("", ":", own),
-    role: fc.constantFrom("ROLE_UNKNOWN", "ROLE_NODE", "ROLE_CLIENT"),
+    role: fc.constantFrom("ROLE_UNSPECIFIED", "ROLE_NODE", "ROLE_CLIENT"),
     step: fc.constantFrom("STEP_UNKNOWN", "STEP_ADD", "STEP_SWITCH", "STEP_RETIRE", "STEP_ROLLBACK"),
     ttlSeconds: size,
     term: fc.constant(1_000),

@@ -3,7 +3,7 @@ import type { EnrolmentRecord, Token, WireRole } from "@cfs/api";
 import { shownText } from "@cfs/core";
 import type { Ui } from "../output/output.ts";
 
-const wordByRole: Readonly<Record<WireRole, string>> = { ROLE_UNKNOWN: "unknown", ROLE_NODE: "node", ROLE_CLIENT: "client" };
+const wordByRole: Readonly<Record<WireRole, string>> = { ROLE_UNSPECIFIED: "unknown", ROLE_NODE: "node", ROLE_CLIENT: "client" };
 
 /** Seconds since 1970 as local date and time. */
 function dateText(sec: number): string {
