@@ -68,7 +68,7 @@ test.skipIf(why !== null)("an earlier set becomes a copy, and a cluster stops wr
     await bed.flush();
     await cluster.cfsMust([...bed.repairArguments(spare), "--at", new Date(safeMs).toISOString()]);
     await cluster.restart(spare);
-    await cluster.cfsMust(["admin", "tier", "remove", "--server", spare.address]);
+    for (let count = 0; count < 2; count++) await cluster.cfsMust(["admin", "tier", "remove", "--server", spare.address]);
     expect(await bed.unreadable((await cluster.mount("copy", spare)).path)).toEqual([]);
     expect((await bed.status()).warnings).toEqual([]);
 

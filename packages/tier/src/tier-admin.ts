@@ -148,6 +148,8 @@ export class TierAdmin {
 
   /** Fetches everything, and forgets the bucket. The objects stay there. */
   async remove(job: Job): Promise<void> {
+    // The command may be repeated after its answer was lost.
+    if (this.#host.settings === null) return;
     const { node } = this.#lead;
     const { settings, engine } = node.tier;
     const { bucketOnlyBytes } = await this.#lead.currentStatus();

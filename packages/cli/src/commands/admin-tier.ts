@@ -1,4 +1,5 @@
 /** `cfs admin tier` and `cfs admin drill`: the S3 tier of a file system. */
+import { existsSync } from "node:fs";
 import type { TierProgress, TierReply, TierSetRequest } from "@cfs/api";
 import { CfsError, formatCount } from "@cfs/core";
 import { Option } from "commander";
@@ -70,7 +71,8 @@ async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
       ui.note("--key-file counts only for a new tier; see: cfs admin tier rotate-key --help");
     const { tier } = await insist(admin, { url, endpoint, options, key: keyFile === null ? undefined : await keyForNewTier(keyFile) });
     ui.result({ tier, keyFile }, () => printTier(tier, ui));
-    if (keyFile !== null) ui.printLines(keyAdvice(keyFile));
+    // A run that was interrupted may have made the tier, and never have named the file.
+    if (url !== undefined && existsSync(keyFileOf(url, flags))) ui.printLines(keyAdvice(keyFileOf(url, flags)));
   });
 }
 

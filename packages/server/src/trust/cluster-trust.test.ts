@@ -9,6 +9,7 @@ import { beforeEach, expect, test } from "vitest";
 import { ClusterTrust } from "./cluster-trust.ts";
 import type { EnrolWish, IssuedCertificate } from "./cluster-trust.ts";
 import { PeerCheck } from "./peer-check.ts";
+import { revokeOnce } from "./trust-handlers.ts";
 
 const random = { bytes: (target: Uint8Array) => randomFillSync(target) };
 const clusterId = "0a".repeat(16);
@@ -114,7 +115,9 @@ test("an expired certificate is good for a renewal, a revoked one for nothing", 
   expect([refusal(issued), refusal(issued, renewal), peer.farewell()]).toEqual(["KEY_EXPIRED", "welcome", null]);
   const renewed = await trust.renew(issued.identity, (await createRequest()).request);
   expect(refusal(renewed)).toBe("welcome");
-  await trust.revoke("laptop");
+  const revoked = await trust.revoke("laptop");
+  expect(await revokeOnce(trust, "laptop", [])).toEqual(revoked);
+  await expect(revokeOnce(trust, "lapdog", [])).rejects.toThrow(/^NOT_FOUND/);
   expect([refusal(renewed), refusal(renewed, renewal), peer.farewell()?.code]).toEqual(["KEY_REVOKED", "KEY_REVOKED", "KEY_REVOKED"]);
   await expect(trust.renew(issued.identity, (await createRequest()).request)).rejects.toThrow(/^KEY_REVOKED/);
 });

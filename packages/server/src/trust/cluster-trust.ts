@@ -145,7 +145,9 @@ export class ClusterTrust {
   }
 
   async dropToken(id: string): Promise<TokenRecord> {
-    const token = oneOf([...this.book.tokens.values()], id, ({ hash }) => hash.startsWith(id), "token");
+    // The cluster forgets a revoked token. A mistyped id must not look like a success.
+    const next = "a token that was revoked before is gone; see which ones are left: cfs admin token list";
+    const token = oneOf([...this.book.tokens.values()], id, ({ hash }) => hash.startsWith(id), "token", { next });
     await this.change({ kind: "dropToken", hash: token.hash });
     return token;
   }
@@ -201,8 +203,7 @@ export class ClusterTrust {
 
   /** `named`: its id or the beginning of it, or the name of the machine. */
   async revoke(named: string): Promise<Enrolment> {
-    const all = [...this.book.enrolments.values()];
-    const active = all.filter(({ revokedSec }) => revokedSec === null);
+    const active = [...this.book.enrolments.values()].filter(({ revokedSec }) => revokedSec === null);
     const enrolment = oneOf(active, named, ({ id, name }) => id.startsWith(named) || name === named, "enrolled machine");
     // Nothing undoes this, and the data or the majority may depend on that server.
     if (enrolment.role === "node" && named !== enrolment.id) {
@@ -263,10 +264,10 @@ function tokenError(code: ErrorCode, token: TokenRecord | undefined): CfsError {
   }
 }
 
-function oneOf<T>(all: readonly T[], named: string, isIt: (one: T) => boolean, what: string): T {
+function oneOf<T>(all: readonly T[], named: string, isIt: (one: T) => boolean, what: string, details = {}): T {
   const found = named === "" ? [] : all.filter(isIt);
   const [first, ...others] = found;
-  if (first === undefined) throw new CfsError("NOT_FOUND", `there is no ${what} called ${JSON.stringify(named)}`);
+  if (first === undefined) throw new CfsError("NOT_FOUND", `there is no ${what} called ${JSON.stringify(named)}`, { details });
   if (others.length > 0) throw new CfsError("INVALID", `${found.length} are called ${JSON.stringify(named)}; use more digits of the id`);
   return first;
 }

@@ -206,6 +206,9 @@ test("a rotation waits for machines that are behind, and never locks out a node"
   const [one, other] = [await createAuthority(parts.random, clusterId, 2e9), await createAuthority(parts.random, clusterId, 2e9)];
   await expect(rotation.add({ ...one, key: other.key })).rejects.toThrow(/^INVALID/);
   await rotation.add(null);
+  const added = cluster.label;
+  await rotation.add(null);
+  expect(cluster.label).toBe(added);
   await expect(rotation.switchTo("new", true)).rejects.toThrow(/has not reached node 01010101/);
   await cluster.renew({ role: "node", id: nodeId, grants: [] }, request);
   await expect(rotation.switchTo("new", false)).rejects.toThrow(/has not reached client 0c0c0c0c \(laptop\)/);
@@ -214,4 +217,7 @@ test("a rotation waits for machines that are behind, and never locks out a node"
   expect(cluster.keyring[0].isNew).toBe(true);
   // A node with an old copy of the keyring cannot issue from it.
   await expect(cluster.change({ kind: "renew", id: nodeId, untilSec: 4e9, keyring: first })).rejects.toThrow(/^AGAIN/);
+  await cluster.renew({ role: "node", id: nodeId, grants: [] }, request);
+  for (let count = 0; count < 2; count++) await rotation.retire(true);
+  expect(cluster.keyring).toHaveLength(1);
 });

@@ -64,6 +64,18 @@ async function revokeNamed(trust: ClusterTrust, named: string, mounts: readonly 
   }
 }
 
+/** The command may be repeated after its answer was lost. Whoever still has access comes first. */
+export function revokeOnce(trust: ClusterTrust, named: string, mounts: readonly Client[]): Promise<Enrolment> {
+  return revokeNamed(trust, named, mounts).catch((reason: unknown) => {
+    const isIt = ({ id, name, revokedSec }: Enrolment): boolean => revokedSec !== null && (id.startsWith(named) || name === named);
+    const before = [...trust.book.enrolments.values()].find(isIt);
+    const { code, cause } = CfsError.from(reason);
+    // With a cause, a mount of that name was found, and it has no certificate.
+    if (code !== "NOT_FOUND" || cause !== undefined || named === "" || before === undefined) throw reason;
+    return before;
+  });
+}
+
 interface Act<T> {
   readonly did: string;
   /** What it is about, as far as that is known before. */
@@ -150,7 +162,7 @@ export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<Tr
     },
     enrolmentList: async () => ({ enrolments: [...cluster.book.enrolments.values()].map(enrolmentRecord) }),
     enrolmentRevoke: async ({ id }, context) => {
-      const run = (): Promise<Enrolment> => revokeNamed(cluster, id, mounts());
+      const run = (): Promise<Enrolment> => revokeOnce(cluster, id, mounts());
       const nameOf = (revoked: Enrolment): string => `${revoked.role} ${revoked.id.slice(0, 8)}`;
       const revoked = await audited(trust, context, { did: "revoke", object: id, run, nameOf });
       trust.recheck();
