@@ -5,7 +5,7 @@
  * `runX(options, ui)` that does the work. To add one, list it in `commands`. Failures of all kinds
  * end here: one line for people, one JSON object with `--json`.
  */
-import { ownVersion, shownText } from "@cfs/core";
+import { oneOf, ownVersion, shownText } from "@cfs/core";
 import { Command, type CommanderError } from "commander";
 import { adminCommand } from "./commands/admin.ts";
 import { benchCommand } from "./commands/bench.ts";
@@ -23,7 +23,7 @@ import { versionCommand } from "./commands/version.ts";
 import { volumeCommand } from "./commands/volume.ts";
 import { warmupCommand } from "./commands/warmup.ts";
 import { describeFailure, exitCodes, type ExitCode, type Failure } from "./exit.ts";
-import { UsageError } from "./input/parse.ts";
+import { flag, UsageError } from "./input/parse.ts";
 import { Ui, type UiParts } from "./output/output.ts";
 
 /** Makes a command; its action leaves the exit code in `ended`. */
@@ -94,6 +94,8 @@ function settle(command: Command, ui: Ui, path: string): void {
       getOutHasColors: () => false,
       getErrHasColors: () => false,
     });
+  // The parser that commander makes for choices knows only the exact words.
+  for (const option of command.options) if (option.argChoices) option.argParser(flag(oneOf(option.argChoices, "a choice")));
   for (const child of command.commands) settle(child, ui, `${path} ${child.name()}`);
 }
 

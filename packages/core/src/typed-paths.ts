@@ -10,7 +10,7 @@ import { shellWord } from "./shown-text.ts";
 import { UsageError } from "./typed-values.ts";
 
 const pathBytesMax = 4095;
-const configBytesMax = 1 << 20;
+const fileBytesMax = 1 << 20;
 
 function holdsData(path: string): boolean {
   try {
@@ -45,9 +45,9 @@ export function typedPath(text: string, base: string): string {
   return path;
 }
 
-/** Reads UTF-8, or UTF-16 with a byte order mark. The limit also holds for pipes and devices. */
-export function readConfigText(path: string): string {
-  const bytes = Buffer.alloc(configBytesMax + 1);
+/** The limit also holds for pipes and devices. `what` is like "a key file". */
+export function readSmallFile(path: string, what: string): Buffer {
+  const bytes = Buffer.alloc(fileBytesMax + 1);
   const descriptor = openSync(path, "r");
   let length = 0;
   try {
@@ -56,9 +56,15 @@ export function readConfigText(path: string): string {
   } finally {
     closeSync(descriptor);
   }
-  if (length > configBytesMax) throw new UsageError(`${path} is larger than 1 MiB, the limit of a configuration file`, "check the name");
-  const encoding = { 0xff_fe: "utf-16le", 0xfe_ff: "utf-16be" }[bytes.readUInt16BE(0)] ?? "utf-8";
-  const text = new TextDecoder(encoding).decode(bytes.subarray(0, length));
+  if (length > fileBytesMax) throw new UsageError(`${path} is larger than 1 MiB, the limit of ${what}`, "check the name");
+  return bytes.subarray(0, length);
+}
+
+/** Reads UTF-8, or UTF-16 with a byte order mark. */
+export function readConfigText(path: string, what = "a configuration file"): string {
+  const bytes = readSmallFile(path, what);
+  const encoding = { fffe: "utf-16le", feff: "utf-16be" }[bytes.toString("hex", 0, 2)] ?? "utf-8";
+  const text = new TextDecoder(encoding).decode(bytes);
   if (text.includes("\0")) throw new UsageError(`${path} contains NUL bytes, so it is no text or it is UTF-16`, "save it as UTF-8");
   return text.includes("\n") ? text : text.replaceAll("\r", "\n");
 }

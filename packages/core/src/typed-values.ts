@@ -79,3 +79,10 @@ export function countBetween(min: number, max: number): (text: string) => number
     return count;
   };
 }
+
+/** NAME=VALUE, such as rack=r7. */
+export function parseLabel(text: string): string {
+  if (/,\s*[\w.-]+=/.test(text)) throw new UsageError(`"${text}" has several labels; repeat --label, or write a list: [rack=r7, host=a]`);
+  if (/^[!-<>-~]{1,32}=[!-~]{1,64}$/.test(text.trim())) return text.trim();
+  throw new UsageError(`"${text}" is not a label; expected NAME=VALUE, such as rack=r7`);
+}

@@ -1,7 +1,6 @@
 /** `cfs admin authority list|add|switch|rollback|retire`: replaces the certificate authority in steps. */
-import { readFile } from "node:fs/promises";
 import type { AuthorityListReply, AuthorityRotateRequest } from "@cfs/api";
-import { shownText } from "@cfs/core";
+import { readConfigText, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { followAuthorities, type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { flag, parsePath, UsageError } from "../input/parse.ts";
@@ -32,8 +31,8 @@ function printState({ authorities, behind }: AuthorityListReply, ui: Ui): void {
 
 async function run(step: AuthorityRotateRequest["step"] | null, { server, force, ...files }: StepFlags, ui: Ui): Promise<void> {
   if ((files.certificate === undefined) !== (files.key === undefined)) throw new UsageError("--certificate and --key need each other");
-  const read = async (path?: string): Promise<string> => (path === undefined ? "" : readFile(path, "utf8"));
-  const [certificate, key] = [await read(files.certificate), await read(files.key)];
+  const read = (path?: string): string => (path === undefined ? "" : readConfigText(path, "a PEM file"));
+  const [certificate, key] = [read(files.certificate), read(files.key)];
   await followAuthorities(server, ui);
   const state = await withAdmin(server, ui, (admin) =>
     step === null ? admin.authorityList() : admin.authorityRotate({ step, force: force === true, certificate, key }),

@@ -9,7 +9,7 @@
 import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { CfsError, type ErrorCode, type LogLevel, logLevels, mustNotAbandon } from "@cfs/core";
+import { CfsError, type ErrorCode, type LogLevel, logLevels, mustNotAbandon, parseAdvertised, parseLabel } from "@cfs/core";
 import type { RunningServer, ServerOptions } from "@cfs/server";
 import { belongToCluster, holdFileSystem, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
@@ -25,15 +25,7 @@ import {
   type ServerAddress,
   UsageError,
 } from "../input/parse.ts";
-import {
-  parseAdvertised,
-  parseEvictAfter,
-  parseGrace,
-  parseLabel,
-  parseLogLevel,
-  parseRebuildRate,
-  parseShards,
-} from "../input/server-values.ts";
+import { parseEvictAfter, parseGrace, parseLogLevel, parseRebuildRate, parseShards } from "../input/server-values.ts";
 import { tokenText } from "../input/token-input.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
 import type { Ui } from "../output/output.ts";

@@ -1,10 +1,10 @@
 /** The file of `cfs server start --config FILE`. Its keys are the long flags. */
-import { type LogLevel, parseSwitch } from "@cfs/core";
+import { type LogLevel, parseAdvertised, parseLabel, parseSwitch } from "@cfs/core";
 import type { TransportMode } from "@cfs/rpc";
 import type { z } from "zod";
 import { checked, configText, keys, listOf, parsed, parseYaml } from "./config-file.ts";
 import { type Address, parseAddress, parsePath } from "./parse.ts";
-import { parseAdvertised, parseEvictAfter, parseGrace, parseLabel, parseLogLevel, parseRebuildRate, parseShards } from "./server-values.ts";
+import { parseEvictAfter, parseGrace, parseLogLevel, parseRebuildRate, parseShards } from "./server-values.ts";
 import { parseTransport } from "./transport-flags.ts";
 
 export interface ServerFile {

@@ -1,15 +1,9 @@
 /** Values that the flags and the file of `cfs server` have in common. */
 import { logLevels, type LogLevel, oneOf } from "@cfs/core";
-import { type Address, parseAddress, parseDuration, parseRate, UsageError } from "./parse.ts";
+import { parseDuration, parseRate, UsageError } from "./parse.ts";
 
 export function parseLogLevel(text: string): LogLevel {
   return oneOf(logLevels, "a log level")(text.replace(/^(\s*warn)ing/i, "$1"));
-}
-
-/** The port is 0 if the text has none: then it is the port that the server listens on. */
-export function parseAdvertised(text: string): Address {
-  const address = parseAddress(text);
-  return /:\d+$/.test(text.trim()) ? address : { ...address, port: 0 };
 }
 
 export function parseShards(text: string): number {
@@ -34,10 +28,4 @@ export function parseRebuildRate(text: string): number {
   const bytes = parseRate(text);
   if (bytes >= 64 << 10) return bytes;
   throw new UsageError(`a rebuild at "${text}" bytes per second would never end; say 64K or more`);
-}
-
-export function parseLabel(text: string): string {
-  if (/,\s*[\w.-]+=/.test(text)) throw new UsageError(`"${text}" has several labels; repeat --label, or write a list: [rack=r7, host=a]`);
-  if (/^[!-<>-~]{1,32}=[!-~]{1,64}$/.test(text)) return text;
-  throw new UsageError(`"${text}" is not a label; expected NAME=VALUE, such as rack=r7`);
 }

@@ -6,11 +6,11 @@
  */
 import { randomBytes } from "node:crypto";
 import { existsSync } from "node:fs";
-import { mkdir, open, readFile } from "node:fs/promises";
+import { mkdir, open } from "node:fs/promises";
 import { homedir } from "node:os";
 import { dirname, join, resolve } from "node:path";
 import { createInterface } from "node:readline/promises";
-import { CfsError, placeOf } from "@cfs/core";
+import { CfsError, placeOf, readConfigText } from "@cfs/core";
 import { Option } from "commander";
 import type { Command } from "commander";
 import { flag, parsePath, UsageError } from "../input/parse.ts";
@@ -58,13 +58,13 @@ function keysIn(text: string, source: string): string[] {
   });
 }
 
-async function readKeys(path: string): Promise<string[]> {
-  return existsSync(path) ? keysIn(await readFile(path, "utf8"), path) : [];
+function readKeys(path: string): string[] {
+  return existsSync(path) ? keysIn(readConfigText(path, "a key file"), path) : [];
 }
 
 export async function addKey(path: string): Promise<string> {
   if (placeOf(path).mount !== null) throw new UsageError(`${path} is in cfs itself, and would be lost with the cluster`);
-  const isFirst = (await readKeys(path)).length === 0;
+  const isFirst = readKeys(path).length === 0;
   const key = `cfs-tier-${randomBytes(32).toString("hex")}`;
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
   await using file = await open(path, "a", 0o600);
@@ -77,7 +77,7 @@ export async function addKey(path: string): Promise<string> {
 
 /** The newest key of the file. Makes the file if there is none. */
 export async function keyForNewTier(path: string): Promise<string> {
-  return (await readKeys(path)).at(-1) ?? addKey(path);
+  return readKeys(path).at(-1) ?? addKey(path);
 }
 
 export function keyAdvice(path: string): string[] {
@@ -90,7 +90,7 @@ export function keyAdvice(path: string): string[] {
 /** From the key file, or from the person at the terminal. */
 export async function keysForRestore(url: string, flags: BucketFlags, { signal }: Ui): Promise<string[]> {
   const path = keyFileOf(url, flags);
-  const keys = await readKeys(path);
+  const keys = readKeys(path);
   if (keys.length > 0) return keys;
   if (flags.keyFile !== undefined || !process.stdin.isTTY)
     throw new CfsError("NOT_FOUND", `the bucket is encrypted, and there is no key in ${path}`, {

@@ -5,9 +5,9 @@
  *
  * The file may have several secrets, one in each line. The last one seals new keys.
  */
-import { mkdir, readFile } from "node:fs/promises";
+import { mkdir } from "node:fs/promises";
 import { dirname, join } from "node:path";
-import { CfsError } from "@cfs/core";
+import { CfsError, readSmallFile, UsageError } from "@cfs/core";
 import type { Random } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
 import { openKey, sealKey } from "@cfs/trust";
@@ -32,8 +32,9 @@ async function readSecrets(place: SecretPlace): Promise<string[]> {
   const path = pathOf(place);
   let text: string;
   try {
-    text = (await readFile(path, "utf8")).trim();
+    text = readSmallFile(path, "a secret").toString().trim();
   } catch (cause) {
+    if (cause instanceof UsageError) throw new CfsError("TOO_BIG", cause.message);
     if (place.file === null && (cause as NodeJS.ErrnoException).code === "ENOENT") return [];
     throw new CfsError("NOT_FOUND", `the secret of the authority cannot be read from ${path}`, { cause });
   }

@@ -1,5 +1,6 @@
 import { expect, test } from "vitest";
-import { countBetween, formatAddress, formatServers, parseAddress, parseDuration, parseServers, parseSize } from "./parse.ts";
+import { formatAddress, formatServers, parseAddress, parseServers } from "./typed-addresses.ts";
+import { countBetween, parseDuration, parseLabel, parseSize } from "./typed-values.ts";
 
 test.each([
   ["127.0.0.1:9400", "127.0.0.1", 9400],
@@ -71,4 +72,10 @@ test("counts have both ends", () => {
   const parse = countBetween(1, 64);
   expect([parse("1"), parse("64")]).toEqual([1, 64]);
   for (const text of ["0", "65", "1.5", "x", ""]) expect(() => parse(text)).toThrow("whole number from 1 to 64");
+});
+
+test("a label loses the blanks around it, and is one label", () => {
+  expect(parseLabel(" rack=r7\r")).toBe("rack=r7");
+  expect(() => parseLabel("rack=r7, host=a")).toThrow("several labels");
+  expect(() => parseLabel("rack")).toThrow("is not a label");
 });
