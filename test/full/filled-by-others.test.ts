@@ -100,7 +100,7 @@ test.skipIf(reason !== null)("a server with one drive waits for space, and stops
         await using directory = await open(mount.path);
         await directory.utimes(new Date(), new Date());
         await directory.sync();
-        return count("no space for the state");
+        return await count("no space for the state");
       };
       await expect.poll(step).toBeGreaterThan(before);
     };

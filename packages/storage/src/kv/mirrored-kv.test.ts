@@ -71,7 +71,10 @@ class FullDrives implements EngineMaker {
     const write = engine.write.bind(engine);
     // As in RocksDB, no write works after a failed one.
     let hasFailed = false;
-    engine.write = (...batch) => ((hasFailed ||= this.isFull) ? refuse() : write(...batch));
+    engine.write = (...batch) => {
+      hasFailed ||= this.isFull;
+      return hasFailed ? refuse() : write(...batch);
+    };
     return engine;
   }
 }
