@@ -7,7 +7,7 @@ import { Site } from "../nfs/site.ts";
 import { whySkipped } from "../settings.ts";
 
 const here = import.meta.dirname;
-/** protoc refused the files with this name in two enums. No server has sent or accepted the value. */
+/** protoc refused this name in two enums. No server has sent or accepted the value. */
 const renamed = new Map([["grpc cfs.v1.Role.ROLE_UNKNOWN = 0", "grpc cfs.v1.Role.ROLE_UNSPECIFIED = 0"]]);
 
 test.skipIf(whySkipped("the surface") !== null)("commands, flags, keys, fields, metrics, routes, calls and exports stay", async () => {
