@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, onTestFinished, test, vi } from "vitest";
 import { mustHaveRsync } from "./copy-tree.ts";
-import { checkNewDrives, mustNotOverlap, oldFileSystemId } from "./drive-checks.ts";
+import { checkNewDrives, mustNameAllDrives, mustNotOverlap, oldFileSystemId } from "./drive-checks.ts";
 import { markName } from "./unfinished-mark.ts";
 
 const base = mkdtempSync(join(tmpdir(), "cfs-upgrade-"));
@@ -48,4 +48,16 @@ test("a machine without rsync gets an error that names it", () => {
   vi.stubEnv("PATH", base);
   onTestFinished(() => void vi.unstubAllEnvs());
   expect(mustHaveRsync).toThrow("needs rsync 3.2");
+});
+
+test("copies of some drives do not lead the old server to an original", async () => {
+  const named = (driveId: string) => ({ "identity.json": JSON.stringify({ driveId }) });
+  const originals = [drive(named("0")), drive(named("1"))];
+  const book = JSON.stringify({ drives: originals.map((path, index) => ({ driveId: `${index}`, path, state: "member" })) });
+  const copies = ["0", "1"].map((driveId) => drive({ ...named(driveId), "drives.json": book }));
+  await expect(mustNameAllDrives(copies)).resolves.toBeUndefined();
+  await expect(mustNameAllDrives(copies.slice(0, 1))).rejects.toThrow(`lacks the drive ${originals[1]}`);
+  rmSync(originals[1] ?? "", { recursive: true });
+  await expect(mustNameAllDrives(copies.slice(0, 1))).resolves.toBeUndefined();
+  await expect(mustNotOverlap(originals)).rejects.toThrow("does not exist");
 });

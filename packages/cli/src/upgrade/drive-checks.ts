@@ -13,6 +13,8 @@ const identityName = "identity.json";
 const identityBytesMax = 65_536;
 /** What the identities of all formats have in common. */
 const identitySchema = z.object({ clusterId: z.string().regex(/^[0-9a-f]{32}$/) });
+const driveSchema = z.object({ driveId: z.string() });
+const bookSchema = z.object({ drives: z.array(z.object({ driveId: z.string(), path: z.string(), state: z.string() })) });
 
 /** Names a directory by device and inode, which links and bind mounts do not change. */
 export async function directoryKey(path: string): Promise<string> {
@@ -27,6 +29,11 @@ async function keysUpwards(path: string): Promise<string[]> {
 }
 
 export async function mustNotOverlap(drives: readonly string[]): Promise<void> {
+  const missing = drives.find((path) => !existsSync(path));
+  if (missing !== undefined)
+    throw new CfsError("NOT_FOUND", `${missing} does not exist`, {
+      details: { next: "mount the drive there, or make the directory with mkdir" },
+    });
   const places = await Promise.all(drives.map(async (path) => ({ path, keys: await keysUpwards(await realpath(path)) })));
   for (const outer of places) {
     const inner = places.find((place) => place !== outer && place.keys.includes(outer.keys[0] ?? ""));
@@ -61,6 +68,33 @@ export async function oldFileSystemId(drives: readonly string[]): Promise<string
   const other = ids.findIndex((id) => id !== first);
   if (other !== -1) throw new UsageError(`${drives[0]} and ${drives[other]} belong to different file systems`, "correct --from");
   return first;
+}
+
+/** Null if the file is missing or damaged: the old server ignores it then. */
+async function readHint<Hint>(path: string, schema: z.ZodType<Hint>): Promise<Hint | null> {
+  try {
+    const info = await stat(path);
+    return info.isFile() && info.size <= identityBytesMax ? schema.parse(JSON.parse(await readFile(path, "utf8"))) : null;
+  } catch {
+    return null;
+  }
+}
+
+/**
+ * The old server also opens each drive that it finds at its last known path. Beside copies of the
+ * other drives, that is an original, and the server would write to it.
+ */
+export async function mustNameAllDrives(drives: readonly string[]): Promise<void> {
+  const idAt = async (drive: string): Promise<string | undefined> => (await readHint(join(drive, identityName), driveSchema))?.driveId;
+  const named = new Set(await Promise.all(drives.map(idAt)));
+  const books = await Promise.all(drives.map((drive) => readHint(join(drive, "drives.json"), bookSchema)));
+  for (const { driveId, path, state } of books.flatMap((book) => book?.drives ?? [])) {
+    if (state !== "member" || named.has(driveId) || (await idAt(path)) !== driveId) continue;
+    throw new UsageError(
+      `--from lacks the drive ${path}, and the old server would find and use it`,
+      "add it to --from, or its copy if the others are copies; to do without it, unmount it and add --degraded",
+    );
+  }
 }
 
 function notEmpty(drive: string, what: string): CfsError {

@@ -15,7 +15,7 @@ import { compareTrees } from "./compare-trees.ts";
 import type { Comparison } from "./compare-trees.ts";
 import { copyTree, mustHaveRsync } from "./copy-tree.ts";
 import type { Copied } from "./copy-tree.ts";
-import { checkNewDrives, mustNotOverlap, oldFileSystemId } from "./drive-checks.ts";
+import { checkNewDrives, mustNameAllDrives, mustNotOverlap, oldFileSystemId } from "./drive-checks.ts";
 import { serveTree } from "./served-tree.ts";
 import type { Running, TreeOptions } from "./served-tree.ts";
 import { addMark, markAsDiffering, removeMark, upgradeVariable } from "./unfinished-mark.ts";
@@ -68,6 +68,7 @@ async function runSteps(options: UpgradeOptions, ui: Ui): Promise<UpgradeReport>
   const { from, data } = options;
   await mustNotOverlap([...from, ...data]);
   const oldId = await oldFileSystemId(from);
+  await mustNameAllDrives(from);
   if (process.getuid?.() !== 0) {
     throw new CfsError("NOT_PERMITTED", "only root can read all files and keep their owners", { details: { next: "run it as root" } });
   }
