@@ -115,6 +115,10 @@ test.skipIf(reason !== null)("a server with one drive waits for space, and stops
     await starve();
     expect(await cluster.stopServer()).toBe(0);
     expect(await count("stopped while the drives had no space")).toBe(1);
+    await rm(join(drive, "ballast"), { force: true });
+    await fillDrive(drive);
+    const { stderr } = await cluster.cfs(["server", "start", "--data", drive, "--listen", cluster.address]);
+    expect(stderr).toContain("free 32 MiB on each drive");
     await rm(join(drive, "others.bin"));
     await cluster.startServer();
     expect((await readdir(mount.path)).toSorted()).toEqual([...names, "large"].toSorted());

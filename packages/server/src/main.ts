@@ -258,7 +258,12 @@ export async function openState(
       onResync: (directory, entries, isDone) => logger.info("filling a copy of the state", { directory, entries, isDone }),
     },
     { storeId: drives.nodeId, cacheBytes: stateCacheBytes },
-  );
+  ).catch((cause: unknown) => {
+    if (!lacksSpace(cause)) throw cause;
+    const { code, text } = CfsError.from(cause);
+    const next = "free 32 MiB on each drive, or raise the quota, and start again; delete no file of cfs";
+    throw new CfsError(code, `the drives have no space to open the state: ${text}`, { cause, details: { next } });
+  });
 }
 
 interface StopParts {

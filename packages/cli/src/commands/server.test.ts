@@ -61,7 +61,7 @@ test.each([
   ["data: /a\ndrives: 6", 'cfs.yaml:2: "drives": unknown key'],
   ["data: /a\rlog: loud", "cfs.yaml:2:"],
   ["data: /a\nlog:\u00A0info\nshards: 1", "no-break space"],
-  ["data: ~", "expected one value"],
+  ["data: ~", "YAML reads ~"],
   ["data: /a\ndata: /b", "cfs.yaml:2: Map keys must be unique"],
   ["data: /a\nlabels: {rack: r7}", "NAME=VALUE"],
   ["data: /a\nlabels: rack=r7,host=a", "several labels"],

@@ -12,6 +12,8 @@ import { fromNodeError } from "../node-error.ts";
 /** Aliases within aliases multiply. */
 const aliasUsesMax = 10_000;
 
+const noValue = 'it has no value, because YAML reads ~, null and an empty place as "nothing"; for your home, write ~/';
+
 export type Complain = (path: readonly PropertyKey[], message: string) => never;
 
 export interface YamlFile {
@@ -68,7 +70,8 @@ export function checked<T>(schema: z.ZodType<T>, value: unknown, complain: Compl
 }
 
 export function parsed<T>(parse: (text: string) => T, expected = "expected one value"): z.ZodType<T, string | number> {
-  return z.union([z.string(), z.number()], expected).transform((value, context) => {
+  const error = ({ input }: { readonly input?: unknown }): string => (input === null ? noValue : expected);
+  return z.union([z.string(), z.number()], { error }).transform((value, context) => {
     try {
       return parse(String(value));
     } catch (reason) {
