@@ -23,13 +23,13 @@ export interface BucketFlags {
   readonly keyFile?: string;
 }
 
-export function parseBucket(text: string): string {
+export function parseBucket(text: string, lengthMax = 200): string {
   const url = text.trim().replace(/^S3:/, "s3:").replace(/\/+$/, "");
-  if (/^s3:\/\/[\w.-]+(\/[\w@=+-][\w@=+.-]*)*$/.test(url) && url.length <= 200) return url;
+  if (/^s3:\/\/[\w.-]+(\/[\w@=+-][\w@=+.-]*)*$/.test(url) && url.length <= lengthMax) return url;
   throw new UsageError(`"${text}" names no bucket; expected s3://BUCKET/PREFIX, with letters, digits and . _ - in the prefix`);
 }
 
-function parseEndpoint(text: string): string {
+export function parseEndpoint(text: string): string {
   if (/^https?:\/\/[^@]+$/.test(text) && URL.canParse(text)) return text;
   throw new UsageError("an endpoint is http://HOST:PORT or https://HOST, without credentials");
 }

@@ -10,6 +10,7 @@ import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { flag, parseAddress, parsePath, UsageError } from "../input/parse.ts";
 import { fromNodeError } from "../node-error.ts";
 import type { Ui } from "../output/output.ts";
+import { parseBucket, parseEndpoint } from "../tier/tier-key.ts";
 
 interface StoreFlags {
   readonly dir?: string;
@@ -21,13 +22,15 @@ interface StoreFlags {
 
 export const nbdPort = 10809;
 export const apiPort = 10810;
+/** Longer than for a tier, whose address is also the name of its key file. */
+const bucketLengthMax = 800;
 export const storeFlags: readonly string[] = ["server", "token", "dir", "s3", "s3Endpoint", "takeOver"];
 
 /** HOST, HOST:PORT, or the path of a Unix socket, which has a slash. */
 export function endpointParser(port: number): (text: string) => Endpoint {
   return (given) => {
-    const text = given.replace(/^(?:http|nbd):\/\/([^/]*)\/?$/, "$1");
-    if (text.includes("/")) return { path: resolve(text) };
+    const text = given.trim().replace(/^(?:http|nbd):\/\/([^/]*)\/?$/, "$1");
+    if (text.includes("/")) return { path: resolve(parsePath(given)) };
     if (/^\d+$/.test(text)) return parseAddress(`127.0.0.1:${text}`);
     return parseAddress(/:\d+$/.test(text) ? text : `${text}:${port}`);
   };
@@ -42,8 +45,12 @@ export function withStoreOptions(command: Command): Command {
         .argParser(flag(parsePath))
         .conflicts(["server", "token"]),
     )
-    .option("--s3 <url>", "keep the data in s3://BUCKET/PREFIX, and only a log in --dir, which remembers the bucket")
-    .option("--s3-endpoint <url>", "another S3 server than AWS")
+    .option(
+      "--s3 <url>",
+      "keep the data in s3://BUCKET/PREFIX, and only a log in --dir, which remembers the bucket",
+      flag((text) => parseBucket(text, bucketLengthMax)),
+    )
+    .option("--s3-endpoint <url>", "another S3 server than AWS", flag(parseEndpoint))
     .option("--take-over", "let an empty --dir take the volumes of the bucket from another directory");
 }
 
@@ -53,7 +60,7 @@ export async function chosenStore(command: Command, ui: Ui, mayCreate: boolean):
   if (s3 !== undefined && dir === undefined) throw new UsageError("--s3 needs a local directory for its log", "add --dir DIRECTORY");
   if (dir === undefined)
     return { server: await chosenServer(command, ui), home: homedir(), name: `${command.parent?.name()} ${command.name()}` };
-  const bucket = s3 === undefined ? null : { url: s3.replace(/(?<=[^/:])\/+$/, ""), endpoint: s3Endpoint };
+  const bucket = s3 === undefined ? null : { url: s3, endpoint: s3Endpoint };
   return { directory: resolve(dir), bucket, mayTakeOver: takeOver === true, mayCreate };
 }
 
