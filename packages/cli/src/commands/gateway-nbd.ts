@@ -1,5 +1,6 @@
 /** `cfs gateway nbd`: serves volumes to kernels and virtual machines, until it is stopped. */
 import { once } from "node:events";
+import { resolve } from "node:path";
 import { jsonLogger, type LogLevel, logLevels } from "@cfs/core";
 import { isLoopback } from "@cfs/trust";
 import type { Endpoint } from "@cfs/volumes/gateway";
@@ -18,11 +19,19 @@ interface NbdFlags extends ServerFlags {
   readonly insecure?: true;
   readonly api?: Endpoint;
   readonly nats?: string;
+  readonly hive?: string;
+  readonly hiveNode?: string;
   readonly logLevel: LogLevel;
 }
 
 function isPublic(endpoint: Endpoint): boolean {
   return "host" in endpoint && !isLoopback(endpoint.host);
+}
+
+/** It is one word of a NATS subject, and a part of the name of a client. */
+function parseHiveNode(text: string): string {
+  if (/^[\w-]{1,59}$/.test(text.trim())) return text.trim();
+  throw new UsageError('the name of a node has up to 59 letters, digits, "_" and "-"');
 }
 
 async function runNbdGateway(command: Command, ui: Ui): Promise<void> {
@@ -39,6 +48,9 @@ async function runNbdGateway(command: Command, ui: Ui): Promise<void> {
       "the API has no passwords, so it listens only on this machine",
       "use 127.0.0.1 or a Unix socket; other machines can use --nats",
     );
+  if (flags.hive !== undefined && flags.nats === undefined) throw new UsageError("Hive asks over NATS", "add --nats URL");
+  if (flags.hiveNode !== undefined && flags.hive === undefined) throw new UsageError("--hive-node needs --hive");
+  const hive = flags.hive === undefined ? null : { directory: resolve(flags.hive), node: flags.hiveNode ?? null };
   const { clusterTls, directoryTls, startNbdGateway } = await import("@cfs/volumes/gateway");
   const logger = jsonLogger((line) => ui.stderr.write(line), flags.logLevel);
   const { signal } = ui;
@@ -46,7 +58,7 @@ async function runNbdGateway(command: Command, ui: Ui): Promise<void> {
     const store = memory === undefined ? await chosenStore(command, ui, true) : { memoryBytes: memory };
     const { server } = "server" in store ? store : flags;
     const security = tlsNode !== undefined ? await clusterTls(tlsNode, server) : tlsDir !== undefined ? await directoryTls(tlsDir) : null;
-    const running = await startNbdGateway(stack, logger, { store, endpoints, security, api, natsUrl: flags.nats ?? null, signal });
+    const running = await startNbdGateway(stack, logger, { store, endpoints, security, api, natsUrl: flags.nats ?? null, hive, signal });
     ui.result(running, () => {
       ui.print(`serving the volumes in ${running.location} at ${running.uris.join(" and ")}`);
       if (running.api !== null) ui.print(`the API is at ${running.api}; try: cfs volume list --api ${running.api}`);
@@ -89,6 +101,8 @@ export function nbdGatewayCommand(ui: Ui): Command {
     .option("--insecure", "serve other machines without TLS")
     .option("--api <address>", `serve the HTTP API there (default with --memory: 127.0.0.1:${apiPort})`, flag(endpointParser(apiPort)))
     .addOption(new Option("--nats <url>", "serve the subjects ebs.* of this NATS server").env("CFS_NATS"))
+    .option("--hive <directory>", "also serve the subjects of Hive, with a socket there for each volume", flag(parsePath))
+    .option("--hive-node <name>", "the name of this machine in a Hive of several nodes", flag(parseHiveNode))
     .addOption(new Option("--log-level <level>", "what to log on stderr").choices(logLevels).default("info"))
     .action(async () => runNbdGateway(command, ui));
 }

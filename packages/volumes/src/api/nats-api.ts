@@ -8,13 +8,15 @@ import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Msg, NatsConnection } from "@nats-io/transport-node";
 import type { VolumeEvent, VolumeEvents } from "../volume-events.ts";
+import type { HiveSubject } from "./hive-api.ts";
 import { failureOf, parseRequest } from "./verbs.ts";
-import type { CallVerb, Verb } from "./verbs.ts";
+import type { CallVerb, Verb, VerbRequest } from "./verbs.ts";
 
 export interface NatsParts {
   readonly call: CallVerb;
   readonly events: VolumeEvents;
   readonly logger: Logger;
+  readonly hive: ReadonlyMap<string, HiveSubject>;
 }
 
 const verbBySubject: Readonly<Record<string, Verb>> = {
@@ -59,24 +61,31 @@ export function replyOf(result: unknown, bytesMax: number = Number.POSITIVE_INFI
   return JSON.stringify(failureOf(new CfsError("TOO_BIG", `the reply has more than ${bytesMax} bytes`, { details })));
 }
 
-export async function serveNats({ call, events, logger }: NatsParts, url: string): Promise<AsyncDisposable> {
+export async function serveNats({ call, events, logger, hive }: NatsParts, url: string): Promise<AsyncDisposable> {
   const connection = await connectTo(url);
   const running = new Set<Promise<void>>();
   const warn = (reason: unknown): void => logger.warn("a NATS message was not delivered", { reason: CfsError.from(reason).text });
-  const resultOf = async (verb: Verb, message: Msg): Promise<unknown> => {
+  const requestOf = (message: Msg): VerbRequest => {
     if (running.size >= runningMax) throw new CfsError("AGAIN", "the gateway has too many requests");
-    return call(verb, parseRequest(message.string()));
+    return parseRequest(message.string());
   };
-  const answer = (verb: Verb, message: Msg): void => {
-    const work: Promise<void> = resultOf(verb, message)
+  const resultOf = async (message: Msg): Promise<unknown> => {
+    const [verb, ofHive] = [verbBySubject[message.subject], hive.get(message.subject)];
+    if (verb === undefined) return ofHive?.answer(() => requestOf(message));
+    // ebs.mount and ebs.unmount have two kinds of callers.
+    if (ofHive !== undefined && Object.hasOwn(parseRequest(message.string()), ofHive.field)) return ofHive.answer(() => requestOf(message));
+    return call(verb, requestOf(message));
+  };
+  const answer = (message: Msg): void => {
+    const work: Promise<void> = resultOf(message)
       .catch(failureOf)
       .then((result) => void message.respond(replyOf(result, connection.info?.max_payload)))
       .catch(warn)
       .finally(() => running.delete(work));
     running.add(work);
   };
-  const subscriptions = Object.entries(verbBySubject).map(([subject, verb]) =>
-    connection.subscribe(subject, { queue: "cfs", callback: (error, message) => (error === null ? answer(verb, message) : warn(error)) }),
+  const subscriptions = [...new Set([...Object.keys(verbBySubject), ...hive.keys()])].map((subject) =>
+    connection.subscribe(subject, { queue: "cfs", callback: (error, message) => (error === null ? answer(message) : warn(error)) }),
   );
   const publish = (event: VolumeEvent): void => {
     if (!connection.isClosed()) connection.publish("ebs.events", JSON.stringify(event));

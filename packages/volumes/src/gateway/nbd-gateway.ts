@@ -2,6 +2,7 @@
 import { chmodSync } from "node:fs";
 import type { Logger } from "@cfs/core";
 import { pollBeforeSleep } from "@cfs/native";
+import { hiveSubjects } from "../api/hive-api.ts";
 import { httpApi } from "../api/http-api.ts";
 import { serveNats } from "../api/nats-api.ts";
 import { volumeVerbs } from "../api/verbs.ts";
@@ -11,6 +12,7 @@ import type { NbdSecurity } from "../nbd/connection.ts";
 import { NbdServer } from "../nbd/nbd-server.ts";
 import { VolumeEvents } from "../volume-events.ts";
 import type { Volumes } from "../volumes.ts";
+import { attachmentSockets } from "./attachment-sockets.ts";
 import type { StoreChoice } from "./backends.ts";
 import { endpointText, listen, nbdUri } from "./listen.ts";
 import type { Endpoint } from "./listen.ts";
@@ -25,6 +27,8 @@ export interface NbdGatewayOptions {
   readonly security: NbdSecurity | null;
   readonly api: Endpoint | null;
   readonly natsUrl: string | null;
+  /** The directory for its sockets, and the name of this machine in Hive. */
+  readonly hive: { readonly directory: string; readonly node: string | null } | null;
   readonly signal: AbortSignal;
 }
 
@@ -44,7 +48,7 @@ export function serveNbd(stack: AsyncDisposableStack, volumes: Volumes): NbdServ
 
 /** `stack` stops the gateway. */
 export async function startNbdGateway(stack: AsyncDisposableStack, logger: Logger, options: NbdGatewayOptions): Promise<RunningGateway> {
-  const { store, endpoints, security, api, natsUrl, signal } = options;
+  const { store, endpoints, security, api, natsUrl, hive, signal } = options;
   const volumes = await openPatiently(stack, logger, store, signal);
   const nbd = serveNbd(stack, volumes);
   for (const endpoint of endpoints) await listen(nbd.newListener("path" in endpoint ? null : security), endpoint, logger);
@@ -58,7 +62,9 @@ export async function startNbdGateway(stack: AsyncDisposableStack, logger: Logge
   };
   const call = volumeVerbs(volumes, (exportName) => nbdUri(endpoints[0] as Endpoint, exportName, security !== null));
   if (api !== null) await serveApi(api, call);
-  if (natsUrl !== null) stack.use(await serveNats({ call, events, logger }, natsUrl));
+  const subjects =
+    hive === null ? new Map<string, never>() : hiveSubjects(volumes, attachmentSockets(nbd, hive.directory, logger), hive.node);
+  if (natsUrl !== null) stack.use(await serveNats({ call, events, logger, hive: subjects }, natsUrl));
   if ("directory" in store) {
     const [ownNbd, ownApi] = [socketOf(store.directory, "nbd"), socketOf(store.directory, "api")];
     if (!endpoints.map(endpointText).includes(ownNbd.path)) await listen(nbd.newListener(null), ownNbd, logger);

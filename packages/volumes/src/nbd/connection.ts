@@ -22,7 +22,7 @@ export interface NbdSecurity {
 }
 
 export interface ConnectionParts {
-  readonly exports: Exports;
+  readonly exports: Pick<Exports, "names" | "info" | "open">;
   readonly buffers: Buffers;
   readonly clock: Clock;
   readonly logger: Logger;

@@ -1,6 +1,7 @@
 /** Serves volumes on the connections of any number of listening sockets. */
 import { createServer } from "node:net";
 import type { Server } from "node:net";
+import { CfsError } from "@cfs/core";
 import { Buffers } from "./buffers.ts";
 import { Connection } from "./connection.ts";
 import type { ConnectionParts, NbdSecurity } from "./connection.ts";
@@ -11,10 +12,23 @@ const connectionsMax = 1024;
 /** The kernel finds out that the machine of a client has died, so its volume becomes free. */
 const keepAlive = { keepAlive: true, keepAliveInitialDelay: 60_000 } as const;
 
+/** The empty name means this export, and there is no other. */
+function only(exports: ConnectionParts["exports"], exportName: string): ConnectionParts["exports"] {
+  const checked = (name: string): string => {
+    if (name === "") return exportName;
+    throw new CfsError("NOT_FOUND", "this socket serves one volume", { details: { next: "leave out the export name" } });
+  };
+  return {
+    names: async () => [""],
+    info: async (name) => exports.info(checked(name)),
+    open: async (name, client) => exports.open(checked(name), client),
+  };
+}
+
 export class NbdServer {
   readonly #parts: NbdServerParts;
   readonly #buffers = new Buffers();
-  readonly #listeners: Server[] = [];
+  readonly #listeners = new Set<Server>();
   readonly #connections = new Map<Connection, Promise<void>>();
 
   constructor(parts: NbdServerParts) {
@@ -22,21 +36,22 @@ export class NbdServer {
   }
 
   /** The caller makes it listen. With `security`, its clients must use TLS. */
-  newListener(security: NbdSecurity | null): Server {
+  newListener(security: NbdSecurity | null, onlyExport?: string): Server {
+    const exports = onlyExport === undefined ? this.#parts.exports : only(this.#parts.exports, onlyExport);
     const listener = createServer({ noDelay: true, allowHalfOpen: true, ...keepAlive }, (socket) => {
       if (this.#connections.size >= connectionsMax) return void socket.destroy();
-      const connection = new Connection({ ...this.#parts, buffers: this.#buffers, security }, socket);
+      const connection = new Connection({ ...this.#parts, exports, buffers: this.#buffers, security }, socket);
       this.#connections.set(
         connection,
         connection.run().finally(() => this.#connections.delete(connection)),
       );
     });
-    this.#listeners.push(listener);
+    this.#listeners.add(listener.once("close", () => this.#listeners.delete(listener)));
     return listener;
   }
 
   async close(): Promise<void> {
-    for (const listener of this.#listeners.splice(0)) listener.close();
+    for (const listener of this.#listeners) listener.close();
     for (const connection of this.#connections.keys()) connection.end(null);
     await Promise.all(this.#connections.values());
   }
