@@ -1,5 +1,5 @@
 /*
- * The calls of libfabric. Most of its interface is inline functions, which only C can use. The five
+ * The calls of libfabric. Most of its interface is inline functions, which only C can use. The six
  * others come from dlopen, so cfs runs on machines without the library.
  *
  * A negative result is an error number of libfabric. endpoint.rs is the only caller.
@@ -24,6 +24,7 @@
 #define FIND(name) (library.name = dlsym(handle, "fi_" #name))
 
 static struct {
+    __typeof__(fi_version) *version;
     __typeof__(fi_getinfo) *getinfo;
     __typeof__(fi_dupinfo) *dupinfo;
     __typeof__(fi_freeinfo) *freeinfo;
@@ -61,12 +62,19 @@ const char *cfs_fi_load(void) {
     save_signals(saved);
     void *handle = dlopen("libfabric.so.1", RTLD_NOW | RTLD_LOCAL);
     restore_signals(saved);
-    bool is_whole = handle && FIND(getinfo) && FIND(dupinfo) && FIND(freeinfo) && FIND(fabric) && FIND(strerror);
+    bool is_whole = handle && FIND(version) && FIND(getinfo) && FIND(dupinfo) && FIND(freeinfo) && FIND(fabric) && FIND(strerror);
     return is_whole ? NULL : dlerror();
 }
 
 const char *cfs_fi_error_text(int error) {
     return library.strerror(-error);
+}
+
+/* Below API 1.18, efa emulates reads on the first two generations of adapters, also where they
+ * could read by RDMA. A library refuses a version that is newer than itself. */
+static uint32_t api_version(const char *provider) {
+    bool needs_newer = strcmp(provider, "efa") == 0 && library.version() >= FI_VERSION(1, 18);
+    return needs_newer ? FI_VERSION(1, 18) : FI_VERSION(1, 11);
 }
 
 static int find_provider(struct endpoint *self, const char *provider, const char *node) {
@@ -82,7 +90,7 @@ static int find_provider(struct endpoint *self, const char *provider, const char
     hints->domain_attr->data_progress = FI_PROGRESS_MANUAL;
     hints->domain_attr->mr_mode = FI_MR_LOCAL | FI_MR_VIRT_ADDR | FI_MR_ALLOCATED | FI_MR_PROV_KEY;
     hints->fabric_attr->prov_name = strdup(provider);
-    int result = library.getinfo(FI_VERSION(1, 11), *node ? node : NULL, NULL, *node ? FI_SOURCE : 0, hints, &self->info);
+    int result = library.getinfo(api_version(provider), *node ? node : NULL, NULL, *node ? FI_SOURCE : 0, hints, &self->info);
     library.freeinfo(hints);
     return result;
 }
