@@ -81,6 +81,8 @@ show_volumes() {
 # How the fixtures end. A kind may have its own.
 crash() { end KILL "${!pids[@]}"; }
 stop() { end TERM "${!pids[@]}"; }
+# A kind sets this if `show` would settle what is on its way. It has no stopped archive.
+ends_in_flight=no
 # What a later release must do beyond `show`. It prints nothing.
 check() { :; }
 source "$here/kinds/$kind.sh"
@@ -91,6 +93,7 @@ clean_up() {
   [ $code = 0 ] || find run -name "*.log" -exec tail -v -n 8 {} + >&2
   umount -l mnt 2>/dev/null
   kill -KILL "${pids[@]}" $s3_pid 2>/dev/null
+  rm -f "${left:-}"
   [ "$action" = show ] || rm -rf --one-file-system "$base"
 }
 pack() {
@@ -114,12 +117,13 @@ trap clean_up EXIT
 if [ "$action" = make ]; then
   echo "The keys and tokens here are throw-away ones, for a test." >THROW-AWAY-KEYS
   write >&2
-  show >"$place/$kind.manifest"
+  [ $ends_in_flight = yes ] || show >"$place/$kind.manifest"
   crash >&2
   pack killed
   start >&2
+  [ $ends_in_flight = no ] || show >"$place/$kind.manifest"
   stop >&2
-  pack stopped
+  [ $ends_in_flight = yes ] || pack stopped
 else
   start >&2
   show

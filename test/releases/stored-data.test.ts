@@ -7,18 +7,18 @@ import { describe, expect, test } from "vitest";
 import { Site } from "../nfs/site.ts";
 import { whySkipped } from "../settings.ts";
 
-const manifests = globSync("*/*.manifest", { cwd: import.meta.dirname }).toSorted();
+const archives = globSync("*/*.tar.gz", { cwd: import.meta.dirname }).toSorted();
 
-describe.skipIf(whySkipped("data of a release") !== null).each(manifests)("%s", (manifest) => {
-  const [fixtures, kind] = [join(import.meta.dirname, dirname(manifest)), basename(manifest, ".manifest")];
-
-  test.each(["stopped", "killed"])("%s", async (end) => {
+describe.skipIf(whySkipped("data of a release") !== null)("data of a release", () => {
+  test.each(archives)("%s", async (name) => {
+    const archive = join(import.meta.dirname, name);
+    const kind = basename(name).replace(/-\w+\.tar\.gz$/, "");
     await using site = new Site();
     await site.isolate();
     const directory = site.directory("fixture");
-    await site.must("tar", "--xattrs", "--xattrs-include=*", "--acls", "-C", directory, "-xf", join(fixtures, `${kind}-${end}.tar.gz`));
+    await site.must("tar", "--xattrs", "--xattrs-include=*", "--acls", "-C", directory, "-xf", archive);
     const script = join(import.meta.dirname, "fixture.sh");
     const found = await site.must("bash", script, "show", kind, directory, process.execPath, ...programArguments([]));
-    expect(found).toBe(await readFile(join(fixtures, `${kind}.manifest`), "utf8"));
+    expect(found).toBe(await readFile(join(dirname(archive), `${kind}.manifest`), "utf8"));
   });
 });
