@@ -110,7 +110,7 @@ async function server(): Promise<void> {
     writeFileSync("mnt/file", "data", { flush: true });
     for (const command of ["version", "status", "fsck"]) await json(command);
     await json("admin token create", "--client");
-    for (const command of ["status", "scrub", "audit", "tier status"]) await json(`admin ${command}`);
+    for (const command of ["status", "scrub", "audit", "tier status", "workers"]) await json(`admin ${command}`);
     for (const thing of ["drive", "node", "client", "token", "authority"]) await json(`admin ${thing} list`);
     for (const path of ["/metrics", "/healthz"]) await http("server", 9401, path);
   } finally {
