@@ -32,9 +32,15 @@ async function cfs(command: string): Promise<{ code: number; text: string }> {
   return { code: await runCli(command.split(" "), parts), text: outText() };
 }
 
+/** `cfs status` also shows the mounts and pools of other tests. */
+function isOwn(item: unknown): boolean {
+  const { mountpoint } = (item ?? {}) as { mountpoint?: unknown };
+  return typeof mountpoint !== "string" || mountpoint.startsWith(process.cwd());
+}
+
 /** A field has its type, unless it is null. Keys that are numbers or ids are data. */
 function addFields(path: string, value: unknown): void {
-  if (Array.isArray(value)) for (const item of value) addFields(`${path}[]`, item);
+  if (Array.isArray(value)) for (const item of value.filter(isOwn)) addFields(`${path}[]`, item);
   else if (typeof value === "object" && value !== null)
     for (const [key, item] of Object.entries(value)) {
       const field = `${path}.${/^[\d/]/.test(key) ? "*" : key}`;
@@ -109,6 +115,8 @@ async function server(): Promise<void> {
   try {
     writeFileSync("mnt/file", "data", { flush: true });
     for (const command of ["version", "status", "fsck"]) await json(command);
+    // Nothing listens there, so the report has the fields of an error.
+    await json("status", "--server 127.0.0.1:9499");
     await json("admin token create", "--client");
     for (const command of ["status", "scrub", "audit", "tier status", "workers"]) await json(`admin ${command}`);
     for (const thing of ["drive", "node", "client", "token", "authority"]) await json(`admin ${thing} list`);
