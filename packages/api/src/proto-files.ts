@@ -5,6 +5,7 @@
 import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
 
+const folder = new URL("../proto/", import.meta.url);
 const protoFiles: readonly string[] = ["session.proto", "admin.proto", "tier.proto", "trust.proto", "maintenance.proto"];
 
 export const structName = ".google.protobuf.Struct";
@@ -25,7 +26,7 @@ export function optionsOf(field: protobuf.Field): FieldOptions {
 export function loadProtoFiles(options: protobuf.IParseOptions = {}): protobuf.Namespace {
   const root = new protobuf.Root();
   // protobufjs reads options without their declarations, whose import would slow down each start.
-  root.resolvePath = (_, name) => (name === "options.proto" ? null : fileURLToPath(new URL(`../proto/${name}`, import.meta.url)));
+  root.resolvePath = (_, name) => (name === "options.proto" ? null : fileURLToPath(new URL(name, folder)));
   return root
     .loadSync([...protoFiles], options)
     .resolveAll()

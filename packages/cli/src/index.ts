@@ -4,5 +4,5 @@
  */
 export { exitCodes } from "./exit.ts";
 export type { ExitCode } from "./exit.ts";
-export { runCli } from "./program.ts";
+export { commandTree, runCli } from "./program.ts";
 export type { Terminal } from "./output/output.ts";

@@ -11,9 +11,8 @@ import type { Terminal } from "./output/output.ts";
 import type { runCli } from "./program.ts";
 import { setupFailure } from "./setup-failure.ts";
 
-await import("./resolve-hook.ts");
 // The workers of mounts and pools get these arguments.
-for (const file of ["./no-debugger.ts", "./resolve-hook.ts"]) process.execArgv.push("--import", import.meta.resolve(file));
+process.execArgv.push("--import", new URL("./no-debugger.ts", import.meta.url).href);
 
 function terminal(stream: WriteStream, write = (text: string): void => void stream.write(text)): Terminal {
   stream.on("error", (reason: NodeJS.ErrnoException) => {
@@ -55,11 +54,17 @@ async function loadProgram(): Promise<typeof runCli | null> {
   }
 }
 
-const run = await loadProgram();
-if (run === null) process.exitCode = 1;
-else {
+async function main(): Promise<number> {
+  await import("./resolve-hook.ts");
+  // Scripts ask this often, and it needs nothing of the program.
+  if (process.argv.length === 3 && process.argv[2] === "--version") {
+    terminal(process.stdout).write(`${(await import("@cfs/core/own-version")).ownVersion()}\n`);
+    return 0;
+  }
+  const run = await loadProgram();
+  if (run === null) return 1;
   const { writeToStderr } = await import("@cfs/core");
-  process.exitCode = await run(process.argv.slice(2), {
+  return run(process.argv.slice(2), {
     stdout: terminal(process.stdout),
     stderr: terminal(process.stderr, writeToStderr),
     env: process.env,
@@ -67,3 +72,8 @@ else {
     nowMs: () => performance.now(),
   });
 }
+
+// A command that waits for something which can never happen must not look like a success.
+process.once("beforeExit", () => (process.exitCode ??= 13));
+// oxlint-disable-next-line typescript/no-floating-promises -- A rejection must end the process.
+main().then((exitCode) => (process.exitCode = exitCode));

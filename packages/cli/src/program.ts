@@ -68,6 +68,13 @@ function buildProgram(ui: Ui, ended: Ended): Command {
   return program;
 }
 
+/** All commands with their flags and texts, for manual pages and completions. None of them runs. */
+export function commandTree(): Command {
+  const terminal = { write: (): void => undefined, isTerminal: false, columns: 80 };
+  const ui = new Ui({ stdout: terminal, stderr: terminal, env: {}, signal: AbortSignal.abort(), nowMs: () => 0 });
+  return buildProgram(ui, { exitCode: exitCodes.ok });
+}
+
 /**
  * What commander says about a wrong command line, as one sentence, and where to look; help and
  * version texts, which it throws too, stay as they are.

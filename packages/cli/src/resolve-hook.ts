@@ -1,5 +1,6 @@
 /**
- * Resolves the imports of cfs without the disk. Every process loads this before its other code.
+ * Resolves the imports of cfs without the disk. Every process of a checkout loads this before its
+ * other code. A package has no use for it.
  *
  * Node looks at files and package manifests for each import statement, which is a third of the time
  * to load cfs. But cfs has each of its packages once, and no links among its sources.
@@ -8,6 +9,9 @@ import { registerHooks } from "node:module";
 import type { ResolveFnOutput } from "node:module";
 
 const packages = new Map<string, ResolveFnOutput>();
+
+// For the workers of mounts and pools.
+if (!process.execArgv.includes(import.meta.url)) process.execArgv.push("--import", import.meta.url);
 
 registerHooks({
   resolve(specifier, context, next) {

@@ -12,7 +12,7 @@ export interface SetupFailure {
 }
 
 const next =
-  "this checkout has changed since it was set up; run: npm run quickstart (or npm test), which installs and builds what is missing";
+  "this checkout has changed since it was set up; run: npm run quickstart (or npm test), which installs and builds what is missing; if cfs came as a package, install that again";
 
 /**
  * Node's errors about packages name them in quotes; a file of our own that is missing is a bug and

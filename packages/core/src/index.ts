@@ -52,4 +52,4 @@ export type { Address, ServerAddress } from "./typed-addresses.ts";
 export { mustNotAbandon, readConfigText, readSmallFile, typedPath } from "./typed-paths.ts";
 export { countBetween, oneOf, parseDuration, parseLabel, parseRate, parseSize, parseSwitch, UsageError } from "./typed-values.ts";
 export { FrameLog } from "./frame-log.ts";
-export { ownVersion } from "./own-version.ts";
+export { ownVersion, packagedCommit } from "./own-version.ts";

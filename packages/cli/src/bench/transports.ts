@@ -18,7 +18,7 @@ interface Speed {
 
 type Outcome = { readonly write: Speed; readonly read: Speed } | { readonly problem: string };
 
-const peerUrl = new URL(import.meta.url.endsWith(".ts") ? "./transport-peer.ts" : "./transport-peer.js", import.meta.url);
+const peerUrl = new URL("./transport-peer.ts", import.meta.url);
 const warmUpMs = 300;
 const cases: readonly (readonly [string, TransportOptions])[] = [
   ["tcp with TLS", { transport: "tcp" }],

@@ -5,7 +5,7 @@ import { CfsError } from "@cfs/core";
 import type { Job, JobFailure, JobResult, WorkerStart } from "./plan.ts";
 
 /** The worker's file has the ending that this one has: .ts in a checkout, .js when shipped. */
-const workerUrl = new URL(import.meta.url.endsWith(".ts") ? "./worker.ts" : "./worker.js", import.meta.url);
+const workerUrl = new URL("./worker.ts", import.meta.url);
 
 export class BenchWorkers {
   readonly #workers: readonly Worker[];

@@ -2,7 +2,7 @@
 import { spawnSync } from "node:child_process";
 import { release } from "node:os";
 import { fileURLToPath } from "node:url";
-import { ownVersion } from "@cfs/core";
+import { ownVersion, packagedCommit } from "@cfs/core";
 import type { Command } from "commander";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
@@ -48,7 +48,7 @@ async function ownFormats(): Promise<Record<string, number>> {
 export async function runVersion(ui: Ui): Promise<void> {
   const formats = await ownFormats();
   const machine = { node: process.versions.node, kernel: release(), architecture: process.arch };
-  const report: VersionReport = { cfs: ownVersion(), ...machine, commit: ownCommit(), formats };
+  const report: VersionReport = { cfs: ownVersion(), ...machine, commit: packagedCommit() ?? ownCommit(), formats };
   ui.result(report, () => {
     ui.print(`cfs ${report.cfs} (Node ${report.node}, Linux ${report.kernel}, ${report.architecture})`);
     ui.print(`commit ${report.commit ?? "unknown"}`);

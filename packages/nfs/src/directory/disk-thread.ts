@@ -6,7 +6,7 @@ import { Worker } from "node:worker_threads";
 import type { Logger } from "@cfs/core";
 import type { Answer, LogLine, Question } from "./disk-worker.ts";
 
-const workerUrl = new URL(import.meta.url.endsWith(".ts") ? "./disk-worker.ts" : "./disk-worker.js", import.meta.url);
+const workerUrl = new URL("./disk-worker.ts", import.meta.url);
 
 export class DiskThread {
   // Native code opens most descriptors, so Node must not keep a list of them.

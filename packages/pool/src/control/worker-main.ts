@@ -123,4 +123,5 @@ process.umask(0o022);
 setInterval(() => undefined, 1 << 30);
 for (const name of ["SIGTERM", "SIGINT"]) process.on(name, () => stopped.abort());
 for (const name of ["SIGHUP", "SIGUSR1", "SIGUSR2"]) process.on(name, () => undefined);
-await main(JSON.parse(process.argv[2] as string) as Order);
+// oxlint-disable-next-line typescript/no-floating-promises -- A rejection must end the process.
+main(JSON.parse(process.argv[2] as string) as Order);
