@@ -11,6 +11,9 @@ importers:
       '@cfs/api':
         specifier: workspace:*
         version: link:packages/api
+      '@cfs/cli':
+        specifier: workspace:*
+        version: link:packages/cli
       '@cfs/client':
         specifier: workspace:*
         version: link:packages/client
@@ -71,6 +74,9 @@ importers:
       '@cfs/volumes':
         specifier: workspace:*
         version: link:packages/volumes
+      '@jridgewell/sourcemap-codec':
+        specifier: 1.6.0
+        version: 1.6.0
       '@types/node':
         specifier: 26.6.6
         version: 26.6.6
@@ -95,6 +101,9 @@ importers:
       raft-ts:
         specifier: workspace:*
         version: link:packages/raft-ts
+      rolldown:
+        specifier: 1.2.19
+        version: 1.2.19
       typescript:
         specifier: 7.0.2
         version: 7.0.2

@@ -21,7 +21,7 @@ import { installToolchain } from "./setup/toolchain.mjs";
 import { generateTypes } from "./setup/types.mjs";
 import { SetupProblem, lockCheckout, pinnedEnvironment, pinnedNode, root } from "./setup/step.mjs";
 
-const scriptByTask = { quickstart: "quickstart.ts", test: "test.ts", "test:system": "test-system.ts" };
+const scriptByTask = { quickstart: "quickstart.ts", package: "package.ts", test: "test.ts", "test:system": "test-system.ts" };
 const [task = "only", ...rest] = process.argv.slice(2);
 
 /** `stop` and `destroy` of the quickstart must work even where nothing can be built any more. */
@@ -33,7 +33,7 @@ async function setUp() {
   const unlock = lockCheckout();
   try {
     const isTest = task.startsWith("test");
-    await checkSystem(isTest ? "test" : "run");
+    await checkSystem(isTest ? "test" : task === "package" && !rest.includes("--local") ? "package" : "run");
     await installToolchain();
     await installPackages();
     await generateTypes();
@@ -64,7 +64,7 @@ async function main() {
   if (task !== "only" && !(task in scriptByTask)) {
     throw new SetupProblem(
       `unknown task "${task}"`,
-      "Use: npm run quickstart [-- MOUNTPOINT|stop|destroy], npm test, or npm run test:system",
+      "Use: npm run quickstart [-- MOUNTPOINT|stop|destroy], npm run package, npm test, or npm run test:system",
     );
   }
   if (needsSetup()) await setUp();

@@ -16,6 +16,8 @@ export const root = dirname(dirname(dirname(fileURLToPath(import.meta.url))));
 export const toolchain = join(root, ".toolchain");
 const bin = join(toolchain, "node_modules");
 export const pinnedNode = join(bin, "node", "bin", "node");
+/** Exists only where the machine has no Rust of its own that is new enough. */
+export const ownRust = join(toolchain, "rust");
 export const pinnedPnpm = join(bin, ".bin", "pnpm");
 
 /** A problem that the person at the keyboard can solve; `cure` says how. */
@@ -41,7 +43,8 @@ export function pinnedVersions() {
  */
 export function pinnedEnvironment() {
   const cargoHome = process.env.CARGO_HOME ?? join(process.env.HOME ?? "/", ".cargo");
-  const path = [dirname(pinnedNode), join(root, "node_modules", ".bin"), join(bin, ".bin"), process.env.PATH ?? "", join(cargoHome, "bin")];
+  const own = [dirname(pinnedNode), join(root, "node_modules", ".bin"), join(bin, ".bin"), join(ownRust, "bin")];
+  const path = [...own, process.env.PATH ?? "", join(cargoHome, "bin")];
   const env = { ...process.env, PATH: path.join(delimiter) };
   // npm hands its own settings to the scripts it runs; a child npm or pnpm must read its own.
   for (const key of Object.keys(env)) {

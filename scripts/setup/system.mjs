@@ -3,13 +3,13 @@
  * toolchain, the system libraries.
  *
  * Each need is probed by what is really used (a program or a file), so a machine without dpkg works
- * as well. What is missing is installed by apt-get when this runs as root; otherwise the exact
- * command is printed and the set-up stops.
+ * as well. What is missing is installed by apt-get or dnf when this runs as root; otherwise the
+ * exact command is printed and the set-up stops.
  */
 import { spawnSync } from "node:child_process";
-import { accessSync, constants, existsSync, readFileSync, readdirSync } from "node:fs";
+import { accessSync, constants, existsSync, readFileSync, readdirSync, rmSync } from "node:fs";
 import { delimiter, join } from "node:path";
-import { SetupProblem, pinnedEnvironment, probe, root, run, say } from "./step.mjs";
+import { SetupProblem, ownRust, pinnedEnvironment, probe, root, run, say } from "./step.mjs";
 
 function onPath(program) {
   return pinnedEnvironment()
@@ -36,7 +36,8 @@ function hasLibrary(file) {
   return [...folders, ...nested].some((folder) => existsSync(join(folder, file)));
 }
 
-/** `for: "run"` is needed to build and mount; `for: "test"` only by the system tests. */
+/** Each level has the needs of those before it: to build and mount, to make packages, to test. */
+const levels = ["run", "package", "test"];
 const needs = [
   { apt: "gcc", dnf: "gcc", for: "run", found: () => onPath("cc") || onPath("gcc") },
   { apt: "libc6-dev", dnf: "glibc-devel", for: "run", found: () => existsSync("/usr/include/stdio.h") },
@@ -47,6 +48,10 @@ const needs = [
   // The pinned Node is linked with it.
   { apt: "libatomic1", dnf: "libatomic", for: "run", found: () => hasLibrary("libatomic.so.1") },
   { apt: "fuse3", dnf: "fuse3", for: "run", found: () => onPath("fusermount3") },
+  { apt: "dpkg", dnf: "dpkg", for: "package", found: () => onPath("dpkg-deb") },
+  { apt: "rpm", dnf: "rpm-build", for: "package", found: () => onPath("rpmbuild") },
+  { apt: "debootstrap", for: "test", found: () => onPath("debootstrap") },
+  { apt: "lintian", for: "test", found: () => onPath("lintian") },
   { apt: "attr", for: "test", found: () => onPath("setfattr") },
   { apt: "acl", for: "test", found: () => onPath("setfacl") },
   { apt: "git", for: "test", found: () => onPath("git") },
@@ -105,38 +110,62 @@ function aptVersion(name) {
   return stdout?.match(/Candidate: (\d+\.\d+)/)?.[1];
 }
 
+/** The packages of this distribution that have a Rust which is new enough, or undefined. */
+function rustOffer(level, isEnough) {
+  if (!onPath("apt-get")) return onPath("dnf") ? ["cargo", ...(level === "test" ? ["clippy", "rustfmt"] : [])] : undefined;
+  const offered = () => rustPackages.find((names) => isEnough(aptVersion(names.run[0])));
+  // A new machine has no package lists.
+  if (isRoot() && offered() === undefined) probe("apt-get", ["update"]);
+  const offer = offered();
+  return offer && [...offer.run, ...(level === "test" ? offer.test : [])];
+}
+
 /**
- * Installs Rust from the distribution where there is none. A toolchain that is there never changes.
+ * Gets Rust where there is none: from the distribution as root, or else from conda-forge into
+ * .toolchain/. A toolchain that is there never changes.
  */
 async function ensureRust(level) {
   const [, wanted] = readFileSync(join(root, "native", "Cargo.toml"), "utf8").match(/rust-version = "(\d+\.\d+)"/);
   const isEnough = (version) => version !== undefined && version.localeCompare(wanted, "en", { numeric: true }) >= 0;
-  const found = probe("rustc", ["--version"])?.match(/^rustc (\d+\.\d+)/)?.[1];
-  if (isEnough(found) && probe("cargo", ["--version"])) return;
-  const problem = `cfs needs rustc and cargo ${wanted} or later, and found ${found === undefined ? "none" : `only rustc ${found}`}`;
-  if (onPath("rustup")) throw new SetupProblem(problem, "Run: rustup update stable && rustup default stable");
-  const mayInstall = found === undefined && process.getuid() === 0 && onPath("apt-get");
-  const offered = () => rustPackages.find((names) => isEnough(aptVersion(names.run[0])));
-  // A new machine has no package lists.
-  if (mayInstall && offered() === undefined) probe("apt-get", ["update"]);
-  const offer = offered();
-  if (offer === undefined) {
-    const other = onPath("dnf") ? " (or: sudo dnf install cargo clippy rustfmt)" : "";
-    throw new SetupProblem(problem, `Install it as https://rustup.rs says${other}, then run the same command again.`);
+  const found = () => probe("rustc", ["--version"])?.match(/^rustc (\d+\.\d+)/)?.[1];
+  const isReady = () => isEnough(found()) && probe("cargo", ["--version"]) !== null;
+  if (isReady()) return;
+  const offer = onPath("rustup") ? undefined : rustOffer(level, isEnough);
+  if (offer !== undefined && isRoot() && found() === undefined) await install(offer);
+  const conda = ["micromamba", "mamba", "conda"].find(onPath);
+  if (!isReady() && conda !== undefined) {
+    say("installing Rust from conda-forge into .toolchain/");
+    rmSync(ownRust, { recursive: true, force: true });
+    await run(conda, ["create", "--quiet", "--yes", "--prefix", ownRust, "--override-channels", "-c", "conda-forge", `rust>=${wanted}`], {
+      cure: "Install Rust as https://rustup.rs says, then run the same command again.",
+    });
   }
-  const packages = [...offer.run, ...(level === "test" ? offer.test : [])];
-  if (!mayInstall) throw new SetupProblem(problem, `Run: sudo apt-get install --no-install-recommends ${packages.join(" ")}`);
-  await install(packages);
+  if (isReady()) return;
+  const problem = `cfs needs rustc and cargo ${wanted} or later, and found ${found() === undefined ? "none" : `only rustc ${found()}`}`;
+  if (onPath("rustup")) throw new SetupProblem(problem, "Run: rustup update stable && rustup default stable");
+  if (offer !== undefined && !isRoot()) throw new SetupProblem(problem, `Run: sudo ${installCommand(offer)}`);
+  throw new SetupProblem(problem, "Install it as https://rustup.rs says, then run the same command again.");
 }
 
+function isRoot() {
+  return process.getuid() === 0;
+}
+
+function installCommand(packages) {
+  return `${onPath("apt-get") ? "apt-get install --no-install-recommends" : "dnf install"} ${packages.join(" ")}`;
+}
+
+const epel = "RHEL has some of these packages in EPEL and CRB.";
+
 async function install(packages) {
+  say(`installing ${packages.join(" ")}`);
+  if (!onPath("apt-get")) return run("dnf", ["install", "--assumeyes", ...packages], { cure: epel });
   const apt = (...args) =>
     run("apt-get", args, {
       env: { ...pinnedEnvironment(), DEBIAN_FRONTEND: "noninteractive" },
       cure: "Install them by hand, then run the same command again.",
     });
   const args = ["install", "--yes", "--no-install-recommends", ...packages];
-  say(`installing ${packages.join(" ")}`);
   try {
     await apt(...args);
   } catch (reason) {
@@ -147,26 +176,20 @@ async function install(packages) {
   }
 }
 
-/** `level` is "run" or "test". */
+/** `level` is one of `levels`. */
 export async function checkSystem(level) {
   checkPlatform();
-  const unmet = needs.filter((need) => (level === "test" || need.for === "run") && !need.found());
-  const missing = unmet.map((need) => need.apt);
-  const forDnf = unmet.flatMap((need) => need.dnf ?? []).join(" ");
-  if (forDnf !== "" && !onPath("apt-get") && onPath("dnf"))
-    throw new SetupProblem(`system packages are missing: ${forDnf}`, `Run: sudo dnf install ${forDnf} (RHEL has some of them in EPEL)`);
+  const unmet = needs.filter((need) => levels.indexOf(need.for) <= levels.indexOf(level) && !need.found());
+  const hasDnf = !onPath("apt-get") && onPath("dnf");
+  const [forApt, forDnf] = [unmet.map((need) => need.apt), unmet.flatMap((need) => need.dnf ?? [])];
+  const missing = hasDnf && forDnf.length > 0 ? forDnf : forApt;
   if (missing.length > 0) {
-    if (!onPath("apt-get"))
-      throw new SetupProblem(
-        `these are missing (Debian's names): ${missing.join(" ")}`,
-        "Install them with your package manager, then run the same command again.",
-      );
-    if (process.getuid() !== 0) {
-      throw new SetupProblem(
-        `system packages are missing: ${missing.join(" ")}`,
-        `Run: sudo apt-get install --no-install-recommends ${missing.join(" ")}`,
-      );
+    if (missing === forApt && !onPath("apt-get")) {
+      const names = `${forApt.join(" ")} (Debian's names)${forDnf.length > 0 ? `; ${forDnf.join(" ")} (Fedora's and RHEL's)` : ""}`;
+      throw new SetupProblem(`these are missing: ${names}`, "Install them with your package manager, then run the same command again.");
     }
+    const cure = `Run: sudo ${installCommand(missing)}${hasDnf ? `\n  ${epel}` : ""}`;
+    if (!isRoot()) throw new SetupProblem(`system packages are missing: ${missing.join(" ")}`, cure);
     await install(missing);
   }
   await ensureRust(level);

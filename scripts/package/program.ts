@@ -1,0 +1,37 @@
+/**
+ * Makes the folder that is the program: launcher, Node, the pack, the addon and the files that the
+ * code names. It runs from any place. It still needs the libraries of this machine, until
+ * libraries.ts has given it its own.
+ */
+import { copyFileSync, cpSync, mkdirSync } from "node:fs";
+import { dirname, join, relative } from "node:path";
+import { bundle, starterOf } from "./bundle.ts";
+import type { Bundle } from "./bundle.ts";
+import { writePack } from "./pack-file.ts";
+import { PackageProblem, put, root, textOf, tool } from "./tools.ts";
+import type { Release } from "./tools.ts";
+
+export const addonPath = "native/cfs.node";
+/** The code names these, but they are not copied as they are. */
+const notCopied = new Set([".git", "package.json", addonPath]);
+
+function launcherFlags(): string[] {
+  const flags = /^flags="(.*)"$/m.exec(textOf("cfs"))?.[1];
+  if (flags === undefined) throw new PackageProblem('the launcher ./cfs has no line flags="…"');
+  return flags.split(" ");
+}
+
+export async function makeProgram(folder: string, { version, commit }: Release): Promise<Bundle> {
+  const bundled = await bundle();
+  mkdirSync(join(folder, "native"), { recursive: true });
+  writePack(join(folder, "program.pack"), bundled, launcherFlags());
+  copyFileSync(join(import.meta.dirname, "loader.cjs"), join(folder, "loader.cjs"));
+  for (const path of Object.keys(bundled.entries))
+    put(join(folder, starterOf(path)), `require("${relative(dirname(path), "loader.cjs")}")("${path}");\n`);
+  for (const path of bundled.files) if (!notCopied.has(path)) cpSync(join(root, path), join(folder, path), { recursive: true });
+  put(join(folder, "package.json"), `${JSON.stringify({ version, gitHead: commit })}\n`);
+  put(join(folder, "cfs"), textOf("cfs"), 0o755);
+  tool("strip", ["-o", join(folder, "node"), process.execPath]);
+  tool("strip", ["-o", join(folder, addonPath), join(root, addonPath)]);
+  return bundled;
+}

@@ -1,0 +1,43 @@
+/** What the steps of packaging share: the checkout, what it is a build of, and other programs. */
+import { spawnSync } from "node:child_process";
+import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
+import { dirname, join } from "node:path";
+
+export const root: string = join(import.meta.dirname, "../..");
+
+/** A problem that the person at the keyboard can solve. */
+export class PackageProblem extends Error {}
+
+/** Runs a program to its end, and returns its output. */
+export function tool(program: string, args: readonly string[], options: { cwd?: string; input?: string } = {}): string {
+  const env = { ...process.env, LC_ALL: "C" };
+  const { status, error, stdout, stderr } = spawnSync(program, args, { ...options, env, encoding: "utf8", maxBuffer: 1 << 30 });
+  if (error !== undefined) throw new PackageProblem(`cannot run ${program}: ${error.message}`);
+  if (status !== 0) throw new PackageProblem(`${program} ${args.join(" ")} failed:\n${stdout}${stderr}`);
+  return stdout;
+}
+
+export function put(path: string, content: string | Uint8Array, mode = 0o644): void {
+  mkdirSync(dirname(path), { recursive: true });
+  writeFileSync(path, content, { mode });
+}
+
+export function textOf(path: string): string {
+  return readFileSync(join(root, path), "utf8");
+}
+
+export interface Release {
+  readonly version: string;
+  readonly description: string;
+  /** Undefined where the sources are no git checkout. */
+  readonly commit: string | undefined;
+  /** The time of the commit, for all dates in the packages. */
+  readonly date: Date;
+}
+
+export function thisRelease(): Release {
+  const { version, description } = JSON.parse(textOf("package.json")) as Release;
+  const { status, stdout } = spawnSync("git", ["--git-dir", join(root, ".git"), "log", "-1", "--format=%H %cI"], { encoding: "utf8" });
+  const [commit, date] = status === 0 ? stdout.trim().split(" ") : [];
+  return { version, description, commit, date: new Date(date ?? Date.now()) };
+}

@@ -1,0 +1,45 @@
+/** The tree that all packages contain. It is laid out like /usr, and works from any place. */
+import { cpSync, mkdirSync, readdirSync, symlinkSync } from "node:fs";
+import { join } from "node:path";
+import { gzipSync } from "node:zlib";
+import { describedCommands } from "./commands.ts";
+import { completions } from "./completions.ts";
+import { addLibraries } from "./libraries.ts";
+import { licenceText } from "./licences.ts";
+import { manualPages } from "./manual.ts";
+import { makeProgram } from "./program.ts";
+import { checkSymbols } from "./symbols.ts";
+import { put, root, textOf, tool } from "./tools.ts";
+import type { Release } from "./tools.ts";
+
+export function gzipped(text: string): Uint8Array {
+  return gzipSync(text, { level: 9 });
+}
+
+function addDocuments(share: string, release: Release): void {
+  const commands = describedCommands();
+  for (const [name, text] of manualPages(commands, release)) put(join(share, "man/man1", `${name}.gz`), gzipped(text));
+  const { bash, zsh, fish } = completions(commands);
+  put(join(share, "bash-completion/completions/cfs"), bash);
+  put(join(share, "zsh/site-functions/_cfs"), zsh);
+  put(join(share, "fish/vendor_completions.d/cfs.fish"), fish);
+  put(join(share, "doc/cfs/NEWS.gz"), gzipped(textOf("CHANGELOG.md")));
+  cpSync(join(root, "docs/operating"), join(share, "doc/cfs/operating"), { recursive: true });
+}
+
+export async function makeTree(tree: string, release: Release): Promise<void> {
+  const program = join(tree, "lib/cfs");
+  const bundled = await makeProgram(program, release);
+  const libraries = addLibraries(program);
+  checkSymbols(program);
+  put(join(tree, "share/doc/cfs/licences.txt"), licenceText(bundled, libraries));
+  addDocuments(join(tree, "share"), release);
+  for (const unit of readdirSync(join(root, "deploy")).filter((name) => name.endsWith(".service")))
+    put(join(tree, "lib/systemd/system", unit), textOf(`deploy/${unit}`));
+  put(join(tree, "sbin/mount.fuse.cfs"), textOf("deploy/mount.fuse.cfs"), 0o755);
+  mkdirSync(join(tree, "bin"));
+  symlinkSync("../lib/cfs/cfs", join(tree, "bin/cfs"));
+  // Whatever the modes in the checkout and in conda-forge were.
+  tool("chmod", ["-R", "u=rwX,go=rX", tree]);
+  tool("sh", ["-c", "chmod 644 lib/* native/*"], { cwd: program });
+}
