@@ -47,6 +47,7 @@ export async function enrol(
       name: who.name,
       certificateRequest: request,
       id: who.id ?? "",
+      voucher: token.voucher ?? new Uint8Array(),
     },
     options,
   );

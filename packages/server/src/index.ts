@@ -5,3 +5,7 @@ export { endAnyway, endStopped } from "./end-anyway.ts";
 export { startServer } from "./main.ts";
 export type { RunningServer, ServerEvents, ServerOptions } from "./main.ts";
 export { serverFormats } from "./formats.ts";
+export { checkDrive, diskAccess, greetBucket } from "./checks.ts";
+export { connectionsOfThisProcess } from "./process-limits.ts";
+export { readSecrets } from "./trust/authority-secret.ts";
+export { mustNotBeOfCluster } from "./cluster-note.ts";

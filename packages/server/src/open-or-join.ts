@@ -15,7 +15,10 @@ import { clusterSecurity } from "@cfs/rpc";
 import type { NodeSecrets } from "@cfs/trust";
 import { mustNotBeOfCluster } from "./cluster-note.ts";
 import type { ServerOptions } from "./main.ts";
+import { keepSecrets } from "./trust/authority-secret.ts";
+import type { SecretPlace } from "./trust/authority-secret.ts";
 import { enrolNode } from "./trust/enrol-node.ts";
+import type { EnrolledNode } from "./trust/enrol-node.ts";
 import { ownAddress } from "./trust/reachable.ts";
 import { SecretsFiles } from "./trust/secrets-files.ts";
 
@@ -24,7 +27,7 @@ const enrolTimeoutMs = 15_000;
 /** The drives of this node. New ones join the cluster that `options` names, or make a new one. */
 export async function openOrJoin(
   parts: Parameters<typeof openDrives>[0],
-  { data, degraded: isDegraded, join, listen, advertise, labels, shardCount, tier, home, isInit }: ServerOptions,
+  { data, degraded: isDegraded, join, listen, advertise, labels, shardCount, tier, home, isInit, authoritySecret }: ServerOptions,
 ): Promise<{ readonly drives: OpenDrives; readonly shardCount: number | null }> {
   const isNew = !data.some((path) => existsSync(`${path}/identity.json`));
   if (isNew && join === null && !isInit) mustNotBeOfCluster(home, data);
@@ -35,7 +38,7 @@ export async function openOrJoin(
   let enrolment: Enrolment | null = null;
   const address = ownAddress(listen, advertise);
   const joinAs = async (nodeId: string): Promise<Enrolment> => {
-    secrets ??= await enrolled(parts, join, nodeId);
+    secrets ??= await enrolled(parts, join, nodeId, { home, file: authoritySecret });
     const security = secrets === null ? null : clusterSecurity(parts.clock, secrets.clusterId, secrets);
     return (enrolment = await enter(parts, join, { nodeId, address, labels }, security));
   };
@@ -69,16 +72,21 @@ async function enrolled(
   { clock, logger }: Parameters<typeof openDrives>[0],
   { seeds, token }: JoinOptions,
   nodeId: string,
+  place: Omit<SecretPlace, "clusterId">,
 ): Promise<NodeSecrets | null> {
   if (token === null) return null;
   let failure: CfsError | null = null;
   for (const seed of seeds) {
+    let node: EnrolledNode;
     try {
-      return (await enrolNode({ clock }, seed, { token, nodeId, name: hostname() }, { timeoutMs: enrolTimeoutMs })).secrets;
+      node = await enrolNode({ clock }, seed, { token, nodeId, name: hostname() }, { timeoutMs: enrolTimeoutMs });
     } catch (reason) {
       failure = CfsError.from(reason);
       logger.warn("a seed did not let this machine in", { seed: `${seed.host}:${seed.port}`, reason: failure.message });
+      continue;
     }
+    await keepSecrets({ ...place, clusterId: node.secrets.clusterId }, node.authoritySecrets);
+    return node.secrets;
   }
   if (failure?.code.startsWith("KEY_") === true)
     throw new CfsError(failure.code, failure.text, { details: { next: "get a new token: cfs admin token create --node" } });

@@ -13,6 +13,7 @@ import { Engine } from "@cfs/engine";
 import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions, WorkerGuard } from "@cfs/engine";
 import type { AbandonableIo } from "@cfs/storage";
 import { TierHost } from "@cfs/tier";
+import { serviceHome } from "@cfs/trust";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { NodeStatus } from "./admin/node-status.ts";
 import { Waits } from "./admin/waits.ts";
@@ -52,6 +53,8 @@ export interface ServiceParts {
 export interface ServiceOptions extends Pick<EngineOptions, "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond">, ShardsOptions {
   /** When the process began, on `clock`. */
   readonly startedMs: number;
+  /** Of the user who runs the server. */
+  readonly home?: string;
 }
 
 export interface Service extends Served {
@@ -80,7 +83,7 @@ export async function openService(
     parts.trust()?.audit.reject({ who: `client ${certificate.slice(0, 8)} on ${host}`, did: "late change", object: path, result });
   const engine = await Engine.open(
     { ...parts, drives: open, rebuildAt, onConflict },
-    { ...options, clusterId, rootUid: process.getuid?.() ?? 0, rootGid: process.getgid?.() ?? 0 },
+    { ...options, clusterId, ...ownerOfRoot(options.home) },
   );
   atStop("the engine", () => engine.close());
   stack.defer(followOwnDrives(engine, parts));
@@ -119,6 +122,13 @@ export async function openService(
   );
   const calls = adminHandlers({ engine, tier, drives, nodes, status, waits, book, clock, logger });
   return built({ status, calls }, new Metrics(engine, { drives, status }));
+}
+
+/**
+ * Of a new file system. The number of the user `cfs` is that of somebody else on other machines.
+ */
+function ownerOfRoot(home: string | undefined): Pick<EngineOptions, "rootUid" | "rootGid"> {
+  return home === serviceHome ? { rootUid: 0, rootGid: 0 } : { rootUid: process.getuid?.() ?? 0, rootGid: process.getgid?.() ?? 0 };
 }
 
 /** Joins the engine with the watch over the drives of this node. The result ends that. */

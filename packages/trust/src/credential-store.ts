@@ -2,12 +2,15 @@
  * The certificates of one user on this machine: `~/.cfs/CLUSTER/credentials.json`, one for each
  * cluster, which nobody else may read.
  */
-import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, writeFileSync } from "node:fs";
+import { chmodSync, mkdirSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { CfsError } from "@cfs/core";
 import { fingerprintOf } from "./certificates.ts";
 import { decodeCredentials, encodeCredentials } from "./client-credentials.ts";
 import type { ClientCredentials } from "./client-credentials.ts";
+
+/** The home of the user `cfs`, who runs the server of the systemd unit. */
+export const serviceHome = "/var/lib/cfs";
 
 const fileName = "credentials.json";
 const loopback: ReadonlySet<string> = new Set(["127.0.0.1", "localhost", "::1"]);
@@ -19,10 +22,13 @@ export function isLoopback(host: string): boolean {
 
 export class CredentialStore {
   readonly directory: string;
+  /** Root only reads the files of the user `cfs`, who could plant links. Its server renews them. */
+  readonly #isBorrowed: boolean;
 
   /** `home`: of the user. */
   constructor(home: string) {
     this.directory = join(home, ".cfs");
+    this.#isBorrowed = home === serviceHome && process.geteuid?.() === 0 && (statSync(home, { throwIfNoEntry: false })?.uid ?? 0) !== 0;
   }
 
   pathOf(clusterId: string): string {
@@ -30,6 +36,7 @@ export class CredentialStore {
   }
 
   save(credentials: ClientCredentials): void {
+    if (this.#isBorrowed) return;
     const path = this.pathOf(credentials.clusterId);
     const folder = join(this.directory, credentials.clusterId);
     try {

@@ -18,6 +18,13 @@ test("a token says all that a new machine needs", () => {
   expect(secretHash(token.secret)).toMatch(/^[0-9a-f]{64}$/);
 });
 
+test("only a token with a voucher has the version that 0.1.0 cannot read", () => {
+  const plain = newToken("node");
+  const vouched = { ...plain, voucher: new Uint8Array(26).fill(7) };
+  expect(parseToken(formatToken(vouched))).toEqual(vouched);
+  expect([plain, vouched].map((token) => Buffer.from(formatToken(token).slice("cfs-node-".length), "base64url")[0])).toEqual([1, 2]);
+});
+
 test("a token that lost or changed any character is refused, without showing it", () => {
   const text = formatToken(newToken());
   const start = "cfs-client-".length;

@@ -22,7 +22,7 @@ export interface SealedKey {
   readonly sealed: string;
 }
 
-function derive(secret: string, salt: Uint8Array, { N, r, p }: SealedKey["cost"]): Buffer {
+export function deriveKey(secret: string, salt: Uint8Array, { N, r, p }: SealedKey["cost"] = cost): Buffer {
   return scryptSync(secret.normalize("NFKC"), salt, keyBytes, { N, r, p, maxmem: 256 * N * r });
 }
 
@@ -32,7 +32,7 @@ function derive(secret: string, salt: Uint8Array, { N, r, p }: SealedKey["cost"]
 export function sealKey(random: Pick<Random, "bytes">, text: string, secret: string, purpose: string): SealedKey {
   const salt = random.bytes(new Uint8Array(16));
   const nonce = random.bytes(new Uint8Array(12));
-  const cipher = createCipheriv("aes-256-gcm", derive(secret, salt, cost), nonce).setAAD(Buffer.from(purpose));
+  const cipher = createCipheriv("aes-256-gcm", deriveKey(secret, salt), nonce).setAAD(Buffer.from(purpose));
   const sealed = Buffer.concat([cipher.update(text, "utf8"), cipher.final(), cipher.getAuthTag()]);
   const encode = (bytes: Uint8Array): string => Buffer.from(bytes).toString("base64");
   return { cost, salt: encode(salt), nonce: encode(nonce), sealed: encode(sealed) };
@@ -44,7 +44,7 @@ export function openKey(key: SealedKey, secret: string, purpose: string): string
   const [salt, nonce, sealed] = [key.salt, key.nonce, key.sealed].map((text) => Buffer.from(text, "base64")) as [Buffer, Buffer, Buffer];
   const end = Math.max(0, sealed.length - tagBytes);
   try {
-    const decipher = createDecipheriv("aes-256-gcm", derive(secret, salt, key.cost), nonce).setAAD(Buffer.from(purpose));
+    const decipher = createDecipheriv("aes-256-gcm", deriveKey(secret, salt, key.cost), nonce).setAAD(Buffer.from(purpose));
     decipher.setAuthTag(sealed.subarray(end));
     return Buffer.concat([decipher.update(sealed.subarray(0, end)), decipher.final()]).toString("utf8");
   } catch (cause) {

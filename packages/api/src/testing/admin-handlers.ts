@@ -113,7 +113,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
       return { client };
     },
     async nodeList() {
-      return { nodes: [node] };
+      return { nodes: [node], version: "", nowMs: 0 };
     },
     async nodeJoin({ nodeId }, { isForwarded }) {
       observed.requests.push({ nodeId, isForwarded });

@@ -5,7 +5,6 @@
  * Invariant: the connection is closed when `withAdmin` returns, and an interrupted command cancels
  * its call at the server.
  */
-import { homedir } from "node:os";
 import { adminService, trustService } from "@cfs/api";
 import type {
   AuditReply,
@@ -38,6 +37,7 @@ import type { ServerStreamMethod, UnaryMethod } from "@cfs/rpc";
 import { Option } from "commander";
 import { defaultPort, flag, formatServers, parseServers, type ServerAddress } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
+import { certificateHome } from "./certificate-home.ts";
 
 /**
  * Control commands answer within two seconds with what they know; the rest is for a machine that is
@@ -218,7 +218,7 @@ export async function withAdmin<T>(
 ): Promise<T> {
   using clock = new SteadyClock(systemClock());
   const options = { timeoutMs: connectTimeoutMs, signal: ui.signal };
-  const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, homedir(), server, options);
+  const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, certificateHome(server, "admin"), server, options);
   const parts = { clock, security: certificate?.security ?? null };
   try {
     await using client = await (mayAskAny
@@ -230,10 +230,10 @@ export async function withAdmin<T>(
   }
 }
 
-/** A server of a cluster gives a certificate only to the user who runs it, and none to root. */
+/** A server of a cluster gives a certificate only to the user who runs it. */
 function withUserHint(reason: unknown): unknown {
   if (!(reason instanceof CfsError) || reason.code !== "UNREACHABLE" || !reason.text.includes("needs a certificate")) return reason;
-  const next = "on a server of a cluster, be the user who runs it; with the systemd unit: runuser -u cfs -- cfs admin status";
+  const next = "on a server of a cluster, be the user who runs it; if systemd runs it, be root";
   return new CfsError(reason.code, reason.text, { cause: reason, details: { ...reason.details, next } });
 }
 
@@ -241,5 +241,5 @@ function withUserHint(reason: unknown): unknown {
 export async function followAuthorities(server: ServerAddress, ui: Pick<Ui, "signal">): Promise<void> {
   using clock = new SteadyClock(systemClock());
   const options = { timeoutMs: callTimeoutMs, signal: ui.signal };
-  await (await OwnCertificate.open({ clock, logger: silentLogger }, homedir(), server, options))?.follow(options);
+  await (await OwnCertificate.open({ clock, logger: silentLogger }, certificateHome(server, "admin"), server, options))?.follow(options);
 }

@@ -1,5 +1,4 @@
 /** `cfs mount`: makes the file system of a server appear at a directory. Returns when the first stat works; `--foreground` stays. */
-import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { listCfsMounts, logLevels, type LogLevel, shownText } from "@cfs/core";
@@ -7,6 +6,7 @@ import { type CacheMode, cacheModes, mountCfs, type Mounted, type MountFlag, typ
 import { serverText } from "@cfs/rpc";
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
+import { certificateHome } from "../admin/certificate-home.ts";
 import { exitCodes } from "../exit.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { countBetween, flag, parsePath, type ServerAddress } from "../input/parse.ts";
@@ -42,7 +42,7 @@ export interface MountFlags extends TransportFlags {
 export function mountOptions(mountpoint: string, flags: Omit<MountFlags, "foreground" | "token">): MountOptions {
   return {
     server: flags.server,
-    home: homedir(),
+    home: certificateHome(flags.server, "files"),
     mountpoint: resolve(mountpoint),
     readOnly: flags.ro ?? false,
     allowOther: flags.allowOther ?? process.getuid?.() === 0,

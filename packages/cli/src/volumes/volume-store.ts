@@ -1,11 +1,11 @@
 /** The options that say where volumes are, for `cfs volume` and `cfs gateway nbd`. */
 import { addAbortListener } from "node:events";
-import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { type LogFields, silentLogger } from "@cfs/core";
 import type { CallVerb, Endpoint, StoreChoice } from "@cfs/volumes/gateway";
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
+import { certificateHome } from "../admin/certificate-home.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { flag, parseAddress, parsePath, UsageError } from "../input/parse.ts";
 import { fromNodeError } from "../node-error.ts";
@@ -58,8 +58,10 @@ export async function chosenStore(command: Command, ui: Ui, mayCreate: boolean):
   const { dir, s3, s3Endpoint, takeOver } = command.opts<StoreFlags>();
   if (s3 === undefined && (s3Endpoint ?? takeOver) !== undefined) throw new UsageError("--s3-endpoint and --take-over need --s3");
   if (s3 !== undefined && dir === undefined) throw new UsageError("--s3 needs a local directory for its log", "add --dir DIRECTORY");
-  if (dir === undefined)
-    return { server: await chosenServer(command, ui), home: homedir(), name: `${command.parent?.name()} ${command.name()}` };
+  if (dir === undefined) {
+    const server = await chosenServer(command, ui);
+    return { server, home: certificateHome(server, "files"), name: `${command.parent?.name()} ${command.name()}` };
+  }
   const bucket = s3 === undefined ? null : { url: s3, endpoint: s3Endpoint };
   return { directory: resolve(dir), bucket, mayTakeOver: takeOver === true, mayCreate };
 }

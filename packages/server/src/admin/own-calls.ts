@@ -1,6 +1,7 @@
 /** What each node answers for itself, whether it serves or not. */
 import type { Node, NodeRole } from "@cfs/api";
 import type { Beat, OwnCalls } from "@cfs/cluster";
+import { ownVersion } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { firstGroup } from "@cfs/engine";
 import type { Replicas } from "@cfs/engine";
@@ -49,7 +50,7 @@ export function nodesOf({ replicas, isUp, shares }: Pick<OwnCallsParts, "replica
 export function ownCalls(parts: OwnCallsParts): OwnCalls {
   const { clock, logger, onShutdown } = parts;
   return {
-    nodeList: async () => ({ nodes: nodesOf(parts) }),
+    nodeList: async () => ({ nodes: nodesOf(parts), version: ownVersion(), nowMs: Date.now() }),
     shutdown: async ({ graceMs }, { peer }) => {
       logger.info("stopping, as an admin command has asked", { peer, graceMs });
       clock.after(Math.max(graceMs, shutdownDelayMs), onShutdown);

@@ -4,7 +4,7 @@
  */
 import { adminService, trustService } from "@cfs/api";
 import type { AdminService } from "@cfs/api";
-import { CfsError, silentLogger } from "@cfs/core";
+import { CfsError, ownVersion, silentLogger } from "@cfs/core";
 import type { ClientId, SegmentId } from "@cfs/core";
 import { applyCommand, KvState } from "@cfs/namespace";
 import type { KeySpace } from "@cfs/namespace";
@@ -112,5 +112,9 @@ function adminHandlers(): Handlers<AdminService> {
     throw new CfsError("BUSY", "cfs repair still restores this file system, so it is read-only", { details: { next: "wait for its end" } });
   };
   const all = Object.fromEntries(Object.keys(adminService).map((name) => [name, refuse])) as Record<keyof AdminService, () => never>;
-  return { ...all, driveList: async () => ({ drives: [] }), nodeList: async () => ({ nodes: [] }) };
+  return {
+    ...all,
+    driveList: async () => ({ drives: [] }),
+    nodeList: async () => ({ nodes: [], version: ownVersion(), nowMs: Date.now() }),
+  };
 }

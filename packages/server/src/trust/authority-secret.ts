@@ -10,7 +10,7 @@ import { dirname, join } from "node:path";
 import { CfsError, readSmallFile, UsageError } from "@cfs/core";
 import type { Random } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
-import { openKey, sealKey } from "@cfs/trust";
+import { isGoodVoucher, openKey, sealKey } from "@cfs/trust";
 import type { SealedKey } from "@cfs/trust";
 
 const lengthMin = 8;
@@ -28,7 +28,7 @@ function pathOf({ home, clusterId, file }: SecretPlace): string {
 }
 
 /** Empty when there is no file at the usual place. */
-async function readSecrets(place: SecretPlace): Promise<string[]> {
+export async function readSecrets(place: SecretPlace): Promise<string[]> {
   const path = pathOf(place);
   let text: string;
   try {
@@ -49,10 +49,19 @@ async function chooseSecret(place: SecretPlace, random: Pick<Random, "bytes">): 
   const known = (await readSecrets(place)).at(-1);
   if (known !== undefined) return known;
   const secret = Buffer.from(random.bytes(new Uint8Array(32))).toString("base64url");
+  await keepSecrets(place, [secret]);
+  return secret;
+}
+
+/**
+ * Adds them to the file at the usual place. A file that the operator has named is never changed.
+ */
+export async function keepSecrets(place: SecretPlace, secrets: readonly string[]): Promise<void> {
+  if (place.file !== null || secrets.length === 0) return;
+  const older = (await readSecrets(place)).filter((secret) => !secrets.includes(secret));
   const path = pathOf(place);
   await mkdir(dirname(path), { recursive: true, mode: 0o700 });
-  await writePrivate(path, `${secret}\n`);
-  return secret;
+  await writePrivate(path, `${[...older, ...secrets].join("\n")}\n`);
 }
 
 /** The keys of authorities that this node has opened. */
@@ -77,6 +86,13 @@ export class AuthorityKeys {
     const key = sealKey(this.#random, text, await chooseSecret(this.#place, this.#random), keyPurpose);
     this.#open.set(key.sealed, text);
     return key;
+  }
+
+  /** None unless the voucher was made with the newest secret: an older one may have leaked. */
+  async secretsFor(voucher: Uint8Array, tokenSecret: Uint8Array, nowSec: number): Promise<readonly string[]> {
+    const secrets = voucher.length === 0 ? [] : await readSecrets(this.#place);
+    const newest = secrets.at(-1);
+    return newest !== undefined && isGoodVoucher(voucher, newest, tokenSecret, nowSec) ? secrets : [];
   }
 
   /** Tries the secrets that the file has now. Resolves with the error if all new ones are wrong. */

@@ -18,6 +18,7 @@ export function replyOf({ secrets, addresses }: ClusterTrust, { identity, certif
     gossipKey: Buffer.from(issuer?.gossipKey ?? "", "base64"),
     spareGossipKey: Buffer.from(spare?.gossipKey ?? "", "base64"),
     authorityKey: issuer === undefined ? "" : JSON.stringify(issuer.key),
+    authoritySecrets: [],
   };
 }
 

@@ -22,6 +22,8 @@ export interface EnrolledNode {
   readonly secrets: NodeSecrets;
   /** HOST:PORT of nodes of the cluster. */
   readonly addresses: readonly string[];
+  /** Empty unless the token has a good voucher. */
+  readonly authoritySecrets: readonly string[];
 }
 
 /** `seed`: any node of the cluster that issues certificates. */
@@ -35,5 +37,5 @@ export async function enrolNode(
     throw new CfsError("INVALID", "this token is for a client, and a server needs one for a node");
   }
   const reply = await enrol(parts, seed, token, { name, id: nodeId }, options);
-  return { secrets: secretsOf(reply, 1), addresses: reply.addresses };
+  return { secrets: secretsOf(reply, 1), addresses: reply.addresses, authoritySecrets: reply.authoritySecrets };
 }

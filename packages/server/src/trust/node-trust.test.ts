@@ -12,11 +12,14 @@ import {
   CredentialStore,
   decodeNodeSecrets,
   encodeNodeSecrets,
+  formatToken,
   lifetimes,
+  makeVoucher,
   parseToken,
   verifyAudit,
 } from "@cfs/trust";
 import { beforeEach, expect, onTestFinished, test } from "vitest";
+import { keepSecrets, readSecrets } from "./authority-secret.ts";
 import { enrolNode } from "./enrol-node.ts";
 import { NodeTrust } from "./node-trust.ts";
 import type { FirstTokens, NodeTrustOptions, NodeTrustParts } from "./node-trust.ts";
@@ -140,6 +143,40 @@ test("a second node gets what it needs for a token, over the network", async () 
   const log = readFileSync(join(drives[1] as string, "audit.log"), "utf8");
   expect(verifyAudit(log).brokenLine).toBeNull();
   expect(log).toContain("used already");
+});
+
+test("the secret of the authority goes only to a node whose token was vouched for with it", async () => {
+  const trust = (await open({ isInit: true })) as NodeTrust;
+  const { rpc } = await serve(trust);
+  const place = { home, clusterId, file: null };
+  const [older = ""] = await readSecrets(place);
+  await keepSecrets(place, ["the newest secret"]);
+  const nowSec = systemClock().wallTime().sec;
+  let count = 10;
+  const given = async (vouch: ((secret: Uint8Array) => Uint8Array) | null): Promise<readonly string[]> => {
+    const plain = parseToken((await trust.cluster.createToken("node", [], lifetimes.token)).text);
+    const token = vouch === null ? plain : parseToken(formatToken({ ...plain, voucher: vouch(plain.secret) }));
+    const node = { token, nodeId: String(count++).repeat(16), name: "next" };
+    return (await enrolNode(parts, rpc.address, node, { timeoutMs: 10_000 })).authoritySecrets;
+  };
+  expect(await given(null)).toEqual([]);
+  expect(await given((secret) => makeVoucher(older, secret, nowSec + 600))).toEqual([]);
+  expect(await given((secret) => makeVoucher("the newest secret", secret, nowSec - 1))).toEqual([]);
+  expect(await given(() => makeVoucher("the newest secret", new Uint8Array(20), nowSec + 600))).toEqual([]);
+  expect(await trust.audit.text()).not.toContain("get authority secret");
+  expect(await given((secret) => makeVoucher("the newest secret", secret, nowSec + 600))).toEqual([older, "the newest secret"]);
+  expect(await trust.audit.text()).toContain("get authority secret");
+});
+
+test("the server renews the certificate of its user, which root only reads", async () => {
+  let aheadSec = 0;
+  parts = { ...parts, clock: { ...systemClock(), wallTime: () => ({ sec: systemClock().wallTime().sec + aheadSec, nsec: 0 }) } };
+  await serve((await open({ isInit: true })) as NodeTrust);
+  const store = new CredentialStore(home);
+  const first = store.load(clusterId);
+  aheadSec = lifetimes.client;
+  await expect.poll(() => store.load(clusterId)?.certificate, { timeout: 20_000 }).not.toBe(first?.certificate);
+  expect(store.load(clusterId)?.id).toBe(first?.id);
 });
 
 test("a node without the secret of the authority renews its certificate at another one", async () => {

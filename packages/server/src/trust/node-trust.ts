@@ -79,6 +79,10 @@ export class NodeTrust {
   readonly #admissions: Periodic;
   readonly #options: NodeTrustOptions;
   #renewAfterMs = 0;
+  /**
+   * When the certificate of the server's user is due. Root borrows it, and cannot save a new one.
+   */
+  #operatorRenewSec = Infinity;
   #rpc: RpcServer | null = null;
   #security: ClientSecurity | null = null;
 
@@ -194,6 +198,11 @@ export class NodeTrust {
     await this.audit.spread();
   }
 
+  /** The secrets of the authority for a node that has just used this token; none as a rule. */
+  secretsFor(voucher: Uint8Array, tokenSecret: Uint8Array): Promise<readonly string[]> {
+    return this.#keys.secretsFor(voucher, tokenSecret, this.#parts.clock.wallTime().sec);
+  }
+
   /** With which this node speaks to others. */
   get security(): ClientSecurity {
     const { secrets } = this.cluster;
@@ -240,6 +249,7 @@ export class NodeTrust {
     const { clock, logger } = this.#parts;
     const { secrets, keyring, book } = this.cluster;
     for (const { key } of keyring) await this.#keys.unlock(key);
+    if (clock.wallTime().sec >= this.#operatorRenewSec) this.#admissions.start(0);
     const isBehind = book.keyring !== null && book.keyring.label !== keyringLabel(secrets.authorities);
     if (!(isBehind || this.#isDue) || clock.monotonicMs() < this.#renewAfterMs) return;
     this.#renewAfterMs = clock.monotonicMs() + renewAgainMs;
@@ -252,8 +262,8 @@ export class NodeTrust {
   }
 
   /**
-   * Gives the user who runs this server an administrator's certificate, where that one is missing
-   * or counts for nothing any more. `addresses`: where this machine reaches the server.
+   * Gives the user who runs this server an administrator's certificate, where that one is missing,
+   * is due, or counts for nothing any more. `addresses`: where this machine reaches the server.
    */
   async #admitOperator(addresses: readonly string[]): Promise<"done" | undefined> {
     const { cluster } = this;
@@ -265,13 +275,20 @@ export class NodeTrust {
     const known = saved !== null && cluster.standing({ role: "client", id: saved.id, grants: [] }) === null ? saved : null;
     const all = [...new Set([...(saved?.addresses ?? []), ...addresses])].slice(-addressesMax);
     if (known !== null && all.length > known.addresses.length) store.save({ ...known, addresses: all });
-    if (!cluster.isUnlocked || (known !== null && keyringLabel(known.authorities) === cluster.label)) return "done";
+    this.#operatorRenewSec = Infinity;
+    if (!cluster.isUnlocked) return "done";
+    const renewSec = known !== null && keyringLabel(known.authorities) === cluster.label ? datesOf(known.certificate).renewSec : 0;
+    if (this.#parts.clock.wallTime().sec < renewSec) {
+      this.#operatorRenewSec = renewSec;
+      return "done";
+    }
     const id = known?.id ?? Buffer.from(this.#parts.random.bytes(new Uint8Array(16))).toString("hex");
     const wanted: PeerIdentity = { role: "client", id, grants: ["admin", "root"] };
     const { key, request } = await createRequest();
     const issuing = known === null ? cluster.admit(wanted, `${hostname()} (user of the server)`, request) : cluster.renew(wanted, request);
     const { certificate, keyring, identity } = await issuing;
     store.save({ clusterId, id, grants: identity.grants, addresses: all, authorities: certificatesOf(keyring), key, certificate });
+    this.#operatorRenewSec = datesOf(certificate).renewSec;
     const did = known === null ? "enrol" : "renew";
     await this.audit.write({ who: "the user of the server", did, object: `client ${id.slice(0, 8)}`, result: "ok" });
     return "done";

@@ -26,7 +26,7 @@ import type { ClusterTrust, IssuedCertificate } from "./cluster-trust.ts";
 import type { NodeTrust } from "./node-trust.ts";
 
 export interface TrustHandlerParts {
-  readonly trust: Pick<NodeTrust, "cluster" | "audit" | "check" | "recheck" | "rotation">;
+  readonly trust: Pick<NodeTrust, "cluster" | "audit" | "check" | "recheck" | "rotation" | "secretsFor">;
   /** The mounts that have a session. */
   readonly mounts: () => readonly Client[];
 }
@@ -135,10 +135,14 @@ const ofToken = ({ hash }: TokenRecord): string => `token ${hash.slice(0, 8)}`;
 export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<TrustService> {
   const { cluster } = trust;
   return {
-    enrol: async ({ secret, role, name, certificateRequest: request, id }, context) => {
+    enrol: async ({ secret, role, name, certificateRequest: request, id, voucher }, context) => {
       const wish = { secret, role: roleOf(role), name, request, id: id === "" ? null : id };
       const object = JSON.stringify(name.slice(0, 64));
-      return replyOf(cluster, await audited(trust, context, { did: "enrol", object, run: () => cluster.enrol(wish), nameOf: ofIssued }));
+      const issued = await audited(trust, context, { did: "enrol", object, run: () => cluster.enrol(wish), nameOf: ofIssued });
+      const authoritySecrets = issued.identity.role === "node" ? await trust.secretsFor(voucher, secret) : [];
+      if (authoritySecrets.length > 0)
+        await trust.audit.write({ who: context.peer, did: "get authority secret", object: ofIssued(issued), result: "ok" });
+      return { ...replyOf(cluster, issued), authoritySecrets };
     },
     renew: async ({ certificateRequest: request }, context) => {
       const { identity } = context;
