@@ -68,6 +68,7 @@ const needs = [
   { apt: "fio", for: "test", found: () => onPath("fio") },
   { apt: "iproute2", for: "test", found: () => onPath("ip") },
   { apt: "nftables", for: "test", found: () => onPath("nft") },
+  { apt: "systemd", for: "test", found: () => onPath("systemctl") },
   { apt: "libfaketime", for: "test", found: () => hasLibrary("faketime/libfaketimeMT.so.1") },
   { apt: "strace", for: "test", found: () => onPath("strace") },
   { apt: "user-mode-linux", for: "test", found: () => process.arch !== "x64" || onPath("linux.uml") },

@@ -88,6 +88,10 @@ export class Network {
     await Promise.all([this.drop(hosts, this.allBut(hosts)), this.drop(this.allBut(hosts), hosts)]);
   }
 
+  close(): void {
+    for (const { pid } of [...this.hosts, this.#bridge]) process.kill(pid, "SIGKILL");
+  }
+
   async heal(): Promise<void> {
     await Promise.all(this.hosts.map((host) => host.must(["nft", "flush chain ip faults input"])));
   }

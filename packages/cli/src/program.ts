@@ -9,6 +9,7 @@ import { oneOf, ownVersion, shownText } from "@cfs/core";
 import { Command, type CommanderError } from "commander";
 import { adminCommand } from "./commands/admin.ts";
 import { benchCommand } from "./commands/bench.ts";
+import { doctorCommand } from "./commands/doctor.ts";
 import { fsckCommand } from "./commands/fsck.ts";
 import { gatewayCommand } from "./commands/gateway.ts";
 import { mountHelperCommand } from "./commands/mount-helper.ts";
@@ -16,6 +17,7 @@ import { mountCommand } from "./commands/mount.ts";
 import { poolCommand } from "./commands/pool.ts";
 import { repairCommand } from "./commands/repair.ts";
 import { serverCommand } from "./commands/server.ts";
+import { setupCommand } from "./commands/setup.ts";
 import { statusCommand } from "./commands/status.ts";
 import { umountCommand } from "./commands/umount.ts";
 import { upgradeCommand } from "./commands/upgrade.ts";
@@ -35,6 +37,8 @@ export interface Ended {
 }
 
 const commands: readonly CommandFactory[] = [
+  setupCommand,
+  doctorCommand,
   serverCommand,
   mountCommand,
   umountCommand,

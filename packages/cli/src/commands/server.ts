@@ -36,7 +36,7 @@ import type { BucketFlags } from "../tier/tier-key.ts";
 import { mustBeFinished } from "../upgrade/unfinished-mark.ts";
 import { newCommand } from "./command.ts";
 
-function parseDirectory(text: string): string {
+export function parseDirectory(text: string): string {
   if (text === "") throw new UsageError("--data needs a directory, not an empty text");
   return resolve(parsePath(text));
 }

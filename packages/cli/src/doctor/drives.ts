@@ -1,0 +1,76 @@
+/** Whether directories can be drives, and whether their file systems are good ones for that. */
+import { realpathSync, statfsSync, statSync } from "node:fs";
+import { CfsError, formatBytes, listMounts, type MountEntry } from "@cfs/core";
+import { serviceHome } from "@cfs/trust";
+import { type Finding, fine, refusal, warning } from "./finding.ts";
+
+export interface DriveFacts {
+  readonly path: string;
+  readonly isEmpty: boolean;
+  /** The file system that it is on. */
+  readonly mount: Pick<MountEntry, "mountpoint" | "type">;
+  readonly device: number;
+  readonly freeBytes: number;
+  readonly sizeBytes: number;
+}
+
+const testedTypes: ReadonlySet<string> = new Set(["ext4", "xfs"]);
+const memoryTypes: ReadonlySet<string> = new Set(["tmpfs", "ramfs"]);
+const fullShare = 0.95;
+
+/** `earlier`: the drives that were named before this one. */
+export function judgeDrive(drive: DriveFacts, earlier: readonly DriveFacts[]): Finding[] {
+  const { path, mount, freeBytes, sizeBytes } = drive;
+  const found: Finding[] = [];
+  const [onType, ownDisk] = [`${path} is on ${mount.type}`, "give each drive a disk of its own, with ext4 or XFS"];
+  if (memoryTypes.has(mount.type)) found.push(warning("drive.type", onType, "a restart of this machine erases the drive", ownDisk));
+  else if (!testedTypes.has(mount.type))
+    found.push(warning("drive.type", onType, "cfs is not tested there, and relies on its fsync and its free space", ownDisk));
+  const twin = earlier.find(({ device }) => device === drive.device);
+  if (twin !== undefined)
+    found.push(warning("drive.shared", `${path} is on the file system of ${twin.path}`, "one failure takes both drives", ownDisk));
+  if (mount.mountpoint === "/") {
+    const cost = "cfs and the system can fill it for each other";
+    found.push(warning("drive.root", `${path} is on the root file system`, cost, "if a disk belongs there, mount it first"));
+  }
+  if (freeBytes < sizeBytes * (1 - fullShare))
+    found.push(warning("drive.space", `${path} has only ${formatBytes(freeBytes)} free`, "it takes no more data", "free some space there"));
+  if (found.length > 0) return found;
+  return [fine("drive", `${path} is ${drive.isEmpty ? "empty" : "a drive"}, on ${mount.type}, with ${formatBytes(freeBytes)} free`)];
+}
+
+async function factsOf(path: string): Promise<DriveFacts> {
+  const isEmpty = (await (await import("@cfs/server")).checkDrive(path)) === "empty";
+  const real = `${realpathSync(path)}/`;
+  const above = listMounts().filter(({ mountpoint }) => mountpoint === "/" || real.startsWith(`${mountpoint}/`));
+  const mount = above.toSorted((one, other) => one.mountpoint.length - other.mountpoint.length).at(-1);
+  const { bsize, bavail, blocks } = statfsSync(path);
+  const sizes = { freeBytes: bsize * bavail, sizeBytes: bsize * blocks };
+  return { path, isEmpty, mount: mount ?? { mountpoint: "/", type: "an unknown file system" }, device: statSync(path).dev, ...sizes };
+}
+
+export async function driveFindings(paths: readonly string[]): Promise<Finding[]> {
+  const [found, earlier]: [Finding[], DriveFacts[]] = [[], []];
+  for (const path of paths) {
+    try {
+      const facts = await factsOf(path);
+      found.push(...judgeDrive(facts, earlier));
+      earlier.push(facts);
+    } catch (reason) {
+      const isHidden = reason instanceof CfsError && reason.code === "ACCESS_DENIED" && process.geteuid?.() !== 0;
+      if (isHidden) found.push(warning("drive", reason.text, "the drive is not checked", "check as root, or as the user of the server"));
+      else found.push(refusal("drive", reason, "a server does not start with it", "repair it, or name another directory"));
+    }
+  }
+  return found;
+}
+
+/** For directories without a file system of cfs: disks that are not mounted look like new ones. */
+export async function vanishedFindings(paths: readonly string[]): Promise<Finding[]> {
+  try {
+    (await import("@cfs/server")).mustNotBeOfCluster(serviceHome, paths);
+    return [];
+  } catch (reason) {
+    return [refusal("drive", reason, "the server of this machine does not start", "mount the drives")];
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * The files in /etc/cfs that the units read. A file is replaced in one step, and a value that it
+ * has already changes only with --force.
+ */
+import { chmodSync, chownSync, existsSync, mkdirSync, renameSync, statSync, writeFileSync } from "node:fs";
+import { dirname } from "node:path";
+import { CfsError, readConfigText } from "@cfs/core";
+import { type Address, parseServers, type ServerAddress } from "../input/parse.ts";
+import { fromNodeError } from "../node-error.ts";
+
+export const serverConfigPath = "/etc/cfs/server.yaml";
+export const mountConfigPath = "/etc/cfs/mount.env";
+
+/** Values as they stand in the file, by their keys. */
+export type Settings = Readonly<Record<string, string | readonly string[] | undefined>>;
+
+const serverLine = /^[ \t]*CFS_SERVER=["']?([^"'\s]*)["']?[ \t]*$/gm;
+
+/** Empty for a file that is not there. */
+export function textOf(path: string): string {
+  try {
+    return existsSync(path) ? readConfigText(path) : "";
+  } catch (reason) {
+    throw fromNodeError(reason, path);
+  }
+}
+
+/** False if the file has this text already. A new file is readable for all, whatever the umask. */
+export function replaceFile(path: string, text: string): boolean {
+  if (textOf(path) === text) return false;
+  try {
+    if (mkdirSync(dirname(path), { recursive: true }) !== undefined) chmodSync(dirname(path), 0o755);
+    const old = statSync(path, { throwIfNoEntry: false });
+    writeFileSync(`${path}.tmp`, text, { flush: true, mode: 0o600 });
+    if (old !== undefined) chownSync(`${path}.tmp`, old.uid, old.gid);
+    chmodSync(`${path}.tmp`, old?.mode ?? 0o644);
+    renameSync(`${path}.tmp`, path);
+    return true;
+  } catch (reason) {
+    throw fromNodeError(reason, path);
+  }
+}
+
+export function differentValue(path: string, has: string, wanted: string): CfsError {
+  return new CfsError("EXISTS", `${path} has ${has}, and this command asks for ${wanted}`, {
+    details: { next: "edit the file, or add --force to replace this value" },
+  });
+}
+
+/** `text` with these settings. Its comments and its other keys stay. */
+export async function withSettings(text: string, settings: Settings, isForced: boolean): Promise<string> {
+  const { parseYaml } = await import("../input/config-file.ts");
+  const start = text.trim() === "" ? "# The options of `cfs server start`. After a change: systemctl restart cfs-server\n" : text;
+  const { document, value } = parseYaml(start, serverConfigPath, "repair the file, or remove it", { schema: "failsafe" });
+  const old = (typeof value === "object" ? (value ?? {}) : {}) as Settings;
+  const shown = (values: Settings[string]): string => [values].flat().map(String).toSorted().join(", ");
+  const changed = Object.entries(settings).filter(([key, wanted]) => wanted !== undefined && shown(old[key]) !== shown(wanted));
+  if (changed.length === 0) return text;
+  // A file with nothing but comments has an empty value, which takes no keys.
+  if (Object.keys(old).length === 0) {
+    const { stringify } = await import("yaml");
+    return `${start.trimEnd()}\n${stringify(Object.fromEntries(changed), { lineWidth: 0 })}`;
+  }
+  for (const [key, wanted] of changed) {
+    const has = old[key] === undefined ? `no ${key}` : `${key}: ${shown(old[key])}`;
+    if (!isForced) throw differentValue(serverConfigPath, has, shown(wanted));
+    document.set(key, wanted);
+  }
+  return document.toString({ lineWidth: 0 });
+}
+
+/** The servers that the mount unit uses; null if none are named. */
+export function configuredServers(text: string = textOf(mountConfigPath)): ServerAddress | null {
+  const value = [...text.matchAll(serverLine)].at(-1)?.[1] ?? "";
+  return value === "" ? null : parseServers(value);
+}
+
+/** The text of mount.env with these servers. Its other lines stay. */
+export function withServers(text: string, servers: string): string {
+  return `${text.replaceAll(serverLine, "").trim()}\nCFS_SERVER=${servers}\n`.trimStart();
+}
+
+/** Where programs on this machine reach a server that listens there. */
+export function localAddress({ host, port }: Address): ServerAddress {
+  return { host: host === "0.0.0.0" || host === "::" ? "127.0.0.1" : host, port, others: [] };
+}

@@ -1,0 +1,29 @@
+import { expect, test } from "vitest";
+import { drivesDropIn, mountUnitOf, unitWord } from "./systemd.ts";
+
+// The names are what systemd-escape --path prints.
+test.each([
+  ["/mnt/data", "mnt-data"],
+  ["/.a/my-b/.c", "\\x2ea-my\\x2db-.c"],
+  ["/mnt/é $&", "mnt-\\xc3\\xa9\\x20\\x24\\x26"],
+])("the unit for %s is %s", (path, instance) => {
+  expect(mountUnitOf(path)).toBe(`cfs-mount@${instance}.service`);
+});
+
+test("no path can add a line or a specifier to a unit", () => {
+  expect(unitWord('/a "b" %h\\')).toBe('"/a \\"b\\" %%h\\\\"');
+  expect(() => unitWord("/a\nUser=root")).toThrow("cannot name");
+  expect(() => mountUnitOf(`/${"-".repeat(60)}`)).toThrow("too long");
+});
+
+function settings(...data: string[]): string[] {
+  return drivesDropIn(data)
+    .split("\n")
+    .filter((line) => /^\w+=/.test(line));
+}
+
+test("the sandbox opens only as far as the drives need it", () => {
+  expect(settings("/srv/cfs/d1", "/homework")).toEqual(["ReadWritePaths=-/srv/cfs/d1", "ReadWritePaths=-/homework"]);
+  expect(settings("/home/d1")).toEqual(["AssertPathExistsGlob=", "ReadWritePaths=-/home/d1", "ProtectHome=read-only"]);
+  expect(settings("/var/tmp/d1")).toContain("PrivateTmp=no");
+});

@@ -1,0 +1,83 @@
+/** The units of cfs: where they are missing, what the drives need of them, and their start. */
+import { existsSync, readFileSync } from "node:fs";
+import { CfsError, shellWord } from "@cfs/core";
+import { replaceFile } from "./config-files.ts";
+import { mustRun, runProgram } from "./run-program.ts";
+
+export const serverUnit = "cfs-server.service";
+export const mountUnit = "cfs-mount@.service";
+
+type Unit = typeof serverUnit | typeof mountUnit;
+
+const sources: Readonly<Record<Unit, URL>> = {
+  [serverUnit]: new URL("../../../../deploy/cfs-server.service", import.meta.url),
+  [mountUnit]: new URL("../../../../deploy/cfs-mount@.service", import.meta.url),
+};
+const ownFolder = "/etc/systemd/system";
+const folders: readonly string[] = [ownFolder, "/usr/local/lib/systemd/system", "/usr/lib/systemd/system", "/lib/systemd/system"];
+
+/** As sd_booted(3). */
+export function hasSystemd(): boolean {
+  return existsSync("/run/systemd/system");
+}
+
+/** One word in a unit. Control characters have no place in one. */
+export function unitWord(text: string): string {
+  if (/\p{Cc}/u.test(text)) throw new CfsError("INVALID", `a systemd unit cannot name ${shellWord(text)}; choose a plainer path`);
+  const word = text.replaceAll("%", "%%");
+  return /^[\w./@+=,%-]+$/.test(word) ? word : `"${word.replaceAll(/["\\]/g, "\\$&")}"`;
+}
+
+/** Writes the unit unless a package or the operator has. True if it did. */
+export function installUnit(unit: Unit, program: string): boolean {
+  if (folders.some((folder) => existsSync(`${folder}/${unit}`))) return false;
+  const text = readFileSync(sources[unit], "utf8").replace(/^ExecStart=cfs /m, () => `ExecStart=${unitWord(program)} `);
+  return replaceFile(`${ownFolder}/${unit}`, text);
+}
+
+/**
+ * Opens the sandbox of the server for these drives. `data` has no symbolic links. The assertion
+ * is that of the unit of 0.1.0, which knows drives below /srv/cfs only.
+ */
+export function drivesDropIn(data: readonly string[]): string {
+  const isAnyIn = (places: RegExp): boolean => data.some((path) => places.test(`${path}/`));
+  const isInSrv = isAnyIn(/^\/srv\/cfs\/[^/]+\/$/);
+  return [
+    "# `cfs setup` writes this file. Put your own settings into another one: systemctl edit cfs-server",
+    ...(isInSrv ? [] : ["[Unit]", "AssertPathExistsGlob="]),
+    "[Service]",
+    // With "-", a drive that is missing does not keep a degraded server from its start.
+    ...data.map((path) => `ReadWritePaths=${unitWord(`-${path}`)}`),
+    ...(isAnyIn(/^\/(?:home|root|run\/user)\//) ? ["ProtectHome=read-only"] : []),
+    ...(isAnyIn(/^(?:\/var)?\/tmp\//) ? ["PrivateTmp=no"] : []),
+    "",
+  ].join("\n");
+}
+
+export const dropInPath: string = `${ownFolder}/${serverUnit}.d/drives.conf`;
+
+/** The unit that mounts at this absolute path, as systemd-escape --path names it. */
+export function mountUnitOf(mountpoint: string): string {
+  const bytes = Buffer.from(mountpoint.slice(1)).toString("latin1");
+  const escaped = bytes.replaceAll(/^\.|[^\w./:]/g, (byte) => `\\x${byte.charCodeAt(0).toString(16).padStart(2, "0")}`);
+  const unit = mountUnit.replace("@", () => `@${escaped.replaceAll("/", "-")}`);
+  if (unit.length > 255) throw new CfsError("NAME_TOO_LONG", `${mountpoint} is too long for the name of a systemd unit`);
+  return unit;
+}
+
+export async function isEnabled(unit: string, signal: AbortSignal): Promise<boolean> {
+  return hasSystemd() && (await runProgram(["systemctl", "is-enabled", "--quiet", unit], { signal })).code === 0;
+}
+
+/** Returns when the unit is ready. One that runs already is left alone. */
+export async function enableAndStart(unit: string, signal: AbortSignal): Promise<void> {
+  await mustRun(["systemctl", "daemon-reload"], signal);
+  await mustRun(["systemctl", "enable", unit], signal);
+  const { code, err } = await runProgram(["systemctl", "start", unit], { signal });
+  if (code === 0) return;
+  const { out } = await runProgram(["journalctl", "--unit", unit, "--lines=30", "--output=cat"], { signal });
+  const why = out.split("\n").findLast((line) => line.startsWith("cfs: ")) ?? err.trim().split("\n")[0];
+  throw new CfsError("IO", `${unit} did not start: ${why}`, {
+    details: { next: `see: journalctl -u ${shellWord(unit)}; then repeat this command` },
+  });
+}
