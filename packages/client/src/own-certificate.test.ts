@@ -33,7 +33,15 @@ test.each([
           certificateRequest,
           validity,
         );
-        return { ...known, certificate, addresses: [], gossipKey: new Uint8Array(0), spareGossipKey: new Uint8Array(0), authorityKey: "" };
+        return {
+          ...known,
+          certificate,
+          addresses: [],
+          gossipKey: new Uint8Array(0),
+          spareGossipKey: new Uint8Array(0),
+          authorityKey: "",
+          authoritySecrets: [],
+        };
       },
     },
   );
