@@ -6,6 +6,7 @@ import type { Release } from "./tools.ts";
 function roff(text: string): string {
   return text
     .replaceAll("\\", "\\e")
+    .replaceAll("…", "...")
     .replaceAll("-", "\\-")
     .replaceAll("'", "\\(aq")
     .replaceAll(/[^\n -~]/gu, (letter) => `\\[u${(letter.codePointAt(0) ?? 0).toString(16).toUpperCase().padStart(4, "0")}]`)

@@ -1,11 +1,12 @@
 /** The packages, as their users install them. Needs root, FUSE, micromamba and Debian's mirror. */
 import { copyFileSync, existsSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { machine, tmpdir } from "node:os";
-import { join } from "node:path";
+import { join, relative } from "node:path";
 import { ownVersion } from "@cfs/core";
 import { S3Server } from "@cfs/object-store/testing";
 import { freePort, programArguments, run, scriptArguments } from "@cfs/testkit";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { newSite, whyNoMachines } from "../install/machines.ts";
 import { patiently, Site } from "../nfs/site.ts";
 import { isLong, whySkipped } from "../settings.ts";
 
@@ -30,6 +31,11 @@ function fileOf(suffix: string, folder = out): string {
   return join(folder, readdirSync(folder).find((name) => name.endsWith(suffix)) ?? suffix);
 }
 
+function copyDebs(folder: string): void {
+  copyFileSync(fileOf(".deb"), join(folder, "old.deb"));
+  copyFileSync(fileOf(".deb", join(out, "next")), join(folder, "new.deb"));
+}
+
 async function minimalDebian(): Promise<string> {
   const kept = join(root, ".toolchain/debian-root");
   if (existsSync(kept)) return kept;
@@ -43,6 +49,7 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
   beforeAll(async () => {
     out = mkdtempSync(join(tmpdir(), "cfs-packages-"));
     await build("--out", out);
+    await build("deb", "--version", "99.0.0", "--out", "next");
     await must("tar", "-xf", `${archive}.tar.gz`);
     cfs = join(out, archive, "bin/cfs");
   }, timeout);
@@ -57,12 +64,32 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
   });
 
   test("the Debian package serves, mounts, survives an upgrade, and leaves the data", async () => {
-    const [debian] = await Promise.all([minimalDebian(), build("deb", "--version", "99.0.0", "--out", "next")]);
-    await must("cp", "-a", debian, "debian");
-    copyFileSync(fileOf(".deb"), join(out, "debian/tmp/old.deb"));
-    copyFileSync(fileOf(".deb", join(out, "next")), join(out, "debian/tmp/new.deb"));
+    await must("cp", "-a", await minimalDebian(), "debian");
+    copyDebs(join(out, "debian/tmp"));
     copyFileSync(join(import.meta.dirname, "debian.sh"), join(out, "debian/tmp/debian.sh"));
     expect(await must("bash", join(import.meta.dirname, "in-root.sh"), "debian", "/tmp/debian.sh")).toMatch(/^uid=\d+\(cfs\)/m);
+  });
+
+  test.skipIf(whyNoMachines() !== null)("under systemd an upgrade restarts nothing, and a removal stops the units", async () => {
+    // The machine sees the checkout, but has a /tmp of its own.
+    const debs = mkdtempSync(join(root, ".toolchain/debs-"));
+    onTestFinished(() => rmSync(debs, { recursive: true }));
+    copyDebs(debs);
+    const host = await (await newSite())("n1", ["/srv/cfs/d1"]);
+    const install = (name: string): Promise<string> => host.must(`dpkg --no-triggers -i /opt/cfs/${relative(root, debs)}/${name}`);
+    const units = "cfs-server cfs-mount@mnt-cfs";
+    const processes = (): Promise<string> => host.must(`systemctl show --value -p InvocationID -p SubState ${units}`);
+    await host.must("rm /usr/local/bin/cfs");
+    await install("old.deb");
+    await host.must("cfs setup init --shards 2 --data /srv/cfs/d1 && cfs setup mount /mnt/cfs");
+    const before = await processes();
+    expect(before.match(/running/g)).toHaveLength(2);
+    await install("new.deb");
+    expect(await processes()).toBe(before);
+    await host.must("echo kept >/mnt/cfs/file && dpkg --no-triggers --purge cfs");
+    expect(await processes()).not.toContain("running");
+    await install("new.deb");
+    expect(await host.must(`systemctl start ${units} && cat /mnt/cfs/file`)).toBe("kept\n");
   });
 
   test("lintian finds no error, and no fault in a manual page", async () => {
