@@ -15,7 +15,7 @@ const realPorts = new Set(["packages/core/src/system.ts"]);
  * drivers call them.
  */
 const waitingScans = new Set(
-  ["state/kv-scan.ts", "state/state-scans.ts", "names/all-dirents.ts", "names/name-search.ts"].map(
+  ["state/kv-scan.ts", "state/state-scans.ts", "names/all-dirents.ts", "names/name-search.ts", "snapshots/snapshot-scans.ts"].map(
     (name) => `packages/namespace/src/${name}`,
   ),
 );

@@ -45,6 +45,10 @@ import { otherServers } from "./shards/other-servers.ts";
 import type { Replicas } from "./shards/replicas.ts";
 import { clientsOf } from "./shards/shards.ts";
 import type { Shards } from "./shards/shards.ts";
+import { HeldSpace } from "./snapshots/held-space.ts";
+import { Snapshots } from "./snapshots/snapshots.ts";
+import { VersionSweeper } from "./snapshots/version-sweeper.ts";
+import { Views } from "./snapshots/views.ts";
 import { SessionSpace } from "./tier-hooks.ts";
 import type { TierHooks } from "./tier-hooks.ts";
 import { addEngineWorkers } from "./workers/engine-workers.ts";
@@ -137,6 +141,10 @@ export class Engine {
   readonly sharing: Sharing;
   readonly inspection: Inspection;
   readonly paths: PathSearch;
+  readonly views: Views;
+  readonly snapshots: Snapshots;
+  readonly versionSweeper: VersionSweeper;
+  readonly heldSpace: HeldSpace;
   readonly allShards: AllShards;
   readonly overview: Overview;
   readonly workers: Workers;
@@ -208,6 +216,10 @@ export class Engine {
     this.healer = new Healer({ shards, store, unnamed, repairer: this.repairer, startRepairs, compactor: this.compactor, clock, logger });
     this.inspection = new Inspection(shards);
     this.paths = new PathSearch(shards);
+    const views = (this.views = new Views(shards));
+    this.snapshots = new Snapshots({ shards, views, inspection: this.inspection, sessions: () => this.sessions, clock });
+    this.versionSweeper = new VersionSweeper(shards);
+    this.heldSpace = new HeldSpace({ shards, views, snapshots: this.snapshots, clock });
     this.allShards = new AllShards(this);
     this.overview = new Overview({ engine: this, reserved, clock, logger });
     this.sessions = this.#openSessions(sessionKeepMs);
@@ -245,7 +257,7 @@ export class Engine {
       sharing,
       planner: new ReadPlanner({ shards, store, ...directReads }),
       reader: new PatientReader({
-        reader: { read: (ino, offsetBytes, lengthBytes) => (this.tier ?? this.reads).read(ino, offsetBytes, lengthBytes) },
+        reader: { read: (ino, offsetBytes, lengthBytes, cut) => (this.tier ?? this.reads).read(ino, offsetBytes, lengthBytes, cut) },
         isNodeAway: () => others.isAnyAway,
         // This command changes nothing.
         writeLog: async (ino) => shards.ofInode(ino).run({ type: "refuse", errno: errnoByCode.IO }),
@@ -265,6 +277,7 @@ export class Engine {
       },
       endSession: (clientId) => this.reclaimer.endSession(clientId),
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
+      findSnapshots: (directory) => this.snapshots.showing(directory),
       sessionKeepMs,
       onConflict: this.#parts.onConflict,
     });

@@ -106,6 +106,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     await Promise.all(vfs.openForWriting.map((ino) => session.invalidate({ kind: "pages", ino, offsetBytes: 0, lengthBytes: 0 })));
   };
   remote.onLeaving = writeBack;
+  remote.onFlush = writeBack;
   return {
     ended,
     writeBack,

@@ -25,6 +25,7 @@ import { intendTruncate } from "./operations/truncate.ts";
 import { writeSegment } from "./operations/write-segment.ts";
 import { write } from "./operations/write.ts";
 import { setXattr } from "./operations/xattr.ts";
+import { changeSnapshots } from "./snapshots/change-snapshots.ts";
 import type { ApplyContext, Outcome, State } from "./state/state.ts";
 import { changeTier } from "./tier/change-tier.ts";
 import { decide, finish, forget, prepare } from "./transaction/apply-transaction.ts";
@@ -91,6 +92,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return changeTrust(state, command);
     case "changeTier":
       return changeTier(state, command);
+    case "changeSnapshots":
+      return changeSnapshots(state, command);
     case "format":
       return format(state, command);
     case "mend":

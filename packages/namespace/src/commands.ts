@@ -8,6 +8,7 @@
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Mend } from "./operations/mend.ts";
+import type { ChangeSnapshots } from "./snapshots/snapshot-records.ts";
 import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord, Suspension } from "./state/records.ts";
 import type { ChangeTier } from "./tier/change-tier.ts";
 import type { Crossing, TransactionId } from "./transaction/transactions.ts";
@@ -151,6 +152,11 @@ export interface Allocate extends Change {
  */
 export interface CopyRange extends Change {
   readonly type: "copyRange";
+  /**
+   * The source is read at this kept cut. A mount does not have that inode, so the range must lie
+   * inside it, and have at most `cloneBytesMax`.
+   */
+  readonly cut?: number;
   readonly source: InodeNumber;
   readonly sourceOffsetBytes: number;
   readonly target: InodeNumber;
@@ -361,6 +367,7 @@ export type Command =
   | SetDrive
   | SetNode
   | ChangeTier
+  | ChangeSnapshots
   | RaiseRules
   | ChangeTrust
   | Format

@@ -12,10 +12,12 @@ import { checkState } from "./check/check.ts";
 import type { Command, NewSegment, Swap, Write } from "./commands.ts";
 import { shiftSource } from "./content/extents.ts";
 import { fitsInline, needsSpill } from "./operations/write.ts";
+import { seekAt } from "./snapshots/snapshot-scans.ts";
 import { locate, seek, seekData, seekHole } from "./state/queries.ts";
 import { entriesPerRun, regionBytes } from "./state/records.ts";
 import type { ChunkShape, ExtentSource, Inode } from "./state/records.ts";
 import { listZombies } from "./state/state-scans.ts";
+import { KeptCuts } from "./testing/kept-cuts.ts";
 import { ModelFile, reservedSymbol, Shelf } from "./testing/model-content.ts";
 import type { Symbols } from "./testing/model-content.ts";
 import { runs } from "./testing/runs.ts";
@@ -49,11 +51,13 @@ class Game {
   readonly files = new Map<InodeNumber, ModelFile>();
   readonly shelf = new Shelf();
   readonly pending: { readonly segment: NewSegment; readonly swaps: readonly Swap[] }[] = [];
+  readonly cuts: KeptCuts<Map<InodeNumber, ModelFile>>;
   #records = 0;
   #segments = 0;
 
   constructor(isTiny: boolean) {
     this.world = new World(isTiny ? tinyCaches : {});
+    this.cuts = new KeptCuts(this.world);
     for (let count = 0; count < 3; count++) this.#create();
   }
 
@@ -313,7 +317,51 @@ class Game {
     expect(this.world.run({ type: "dropSegment", segment: id })).toBe(isDead ? 0 : 16);
   }
 
+  async snapshot(what: number, a: number, b: number, c: number): Promise<void> {
+    if (what < 3) this.cuts.keep(new Map([...this.files].map(([ino, file]) => [ino, file.clone()])));
+    else if (what === 3) this.cuts.drop(a);
+    else if (what === 4) await this.cuts.sweep(a % 2 === 0);
+    if (what < 5 || this.cuts.seen.size === 0) return;
+    const [cut, files] = pick([...this.cuts.seen], a);
+    const [source, from] = pick([...files], b);
+    const [target, to, inode] = this.#file(c);
+    const sourceOffsetBytes = pick(anchors, c >>> 4);
+    const lengthBytes = Math.min(300, from.sizeBytes - sourceOffsetBytes);
+    if (lengthBytes <= 0 || inode.inlineBytes > 0 || this.world.server.at(cut).inode(source)?.inlineBytes !== 0) return;
+    const range = { sourceOffsetBytes, targetOffsetBytes: sourceOffsetBytes + (b % 2) * 7, lengthBytes };
+    this.world.must({ type: "copyRange", cut, source, target, ...range, caller: root, time: this.world.time() });
+    to.copyFrom(from, sourceOffsetBytes, range.targetOffsetBytes, lengthBytes);
+  }
+
+  async compareViews(): Promise<void> {
+    const { server } = this.world;
+    const soughtFrom = async (cut: number, ino: InodeNumber, offset: number): Promise<number | null> => {
+      const found = await seekAt(server, cut, ino, offset, seekData);
+      return typeof found === "object" && found !== null ? soughtFrom(cut, ino, found.goesOnAt) : found;
+    };
+    for (const [cut, files] of this.cuts.seen) {
+      for (const [ino, file] of files) {
+        const inode = server.at(cut).inodeWithInline(ino) ?? expect.unreachable();
+        const found = new ModelFile();
+        found.sizeBytes = inode.sizeBytes;
+        found.write(
+          0,
+          [...(inode.inline ?? [])].map((byte) => `v${byte}`),
+        );
+        for (
+          let at = inode.hasExtents ? await soughtFrom(cut, ino, 0) : null;
+          at !== null;
+          at = await soughtFrom(cut, ino, at + regionBytes)
+        )
+          for (const { source, ...piece } of locate(server.at(cut), inode, at, regionBytes))
+            if (source.kind !== "hole") found.write(piece.offsetBytes, this.shelf.symbols(source, piece.lengthBytes));
+        expect([found.sizeBytes, found.visible()], `inode ${ino} at cut ${cut}`).toEqual([file.sizeBytes, file.visible()]);
+      }
+    }
+  }
+
   async play([what, a, b, c, d, e]: Draw): Promise<void> {
+    if (e % 5 === 0) await this.snapshot(d % 8, a, b, c);
     switch (what % 16) {
       case 0:
       case 1:
@@ -414,8 +462,11 @@ describe("content and naive bytes", () => {
             if (count % 25 === 0) await game.world.check();
           }
           game.compare();
+          await game.compareViews();
           await game.world.check();
           expect(await checkState([game.world.kv], { inodesPerPass: 2, chunksPerPass: 3 }), "small passes").toEqual([]);
+          expect(await game.cuts.dropAll()).toEqual([]);
+          await game.world.check();
         }),
         { numRuns: runs(40) },
       );

@@ -47,7 +47,7 @@ export {
 export { isOwnInode, shardCountMax, shardOf, shardOfNewDirectory, shardOfSegment } from "./names/placement.ts";
 export type { Placement } from "./names/placement.ts";
 export { locate, promisedBytes, seek, seekData, seekHole } from "./state/queries.ts";
-export type { Piece } from "./state/queries.ts";
+export type { Piece, Sought } from "./state/queries.ts";
 export { mendItemsMax, nameOfLost } from "./operations/mend.ts";
 export type { Mend, MendItem } from "./operations/mend.ts";
 export {
@@ -109,3 +109,14 @@ export { lostFoundMode, lostFoundNames, lostFoundOwner } from "./operations/lost
 export { renameExchange } from "./operations/rename.ts";
 export { segmentVersion as segmentFormat } from "./format/content-format.ts";
 export { tieredVersion as tieredSegmentFormat } from "./format/content-format.ts";
+export { rulesWithSnapshots } from "./rules-version.ts";
+export { ownerOfKey, parseDirentKey, parseVersionKey } from "./format/keys.ts";
+export { cloneBytesMax } from "./operations/copy-range.ts";
+export { isVersionNeeded } from "./snapshots/change-snapshots.ts";
+export { allExtents, extentsNotIn, regionOf } from "./snapshots/region-versions.ts";
+export { decodeVersion, readCut } from "./snapshots/snapshot-format.ts";
+export { changeItemsMax, live, snapshotsMax } from "./snapshots/snapshot-records.ts";
+export type { Cuts, Schedule, Snapshot, SnapshotChange, Version, VersionId } from "./snapshots/snapshot-records.ts";
+export { listDirectoryAt, listSchedules, listSnapshots, listVersionedKeys, listVersions, seekAt } from "./snapshots/snapshot-scans.ts";
+export type { DirectoryPage } from "./snapshots/snapshot-scans.ts";
+export type { ReadableState } from "./snapshots/view.ts";

@@ -9,7 +9,7 @@
 import { CfsError } from "@cfs/core";
 
 /** This release knows all rules from version 1 up to this one. */
-export const rulesVersionMax: number = 5;
+export const rulesVersionMax: number = 6;
 /** The first version with the S3 tier. */
 export const rulesWithTier: number = 2;
 /** The first version in which a transaction may have several commands. */
@@ -18,6 +18,9 @@ export const rulesWithSeries: number = 3;
 export const rulesWithBitmaps: number = 4;
 /** The first version in which the session of a silent mount is suspended, and does not end. */
 export const rulesWithSuspension: number = 5;
+
+/** The first version with snapshots, and with the homes of inodes. */
+export const rulesWithSnapshots: number = 6;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

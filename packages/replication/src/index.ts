@@ -43,3 +43,4 @@ export type { LogPosition } from "raft-ts";
 export type { GroupLogOptions } from "./group-log/group-log-options.ts";
 export { FileGroupLog } from "./group-log/group-log.ts";
 export { configurationFormatVersion, messageFormatVersion } from "raft-ts";
+export { ProposalBarrier } from "./proposal-barrier.ts";

@@ -13,6 +13,7 @@ import { encodeEntry } from "./entry-format.ts";
 import type { GroupId } from "./group-log.ts";
 import type { MultiRaft } from "./multi-raft.ts";
 import type { NamespaceMachine } from "./namespace-machine.ts";
+import type { ProposalBarrier } from "./proposal-barrier.ts";
 import type { ProposalWindow } from "./proposal-window.ts";
 
 export interface Proposal {
@@ -37,6 +38,8 @@ export interface ShardParts {
   readonly clock: Clock;
   /** Shared by the shards of a node. */
   readonly window: ProposalWindow;
+  /** Shared too. */
+  readonly barrier?: ProposalBarrier;
   /**
    * The shard takes no proposal when this is over, even if the node leads again. Another leader may
    * have freed the fragments that a late proposal names.
@@ -130,7 +133,13 @@ export class Shard {
   /**
    * AGAIN when it was not taken, TIMED_OUT when leadership was lost and it may still take effect.
    */
-  async propose(proposal: Proposal): Promise<Committed> {
+  propose(proposal: Proposal): Promise<Committed> {
+    const { barrier } = this.#parts;
+    return barrier?.isHolding === true ? barrier.behind(() => this.proposeAhead(proposal)) : this.proposeAhead(proposal);
+  }
+
+  /** As `propose`, but it passes the barrier. Only for the entry of a cut. */
+  async proposeAhead(proposal: Proposal): Promise<Committed> {
     this.mustLead();
     if (this.#isClosed) throw new CfsError("IO", "the server is closing");
     this.#pending++;

@@ -10,7 +10,7 @@
  */
 import { assert, CfsError, silentLogger, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
-import { decodeCommand, encodeCommand, homeShardOf, listOrphans, locate } from "@cfs/namespace";
+import { decodeCommand, encodeCommand, homeShardOf, listOrphans, live, locate } from "@cfs/namespace";
 import type { ClientCommand, Command, KvState, Outcome, Placement } from "@cfs/namespace";
 import { RequestHandler, Sharing, UnlinkedFiles } from "@cfs/session/server";
 import type { FileRange, FileReader, ShardLog, ShardLogs, Space } from "@cfs/session/server";
@@ -213,12 +213,13 @@ export class MemoryServer {
     };
   }
 
-  #read(ino: InodeNumber, offsetBytes: number, wantedBytes: number): FileRange {
-    const inode = this.stateOf(ino).inode(ino);
+  #read(ino: InodeNumber, offsetBytes: number, wantedBytes: number, cut: number = live): FileRange {
+    const view = this.stateOf(ino).at(cut);
+    const inode = view.inode(ino);
     if (inode === null) throw new CfsError("STALE_HANDLE", `inode ${ino} is gone`);
     const lengthBytes = Math.max(0, Math.min(wantedBytes, inode.sizeBytes - offsetBytes));
     const parts: Uint8Array[] = [];
-    for (const piece of locate(this.stateOf(ino), inode, offsetBytes, lengthBytes)) {
+    for (const piece of locate(view, inode, offsetBytes, lengthBytes)) {
       if (piece.source.kind !== "log") {
         parts.push(new Uint8Array(piece.lengthBytes));
         continue;

@@ -130,7 +130,7 @@ export class TierNode {
   #attach(): void {
     const { engine } = this.tier;
     engine.tier = {
-      read: (ino, offsetBytes, lengthBytes) => this.cold.read(ino, offsetBytes, lengthBytes),
+      read: (ino, offsetBytes, lengthBytes, cut) => this.cold.read(ino, offsetBytes, lengthBytes, cut),
       needs: (segment) => this.#shipper.needs(segment),
       creditBytes: () => this.#admission.creditBytes(),
       windowBytes: () => this.#admission.windowBytes(),
@@ -157,7 +157,7 @@ export class TierNode {
       tierSync,
       tierFigures: (news) => this.#figures(news),
       tierMark: () => this.#mark,
-      tierHold: (isHeld) => (isHeld ? this.#admission.hold() : this.#admission.release()),
+      tierHold: (isHeld) => (isHeld ? this.tier.engine.shards.barrier.hold() : this.tier.engine.shards.barrier.open()),
       tierCut: async () => ({ ...this.#mark, changeCount: await this.#shipper.cut() }),
       tierShip: () => {
         const withSegments = tier.settings.options.mode === "cache" || this.#admission.isWritingThrough || this.#isUrgent;
@@ -253,7 +253,7 @@ export class TierNode {
     this.tier.engine.tier = null;
     this.tier.bucket.close();
     this.#stack.dispose();
-    this.#admission.release();
+    this.tier.engine.shards.barrier.open();
     await Promise.all([this.#shipper.close(), this.cold.close(), ...this.#rounds.map((rounds) => rounds.close())]);
   }
 }

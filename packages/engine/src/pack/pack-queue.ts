@@ -8,7 +8,7 @@
  */
 import { Fifo } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { locate, shardOf } from "@cfs/namespace";
+import { allExtents, locate, shardOf } from "@cfs/namespace";
 import type { ClientCommand, Piece } from "@cfs/namespace";
 import type { Shards } from "../shards/shards.ts";
 
@@ -19,6 +19,9 @@ export interface PackItem {
   /** The log entry that has the bytes beside it. */
   readonly entryIndex: number;
 }
+
+/** The most that one call of copy_file_range(2) copies. */
+const copyBytesMax: number = 2 ** 32;
 
 export class PackQueue {
   readonly #shardCount: number;
@@ -66,6 +69,12 @@ export class PackQueue {
       const { state } = shards.ofInode(command.target);
       const inode = state.inode(command.target);
       if (inode !== null) this.addPlaced(command.target, locate(state, inode, command.targetOffsetBytes, command.lengthBytes));
+      // A later command of the same batch may have left the copy to a snapshot.
+      if (state.versions.newest > 0 && inode?.ctimeNsec !== command.time.nsec)
+        this.addPlaced(
+          command.target,
+          allExtents(state, command.target, command.targetOffsetBytes, Math.min(command.lengthBytes, copyBytesMax), "log"),
+        );
     }
   }
 

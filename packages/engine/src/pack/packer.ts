@@ -11,7 +11,7 @@
  */
 import { allEnded, CfsError, pause } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { listLogRuns, listRegions, locate, regionBytes } from "@cfs/namespace";
+import { allExtents, listLogRuns, listRegions, regionBytes } from "@cfs/namespace";
 import type { ExtentSource, KvState, ListedRegion, Swap } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { ByteBudget } from "@cfs/storage";
@@ -105,7 +105,7 @@ export class Packer {
 
   async #requeueOf(state: KvState): Promise<void> {
     if ((await listLogRuns(state, -1, 10_000)).every(({ liveExtents }) => liveExtents === 0)) return;
-    let after: Pick<ListedRegion, "ino" | "index"> | null = null;
+    let after: ListedRegion | null = null;
     for (let isEnd = false; !isEnd && !this.#isClosed;) {
       const page: readonly ListedRegion[] = await listRegions(state, after, 1_000);
       for (const { ino, index, region } of page) {
@@ -280,18 +280,19 @@ async function gather(shard: Shard, items: readonly PackItem[]): Promise<Gathere
   return { sources, unreadable };
 }
 
+/** A snapshot may have parts that the file has lost. What both have is packed once. */
 function currentParts(state: KvState, item: PackItem): LivePart[] {
-  const inode = state.inode(item.ino);
-  if (!inode || inode.inlineBytes > 0) return [];
   const found: LivePart[] = [];
-  let offsetBytes = item.offsetBytes;
-  const length = Math.min(item.lengthBytes, inode.sizeBytes - item.offsetBytes);
-  if (length <= 0) return [];
-  for (const { lengthBytes, source } of locate(state.content, inode, item.offsetBytes, length)) {
-    if (source.kind === "log" && source.entryIndex === item.entryIndex) {
-      found.push({ offsetBytes, lengthBytes, from: source });
-    }
-    offsetBytes += lengthBytes;
+  const extents = allExtents(state, item.ino, item.offsetBytes, item.lengthBytes, "log").sort((a, b) => a.offsetBytes - b.offsetBytes);
+  // A copy within the file can put other bytes of the payload at the same place.
+  const ends = new Map<number, number>();
+  for (const { offsetBytes, lengthBytes, source } of extents) {
+    if (source.kind !== "log" || source.entryIndex !== item.entryIndex) continue;
+    const shiftBytes = offsetBytes - source.payloadOffsetBytes;
+    const [begin, end] = [Math.max(offsetBytes, ends.get(shiftBytes) ?? 0), offsetBytes + lengthBytes];
+    if (begin >= end) continue;
+    ends.set(shiftBytes, end);
+    found.push({ offsetBytes: begin, lengthBytes: end - begin, from: { ...source, payloadOffsetBytes: begin - shiftBytes } });
   }
   return found;
 }

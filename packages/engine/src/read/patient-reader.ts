@@ -38,15 +38,15 @@ export class PatientReader implements FileReader {
     this.#parts = parts;
   }
 
-  read(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<FileRange> {
+  read(ino: InodeNumber, offsetBytes: number, lengthBytes: number, cut?: number): Promise<FileRange> {
     const { reader, isNodeAway, isClosed, clock } = this.#parts;
     const wasAway = isNodeAway();
-    return reader.read(ino, offsetBytes, lengthBytes).catch(async (reason: unknown) => {
+    return reader.read(ino, offsetBytes, lengthBytes, cut).catch(async (reason: unknown) => {
       const { code } = CfsError.from(reason);
       if (code === "STALE_HANDLE" || isClosed()) throw reason;
       if (!wasAway && !isNodeAway() && (await this.#isFinal(ino))) throw reason;
       await pause(clock, retryMs);
-      return this.read(ino, offsetBytes, lengthBytes);
+      return this.read(ino, offsetBytes, lengthBytes, cut);
     });
   }
 

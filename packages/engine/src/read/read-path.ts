@@ -7,7 +7,7 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { locate } from "@cfs/namespace";
+import { live, locate } from "@cfs/namespace";
 import type { ChunkRecord, ExtentSource, Piece, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { ByteBudget, cutViews } from "@cfs/storage";
@@ -69,9 +69,9 @@ export class ReadPath {
   }
 
   /** Bytes [offset, offset+length) of the file, cut at its size. */
-  async read(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<FileRange> {
+  async read(ino: InodeNumber, offsetBytes: number, lengthBytes: number, cut: number = live): Promise<FileRange> {
     for (let attempt = 1; ; attempt++) {
-      const pieces = this.#lookUp(ino, offsetBytes, lengthBytes);
+      const pieces = this.#lookUp(ino, offsetBytes, lengthBytes, cut);
       if (!Array.isArray(pieces)) return pieces;
       try {
         if (this.#isScattered(pieces)) return await this.#fetchScattered(pieces, ino);
@@ -95,14 +95,14 @@ export class ReadPath {
     return this.#fetch(this.#runs([{ offsetBytes: 0, lengthBytes, source }]), null);
   }
 
-  #lookUp(ino: InodeNumber, offsetBytes: number, lengthBytes: number): FileRange | Piece[] {
-    const { state } = this.#parts.shards.ofInode(ino);
+  #lookUp(ino: InodeNumber, offsetBytes: number, lengthBytes: number, cut: number): FileRange | Piece[] {
+    const state = this.#parts.shards.ofInode(ino).state.at(cut);
     const inode = state.inode(ino);
     if (!inode) throw new CfsError("STALE_HANDLE", `inode ${ino} no longer exists`);
     const length = Math.min(lengthBytes, inode.sizeBytes - offsetBytes);
     if (length <= 0) return { lengthBytes: 0, parts: [], release: nothing };
     if (inode.inlineBytes > 0) return inlineRange(state.inline(inode) as Uint8Array, offsetBytes, length);
-    return locate(state.content, inode, offsetBytes, length);
+    return locate(state, inode, offsetBytes, length);
   }
 
   #isScattered(pieces: readonly Piece[]): boolean {

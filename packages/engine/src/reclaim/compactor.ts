@@ -13,7 +13,7 @@
  */
 import { CfsError, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
-import { locate } from "@cfs/namespace";
+import { allExtents } from "@cfs/namespace";
 import type { ExtentSource, KvState, Segment } from "@cfs/namespace";
 import { decodeOrigin, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore, SegmentTable } from "@cfs/storage";
@@ -267,7 +267,7 @@ export class Compactor {
   }
 }
 
-/** Extents of a range of a file that point at one chunk. */
+/** Extents of a range of a file, and of its versions, that point at one chunk. */
 function referencesAt(
   state: KvState,
   ino: InodeNumber,
@@ -275,9 +275,7 @@ function referencesAt(
   lengthBytes: number,
   chunk: { readonly id: SegmentId; readonly chunkIndex: number },
 ): Reference[] {
-  const inode = state.inode(ino);
-  if (!inode?.hasExtents) return [];
-  return locate(state.content, inode, offsetBytes, lengthBytes).flatMap((piece): Reference[] => {
+  return allExtents(state, ino, offsetBytes, lengthBytes, "chunk").flatMap((piece): Reference[] => {
     const { source } = piece;
     if (!isChunk(source) || source.segment !== chunk.id || source.chunkIndex !== chunk.chunkIndex) return [];
     return [{ ino, offsetBytes: piece.offsetBytes, lengthBytes: piece.lengthBytes, source }];

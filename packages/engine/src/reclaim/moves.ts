@@ -71,7 +71,11 @@ function pieceEnd({ rawOffsetBytes, lengthBytes }: MovedPiece): number {
 
 /** What makes all references of the piece point at its copy; `extents` is what the copy became. */
 export function swapsOf(piece: MovedPiece, extents: readonly PieceExtent[]): Swap[] {
-  return piece.references.flatMap((reference) => swapsOfOne(piece, reference, extents));
+  // A swap holds in the file and in all its versions, so equal references need only one.
+  const keyOf = ({ ino, offsetBytes, lengthBytes, source }: Reference): string =>
+    `${ino} ${offsetBytes} ${lengthBytes} ${source.rawOffsetBytes}`;
+  const distinct = new Map(piece.references.map((reference) => [keyOf(reference), reference]));
+  return [...distinct.values()].flatMap((reference) => swapsOfOne(piece, reference, extents));
 }
 
 function swapsOfOne(piece: MovedPiece, reference: Reference, extents: readonly PieceExtent[]): Swap[] {

@@ -130,7 +130,7 @@ export class ReferenceWalk {
   async *#pages(states: Iterable<KvState>): AsyncGenerator<readonly ListedRegion[]> {
     const { clock } = this.#parts;
     for (const state of states) {
-      for (let after: Pick<ListedRegion, "ino" | "index"> | null = null; ;) {
+      for (let after: ListedRegion | null = null; ;) {
         const begunMs = clock.monotonicMs();
         const page: readonly ListedRegion[] = await listRegions(state, after, regionsPerPage);
         yield page;

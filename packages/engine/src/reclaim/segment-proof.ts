@@ -11,7 +11,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
-import { regionBytes } from "@cfs/namespace";
+import { allExtents } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import { decodeOrigin, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore, SegmentTable } from "@cfs/storage";
@@ -76,11 +76,7 @@ export class SegmentProof {
 function isAtOrigins(state: KvState, id: SegmentId, { pieces }: SegmentTable): boolean {
   return pieces.some(({ origin, rawBytes }) => {
     const { ino, offsetBytes } = decodeOrigin(origin);
-    const end = Math.ceil((offsetBytes + rawBytes) / regionBytes);
-    for (let index = Math.floor(offsetBytes / regionBytes); index < end; index++) {
-      const extents = state.content.region(ino as InodeNumber, index)?.extents ?? [];
-      if (extents.some(({ source }) => source.kind === "chunk" && source.segment === id)) return true;
-    }
-    return false;
+    const extents = allExtents(state, ino as InodeNumber, offsetBytes, rawBytes, "chunk");
+    return extents.some(({ source }) => source.kind === "chunk" && source.segment === id);
   });
 }

@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
-import { listRegions, locate } from "@cfs/namespace";
+import { allExtents, listRegions } from "@cfs/namespace";
 import type { KvState, ListedRegion, Segment } from "@cfs/namespace";
 import { decodeOrigin, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
@@ -48,14 +48,13 @@ async function inodesByTable({ shards, segments }: SegmentUsersParts, segment: S
   const found = new Set<InodeNumber>();
   for (const { origin, chunks } of table.pieces) {
     const { ino, offsetBytes } = decodeOrigin(origin);
-    const inode = state.inode(ino as InodeNumber);
-    if (!inode?.hasExtents || found.has(inode.ino)) continue;
+    if (found.has(ino as InodeNumber)) continue;
     const isThere = chunks.some(({ rawOffset, rawBytes }) =>
-      locate(state.content, inode, offsetBytes + rawOffset, rawBytes).some(
+      allExtents(state, ino as InodeNumber, offsetBytes + rawOffset, rawBytes, "chunk").some(
         ({ source }) => source.kind === "chunk" && source.segment === segment.id,
       ),
     );
-    if (isThere) found.add(inode.ino);
+    if (isThere) found.add(ino as InodeNumber);
   }
   return found;
 }
@@ -66,7 +65,7 @@ async function searchExtents(
   inodes: Map<SegmentId, Set<InodeNumber>>,
   team: Team,
 ): Promise<void> {
-  for (let after: Pick<ListedRegion, "ino" | "index"> | null = null; ;) {
+  for (let after: ListedRegion | null = null; ;) {
     team.mustLast();
     const page: readonly ListedRegion[] = await listRegions(state, after, 1_000);
     for (const { ino, region } of page) {

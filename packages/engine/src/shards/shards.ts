@@ -7,7 +7,7 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger, Random, SegmentId } from "@cfs/core";
-import { ProposalWindow, Shard, Transactions } from "@cfs/replication";
+import { ProposalBarrier, ProposalWindow, Shard, Transactions } from "@cfs/replication";
 import { decodeCommand, encodeCommand, listSegments, listSessions, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { Command, Fate, KvState, Missing, Outcome, RecordCopy, Segment, Superblock, TransactionId, Usage } from "@cfs/namespace";
 import type { ShardAccess } from "@cfs/replication";
@@ -44,6 +44,7 @@ export class Shards {
   readonly list: readonly Shard[];
   readonly team: Team;
   readonly gate: TransactionGate;
+  readonly barrier: ProposalBarrier = new ProposalBarrier();
   readonly #replicas: Replicas;
   /** By number; null for those of other nodes. */
   readonly #all: readonly ({ readonly shard: Shard; readonly transactions: Transactions } | null)[];
@@ -53,12 +54,15 @@ export class Shards {
   private constructor({ replicas, team, clock, random, logger }: ShardsParts, { isScattered = false }: ShardsOptions) {
     const access = (shard: number): ShardAccess => this.gate.through(this.access(shard));
     const window = new ProposalWindow();
+    const { barrier } = this;
+    const open = (): void => barrier.open();
+    team.over.then(open, open);
     this.team = team;
     this.#replicas = replicas;
     this.#isScattered = isScattered;
     this.#all = replicas.groups.map((id) => {
       if (team.ownerOf(id - 1) !== team.self) return null;
-      const shard = new Shard(id, { driver: replicas.driver, clock, window, leadership: team, machine: replicas.machine(id) });
+      const shard = new Shard(id, { driver: replicas.driver, clock, window, barrier, leadership: team, machine: replicas.machine(id) });
       return { shard, transactions: new Transactions({ shard, access, clock, random, logger }) };
     });
     this.list = this.#all.flatMap((own) => own?.shard ?? []);

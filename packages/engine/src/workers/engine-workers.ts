@@ -6,13 +6,28 @@ import type { Worker, WorkerPlan } from "./worker.ts";
 import type { Workers } from "./workers.ts";
 
 export type EngineWorkers = Readonly<
-  Record<"repairer" | "healer" | "sweeper" | "reclaimer" | "compactor" | "references" | "packer", Worker>
+  Record<"versions" | "trimmer" | "repairer" | "healer" | "sweeper" | "reclaimer" | "compactor" | "references" | "packer", Worker>
 >;
 
 /** Reads the parts of `engine` only later, because some of them are built with their worker. */
 export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorkers {
   const add = (name: string, plan: Omit<WorkerPlan, "name">): Worker => workers.add({ name, ...plan });
   return {
+    versions: add("versions", {
+      task: "frees what deleted snapshots have held",
+      intervalMs: 500,
+      step: async () => {
+        if (engine.shards.team.isCoordinator) await engine.snapshots.dropVoidCuts();
+        await engine.versionSweeper.round();
+      },
+      close: async () => engine.versionSweeper.close(),
+    }),
+    trimmer: add("trimmer", {
+      task: "counts what snapshots hold, and frees what lies outside them",
+      intervalMs: 2_000,
+      step: () => engine.heldSpace.passIfDue(),
+      close: () => engine.heldSpace.close(),
+    }),
     repairer: add("repairer", {
       task: "rebuilds and moves fragments",
       intervalMs: 10_000,

@@ -12,6 +12,7 @@ import type { Extent, LogRunUse, Region, RegionRuns } from "../state/records.ts"
 import { regionBytes, runOf } from "../state/records.ts";
 import { checkBitmaps, checkStrayBitmaps } from "./check-bitmaps.ts";
 import { inodeMend } from "./check-tree.ts";
+import { versionedRegionPages } from "./check-versions.ts";
 import type { CheckRun, ProblemMend } from "./check.ts";
 import { decodeOr, pagesOf } from "./stream.ts";
 
@@ -45,6 +46,10 @@ function addExtent(run: CheckRun, content: Content, index: number, extent: Exten
     return;
   }
   content.dataEnd = index * regionBytes + extent.offsetBytes + lengthBytes;
+  countInLog(run, extent, logRuns);
+}
+
+function countInLog(run: CheckRun, { lengthBytes, source }: Extent, logRuns: Map<number, LogRunUse>): void {
   if (source.kind !== "log") return;
   run.usage.journalLiveBytes += lengthBytes;
   const logRun = runOf(source.entryIndex);
@@ -201,6 +206,8 @@ async function checkZombies(run: CheckRun): Promise<void> {
 export async function checkContent(run: CheckRun): Promise<void> {
   const logRuns = new Map<number, LogRunUse>();
   await checkRegions(run, logRuns);
+  for await (const page of versionedRegionPages(run))
+    for (const extent of page.flatMap((entry) => decodeOr(run, entry, decodeRegion)?.extents ?? [])) countInLog(run, extent, logRuns);
   await checkRuns(run);
   await checkStrayBitmaps(run);
   await checkEmpty(run);

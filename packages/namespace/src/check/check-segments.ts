@@ -4,9 +4,11 @@ import { isCandidate, liveBytesOf } from "../content/accounting.ts";
 import { fragmentHeaderBytes } from "../content/segments.ts";
 import { decodeRegion, decodeSegment } from "../format/content-format.ts";
 import { candidateKey, parseNumberKey, parseRegionKey, segmentKey } from "../format/keys.ts";
+import type { KvEntry } from "../kv/ordered-kv.ts";
 import type { ChunkDelta } from "../operations/mend.ts";
 import { regionBytes } from "../state/records.ts";
 import type { Segment } from "../state/records.ts";
+import { versionedRegionPages } from "./check-versions.ts";
 import type { CheckRun, ProblemMend } from "./check.ts";
 import { decodeOr, pagesOf } from "./stream.ts";
 
@@ -34,8 +36,8 @@ function uncounted(segment: Segment): Counted {
   return { segment, refs: perChunk(), extentBytes: perChunk(), homeInos: perChunk(), homeBegins: perChunk(), shared: 0 };
 }
 
-async function countReferences(run: CheckRun, batch: Batch): Promise<void> {
-  for await (const page of pagesOf(run.kv, "E")) {
+async function countReferences(run: CheckRun, batch: Batch, pages: AsyncIterable<readonly KvEntry[]>): Promise<void> {
+  for await (const page of pages) {
     for (const entry of page) {
       const { ino, index } = parseRegionKey(entry.key);
       for (const { offsetBytes, source, lengthBytes } of decodeOr(run, entry, decodeRegion)?.extents ?? []) {
@@ -112,7 +114,8 @@ function compare(run: CheckRun, { segment, refs, extentBytes, shared }: Counted)
 }
 
 async function finishBatch(run: CheckRun, batch: Batch): Promise<void> {
-  await countReferences(run, batch);
+  await countReferences(run, batch, pagesOf(run.kv, "E"));
+  await countReferences(run, batch, versionedRegionPages(run));
   for (const counted of batch.segments.values()) compare(run, counted);
 }
 

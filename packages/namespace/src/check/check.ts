@@ -19,12 +19,13 @@ import { checkSegments } from "./check-segments.ts";
 import { checkSessions } from "./check-sessions.ts";
 import { checkTransactions } from "./check-transactions.ts";
 import { checkTree } from "./check-tree.ts";
+import { checkSnapshots, checkVersions } from "./check-versions.ts";
 import { decodeOr } from "./stream.ts";
 
 export interface Problem {
   /** Where it was found, and where `mends` belong. */
   readonly shard: number;
-  /** The kind of thing that is wrong: inode, directory, region, segment, logRun, orphan, zombie, session, usage, superblock, record. */
+  /** The kind of thing that is wrong: inode, directory, region, segment, logRun, orphan, zombie, session, usage, superblock, record, version, snapshot. */
   readonly what: string;
   /** Which one: a number as text, or empty. */
   readonly id: string;
@@ -118,6 +119,7 @@ export function checkedShard(kv: KvReader, shard: number, shardCount: number, li
       const run = { ...begun, missing: new Set(missing), report: reporter(findings, shard, limits) };
       await checkContent(run);
       await checkSegments(run);
+      await checkVersions(run);
       await checkSessions(run);
       checkTransactions(run);
       checkUsage(run);
@@ -154,6 +156,7 @@ export async function checkShards(shards: readonly CheckedShard[], limits: Check
   const missing = new Set<number>();
   const runs = shards.map((kv, shard) => ({ kv, shards, limits, missing, report: reporter(all, shard, limits) }));
   await checkLinks(runs, inodeCount);
+  await checkSnapshots(runs);
   for (const run of runs) {
     await checkRooted(run);
     add(await run.kv.checkRest([...missing]));

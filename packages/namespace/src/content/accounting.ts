@@ -62,6 +62,12 @@ export class Accounts {
     this.#count(source, lengthBytes, 1);
   }
 
+  /** A version gets the extent too. The file's allocation stays as it is. */
+  keep(source: ExtentSource, lengthBytes: number): void {
+    this.acquire(source, lengthBytes);
+    this.#allocatedBytes -= lengthBytes;
+  }
+
   /**
    * The extent of a file that points there gets a second one beside it, so the segment's table does
    * not tell all of them any more. A chunk that counts nothing although that extent is there counts

@@ -5,9 +5,10 @@
  * So a hole of any size costs nothing.
  */
 import type { InodeNumber } from "@cfs/core";
+import { saveRegion } from "../snapshots/region-versions.ts";
 import { regionBytes } from "../state/records.ts";
 import type { Extent, ExtentSource, Region } from "../state/records.ts";
-import type { ContentState } from "../state/state.ts";
+import type { ContentState, RegionReader } from "../state/state.ts";
 import type { Accounts } from "./accounting.ts";
 import { cutExtent, extentEnd, firstEndingAfter, reservedSource, shiftSource, spliceExtents } from "./extents.ts";
 
@@ -45,7 +46,7 @@ function spliceRegion(
 }
 
 /** Calls `each` with every region number that [begin, end) touches and the part inside it. */
-function eachRegion(begin: number, end: number, each: (index: number, from: number, to: number, fileOffset: number) => void): void {
+export function eachRegion(begin: number, end: number, each: (index: number, from: number, to: number, fileOffset: number) => void): void {
   for (let at = begin; at < end;) {
     const index = Math.floor(at / regionBytes);
     const base = index * regionBytes;
@@ -64,6 +65,19 @@ export function placeRange(
   end: number,
   source: ExtentSource,
 ): void {
+  if (content.versions.newest > 0) eachRegion(begin, end, (index) => saveRegion(content, accounts, ino, index));
+  moveRange(content, accounts, ino, begin, end, source);
+}
+
+/** As `placeRange`, where `source` has the same bytes: so no version is saved. */
+export function moveRange(
+  content: ContentState,
+  accounts: Accounts,
+  ino: InodeNumber,
+  begin: number,
+  end: number,
+  source: ExtentSource,
+): void {
   eachRegion(begin, end, (index, from, to, at) => spliceRegion(content, accounts, ino, index, from, to, shiftSource(source, at - begin)));
 }
 
@@ -74,6 +88,7 @@ export function punchRange(content: ContentState, accounts: Accounts, ino: Inode
   const search = { begin: Math.floor(begin / regionBytes), end: Math.ceil(end / regionBytes), countMax: Infinity, isBackward: true };
   for (const index of content.findRegions(ino, search)) {
     const base = index * regionBytes;
+    saveRegion(content, accounts, ino, index);
     spliceRegion(content, accounts, ino, index, Math.max(begin - base, 0), Math.min(end - base, regionBytes), null);
   }
 }
@@ -88,6 +103,7 @@ export function dropRegions(content: ContentState, accounts: Accounts, ino: Inod
   for (let count = 0; count < max; count++) {
     const [index] = lastRegions(content, ino, 1);
     if (index === undefined) return true;
+    saveRegion(content, accounts, ino, index);
     for (const extent of content.region(ino, index)?.extents ?? []) accounts.release(extent.source, extent.lengthBytes);
     content.setRegion(ino, index, null);
   }
@@ -112,7 +128,7 @@ export function reserveHoles(content: ContentState, accounts: Accounts, ino: Ino
 
 /** Every extent that overlaps [begin, end), cut to it, in file order, until `visit` returns false. */
 export function visitExtents(
-  content: ContentState,
+  content: RegionReader,
   ino: InodeNumber,
   begin: number,
   end: number,
@@ -141,7 +157,7 @@ export function visitExtents(
 }
 
 /** All of [begin, end) in order, without a gap; holes are pieces too. */
-export function piecesOf(content: ContentState, ino: InodeNumber, begin: number, end: number): Piece[] {
+export function piecesOf(content: RegionReader, ino: InodeNumber, begin: number, end: number): Piece[] {
   const pieces: Piece[] = [];
   let at = begin;
   visitExtents(content, ino, begin, end, (offsetBytes, { lengthBytes, source }) => {

@@ -8,12 +8,14 @@ import type { ErrorCode, InodeNumber } from "@cfs/core";
 import type { DropSegment, NewSegment, Publish, Relocate, Swap } from "../commands.ts";
 import { shardOfSegment } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
+import { extentsWithin, setRegionVersion, versionsOfRegion } from "../snapshots/region-versions.ts";
 import { lessen, sums } from "../state/counters.ts";
-import type { ExtentSource, FragmentPlace, Segment, Usage } from "../state/records.ts";
+import { regionBytes } from "../state/records.ts";
+import type { Extent, ExtentSource, FragmentPlace, Segment, Usage } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { Accounts, isCandidate, storedBytesOf } from "./accounting.ts";
-import { isSourceAt, shiftSource } from "./extents.ts";
-import { placeRange, visitExtents } from "./file-ranges.ts";
+import { extentEnd, isSourceAt, shiftSource, spliceExtents } from "./extents.ts";
+import { eachRegion, moveRange, visitExtents } from "./file-ranges.ts";
 
 /** What a fragment takes on its drive beside its payload. */
 export const fragmentHeaderBytes = 4096;
@@ -121,7 +123,22 @@ function applySwap(content: ContentState, accounts: Accounts, swap: Swap): void 
     if (isSourceAt(swap.from, offset - swap.offsetBytes, extent.source)) current.push({ begin: offset, end: offset + extent.lengthBytes });
     return true;
   });
-  for (const { begin, end } of current) placeRange(content, accounts, swap.ino, begin, end, shiftSource(swap.to, begin - swap.offsetBytes));
+  for (const { begin, end } of current) moveRange(content, accounts, swap.ino, begin, end, shiftSource(swap.to, begin - swap.offsetBytes));
+  if (!content.versions.isEmpty) swapInVersions(content, accounts, swap);
+}
+
+function swapInVersions(content: ContentState, accounts: Accounts, { ino, offsetBytes, lengthBytes, from, to }: Swap): void {
+  eachRegion(offsetBytes, offsetBytes + lengthBytes, (index, begin, end) => {
+    const deltaOf = (extent: Extent): number => index * regionBytes + extent.offsetBytes - offsetBytes;
+    for (const { region, ...id } of versionsOfRegion(content, ino, index, from.kind === "log" ? "log" : "chunk")) {
+      const current = extentsWithin(region, begin, end).filter((extent) => isSourceAt(from, deltaOf(extent), extent.source));
+      if (current.length === 0) continue;
+      const extents = [...region.extents];
+      for (const extent of current)
+        spliceExtents(extents, extent.offsetBytes, extentEnd(extent), shiftSource(to, deltaOf(extent)), accounts);
+      setRegionVersion(content.versions, id, { extents });
+    }
+  });
 }
 
 export function publish(state: State, command: Publish): Outcome {

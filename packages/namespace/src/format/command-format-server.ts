@@ -5,6 +5,7 @@
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import type { ClientCommand, Command, Format, NewSegment, Publish, Relocate, Swap, WriteSegment } from "../commands.ts";
+import { readChangeSnapshots, writeChangeSnapshots } from "../snapshots/snapshot-format.ts";
 import { readChangeTier, writeChangeTier } from "../tier/tier-format.ts";
 import {
   readCrossing,
@@ -58,6 +59,7 @@ const typeNumbers = {
   raiseRules: 61,
   changeTier: 62,
   setSuspension: 63,
+  changeSnapshots: 64,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
 const setDriveOfOneNode = 40;
@@ -189,6 +191,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeChangeTrust(writer, command);
     case "changeTier":
       return writeChangeTier(writer, command);
+    case "changeSnapshots":
+      return writeChangeSnapshots(writer, command);
     case "format":
       return writeFormat(writer, command);
     case "mend":
@@ -250,6 +254,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readChangeTrust(reader);
     case typeNumbers.changeTier:
       return readChangeTier(reader);
+    case typeNumbers.changeSnapshots:
+      return readChangeSnapshots(reader);
     case formatOfOneShard:
     case formatOfOneNode:
     case typeNumbers.format:

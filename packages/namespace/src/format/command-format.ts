@@ -10,6 +10,7 @@
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
 import type { Allocate, Command, CopyRange, Link, MakeNode, Rename, SetAttributes, SetXattr, Unlink } from "../commands.ts";
+import { readCut } from "../snapshots/snapshot-format.ts";
 import { inodeFlagsMax } from "../state/records.ts";
 import { readServerCommand, writeServerCommand } from "./command-format-server.ts";
 import { readChange, readFlags, readName, readOptionalMoment, readWrite, writeChange, writeMoment, writeWrite } from "./command-parts.ts";
@@ -29,6 +30,8 @@ const typeNumbers = {
   reap: 10,
   setFlags: 11,
 } as const;
+/** As `copyRange`, behind the number of a cut. */
+const copyRangeOfCut = 12;
 const firstServerType = 32;
 const actions = ["reserve", "punch", "zero"] as const;
 const shared = new ByteWriter(16_384);
@@ -208,7 +211,8 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
     case "allocate":
       return writeAllocate(writer.u8(typeNumbers.allocate), command);
     case "copyRange":
-      return writeCopyRange(writer.u8(typeNumbers.copyRange), command);
+      if (command.cut === undefined) return writeCopyRange(writer.u8(typeNumbers.copyRange), command);
+      return writeCopyRange(writer.u8(copyRangeOfCut).varint(command.cut), command);
     case "setFlags":
       writer.u8(typeNumbers.setFlags).varint(command.ino).u8(command.flags);
       return writeChange(writer, command);
@@ -242,6 +246,8 @@ export function readCommand(reader: ByteReader): Command {
       return readAllocate(reader);
     case typeNumbers.copyRange:
       return readCopyRange(reader);
+    case copyRangeOfCut:
+      return { cut: readCut(reader), ...readCopyRange(reader) };
     case typeNumbers.reap:
       return { type: "reap", ino: readInodeNumber(reader) };
     case typeNumbers.setFlags:

@@ -13,6 +13,9 @@
  *                                                          V|node|seq8    a line of a node's audit log
  *     L|index8             payload that a restore brought  Q, Qs          S3 tier: settings, stamps
  *     N|ino8|level1|n4     bitmap of regions, if M says so
+ *     H|cut4|key           old value of I, F, D, X or E   k              the cuts that are kept
+ *     Y|key                the cuts of its old values     s|name         snapshot
+ *                                                         r|ino8         schedule of snapshots
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
@@ -154,6 +157,39 @@ export function auditKey(node: string, seq: number): KvKey {
 
 export function payloadKey(entryIndex: number): KvKey {
   return `L${big8(entryIndex)}`;
+}
+
+export const cutsKey: KvKey = "k";
+export const cutMax = 0xffff_ffff;
+
+/** Whether snapshots save old values of this record. */
+export function isVersioned(key: KvKey): boolean {
+  return key.length >= 9 && "IFDXE".includes(key.charAt(0));
+}
+
+/** The inode that a record with versions belongs to; for an entry, its directory. */
+export function ownerOfKey(key: KvKey): InodeNumber {
+  return number8(key, 1) as InodeNumber;
+}
+
+export function versionKey(cut: number, key: KvKey): KvKey {
+  return `H${big4(cut)}${key}`;
+}
+
+export function parseVersionKey(key: KvKey): { cut: number; key: KvKey } {
+  return { cut: number4(key, 1), key: key.slice(5) };
+}
+
+export function marksKey(key: KvKey): KvKey {
+  return `Y${key}`;
+}
+
+export function snapshotKey(name: Name): KvKey {
+  return `s${name}`;
+}
+
+export function scheduleKey(root: InodeNumber): KvKey {
+  return `r${big8(root)}`;
 }
 
 export function sessionKey(clientId: ClientId): KvKey {

@@ -10,6 +10,7 @@
  *
  * flags: 1 the content is in extents; 2 the inline bytes are included (never in the store; on the wire when asked for); 4 and up: four
  * times the inode flags.
+ * The store adds | born v | home's directory v, or 0 | home's hash v | if the inode has either. Mounts never get them.
  * Dirent: | kind 1 | ino v |. Orphan: | owner's client id |. The kinds' numbers are positions in `fileKinds`.
  * Invariant: a decoder gives a record whose every field is in range, or throws CORRUPT.
  */
@@ -97,6 +98,12 @@ export function writeInode(writer: ByteWriter, inode: Inode, withInline: boolean
 /** For the store, which keeps inline data under a key of its own. */
 export function encodeInode(inode: Inode): Uint8Array {
   writeInode(shared, inode, false);
+  const { born = 0, home } = inode;
+  if (born > 0 || home !== undefined)
+    shared
+      .varint(born)
+      .varint(home?.parent ?? 0)
+      .varint(home?.hash ?? 0);
   return shared.take();
 }
 
@@ -172,6 +179,11 @@ export function readInode(reader: ByteReader): Inode {
 export function decodeInode(bytes: Uint8Array): Inode {
   const reader = new ByteReader(bytes, "an inode record");
   const inode = readInode(reader);
+  if (reader.remaining > 0) {
+    const [born, parent, hash] = [reader.varint(), reader.varint() as InodeNumber, reader.varint()];
+    if (born > 0) inode.born = born;
+    if (parent > 0) inode.home = { parent, hash };
+  }
   reader.end();
   return inode;
 }

@@ -7,6 +7,7 @@ import type { ErrorCode } from "@cfs/core";
 import { isAppendOnly, isImmutable, isSealed } from "../access/inode-flags.ts";
 import { isStickyRefusal, mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
 import type { Link, Unlink } from "../commands.ts";
+import { setHome } from "../names/homes.ts";
 import { nameError } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
@@ -39,6 +40,7 @@ export function link(state: State, command: Link): Outcome {
   touchDirectory(parent, command.time);
   if (inode.nlink === 0) state.setOrphan(inode.ino, null);
   state.changeInode(inode);
+  if (inode.home === undefined) setHome(state, inode, parent.ino, command.name);
   inode.nlink += 1;
   inode.ctimeSec = command.time.sec;
   inode.ctimeNsec = command.time.nsec;
@@ -70,6 +72,6 @@ export function unlink(state: State, command: Unlink, context: ApplyContext): Ou
   loseEntry(state.content, parent);
   if (victim.kind === "directory") loseSubdirectory(state.content, parent);
   touchDirectory(parent, command.time);
-  dropLink(state, victim, command.time, context);
+  dropLink(state, victim, command, context);
   return done;
 }

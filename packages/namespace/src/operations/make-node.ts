@@ -10,6 +10,7 @@ import { accessAclName, defaultAclName, inheritAcl } from "../access/acl.ts";
 import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
 import { groupExecute, isInGroupOrRoot, isPrivileged, mayAccess, mayExecute, mayWrite, setGid, sticky } from "../access/permission.ts";
 import type { Caller, MakeNode, Moment } from "../commands.ts";
+import { setHome } from "../names/homes.ts";
 import { nameError, targetBytesMax } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
 import type { FileKind, Inode } from "../state/records.ts";
@@ -161,7 +162,7 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
   const xattrNames: string[] = [];
   if (access !== null) xattrNames.push(accessAclName);
   if (defaultAcl !== null && kind === "directory") xattrNames.push(defaultAclName);
-  addInode(
+  const inode = addInode(
     state,
     {
       ino,
@@ -184,6 +185,7 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
     state.setOrphan(ino, context.clientId);
     return done;
   }
+  setHome(state, inode, parent.ino, name);
   state.setDirent(parent.ino, name, { ino, kind });
   state.changeInode(parent);
   parent.entryCount += 1;

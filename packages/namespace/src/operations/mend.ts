@@ -10,6 +10,7 @@ import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import { isCandidate, liveBytesOf, storedBytesOf } from "../content/accounting.ts";
 import { lastRegions } from "../content/file-ranges.ts";
+import { setHome } from "../names/homes.ts";
 import { isOwnInode } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode, Usage } from "../state/records.ts";
@@ -227,6 +228,7 @@ function reconnect(state: State, ino: InodeNumber): void {
   state.changeInode(inode);
   state.changeInode(top);
   state.setDirent(rootInode, name, { ino, kind: inode.kind });
+  setHome(state, inode, rootInode, name);
   top.entryCount += 1;
   if (inode.kind === "directory") {
     inode.parent = rootInode;

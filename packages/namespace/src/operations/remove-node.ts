@@ -4,9 +4,10 @@
  * Invariant: an inode with nlink 0 is on the orphan list of the session that took its last name, until that session reaps it.
  * Content of more than a few regions is not dropped in the same command: it becomes a zombie that dropContent empties step by step.
  */
-import type { HandOver, Moment, Reap } from "../commands.ts";
+import type { HandOver, Reap, Unlink } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { dropRegions, lastRegions } from "../content/file-ranges.ts";
+import { leaveHome, setHome } from "../names/homes.ts";
 import { done } from "../outcome.ts";
 import { lessen, sums } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
@@ -39,13 +40,21 @@ function destroyInode(state: State, inode: Inode): void {
 }
 
 /** One name less. A directory has only one, and with it go the links of "." and of its parent's count (the caller's work). */
-export function dropLink(state: State, inode: Inode, time: Moment, context: ApplyContext): void {
+export function dropLink(
+  state: State,
+  inode: Inode,
+  { parent, name, time }: Pick<Unlink, "parent" | "name" | "time">,
+  context: ApplyContext,
+): void {
+  // An inode of an earlier release may not be adopted yet, and its version should know its home.
+  if (inode.home === undefined && inode.nlink === 1) setHome(state, inode, parent, name);
   const nlink = inode.kind === "directory" ? 0 : lessen(state.content, inode.nlink, 1, "the number of links of inode", inode.ino);
   if (nlink === 0 && context.clientId === null) {
     destroyInode(state, inode);
     return;
   }
   state.changeInode(inode);
+  leaveHome(inode, parent, name);
   inode.nlink = nlink;
   inode.ctimeSec = time.sec;
   inode.ctimeNsec = time.nsec;

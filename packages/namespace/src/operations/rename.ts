@@ -8,6 +8,7 @@ import type { ErrorCode, InodeNumber } from "@cfs/core";
 import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
 import { mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
 import type { Moment, Rename } from "../commands.ts";
+import { setHome } from "../names/homes.ts";
 import { nameError } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
@@ -122,6 +123,8 @@ function exchange(state: State, { parent, newParent, moved, target }: Parties & 
   state.setDirent(newParent.ino, command.newName, { ino: moved.ino, kind: moved.kind });
   setChanged(state, moved, command.time);
   setChanged(state, target, command.time);
+  setHome(state, moved, newParent.ino, command.newName);
+  setHome(state, target, parent.ino, command.name);
   if (moved.kind === "directory") reparent(state, moved, parent, newParent);
   if (target.kind === "directory") reparent(state, target, newParent, parent);
 }
@@ -136,16 +139,18 @@ function reparent({ content }: State, directory: Inode, from: Inode, to: Inode):
 function makeWhiteout(state: State, parent: Inode, command: Rename, ino: InodeNumber): void {
   const { uid } = command.caller;
   const gid = groupOfNew(parent, command.caller);
-  addInode(
+  const whiteout = addInode(
     state,
     { ino, kind: "character", mode: 0, flags: parent.flags & inheritedFlags, uid, gid, nlink: 1, rdev: 0, parent: 0, target: null },
     command.time,
   );
+  setHome(state, whiteout, parent.ino, command.name);
   state.setDirent(parent.ino, command.name, { ino, kind: "character" });
 }
 
 function move(state: State, { parent, newParent, moved, target }: Parties, command: Rename, context: ApplyContext): void {
   setChanged(state, moved, command.time);
+  setHome(state, moved, newParent.ino, command.newName);
   if (moved.kind === "directory") reparent(state, moved, parent, newParent);
   if (command.whiteout !== 0 && (command.flags & renameWhiteout) !== 0) {
     makeWhiteout(state, parent, command, command.whiteout);
@@ -159,7 +164,7 @@ function move(state: State, { parent, newParent, moved, target }: Parties, comma
     return;
   }
   if (target.kind === "directory") loseSubdirectory(state.content, newParent);
-  dropLink(state, target, command.time, context);
+  dropLink(state, target, { parent: newParent.ino, name: command.newName, time: command.time }, context);
 }
 
 export function rename(state: State, command: Rename, context: ApplyContext): Outcome {

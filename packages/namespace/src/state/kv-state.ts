@@ -12,10 +12,15 @@
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import { RegionLists } from "../content/region-lists.ts";
-import { corrupt, decodeInode, decodeOrphan, encodeInode, encodeOrphan } from "../format/record-format.ts";
+import { corrupt, decodeInode, decodeOrphan, encodeDirent, encodeInode, encodeOrphan } from "../format/record-format.ts";
 import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
+import { nameHash } from "../names/cookie.ts";
 import { shardOf } from "../names/placement.ts";
 import { FreshInodes } from "../operations/fresh-inodes.ts";
+import { live } from "../snapshots/snapshot-records.ts";
+import { Versions } from "../snapshots/versions.ts";
+import { View } from "../snapshots/view.ts";
+import type { ReadableState } from "../snapshots/view.ts";
 import { decodeBook, encodeBook } from "../transaction/transaction-format.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
 import { decodeTrustBook, emptyTrustBook, encodeTrustBook } from "../trust/trust-format.ts";
@@ -83,6 +88,7 @@ export class KvState implements State, ContentState {
   onName: ((parent: InodeNumber, name: Name) => void) | null = null;
   /** Is called by each command that changes the usage, possibly before the change. */
   onUsage: (() => void) | null = null;
+  readonly versions: Versions;
   readonly #kv: OrderedKv;
   readonly #inodes: RecordCache<InodeNumber, Inode>;
   readonly #inlines: RecordCache<InodeNumber, Uint8Array>;
@@ -148,7 +154,9 @@ export class KvState implements State, ContentState {
     this.#trust = new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity);
     this.#audit = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs);
     this.#tier = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, 2 * loneCapacity);
+    this.versions = new Versions({ kv, liveInode: (ino) => this.#inodes.get(ino) }, max.xattrs);
     this.#caches = [
+      ...this.versions.caches,
       this.#tier,
       this.#inodes,
       this.#inlines,
@@ -215,6 +223,14 @@ export class KvState implements State, ContentState {
     return { kv: this.#kv, windows: this.windows, dirtyBetween: (begin, end) => this.#dirents.dirtyBetween(parent, begin, end) };
   }
 
+  versionScanParts(): ScanParts {
+    return { kv: this.#kv, windows: this.windows, dirtyBetween: (begin, end) => this.versions.dirtyBetween(begin, end) };
+  }
+
+  at(cut: number): ReadableState {
+    return cut === live ? this : new View(this, cut);
+  }
+
   /** The directories with entries that the store does not have yet. */
   changedDirectories(): InodeNumber[] {
     return this.#dirents.dirtyDirectories;
@@ -253,7 +269,12 @@ export class KvState implements State, ContentState {
     return bytes?.length === inode.inlineBytes ? bytes : corrupt(`the inline data of inode ${inode.ino} is missing; run: cfs fsck`);
   }
 
+  inlineRecord(ino: InodeNumber): Uint8Array | null {
+    return this.#inlines.get(ino);
+  }
+
   setInline(ino: InodeNumber, bytes: Uint8Array | null): void {
+    if (this.versions.mayShow(ino)) this.versions.save(keys.inlineKey(ino), this.#inlines.get(ino), bytesKind.encode);
     this.#inlines.set(ino, bytes);
   }
 
@@ -265,17 +286,28 @@ export class KvState implements State, ContentState {
 
   addInode(inode: Inode): void {
     this.#mustBeHere(inode.ino);
+    if (this.versions.newest > 0) inode.born = this.versions.newest;
     this.#inodes.set(inode.ino, inode);
     if (inode.kind === "directory") this.#dirents.made(inode.ino);
   }
 
   changeInode(inode: Inode): void {
+    this.#saveInode(inode);
+    this.#inodes.set(inode.ino, inode);
+  }
+
+  #saveInode(inode: Inode): void {
+    if ((inode.born ?? 0) < this.versions.newest) this.versions.save(keys.inodeKey(inode.ino), inode, encodeInode);
+  }
+
+  changeHint(inode: Inode): void {
     this.#inodes.set(inode.ino, inode);
   }
 
   removeInode(inode: Inode): void {
+    if (inode.inlineBytes > 0) this.setInline(inode.ino, null);
+    this.#saveInode(inode);
     this.#inodes.set(inode.ino, null);
-    if (inode.inlineBytes > 0) this.#inlines.set(inode.ino, null);
   }
 
   dirent(parent: InodeNumber, name: Name): Dirent | null {
@@ -285,6 +317,8 @@ export class KvState implements State, ContentState {
 
   setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
     this.#mustBeHere(parent);
+    if (this.versions.mayShow(parent))
+      this.versions.save(keys.direntKey(parent, nameHash(name), name), this.#dirents.get(parent, name), encodeDirent);
     this.#dirents.set(parent, name, dirent);
     if (dirent !== null) this.onName?.(parent, name);
   }
@@ -295,7 +329,9 @@ export class KvState implements State, ContentState {
   }
 
   setXattr(ino: InodeNumber, name: string, value: Uint8Array | null): void {
-    this.#xattrs.set(keys.xattrKey(ino, name), value);
+    const key = keys.xattrKey(ino, name);
+    if (this.versions.mayShow(ino)) this.versions.save(key, this.#xattrs.get(key), bytesKind.encode);
+    this.#xattrs.set(key, value);
   }
 
   orphan(ino: InodeNumber): ClientId | null {

@@ -7,7 +7,7 @@ import type { InodeNumber } from "@cfs/core";
 import { piecesOf, visitExtents } from "../content/file-ranges.ts";
 import type { Piece } from "../content/file-ranges.ts";
 import type { Inode } from "./records.ts";
-import type { ContentState } from "./state.ts";
+import type { ContentState, RegionReader } from "./state.ts";
 
 export type { Piece } from "../content/file-ranges.ts";
 
@@ -15,7 +15,7 @@ export const seekData = 3;
 export const seekHole = 4;
 
 /** The pieces of [offset, offset+length), in order and without a gap, up to the size of the file; empty past it. */
-export function locate(content: ContentState, inode: Inode, offsetBytes: number, lengthBytes: number): Piece[] {
+export function locate(content: RegionReader, inode: Inode, offsetBytes: number, lengthBytes: number): Piece[] {
   const end = Math.min(offsetBytes + lengthBytes, inode.sizeBytes);
   return offsetBytes >= end ? [] : piecesOf(content, inode.ino, offsetBytes, end);
 }

@@ -62,6 +62,10 @@ export interface Inode {
    * changed in place.
    */
   xattrNames: readonly string[];
+  /** Only on a server: the newest kept cut when the inode was made. Only later cuts show it. */
+  born?: number;
+  /** Only on a server (names/homes.ts). */
+  home?: { readonly parent: InodeNumber; readonly hash: number } | undefined;
 }
 
 export interface Dirent {

@@ -146,5 +146,5 @@ test("lists of records go on after the last one", async () => {
   state.setRegion(5 as InodeNumber, 0, { extents: [] });
   state.setRegion(5 as InodeNumber, 70_000, { extents: [] });
   expect((await listRegions(state, null, 1)).map((found) => found.index)).toEqual([0]);
-  expect((await listRegions(state, { ino: 5 as InodeNumber, index: 0 }, 5)).map((found) => found.index)).toEqual([70_000]);
+  expect((await listRegions(state, { ino: 5 as InodeNumber, index: 0, cut: 0 }, 5)).map((found) => found.index)).toEqual([70_000]);
 });

@@ -12,6 +12,8 @@ import { decodeSession } from "../format/system-format.ts";
 import type { KvEntry, KvKey } from "../kv/ordered-kv.ts";
 import { firstNameCookie, hashAfterCookie, nameHashMax } from "../names/cookie.ts";
 import * as keys from "../format/keys.ts";
+import { regionOf } from "../snapshots/region-versions.ts";
+import { live } from "../snapshots/snapshot-records.ts";
 import { scanMerged } from "./kv-scan.ts";
 import type { KvState } from "./kv-state.ts";
 import type { LogRunUse, NamedDirent, Region, Segment, Session } from "./records.ts";
@@ -106,15 +108,38 @@ export async function listSessions(state: KvState, after: ClientId | null, limit
 export interface ListedRegion {
   readonly ino: InodeNumber;
   readonly index: number;
+  /** Of its version; `live` for the region itself. */
+  readonly cut: number;
   readonly region: Region;
 }
 
-/** All regions of all files, for the compactor and the packer after a restart. */
-export async function listRegions(
-  state: KvState,
-  after: Pick<ListedRegion, "ino" | "index"> | null,
-  limit: number,
-): Promise<ListedRegion[]> {
+type RegionPlace = Omit<ListedRegion, "region">;
+
+/**
+ * All regions of all files, and then all their versions. Extents pass from regions to versions, so
+ * in this order a walk misses none that exists all the time.
+ */
+export async function listRegions(state: KvState, after: RegionPlace | null, limit: number): Promise<ListedRegion[]> {
+  if (after !== null && after.cut !== live) return listRegionVersions(state, after, limit);
   const entries = await scanKind(state, "regions", "E", after === null ? null : keys.regionKey(after.ino, after.index), limit);
-  return entries.map(({ key, value }) => ({ ...keys.parseRegionKey(key), region: decodeRegion(value) }));
+  const regions = entries.map(({ key, value }) => ({ ...keys.parseRegionKey(key), cut: live, region: decodeRegion(value) }));
+  return regions.length === limit ? regions : [...regions, ...(await listRegionVersions(state, null, limit - regions.length))];
+}
+
+async function listRegionVersions(state: KvState, after: RegionPlace | null, limit: number): Promise<ListedRegion[]> {
+  const { versions } = state;
+  const found: ListedRegion[] = [];
+  const first = after === null ? "E" : keys.regionKey(after.ino, after.index);
+  for (let begin = keys.marksKey(first); !versions.isEmpty;) {
+    const page = await scanMerged(state.versionScanParts(), begin, keys.marksKey("F"), limit);
+    for (const key of page.map((entry) => entry.key.slice(1))) {
+      for (const { cut } of versions.marksOf(key)) {
+        if (key === first && cut <= (after?.cut ?? live)) continue;
+        if (found.push({ ...keys.parseRegionKey(key), cut, region: regionOf(versions.get({ cut, key })) }) === limit) return found;
+      }
+    }
+    if (page.length < limit) break;
+    begin = keys.keyAfter((page.at(-1) as KvEntry).key);
+  }
+  return found;
 }

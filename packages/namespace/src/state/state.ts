@@ -7,6 +7,8 @@
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { KvKey } from "../kv/ordered-kv.ts";
+import type { Versions } from "../snapshots/versions.ts";
+import type { ReadableState } from "../snapshots/view.ts";
 import type { RecordCopy } from "../transaction/record-copy.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
 import type { TrustBook } from "../trust/trust-records.ts";
@@ -68,8 +70,16 @@ export interface RegionSearch {
   readonly isBackward: boolean;
 }
 
+/** The regions of the live state, or of a view. */
+export type RegionReader = Pick<ContentState, "region" | "findRegions">;
+
 /** What only the server has: where bytes are, who may write, and the sums. Every getter's record is changed only after its change call. */
 export interface ContentState {
+  readonly versions: Versions;
+  /** The state at a kept cut, or the live one. Throws STALE_HANDLE for any other number. */
+  at(cut: number): ReadableState;
+  /** As `State.changeInode`, for a field that no view shows. */
+  changeHint(inode: Inode): void;
   /** Sets or, with null, removes the inline data. It is a record of its own, so that attributes stay small. */
   setInline(ino: InodeNumber, bytes: Uint8Array | null): void;
   region(ino: InodeNumber, index: number): Region | null;

@@ -15,6 +15,13 @@ export class ModelFile {
   sizeBytes = 0;
   readonly bytes: Map<number, string> = new Map();
 
+  clone(): ModelFile {
+    const copy = new ModelFile();
+    copy.sizeBytes = this.sizeBytes;
+    for (const [offset, symbol] of this.bytes) copy.bytes.set(offset, symbol);
+    return copy;
+  }
+
   write(offset: number, symbols: Symbols): void {
     symbols.forEach((symbol, index) => this.bytes.set(offset + index, symbol));
     this.sizeBytes = Math.max(this.sizeBytes, offset + symbols.length);

@@ -12,7 +12,7 @@ import { mayActAs } from "@cfs/core";
 import type { ClientId, IdRange, InodeNumber, Name } from "@cfs/core";
 import { accessAclName, defaultAclName, parseAcl } from "../access/acl.ts";
 import { mayExecute, mayRead, mayWrite, sticky } from "../access/permission.ts";
-import type { ClientCommand, SetAttributes, SetFlags, SetXattr } from "../commands.ts";
+import type { ClientCommand, CopyRange, SetAttributes, SetFlags, SetXattr } from "../commands.ts";
 import { makesLostFound } from "../operations/lost-found.ts";
 import { capabilityName } from "../operations/xattr.ts";
 import type { Inode } from "../state/records.ts";
@@ -36,7 +36,7 @@ const tagMask = 0x10;
 const tagOther = 0x20;
 
 /** Some user of `ids`, in any of these groups, has all rights of `mask`. */
-export function isOpenToOthers(state: State, inode: Inode, mask: number, ids: IdRange): boolean {
+export function isOpenToOthers(state: Pick<State, "xattr">, inode: Inode, mask: number, ids: IdRange): boolean {
   if (mayActAs(ids, inode.uid)) return true;
   const has = (permissions: number): boolean => (permissions & mask) === mask;
   const acl = inode.xattrNames.includes(accessAclName) ? state.xattr(inode.ino, accessAclName) : null;
@@ -75,9 +75,7 @@ export function needsRoot(parts: WithoutRootParts, command: ClientCommand): stri
     case "allocate":
       return judge.isOther(command.caller.uid) ? "a write as another user" : judge.use(command.ino, mayWrite);
     case "copyRange":
-      return judge.isOther(command.caller.uid)
-        ? "a write as another user"
-        : (judge.use(command.source, mayRead) ?? judge.use(command.target, mayWrite));
+      return judge.isOther(command.caller.uid) ? "a write as another user" : (judge.source(command) ?? judge.use(command.target, mayWrite));
     case "reap":
       return judge.reap(command.ino);
   }
@@ -103,6 +101,16 @@ class Judge {
   use(ino: InodeNumber, mask: number): string | null {
     const inode = this.#inode(ino);
     return inode === null || isOpenToOthers(this.#parts.stateOf(ino), inode, mask, this.#parts.ids) ? null : `inode ${ino} of another user`;
+  }
+
+  source({ source, cut }: CopyRange): string | null {
+    if (cut === undefined) return this.use(source, mayRead);
+    const content = this.#parts.stateOf(source).contentOf(source);
+    // The command fails by itself without its snapshot, but the snapshot must not come in between.
+    if (content?.versions.cuts.kept.includes(cut) !== true) return "a snapshot that does not exist";
+    const view = content.at(cut);
+    const inode = view.inode(source);
+    return inode !== null && isOpenToOthers(view, inode, mayRead, this.#parts.ids) ? null : `inode ${source} of another user`;
   }
 
   /** A name goes: in a sticky directory of another user, only from own files. */

@@ -74,6 +74,8 @@ interface Held {
   readonly seq: number;
   readonly packable: Packable | null;
   readonly isClose?: true;
+  /** Nothing behind it leaves before `goOn`. */
+  readonly holds?: boolean;
 }
 
 export class Lanes {
@@ -84,6 +86,9 @@ export class Lanes {
   readonly #held: Fifo<Held> = new Fifo();
   /** The last command that may change shards of other lanes. */
   #crossing: { readonly lane: Lane; readonly seq: number };
+  /** From the server's order to hold until its `goOn`. */
+  #mustHold = false;
+  #isHolding = false;
 
   constructor(first: Lane, others: readonly Lane[], { servers }: Pick<ShardMap, "servers">) {
     this.first = first;
@@ -104,6 +109,9 @@ export class Lanes {
 
   ofRequest(request: Request): Lane {
     switch (request.kind) {
+      case "view":
+        return this.ofRequest(request.request);
+      case "snapshots":
       case "statistics":
         return this.first;
       case "lock":
@@ -176,6 +184,20 @@ export class Lanes {
     this.send(lane, { type: "release", lease, openFiles, details: { kept: [], isAhead: false } }, "all");
   }
 
+  /** Answers a flush when `ready` has resolved and all commands up to then are durable. */
+  async flush({ id, holds }: { readonly id: number; readonly holds: boolean }, ready: () => Promise<boolean>): Promise<void> {
+    this.#mustHold = holds;
+    if (!(await ready())) return;
+    const frame = { head: encodeClientMessage({ type: "flushed", id }), payload: [] };
+    this.#held.push({ lane: this.first, frame, order: "all", seq: 0, packable: null, holds });
+    this.advance();
+  }
+
+  goOn(): void {
+    [this.#mustHold, this.#isHolding] = [false, false];
+    this.advance();
+  }
+
   confirmClose(lane: Lane): void {
     lane.openCloses--;
     this.advance();
@@ -209,6 +231,7 @@ export class Lanes {
   }
 
   #mayGo(lane: Lane, order: Order): boolean {
+    if (this.#isHolding) return false;
     if (order === "all") return this.list.every((other) => other === lane || (other.durableSeq >= other.sentSeq && other.openCloses === 0));
     return this.#crossing.lane === lane || this.#crossing.lane.durableSeq >= this.#crossing.seq;
   }
@@ -224,6 +247,7 @@ export class Lanes {
     for (let next = this.#held.first; next !== undefined && this.#mayGo(next.lane, next.order); next = this.#held.first) {
       this.#held.shift();
       if (next.isClose === true) [next.lane.heldCloses, next.lane.openCloses] = [next.lane.heldCloses - 1, next.lane.openCloses + 1];
+      this.#isHolding = next.holds === true && this.#mustHold;
       if (next.seq === 0) next.lane.writes.pass(next.frame, false);
       else this.#sendCommand(next);
     }
@@ -240,7 +264,9 @@ export class Lanes {
 
 /** The vfs knows that no command on its way has changed what it asks for. */
 export function isHeld(request: Request): boolean {
-  return "lease" in request && request.lease !== "read" && request.lease !== "write";
+  return (
+    request.kind === "view" || request.kind === "snapshots" || ("lease" in request && request.lease !== "read" && request.lease !== "write")
+  );
 }
 
 function orderOf(request: Request): Order {

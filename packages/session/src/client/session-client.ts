@@ -40,14 +40,10 @@ import { SessionQueries } from "./session-queries.ts";
 import type { Answer } from "./session-queries.ts";
 import { commandFrame, UnsettledCommands } from "./unsettled-commands.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
-import { WaitingRequests } from "./waiting-requests.ts";
+import { forLateCommands, WaitingRequests } from "./waiting-requests.ts";
 
 /** How often the server is asked for a sign of life, milliseconds. */
 const pingMs = 1_000;
-/**
- * What the vfs needs to redo late commands. All other requests must see their effects, and wait.
- */
-const forLateCommands: ReadonlySet<Request["kind"]> = new Set(["inode", "dirent", "xattr", "lease", "grant", "allot", "store", "path"]);
 
 /**
  * A new mount tries for so long to reach the other servers, once the coordinator has admitted it.
@@ -98,6 +94,8 @@ export class SessionClient extends SessionQueries implements Remote {
    * been submitted.
    */
   onLeaving: () => Promise<void> = () => Promise.resolve();
+  /** The same before a snapshot. */
+  onFlush: () => Promise<void> = () => Promise.resolve();
 
   private constructor(parts: SessionClientParts, options: SessionClientOptions, left: readonly KeptChange[]) {
     super(parts.give);
@@ -208,6 +206,10 @@ export class SessionClient extends SessionQueries implements Remote {
         return this.#resumed();
       case "leaving":
         return this.#leave(lane);
+      case "flush":
+        return void this.#lanes?.flush(message, () => this.#submitAll());
+      case "goOn":
+        return this.#lanes?.goOn();
       case "servers":
         this.hasOthers = message.all.length > 1;
         this.#parts.onServers?.(message.serving, message.all);
@@ -223,6 +225,12 @@ export class SessionClient extends SessionQueries implements Remote {
     this.#parts.logger.info("the server is about to stop");
     const settle = (): void => this.#inOrder()?.send(lane, { type: "settled" }, "all");
     this.onLeaving().then(settle, settle);
+  }
+
+  /** False if late changes are still to be redone. */
+  async #submitAll(): Promise<boolean> {
+    await Promise.allSettled([this.onFlush()]);
+    return this.#inOrder() !== null && !this.#isResuming && !this.#unsettled.hasLate;
   }
 
   /** The claim comes behind the commands: others get what it does not name, and must see them. */

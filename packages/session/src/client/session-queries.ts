@@ -16,6 +16,8 @@ import {
 } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
 import type { FileSystemStatistics, ListedEntry, ReadResult, VfsWait } from "@cfs/vfs";
+import { decodeSnapshotsReply } from "../format/view-format.ts";
+import type { SnapshotEntry } from "../format/view-format.ts";
 
 export interface Answer {
   readonly body: Uint8Array;
@@ -125,6 +127,16 @@ export abstract class SessionQueries {
     return body.length === 0 ? null : Buffer.from(body).toString("utf8");
   }
 
+  /** The snapshots that show the directory, the oldest first. */
+  async fetchSnapshots(ino: InodeNumber): Promise<readonly SnapshotEntry[]> {
+    return decodeSnapshotsReply((await this.ask({ kind: "snapshots", ino })).body);
+  }
+
+  /** Calls fail with STALE_HANDLE once the snapshot is deleted. */
+  viewAt(cut: number): ViewQueries {
+    return new QueriesBy(this.give, (request, wait) => this.ask({ kind: "view", cut, request }, wait));
+  }
+
   async statistics(): Promise<FileSystemStatistics> {
     const numbers = decodeNumbersReply((await this.ask({ kind: "statistics" })).body, 7);
     const [blockSizeBytes, blocks, blocksFree, blocksAvailable, files, filesFree, nameBytesMax] = numbers as [
@@ -137,5 +149,16 @@ export abstract class SessionQueries {
       number,
     ];
     return { blockSizeBytes, blocks, blocksFree, blocksAvailable, files, filesFree, nameBytesMax };
+  }
+}
+
+export type ViewQueries = Pick<SessionQueries, "fetchInode" | "fetchDirent" | "fetchDirectory" | "fetchXattr" | "read" | "seek">;
+
+class QueriesBy extends SessionQueries {
+  protected readonly ask: (request: Request, wait?: VfsWait) => Promise<Answer>;
+
+  constructor(give: (buffer: Uint8Array) => void, ask: (request: Request, wait?: VfsWait) => Promise<Answer>) {
+    super(give);
+    this.ask = ask;
   }
 }

@@ -90,3 +90,17 @@ export class WaitingRequests {
 function interrupted(): CfsError {
   return new CfsError("INTERRUPTED", "the operation was interrupted");
 }
+
+/**
+ * What the vfs needs to redo late commands. All other requests must see their effects, and wait.
+ */
+export const forLateCommands: ReadonlySet<Request["kind"]> = new Set([
+  "inode",
+  "dirent",
+  "xattr",
+  "lease",
+  "grant",
+  "allot",
+  "store",
+  "path",
+]);

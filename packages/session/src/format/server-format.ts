@@ -1,7 +1,7 @@
 /**
  * The messages that a server sends in a session. session-format.ts has those of the client.
  *
- *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation, resumed
+ *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation, resumed, flush, goOn
  *
  * A client of version 12 ignores the fields that version 13 has added at the end of a message.
  */
@@ -55,6 +55,9 @@ export type ServerMessage =
   | { readonly type: "pong"; readonly sentMs: number }
   /** The server is about to stop, and waits a moment for what the client has. */
   | { readonly type: "leaving" }
+  /** A snapshot is about to be made. With `holds` the mount sends no later change before `goOn`. */
+  | { readonly type: "flush"; readonly id: number; readonly holds: boolean }
+  | { readonly type: "goOn" }
   /**
    * Where the servers of the cluster are, HOST:PORT. From one that does not serve: `serving` is the
    * one that does, empty where nobody is known.
@@ -102,6 +105,10 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
       if (lostLocks !== "all") for (const file of lostLocks) writeLockedFile(writer, file);
       return writer.take();
     }
+    case "flush":
+      return writer.u8(12).varint(message.id).u8(Number(message.holds)).take();
+    case "goOn":
+      return writer.u8(13).take();
     case "leaving":
       return writer.u8(8).take();
     case "servers":
@@ -157,6 +164,11 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
     case 8:
       reader.end();
       return { type: "leaving" };
+    case 12:
+      return { type: "flush", id: reader.varint(), holds: reader.u8() === 1 };
+    case 13:
+      reader.end();
+      return { type: "goOn" };
     case 9:
       return { type: "servers", serving: reader.utf8(), all: readList(reader, reader.varint(), () => reader.utf8()) };
     case 10:

@@ -2,7 +2,7 @@
  * The messages of a client session: what stands in the head of each frame of the hot stream.
  *
  * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed, lists,
- *                                      resume, conflict, redone, keep
+ *                                      resume, conflict, redone, keep, flushed
  * Server to client:  server-format.ts
  * Leases and locks have formats of their own (lease-format.ts); docs/internals/leases.md says what
  * they are for. A command's payload (the bytes of a write) and the bytes of a read travel as the
@@ -12,7 +12,7 @@
  */
 import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, Lease, Name, NamesMark, RecordLease, ReleaseDetails, WantedLease } from "@cfs/core";
-import { decodeCommand, writeCommand, readList } from "@cfs/namespace";
+import { decodeCommand, readCut, readList, writeCommand } from "@cfs/namespace";
 import type { Command } from "@cfs/namespace";
 import { readPacked, writePacked } from "./allotment-format.ts";
 import type { AllotmentRequest, PackedMessage } from "./allotment-format.ts";
@@ -31,7 +31,9 @@ import {
 } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
 
-export const sessionVersion = 13;
+export const sessionVersion = 14;
+/** The first version that knows snapshots, and answers `flush`. */
+export const sessionVersionWithSnapshots = 14;
 /** The oldest version that a server takes. A silent mount of this version loses its session. */
 export const sessionVersionMin = 12;
 
@@ -82,6 +84,9 @@ export type Request =
   /** For a report. The server sets `isRestricted` itself: then only a public path is given. */
   | { readonly kind: "path"; readonly ino: InodeNumber; readonly isRestricted?: boolean }
   | { readonly kind: "statistics" }
+  /** See view-format.ts. */
+  | { readonly kind: "view"; readonly cut: number; readonly request: Request }
+  | { readonly kind: "snapshots"; readonly ino: InodeNumber }
   /** Inode counts for new files of a shard. */
   | { readonly kind: "grant"; readonly shard: number }
   /** How many bytes of a range fallocate has set aside. */
@@ -151,6 +156,8 @@ export type ClientMessage =
   /** Nobody waits for the answer any more. */
   | { readonly type: "cancel"; readonly id: number }
   | { readonly type: "ping"; readonly sentMs: number }
+  /** The answer to `flush`, behind all that the mount had. */
+  | { readonly type: "flushed"; readonly id: number }
   /** The answer to `leaving`: everything that this client had has been sent. */
   | { readonly type: "settled" };
 
@@ -177,6 +184,8 @@ const requestKinds = [
   "allot",
   "store",
   "path",
+  "view",
+  "snapshots",
 ] as const;
 
 export function encodeClientMessage(message: ClientMessage): Uint8Array {
@@ -224,6 +233,8 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       return writer.u8(8).varint(message.id).take();
     case "ping":
       return writer.u8(9).varint(message.sentMs).take();
+    case "flushed":
+      return writer.u8(21).varint(message.id).take();
     case "settled":
       return writer.u8(10).take();
     case "packed":
@@ -283,7 +294,11 @@ function encodeRequest(writer: ByteWriter, request: Request): void {
     case "store":
       writer.varint(request.ino).latin1(request.token);
       break;
+    case "view":
+      encodeRequest(writer.varint(request.cut), request.request);
+      break;
     case "path":
+    case "snapshots":
       writer.varint(request.ino);
       break;
     case "statistics":
@@ -373,6 +388,8 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       return { type: "closed", ino: reader.varint() as InodeNumber };
     case 8:
       return { type: "cancel", id: reader.varint() };
+    case 21:
+      return { type: "flushed", id: reader.varint() };
     case 11:
       return readPacked(reader);
     case 10:
@@ -384,7 +401,7 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
   }
 }
 
-function decodeRequest(reader: ByteReader): Request {
+function decodeRequest(reader: ByteReader, isInView = false): Request {
   const kind = requestKinds[reader.u8()];
   switch (kind) {
     case "inode":
@@ -417,7 +434,11 @@ function decodeRequest(reader: ByteReader): Request {
       return { kind, ino: reader.varint() as InodeNumber, lengthBytes: reader.varint() };
     case "store":
       return { kind, ino: reader.varint() as InodeNumber, token: reader.latin1() };
+    case "view":
+      if (isInView) throw new CfsError("CORRUPT", "client message with a view in a view");
+      return { kind, cut: readCut(reader), request: decodeRequest(reader, true) };
     case "path":
+    case "snapshots":
       return { kind, ino: reader.varint() as InodeNumber };
     case "statistics":
       return { kind };

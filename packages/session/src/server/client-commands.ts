@@ -1,6 +1,9 @@
 /** What a command must be, so that a server takes it from a client. */
 import { CfsError } from "@cfs/core";
+import { rulesWithSnapshots } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
+import type { ShardLogs } from "./ports.ts";
+import { logOf } from "./shard-logs.ts";
 
 /** What a client may send: everything else is the server's own. */
 const clientCommands: ReadonlySet<string> = new Set([
@@ -19,6 +22,13 @@ const clientCommands: ReadonlySet<string> = new Set([
 
 export function mustBeOfClient({ type }: ClientCommand): void {
   if (!clientCommands.has(type)) throw new CfsError("NOT_PERMITTED", `a client may not send ${type}`);
+}
+
+/** A node of an older release could not read the entry. */
+export function mustFitRules(shards: ShardLogs, command: ClientCommand): void {
+  if (command.type !== "copyRange" || command.cut === undefined) return;
+  if ((logOf(shards, command.source).state.superblock()?.rulesVersion ?? 1) < rulesWithSnapshots)
+    throw new CfsError("NOT_SUPPORTED", "a copy from a snapshot, but not all servers know snapshots");
 }
 
 export function mustFitPayload(seq: number, command: ClientCommand, payload: Uint8Array | null): void {

@@ -18,6 +18,7 @@ import type {
 import type { Allotment } from "../format/allotment-format.ts";
 import type { ShardMap } from "../format/map-format.ts";
 import type { PlanPiece } from "../format/plan-format.ts";
+import type { SnapshotEntry } from "../format/view-format.ts";
 import type { LockedFile } from "../locks/lock-table.ts";
 import type { TakenLocks } from "../locks/suspended-locks.ts";
 
@@ -157,8 +158,8 @@ export interface FileRange {
 }
 
 export interface FileReader {
-  /** Bytes [offset, offset+length) of the file, cut at its size. */
-  read(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<FileRange>;
+  /** Bytes [offset, offset+length) of the file, up to its size. Default of `cut`: the live file. */
+  read(ino: InodeNumber, offsetBytes: number, lengthBytes: number, cut?: number): Promise<FileRange>;
 }
 
 export interface PlanRequest {
@@ -176,6 +177,9 @@ export interface FilePlanner {
 
 /** Takes no lease, and may give up. `isPublic`: every user may list all directories above it. */
 export type FindPath = (ino: InodeNumber) => Promise<{ readonly path: string; readonly isPublic: boolean } | null>;
+
+/** The snapshots that show a directory, the oldest first. */
+export type FindSnapshots = (directory: InodeNumber) => Promise<readonly SnapshotEntry[]>;
 
 interface Durations {
   observeMs(milliseconds: number): void;

@@ -19,12 +19,24 @@ import type { Inode, KvState, Usage } from "@cfs/namespace";
 import type { ListedInode } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
 import type { LockMessage } from "../format/lease-format.ts";
+import { encodeSnapshotsReply, isViewed } from "../format/view-format.ts";
 import type { LockRequest } from "../locks/lock-table.ts";
 import { NewNames } from "./new-names.ts";
-import type { FilePlanner, FileReader, FindPath, OtherServers, SessionFigures, ShardLog, ShardLogs, Space } from "./ports.ts";
+import type {
+  FilePlanner,
+  FileReader,
+  FindPath,
+  FindSnapshots,
+  OtherServers,
+  SessionFigures,
+  ShardLog,
+  ShardLogs,
+  Space,
+} from "./ports.ts";
 import { findLog, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { requestOf } from "./sharing.ts";
 import type { Sharing } from "./sharing.ts";
+import { answerInView } from "./view-requests.ts";
 
 /** A page of the longest names with inline data stays below 1 MiB. */
 const pageEntriesWithInline = 192;
@@ -51,6 +63,7 @@ export interface RequestHandlerParts {
   /** Without it plans are empty, and mounts send all reads here. */
   readonly planner?: FilePlanner;
   readonly findPath?: FindPath;
+  readonly findSnapshots?: FindSnapshots;
   readonly space: Space;
   readonly clock: Clock;
   readonly random: Random;
@@ -107,7 +120,7 @@ export class RequestHandler {
 
   /** No command that came before has changed what is asked for: the answer waits for none. */
   needsNoOrder(request: Request, clientId: ClientId): boolean {
-    if (request.kind === "names" || request.kind === "grant") return true;
+    if (request.kind === "names" || request.kind === "grant" || request.kind === "view" || request.kind === "snapshots") return true;
     if (!("lease" in request) || request.lease === "read" || request.lease === "write") return false;
     return request.lease !== "held" || this.#parts.sharing.mayRead(clientId, request.kind === "inode" ? request.ino : request.parent);
   }
@@ -148,6 +161,12 @@ export class RequestHandler {
       case "path":
         later(this.#path(request), send);
         break;
+      case "view":
+        this.#inView(request, send);
+        break;
+      case "snapshots":
+        later(this.#snapshots(request), send);
+        break;
       case "promised":
         sendNumbers(send, [promisedBytes(this.#stateOf(request.ino), request.ino, request.offsetBytes, request.lengthBytes)]);
         break;
@@ -168,6 +187,20 @@ export class RequestHandler {
         return unreachable(request, "request");
     }
     return null;
+  }
+
+  #inView({ cut, request }: Request & { kind: "view" }, send: SendReply): void {
+    if (!isViewed(request)) throw new CfsError("INVALID", `a snapshot answers no request of kind ${request.kind}`);
+    if (request.kind === "read") return this.#read(request, send, cut);
+    const pageEntries = "withInline" in request && request.withInline ? pageEntriesWithInline : this.#options.pageEntriesMax;
+    later(
+      answerInView(this.#parts, cut, request, pageEntries).then((body) => ({ errno: 0, body })),
+      send,
+    );
+  }
+
+  async #snapshots({ ino }: Request & { kind: "snapshots" }): Promise<ReplyBody> {
+    return { errno: 0, body: encodeSnapshotsReply((await this.#parts.findSnapshots?.(ino)) ?? []) };
   }
 
   get #isSpread(): boolean {
@@ -341,11 +374,11 @@ export class RequestHandler {
     return statisticsNumbers([...elsewhere, ...shards.list.flatMap((log) => log?.state.usage() ?? [])], space);
   }
 
-  #read({ ino, offsetBytes, lengthBytes }: Request & { kind: "read" }, send: SendReply): void {
+  #read({ ino, offsetBytes, lengthBytes }: Request & { kind: "read" }, send: SendReply, cut?: number): void {
     if (lengthBytes > readBytesMax) throw new CfsError("INVALID", `a read of ${lengthBytes} bytes; at most ${readBytesMax} are possible`);
     const { clock, figures, reader } = this.#parts;
     const beganMs = clock.monotonicMs();
-    reader.read(ino, offsetBytes, lengthBytes).then(
+    reader.read(ino, offsetBytes, lengthBytes, cut).then(
       (range) => {
         figures.read.observeMs(clock.monotonicMs() - beganMs);
         figures.bytesRead += range.lengthBytes;

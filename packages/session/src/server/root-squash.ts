@@ -6,7 +6,7 @@
  */
 import { CfsError, idsOfGrants } from "@cfs/core";
 import type { ClientId, IdRange, InodeNumber } from "@cfs/core";
-import { CopiedRecords, isOpenToOthers, mayExecute, mayRead, mayWrite, needsRoot, NotCached, ScratchState } from "@cfs/namespace";
+import { CopiedRecords, isOpenToOthers, live, mayExecute, mayRead, mayWrite, needsRoot, NotCached, ScratchState } from "@cfs/namespace";
 import type { ClientCommand, RecordCopy, State } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
 import type { Request } from "../format/session-format.ts";
@@ -52,28 +52,30 @@ export class RootSquash {
    * The request as it may be answered. Throws ACCESS_DENIED for what only root may read. Content
    * inside of inodes is given for the one inode that is asked for, and not along with others.
    */
-  allowed(request: Request): Request {
+  allowed(request: Request, cut: number = live): Request {
     switch (request.kind) {
+      case "view":
+        return { ...request, request: this.allowed(request.request, request.cut) };
       case "read":
-        this.#mustBeOpen(request.ino, mayRead, mayExecute);
+        this.#mustBeOpen(cut, request.ino, mayRead, mayExecute);
         return request;
       case "plan":
-        this.#mustBeOpen(request.ino, mayRead, mayExecute);
+        this.#mustBeOpen(cut, request.ino, mayRead, mayExecute);
         return { ...request, isRestricted: true };
       case "path":
         return { ...request, isRestricted: true };
       case "directory":
-        this.#mustBeOpen(request.parent, mayRead);
+        this.#mustBeOpen(cut, request.parent, mayRead);
         return { ...request, withInline: false };
       case "dirent":
-        this.#mustBeOpen(request.parent, mayExecute);
+        this.#mustBeOpen(cut, request.parent, mayExecute);
         return { ...request, withInline: false };
       case "inode":
         // Who writes into a small file needs the rest of it.
-        if (request.withInline) this.#mustBeOpen(request.ino, mayRead, mayExecute, mayWrite);
+        if (request.withInline) this.#mustBeOpen(cut, request.ino, mayRead, mayExecute, mayWrite);
         return request;
       case "xattr":
-        if (request.name.startsWith("user.")) this.#mustBeOpen(request.ino, mayRead);
+        if (request.name.startsWith("user.")) this.#mustBeOpen(cut, request.ino, mayRead);
         return request;
       default:
         return request;
@@ -81,8 +83,8 @@ export class RootSquash {
   }
 
   /** With one of the rights: programs that may only be executed are read by the kernel. */
-  #mustBeOpen(ino: InodeNumber, ...rights: readonly number[]): void {
-    const { state } = logOf(this.#shards, ino);
+  #mustBeOpen(cut: number, ino: InodeNumber, ...rights: readonly number[]): void {
+    const state = logOf(this.#shards, ino).state.at(cut);
     const inode = state.inode(ino);
     if (inode === null || rights.some((right) => isOpenToOthers(state, inode, right, this.#ids))) return;
     throw new CfsError("ACCESS_DENIED", `inode ${ino}: no user of this machine may read it`);

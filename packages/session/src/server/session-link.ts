@@ -18,9 +18,11 @@ import type { ClientMessage, Request } from "../format/session-format.ts";
 import type { AllotmentRequest, PackedMessage } from "../format/allotment-format.ts";
 import { ListsAhead } from "../format/long-lists.ts";
 import { Allotments } from "./allotments.ts";
-import { mustBeOfClient, mustFitPayload } from "./client-commands.ts";
+import { mustBeOfClient, mustFitPayload, mustFitRules } from "./client-commands.ts";
 import { CommandQueue } from "./command-queue.ts";
 import type { CommandQueueParts } from "./command-queue.ts";
+import { Flushes } from "./flushes.ts";
+import type { Hello, LinkOwner, Rejected } from "./link-owner.ts";
 import { Pongs } from "./pongs.ts";
 import type { MountSegments, OtherServers, SessionFigures } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
@@ -45,29 +47,6 @@ export interface SessionLinkParts extends CommandQueueParts {
   readonly figures: SessionFigures;
 }
 
-type Hello = ClientMessage & { readonly type: "hello" };
-type Rejected = ServerMessage & { readonly type: "rejected" };
-
-export interface Admission {
-  /** The last command of the client that the log has. */
-  readonly seq: number;
-  readonly rejections: readonly Rejected[];
-  readonly isSuspended: boolean;
-  /** Where the servers of the cluster are. */
-  readonly servers: readonly string[];
-  readonly coordinator: string;
-}
-
-export interface LinkOwner {
-  admit(hello: Hello): Promise<Admission>;
-  onEnded(isGoodbye: boolean): void;
-  onClosed(): void;
-  onRejected(rejected: Rejected): void;
-  onDropped(reason: string): void;
-  resume(clientId: ClientId): Promise<void>;
-  onConflict(conflict: ClientMessage & { readonly type: "conflict" }): void;
-}
-
 export class SessionLink {
   readonly #parts: SessionLinkParts;
   readonly #connection: Connection;
@@ -77,6 +56,7 @@ export class SessionLink {
   readonly #allotments: Allotments;
   readonly #lists: ListsAhead = new ListsAhead();
   readonly #pongs: Pongs = new Pongs((sentMs) => this.#send({ type: "pong", sentMs }));
+  readonly flushes: Flushes = new Flushes((message) => this.recall(message));
   readonly #whilePaused: Periodic;
   /** The last claim has ended the leases up to this number. A slow reply can still have one. */
   #voidNumber = 0;
@@ -225,6 +205,8 @@ export class SessionLink {
           this.#cancels.get(message.id)?.();
           this.#cancels.delete(message.id);
         });
+      case "flushed":
+        return queue.request(() => this.flushes.answered(message.id));
       case "settled":
         return queue.request(() => this.#settled.resolve());
       default:
@@ -344,6 +326,7 @@ export class SessionLink {
   #command(seq: number, command: ClientCommand, payload: Uint8Array | null): void {
     const [queue, clientId] = this.#greeted();
     mustBeOfClient(command);
+    mustFitRules(this.#parts.shards, command);
     if (seq <= this.#lastSeq) {
       // Sent again after a reconnect, though it had arrived.
       if (payload) this.#parts.pool.release(payload);
@@ -421,7 +404,8 @@ export class SessionLink {
     this.#send({ type: "servers", serving: coordinator, all });
   }
 
-  recall(message: ServerMessage & { readonly type: "recall" | "recallDelegation" }): void {
+  /** For a message that somebody waits for. */
+  recall(message: ServerMessage): void {
     this.#send(message);
     if (!this.isEnded) this.#connection.flush();
   }
@@ -469,6 +453,7 @@ export class SessionLink {
     if (this.isEnded) return;
     this.isEnded = true;
     this.#settled.resolve();
+    this.flushes.end();
     this.#drained = this.#finish(isGoodbye);
     this.#closed = this.#drained.then(() => this.#connection.close()).then(() => this.#owner.onClosed());
   }

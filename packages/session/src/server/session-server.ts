@@ -11,13 +11,13 @@ import { CfsError, Periodic, Serial, waitAtMost } from "@cfs/core";
 import type { ClientId, Random } from "@cfs/core";
 import { rulesWithSuspension } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
-import { mustKnowVersion, sessionVersion, sessionVersionMin } from "../format/session-format.ts";
-import type { ServerMessage } from "../format/server-format.ts";
-import type { ClientMessage } from "../format/session-format.ts";
-import type { FilePlanner, FileReader, FindPath } from "./ports.ts";
+import { mustKnowVersion, sessionVersion, sessionVersionMin, sessionVersionWithSnapshots } from "../format/session-format.ts";
+import { whileFlushed } from "./flushes.ts";
+import type { Admission, Hello, Rejected } from "./link-owner.ts";
+import type { FilePlanner, FileReader, FindPath, FindSnapshots } from "./ports.ts";
 import { RequestHandler } from "./request-handler.ts";
 import { SessionLink } from "./session-link.ts";
-import type { Admission, SessionLinkParts } from "./session-link.ts";
+import type { SessionLinkParts } from "./session-link.ts";
 import { logAt, openSessionIn } from "./shard-logs.ts";
 import { keepMsDefault, Suspensions } from "./suspensions.ts";
 import { UnlinkedFiles } from "./unlinked-files.ts";
@@ -47,6 +47,7 @@ export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "
   /** Without it plans are empty, and mounts send all reads here. */
   readonly planner?: FilePlanner;
   readonly findPath?: FindPath;
+  readonly findSnapshots?: FindSnapshots;
   /** Reaps what a session has left in the shards of this node, and ends it there. */
   readonly endSession: (clientId: ClientId) => Promise<void>;
   /** For so long a suspended session waits for its mount. Default: 24 hours. */
@@ -74,9 +75,6 @@ export interface SessionInfo {
   /** Slots that it may use. */
   readonly leases: number;
 }
-
-type Hello = ClientMessage & { readonly type: "hello" };
-type Rejected = ServerMessage & { readonly type: "rejected" };
 
 interface ActiveSession {
   readonly clientId: ClientId;
@@ -159,6 +157,15 @@ export class SessionServer {
       sinceMs,
       leases: this.#parts.sharing.leases.countOf(clientId),
     }));
+  }
+
+  /** Only on the coordinator. Returns the mounts that may have had unsent changes at the cut. */
+  whileFlushed(cut: () => Promise<void>): Promise<SessionInfo[]> {
+    const mounts = this.sessions.map((mount) => {
+      const { hello, link } = this.#active.get(mount.clientId) as ActiveSession;
+      return { mount, flushes: hello.version < sessionVersionWithSnapshots ? null : (link?.flushes ?? null) };
+    });
+    return whileFlushed({ clock: this.#parts.clock, isSpread: this.#parts.others.map.others.length > 0 }, mounts, cut);
   }
 
   /** Clients hear at once where the servers of the cluster are now. */

@@ -6,7 +6,7 @@ import { CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import type { FileRange } from "@cfs/engine";
 import { RateLimit } from "@cfs/engine";
-import { locate } from "@cfs/namespace";
+import { live, locate } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import { ByteBudget } from "@cfs/storage";
 import type { StoredRange } from "@cfs/storage";
@@ -58,11 +58,11 @@ export class ColdReader {
   }
 
   /** A read of a mount. */
-  read(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<FileRange> {
+  read(ino: InodeNumber, offsetBytes: number, lengthBytes: number, cut: number = live): Promise<FileRange> {
     const before = this.#readCount;
     // It looks up its segments, and calls `readCopy`, before it returns.
-    const reading = this.#tier.engine.reads.read(ino, offsetBytes, lengthBytes);
-    if (this.#readCount > before || this.#sequences.has(ino)) this.#readAhead(ino, offsetBytes, lengthBytes);
+    const reading = this.#tier.engine.reads.read(ino, offsetBytes, lengthBytes, cut);
+    if (this.#readCount > before || this.#sequences.has(ino)) this.#readAhead(ino, offsetBytes, lengthBytes, cut);
     return reading;
   }
 
@@ -73,7 +73,7 @@ export class ColdReader {
     return { parts: [bytes.subarray(offsetBytes, offsetBytes + lengthBytes)], release: () => undefined };
   }
 
-  #readAhead(ino: InodeNumber, offsetBytes: number, lengthBytes: number): void {
+  #readAhead(ino: InodeNumber, offsetBytes: number, lengthBytes: number, cut: number): void {
     const { state } = this.#tier.engine.shards.ofInode(ino);
     const known = this.#sequences.get(ino);
     if (known === undefined && this.#sequences.size >= sequencesMax) return;
@@ -82,7 +82,8 @@ export class ColdReader {
     sequence.endBytes = Math.max(sequence.endBytes, offsetBytes + lengthBytes);
     sequence.readBytes += lengthBytes;
     sequence.atMs = this.#tier.clock.monotonicMs();
-    const inode = state.inode(ino);
+    if (cut !== live && !state.versions.cuts.kept.includes(cut)) return;
+    const inode = state.at(cut).inode(ino);
     if (inode?.hasExtents !== true || sequence.endBytes >= inode.sizeBytes) return void this.#sequences.delete(ino);
     this.#sequences.set(ino, sequence);
     const beginBytes = Math.max(sequence.aheadEndBytes, sequence.endBytes);
@@ -92,7 +93,7 @@ export class ColdReader {
     );
     if (endBytes <= beginBytes) return;
     sequence.aheadEndBytes = endBytes;
-    const ids = locate(state.content, inode, beginBytes, endBytes - beginBytes).flatMap(({ source }) =>
+    const ids = locate(state.at(cut), inode, beginBytes, endBytes - beginBytes).flatMap(({ source }) =>
       source.kind === "chunk" ? source.segment : [],
     );
     for (const id of [...new Set(ids)].slice(0, aheadSegmentsMax)) {

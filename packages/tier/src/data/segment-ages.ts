@@ -31,9 +31,10 @@ export async function rankSegments(
   const add = (state: KvState, { ino, region }: ListedRegion): void => {
     for (const id of segmentsOf(region)) {
       const [segment, inode] = [state.segment(id), state.inode(ino)];
-      if (segment === null || inode === null || segment.places.length === 0 || !isWanted(segment)) continue;
-      // A program can set the time of access, also to the future.
-      const lastMs = Math.max(inode.ctimeSec * 1000, inode.atimeSec * 1000 <= nowMs ? inode.atimeSec * 1000 : 0, usedMs.get(id) ?? 0);
+      if (segment === null || segment.places.length === 0 || !isWanted(segment)) continue;
+      // A program can set the time of access, also to the future. Nobody uses a deleted file.
+      const [changedMs, readMs] = [(inode?.ctimeSec ?? 0) * 1000, (inode?.atimeSec ?? 0) * 1000];
+      const lastMs = Math.max(changedMs, readMs <= nowMs ? readMs : 0, usedMs.get(id) ?? 0);
       const ageMs = Math.min(Math.max(1, nowMs - lastMs), found.get(id)?.ageMs ?? Number.POSITIVE_INFINITY);
       found.set(id, { id, ageMs, sizeBytes: segment.segmentBytes });
     }

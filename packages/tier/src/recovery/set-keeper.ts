@@ -2,8 +2,8 @@
  * Makes consistent sets, on the coordinator: cuts all shards, has each node upload its part, and
  * then names the set in the head.
  *
- * At a cut no transaction is open, and no node sends acknowledgements. So a set has a change only
- * together with all changes that were acknowledged before it was sent.
+ * At a cut no transaction is open, and all nodes hold their proposals back. So a set has a change
+ * only together with all changes that any mount could have seen before it was sent.
  */
 import { CfsError, Serial } from "@cfs/core";
 import { sumOf } from "@cfs/engine";

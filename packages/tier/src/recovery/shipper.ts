@@ -7,8 +7,19 @@
  */
 import { assert, CfsError, pause, Serial, slicesOf } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import { decodeRegion, decodeSegment, encodeSegment, logRunKey, payloadKey, runOf, segmentKey } from "@cfs/namespace";
-import type { KvKey, KvSnapshot, KvWrite, Segment } from "@cfs/namespace";
+import {
+  decodeRegion,
+  decodeSegment,
+  decodeVersion,
+  encodeSegment,
+  logRunKey,
+  parseVersionKey,
+  payloadKey,
+  regionOf,
+  runOf,
+  segmentKey,
+} from "@cfs/namespace";
+import type { Extent, KvKey, KvSnapshot, KvWrite, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { StreamEnd } from "../bucket/catalog.ts";
 import { StreamWriter } from "../bucket/stream.ts";
@@ -183,8 +194,7 @@ export class Shipper {
       for (const { key, value } of page) {
         const kind = key.charAt(0);
         if (!unshippedKinds.includes(kind)) stream.add(key, kind === "S" && value !== null ? withCopy(shard, value) : value);
-        if (kind !== "E" || value === null) continue;
-        for (const { source } of decodeRegion(value).extents)
+        for (const { source } of extentsIn(key, value))
           if (source.kind === "log" && source.entryIndex > shippedIndex) payloads.add(source.entryIndex);
       }
       await flush();
@@ -215,6 +225,13 @@ export class Shipper {
 
 export function lacksCopy({ copy, liveBytes, places }: Segment): boolean {
   return copy === undefined && liveBytes > 0 && places.length > 0;
+}
+
+/** Of a region, or of a version of one. */
+function extentsIn(key: KvKey, value: Uint8Array | null): readonly Extent[] {
+  if (value === null) return [];
+  if (key.startsWith("E")) return decodeRegion(value).extents;
+  return key.startsWith("H") && parseVersionKey(key).key.startsWith("E") ? regionOf(decodeVersion(value)).extents : [];
 }
 
 /** The copy of a segment was made after the cut. */

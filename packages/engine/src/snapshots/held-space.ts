@@ -1,0 +1,168 @@
+/**
+ * Counts the file data that only snapshots hold, and gives up what none of them shows.
+ *
+ * One pass reads the versions of content in a shard, so its work grows with the changes. Passes
+ * take a twentieth of the time at most, unless somebody asks. The figures are bytes of files,
+ * before compression and parity. Bytes that a clone shares count as held too.
+ */
+import { CfsError, pause, Serial, waitAtMost } from "@cfs/core";
+import type { Clock } from "@cfs/core";
+import { changeItemsMax, extentsNotIn, keyAfter, listVersionedKeys, ownerOfKey, parseRegionKey, regionOf } from "@cfs/namespace";
+import type { Extent, KvKey, KvState, Region, VersionId } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
+import type { Shards } from "../shards/shards.ts";
+import type { Called } from "../shards/team.ts";
+import { changeSnapshotsIn } from "./snapshots.ts";
+import type { Snapshots } from "./snapshots.ts";
+import { Trimmer } from "./trimmer.ts";
+import type { Views } from "./views.ts";
+
+export interface HeldSpaceParts {
+  readonly shards: Shards;
+  readonly views: Views;
+  readonly snapshots: Pick<Snapshots, "list">;
+  readonly clock: Clock;
+}
+
+export interface Held {
+  /** What the deletion of all snapshots would free. */
+  readonly totalBytes: number;
+  /** By cut: what the deletion of that snapshot alone would free. */
+  readonly ownBytes: readonly (readonly [cut: number, bytes: number])[];
+  /** False: some shards have changed since they were counted. */
+  readonly isCurrent: boolean;
+}
+
+interface Count {
+  appliedIndex: number;
+  totalBytes: number;
+  readonly ownBytes: Map<number, number>;
+}
+
+/** What a version has that the next one lacks, and that both of its neighbours lack. */
+interface Measured extends VersionId {
+  readonly lostBytes: number;
+  readonly ownBytes: number;
+}
+
+interface HeldCalls {
+  heldBySnapshots(waitMs: number): Promise<Held>;
+}
+
+const keysPerPage = 64;
+const idleTimes = 20;
+
+const bytesOf = (extents: readonly Extent[]): number => extents.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
+
+/** The versions of a region or of inline data that hold bytes. */
+function measure(state: KvState, key: KvKey): Measured[] {
+  const all = state.versions.marksOf(key).map(({ cut }) => ({ cut, version: state.versions.get({ cut, key }) }));
+  const held = all.flatMap(({ cut, version }) => (typeof version === "string" ? [] : [{ cut, version }]));
+  if (key.startsWith("F")) return held.map(({ cut, version }) => ({ cut, key, lostBytes: version.length, ownBytes: version.length }));
+  const none: Region = { extents: [] };
+  const regions = [...held.map(({ version }) => regionOf(version)), state.region(ownerOfKey(key), parseRegionKey(key).index) ?? none];
+  return held.map(({ cut }, at) => {
+    const lost = extentsNotIn((regions[at] ?? none).extents, regions[at + 1] ?? none);
+    return { cut, key, lostBytes: bytesOf(lost), ownBytes: bytesOf(extentsNotIn(lost, regions[at - 1] ?? none)) };
+  });
+}
+
+export class HeldSpace {
+  readonly #parts: HeldSpaceParts;
+  readonly #callsOf: (node: number) => Called<HeldCalls>;
+  readonly #counts = new Map<Shard, Count>();
+  readonly #turns = new Serial();
+  /** The pass that has not begun yet. */
+  #next: Promise<void> | null = null;
+  #restUntilMs = 0;
+  #isClosed = false;
+
+  constructor(parts: HeldSpaceParts) {
+    this.#parts = parts;
+    this.#callsOf = parts.shards.team.offer<HeldCalls>({ heldBySnapshots: (waitMs) => this.#own(waitMs) });
+  }
+
+  /** On the coordinator. Waits for so long for a new count, and takes the last one otherwise. */
+  async everywhere(waitMs: number): Promise<Held> {
+    const { team, first } = this.#parts.shards;
+    const nodes = first.state.versions.newest === 0 ? [] : team.nodes;
+    const all = await Promise.all(nodes.map((node) => this.#callsOf(node).heldBySnapshots(waitMs)));
+    return sumOfHeld(all);
+  }
+
+  async #own(waitMs: number): Promise<Held> {
+    let isCounted = false;
+    // The worker reports what keeps a pass from ending.
+    const counting = (): Promise<unknown> => this.#pass().then(() => (isCounted = true), CfsError.from);
+    if (waitMs > 0) await waitAtMost(this.#parts.clock, waitMs, counting());
+    const isCurrent = isCounted || this.#stale.length === 0;
+    const counts = [...this.#counts].filter(([{ state }]) => state.versions.newest > 0);
+    return { ...sumOfHeld(counts.map(([, { totalBytes, ownBytes }]) => ({ totalBytes, ownBytes: [...ownBytes], isCurrent }))), isCurrent };
+  }
+
+  get #stale(): Shard[] {
+    const isStale = (shard: Shard): boolean =>
+      shard.state.versions.newest > 0 && this.#counts.get(shard)?.appliedIndex !== shard.appliedIndex;
+    return this.#parts.shards.list.filter(isStale);
+  }
+
+  /** A step of the worker. */
+  async passIfDue(): Promise<void> {
+    if (this.#parts.clock.monotonicMs() >= this.#restUntilMs && this.#stale.length > 0) await this.#pass();
+  }
+
+  #pass(): Promise<void> {
+    return (this.#next ??= this.#turns.run(async () => {
+      const { views, snapshots, clock } = this.#parts;
+      this.#next = null;
+      const [beganMs, stale] = [clock.monotonicMs(), this.#stale];
+      if (stale.length === 0) return;
+      const list = await snapshots.list();
+      const trimmer = new Trimmer(views, list);
+      const named = new Set(list.map(({ cut }) => cut));
+      for (const shard of stale) await this.#count(shard, trimmer, named);
+      this.#restUntilMs = beganMs + idleTimes * (clock.monotonicMs() - beganMs);
+    }));
+  }
+
+  async #count(shard: Shard, trimmer: Trimmer, named: ReadonlySet<number>): Promise<void> {
+    const { state } = shard;
+    // A cut gets its name without an entry in this shard, and only then can it be trimmed.
+    const appliedIndex = state.versions.cuts.kept.every((cut) => named.has(cut)) ? shard.appliedIndex : -1;
+    const count: Count = { appliedIndex, totalBytes: 0, ownBytes: new Map() };
+    for (let begin: KvKey | undefined = "E"; begin !== undefined && !this.#isClosed;) {
+      const keys = await listVersionedKeys(state, begin, "G", keysPerPage);
+      const unshown: VersionId[] = [];
+      for (const key of keys) {
+        const measured = measure(state, key);
+        for (const one of measured) {
+          const cuts = state.versions.cutsOf(one);
+          if (cuts.length === 0) continue;
+          if (await trimmer.isShown(state, one)) add(count, one, cuts);
+          else unshown.push(one);
+        }
+        if (measured.length > keysPerPage) await pause(this.#parts.clock, 0);
+      }
+      while (unshown.length > 0) await changeSnapshotsIn(shard, { kind: "trim", versions: unshown.splice(0, changeItemsMax) });
+      begin = keys.length < keysPerPage ? undefined : keyAfter(keys.at(-1) as KvKey);
+    }
+    if (!this.#isClosed) this.#counts.set(shard, count);
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.#turns.ended();
+  }
+}
+
+function add(count: Count, { lostBytes, ownBytes }: Measured, [cut = 0, ...others]: readonly number[]): void {
+  count.totalBytes += lostBytes;
+  if (others.length === 0) count.ownBytes.set(cut, (count.ownBytes.get(cut) ?? 0) + ownBytes);
+}
+
+function sumOfHeld(all: readonly Held[]): Held {
+  const own = new Map<number, number>();
+  for (const [cut, bytes] of all.flatMap(({ ownBytes }) => ownBytes)) own.set(cut, (own.get(cut) ?? 0) + bytes);
+  const totalBytes = all.reduce((sum, held) => sum + held.totalBytes, 0);
+  return { totalBytes, ownBytes: [...own], isCurrent: all.every(({ isCurrent }) => isCurrent) };
+}

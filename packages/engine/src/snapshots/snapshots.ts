@@ -1,0 +1,200 @@
+/**
+ * Makes and deletes snapshots, on the coordinator (docs/internals/snapshots.md).
+ *
+ * Invariants: the first shard names a snapshot only when all shards keep its cut, and a shard drops
+ * a cut only when no snapshot names it. A cut that an epoch has left without a name is void, and
+ * the next coordinator has it dropped.
+ */
+import { CfsError, Serial } from "@cfs/core";
+import type { Clock, InodeNumber, Name } from "@cfs/core";
+import { listSnapshots, rulesWithSnapshots, snapshotsMax } from "@cfs/namespace";
+import type { Snapshot, SnapshotChange } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
+import type { SessionInfo, SessionServer } from "@cfs/session/server";
+import { shownName } from "../check/paths.ts";
+import type { Inspection } from "../inspection.ts";
+import type { Shards } from "../shards/shards.ts";
+import type { Called } from "../shards/team.ts";
+import type { Views } from "./views.ts";
+
+export interface SnapshotsParts {
+  readonly shards: Shards;
+  readonly views: Views;
+  readonly inspection: Pick<Inspection, "whileQuiet">;
+  readonly sessions: () => Pick<SessionServer, "whileFlushed">;
+  readonly clock: Clock;
+}
+
+interface SnapshotCalls {
+  snapshotList(): Promise<readonly Snapshot[]>;
+  holdProposals(): void;
+  keepCut(cut: number): Promise<void>;
+  releaseProposals(): void;
+  /** Drops all other cuts up to `last`. */
+  keepOnlyCuts(cuts: readonly number[], last: number): Promise<void>;
+}
+
+export interface Created {
+  readonly snapshot: Snapshot;
+  /** Their changes count only as far as they had reached the servers. */
+  readonly unflushed: readonly SessionInfo[];
+}
+
+export function changeSnapshotsIn(shard: Shard, change: SnapshotChange): Promise<unknown> {
+  return shard.commit({ type: "changeSnapshots", change }, `shard ${shard.id} rejected the step "${change.kind}" of a snapshot`);
+}
+
+export class Snapshots {
+  readonly #parts: SnapshotsParts;
+  readonly #callsOf: (node: number) => Called<SnapshotCalls>;
+  readonly #turns = new Serial();
+  /** Only this object changes the records, so it reads them once. */
+  #known: readonly Snapshot[] | null = null;
+  readonly #reads = new Serial();
+  /** Shards may keep a cut that no snapshot names. */
+  #hasVoidCuts = true;
+
+  constructor(parts: SnapshotsParts) {
+    const { shards } = parts;
+    this.#parts = parts;
+    this.#callsOf = shards.team.offer<SnapshotCalls>(
+      {
+        snapshotList: () => this.#list(),
+        holdProposals: () => shards.barrier.hold(),
+        keepCut: (cut) => this.#keep(cut),
+        releaseProposals: () => shards.barrier.open(),
+        keepOnlyCuts: (cuts, last) => this.#keepOnly(cuts, last),
+      },
+      ["keepCut"],
+    );
+  }
+
+  #everywhere(call: (calls: Called<SnapshotCalls>) => unknown): Promise<unknown> {
+    return Promise.all(this.#parts.shards.team.nodes.map((node) => call(this.#callsOf(node))));
+  }
+
+  /** The oldest first. Another node than the coordinator asks only while it keeps a cut. */
+  list(): Promise<readonly Snapshot[]> {
+    return this.#callsOf(this.#parts.shards.team.coordinator).snapshotList();
+  }
+
+  #list(): Promise<readonly Snapshot[]> {
+    return this.#reads.run(async () => (this.#known ??= await listSnapshots(this.#parts.shards.first.state)));
+  }
+
+  /** Throws NOT_FOUND. */
+  async named(name: Name): Promise<Snapshot> {
+    const snapshot = (await this.list()).find((one) => one.name === name);
+    if (snapshot !== undefined) return snapshot;
+    throw new CfsError("NOT_FOUND", `there is no snapshot ${shownName(name)}`, { details: { next: "see: cfs admin snapshot list" } });
+  }
+
+  /** Those that show the directory, the oldest first. */
+  async showing(directory: InodeNumber): Promise<Snapshot[]> {
+    const all = await this.list();
+    if (all.length === 0) return [];
+    return (await this.#parts.views.placeOf(directory, all)).inside.sort((one, other) => one.cut - other.cut);
+  }
+
+  /** Throws NOT_SUPPORTED while a server of an older release is in the cluster. */
+  mustBeSupported(): void {
+    if ((this.#parts.shards.first.state.superblock()?.rulesVersion ?? 1) >= rulesWithSnapshots) return;
+    throw new CfsError("NOT_SUPPORTED", "not all servers know snapshots", { details: { next: "upgrade all servers, and start them" } });
+  }
+
+  /** `findRoot` gets the cut, and resolves the directory there. If it throws, the cut is void. */
+  create(
+    { name, isScheduled }: Pick<Snapshot, "name" | "isScheduled">,
+    findRoot: (cut: number) => Promise<Pick<Snapshot, "root" | "path">>,
+  ): Promise<Created> {
+    return this.#turns.run(async () => {
+      const { shards, sessions, clock } = this.#parts;
+      await this.#mustFit(name);
+      const cut = shards.first.state.versions.cuts.lastReserved + 1;
+      await changeSnapshotsIn(shards.first, { kind: "reserve", cut });
+      const hadVoidCuts = this.#hasVoidCuts;
+      this.#hasVoidCuts = true;
+      let timeMs = 0;
+      const unflushed = await sessions().whileFlushed(() => {
+        const { sec, nsec } = clock.wallTime();
+        timeMs = sec * 1000 + Math.floor(nsec / 1e6);
+        return this.#cut(cut);
+      });
+      const { root, path } = await findRoot(cut);
+      const snapshot = { name, cut, root, path, timeMs, isScheduled };
+      await changeSnapshotsIn(shards.first, { kind: "add", snapshot });
+      this.#known = [...(await this.#list()), snapshot];
+      this.#hasVoidCuts = hadVoidCuts;
+      return { snapshot, unflushed };
+    });
+  }
+
+  async #mustFit(name: Name): Promise<void> {
+    this.mustBeSupported();
+    const all = await this.#list();
+    if (all.some((one) => one.name === name))
+      throw new CfsError("EXISTS", `a snapshot ${shownName(name)} exists`, { details: { next: "choose another name, or delete it" } });
+    if (all.length < snapshotsMax) return;
+    throw new CfsError("NO_SPACE", `a file system can have ${snapshotsMax} snapshots at most`, {
+      details: { next: "delete some, or let the schedules keep fewer" },
+    });
+  }
+
+  /** No node goes on before all hold. Each one goes on as soon as its logs have the cut. */
+  #cut(cut: number): Promise<void> {
+    return this.#parts.inspection.whileQuiet(async () => {
+      try {
+        await this.#everywhere((calls) => calls.holdProposals());
+        await this.#everywhere((calls) => calls.keepCut(cut));
+      } finally {
+        await this.#everywhere((calls) => calls.releaseProposals());
+      }
+    });
+  }
+
+  async #keep(cut: number): Promise<void> {
+    const { list, barrier } = this.#parts.shards;
+    const command = { type: "changeSnapshots", change: { kind: "keep", cut } } as const;
+    // A late call of a cut that was given up must not make another moment count.
+    if (!barrier.isHolding) throw new CfsError("INTERRUPTED", "the snapshot was given up");
+    const proposed = list.map((shard) => shard.proposeAhead({ clientId: null, seq: 0, seqCount: 0, command, payload: null }));
+    barrier.open();
+    if ((await Promise.all(proposed)).some(({ outcome }) => outcome.errno !== 0))
+      throw new CfsError("AGAIN", "a shard is not ready for snapshots yet", { details: { next: "try again" } });
+  }
+
+  /** Its space comes back in the background. */
+  remove(name: Name): Promise<Snapshot> {
+    return this.#turns.run(async () => {
+      const { shards, inspection } = this.#parts;
+      const snapshot = await this.named(name);
+      this.#hasVoidCuts = true;
+      // So no recovery point and no check has the name in one shard, and lacks the cut in another.
+      await inspection.whileQuiet(() => changeSnapshotsIn(shards.first, { kind: "remove", name }));
+      this.#known = (await this.#list()).filter((one) => one.name !== name);
+      await this.#dropVoidCuts();
+      return snapshot;
+    });
+  }
+
+  /** A step of the coordinator's worker. */
+  async dropVoidCuts(): Promise<void> {
+    if (this.#hasVoidCuts) await this.#turns.run(() => this.#dropVoidCuts());
+  }
+
+  async #dropVoidCuts(): Promise<void> {
+    const { lastReserved } = this.#parts.shards.first.state.versions.cuts;
+    const cuts = lastReserved === 0 ? [] : (await this.#list()).map(({ cut }) => cut);
+    if (lastReserved > 0) await this.#everywhere((calls) => calls.keepOnlyCuts(cuts, lastReserved));
+    this.#hasVoidCuts = false;
+  }
+
+  async #keepOnly(named: readonly number[], last: number): Promise<void> {
+    const stay = new Set(named);
+    const dropIn = async (shard: Shard): Promise<void> => {
+      const cuts = shard.state.versions.cuts.kept.filter((cut) => cut <= last && !stay.has(cut));
+      if (cuts.length > 0) await changeSnapshotsIn(shard, { kind: "drop", cuts });
+    };
+    await Promise.all(this.#parts.shards.list.map(dropIn));
+  }
+}

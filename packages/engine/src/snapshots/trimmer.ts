@@ -1,0 +1,64 @@
+/**
+ * A cut keeps the whole file system, but a snapshot shows one directory. This finds the versions of
+ * file content that no snapshot shows.
+ *
+ * Invariant: a version counts as unshown only with a proof for each cut that reads it. The file
+ * does not exist there, or it has one name, and that name lies outside the snapshot's directory.
+ */
+import { rootInode } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
+import { ownerOfKey } from "@cfs/namespace";
+import type { KvState, Snapshot, VersionId } from "@cfs/namespace";
+import type { Views } from "./views.ts";
+
+const directoriesMax = 256;
+
+/** For one pass: it remembers what it has found out. */
+export class Trimmer {
+  readonly #views: Views;
+  readonly #snapshots: readonly Snapshot[];
+  readonly #byCut: ReadonlyMap<number, Snapshot>;
+  /** By directory: the cuts at which it lies outside their snapshot. */
+  readonly #outside = new Map<InodeNumber, ReadonlySet<number>>();
+  /** The regions of a file follow each other. */
+  #file = { ino: 0, isShownAt: new Map<number, boolean>() };
+
+  constructor(views: Views, snapshots: readonly Snapshot[]) {
+    this.#views = views;
+    this.#snapshots = snapshots;
+    this.#byCut = new Map(snapshots.map((snapshot) => [snapshot.cut, snapshot]));
+  }
+
+  async isShown(state: KvState, id: VersionId): Promise<boolean> {
+    const ino = ownerOfKey(id.key);
+    if (this.#file.ino !== ino) this.#file = { ino, isShownAt: new Map() };
+    const { isShownAt } = this.#file;
+    for (const cut of state.versions.cutsOf(id).reverse()) {
+      if (!isShownAt.has(cut)) isShownAt.set(cut, await this.#isShownAt(state, ino, cut));
+      if (isShownAt.get(cut) === true) return true;
+    }
+    return false;
+  }
+
+  async #isShownAt(state: KvState, ino: InodeNumber, cut: number): Promise<boolean> {
+    const snapshot = this.#byCut.get(cut);
+    // The snapshot of this cut may be about to get its name.
+    if (snapshot === undefined || !state.versions.cuts.kept.includes(cut)) return true;
+    const inode = state.at(cut).inode(ino);
+    if (inode === null || inode.nlink === 0) return false;
+    // The file may have been adopted after its version was saved.
+    const home = inode.home ?? state.inode(ino)?.home;
+    if (snapshot.root === rootInode || inode.nlink > 1 || home === undefined) return true;
+    return !(await this.#outsideAt(home.parent)).has(cut) || (await this.#views.nameInHome(cut, { ino, home })) === null;
+  }
+
+  async #outsideAt(directory: InodeNumber): Promise<ReadonlySet<number>> {
+    let cuts = this.#outside.get(directory);
+    if (cuts === undefined) {
+      cuts = new Set((await this.#views.placeOf(directory, this.#snapshots)).outside.map(({ cut }) => cut));
+      if (this.#outside.size >= directoriesMax) this.#outside.clear();
+      this.#outside.set(directory, cuts);
+    }
+    return cuts;
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Reads the tree at a cut, over the shards of all nodes. The cut `live` reads the present tree,
+ * without leases: it can lack what a mount has not sent yet.
+ *
+ * Nodes of older releases answer none of these calls, so callers first see that a cut is kept.
+ */
+import { rootInode } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import { firstNameCookie, listDirectoryAt, shardOf } from "@cfs/namespace";
+import type { DirectoryPage, Dirent, Inode, KvState, Snapshot } from "@cfs/namespace";
+import type { Shards } from "../shards/shards.ts";
+import type { Called } from "../shards/team.ts";
+
+interface ViewCalls {
+  viewInode(cut: number, ino: InodeNumber): Inode | null;
+  viewDirent(cut: number, parent: InodeNumber, name: Name): Dirent | null;
+  viewList(cut: number, parent: InodeNumber, cookie: number, limit: number): Promise<DirectoryPage>;
+  /** For each cut the parent of the directory; 0 where it does not exist, or the cut is gone. */
+  viewParents(cuts: readonly number[], directory: InodeNumber): (InodeNumber | 0)[];
+}
+
+/** Damage can close a circle of directories. */
+const depthMax = 100_000;
+
+export class Views {
+  readonly #shards: Shards;
+  readonly #callsOf: (node: number) => Called<ViewCalls>;
+
+  constructor(shards: Shards) {
+    const stateOf = (ino: InodeNumber): KvState => shards.ofInode(ino).state;
+    this.#shards = shards;
+    this.#callsOf = shards.team.offer<ViewCalls>({
+      viewInode: (cut, ino) => structuredClone(stateOf(ino).at(cut).inode(ino)),
+      viewDirent: (cut, parent, name) => stateOf(parent).at(cut).dirent(parent, name),
+      viewList: (cut, parent, cookie, limit) => listDirectoryAt(stateOf(parent), cut, parent, cookie, limit),
+      viewParents: (cuts, directory) => {
+        const state = stateOf(directory);
+        const kept = new Set(state.versions.cuts.kept);
+        return cuts.map((cut) => (kept.has(cut) ? (state.at(cut).inode(directory)?.parent ?? 0) : 0));
+      },
+    });
+  }
+
+  #of(ino: InodeNumber): Called<ViewCalls> {
+    return this.#callsOf(this.#shards.team.ownerOf(shardOf(ino, this.#shards.count)));
+  }
+
+  inode(cut: number, ino: InodeNumber): Promise<Inode | null> {
+    return this.#of(ino).viewInode(cut, ino);
+  }
+
+  dirent(cut: number, parent: InodeNumber, name: Name): Promise<Dirent | null> {
+    return this.#of(parent).viewDirent(cut, parent, name);
+  }
+
+  list(cut: number, parent: InodeNumber, cookie: number, limit: number): Promise<DirectoryPage> {
+    return this.#of(parent).viewList(cut, parent, cookie, limit);
+  }
+
+  /** The name that the inode has in its home at the cut; null if the home is unknown or wrong. */
+  async nameInHome(cut: number, { ino, home }: Pick<Inode, "ino" | "home">): Promise<Name | null> {
+    if (home === undefined) return null;
+    const { entries } = await this.list(cut, home.parent, home.hash + firstNameCookie - 1, 1);
+    return entries.find((entry) => entry.ino === ino)?.name ?? null;
+  }
+
+  /**
+   * Divides the snapshots by where the directory was at their cuts: `inside` at or below their
+   * root, `outside` provably elsewhere. One in which the directory does not exist is in neither.
+   */
+  async placeOf(directory: InodeNumber, snapshots: readonly Snapshot[]): Promise<{ inside: Snapshot[]; outside: Snapshot[] }> {
+    const found = { inside: [] as Snapshot[], outside: [] as Snapshot[] };
+    let level = new Map([[directory, snapshots]]);
+    for (let depth = 0; level.size > 0 && depth < depthMax; depth++) {
+      const above: [InodeNumber, Snapshot][] = [];
+      for (const [at, open] of level) {
+        const parents = await this.#of(at).viewParents(
+          open.map(({ cut }) => cut),
+          at,
+        );
+        for (const [index, snapshot] of open.entries()) {
+          const parent = parents[index] ?? 0;
+          if (parent === 0) continue;
+          if (at === snapshot.root) found.inside.push(snapshot);
+          else if (at === rootInode) found.outside.push(snapshot);
+          else above.push([parent, snapshot]);
+        }
+      }
+      level = new Map([...Map.groupBy(above, ([parent]) => parent)].map(([at, pairs]) => [at, pairs.map(([, snapshot]) => snapshot)]));
+    }
+    return found;
+  }
+}

@@ -1,0 +1,202 @@
+/**
+ * Binary form of the values of keys k, s, r, H and Y, and of the command `changeSnapshots`.
+ *
+ * Every record but H begins with its version, 1. v = varint.
+ *
+ *     cuts      | kept | dropped | lastReserved v | isAdopted 1 |
+ *     kept      | count v | gap to the cut before v | … |        as dropped
+ *     snapshot  | name | cut v | root v | path | timeMs v | isScheduled 1 |
+ *     schedule  | root v | path | everyMs v | keepCount v | keepDailyCount v |
+ *     H         | 0 | absent     | 1 | the old value |     | 2 | trimmed
+ *     Y         | count v | 2 × gap to the cut before + hasLog v | … |
+ *
+ * Invariant: lists of cuts are strictly ascending, or the decoder throws CORRUPT.
+ */
+import { ByteReader, ByteWriter, unreachable } from "@cfs/core";
+import { readFlags, readName } from "../format/command-parts.ts";
+import { readList } from "../format/content-format.ts";
+import { cutMax, isVersioned } from "../format/keys.ts";
+import { corrupt, readInodeNumber } from "../format/record-format.ts";
+import type { ChangeSnapshots, Cuts, Schedule, Snapshot, SnapshotChange, Version, VersionId, VersionMark } from "./snapshot-records.ts";
+
+const formatVersion = 1;
+const shared = new ByteWriter(8192);
+/** The positions are on disk: never changed. */
+const kinds = ["reserve", "keep", "add", "remove", "drop", "sweep", "swept", "trim", "adopt", "schedule", "unschedule"] as const;
+
+function decodeWith<T>(bytes: Uint8Array, what: string, read: (reader: ByteReader) => T): T {
+  const reader = new ByteReader(bytes, what);
+  if (reader.u8() !== formatVersion) corrupt(`${what} has an unknown version`);
+  const record = read(reader);
+  reader.end();
+  return record;
+}
+
+function cutAfter(before: number, gap: number): number {
+  return gap === 0 || before + gap > cutMax ? corrupt("the number of a cut is out of range") : before + gap;
+}
+
+export function readCut(reader: ByteReader): number {
+  return cutAfter(0, reader.varint());
+}
+
+function writeCutList(writer: ByteWriter, cuts: readonly number[]): ByteWriter {
+  writer.varint(cuts.length);
+  cuts.forEach((cut, at) => writer.varint(cut - (cuts[at - 1] ?? 0)));
+  return writer;
+}
+
+function readCutList(reader: ByteReader): number[] {
+  let cut = 0;
+  return readList(reader, reader.varint(), () => (cut = cutAfter(cut, reader.varint())));
+}
+
+export function encodeCuts({ kept, dropped, lastReserved, isAdopted }: Cuts): Uint8Array {
+  writeCutList(writeCutList(shared.u8(formatVersion), kept), dropped);
+  return shared.varint(lastReserved).u8(Number(isAdopted)).take();
+}
+
+export function decodeCuts(bytes: Uint8Array): Cuts {
+  return decodeWith(bytes, "the record of cuts", (reader) => ({
+    kept: readCutList(reader),
+    dropped: readCutList(reader),
+    lastReserved: reader.varint(),
+    isAdopted: readFlags(reader, 1) === 1,
+  }));
+}
+
+function writeSnapshot(writer: ByteWriter, { name, cut, root, path, timeMs, isScheduled }: Snapshot): ByteWriter {
+  return writer.latin1(name).varint(cut).varint(root).latin1(path).varint(timeMs).u8(Number(isScheduled));
+}
+
+function readSnapshot(reader: ByteReader): Snapshot {
+  return {
+    name: readName(reader),
+    cut: readCut(reader),
+    root: readInodeNumber(reader),
+    path: reader.latin1(),
+    timeMs: reader.varint(),
+    isScheduled: readFlags(reader, 1) === 1,
+  };
+}
+
+export function encodeSnapshot(snapshot: Snapshot): Uint8Array {
+  return writeSnapshot(shared.u8(formatVersion), snapshot).take();
+}
+
+export function decodeSnapshot(bytes: Uint8Array): Snapshot {
+  return decodeWith(bytes, "the record of a snapshot", readSnapshot);
+}
+
+function writeSchedule(writer: ByteWriter, { root, path, everyMs, keepCount, keepDailyCount }: Schedule): ByteWriter {
+  return writer.varint(root).latin1(path).varint(everyMs).varint(keepCount).varint(keepDailyCount);
+}
+
+function readSchedule(reader: ByteReader): Schedule {
+  return {
+    root: readInodeNumber(reader),
+    path: reader.latin1(),
+    everyMs: reader.varint(),
+    keepCount: reader.varint(),
+    keepDailyCount: reader.varint(),
+  };
+}
+
+export function encodeSchedule(schedule: Schedule): Uint8Array {
+  return writeSchedule(shared.u8(formatVersion), schedule).take();
+}
+
+export function decodeSchedule(bytes: Uint8Array): Schedule {
+  return decodeWith(bytes, "the record of a schedule", readSchedule);
+}
+
+export function encodeVersion(version: Version): Uint8Array {
+  if (typeof version === "string") return Uint8Array.of(version === "absent" ? 0 : 2);
+  return shared.u8(1).raw(version).take();
+}
+
+/** Returns a copy, because a value from the store may share its memory with many others. */
+export function decodeVersion(bytes: Uint8Array): Version {
+  if (bytes[0] === 1) return new Uint8Array(bytes.subarray(1));
+  if (bytes.length !== 1 || (bytes[0] !== 0 && bytes[0] !== 2)) corrupt("a version of a record is of unknown kind");
+  return bytes[0] === 0 ? "absent" : "trimmed";
+}
+
+export function encodeMarks(marks: readonly VersionMark[]): Uint8Array {
+  shared.u8(formatVersion).varint(marks.length);
+  marks.forEach(({ cut, hasLog }, at) => shared.varint(2 * (cut - (marks[at - 1]?.cut ?? 0)) + Number(hasLog)));
+  return shared.take();
+}
+
+export function decodeMarks(bytes: Uint8Array): readonly VersionMark[] {
+  let cut = 0;
+  const readMark = (reader: ByteReader): VersionMark => {
+    const coded = reader.varint();
+    cut = cutAfter(cut, Math.floor(coded / 2));
+    return { cut, hasLog: coded % 2 === 1 };
+  };
+  return decodeWith(bytes, "a list of versions", (reader) => readList(reader, reader.varint(), readMark));
+}
+
+function readVersionId(reader: ByteReader): VersionId {
+  const [cut, key] = [readCut(reader), reader.latin1()];
+  return isVersioned(key) ? { cut, key } : corrupt("a record of this kind has no versions");
+}
+
+export function writeChangeSnapshots(writer: ByteWriter, { change }: ChangeSnapshots): void {
+  writer.u8(kinds.indexOf(change.kind));
+  switch (change.kind) {
+    case "reserve":
+    case "keep":
+    case "swept":
+      return void writer.varint(change.cut);
+    case "add":
+      return void writeSnapshot(writer, change.snapshot);
+    case "remove":
+      return void writer.latin1(change.name);
+    case "drop":
+      return void writeCutList(writer, change.cuts);
+    case "sweep":
+    case "trim":
+      writer.varint(change.versions.length);
+      return change.versions.forEach(({ cut, key }) => writer.varint(cut).latin1(key));
+    case "adopt":
+      writer.varint(change.names.length);
+      return change.names.forEach(({ parent, name }) => writer.varint(parent).latin1(name));
+    case "schedule":
+      return void writeSchedule(writer, change.schedule);
+    case "unschedule":
+      return void writer.varint(change.root);
+    default:
+      return unreachable(change, "change of snapshots");
+  }
+}
+
+function readSnapshotChange(reader: ByteReader): SnapshotChange {
+  const kind = kinds[reader.u8()] ?? corrupt("a change of snapshots is of unknown kind");
+  switch (kind) {
+    case "reserve":
+    case "keep":
+    case "swept":
+      return { kind, cut: readCut(reader) };
+    case "add":
+      return { kind, snapshot: readSnapshot(reader) };
+    case "remove":
+      return { kind, name: readName(reader) };
+    case "drop":
+      return { kind, cuts: readCutList(reader) };
+    case "sweep":
+    case "trim":
+      return { kind, versions: readList(reader, reader.varint(), readVersionId) };
+    case "adopt":
+      return { kind, names: readList(reader, reader.varint(), () => ({ parent: readInodeNumber(reader), name: readName(reader) })) };
+    case "schedule":
+      return { kind, schedule: readSchedule(reader) };
+    case "unschedule":
+      return { kind, root: readInodeNumber(reader) };
+  }
+}
+
+export function readChangeSnapshots(reader: ByteReader): ChangeSnapshots {
+  return { type: "changeSnapshots", change: readSnapshotChange(reader) };
+}

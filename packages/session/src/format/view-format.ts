@@ -1,0 +1,38 @@
+/**
+ * What a mount asks about snapshots, from session version 14 on. No answer comes with a lease,
+ * because a snapshot never changes.
+ *
+ *     view       | cut v | a request |      answered as that request, from the state at the cut
+ *     snapshots  | directory v |            reply: | count v | name, cut v, timeMs v | … |
+ */
+import { ByteReader, ByteWriter } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import { readCut, readList } from "@cfs/namespace";
+import type { Snapshot } from "@cfs/namespace";
+import type { Request } from "./session-format.ts";
+
+const viewedKinds = ["inode", "dirent", "directory", "xattr", "read", "seek"] as const;
+
+export type ViewedRequest = Extract<Request, { readonly kind: (typeof viewedKinds)[number] }>;
+export type SnapshotEntry = Pick<Snapshot, "name" | "cut" | "timeMs">;
+
+export function isViewed(request: Request): request is ViewedRequest {
+  return (viewedKinds as readonly string[]).includes(request.kind);
+}
+
+export function encodeSnapshotsReply(snapshots: readonly SnapshotEntry[]): Uint8Array {
+  const writer = new ByteWriter(256).varint(snapshots.length);
+  for (const { name, cut, timeMs } of snapshots) writer.latin1(name).varint(cut).varint(timeMs);
+  return writer.take();
+}
+
+export function decodeSnapshotsReply(body: Uint8Array): SnapshotEntry[] {
+  const reader = new ByteReader(body, "snapshots reply");
+  const snapshots = readList(reader, reader.varint(), () => ({
+    name: reader.latin1() as Name,
+    cut: readCut(reader),
+    timeMs: reader.varint(),
+  }));
+  reader.end();
+  return snapshots;
+}

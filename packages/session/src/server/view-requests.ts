@@ -1,0 +1,67 @@
+/**
+ * Answers requests for the records of a snapshot. They take no lease and wait for no command,
+ * because no transaction is open at a cut, and nothing changes behind it.
+ */
+import { CfsError, pause } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
+import { listDirectoryAt, nameCookie, seekAt } from "@cfs/namespace";
+import type { Inode, KvState, ReadableState } from "@cfs/namespace";
+import { encodeDirectoryReply, encodeDirentReply, encodeInodeReply, encodeNumbersReply, encodeXattrReply } from "../format/reply-format.ts";
+import type { ViewedRequest } from "../format/view-format.ts";
+import type { ShardLogs } from "./ports.ts";
+import { findLog, logOf } from "./shard-logs.ts";
+
+export interface ViewRequestsParts {
+  readonly shards: ShardLogs<{ readonly state: KvState }>;
+  readonly clock: Clock;
+}
+
+/** Null for an inode of another node: the mount asks there. */
+function inodeAt({ shards }: ViewRequestsParts, cut: number, ino: InodeNumber, withInline: boolean): Inode | null {
+  const view = findLog(shards, ino)?.state.at(cut);
+  return (withInline ? view?.inodeWithInline(ino) : view?.inode(ino)) ?? null;
+}
+
+async function seekIn(
+  parts: ViewRequestsParts,
+  cut: number,
+  { ino, offsetBytes, whence }: ViewedRequest & { kind: "seek" },
+): Promise<number> {
+  for (let at = offsetBytes; ; await pause(parts.clock, 0)) {
+    const found = await seekAt(logOf(parts.shards, ino).state, cut, ino, at, whence);
+    if (found === null) throw new CfsError("NO_DEVICE", `inode ${ino}: there is no such data or hole after offset ${offsetBytes}`);
+    if (typeof found === "number") return found;
+    at = found.goesOnAt;
+  }
+}
+
+/** The body of the reply. A page has about `pageEntries` at most. */
+export async function answerInView(
+  parts: ViewRequestsParts,
+  cut: number,
+  request: Exclude<ViewedRequest, { readonly kind: "read" }>,
+  pageEntries: number,
+): Promise<Uint8Array> {
+  const { state } = logOf(parts.shards, "parent" in request ? request.parent : request.ino);
+  const view: ReadableState = state.at(cut);
+  switch (request.kind) {
+    case "inode":
+      return encodeInodeReply(inodeAt(parts, cut, request.ino, request.withInline), request.withInline);
+    case "xattr":
+      return encodeXattrReply(view.xattr(request.ino, request.name));
+    case "dirent": {
+      const { parent, name, withInline } = request;
+      const found = view.dirent(parent, name);
+      const dirent = found && { ...found, name, cookie: nameCookie(name) };
+      return encodeDirentReply(dirent && { dirent, inode: inodeAt(parts, cut, dirent.ino, withInline) }, withInline);
+    }
+    case "directory": {
+      const { parent, cookie, limit, withInline } = request;
+      const { entries, isEnd } = await listDirectoryAt(state, cut, parent, cookie, Math.min(limit, pageEntries));
+      const listed = entries.map((dirent) => ({ dirent, inode: inodeAt(parts, cut, dirent.ino, withInline) }));
+      return encodeDirectoryReply(listed, isEnd, withInline);
+    }
+    case "seek":
+      return encodeNumbersReply([await seekIn(parts, cut, request)]);
+  }
+}
