@@ -59,6 +59,7 @@ import type {
   OpenFile,
   ReadResult,
   VfsWait,
+  ViewedRange,
   WriteOptions,
 } from "./vfs.ts";
 
@@ -361,6 +362,16 @@ export class CachedVfs implements GuardedVfs {
   ): Awaitable<number> {
     const { files } = this.#open;
     return this.#ranges.copy(files.get(source), sourceOffsetBytes, files.get(target), targetOffsetBytes, lengthBytes, caller);
+  }
+
+  /**
+   * Shares bytes of a snapshot, and returns how many: `cloneBytesMax` at most. The caller vouches
+   * that the file has extents there, that the range lies inside it, and that the user may read it.
+   * Fails with CROSS_DEVICE for a target in another shard. If the snapshot is gone, the next flush
+   * or sync reports that.
+   */
+  copyFromView(source: ViewedRange, target: number, targetOffsetBytes: number, caller: Caller): Awaitable<number> {
+    return this.#ranges.copyFromView(source, this.#open.files.get(target), targetOffsetBytes, caller);
   }
 
   openDirectory(ino: InodeNumber, _flags: number, caller: Caller): Awaitable<OpenFile> {

@@ -32,6 +32,7 @@ export type {
   Time,
   Vfs,
   VfsWait,
+  ViewedRange,
   WriteOptions,
 } from "./vfs.ts";
 export type { Basis, SeenInode } from "./outages/basis.ts";

@@ -91,6 +91,16 @@ export interface NewNode {
   readonly rdev: number;
   /** Only for a symlink: 1 to 4095 bytes without NUL. */
   readonly target: Uint8Array | null;
+  /** Makes it in the shard of this inode, so that the two, or files below them, can share data. */
+  readonly beside?: InodeNumber;
+}
+
+/** Bytes of a file as a kept cut has it. */
+export interface ViewedRange {
+  readonly cut: number;
+  readonly ino: InodeNumber;
+  readonly offsetBytes: number;
+  readonly lengthBytes: number;
 }
 
 export interface OpenFile {

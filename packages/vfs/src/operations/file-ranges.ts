@@ -6,7 +6,7 @@
  * it holds and not its size.
  * Source: fallocate(2), lseek(2), copy_file_range(2); the order of the checks is Linux's.
  */
-import { fileSizeMax, needsSpill, seekData, seekHole, shardOf } from "@cfs/namespace";
+import { cloneBytesMax, fileSizeMax, needsSpill, seekData, seekHole, shardOf } from "@cfs/namespace";
 import type { Allocate, CopyRange, Inode } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
@@ -16,7 +16,7 @@ import { newQuestion } from "../commands/space-gate.ts";
 import type { SpaceGate, SpaceQuestion } from "../commands/space-gate.ts";
 import type { Seals } from "../leases/seals.ts";
 import type { Remote } from "../remote.ts";
-import type { Awaitable, Caller } from "../vfs.ts";
+import type { Awaitable, Caller, ViewedRange } from "../vfs.ts";
 import { setAttributesOf } from "./attributes.ts";
 import type { FileContent } from "./file-content.ts";
 import type { FileLocks } from "./file-locks.ts";
@@ -136,16 +136,42 @@ export class FileRanges {
       // The kernel copies the bytes itself then.
       if (source.hasExtents && !this.#areTogether(source, target))
         throw quickError("CROSS_DEVICE", `inodes ${source.ino} and ${target.ino} are in different shards`);
-      if (source.hasExtents) this.#share(source, fromOffsetBytes, caller, target, toOffsetBytes, length);
+      if (source.hasExtents) this.#share({ source: source.ino }, fromOffsetBytes, caller, target, toOffsetBytes, length);
       else this.#copyInline(source, fromOffsetBytes, caller, target, toOffsetBytes, length, space);
       return length;
     });
   }
 
-  #share(source: Inode, sourceOffsetBytes: number, caller: Caller, target: Inode, targetOffsetBytes: number, lengthBytes: number): void {
+  /** See `CachedVfs.copyFromView`. */
+  copyFromView(from: ViewedRange, to: FileHandle, toOffsetBytes: number, caller: Caller): Awaitable<number> {
+    if (!canWrite(to) || (to.flags & openAppend) !== 0) throw quickError("BAD_HANDLE", `handle ${to.handle} is not open for plain writing`);
+    if (from.offsetBytes < 0 || toOffsetBytes < 0 || from.lengthBytes < 0) throw quickError("INVALID", "copy with a negative offset");
+    const lengthBytes = Math.min(from.lengthBytes, cloneBytesMax);
+    return this.#commands.change(() => {
+      const target = this.#content.inodeOf(to.ino);
+      this.#locks.refuseIfLost(to);
+      to.guard?.(target.xattrNames, toOffsetBytes, this.#state);
+      this.#seals.judgeCopyTo(target);
+      if (lengthBytes === 0) return 0;
+      if (toOffsetBytes + lengthBytes > fileSizeMax) throw quickError("FILE_TOO_LARGE", `copy of ${lengthBytes} bytes to ${toOffsetBytes}`);
+      if (!this.#areTogether(from, target))
+        throw quickError("CROSS_DEVICE", `inodes ${from.ino} and ${target.ino} are in different shards`);
+      this.#share({ cut: from.cut, source: from.ino }, from.offsetBytes, caller, target, toOffsetBytes, lengthBytes);
+      return lengthBytes;
+    });
+  }
+
+  #share(
+    source: Pick<CopyRange, "cut" | "source">,
+    sourceOffsetBytes: number,
+    caller: Caller,
+    target: Inode,
+    targetOffsetBytes: number,
+    lengthBytes: number,
+  ): void {
     const command: CopyRange = {
       type: "copyRange",
-      source: source.ino,
+      ...source,
       sourceOffsetBytes,
       target: target.ino,
       targetOffsetBytes,
@@ -157,7 +183,7 @@ export class FileRanges {
     this.#commands.apply(command);
   }
 
-  #areTogether(source: Inode, target: Inode): boolean {
+  #areTogether(source: Pick<Inode, "ino">, target: Inode): boolean {
     const { shardCount } = this.#remote.placement;
     return shardOf(source.ino, shardCount) === shardOf(target.ino, shardCount);
   }

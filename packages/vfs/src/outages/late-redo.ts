@@ -345,6 +345,8 @@ export class LateRedo {
 
   /** The command has no bytes of its own, so only the source can give them. */
   #copyRange(command: CopyRange): true | void {
+    // No mount can change a snapshot.
+    if (command.cut !== undefined) return this.#content(command.target, command);
     const [source, seen] = [this.#inode(command.source), this.#seen(command.source)];
     if (source !== null && (seen === undefined || hasSameContent(source, seen))) return this.#content(command.target, command);
     if (this.#parts.conflicts.leaveToFrontEnd(command.target, command)) return;
