@@ -53,3 +53,4 @@ export { mustNotAbandon, readConfigText, readSmallFile, typedPath } from "./type
 export { countBetween, oneOf, parseDuration, parseLabel, parseRate, parseSize, parseSwitch, UsageError } from "./typed-values.ts";
 export { FrameLog } from "./frame-log.ts";
 export { ownVersion, packagedCommit } from "./own-version.ts";
+export { nameByTime, snapshotName } from "./snapshot-names.ts";

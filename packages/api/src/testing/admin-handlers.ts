@@ -124,6 +124,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
       return {};
     },
     ...tierHandlers,
+    ...snapshotHandlers,
     nodeDrain: async () => ({}),
     workerList: async () => ({ workers: [], silentNodes: [] }),
     workerStart: async () => ({ nodes: [] }),
@@ -168,6 +169,13 @@ const client: Client = {
 async function* tierWork(): AsyncGenerator<TierProgress> {
   yield { phase: "", doneBytes: 0, totalBytes: 0, fileCount: 0, findings: [] };
 }
+
+const snapshot = { name: "weekly", path: "/", timeMs: 0, isScheduled: false, ownBytes: 0 };
+const snapshotHandlers = {
+  snapshotCreate: async () => ({ snapshot, unflushed: [] }),
+  snapshotList: async () => ({ snapshots: [], heldBytes: 0, isCurrent: true }),
+  snapshotDelete: async () => ({ snapshot }),
+};
 
 const noTier = async (): Promise<TierReply> => ({ tier: null });
 const tierHandlers = { tierStatus: noTier, tierSet: noTier, tierFlush: tierWork, tierRemove: tierWork, warmup: tierWork, drill: tierWork };

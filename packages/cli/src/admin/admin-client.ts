@@ -21,6 +21,10 @@ import type {
   ScrubProgress,
   ScrubRequest,
   ShutdownReply,
+  SnapshotCreateReply,
+  SnapshotCreateRequest,
+  SnapshotInfo,
+  SnapshotListReply,
   StatusReply,
   TierProgress,
   TierReply,
@@ -159,6 +163,18 @@ export class AdminClient {
 
   drill(sampleCount: number): AsyncIterable<TierProgress> {
     return this.#stream(adminService.drill, { sampleCount });
+  }
+
+  snapshotCreate(request: SnapshotCreateRequest): Promise<SnapshotCreateReply> {
+    return this.#call(adminService.snapshotCreate, request, driveTimeoutMs);
+  }
+
+  snapshotList(waitMs: number): Promise<SnapshotListReply> {
+    return this.#call(adminService.snapshotList, { waitMs }, callTimeoutMs + waitMs);
+  }
+
+  async snapshotDelete(name: string): Promise<SnapshotInfo> {
+    return (await this.#call(adminService.snapshotDelete, { name }, driveTimeoutMs)).snapshot;
   }
 
   shutdown(graceMs: number): Promise<ShutdownReply> {

@@ -1,11 +1,12 @@
 /** `cfs admin tier` and `cfs admin drill`: the S3 tier of a file system. */
 import { existsSync } from "node:fs";
 import type { TierProgress, TierReply, TierSetRequest } from "@cfs/api";
-import { CfsError, formatCount } from "@cfs/core";
+import { formatCount } from "@cfs/core";
 import { Option } from "commander";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
+import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { countBetween, flag, parseDuration, parseRate, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
@@ -42,15 +43,8 @@ function tierCommand(name: string, description: string, ...examples: CommandText
   return newCommand({ name, description, examples }).addOption(serverOption());
 }
 
-/** A change of leaders interrupts the call, and it may be repeated. */
-async function insist(admin: AdminClient, request: TierSetRequest): Promise<TierReply> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await admin.tierSet(request);
-    } catch (reason) {
-      if (attempt === 4 || CfsError.from(reason).code !== "AGAIN") throw reason;
-    }
-  }
+function setTier(admin: AdminClient, request: TierSetRequest): Promise<TierReply> {
+  return insist(() => admin.tierSet(request));
 }
 
 async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
@@ -69,7 +63,7 @@ async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
     const keyFile = url !== undefined && (await admin.tierStatus()).tier === null ? keyFileOf(url, flags) : null;
     if (keyFile === null && flags.keyFile !== undefined)
       ui.note("--key-file counts only for a new tier; see: cfs admin tier rotate-key --help");
-    const { tier } = await insist(admin, { url, endpoint, options, key: keyFile === null ? undefined : await keyForNewTier(keyFile) });
+    const { tier } = await setTier(admin, { url, endpoint, options, key: keyFile === null ? undefined : await keyForNewTier(keyFile) });
     ui.result({ tier, keyFile }, () => printTier(tier, ui));
     // A run that was interrupted may have made the tier, and never have named the file.
     if (url !== undefined && existsSync(keyFileOf(url, flags))) ui.printLines(keyAdvice(keyFileOf(url, flags)));
@@ -109,7 +103,7 @@ function rotateCommand(ui: Ui): Command {
         const { tier } = await admin.tierStatus();
         if (tier === null) throw new UsageError("this file system has no S3 tier");
         const keyFile = keyFileOf(tier.url, flags);
-        await insist(admin, { isNewKey: true, key: await addKey(keyFile) });
+        await setTier(admin, { isNewKey: true, key: await addKey(keyFile) });
         ui.result({ keyFile }, () =>
           ui.printLines(["older copies of the key file do not open the bucket any more", ...keyAdvice(keyFile)]),
         );
@@ -127,7 +121,7 @@ function takeBackCommand(ui: Ui): Command {
       withAdmin(flags.server, ui, async (admin) => {
         const { tier } = await admin.tierStatus();
         if (tier === null) throw new UsageError("this file system has no S3 tier");
-        const reply = await insist(admin, { isTakeBack: true, key: (await keysForRestore(tier.url, flags, ui)).join("\n") });
+        const reply = await setTier(admin, { isTakeBack: true, key: (await keysForRestore(tier.url, flags, ui)).join("\n") });
         ui.result(reply, () => ui.print("the bucket belongs to this cluster; to check that it has all data: cfs admin drill"));
       }),
     );

@@ -14,6 +14,7 @@ import { adminDriveCommand } from "./admin-drive.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
+import { adminSnapshotCommand } from "./admin-snapshot.ts";
 import { adminDrillCommand, adminTierCommand } from "./admin-tier.ts";
 import { adminTokenCommand } from "./admin-token.ts";
 import { adminWorkersCommand } from "./admin-workers.ts";
@@ -95,6 +96,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminRebalanceCommand(ui, ended))
     .addCommand(adminWorkersCommand(ui, ended))
     .addCommand(adminScrubCommand(ui, ended))
+    .addCommand(adminSnapshotCommand(ui))
     .addCommand(adminTierCommand(ui, ended))
     .addCommand(adminDrillCommand(ui, ended))
     .addCommand(adminClientCommand(ui))

@@ -1,10 +1,10 @@
 /** `cfs warmup`: has the servers fetch evicted files from the S3 tier before programs need them. */
 import { open, realpath } from "node:fs/promises";
-import { relative } from "node:path";
 import type { TierProgress } from "@cfs/api";
-import { formatBytes, formatCount, placeOf } from "@cfs/core";
+import { formatBytes, formatCount } from "@cfs/core";
 import type { Command } from "commander";
-import { flag, parsePath, parseServers, UsageError } from "../input/parse.ts";
+import { pathInMount } from "../input/cluster-path.ts";
+import { flag, parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { runTierWork } from "../tier/tier-progress.ts";
@@ -12,15 +12,16 @@ import type { TierWork } from "../tier/tier-progress.ts";
 import { newCommand } from "./command.ts";
 
 async function runWarmup(named: string, ui: Ui, ended: Ended): Promise<void> {
-  const { path, mount } = placeOf(await realpath(named));
-  if (mount === null) throw new UsageError(`${named} is not in a cfs mount`);
+  const found = await pathInMount(await realpath(named));
+  if (found === null) throw new UsageError(`${named} is not in a cfs mount`);
+  const { server, path, mount } = found;
   // The servers must know the names that this mount has just made.
   await using root = await open(mount.mountpoint);
   await root.sync();
-  const steps: TierWork["steps"] = (admin) => admin.warmup(`/${relative(mount.mountpoint, path)}`);
+  const steps: TierWork["steps"] = (admin) => admin.warmup(path);
   const summary = ({ doneBytes, fileCount }: TierProgress): string =>
     `fetched ${formatBytes(doneBytes)} for ${formatCount(fileCount)} file${fileCount === 1 ? "" : "s"}`;
-  await runTierWork(parseServers(mount.source), { steps, summary }, ui, ended);
+  await runTierWork(server, { steps, summary }, ui, ended);
 }
 
 export function warmupCommand(ui: Ui, ended: Ended): Command {

@@ -7,7 +7,7 @@
  */
 import { CfsError, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
-import { listSnapshots, rulesWithSnapshots, snapshotsMax } from "@cfs/namespace";
+import { listSnapshots, live, rulesWithSnapshots, snapshotsMax } from "@cfs/namespace";
 import type { Snapshot, SnapshotChange } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { SessionInfo, SessionServer } from "@cfs/session/server";
@@ -15,6 +15,8 @@ import { shownName } from "../check/paths.ts";
 import type { Inspection } from "../inspection.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
+import { directoryAt } from "./view-paths.ts";
+import type { Directory } from "./view-paths.ts";
 import type { Views } from "./views.ts";
 
 export interface SnapshotsParts {
@@ -102,11 +104,24 @@ export class Snapshots {
     throw new CfsError("NOT_SUPPORTED", "not all servers know snapshots", { details: { next: "upgrade all servers, and start them" } });
   }
 
+  /** Afterwards the live tree has what the mounts had done before, except for the silent ones. */
+  flushMounts(): Promise<readonly SessionInfo[]> {
+    this.mustBeSupported();
+    return this.#turns.run(() => this.#parts.sessions().whileFlushed(async () => undefined));
+  }
+
+  /** Resolves a path without a cut. A mount may have made the directory, and not have sent that. */
+  async directoryNow(path: string): Promise<Directory> {
+    this.mustBeSupported();
+    const find = (): Promise<Directory> => directoryAt(this.#parts.views, live, path);
+    return find().catch((reason: unknown) => {
+      if (!["NOT_FOUND", "NOT_DIRECTORY"].includes(CfsError.from(reason).code)) throw reason;
+      return this.flushMounts().then(find);
+    });
+  }
+
   /** `findRoot` gets the cut, and resolves the directory there. If it throws, the cut is void. */
-  create(
-    { name, isScheduled }: Pick<Snapshot, "name" | "isScheduled">,
-    findRoot: (cut: number) => Promise<Pick<Snapshot, "root" | "path">>,
-  ): Promise<Created> {
+  create({ name, isScheduled }: Pick<Snapshot, "name" | "isScheduled">, findRoot: (cut: number) => Promise<Directory>): Promise<Created> {
     return this.#turns.run(async () => {
       const { shards, sessions, clock } = this.#parts;
       await this.#mustFit(name);
@@ -132,8 +147,11 @@ export class Snapshots {
   async #mustFit(name: Name): Promise<void> {
     this.mustBeSupported();
     const all = await this.#list();
-    if (all.some((one) => one.name === name))
-      throw new CfsError("EXISTS", `a snapshot ${shownName(name)} exists`, { details: { next: "choose another name, or delete it" } });
+    const old = all.find((one) => one.name === name);
+    if (old !== undefined) {
+      const text = `a snapshot ${shownName(name)} exists: that of ${shownName(old.path)} from ${new Date(old.timeMs).toISOString()}`;
+      throw new CfsError("EXISTS", text, { details: { next: "choose another name, or delete it" } });
+    }
     if (all.length < snapshotsMax) return;
     throw new CfsError("NO_SPACE", `a file system can have ${snapshotsMax} snapshots at most`, {
       details: { next: "delete some, or let the schedules keep fewer" },

@@ -17,6 +17,7 @@ import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
 import { clientNamed } from "./client-named.ts";
 import type { NodeStatus } from "./node-status.ts";
+import { snapshotCalls } from "./snapshot-calls.ts";
 import type { Waits } from "./waits.ts";
 
 export interface AdminParts {
@@ -37,6 +38,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
   const checks = new Exclusive("a check of the file system");
   return {
     ...tierHandlers(parts.tier),
+    ...snapshotCalls(engine),
     status: async () => {
       const [report, waits] = await Promise.all([status.report(), parts.waits.report()]);
       return { ...report, waits };

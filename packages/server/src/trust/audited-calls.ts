@@ -55,6 +55,8 @@ export function auditedCalls(calls: Handlers<AdminService>, audit: Pick<AuditLog
     rebalance: unary("rebalance", calls.rebalance),
     // The server stops a moment after this call, so nothing may delay its answer.
     shutdown: (request, context) => writerOf("shut down", request, context)("begun").then(() => calls.shutdown(request, context)),
+    snapshotCreate: unary("create snapshot", calls.snapshotCreate),
+    snapshotDelete: unary("delete snapshot", calls.snapshotDelete),
     tierSet: unary("set tier", calls.tierSet),
     tierRemove: stream("remove tier", calls.tierRemove),
     scrub: stream("scrub", calls.scrub),

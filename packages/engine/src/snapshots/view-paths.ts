@@ -1,0 +1,41 @@
+/**
+ * Between paths and inodes, at a cut or in the live tree. A path is bytes, as names are, and begins
+ * at the root of the file system. Symbolic links are not followed: only a mount knows where they
+ * lead.
+ */
+import { CfsError, rootInode } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import type { Snapshot } from "@cfs/namespace";
+import { shownName } from "../check/paths.ts";
+import type { Views } from "./views.ts";
+
+export type Directory = Pick<Snapshot, "root" | "path">;
+
+const nameBytesMax = 255;
+const pathBytesMax = 4_095;
+
+/** `text` is as people write it. Throws INVALID, NOT_FOUND or NOT_DIRECTORY. */
+export async function directoryAt(views: Pick<Views, "dirent">, cut: number, text: string): Promise<Directory> {
+  const bytes = Buffer.from(text).toString("latin1");
+  const names = bytes.split("/").filter((name) => name !== "" && name !== ".");
+  if (!bytes.startsWith("/") || bytes.length > pathBytesMax || bytes.includes("\0") || names.includes("..")) {
+    throw new CfsError("INVALID", `"${shownName(bytes.slice(0, 200))}" is not a path from the root of the file system`, {
+      details: { next: `begin with /, leave out "..", and use ${pathBytesMax} bytes at most` },
+    });
+  }
+  let [root, path]: [InodeNumber, string] = [rootInode, ""];
+  for (const name of names) {
+    const dirent = name.length > nameBytesMax ? null : await views.dirent(cut, root, name as Name);
+    path += `/${name}`;
+    if (dirent === null) {
+      const next = "give a path from the root of the file system, or one inside a mount of this machine";
+      throw new CfsError("NOT_FOUND", `the file system has no ${shownName(path)}`, { details: { next } });
+    }
+    if (dirent.kind !== "directory") {
+      const next = dirent.kind === "symlink" ? "name the directory that the link leads to" : "name the directory that it is in";
+      throw new CfsError("NOT_DIRECTORY", `${shownName(path)} is not a directory`, { details: { next } });
+    }
+    root = dirent.ino;
+  }
+  return { root, path: path || "/" };
+}
