@@ -8,6 +8,11 @@ export interface DescriptorCalls {
   fdDuplicate(fd: number): number;
   /** SO_SNDBUF, as far as the process may have it. */
   fdSetSendBuffer(fd: number, sizeBytes: number): void;
+  /**
+   * SO_PEERCRED and SO_PEERGROUPS of a Unix socket: the user, the group and the other groups. Empty
+   * when the kernel does not say.
+   */
+  fdPeerIds(fd: number): number[];
   /** openat(2). */
   fdOpen(directory: number, path: Uint8Array, flags: number, mode: number): number;
   /** statx(2), into 256 bytes. */

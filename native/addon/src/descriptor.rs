@@ -35,6 +35,27 @@ pub fn fd_set_send_buffer(fd: i32, bytes: i32) {
     cfs_local::set_send_buffer(fd, bytes);
 }
 
+/// The user, the group and the other groups with which the peer of a Unix socket has connected or
+/// listened. Empty when the kernel does not say.
+#[napi]
+pub fn fd_peer_ids(fd: i32) -> Vec<u32> {
+    const SO_PEERGROUPS: i32 = 59;
+    const NGROUPS_MAX: usize = 65_536;
+    let read = |option: i32, count: usize| {
+        let mut words = vec![0u32; count];
+        let mut bytes = (count * 4) as libc::socklen_t;
+        // SAFETY: the kernel writes at most `bytes` bytes.
+        let result = unsafe { libc::getsockopt(fd, libc::SOL_SOCKET, option, words.as_mut_ptr().cast(), &raw mut bytes) };
+        words.truncate(bytes as usize / 4);
+        (result == 0).then_some(words)
+    };
+    // struct ucred has the process, the user and the group.
+    match (read(libc::SO_PEERCRED, 3).as_deref(), read(SO_PEERGROUPS, NGROUPS_MAX)) {
+        (Some(&[_, uid, gid]), Some(groups)) => [uid, gid].into_iter().chain(groups).collect(),
+        _ => Vec::new(),
+    }
+}
+
 #[napi]
 pub fn fd_open(directory: i32, path: &[u8], flags: i32, mode: u32) -> Result<i32> {
     // SAFETY: the path is terminated.

@@ -11,7 +11,8 @@
  * are removed by the next mount.
  */
 import { createHash } from "node:crypto";
-import { mkdirSync, readdirSync, rmSync } from "node:fs";
+import { existsSync, mkdirSync, readdirSync, rmSync } from "node:fs";
+import { rm } from "node:fs/promises";
 import { connect, createServer } from "node:net";
 import type { Socket } from "node:net";
 import { troublesOf } from "@cfs/client";
@@ -82,6 +83,30 @@ type Phase = "starting" | "serving";
 function socketName(mountpoint: string, phase: Phase): string {
   const name = createHash("sha256").update(mountpoint).digest("hex").slice(0, 24);
   return phase === "serving" ? `${name}.sock` : `${name}.start.sock`;
+}
+
+/** All users may enter it, so it is not root's run directory. */
+const rootCallDirectory = "/run/cfs-calls";
+
+function callSocketName(mountpoint: string): string {
+  return socketName(mountpoint, "serving").replace(/sock$/, "calls");
+}
+
+/** Where a mount may take the calls of users (calls/mount-call.ts). */
+export function callSocketsOf(mount: Pick<MountEntry, "mountpoint" | "options">): string[] {
+  const uid = ownerOf(mount);
+  return (uid === 0 ? [rootCallDirectory] : runDirectoriesOf(uid)).map((directory) => `${directory}/${callSocketName(mount.mountpoint)}`);
+}
+
+/** Where this process takes them. It removes the sockets of mounts that were killed. */
+export async function ownCallSocket(mountpoint: string): Promise<string> {
+  const directory = ownUid === 0 ? rootCallDirectory : runDirectory();
+  for (const name of existsSync(directory) ? readdirSync(directory) : []) {
+    // A mount has its status socket first. That of a dead one is gone by now.
+    const isDead = name.endsWith(".calls") && !existsSync(`${runDirectory()}/${name.replace(/calls$/, "sock")}`);
+    if (isDead) await rm(`${directory}/${name}`, { force: true });
+  }
+  return `${directory}/${callSocketName(mountpoint)}`;
 }
 
 /**
@@ -166,7 +191,7 @@ const askTimeoutMs = 1_000;
 const askersMax = 256;
 
 /** The user who mounted, as the kernel has it in the options of a FUSE mount. */
-function ownerOf({ options }: Pick<MountEntry, "options">): number {
+export function ownerOf({ options }: Pick<MountEntry, "options">): number {
   return Number(/(?:^|,)user_id=(\d+)/.exec(options)?.[1] ?? 0);
 }
 

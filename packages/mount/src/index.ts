@@ -1,8 +1,10 @@
 /** A mount: session with the server, vfs and FUSE; the composition root of `cfs mount`. */
 export { guardExit } from "@cfs/native";
+export { callMount } from "./calls/call-mount.ts";
 export { queryMount } from "./control-socket.ts";
 export { isOwnFlag, mountFlags } from "./mount-flags.ts";
 export { cacheModes, mountCfs, unmountCfs } from "./mount.ts";
+export type { CallListener } from "./calls/call-mount.ts";
 export type { MountAnswer, MountStatus } from "./control-socket.ts";
 export type { MountFlag } from "./mount-flags.ts";
 export type { CacheMode, Mounted, MountOptions } from "./mount.ts";

@@ -14,6 +14,7 @@ import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { SessionClient } from "@cfs/session/client";
 import type { CachedVfsSettings } from "@cfs/vfs";
 import { startAbortGuard } from "./abort-guard.ts";
+import { serveMountCalls } from "./calls/mount-methods.ts";
 import { serveControl, startingStatus } from "./control-socket.ts";
 import type { MountStatus } from "./control-socket.ts";
 import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
@@ -89,12 +90,13 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   await session.ready;
   await setReadAhead(config.mountpoint, readAheadBytes, logger);
   status = () => mountStatus(config, connected, clock, session.isShutDown);
+  const calls = await serveMountCalls(config, connected, logger);
   logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
   const ended = session.ended.then(async () => {
     guard.close();
     logger.info("unmounted", { mountpoint: config.mountpoint });
     try {
-      await connected.close();
+      await Promise.all([calls?.close(), connected.close()]);
     } catch (reason) {
       control.close({ ...status(), failure: CfsError.from(reason).text });
       throw reason;

@@ -1,0 +1,32 @@
+/** The commands that users can have a mount carry out, and the start of their socket. */
+import type { ConnectedVfs } from "@cfs/client";
+import { CfsError, mountAt } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import { ownCallSocket } from "../control-socket.ts";
+import type { CallAccess } from "./call-access.ts";
+import { serveCalls } from "./call-server.ts";
+import type { CallServer } from "./call-server.ts";
+import type { CallMethods } from "./mount-call.ts";
+
+function mountMethods(_connected: ConnectedVfs): CallMethods {
+  return {
+    caller: ({ caller }) => Promise.resolve(caller),
+  };
+}
+
+/** Null when the socket cannot be made: the mount still serves its files. */
+export async function serveMountCalls(
+  mount: Pick<CallAccess, "mountpoint" | "uid" | "gid">,
+  connected: ConnectedVfs,
+  logger: Logger,
+): Promise<CallServer | null> {
+  const { mountpoint, uid, gid } = mount;
+  const allowsOthers = mountAt(mountpoint)?.options.split(",").includes("allow_other") === true;
+  const access = { mountpoint, uid, gid, allowsOthers, ownerUid: process.getuid?.() ?? 0, ids: connected.ids };
+  try {
+    return await serveCalls(await ownCallSocket(mountpoint), access, mountMethods(connected));
+  } catch (reason) {
+    logger.warn("the mount takes no commands of users", { reason: CfsError.from(reason).text });
+    return null;
+  }
+}
