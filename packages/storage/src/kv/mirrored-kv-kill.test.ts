@@ -53,7 +53,9 @@ async function stateOf(directory: string): Promise<number> {
 it("a state store is at one exact write on every member after kill -9", { timeout: 60_000 }, async () => {
   const directories = ["a", "b", "c"].map((name) => join(root, name));
   for (let round = 1; round <= 5; round++) {
-    const flushed = await life(directories, round * 4);
+    // A kill between the writes to two members leaves one behind. This does it for certain.
+    if (round === 1) await life(directories.slice(0, 1), 200);
+    const flushed = await life(directories, round * 4 - 3);
     for (const directory of directories) expect(await stateOf(directory)).toBeGreaterThanOrEqual(flushed);
   }
 });

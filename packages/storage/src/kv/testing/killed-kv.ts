@@ -26,6 +26,8 @@ const kv = await MirroredKv.open({ clock, log: silentLogger }, process.argv.slic
   flushBytes: 100_000,
   flushDelayMs: 2,
 });
+// The last kill may have left copies behind. Until they are filled again, they hold no state.
+await kv.resynced();
 const last = Number(Buffer.from(kv.get("key 0") ?? []).toString("latin1", 0, 10));
 for (let number = last + 1; ; number++) {
   const value = Buffer.alloc(200 + (number % 100), String(number).padStart(10, "0"));
