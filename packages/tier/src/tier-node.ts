@@ -2,7 +2,7 @@
  * The tier on one node in one epoch. It uploads, evicts and fetches for the shards that this node
  * leads, and answers the calls of the coordinator.
  */
-import { inParallel, slicesOf, waitAtMost } from "@cfs/core";
+import { CfsError, inParallel, slicesOf, waitAtMost } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Called, Worker } from "@cfs/engine";
 import { parseNumberKey, shardOf, shardOfSegment } from "@cfs/namespace";
@@ -85,6 +85,7 @@ export class TierNode {
   readonly #writtenBefore: number;
   #firstNew = new Map<Shard, number>();
   #isUrgent = false;
+  #isHolding = false;
 
   private constructor(tier: TierContext, sync: () => Promise<void>) {
     const { shards, figures, workers } = tier.engine;
@@ -157,8 +158,8 @@ export class TierNode {
       tierSync,
       tierFigures: (news) => this.#figures(news),
       tierMark: () => this.#mark,
-      tierHold: (isHeld) => (isHeld ? this.tier.engine.shards.barrier.hold() : this.tier.engine.shards.barrier.open()),
-      tierCut: async () => ({ ...this.#mark, changeCount: await this.#shipper.cut() }),
+      tierHold: (isHeld) => this.#hold(isHeld),
+      tierCut: () => this.#cut(),
       tierShip: () => {
         const withSegments = tier.settings.options.mode === "cache" || this.#admission.isWritingThrough || this.#isUrgent;
         const isUrgent = (): boolean => this.#isUrgent || tier.fullness > fullness.evictionBegins;
@@ -200,6 +201,29 @@ export class TierNode {
       tierEvicted: () => this.#inventory.find(isEvicted),
       tierDigest: (sample) => digestOf(shards.ofInode(sample.ino).state, reads, sample),
     };
+  }
+
+  /**
+   * A node of an earlier release holds only its acknowledgements. Without the same here, it could
+   * capture a change that follows from a proposal that was under way on this node.
+   */
+  #hold(isHeld: boolean): void {
+    const { barrier } = this.tier.engine.shards;
+    this.#isHolding = isHeld;
+    if (isHeld) {
+      barrier.hold();
+      this.#admission.hold();
+    } else {
+      barrier.open();
+      this.#admission.release();
+    }
+  }
+
+  async #cut(): Promise<CutMark> {
+    const mark = { ...this.#mark, changeCount: await this.#shipper.cut() };
+    // A late call that ends an earlier hold opens the barrier too.
+    if (!this.tier.engine.shards.barrier.isHolding) throw new CfsError("INTERRUPTED", "the upload of a set was given up");
+    return mark;
   }
 
   get #mark(): CutMark {
@@ -253,7 +277,8 @@ export class TierNode {
     this.tier.engine.tier = null;
     this.tier.bucket.close();
     this.#stack.dispose();
-    this.tier.engine.shards.barrier.open();
+    // A snapshot may hold the barrier.
+    if (this.#isHolding) this.#hold(false);
     await Promise.all([this.#shipper.close(), this.cold.close(), ...this.#rounds.map((rounds) => rounds.close())]);
   }
 }

@@ -1,5 +1,5 @@
 /**
- * Holds the acknowledgements for mounts back while the drives are nearly full.
+ * Holds the acknowledgements for mounts back: during a cut, and while the drives are nearly full.
  *
  * A mount never has more unacknowledged data than the free space that it knows. So a small window
  * and late acknowledgements slow it down to the speed of the store, and it gets no ENOSPC.
@@ -28,6 +28,7 @@ export interface AdmissionParts {
 export class Admission {
   readonly #parts: AdmissionParts;
   readonly #turns = new Serial();
+  #cut: PromiseWithResolvers<void> | null = null;
   /** The wait that has not asked for its set yet. */
   #next: Promise<void> | null = null;
   #isStuck = false;
@@ -38,6 +39,15 @@ export class Admission {
 
   constructor(parts: AdmissionParts) {
     this.#parts = parts;
+  }
+
+  hold(): void {
+    this.#cut ??= Promise.withResolvers();
+  }
+
+  release(): void {
+    this.#cut?.resolve();
+    this.#cut = null;
   }
 
   creditBytes(): number {
@@ -58,7 +68,7 @@ export class Admission {
   }
 
   whenAcknowledgeable(): Promise<void> | null {
-    if (!this.#mustWriteThrough) return null;
+    if (!this.#mustWriteThrough) return this.#cut?.promise ?? null;
     return (this.#next ??= this.#turns.run(() => this.#writeThrough()));
   }
 
@@ -83,5 +93,6 @@ export class Admission {
       this.#isStuck ||= sinceMs > (evictor.isExhausted ? stuckMs : 30 * stuckMs);
     }
     this.isWritingThrough = false;
+    await this.#cut?.promise;
   }
 }
