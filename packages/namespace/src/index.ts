@@ -69,6 +69,7 @@ export {
   listLimitMax,
   listOrphans,
   listRegions,
+  listRegionVersions,
   listSegments,
   listSessions,
   listTruncations,
@@ -111,6 +112,7 @@ export { segmentVersion as segmentFormat } from "./format/content-format.ts";
 export { tieredVersion as tieredSegmentFormat } from "./format/content-format.ts";
 export { rulesWithSnapshots } from "./rules-version.ts";
 export { ownerOfKey, parseDirentKey, parseVersionKey } from "./format/keys.ts";
+export { regionKey } from "./format/keys.ts";
 export { cloneBytesMax } from "./operations/copy-range.ts";
 export { isVersionNeeded } from "./snapshots/change-snapshots.ts";
 export { allExtents, extentsNotIn, regionOf } from "./snapshots/region-versions.ts";

@@ -39,7 +39,7 @@ function requestsOf(method: AnyMethod, base: string, own: string): fc.Arbitrary<
     to: small,
     k: small,
     fragment: small,
-    options: fc.record({ ageMs: size, intervalMs: size, retentionMs: size, drillEveryMs: size }, { requiredKeys: [] }),
+    options: fc.record({ ageMs: size, intervalMs: size, retentionMs: size, drillEveryMs: size, snapshotAgeMs: size }, { requiredKeys: [] }),
     errors: few(fc.record({ driveId: text, readErrors: count, checksumErrors: count })),
     places: few(fc.record({ drive: small, container: size, offsetBytes: size })),
     drives: few(fc.record({ index: small, id: text, node: small })),

@@ -205,12 +205,13 @@ function checkedKey(key = ""): string {
 }
 
 function checked(options: TierOptions): TierOptions {
-  const { mode, intervalMs, retentionMs, drillEveryMs, uploadBytesPerSecond, downloadBytesPerSecond } = options;
+  const { mode, intervalMs, retentionMs, drillEveryMs, snapshotAgeMs = 0, uploadBytesPerSecond, downloadBytesPerSecond } = options;
   const [wrong] = [
     !["cache", "tiered"].includes(mode) && "the mode is cache or tiered",
     (intervalMs < 100 || intervalMs > dayMs) && "the interval is from 100ms to 1d",
     retentionMs < 1_000 && "the retention is at least 1s",
     drillEveryMs > 0 && drillEveryMs < 1_000 && "the time between drills is at least 1s",
+    snapshotAgeMs > 0 && snapshotAgeMs < 1_000 && "the age of snapshots is at least 1s, or 0 for never",
     [uploadBytesPerSecond, downloadBytesPerSecond].some((rate) => rate > 0 && rate < 64 << 10) &&
       "a rate is at least 64K, or 0 for no limit",
   ].filter((text) => text !== false);

@@ -4,8 +4,11 @@ import { CfsError, formatBytes, formatDuration, inParallel, isDefect, Periodic, 
 import type { SegmentId } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
 import type { Worker, WorkerPlan } from "@cfs/engine";
+import { snapshotAgeOf } from "./bucket/catalog.ts";
 import { Collector } from "./data/collector.ts";
 import { noHoldings } from "./data/inventory.ts";
+import { sumOfShares } from "./data/snapshot-data.ts";
+import type { BucketShare } from "./data/snapshot-data.ts";
 import { newProgress } from "./job.ts";
 import type { Job } from "./job.ts";
 import { runDrill } from "./recovery/drill.ts";
@@ -49,6 +52,8 @@ export class TierLead {
   #uploadedMs = 0;
   /** People who wait for a set. */
   flushCount = 0;
+  /** At the last count. */
+  snapshotShare: BucketShare = sumOfShares([]);
 
   constructor(node: TierNode) {
     const { tier } = node;
@@ -173,6 +178,8 @@ export class TierLead {
     const { uploadedBytes } = this.#figures;
     this.#figures = sumOf(await this.node.everywhere((calls) => calls.tierFigures(news)));
     if (this.#figures.uploadedBytes !== uploadedBytes || !this.node.tier.isActive) this.#uploadedMs = this.node.tier.nowMs;
+    const hasSnapshots = this.node.tier.engine.shards.first.state.versions.newest > 0;
+    this.snapshotShare = sumOfShares(hasSnapshots ? await this.node.everywhere((calls) => calls.tierSnapshotShare()) : []);
     this.#isCurrent = await this.sets.isCurrent();
   }
 
@@ -188,7 +195,8 @@ export class TierLead {
   /** At most a second old. */
   get status(): TierStatus {
     const { settings, nowMs, fullness: share } = this.node.tier;
-    const { url, endpoint, state, options } = settings;
+    const { url, endpoint, state } = settings;
+    const options = { ...settings.options, snapshotAgeMs: snapshotAgeOf(settings.options) };
     const { head, mark, safeMs, drill } = this.sets;
     const { changeCount: _, writtenBytes, unreadableCount, ...figures } = this.#figures;
     const lagMs = this.#isCurrent ? 0 : Math.max(1, nowMs - (safeMs || this.#startedMs));
@@ -196,7 +204,19 @@ export class TierLead {
     const sets = { safeMs, setCount: head?.sets.length ?? 0, oldestSetMs: head?.sets[0]?.timeMs ?? 0, drillMs: drill?.timeMs ?? 0 };
     const warnings = this.#warnings(lagMs, unreadableCount);
     const health = { lagMs, atRiskBytes, warnings, isStoreUp: this.#problem === null, drillProblems: drill?.problemCount ?? 0 };
-    return { url, endpoint, state, options, fullness: share, ...figures, ...this.#collector.figures, ...sets, ...health };
+    const snapshotBucketOnlyBytes = Math.min(figures.bucketOnlyBytes, this.snapshotShare.totalBytes);
+    return {
+      url,
+      endpoint,
+      state,
+      options,
+      fullness: share,
+      snapshotBucketOnlyBytes,
+      ...figures,
+      ...this.#collector.figures,
+      ...sets,
+      ...health,
+    };
   }
 
   #warnings(lagMs: number, unreadableCount: number): string[] {

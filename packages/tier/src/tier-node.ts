@@ -16,6 +16,7 @@ import { ColdReader } from "./data/cold-reader.ts";
 import { Evictor } from "./data/evictor.ts";
 import { Inventory } from "./data/inventory.ts";
 import type { BlobUse, Holdings } from "./data/inventory.ts";
+import type { BucketShare } from "./data/snapshot-data.ts";
 import { Uploader } from "./data/uploader.ts";
 import { openBucket } from "./open-bucket.ts";
 import { digestOf } from "./recovery/drill.ts";
@@ -44,6 +45,8 @@ export type CutMark = Pick<NodeFigures, "changeCount" | "writtenBytes">;
 export interface TierNodeCalls {
   tierSync(): Promise<void>;
   tierFigures(news: { readonly isStoreUp: boolean; readonly isUrgent: boolean; readonly isWanted: boolean }): Promise<NodeFigures>;
+  /** Nodes of earlier releases never answer it. */
+  tierSnapshotShare(): BucketShare;
   tierMark(): CutMark;
   tierHold(isHeld: boolean): void;
   tierCut(): Promise<CutMark>;
@@ -110,6 +113,12 @@ export class TierNode {
         },
       }),
       workers.add({
+        name: "tier-snapshots",
+        task: "finds the data that only old snapshots use",
+        intervalMs: 1_000,
+        step: () => this.#evictor.snapshots.passIfDue(),
+      }),
+      workers.add({
         name: "tier-restore",
         task: "frees what a restore left in the state",
         intervalMs: 5_000,
@@ -157,6 +166,7 @@ export class TierNode {
     return {
       tierSync,
       tierFigures: (news) => this.#figures(news),
+      tierSnapshotShare: () => this.#evictor.snapshots.share,
       tierMark: () => this.#mark,
       tierHold: (isHeld) => this.#hold(isHeld),
       tierCut: () => this.#cut(),

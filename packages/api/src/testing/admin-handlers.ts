@@ -170,7 +170,7 @@ async function* tierWork(): AsyncGenerator<TierProgress> {
   yield { phase: "", doneBytes: 0, totalBytes: 0, fileCount: 0, findings: [] };
 }
 
-const snapshot = { name: "weekly", path: "/", timeMs: 0, isScheduled: false, ownBytes: 0 };
+const snapshot = { name: "weekly", path: "/", timeMs: 0, isScheduled: false, ownBytes: 0, bucketOnlyBytes: 0 };
 const snapshotHandlers = {
   snapshotCreate: async () => ({ snapshot, unflushed: [] }),
   snapshotList: async () => ({ snapshots: [], heldBytes: 0, isCurrent: true }),

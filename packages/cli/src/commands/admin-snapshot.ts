@@ -47,11 +47,13 @@ async function runCreate(text: string, flags: CreateFlags, ui: Ui): Promise<void
 
 async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
   const reply = await snapshotsOf(server, ui, countWaitMs);
-  const rowOf = ({ name, path, timeMs, isScheduled, ownBytes }: SnapshotInfo): string[] => [
+  const hasBucket = reply.snapshots.some(({ bucketOnlyBytes }) => bucketOnlyBytes > 0);
+  const rowOf = ({ name, path, timeMs, isScheduled, ownBytes, bucketOnlyBytes }: SnapshotInfo): string[] => [
     name,
     shownMoment(timeMs),
     isScheduled ? "schedule" : "hand",
     formatBytes(ownBytes),
+    ...(hasBucket ? [formatBytes(bucketOnlyBytes)] : []),
     path,
   ];
   ui.result(reply, () => {
@@ -61,6 +63,7 @@ async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
       { title: "made" },
       { title: "by" },
       { title: "only here", align: "right" },
+      ...(hasBucket ? [{ title: "only in the bucket", align: "right" } as const] : []),
       { title: "directory" },
     ] as const;
     ui.table(columns, reply.snapshots.map(rowOf));

@@ -37,6 +37,7 @@ interface SetFlags extends ServerFlags, BucketFlags {
   readonly uploadRate?: number;
   readonly downloadRate?: number;
   readonly drillEvery?: number;
+  readonly snapshotAge?: number;
 }
 
 function tierCommand(name: string, description: string, ...examples: CommandText["examples"]): Command {
@@ -55,6 +56,7 @@ async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
     intervalMs,
     retentionMs,
     drillEveryMs,
+    snapshotAgeMs: flags.snapshotAge,
     uploadBytesPerSecond: flags.uploadRate,
     downloadBytesPerSecond: flags.downloadRate,
   };
@@ -65,9 +67,15 @@ async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
       ui.note("--key-file counts only for a new tier; see: cfs admin tier rotate-key --help");
     const { tier } = await setTier(admin, { url, endpoint, options, key: keyFile === null ? undefined : await keyForNewTier(keyFile) });
     ui.result({ tier, keyFile }, () => printTier(tier, ui));
+    if (flags.snapshotAge !== undefined && tier?.options.snapshotAgeMs !== flags.snapshotAge)
+      ui.note("this server does not know --snapshot-age; set it again after the upgrade");
     // A run that was interrupted may have made the tier, and never have named the file.
     if (url !== undefined && existsSync(keyFileOf(url, flags))) ui.printLines(keyAdvice(keyFileOf(url, flags)));
   });
+}
+
+function parseDurationOrNever(text: string): number {
+  return text === "0" ? 0 : parseDuration(text);
 }
 
 function setCommand(ui: Ui): Command {
@@ -76,6 +84,7 @@ function setCommand(ui: Ui): Command {
     "give the file system an S3 tier, or change its options; the servers need the AWS credentials",
     ["cfs admin tier set --s3 s3://backup/cfs", "the bucket must exist, and the prefix must be empty"],
     ["cfs admin tier set --upload-rate 20M --drill-every 1d", "the other options stay"],
+    ["cfs admin tier set --snapshot-age 2d", "older snapshots keep their data in the bucket only"],
   ).option("--s3 <url>", "s3://BUCKET/PREFIX", flag(parseBucket));
   return withBucketFlags(command)
     .addOption(new Option("--mode <mode>", "cache uploads all data, tiered only old data (at first: cache)").choices(["cache", "tiered"]))
@@ -84,10 +93,11 @@ function setCommand(ui: Ui): Command {
     .option("--retention <duration>", "how long older sets and their data stay (at first: 7d)", flag(parseDuration))
     .option("--upload-rate <size>", "bytes per second for each server; 0 is no limit", flag(parseRate))
     .option("--download-rate <size>", "bytes per second for each server; 0 is no limit", flag(parseRate))
+    .option("--drill-every <duration>", "run a drill by itself; 0 is never", flag(parseDurationOrNever))
     .option(
-      "--drill-every <duration>",
-      "run a drill by itself; 0 is never",
-      flag((text) => (text === "0" ? 0 : parseDuration(text))),
+      "--snapshot-age <duration>",
+      "data that only older snapshots use leaves the drives; 0 is never (at first: 7d)",
+      flag(parseDurationOrNever),
     )
     .action((flags: SetFlags) => runSet(flags, ui));
 }
@@ -155,7 +165,7 @@ export function adminTierCommand(ui: Ui, ended: Ended): Command {
     ({ findings }) =>
       findings.length === 0
         ? "all data is on the drives, and the tier is removed; its objects stay in the bucket"
-        : "the tier stays, and uploads nothing; delete these files and try again",
+        : "the tier stays, and uploads nothing; delete these files, and the snapshots that have them, and try again",
   );
   return newCommand({
     name: "tier",

@@ -12,6 +12,12 @@ export function lagText({ state, safeMs, lagMs, atRiskBytes }: TierStatus): stri
   return `${safeMs === 0 ? "no complete set is known yet" : `${Math.ceil(lagMs / 1000)} s behind`}, ${formatBytes(atRiskBytes)} at risk`;
 }
 
+/** A server of an earlier release sends no age. */
+function snapshotsText({ options: { snapshotAgeMs }, snapshotBucketOnlyBytes }: TierStatus): string {
+  const rule = snapshotAgeMs > 0 ? `their data leaves the drives after ${span(snapshotAgeMs)}` : "their age does not count";
+  return `${formatBytes(snapshotBucketOnlyBytes)} only in the bucket; ${rule}`;
+}
+
 export function printTier(tier: TierStatus | null, ui: Ui): void {
   if (tier === null) return ui.print("this file system has no S3 tier; see: cfs admin tier set --help");
   const { options } = tier;
@@ -33,6 +39,7 @@ export function printTier(tier: TierStatus | null, ui: Ui): void {
         "data",
         `${formatBytes(tier.drivesOnlyBytes)} only on the drives, ${formatBytes(tier.bothBytes)} in both places, ${formatBytes(tier.bucketOnlyBytes)} only in the bucket`,
       ],
+      ["snapshots", snapshotsText(tier)],
       ["drives", `${Math.round(tier.fullness * 100)} % full; eviction begins at 80 %`],
       [
         "bucket",

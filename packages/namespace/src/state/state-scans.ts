@@ -126,7 +126,8 @@ export async function listRegions(state: KvState, after: RegionPlace | null, lim
   return regions.length === limit ? regions : [...regions, ...(await listRegionVersions(state, null, limit - regions.length))];
 }
 
-async function listRegionVersions(state: KvState, after: RegionPlace | null, limit: number): Promise<ListedRegion[]> {
+/** Only the versions. */
+export async function listRegionVersions(state: KvState, after: RegionPlace | null, limit: number): Promise<ListedRegion[]> {
   const { versions } = state;
   const found: ListedRegion[] = [];
   const first = after === null ? "E" : keys.regionKey(after.ino, after.index);

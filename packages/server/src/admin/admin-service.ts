@@ -38,7 +38,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
   const checks = new Exclusive("a check of the file system");
   return {
     ...tierHandlers(parts.tier),
-    ...snapshotCalls(engine),
+    ...snapshotCalls(engine, parts.tier),
     status: async () => {
       const [report, waits] = await Promise.all([status.report(), parts.waits.report()]);
       return { ...report, waits };

@@ -6,6 +6,7 @@ import type { Name } from "@cfs/core";
 import { directoryAt, shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import type { Snapshot } from "@cfs/namespace";
+import type { TierHost } from "@cfs/tier";
 
 type SnapshotCalls = Pick<ServingCalls, "snapshotCreate" | "snapshotList" | "snapshotDelete">;
 
@@ -17,11 +18,11 @@ function nameOf(text: string): Name {
   }
 }
 
-export function snapshotInfo({ name, path, timeMs, isScheduled }: Snapshot, ownBytes = 0): SnapshotInfo {
-  return { name, path: shownName(path), timeMs, isScheduled, ownBytes };
+export function snapshotInfo({ name, path, timeMs, isScheduled }: Snapshot, ownBytes = 0, bucketOnlyBytes = 0): SnapshotInfo {
+  return { name, path: shownName(path), timeMs, isScheduled, ownBytes, bucketOnlyBytes };
 }
 
-export function snapshotCalls({ snapshots, views, heldSpace }: Engine): SnapshotCalls {
+export function snapshotCalls({ snapshots, views, heldSpace }: Engine, tier: Pick<TierHost, "lead">): SnapshotCalls {
   return {
     snapshotCreate: async (request) => {
       const name = nameOf(request.name);
@@ -32,8 +33,12 @@ export function snapshotCalls({ snapshots, views, heldSpace }: Engine): Snapshot
     },
     snapshotList: async ({ waitMs }) => {
       const { totalBytes: heldBytes, ownBytes, isCurrent } = await heldSpace.everywhere(waitMs);
-      const own = new Map(ownBytes);
-      return { snapshots: (await snapshots.list()).map((one) => snapshotInfo(one, own.get(one.cut))), heldBytes, isCurrent };
+      const [own, inBucket] = [new Map(ownBytes), new Map(tier.lead?.snapshotShare.cutBytes)];
+      return {
+        snapshots: (await snapshots.list()).map((one) => snapshotInfo(one, own.get(one.cut), inBucket.get(one.cut))),
+        heldBytes,
+        isCurrent,
+      };
     },
     snapshotDelete: async ({ name }) => ({ snapshot: snapshotInfo(await snapshots.remove(nameOf(name))) }),
   };

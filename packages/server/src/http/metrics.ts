@@ -223,6 +223,7 @@ export class Metrics {
     this.#gauge("cfs_tier_lag_seconds", "How far the bucket is behind: the loss window", of("lagMs", 1000));
     this.#gauge("cfs_tier_at_risk_bytes", "File data that the bucket does not have yet", of("atRiskBytes"));
     this.#gauge("cfs_tier_evicted_bytes", "File data that only the bucket has", of("bucketOnlyBytes"));
+    this.#gauge("cfs_tier_evicted_snapshot_bytes", "Evicted data that only snapshots use", of("snapshotBucketOnlyBytes"));
     this.#gauge("cfs_tier_bucket_bytes", "All objects, at the last count", of("bucketBytes"));
     this.#gauge("cfs_tier_lost_bytes", "Evicted data that the bucket has lost", of("lostBytes"));
     this.#gauge("cfs_tier_drill_problems_count", "Problems that the last drill has found", of("drillProblems"));

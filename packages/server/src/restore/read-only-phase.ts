@@ -6,14 +6,14 @@ import { adminService, trustService } from "@cfs/api";
 import type { AdminService } from "@cfs/api";
 import { CfsError, ownVersion, silentLogger } from "@cfs/core";
 import type { ClientId, SegmentId } from "@cfs/core";
-import { applyCommand, KvState } from "@cfs/namespace";
+import { applyCommand, KvState, mustKnowRules, shardOf } from "@cfs/namespace";
 import type { KeySpace } from "@cfs/namespace";
 import { RpcServer, serveUnary } from "@cfs/rpc";
 import type { Address, Handlers } from "@cfs/rpc";
 import { ReadOnlySessions } from "@cfs/session/server";
 import type { ReadableShard } from "@cfs/session/server";
 import type { Bucket } from "@cfs/tier/bucket";
-import { FetchCache, setReads } from "@cfs/tier/recovery";
+import { FetchCache, LoadedSnapshots, setReads, smallCaches } from "@cfs/tier/recovery";
 import type { SetLoader } from "@cfs/tier/recovery";
 import { belongToCluster } from "@cfs/trust";
 import type { ServerOptions } from "../main.ts";
@@ -39,8 +39,6 @@ interface PhaseParts {
 }
 
 const segmentBytesMax = 64 << 20;
-/** Records of each shard. Mounts have caches of their own. */
-const caches = { inodes: 64, dirents: 64, regions: 16, segments: 16, xattrs: 16, others: 16 };
 
 export async function serveReadOnly(parts: PhaseParts, options: ServerOptions): Promise<ReadOnlyPhase> {
   const { bucket, target, loader } = parts;
@@ -48,6 +46,8 @@ export async function serveReadOnly(parts: PhaseParts, options: ServerOptions): 
   const { data, isScattered } = options;
   const machine = { clock: bucket.clock, random: bucket.random, logger: silentLogger };
   await loader.loadShard(0);
+  // The records of a later release may have another meaning.
+  mustKnowRules(new KvState(loader.spaces[0] as KeySpace).superblock()?.rulesVersion ?? 1);
   await using stack = new AsyncDisposableStack();
   const trust = await NodeTrust.open(
     { ...machine, log: trustLogIn(loader.spaces[0] as KeySpace), paths: () => data },
@@ -55,7 +55,15 @@ export async function serveReadOnly(parts: PhaseParts, options: ServerOptions): 
   );
   stack.defer(() => trust?.close());
   const placement = { shardCount: loader.spaces.length, isScattered };
-  const sessions = new ReadOnlySessions({ ...machine, clusterId, placement, open: shardOpener(parts) });
+  const open = shardOpener(parts);
+  const snapshots = new LoadedSnapshots(async (ino) => (await open(shardOf(ino, placement.shardCount))).state);
+  const sessions = new ReadOnlySessions({
+    ...machine,
+    clusterId,
+    placement,
+    open,
+    findSnapshots: (directory) => snapshots.showing(directory),
+  });
   const trusting = trust === null ? [] : serveUnary(machine, trustService, trustHandlers({ trust, mounts: () => [] }));
   const rpc = await RpcServer.listen({ ...machine, security: trust?.check ?? null }, options.listen, {
     onConnection: (connection, service) => (service === "Session" ? sessions.accept(connection) : sessions.hangUp(connection)),
@@ -74,10 +82,10 @@ function shardOpener({ bucket, target, loader }: PhaseParts): (shard: number) =>
   const segments = new FetchCache<SegmentId>(segmentBytesMax);
   // A program must not take a missing bucket for a missing file.
   const fail = (cause: unknown): Promise<never> => Promise.reject(new CfsError("IO", CfsError.from(cause).text, { cause }));
-  return async (shard) => {
-    await loader.loadShard(shard).catch(fail);
+  const opened: (ReadableShard | undefined)[] = [];
+  const open = (shard: number): ReadableShard => {
     const kv = loader.spaces[shard] as KeySpace;
-    const state = new KvState(kv, caches);
+    const state = new KvState(kv, smallCaches);
     const reads = setReads({
       kv,
       state,
@@ -86,6 +94,10 @@ function shardOpener({ bucket, target, loader }: PhaseParts): (shard: number) =>
       fetch: (segment, copy) => segments.get(segment.id, () => bucket.readSegment(segment, copy)),
     });
     return { state, read: (...range) => reads.read(...range).catch(fail) };
+  };
+  return async (shard) => {
+    await loader.loadShard(shard).catch(fail);
+    return (opened[shard] ??= open(shard));
   };
 }
 

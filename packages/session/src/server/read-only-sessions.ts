@@ -12,7 +12,7 @@ import { encodeServerMessage } from "../format/server-format.ts";
 import { decodeClientMessage, mustKnowVersion } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
-import type { FileReader } from "./ports.ts";
+import type { FileReader, FindSnapshots } from "./ports.ts";
 import { RequestHandler, sendError } from "./request-handler.ts";
 import type { RequestLog, SendReply } from "./request-handler.ts";
 import { squashedTo } from "./root-squash.ts";
@@ -27,6 +27,7 @@ export interface ReadOnlySessionsParts {
   readonly clusterId: string;
   readonly placement: Placement;
   readonly open: (shard: number) => Promise<ReadableShard>;
+  readonly findSnapshots?: FindSnapshots;
   readonly clock: Clock;
   readonly random: Random;
 }
@@ -137,6 +138,7 @@ export class ReadOnlySessions {
 
   async #prepare(request: Request): Promise<void> {
     if (isForChange(request)) refuse();
+    if (request.kind === "view") await this.#prepare(request.request);
     if ("ino" in request) await this.#shardOf(request.ino);
     if ("parent" in request) await this.#shardOf(request.parent);
   }

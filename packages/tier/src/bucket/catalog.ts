@@ -14,6 +14,13 @@ export interface TierOptions {
   readonly downloadBytesPerSecond: number;
   /** 0: never. */
   readonly drillEveryMs: number;
+  /** Earlier releases have not stored it, so read it with `snapshotAgeOf`. */
+  readonly snapshotAgeMs?: number;
+}
+
+/** Data that only older snapshots use leaves the drives. 0: never. */
+export function snapshotAgeOf({ snapshotAgeMs = 7 * 86_400_000 }: TierOptions): number {
+  return snapshotAgeMs;
 }
 
 /** The first parts of a stream. */

@@ -11,10 +11,13 @@ import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { blobKey, sealedBytesOf } from "../bucket/blob.ts";
 import type { Bucket } from "../bucket/bucket.ts";
+import { snapshotAgeOf } from "../bucket/catalog.ts";
 import { fullness } from "../tier-context.ts";
 import type { TierContext } from "../tier-context.ts";
 import { rankSegments } from "./segment-ages.ts";
 import type { AgedSegment } from "./segment-ages.ts";
+import { extentBytesOf, SnapshotData } from "./snapshot-data.ts";
+import type { OldSegment } from "./snapshot-data.ts";
 import type { Uploader } from "./uploader.ts";
 
 /** Reads that are under way may use the old places for so long. */
@@ -26,6 +29,10 @@ const usesMax = 100_000;
 const scanShare = 1 / 10;
 /** Full drives wait no longer for the policies of new segments. */
 const policyWaitMs = 4_000;
+
+/** What a reader of an old snapshot has fetched stays for so long, or for the snapshots' age. */
+const fetchedStayMs = 3_600_000;
+const oldSegmentsPerRound = 128;
 
 /** What `user.cfs.tier` means for the segments of a node. */
 export interface Policies {
@@ -51,10 +58,12 @@ export class Evictor {
   #lastCensus: object | null = null;
   /** The last look found nothing that could ever be evicted. */
   isExhausted = false;
+  readonly snapshots: SnapshotData;
 
   constructor(tier: TierContext, uploader: Uploader) {
     this.#tier = tier;
     this.#uploader = uploader;
+    this.snapshots = new SnapshotData(tier);
   }
 
   follow(policies: Policies): void {
@@ -87,8 +96,22 @@ export class Evictor {
     const next = forced.slice(-2_048);
     await this.#evict(next.filter((id) => this.isForced(id)));
     forced.length -= next.length;
+    await this.#evictOldSnapshots();
     if (tier.settings.options.mode === "tiered") await this.#uploadOld();
     await this.#giveUpBroken();
+  }
+
+  /** The next pass over the versions finds again what stays now. */
+  async #evictOldSnapshots(): Promise<void> {
+    const { nowMs, settings } = this.#tier;
+    const ageMs = snapshotAgeOf(settings.options);
+    const isIdle = (id: SegmentId): boolean => nowMs - (this.#usedMs.get(id) ?? 0) >= Math.min(ageMs, fetchedStayMs);
+    const due = new Map<SegmentId, number>();
+    for (const { old } = this.snapshots; old.length > 0 && due.size < oldSegmentsPerRound;) {
+      const { id, extentBytes } = old.pop() as OldSegment;
+      if (ageMs > 0 && isIdle(id)) due.set(id, extentBytes);
+    }
+    await this.#evict([...due.keys()], (segment) => extentBytesOf(segment) === due.get(segment.id) && this.#mayEvict(segment));
   }
 
   /** A segment that has lost too many fragments is whole again as an evicted one. */
@@ -173,12 +196,11 @@ export class Evictor {
     const { clock, settings } = this.#tier;
     const beganMs = clock.monotonicMs();
     if (beganMs < this.#nextAgingMs) return;
-    const all = await rankSegments(this.#tier, this.#usedMs, ({ copy }) => copy === undefined);
+    // The bucket gets all of an old snapshot, also what it shares with files in use.
+    const isDue = ({ ageMs, isInOldSnapshot }: AgedSegment): boolean => isInOldSnapshot || ageMs >= settings.options.ageMs;
+    const all = await rankSegments(this.#tier, this.#usedMs, ({ copy }) => copy === undefined, isDue);
     this.#nextAgingMs = beganMs + Math.max(settings.options.intervalMs, (10 * (clock.monotonicMs() - beganMs)) / scanShare);
-    for (const slice of slicesOf(
-      all.filter(({ ageMs }) => ageMs >= settings.options.ageMs),
-      128,
-    )) {
+    for (const slice of slicesOf(all.filter(isDue), 128)) {
       await this.#upload(slice.map(({ id }) => id));
       if (this.#tier.fullness > fullness.evictionBegins) return;
     }

@@ -12,5 +12,6 @@ export type { MachineParts } from "../open-bucket.ts";
 export { encodeStamps } from "../ownership.ts";
 export type { Stamp } from "../ownership.ts";
 export { TierContext } from "../tier-context.ts";
-export { partKeysOf, SetLoader } from "./set-loader.ts";
+export { LoadedSnapshots } from "./loaded-snapshots.ts";
+export { partKeysOf, SetLoader, smallCaches } from "./set-loader.ts";
 export { setReads } from "./set-reads.ts";

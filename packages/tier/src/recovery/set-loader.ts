@@ -6,7 +6,7 @@
  */
 import { CfsError, Serial } from "@cfs/core";
 import { decodeSegment, decodeUsage, encodeSegment, encodeUsage, usageKey } from "@cfs/namespace";
-import type { KeySpace, KvWrite, SnapshotKv } from "@cfs/namespace";
+import type { KeySpace, KvStateOptions, KvWrite, SnapshotKv } from "@cfs/namespace";
 import { stateSpace } from "@cfs/replication";
 import type { Bucket } from "../bucket/bucket.ts";
 import type { ConsistentSet, StreamEnd } from "../bucket/catalog.ts";
@@ -19,6 +19,9 @@ import type { Job } from "../job.ts";
 const partsAhead = 12;
 const cachedBytesMax = 32 << 20;
 const recordsPerBatch = 4_096;
+
+/** Records of each loaded shard that a reader keeps in memory. */
+export const smallCaches: Partial<KvStateOptions> = { inodes: 64, dirents: 64, regions: 16, segments: 16, xattrs: 16, others: 16 };
 
 export function partKeysOf(streams: readonly StreamEnd[]): string[] {
   return streams.flatMap(({ id, partCount }) => Array.from({ length: partCount }, (_, part) => partKey(id, part)));
