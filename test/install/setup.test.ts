@@ -27,6 +27,8 @@ test.skipIf(isSkipped)("one command on each of three hosts and a client makes a 
   const client = await newMachine("client");
 
   const first = await n1.must(init);
+  const cut = await n2.sh(`${lineFor("join", first).replace(/.{9} \|/, " |")} --data '/data/disk 100%'`);
+  expect(cut.all).toMatch(/no token of cfs[^]*cfs setup token/);
   const second = await n2.must(`${lineFor("join", first)} --data '/data/disk 100%'`);
   // A server that has joined lets others in, so it has the secret of the authority.
   const third = await n3.must(`${lineFor("join", second)} --data /home/disk --label rack=c`);
@@ -70,6 +72,29 @@ test.skipIf(isSkipped)("one command on each of three hosts and a client makes a 
   ] as const)
     await expect.poll(async () => (await machine.sh(`cat ${path}/file`)).out, { timeout: 60_000, interval: 500 }).toBe("kept\n");
   expect((await client.sh("systemctl stop 'cfs-mount@mnt-my\\x2ddata' && touch /mnt/my-data/local")).all).toContain("not permitted");
+});
+
+test.skipIf(isSkipped || !isLong)("a host of a mistaken init joins, and a set-up can be undone", { timeout: 400_000 }, async () => {
+  const newMachine = await newSite();
+  const [n1, n2] = [await newMachine("n1", ["/srv/cfs/d1"]), await newMachine("n2", ["/srv/cfs/d1"])];
+  const [first] = await Promise.all([n1.must(init), n2.must(init)]);
+  const old = (await n2.must("ls -d /var/lib/cfs/.cfs/*")).trim();
+  const problems = async (): Promise<string[]> => (await doctor(n2)).lines.filter((line) => line.startsWith("problem"));
+  await n2.must("systemctl disable --now cfs-server");
+  expect(await problems()).toContainEqual(expect.stringContaining("cfs-server.service is not enabled"));
+  await n2.must("find /srv/cfs/d1 -mindepth 1 -delete");
+  expect(await n2.must(lineFor("join", first))).toContain("the cluster has 2 servers");
+  expect((await n2.sh("cfs admin status")).out).toContain("cfs setup join");
+  await n2.must(`cfs setup mount /mnt/cfs && touch /mnt/cfs/file && test -e ${old}/credentials.json`);
+  expect(await problems()).toEqual([]);
+
+  await n2.must("systemctl stop cfs-mount@mnt-cfs");
+  expect(await problems()).toEqual([expect.stringContaining("is enabled, but cfs is not mounted at /mnt/cfs")]);
+  await n2.must('systemctl disable --now "cfs-mount@$(systemd-escape --path /mnt/cfs)" && chattr -i /mnt/cfs && rmdir /mnt/cfs');
+  expect(await problems()).toEqual([expect.stringContaining("names servers, but nothing is mounted")]);
+  await n2.must("rm /etc/cfs/mount.env && systemctl disable --now cfs-server");
+  await n2.must("rm /etc/cfs/server.yaml /etc/systemd/system/cfs-server.service.d/drives.conf && systemctl daemon-reload");
+  expect(await problems()).toEqual([]);
 });
 
 test.skipIf(isSkipped || !isLong)("mistakes change nothing, and a repeated command goes on", { timeout: 400_000 }, async () => {

@@ -118,7 +118,7 @@ test.skipIf(!isLong || isSkipped)("drives of commit 6281954 are copied, and go o
   const { today, from, data, tree, words } = await oldFileSystem(site, release);
   const refused = await site.run(today, "server", "start", "--listen", "127.0.0.1:0", ...from.flatMap((drive) => ["--data", drive]));
   expect(refused.stderr).toContain("cfs upgrade --old-cfs");
-  expect((await site.run(...words.with(3, today))).stderr).toContain("--old-cfs is the program that wrote them");
+  expect((await site.run(...words.with(3, today))).stderr).toContain("too new to read the old drives");
   expect(readdirSync(data[0])).toEqual([]);
 
   expect(await site.must(...words)).toContain("both trees are equal: 13 entries");

@@ -13,6 +13,7 @@ import { addressOf, addressText, clusterSecurity, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity, ServerAddress } from "@cfs/rpc";
 import { CredentialStore, isGrant, isLoopback, keyringLabel } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
+import { chooseCertificate } from "./choose-certificate.ts";
 
 export interface OwnCertificateParts {
   readonly clock: Clock;
@@ -56,10 +57,9 @@ export class OwnCertificate {
     server: ServerAddress,
     options: EnrolOptions,
   ): Promise<OwnCertificate | null> {
-    const store = new CredentialStore(home);
-    const credentials = store.find(server);
-    if (credentials === null) return null;
-    const certificate = new OwnCertificate(parts, store, server, credentials);
+    const chosen = await chooseCertificate(parts.clock, [home], server, options);
+    if (chosen === null) return null;
+    const certificate = new OwnCertificate(parts, new CredentialStore(home), server, chosen.credentials);
     try {
       await certificate.#renewWhenDue(options);
     } catch (reason) {

@@ -33,7 +33,7 @@ function textOf(note: string): string {
 export function mustNotBeOfCluster(home: string, data: readonly string[]): void {
   const [note] = notesOn(home, data);
   if (note === undefined) return;
-  const step = "mount them; if they are new, join again: cfs server join --help";
+  const step = "mount them; if they are new, join again: cfs setup join --help, or cfs server join --help";
   throw new CfsError("NOT_FOUND", "the drives hold no file system, but a server of a cluster has used these directories", {
     details: { next: `${step}; for a new file system: rm ${shellWord(note)}` },
   });

@@ -27,23 +27,13 @@ test("what is saved comes back, and nobody else can read it", () => {
   expect(statSync(join(store.directory, one.clusterId)).mode & 0o777).toBe(0o700);
 });
 
-test("a server is found by its address; one of another machine is never reached without a certificate", () => {
-  const [here, there] = [
-    { host: "127.0.0.1", port: 9400 },
-    { host: "nas", port: 9400 },
-  ];
-  expect(store.find(here)).toBeNull();
-  expect(() => store.find(there)).toThrow(/^KEY_REJECTED: .*nas:9400/);
+test("a certificate may fit any server of another machine, and on this one only those that it names", () => {
   const one = credentials("1", ["10.0.0.1:9400", "127.0.0.1:9500"]);
   store.save(one);
-  expect([store.find({ host: "10.0.0.1", port: 9400 }), store.find({ host: "127.0.0.1", port: 9500 }), store.find(there)]).toEqual([
-    one,
-    one,
-    one,
-  ]);
-  expect(store.find(here)).toBeNull();
+  expect(store.candidates({ host: "10.0.0.1", port: 9400 })).toEqual([{ credentials: one, isNamed: true }]);
+  expect(store.candidates({ host: "127.0.0.1", port: 9500 })).toEqual([{ credentials: one, isNamed: true }]);
+  expect(store.candidates({ host: "nas", port: 9400 })).toEqual([{ credentials: one, isNamed: false }]);
+  expect(store.candidates({ host: "127.0.0.1", port: 9400 })).toEqual([]);
   store.release(["127.0.0.1:9500"]);
-  expect(store.find({ host: "127.0.0.1", port: 9500 })).toBeNull();
-  store.save(credentials("2", ["10.0.0.2:9400"]));
-  expect(() => store.find(there)).toThrow(/^KEY_REJECTED/);
+  expect(store.candidates({ host: "127.0.0.1", port: 9500 })).toEqual([]);
 });

@@ -20,6 +20,21 @@ export function isLoopback(host: string): boolean {
   return loopback.has(host) || host.startsWith("127.");
 }
 
+interface HostAndPort {
+  readonly host: string;
+  readonly port: number;
+}
+
+export interface Candidate {
+  readonly credentials: ClientCredentials;
+  /** It lists the address. Several do, if one cluster has taken the place of another. */
+  readonly isNamed: boolean;
+}
+
+function textOf({ host, port }: HostAndPort): string {
+  return host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
+}
+
 export class CredentialStore {
   readonly directory: string;
   /** Root only reads the files of the user `cfs`, who could plant links. Its server renews them. */
@@ -92,20 +107,21 @@ export class CredentialStore {
   }
 
   /**
-   * Those of the cluster that has a node at HOST:PORT. A user of one cluster may call its nodes by
-   * names that nobody has written down. Null on this machine, where a server needs no certificates
-   * unless it is known to have them.
+   * Those that may be of the cluster at HOST:PORT. A user may call its nodes by names that nobody
+   * has written down. But a server on this machine needs no certificates unless one names it.
    */
-  find({ host, port }: { readonly host: string; readonly port: number }): ClientCredentials | null {
-    const all = this.all();
-    const address = host.includes(":") ? `[${host}]:${port}` : `${host}:${port}`;
-    const named = all.findLast(({ addresses }) => addresses.includes(address));
-    if (named !== undefined) return named;
-    if (isLoopback(host)) return null;
-    const [only, ...others] = all;
-    if (only !== undefined && others.length === 0) return only;
-    throw new CfsError("KEY_REJECTED", `this user has no certificate for ${address}`, {
-      details: { next: `get a token there (cfs admin token create --client), then: cfs mount --server ${address} --token TOKEN DIR` },
-    });
+  candidates(server: HostAndPort): Candidate[] {
+    const address = textOf(server);
+    return this.all()
+      .map((credentials) => ({ credentials, isNamed: credentials.addresses.includes(address) }))
+      .filter(({ isNamed }) => isNamed || !isLoopback(server.host))
+      .toReversed();
   }
+}
+
+export function noCertificateFor(server: HostAndPort): CfsError {
+  const address = textOf(server);
+  return new CfsError("KEY_REJECTED", `this user has no certificate for ${address}`, {
+    details: { next: `get a token there (cfs admin token create --client), then: cfs mount --server ${address} --token TOKEN DIR` },
+  });
 }

@@ -8,7 +8,7 @@ export type { CertificateRequest, KeyedCertificate, Validity } from "./certifica
 export { decodeCredentials, encodeCredentials } from "./client-credentials.ts";
 export type { ClientCredentials } from "./client-credentials.ts";
 export { belongToCluster, holdFileSystem, secretsName } from "./cluster-drives.ts";
-export { CredentialStore, isLoopback, serviceHome } from "./credential-store.ts";
+export { CredentialStore, isLoopback, noCertificateFor, serviceHome } from "./credential-store.ts";
 export { grantNames, identityUri, isGrant, parseIdentityUri, roles } from "./identity.ts";
 export type { Grant, NamedIdentity, PeerIdentity, Role } from "./identity.ts";
 export { formatToken, newSecret, parseToken, secretHash } from "./join-token.ts";

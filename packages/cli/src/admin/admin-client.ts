@@ -34,14 +34,14 @@ import type {
   TokenCreateRequest,
   WorkerListReply,
 } from "@cfs/api";
-import { OwnCertificate } from "@cfs/client";
+import { isOfOtherCluster, noCertificateFits, OwnCertificate } from "@cfs/client";
 import { CfsError, silentLogger, SteadyClock, systemClock } from "@cfs/core";
 import { UnaryClient } from "@cfs/rpc";
 import type { ServerStreamMethod, UnaryMethod } from "@cfs/rpc";
 import { Option } from "commander";
 import { defaultPort, flag, formatServers, parseServers, type ServerAddress } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
-import { certificateHome } from "./certificate-home.ts";
+import { certificateHome, certificateHomes } from "./certificate-home.ts";
 
 /**
  * Control commands answer within two seconds with what they know; the rest is for a machine that is
@@ -234,7 +234,7 @@ export async function withAdmin<T>(
 ): Promise<T> {
   using clock = new SteadyClock(systemClock());
   const options = { timeoutMs: connectTimeoutMs, signal: ui.signal };
-  const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, certificateHome(server, "admin"), server, options);
+  const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, await certificateHome(server, "admin"), server, options);
   const parts = { clock, security: certificate?.security ?? null };
   try {
     await using client = await (mayAskAny
@@ -242,6 +242,7 @@ export async function withAdmin<T>(
       : UnaryClient.openAny(parts, server, options));
     return await work(new AdminClient(client, ui.signal));
   } catch (reason) {
+    if (isOfOtherCluster(reason)) throw noCertificateFits(certificateHomes("admin"), server);
     throw certificate === null ? withUserHint(reason) : reason;
   }
 }
@@ -257,5 +258,7 @@ function withUserHint(reason: unknown): unknown {
 export async function followAuthorities(server: ServerAddress, ui: Pick<Ui, "signal">): Promise<void> {
   using clock = new SteadyClock(systemClock());
   const options = { timeoutMs: callTimeoutMs, signal: ui.signal };
-  await (await OwnCertificate.open({ clock, logger: silentLogger }, certificateHome(server, "admin"), server, options))?.follow(options);
+  await (
+    await OwnCertificate.open({ clock, logger: silentLogger }, await certificateHome(server, "admin"), server, options)
+  )?.follow(options);
 }

@@ -3,28 +3,35 @@
  * also use that of the user `cfs`, so that nobody has to become that user.
  */
 import { homedir } from "node:os";
-import { CfsError } from "@cfs/core";
-import { type ClientCredentials, CredentialStore, serviceHome } from "@cfs/trust";
-import { type Address, formatAddress } from "../input/parse.ts";
+import { CfsError, SteadyClock, systemClock } from "@cfs/core";
+import { CredentialStore, serviceHome } from "@cfs/trust";
+import type { ServerAddress } from "../input/parse.ts";
 
-/** Null also where the store cannot tell. Whoever connects then reports why. */
-function credentialsIn(home: string, server: Address): ClientCredentials | null {
+type Purpose = "admin" | "files";
+
+const handshakeTimeoutMs = 5_000;
+
+function hasCertificates(home: string): boolean {
   try {
-    return new CredentialStore(home).find(server);
+    return new CredentialStore(home).all().length > 0;
   } catch (reason) {
-    if (reason instanceof CfsError) return null;
+    if (reason instanceof CfsError) return false;
     throw reason;
   }
 }
 
-/** A mount keeps the rights of root's own certificate, also if these are fewer. */
-export function certificateHome(server: Address, purpose: "admin" | "files"): string {
+/** The best first. A mount keeps the rights of root's own certificate, also if these are fewer. */
+export function certificateHomes(purpose: Purpose): readonly string[] {
   const home = homedir();
-  const ofService = process.geteuid?.() === 0 ? credentialsIn(serviceHome, server) : null;
-  if (ofService === null) return home;
-  const own = credentialsIn(home, server);
-  if (own === null) return serviceHome;
-  if (own.clusterId === ofService.clusterId) return purpose === "admin" ? serviceHome : home;
-  const address = formatAddress(server);
-  return ofService.addresses.includes(address) && !own.addresses.includes(address) ? serviceHome : home;
+  if (process.geteuid?.() !== 0 || home === serviceHome || !hasCertificates(serviceHome)) return [home];
+  if (!hasCertificates(home)) return [serviceHome];
+  return purpose === "admin" ? [serviceHome, home] : [home, serviceHome];
+}
+
+export async function certificateHome(server: ServerAddress, purpose: Purpose): Promise<string> {
+  const homes = certificateHomes(purpose);
+  if (homes.every((home) => home === homedir())) return homedir();
+  const { chooseCertificate } = await import("@cfs/client");
+  using clock = new SteadyClock(systemClock());
+  return (await chooseCertificate(clock, homes, server, { timeoutMs: handshakeTimeoutMs }))?.home ?? homedir();
 }

@@ -60,7 +60,7 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
   }
   const { server, mountpoint, dev, suid, cacheMode, directWrites, logLevel, transport, privateNetwork } = request;
   const isRoot = process.getuid?.() === 0;
-  const options = mountOptions(mountpoint, {
+  const options = await mountOptions(mountpoint, {
     server,
     dev: dev && isRoot,
     suid: suid && isRoot,

@@ -39,10 +39,10 @@ export interface MountFlags extends TransportFlags {
   readonly foreground?: true;
 }
 
-export function mountOptions(mountpoint: string, flags: Omit<MountFlags, "foreground" | "token">): MountOptions {
+export async function mountOptions(mountpoint: string, flags: Omit<MountFlags, "foreground" | "token">): Promise<MountOptions> {
   return {
     server: flags.server,
-    home: certificateHome(flags.server, "files"),
+    home: await certificateHome(flags.server, "files"),
     mountpoint: resolve(mountpoint),
     readOnly: flags.ro ?? false,
     allowOther: flags.allowOther ?? process.getuid?.() === 0,
@@ -133,7 +133,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .option("--foreground", "stay in the foreground; Ctrl-C unmounts");
   return withTransportFlags(command).action(async (mountpoint: string, flags: MountFlags) => {
     const server = await chosenServer(command, ui);
-    const options = mountOptions(mountpoint, { ...flags, server, dev: flags.dev && isRoot, suid: flags.suid && isRoot });
+    const options = await mountOptions(mountpoint, { ...flags, server, dev: flags.dev && isRoot, suid: flags.suid && isRoot });
     const code = await runMount(options, flags.foreground ?? false, ui);
     if (code !== 0) ended.exitCode = exitCodes.failed;
   });

@@ -32,7 +32,15 @@ function mustBeRoot(): void {
 
 async function tokenOf({ token }: TokenFlags, ui: Ui): Promise<JoinToken | null> {
   if (token === "-" && process.stdin.isTTY) ui.note("paste the token, then press Enter and Ctrl-D");
-  return token === undefined ? null : parseToken(await tokenText(token, ui.signal));
+  if (token === undefined) return null;
+  const text = await tokenText(token, ui.signal);
+  try {
+    return parseToken(text);
+  } catch (reason) {
+    if (!(reason instanceof CfsError)) throw reason;
+    const next = "copy the whole line again; on a server of the cluster, this prints new ones: cfs setup token";
+    throw new CfsError(reason.code, reason.text, { details: { next } });
+  }
 }
 
 function withSetupFlags(command: Command): Command {

@@ -6,7 +6,7 @@ import { detailsOf } from "../admin/server-status.ts";
 import { serverOptions, type ServerStartFlags } from "../commands/server.ts";
 import { parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
 import { configuredServers, localAddress, serverConfigPath } from "../setup/config-files.ts";
-import { hasSystemd } from "../setup/systemd.ts";
+import { hasSystemd, isEnabled, serverUnit } from "../setup/systemd.ts";
 import { namedBucketFinding, tierFinding } from "./bucket.ts";
 import { ntpFindings, offsetFindings } from "./clock.ts";
 import { driveFindings, vanishedFindings } from "./drives.ts";
@@ -16,6 +16,7 @@ import { limitFindings, memoryFinding } from "./limits.ts";
 import { isTaken, portFindings } from "./ports.ts";
 import { serverFindings } from "./servers.ts";
 import { surveyServers } from "./survey.ts";
+import { judgeServer, mountFindings } from "./units.ts";
 import { versionFindings } from "./versions.ts";
 
 export interface DoctorFlags extends Pick<ServerStartFlags, "data" | "listen" | "config" | "s3" | "s3Endpoint"> {
@@ -47,16 +48,21 @@ export async function examine({ server: named, s3, s3Endpoint, ...flags }: Docto
   const isServer = config !== undefined || flags.data !== undefined || flags.listen !== undefined;
   const own = isServer ? await serverOptions({ ...flags, ...(config === undefined ? {} : { config }) }, "join") : null;
   const found = [fuseFinding(own === null), ...fuseFeatureFindings(), await diskAccessFinding(), memoryFinding()];
+  const isAsSetUp = flags.data === undefined && (config ?? serverConfigPath) === serverConfigPath;
   let ownServer: ServerAddress | null = null;
   if (own !== null) {
     // Only root can look into the drives of the unit.
     const isSetUp = holdFileSystem(own.data) || (flags.data === undefined && process.geteuid?.() !== 0);
     const isRunning = isSetUp && isTaken("tcp", own.listen.port);
     if (isSetUp) ownServer = localAddress(own.listen);
-    else found.push(...(await vanishedFindings(own.data)));
+    const vanished = isSetUp ? [] : await vanishedFindings(own.data);
+    found.push(...vanished);
+    if (isAsSetUp && config !== undefined && vanished.length === 0)
+      found.push(judgeServer({ isSetUp, isRunning, isEnabled: hasSystemd() ? await isEnabled(serverUnit, signal) : null }));
     found.push(...(await limitFindings(own.data.length, hasSystemd() && (flags.data === undefined || !isSetUp))));
     found.push(...(await driveFindings(own.data)), ...(await portFindings({ ...own, isRunning }, signal)));
   }
+  if (isAsSetUp) found.push(...mountFindings());
   found.push(...(await ntpFindings(signal)));
   found.push(...(await clusterFindings(named ?? (own === null ? (configuredServers() ?? mountedServers()) : ownServer), signal)));
   if (s3 !== undefined) found.push(await namedBucketFinding(s3, s3Endpoint ?? ""));

@@ -17,6 +17,7 @@ import { fuseFeatureFindings, fuseFinding } from "./kernel.ts";
 import { memoryFinding } from "./limits.ts";
 import { serverFindings } from "./servers.ts";
 import type { Answer } from "./survey.ts";
+import { judgeMounts, judgeServer } from "./units.ts";
 import { versionFindings } from "./versions.ts";
 
 /** Those that are not ok. Each of them has to say what it costs and what to do. */
@@ -73,6 +74,34 @@ test("a server that only the other servers miss, one that is silent, and one of 
     "n3 does not answer: refused",
   ]);
   expect(versionFindings(answers, "2.0.0").map(({ found }) => found)).toEqual(["n2 runs cfs 0.1.0, and this machine has 2.0.0"]);
+});
+
+test("only a certificate that is out of its time makes the clocks suspect", () => {
+  const nexts = (["KEY_EXPIRED", "KEY_REJECTED"] as const).map((code) => {
+    const answers = [{ address: "n1", reply: null, failure: new CfsError(code, "no"), offsetMs: null }];
+    return serverFindings({ certificate: "good", answers, status: null })[0]?.next.includes("clocks");
+  });
+  expect(nexts).toEqual([true, false]);
+});
+
+test.each([
+  [false, false, false, "problem"],
+  [true, false, false, "problem"],
+  [true, false, true, "problem"],
+  [true, false, null, "problem"],
+  [true, true, false, "warning"],
+  [true, true, true, "ok"],
+  [true, true, null, "ok"],
+])("a configured server: set up %s, running %s, enabled %s: %s", (isSetUp, isRunning, isEnabled, level) => {
+  expect(judgeServer({ isSetUp, isRunning, isEnabled }).level).toBe(level);
+});
+
+test("a mount that is enabled or configured has to be there", () => {
+  const enabledUnits = ["cfs-mount@mnt-a.service", "cfs-mount@mnt-b.service"];
+  expect(judgeMounts({ isConfigured: true, enabledUnits, mountpoints: ["/mnt/a"] }).map(({ level }) => level)).toEqual(["ok", "problem"]);
+  expect(troubles(judgeMounts({ isConfigured: true, enabledUnits: [], mountpoints: [] }))).toEqual(["problem unit.mount"]);
+  expect(judgeMounts({ isConfigured: true, enabledUnits: [], mountpoints: ["/by/hand"] })).toEqual([]);
+  expect(judgeMounts({ isConfigured: false, enabledUnits: [], mountpoints: [] })).toEqual([]);
 });
 
 test("a bucket is only read", async () => {

@@ -5,7 +5,8 @@ import type { Answer, Survey } from "./survey.ts";
 
 function reachFinding({ address, reply, failure }: Answer, all: readonly Answer[]): Finding {
   if (failure?.code.startsWith("KEY_") === true) {
-    const next = "compare the clocks; if they agree, set this machine up with a new token: cfs setup token";
+    const renew = "set this machine up with a new token: cfs setup token";
+    const next = failure.code === "KEY_EXPIRED" ? `compare the clocks; if they agree, ${renew}` : renew;
     return problem("server", `${address}: ${failure.text}`, "this machine has no access", next);
   }
   if (failure !== null) {

@@ -5,10 +5,11 @@
 import { once } from "node:events";
 import { connect } from "node:net";
 import { adminService, datesOf, type NodeListReply, type StatusReply } from "@cfs/api";
-import { CfsError, inParallel, SteadyClock, systemClock } from "@cfs/core";
+import { chooseCertificate, isOfOtherCluster, noCertificateFits } from "@cfs/client";
+import { CfsError, type Clock, inParallel, SteadyClock, systemClock } from "@cfs/core";
 import { clusterSecurity, UnaryClient } from "@cfs/rpc";
-import { type ClientCredentials, CredentialStore, isLoopback } from "@cfs/trust";
-import { certificateHome } from "../admin/certificate-home.ts";
+import { type ClientCredentials, isLoopback } from "@cfs/trust";
+import { certificateHomes } from "../admin/certificate-home.ts";
 import { type Address, formatAddress, parseAddress, type ServerAddress } from "../input/parse.ts";
 
 export interface Answer {
@@ -32,11 +33,15 @@ const timeoutMs = 5_000;
 const statusTimeoutMs = 15_000;
 const askedAtOnce = 32;
 
-function credentialsFor(server: Address): ClientCredentials | null {
+/** An error if the cluster that answers is none of those that this user has certificates of. */
+async function credentialsFor(clock: Clock, server: ServerAddress, signal: AbortSignal): Promise<ClientCredentials | CfsError | null> {
   try {
-    return new CredentialStore(certificateHome(server, "admin")).find(server);
+    return (await chooseCertificate(clock, certificateHomes("admin"), server, { timeoutMs, signal }))?.credentials ?? null;
   } catch (reason) {
-    if (CfsError.from(reason).code === "KEY_REJECTED") return null;
+    signal.throwIfAborted();
+    const error = CfsError.from(reason);
+    if (isOfOtherCluster(error)) return error;
+    if (["KEY_REJECTED", "UNREACHABLE", "TIMED_OUT"].includes(error.code)) return null;
     throw reason;
   }
 }
@@ -67,7 +72,8 @@ async function ask(parts: Parameters<typeof UnaryClient.open>[0], address: Addre
     return { address: formatAddress(address), reply, failure: null, offsetMs: reply.nowMs === 0 ? null : offsetMs };
   } catch (reason) {
     signal.throwIfAborted();
-    return { address: formatAddress(address), reply: null, failure: CfsError.from(reason), offsetMs: null };
+    const failure = isOfOtherCluster(reason) ? noCertificateFits(certificateHomes("admin"), address) : CfsError.from(reason);
+    return { address: formatAddress(address), reply: null, failure, offsetMs: null };
   }
 }
 
@@ -81,11 +87,17 @@ async function askAll(addresses: readonly Address[], one: (address: Address) => 
 
 export async function surveyServers({ others, ...first }: ServerAddress, signal: AbortSignal): Promise<Survey> {
   const named = [first, ...others];
-  const credentials = credentialsFor(first);
+  using clock = new SteadyClock(systemClock());
+  const credentials = await credentialsFor(clock, { ...first, others }, signal);
+  if (credentials instanceof CfsError)
+    return {
+      certificate: "good",
+      answers: [{ address: formatAddress(first), reply: null, failure: credentials, offsetMs: null }],
+      status: null,
+    };
   const hasEnded = credentials !== null && datesOf(credentials.certificate).untilSec * 1000 <= Date.now();
   if (hasEnded || (credentials === null && !isLoopback(first.host)))
     return { certificate: hasEnded ? "ended" : "none", answers: await askAll(named, (one) => knock(one, signal)), status: null };
-  using clock = new SteadyClock(systemClock());
   const parts = { clock, security: credentials === null ? null : clusterSecurity(clock, credentials.clusterId, credentials) };
   const seeds = await askAll(named, (one) => ask(parts, one, signal));
   if (credentials === null && seeds.some(({ failure }) => failure?.text.includes("needs a certificate") === true))

@@ -31,7 +31,7 @@ export async function invite(
   const { readSecrets } = await import("@cfs/server");
   return withAdmin(server, ui, async (admin) => {
     const { clusterId } = await admin.status();
-    const secret = (await readSecrets({ home: certificateHome(server, "admin"), clusterId, file })).at(-1);
+    const secret = (await readSecrets({ home: await certificateHome(server, "admin"), clusterId, file })).at(-1);
     if (secret === undefined) throw lacksSecret();
     const node = await admin.tokenCreate({ role: "ROLE_NODE", grants: [], ttlSeconds });
     const client = await admin.tokenCreate({ role: "ROLE_CLIENT", grants: ["root"], ttlSeconds });

@@ -104,20 +104,23 @@ async function enter(entry: Entry, user: ServiceUser, { signal }: Ui): Promise<v
 async function untilServing({ listen }: ServerOptions, ui: Ui): Promise<StatusReply> {
   const untilMs = ui.nowMs() + serveWaitMs;
   let why = "the cluster does not use its drives";
+  let isRejected = false;
   while (ui.nowMs() < untilMs) {
     try {
       const [status, { nodes }] = await withAdmin(localAddress(listen), ui, (admin) => Promise.all([admin.status(), admin.nodeList()]));
+      isRejected = false;
       const number = nodes.find(({ isSelf }) => isSelf)?.number;
       if (status.drives.some(({ node, state }) => node === number && state === "DRIVE_ONLINE")) return status;
     } catch (reason) {
       ui.signal.throwIfAborted();
       if (!(reason instanceof CfsError)) throw reason;
-      why = reason.text;
+      [why, isRejected] = [reason.text, reason.code.startsWith("KEY_")];
     }
     await delay(lookEveryMs, undefined, { signal: ui.signal });
   }
+  const step = isRejected ? "see journalctl -u cfs-server" : `open port ${listen.port} for TCP and UDP on all servers, see cfs doctor`;
   throw new CfsError("TIMED_OUT", `the server runs, but does not serve yet: ${why}`, {
-    details: { next: `open port ${listen.port} for TCP and UDP on all servers, see cfs doctor, and repeat this command` },
+    details: { next: `${step}, and repeat this command` },
   });
 }
 

@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { drivesDropIn, mountUnitOf, unitWord } from "./systemd.ts";
+import { drivesDropIn, mountpointOf, mountUnitOf, unitWord } from "./systemd.ts";
 
 // The names are what systemd-escape --path prints.
 test.each([
@@ -8,6 +8,7 @@ test.each([
   ["/mnt/é $&", "mnt-\\xc3\\xa9\\x20\\x24\\x26"],
 ])("the unit for %s is %s", (path, instance) => {
   expect(mountUnitOf(path)).toBe(`cfs-mount@${instance}.service`);
+  expect(mountpointOf(mountUnitOf(path))).toBe(path);
 });
 
 test("no path can add a line or a specifier to a unit", () => {

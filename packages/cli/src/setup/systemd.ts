@@ -1,5 +1,6 @@
 /** The units of cfs: where they are missing, what the drives need of them, and their start. */
-import { existsSync, readFileSync } from "node:fs";
+import { existsSync, globSync, readFileSync } from "node:fs";
+import { basename } from "node:path";
 import { CfsError, shellWord } from "@cfs/core";
 import { replaceFile } from "./config-files.ts";
 import { mustRun, runProgram } from "./run-program.ts";
@@ -63,6 +64,18 @@ export function mountUnitOf(mountpoint: string): string {
   const unit = mountUnit.replace("@", () => `@${escaped.replaceAll("/", "-")}`);
   if (unit.length > 255) throw new CfsError("NAME_TOO_LONG", `${mountpoint} is too long for the name of a systemd unit`);
   return unit;
+}
+
+/** The reverse of `mountUnitOf`. */
+export function mountpointOf(unit: string): string {
+  const escaped = unit.slice(unit.indexOf("@") + 1, -".service".length).replaceAll("-", "/");
+  const bytes = escaped.replaceAll(/\\x([\da-f]{2})/g, (_, hex: string) => String.fromCharCode(Number.parseInt(hex, 16)));
+  return `/${Buffer.from(bytes, "latin1").toString()}`;
+}
+
+/** systemctl lists no instances that are not loaded, so their links are read. */
+export function enabledMountUnits(): string[] {
+  return [...new Set(globSync("*.{wants,requires}/cfs-mount@?*.service", { cwd: ownFolder }).map((link) => basename(link)))].toSorted();
 }
 
 export async function isEnabled(unit: string, signal: AbortSignal): Promise<boolean> {

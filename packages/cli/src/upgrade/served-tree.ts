@@ -4,6 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import { z } from "zod";
+import { oldServerFailure } from "./old-program.ts";
 import type { Launch, Side, Workplace } from "./workplace.ts";
 
 export interface TreeOptions extends Pick<Launch, "env" | "user"> {
@@ -18,6 +19,9 @@ export interface Running {
   /** Returns when everything is stored and the processes have ended. */
   stop(): Promise<void>;
 }
+
+/** The error for a program that did not start. */
+type Refusal = (why: string) => CfsError;
 
 const answerSchema = z.object({
   address: z.string().optional(),
@@ -39,7 +43,7 @@ function parseAnswer(text: string): Answer | null {
 async function start(
   workplace: Workplace,
   launch: Omit<Launch, "onOutput">,
-  advice: string,
+  refusal: Refusal,
 ): Promise<Running & { readonly answer: Answer }> {
   const failure = (what: string, next: string): CfsError => new CfsError("IO", `the ${launch.name} ${what}`, { details: { next } });
   const again = "remove the cause, then give the same command again; it resumes";
@@ -53,7 +57,7 @@ async function start(
   const child = workplace.launch({ ...launch, words: [...launch.words, "--json"], onOutput });
   const silentEnd = child.ended.then((how): Answer => ({ error: { message: how ?? "it ended without an answer" } }));
   const answer = await workplace.unlessFailed(Promise.race([answered.promise, silentEnd]));
-  if (answer.error !== undefined) throw failure(`did not start: ${answer.error.message}`, advice);
+  if (answer.error !== undefined) throw refusal(answer.error.message);
   let isStopping = false;
   const ended = child.ended.then((how) => {
     if (how !== null || !isStopping) workplace.fail(failure(`has ended: ${how ?? "something has stopped it"}`, again));
@@ -68,19 +72,27 @@ async function start(
   return { answer, stop };
 }
 
-const adviceBySide: Readonly<Record<Side, string>> = {
-  old: "stop the old server and its mounts; check that --from names all its drives, and that --old-cfs is the program that wrote them",
-  new: "check the new drives; an upgrade that resumes needs the same --data",
+function advising(name: string, next: string): Refusal {
+  return (why) => new CfsError("IO", `the ${name} did not start: ${why}`, { details: { next } });
+}
+
+const refusalBySide: Readonly<Record<Side, Refusal>> = {
+  old: oldServerFailure,
+  new: advising("new server", "check the new drives; an upgrade that resumes needs the same --data"),
 };
 
 export async function serveTree(workplace: Workplace, options: TreeOptions): Promise<Running> {
   const { side, program, drives, serverFlags, mountFlags, ...identity } = options;
   const data = drives.flatMap((drive) => ["--data", drive]);
   const serverWords = [...program, "server", "start", ...data, "--listen", "127.0.0.1:0", "--log", "warn", ...serverFlags];
-  const server = await start(workplace, { name: `${side} server`, words: serverWords, ...identity }, adviceBySide[side]);
+  const server = await start(workplace, { name: `${side} server`, words: serverWords, ...identity }, refusalBySide[side]);
   const flags = ["--foreground", "--no-allow-other", "--no-dev", "--no-suid", "--log-level", "warn", ...mountFlags];
   const mountWords = [...program, "mount", "--server", server.answer.address ?? "", ...flags, workplace.mountpoint(side)];
-  const mount = await start(workplace, { name: `${side} mount`, words: mountWords }, "remove the cause, then try again");
+  const mount = await start(
+    workplace,
+    { name: `${side} mount`, words: mountWords },
+    advising(`${side} mount`, "remove the cause, then try again"),
+  );
   return {
     stop: async () => {
       await mount.stop();

@@ -16,6 +16,7 @@ import type { Comparison } from "./compare-trees.ts";
 import { copyTree, mustHaveRsync } from "./copy-tree.ts";
 import type { Copied } from "./copy-tree.ts";
 import { checkNewDrives, mustNameAllDrives, mustNotOverlap, oldFileSystemId } from "./drive-checks.ts";
+import { mustBeProgram } from "./old-program.ts";
 import { serveTree } from "./served-tree.ts";
 import type { Running, TreeOptions } from "./served-tree.ts";
 import { addMark, markAsDiffering, removeMark, upgradeVariable } from "./unfinished-mark.ts";
@@ -72,6 +73,7 @@ async function runSteps(options: UpgradeOptions, ui: Ui): Promise<UpgradeReport>
   if (process.getuid?.() !== 0) {
     throw new CfsError("NOT_PERMITTED", "only root can read all files and keep their owners", { details: { next: "run it as root" } });
   }
+  mustBeProgram(options.oldCfs);
   mustHaveRsync();
   await using workplace = await Workplace.open(data, ui);
   const { isResumed, hasDiffered } = await checkNewDrives(data, oldId);

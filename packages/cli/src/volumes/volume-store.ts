@@ -60,7 +60,7 @@ export async function chosenStore(command: Command, ui: Ui, mayCreate: boolean):
   if (s3 !== undefined && dir === undefined) throw new UsageError("--s3 needs a local directory for its log", "add --dir DIRECTORY");
   if (dir === undefined) {
     const server = await chosenServer(command, ui);
-    return { server, home: certificateHome(server, "files"), name: `${command.parent?.name()} ${command.name()}` };
+    return { server, home: await certificateHome(server, "files"), name: `${command.parent?.name()} ${command.name()}` };
   }
   const bucket = s3 === undefined ? null : { url: s3, endpoint: s3Endpoint };
   return { directory: resolve(dir), bucket, mayTakeOver: takeOver === true, mayCreate };

@@ -113,7 +113,7 @@ export class ClusterNodes {
       const why = this.#whyVoteNeeded(number) ?? whyNeeded(facts, ({ node }) => node === number);
       if (why !== null) {
         throw new CfsError("INVALID", `server ${number} cannot be drained: ${why}`, {
-          details: { next: "add a server first: cfs server join --help; a restart needs no drain" },
+          details: { next: "add a server first: cfs setup join --help, or cfs server join --help; a restart needs no drain" },
         });
       }
       await book.setNodeState(number, "draining");

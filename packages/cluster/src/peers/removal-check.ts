@@ -26,7 +26,7 @@ export async function mustNotBeRemoved(parts: RemovalCheckParts, own: NodeRecord
   const answers = await Promise.all(asked.map(({ address }) => isRevokedAt(parts, address)));
   if (own.state !== "removed" && !answers.includes(true)) return;
   throw new CfsError("NOT_PERMITTED", `server ${own.number} was removed from its cluster`, {
-    details: { next: "it can join again with empty drives: cfs server join --help" },
+    details: { next: "it can join again with empty drives: cfs setup join --help, or cfs server join --help" },
   });
 }
 

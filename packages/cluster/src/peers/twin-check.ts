@@ -32,6 +32,6 @@ export async function mustHaveNoTwin({ clock, logger, security }: TwinCheckParts
   }
   if (!shownName.includes(`/node/${id}`)) return;
   throw new CfsError("BUSY", `server ${number} runs already at ${address}, and these drives are a copy of its drives`, {
-    details: { next: "a further server needs empty drives: cfs server join --help" },
+    details: { next: "a further server needs empty drives: cfs setup join --help, or cfs server join --help" },
   });
 }

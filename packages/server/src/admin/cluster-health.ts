@@ -57,7 +57,10 @@ function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts
   const { nodeRiskBytes, domainRiskBytes, domainLabel, exposedLogBytes } = protection;
   const found: string[] = [];
   if (voters.length === 1) {
-    const next = servers.length < 3 ? "add a third server: cfs server join --help" : "this ends when two other servers have their copies";
+    const next =
+      servers.length < 3
+        ? "add a third server: cfs setup join --help, or cfs server join --help"
+        : "this ends when two other servers have their copies";
     found.push(`losing server ${voters[0]} would lose the file system, because no other one can take over; ${next}`);
   } else if (spareVoters.nodes === 0)
     found.push("files can be read and written, but if another server is lost, everything may have to wait");
