@@ -54,3 +54,4 @@ export { countBetween, oneOf, parseDuration, parseLabel, parseRate, parseSize, p
 export { FrameLog } from "./frame-log.ts";
 export { ownVersion, packagedCommit } from "./own-version.ts";
 export { nameByTime, snapshotName } from "./snapshot-names.ts";
+export { RecentMap } from "./recent-map.ts";

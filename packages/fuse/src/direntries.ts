@@ -4,9 +4,9 @@
  * fuse_dirent: | ino 8 | cookie 8 | name length 4 | type 4 | name … | padding to 8 |; with attributes, fuse_entry_out before it.
  * Invariant: an entry is there whole or not at all; `inodes` lists exactly those that `take` accepted with a lookup.
  */
-import { shownInode, type InodeNumber } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import type { DirectoryEntry } from "@cfs/vfs";
-import { encodeEntry, encodeZeroes, type Presented } from "./encode.ts";
+import { encodeEntry, encodeShownInode, encodeZeroes, type Presented } from "./encode.ts";
 import { direntBytes, entryOutBytes, typeBitsByKind } from "./protocol.ts";
 
 const high = 0x1_0000_0000;
@@ -74,9 +74,7 @@ export class DirectoryPage {
       at += entryOutBytes >>> 2;
     }
     const words = this.#words;
-    const shown = shownInode(ino);
-    words[at] = shown >>> 0;
-    words[at + 1] = Math.floor(shown / high);
+    encodeShownInode(words, at, ino, entry.shownIno);
     words[at + 2] = cookie >>> 0;
     words[at + 3] = Math.floor(cookie / high);
     words[at + 4] = name.length;

@@ -30,6 +30,12 @@ function put64(words: Uint32Array, at: number, value: number): void {
   words[at + 1] = Math.floor(value / high) >>> 0;
 }
 
+export function encodeShownInode(words: Uint32Array, at: number, ino: InodeNumber, shownIno: bigint | undefined): void {
+  if (shownIno === undefined) return put64(words, at, shownInode(ino));
+  words[at] = Number(shownIno & 0xffff_ffffn);
+  words[at + 1] = Number(shownIno >> 32n);
+}
+
 export function encodeZeroes(words: Uint32Array, at: number, count: number): void {
   words.fill(0, at, at + count);
 }
@@ -43,9 +49,9 @@ export function encodeValidity(words: Uint32Array, secondsAt: number, nanosecond
 }
 
 export function encodeAttributes(words: Uint32Array, at: number, attributes: Attributes, presented: Presented | null): void {
-  const { ino, sizeBytes, allocatedBytes, atime, mtime, ctime } = attributes;
+  const { sizeBytes, allocatedBytes, atime, mtime, ctime } = attributes;
   assert(Number.isSafeInteger(sizeBytes) && sizeBytes >= 0, "a file size is a safe integer");
-  put64(words, at, shownInode(ino));
+  encodeShownInode(words, at, attributes.ino, attributes.shownIno);
   put64(words, at + 2, sizeBytes);
   put64(words, at + 4, Math.ceil(allocatedBytes / blockBytes));
   put64(words, at + 6, atime.sec);
@@ -91,7 +97,7 @@ export function encodeStatx(words: Uint32Array, at: number, entry: Entry, presen
   words[stat + 5] = presented?.uid ?? attributes.uid;
   words[stat + 6] = presented?.gid ?? attributes.gid;
   words[stat + 7] = typeBitsByKind[attributes.kind] | (attributes.mode & 0o7777);
-  put64(words, stat + 8, shownInode(attributes.ino));
+  encodeShownInode(words, stat + 8, attributes.ino, attributes.shownIno);
   put64(words, stat + 10, attributes.sizeBytes);
   put64(words, stat + 12, Math.ceil(attributes.allocatedBytes / blockBytes));
   words[stat + 14] = flagsMask;

@@ -5,7 +5,8 @@
  * answer is the same. Every other invalidation detaches the dentry: getcwd(2) fails below it, and
  * file systems that are mounted there vanish. So a kernel without that flag caches no names.
  *
- * Invariant: each name that the kernel may use without asking is in the table.
+ * Invariant: each name that the kernel may use without asking is in the table. Only those in
+ * snapshots are not: they have negative numbers, and never change.
  */
 import { setImmediate } from "node:timers/promises";
 import type { InodeNumber, Name } from "@cfs/core";
@@ -71,6 +72,7 @@ export class KernelNames {
   /** Call it as soon as the Vfs has returned the entry. Returns what the kernel may get. */
   present(directory: InodeNumber, name: Name, entry: Entry, threadId: number): Entry {
     const { attributes, validity } = entry;
+    if (attributes.ino < 0) return entry;
     // A caller outside of our process namespace has no number.
     if (threadId === 0) this.#seesThreads = false;
     const entryMs = this.#add(directory, name, attributes.ino, Math.min(validity.entryMs, presentMsMax));
@@ -80,7 +82,7 @@ export class KernelNames {
 
   /** The same for a LOOKUP. If the kernel knew the inode before, it may be checking a dentry. */
   found(directory: InodeNumber, name: Name, entry: Entry, threadId: number): Entry {
-    if (name === "." || name === "..") return this.attributes(entry);
+    if (name === "." || name === ".." || entry.attributes.ino < 0) return this.attributes(entry);
     const shown = this.present(directory, name, entry, threadId);
     if (shown.validity.entryMs > 0 && (this.#parts.vfs.lookupCount?.(entry.attributes.ino) ?? 0) > 1)
       this.#noteUnlockedReply(threadId, directory, name);
@@ -122,7 +124,7 @@ export class KernelNames {
 
   /** After a FORGET. The kernel has no names of an inode that it does not know. */
   forgotten(ino: InodeNumber): void {
-    if (this.#tracked === null || this.#parts.vfs.lookupCount?.(ino) !== 0) return;
+    if (this.#tracked === null || ino < 0 || this.#parts.vfs.lookupCount?.(ino) !== 0) return;
     const { table } = this.#tracked;
     for (const record of table.ownedBy(ino)) table.drop(record);
   }

@@ -181,7 +181,9 @@ function hex32(value: number): string {
 
 function inodeOfNode(low: number, upper: number): InodeNumber {
   if (low === rootNodeId && upper === 0) return rootInode;
-  const value = upper * high + low;
-  if (upper > highSafeMax || value < inodeMin) throw new CfsError("STALE_HANDLE", `no inode has the node number ${value}`);
+  // The files in snapshots have negative numbers.
+  const value = (upper | 0) * high + low;
+  if (!Number.isSafeInteger(value) || Math.abs(value) < inodeMin)
+    throw new CfsError("STALE_HANDLE", `no inode has the node number ${value}`);
   return value as InodeNumber;
 }

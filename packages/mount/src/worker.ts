@@ -12,6 +12,7 @@ import { fileTime, FuseDevice } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import type { SessionClient } from "@cfs/session/client";
+import { BrowsingVfs, SnapshotFiles } from "@cfs/vfs";
 import type { CachedVfsSettings } from "@cfs/vfs";
 import { startAbortGuard } from "./abort-guard.ts";
 import { serveMountCalls } from "./calls/mount-methods.ts";
@@ -77,7 +78,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   const { vfs, remote } = connected;
   const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
   const session = new FuseSession(
-    { vfs, device, clock, logger },
+    { vfs: new BrowsingVfs(vfs, new SnapshotFiles(remote, clock)), device, clock, logger },
     {
       ...fuseOptions(config),
       allowedIds: connected.ids,
@@ -108,7 +109,8 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     await Promise.all(vfs.openForWriting.map((ino) => session.invalidate({ kind: "pages", ino, offsetBytes: 0, lengthBytes: 0 })));
   };
   remote.onLeaving = writeBack;
-  remote.onFlush = writeBack;
+  // It also drops the pages. In the other modes the vfs has the bytes when write(2) returns.
+  if (config.cacheMode === "writeback") remote.onFlush = writeBack;
   return {
     ended,
     writeBack,

@@ -37,3 +37,6 @@ export type {
 } from "./vfs.ts";
 export type { Basis, SeenInode } from "./outages/basis.ts";
 export type { Conflict, Conflicts, Finding } from "./outages/conflicts.ts";
+export { BrowsingVfs } from "./snapshots/browsing-vfs.ts";
+export { shownNumberOf, SnapshotFiles, snapshotsName } from "./snapshots/snapshot-files.ts";
+export type { SnapshotFile, SnapshotPlace } from "./snapshots/snapshot-files.ts";

@@ -28,7 +28,10 @@ export interface Time {
 export type FileKind = "file" | "directory" | "symlink" | "character" | "block" | "fifo" | "socket";
 
 export interface Attributes {
+  /** Negative for a file in a snapshot. */
   readonly ino: InodeNumber;
+  /** What programs see as st_ino, where that is not `shownInode(ino)`. */
+  readonly shownIno?: bigint;
   readonly generation: number;
   readonly kind: FileKind;
   /** Permission, set-id and sticky bits: 0 to 0o7777. */
@@ -121,6 +124,8 @@ export interface OpenFile {
 export interface DirectoryEntry {
   readonly name: Name;
   readonly ino: InodeNumber;
+  /** As in `Attributes`. */
+  readonly shownIno?: bigint;
   readonly kind: FileKind;
   /** Where to go on after this entry: 1 to 2^53-1, stable for the life of the entry, also across restarts. */
   readonly cookie: number;

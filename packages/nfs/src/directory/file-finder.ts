@@ -10,8 +10,7 @@
  */
 import { closeSync, constants } from "node:fs";
 import { setImmediate } from "node:timers/promises";
-import { Serial } from "@cfs/core";
-import { RecentMap } from "../recent-map.ts";
+import { RecentMap, Serial } from "@cfs/core";
 import { XdrWriter } from "../rpc/xdr-format.ts";
 import type { FileId, Found } from "../shares/file-tree.ts";
 import { isDots } from "../shares/shared-file.ts";

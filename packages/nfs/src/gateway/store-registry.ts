@@ -14,12 +14,13 @@ import { CfsError, rootInode } from "@cfs/core";
 import type { Clock, Logger, Name } from "@cfs/core";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
-import { CachedVfs } from "@cfs/vfs";
+import { CachedVfs, SnapshotFiles } from "@cfs/vfs";
 import type { Remote, RemoteListener, Vfs } from "@cfs/vfs";
 import { DirectoryTree } from "../directory/directory-tree.ts";
 import { DiskThread } from "../directory/disk-thread.ts";
 import { ThreadedTree } from "../directory/threaded-tree.ts";
 import type { BufferPool } from "../rpc/buffer-pool.ts";
+import { BrowsingTree } from "../shares/browsing-tree.ts";
 import { superuser } from "../shares/file-tree.ts";
 import type { FileId, FileTree } from "../shares/file-tree.ts";
 import { VfsTree } from "../shares/vfs-tree.ts";
@@ -184,9 +185,10 @@ export class StoreRegistry {
   }
 
   async #openCluster(store: string, server: ServerAddress): Promise<OpenedTree> {
-    const { logger } = this.#parts;
+    const { clock, logger } = this.#parts;
     const { vfs, remote, mayBeRoot } = await this.#connect(store, server);
-    const tree = this.#treeOf(vfs, remote, { beforeUse: () => remote.checkLeases() });
+    const liveTree = this.#treeOf(vfs, remote, { beforeUse: () => remote.checkLeases() });
+    const tree = new BrowsingTree(liveTree, new SnapshotFiles(remote, clock));
     const ownKey = join(this.#config.stateDirectory, `key-${remote.clusterId}`);
     let handleKey = existsSync(ownKey) ? null : ((await storedKey(vfs)) ?? (mayBeRoot ? await newKey(vfs) : null));
     if (handleKey === null) {

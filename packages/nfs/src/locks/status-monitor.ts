@@ -4,8 +4,8 @@
  * A client that restarts loses its locks. When the gateway restarts, it notifies the clients that
  * had locks, and they reclaim them.
  */
+import { RecentMap } from "@cfs/core";
 import type { Logger } from "@cfs/core";
-import { RecentMap } from "../recent-map.ts";
 import type { Call, Peer, Program } from "../rpc/dispatcher.ts";
 import { programs } from "../rpc/message-format.ts";
 import { RpcClient } from "../rpc/rpc-client.ts";

@@ -5,10 +5,10 @@
  * dispatcher keeps the recent replies of such procedures, and repeats them.
  */
 import { crc32 } from "node:zlib";
+import { RecentMap } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
 import type { CallCounts } from "../call-counts.ts";
-import { RecentMap } from "../recent-map.ts";
 import { andThen } from "../shares/file-tree.ts";
 import { acceptStatus, beginReply, readCall } from "./message-format.ts";
 import type { CallHeader, Credentials } from "./message-format.ts";

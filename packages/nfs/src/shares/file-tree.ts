@@ -71,6 +71,8 @@ export interface FileTree {
    * For a change that has waited and just ended: the status before it, if that is known exactly.
    */
   statusBefore?(id: FileId): FileStatus | null;
+  /** Whether nobody may change this file, also in a share that can be written. */
+  isReadOnly?(id: FileId): boolean;
   allows(id: FileId, mask: number, caller: Caller): Awaitable<boolean>;
   lookup(directory: FileId, name: Name, caller: Caller): Awaitable<Found>;
   /** The right to change the size is not checked here. */

@@ -1,7 +1,7 @@
 /** All shares of a gateway. Every call reaches its files here, so every call is checked. */
+import { RecentMap } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
-import { RecentMap } from "../recent-map.ts";
 import type { Call, Peer } from "../rpc/dispatcher.ts";
 import { refusal, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";

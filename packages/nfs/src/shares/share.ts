@@ -7,10 +7,9 @@
  */
 import { createHmac, hash } from "node:crypto";
 import { BlockList, isIP } from "node:net";
-import { assert } from "@cfs/core";
+import { assert, RecentMap } from "@cfs/core";
 import type { Random } from "@cfs/core";
 import type { Caller } from "@cfs/vfs";
-import { RecentMap } from "../recent-map.ts";
 import type { Peer } from "../rpc/dispatcher.ts";
 import type { Credentials } from "../rpc/message-format.ts";
 import type { FileId, FileTree } from "./file-tree.ts";

@@ -50,6 +50,10 @@ export class SharedFile {
     return this.share.handleOf(this.id);
   }
 
+  get isReadOnly(): boolean {
+    return this.share.options.isReadOnly || this.#tree.isReadOnly?.(this.id) === true;
+  }
+
   refresh(isExact = false): Awaitable<FileStatus> {
     return andThen(this.#tree.status(this.id, isExact), (status) => (this.status = status));
   }
@@ -60,7 +64,7 @@ export class SharedFile {
 
   async access(wanted: number): Promise<number> {
     const { kind } = this.status;
-    const isSealed = this.share.options.isReadOnly && (kind === "file" || kind === "directory");
+    const isSealed = this.isReadOnly && (kind === "file" || kind === "directory");
     let granted = 0;
     for (const [bits, mask] of kind === "directory" ? directoryRights : fileRights) {
       if ((wanted & bits) !== 0 && !(isSealed && (mask & mayWrite) !== 0) && (await this.allows(mask))) granted |= wanted & bits;
@@ -87,7 +91,7 @@ export class SharedFile {
   }
 
   #mustBeWritable(): void {
-    if (this.share.options.isReadOnly) throw refusal("ROFS");
+    if (this.isReadOnly) throw refusal("ROFS");
   }
 
   /** `forDots` is the answer to "." and "..". */

@@ -3,10 +3,9 @@
  *
  * Id: | inode count 8 | shard key 4 | generation 4 |
  */
-import { CfsError, inodeNumber, rootInode, shardKeyOf, shownInode } from "@cfs/core";
+import { CfsError, inodeNumber, RecentMap, rootInode, shardKeyOf, shownInode } from "@cfs/core";
 import type { FileLock, InodeNumber, Name } from "@cfs/core";
 import type { Awaitable, Caller, Entry, FileSystemStatistics, Finding, GuardedVfs, NewNode, ReadResult, Rejection } from "@cfs/vfs";
-import { RecentMap } from "../recent-map.ts";
 import { XdrWriter } from "../rpc/xdr-format.ts";
 import { refusal, statusOf } from "../status.ts";
 import { andThen, superuser } from "./file-tree.ts";
@@ -95,6 +94,10 @@ export class VfsTree implements FileTree {
 
   lookup(directory: FileId, name: Name, caller: Caller): Awaitable<Found> {
     return andThen(this.#vfs.lookup(inoOf(directory), name, caller), this.#found);
+  }
+
+  find(ino: InodeNumber): Awaitable<Found> {
+    return andThen(this.#vfs.getAttributes(ino, false), foundOf);
   }
 
   change(id: FileId, { sizeBytes, ...rest }: StatusChange, caller: Caller): Awaitable<unknown> {
@@ -239,7 +242,7 @@ function idOf(ino: InodeNumber, generation: number): FileId {
   return idWriter.rewind(0).u64(shownInode(ino)).u32(shardKeyOf(ino)).u32(generation).text();
 }
 
-function inoOf(id: FileId): InodeNumber {
+export function inoOf(id: FileId): InodeNumber {
   return inodeNumber(wordOf(id, 0) * 2 ** 32 + wordOf(id, 4), wordOf(id, 8));
 }
 

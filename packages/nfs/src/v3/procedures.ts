@@ -80,7 +80,7 @@ export async function create(directory: SharedFile, { args, reply }: Call): Prom
   const how = (["unchecked", "guarded", "exclusive"] as const)[args.upTo(2)];
   const verifier = how === "exclusive" ? readVerifier(args) : null;
   const change = how === "exclusive" ? {} : readChange(args);
-  if (directory.share.options.isReadOnly) throw refusal("ROFS");
+  if (directory.isReadOnly) throw refusal("ROFS");
   const { file, isNew } = await createFile(directory, name, { isGuarded: how === "guarded", verifier, change });
   if (file.status.kind !== "file") throw refusal("EXIST");
   if (!isNew && change.sizeBytes !== undefined) {

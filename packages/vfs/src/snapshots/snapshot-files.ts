@@ -1,0 +1,189 @@
+/**
+ * The files below `.snapshots`, for all front ends. It holds no references and no open files.
+ *
+ * Invariant: a directory has one parent. `a/.snapshots/s/b` and `a/b/.snapshots/s` show the same
+ * records at two places, because kernels do not allow a directory two names.
+ */
+import { shownInode } from "@cfs/core";
+import type { Clock, InodeNumber, Name } from "@cfs/core";
+import { accessAclName, firstNameCookie, live, mayAccess, mayExecute, mayWrite, nameBytesMax, seekData, seekHole } from "@cfs/namespace";
+import type { Inode } from "@cfs/namespace";
+import { emptyResult, memoryResult } from "../cache/read-results.ts";
+import { quickError } from "../commands/quick-error.ts";
+import { attributesOf } from "../operations/attributes.ts";
+import type { Attributes, Caller, FileKind, ReadResult, VfsWait } from "../vfs.ts";
+import { SnapshotRecords } from "./snapshot-records.ts";
+import type { NamedCut, SnapshotRemote } from "./snapshot-records.ts";
+
+export const snapshotsName = ".snapshots" as Name;
+
+export interface SnapshotPlace {
+  /** `live` for the folder `.snapshots` of the directory `ino`. */
+  readonly cut: number;
+  readonly ino: InodeNumber;
+  /** For a directory: the live one whose `.snapshots` leads to it. 0 for other kinds. */
+  readonly top: InodeNumber | 0;
+}
+
+export interface SnapshotFile {
+  readonly place: SnapshotPlace;
+  readonly attributes: Attributes;
+}
+
+export interface SnapshotListed {
+  readonly name: Name;
+  readonly kind: FileKind;
+  readonly cookie: number;
+  /** See `shownNumberOf`. */
+  readonly shownIno: bigint;
+  /** Null if it needs a lookup. */
+  readonly file: SnapshotFile | null;
+}
+
+/** The count of a live inode has 37 bits. The others tell 134 million cuts in a row apart. */
+export function shownNumberOf({ cut, ino }: Pick<SnapshotPlace, "cut" | "ino">): bigint {
+  const tag = cut === live ? 1 : 2 + ((cut - 1) % (2 ** 27 - 2));
+  return (BigInt(tag) << 37n) | BigInt(shownInode(ino));
+}
+
+export class SnapshotFiles {
+  readonly #records: SnapshotRecords;
+
+  constructor(remote: SnapshotRemote, clock: Clock) {
+    this.#records = new SnapshotRecords(remote, clock);
+  }
+
+  /** The folder `.snapshots` of a live directory. Its times may be old. */
+  async folderOf(directory: InodeNumber): Promise<SnapshotFile> {
+    const list = await this.#records.listAbout(directory, null);
+    if (list.length === 0) throw quickError("NOT_FOUND", `no snapshot shows directory ${directory}`);
+    return folderWith(directory, list);
+  }
+
+  async status({ cut, ino, top }: SnapshotPlace): Promise<SnapshotFile> {
+    if (cut !== live) return fileOf(cut, top, await this.#records.inode(cut, ino));
+    const list = await this.#records.list(ino);
+    if (list.length === 0) throw quickError("STALE_HANDLE", `the snapshots of directory ${ino} have been deleted`);
+    return folderWith(ino, list);
+  }
+
+  /** Null for the folder, which has no record. */
+  async inode({ cut, ino }: SnapshotPlace): Promise<Inode | null> {
+    return cut === live ? null : this.#records.inode(cut, ino);
+  }
+
+  async allows(place: SnapshotPlace, mask: number, caller: Caller): Promise<boolean> {
+    const inode = await this.inode(place);
+    if (inode === null) return (mask & mayWrite) === 0;
+    const acl = caller.groups === null ? null : await this.#records.xattr(place.cut, inode, accessAclName);
+    return mayAccess({ xattr: () => acl }, { ...inode, mode: modeOf(inode) }, caller, mask);
+  }
+
+  async mustAllow(place: SnapshotPlace, mask: number, caller: Caller): Promise<void> {
+    if (caller.groups !== null && !(await this.allows(place, mask, caller)))
+      throw quickError("ACCESS_DENIED", `inode ${place.ino} of a snapshot`);
+  }
+
+  /** The parent of the folder is live: the caller looks that up itself. */
+  async lookup(place: SnapshotPlace, name: Name, caller: Caller): Promise<SnapshotFile> {
+    const { cut, ino, top } = place;
+    if (name === ".") return this.status(place);
+    if (top === 0) throw quickError("NOT_DIRECTORY", `inode ${ino} of a snapshot`);
+    if (name.length > nameBytesMax) throw quickError("NAME_TOO_LONG", `a name of ${name.length} bytes`);
+    await this.mustAllow(place, mayExecute, caller);
+    if (cut !== live)
+      return name === ".." ? this.status(await this.#parentOf(place)) : fileOf(cut, top, await this.#records.child(cut, ino, name));
+    const snapshot = (await this.#records.listAbout(ino, name)).find((one) => one.name === name);
+    if (snapshot === undefined) throw quickError("NOT_FOUND", `no snapshot ${name} shows directory ${ino}`);
+    return this.status({ cut: snapshot.cut, ino, top });
+  }
+
+  async #parentOf({ cut, ino, top }: SnapshotPlace): Promise<SnapshotPlace> {
+    return ino === top ? { cut: live, ino, top } : { cut, ino: (await this.#records.inode(cut, ino)).parent || ino, top };
+  }
+
+  /** Offers the entries after the cookie, with "." and "..", until `take` returns false. */
+  async list(place: SnapshotPlace, cookie: number, take: (entry: SnapshotListed) => boolean): Promise<void> {
+    const { cut, ino } = place;
+    const offer = (name: string, at: number, shownIno: bigint): boolean =>
+      at <= cookie || take({ name: name as Name, kind: "directory", cookie: at, shownIno, file: null });
+    if (cookie < firstNameCookie - 1) {
+      const above = cut === live ? BigInt(shownInode(ino)) : shownNumberOf(await this.#parentOf(place));
+      if (!offer(".", 1, shownNumberOf(place)) || !offer("..", 2, above)) return;
+    }
+    if (cut !== live) return this.#listNames(place, cookie, take);
+    for (const one of await this.#records.list(ino))
+      if (!offer(one.name, firstNameCookie + one.cut, shownNumberOf({ cut: one.cut, ino }))) return;
+  }
+
+  async #listNames({ cut, ino: directory, top }: SnapshotPlace, from: number, take: (entry: SnapshotListed) => boolean): Promise<void> {
+    for (let after = from; ;) {
+      const { entries, isEnd } = await this.#records.page(cut, directory, after);
+      for (const [index, { name, kind, ino, inode, cookie }] of entries.entries()) {
+        if (cookie <= after) continue;
+        // A listing that is cut between two names with one hash shows one twice rather than none.
+        const next = entries[index + 1]?.cookie === cookie ? cookie - 1 : cookie;
+        const file = inode && fileOf(cut, top, this.#records.keep(cut, inode));
+        if (!take({ name, kind, cookie: next, shownIno: file?.attributes.shownIno ?? shownNumberOf({ cut, ino }), file })) return;
+      }
+      const last = entries.at(-1);
+      if (isEnd || last === undefined) return;
+      after = last.cookie;
+    }
+  }
+
+  async readLink(place: SnapshotPlace): Promise<Uint8Array> {
+    const target = (await this.inode(place))?.target ?? null;
+    if (target === null) throw quickError("INVALID", `inode ${place.ino} of a snapshot is no symlink`);
+    return target;
+  }
+
+  async xattr(place: SnapshotPlace, name: string): Promise<Uint8Array> {
+    const inode = await this.inode(place);
+    const value = inode && (await this.#records.xattr(place.cut, inode, name));
+    if (value === null) throw quickError("NO_DATA", `${name} of inode ${place.ino}`);
+    return value;
+  }
+
+  /** It checks no permission. */
+  async read({ cut, ino }: SnapshotPlace, offsetBytes: number, wantedBytes: number, wait?: VfsWait): Promise<ReadResult> {
+    const { sizeBytes, hasExtents, inlineBytes } = await this.#records.inode(cut, ino);
+    const lengthBytes = Math.min(wantedBytes, sizeBytes - offsetBytes);
+    if (lengthBytes <= 0) return emptyResult;
+    if (hasExtents) return this.#records.ask(cut, (view) => view.read(ino, offsetBytes, lengthBytes, wait));
+    if (offsetBytes >= inlineBytes) return memoryResult(null, lengthBytes);
+    const inline = (await this.#records.ask(cut, (view) => view.fetchInode(ino, true)))?.inline ?? null;
+    if (inline === null) throw quickError("IO", `the server has not sent the content of inode ${ino} of a snapshot`);
+    return memoryResult(inline.subarray(offsetBytes, offsetBytes + lengthBytes), lengthBytes);
+  }
+
+  async seek({ cut, ino }: SnapshotPlace, offsetBytes: number, whence: number): Promise<number> {
+    if (whence !== seekData && whence !== seekHole) throw quickError("INVALID", `seek with whence ${whence}`);
+    const { sizeBytes, hasExtents, inlineBytes } = await this.#records.inode(cut, ino);
+    if (offsetBytes >= sizeBytes) throw quickError("NO_DEVICE", `nothing at ${offsetBytes} of ${sizeBytes} bytes`);
+    if (hasExtents) return this.#records.ask(cut, (view) => view.seek(ino, offsetBytes, whence));
+    if (whence === seekHole) return Math.max(offsetBytes, inlineBytes);
+    if (offsetBytes < inlineBytes) return offsetBytes;
+    throw quickError("NO_DEVICE", `no data after ${offsetBytes}`);
+  }
+}
+
+/** A kernel opens a device without asking, and nobody could take back what an old mode allows. */
+function modeOf({ kind, mode }: Inode): number {
+  return kind === "character" || kind === "block" ? 0 : mode;
+}
+
+function fileOf(cut: number, top: InodeNumber | 0, inode: Inode): SnapshotFile {
+  const place = { cut, ino: inode.ino, top: inode.kind === "directory" ? top : (0 as const) };
+  return { place, attributes: { ...attributesOf(inode), mode: modeOf(inode), shownIno: shownNumberOf(place) } };
+}
+
+function folderWith(ino: InodeNumber, list: readonly NamedCut[]): SnapshotFile {
+  const place = { cut: live, ino, top: ino };
+  // An NFS client keeps the names for as long as the times stay, so each list needs its own.
+  const nsec = list.reduce((sum, { cut }) => (sum * 31 + cut) % 1e9, 0);
+  const time = { sec: Math.floor((list.at(-1)?.timeMs ?? 0) / 1000), nsec };
+  const owned = { kind: "directory", mode: 0o555, flags: 0, nlink: 2 + list.length, uid: 0, gid: 0, rdev: 0 } as const;
+  const times = { atime: time, mtime: time, ctime: time, birth: time };
+  return { place, attributes: { ino, generation: 0, ...owned, sizeBytes: 0, allocatedBytes: 0, ...times, shownIno: shownNumberOf(place) } };
+}

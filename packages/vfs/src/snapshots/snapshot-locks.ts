@@ -1,0 +1,46 @@
+/**
+ * Locks on files in snapshots, among the programs of one mount.
+ *
+ * A write lock of fcntl(2) needs a descriptor for writing, so those locks never conflict. Only
+ * flock(2) can exclude, and its owner is the open file.
+ */
+import { quickError } from "../commands/quick-error.ts";
+import type { LockRange, VfsWait } from "../vfs.ts";
+
+interface LockedFile {
+  /** By handle. */
+  readonly holders: Map<number, LockRange["type"]>;
+  readonly waiters: Set<() => void>;
+}
+
+export class SnapshotLocks {
+  readonly #files = new Map<number, LockedFile>();
+
+  async set(node: number, handle: number, { kind, type }: LockRange, waits: boolean, wait?: VfsWait): Promise<void> {
+    if (kind === "range") return;
+    // flock(2) gives up the old lock first.
+    this.clear(node, handle);
+    for (;;) {
+      const file: LockedFile = this.#files.get(node) ?? { holders: new Map(), waiters: new Set() };
+      if ([...file.holders.values()].every((held) => held === "read" && type === "read")) {
+        file.holders.set(handle, type);
+        this.#files.set(node, file);
+        return;
+      }
+      if (!waits) throw quickError("AGAIN", "another program has locked the file");
+      if (wait?.isInterrupted === true) throw quickError("INTERRUPTED", "the wait for a lock was interrupted");
+      const { promise, resolve } = Promise.withResolvers<void>();
+      file.waiters.add(resolve);
+      if (wait !== undefined) wait.onInterrupt = resolve;
+      await promise;
+      file.waiters.delete(resolve);
+    }
+  }
+
+  clear(node: number, handle: number): void {
+    const file = this.#files.get(node);
+    if (file?.holders.delete(handle) !== true) return;
+    if (file.holders.size === 0) this.#files.delete(node);
+    for (const wake of file.waiters) wake();
+  }
+}

@@ -1,0 +1,132 @@
+/**
+ * The calls of a `Vfs` that read, for files in snapshots: node numbers, open files, and how long a
+ * kernel may keep what it was told.
+ *
+ * Invariant: a kernel never keeps `.snapshots` and the names in it, because nothing tells a mount
+ * that a snapshot has come or gone.
+ */
+import type { InodeNumber, Name } from "@cfs/core";
+import { live, mayExecute, mayRead, mayWrite } from "@cfs/namespace";
+import { quickError } from "../commands/quick-error.ts";
+import { hasPrivileges } from "../operations/attributes.ts";
+import { HandleTable, openAccessMask, openExecute, openTruncate } from "../operations/handles.ts";
+import type { Caller, DirectoryEntry, Entry, LockRange, OpenFile, ReadResult, VfsWait } from "../vfs.ts";
+import type { SnapshotFile, SnapshotFiles, SnapshotPlace } from "./snapshot-files.ts";
+import { SnapshotLocks } from "./snapshot-locks.ts";
+import { generationOf, SnapshotNodes } from "./snapshot-nodes.ts";
+
+interface Opened {
+  readonly handle: number;
+  readonly node: InodeNumber;
+  readonly place: SnapshotPlace;
+}
+
+/** Live handles count up from 1, and never get here. */
+export const snapshotHandleMin: number = 2 ** 52;
+/** For so long a program that is inside a deleted snapshot may still see its names. */
+const validMs = 60_000;
+const folderValidMs = 1_000;
+
+export function refuseChange(): never {
+  throw quickError("READ_ONLY", "a snapshot cannot be changed");
+}
+
+export class SnapshotVfs {
+  readonly nodes: SnapshotNodes = new SnapshotNodes();
+  readonly #files: SnapshotFiles;
+  readonly #locks = new SnapshotLocks();
+  #lastHandle = snapshotHandleMin;
+  readonly #open = new HandleTable<Opened>(() => ++this.#lastHandle);
+
+  constructor(files: SnapshotFiles) {
+    this.#files = files;
+  }
+
+  #counted(file: SnapshotFile): Entry {
+    return entryOf(this.nodes.take(file.place), file);
+  }
+
+  async folderOf(directory: InodeNumber): Promise<Entry> {
+    return this.#counted(await this.#files.folderOf(directory));
+  }
+
+  async lookup(parent: SnapshotPlace, name: Name, caller: Caller): Promise<Entry> {
+    return this.#counted(await this.#files.lookup(parent, name, caller));
+  }
+
+  async getAttributes(node: InodeNumber): Promise<Entry> {
+    return entryOf(node, await this.#files.status(this.nodes.placeOf(node)));
+  }
+
+  readSymlink(node: InodeNumber): Promise<Uint8Array> {
+    return this.#files.readLink(this.nodes.placeOf(node));
+  }
+
+  getXattr(node: InodeNumber, name: string): Promise<Uint8Array> {
+    return this.#files.xattr(this.nodes.placeOf(node), name);
+  }
+
+  async listXattr(node: InodeNumber, caller: Caller): Promise<readonly string[]> {
+    const inode = await this.#files.inode(this.nodes.placeOf(node));
+    return inode?.xattrNames.filter((name) => !name.startsWith("trusted.") || caller.uid === 0) ?? [];
+  }
+
+  access(node: InodeNumber, mask: number, caller: Caller): Promise<void> {
+    return (mask & mayWrite) === 0 ? this.#files.mustAllow(this.nodes.placeOf(node), mask, caller) : refuseChange();
+  }
+
+  async open(node: InodeNumber, flags: number, caller: Caller): Promise<OpenFile> {
+    if ((flags & (openAccessMask | openTruncate)) !== 0) refuseChange();
+    const place = this.nodes.placeOf(node);
+    const inode = await this.#files.inode(place);
+    const isExecuted = (flags & openExecute) !== 0;
+    // A fault that an update has removed from such a program would stay usable in each snapshot.
+    if (isExecuted && inode !== null && hasPrivileges(inode))
+      throw quickError("ACCESS_DENIED", `inode ${place.ino}: a program with privileges does not run from a snapshot`);
+    await this.#files.mustAllow(place, isExecuted ? mayExecute : mayRead, caller);
+    const { handle } = this.#open.open((number) => ({ handle: number, node, place }));
+    return { handle, keepCache: inode !== null, direct: inode === null };
+  }
+
+  placeOfHandle(handle: number): SnapshotPlace {
+    return this.#open.get(handle).place;
+  }
+
+  read(handle: number, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
+    return this.#files.read(this.placeOfHandle(handle), offsetBytes, lengthBytes, wait);
+  }
+
+  seek(handle: number, offsetBytes: number, whence: number): Promise<number> {
+    return this.#files.seek(this.placeOfHandle(handle), offsetBytes, whence);
+  }
+
+  readDirectory(handle: number, from: number, withAttributes: boolean, take: (entry: DirectoryEntry) => boolean): Promise<void> {
+    const { node, place } = this.#open.get(handle);
+    return this.#files.list(place, from, ({ name, kind, cookie, shownIno, file }) => {
+      const entry = withAttributes && file !== null ? this.#counted(file) : null;
+      const isTaken = take({ name, kind, cookie, shownIno, entry, ino: entry?.attributes.ino ?? node });
+      if (!isTaken && entry !== null) this.nodes.forget(entry.attributes.ino, 1);
+      return isTaken;
+    });
+  }
+
+  lock(handle: number, lock: LockRange, waits: boolean, wait?: VfsWait): Promise<void> {
+    return this.#locks.set(this.#open.get(handle).node, handle, lock, waits, wait);
+  }
+
+  unlock(handle: number, { kind }: LockRange): void {
+    if (kind === "whole") this.#locks.clear(this.#open.get(handle).node, handle);
+  }
+
+  release(handle: number): void {
+    const opened = this.#open.close(handle);
+    if (opened !== null) this.#locks.clear(opened.node, handle);
+  }
+}
+
+function entryOf(node: InodeNumber, { place, attributes }: SnapshotFile): Entry {
+  return {
+    attributes: { ...attributes, ino: node, generation: generationOf(place) },
+    validity: { attributesMs: place.cut === live ? folderValidMs : validMs, entryMs: place.ino === place.top ? 0 : validMs },
+  };
+}
