@@ -41,8 +41,10 @@ async function runCreate(text: string, flags: CreateFlags, ui: Ui): Promise<void
   const create = (): Promise<SnapshotCreateReply> => withAdmin(server, ui, (admin) => admin.snapshotCreate({ path, name }));
   const reply = await insist(create, { code: "EXISTS", result: madeUnheard });
   ui.result(reply, () => ui.print(`made the snapshot ${name} of ${reply.snapshot.path}; it is in .snapshots/${name} of that directory`));
-  for (const { host, mountpoint } of reply.unflushed)
-    ui.note(`the mount ${mountpoint} on ${host} did not answer; the snapshot lacks the changes that it had not sent`);
+  for (const { clientId, host, mountpoint } of reply.unflushed) {
+    const mount = host === "" ? `with the session ${clientId}` : `${mountpoint} on ${host}`;
+    ui.note(`the mount ${mount} did not answer; the snapshot lacks the changes that it had not sent`);
+  }
 }
 
 async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {

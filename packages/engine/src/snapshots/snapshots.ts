@@ -10,7 +10,7 @@ import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { listSnapshots, live, rulesWithSnapshots, snapshotsMax } from "@cfs/namespace";
 import type { Snapshot, SnapshotChange } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
-import type { SessionInfo, SessionServer } from "@cfs/session/server";
+import type { NamedMount, SessionServer } from "@cfs/session/server";
 import { shownName } from "../check/paths.ts";
 import type { Inspection } from "../inspection.ts";
 import type { Shards } from "../shards/shards.ts";
@@ -39,7 +39,7 @@ interface SnapshotCalls {
 export interface Created {
   readonly snapshot: Snapshot;
   /** Their changes count only as far as they had reached the servers. */
-  readonly unflushed: readonly SessionInfo[];
+  readonly unflushed: readonly NamedMount[];
 }
 
 export function changeSnapshotsIn(shard: Shard, change: SnapshotChange): Promise<unknown> {
@@ -105,7 +105,7 @@ export class Snapshots {
   }
 
   /** Afterwards the live tree has what the mounts had done before, except for the silent ones. */
-  flushMounts(): Promise<readonly SessionInfo[]> {
+  flushMounts(): Promise<readonly NamedMount[]> {
     this.mustBeSupported();
     return this.#turns.run(() => this.#parts.sessions().whileFlushed(async () => undefined));
   }

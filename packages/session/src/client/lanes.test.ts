@@ -97,3 +97,43 @@ test.each(["claim", "close"])("a release that names an open file passes no %s", 
   lanes.release({ key: ino, mode: "none", number: 1 }, [ino], { kept: [], isAhead: true });
   expect(durable(0, 0)).toEqual(["b 1"]);
 });
+
+const ready = (): Promise<boolean> => Promise.resolve(true);
+
+test("a flush is answered behind all commands, and only one that holds keeps later ones back", async () => {
+  const { lanes, command, durable } = twoLanes();
+  command(1, 1);
+  await lanes.flush({ id: 1, holds: false }, ready);
+  command(2, 0);
+  expect(durable(0, 0)).toEqual(["b 1"]);
+  expect(durable(1, 1)).toEqual(["a flushed", "a 2"]);
+  await lanes.flush({ id: 2, holds: true }, ready);
+  command(3, 1);
+  command(4, 0);
+  lanes.send(lanes.first, { type: "ping", sentMs: 1 }, "none");
+  expect(durable(0, 2)).toEqual(["a flushed", "a ping"]);
+  lanes.goOn();
+  expect(durable(0, 2).sort()).toEqual(["a 4", "b 3"]);
+});
+
+test("a late answer to a flush that the server has given up holds nothing", async () => {
+  const { lanes, command, durable } = twoLanes();
+  const [slow, next] = [Promise.withResolvers<boolean>(), Promise.withResolvers<boolean>()];
+  const late = lanes.flush({ id: 2, holds: true }, () => slow.promise);
+  lanes.goOn();
+  const present = lanes.flush({ id: 4, holds: true }, () => next.promise);
+  slow.resolve(true);
+  await late;
+  command(1, 0);
+  next.resolve(true);
+  await present;
+  command(2, 0);
+  expect(durable(0, 1)).toEqual(["a flushed", "a 1", "a flushed"]);
+});
+
+test("a mount that has late changes to redo does not answer a flush", async () => {
+  const { lanes, command, durable } = twoLanes();
+  await lanes.flush({ id: 1, holds: true }, () => Promise.resolve(false));
+  command(1, 0);
+  expect(durable(0, 0)).toEqual(["a 1"]);
+});

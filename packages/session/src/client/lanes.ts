@@ -74,8 +74,8 @@ interface Held {
   readonly seq: number;
   readonly packable: Packable | null;
   readonly isClose?: true;
-  /** Nothing behind it leaves before `goOn`. */
-  readonly holds?: boolean;
+  /** Of the flush that it answers. */
+  readonly flushId?: number;
 }
 
 export class Lanes {
@@ -86,8 +86,8 @@ export class Lanes {
   readonly #held: Fifo<Held> = new Fifo();
   /** The last command that may change shards of other lanes. */
   #crossing: { readonly lane: Lane; readonly seq: number };
-  /** From the server's order to hold until its `goOn`. */
-  #mustHold = false;
+  /** Nothing behind the answer to this flush leaves before `goOn`. */
+  #holdId: number | null = null;
   #isHolding = false;
 
   constructor(first: Lane, others: readonly Lane[], { servers }: Pick<ShardMap, "servers">) {
@@ -186,15 +186,15 @@ export class Lanes {
 
   /** Answers a flush when `ready` has resolved and all commands up to then are durable. */
   async flush({ id, holds }: { readonly id: number; readonly holds: boolean }, ready: () => Promise<boolean>): Promise<void> {
-    this.#mustHold = holds;
+    this.#holdId = holds ? id : null;
     if (!(await ready())) return;
     const frame = { head: encodeClientMessage({ type: "flushed", id }), payload: [] };
-    this.#held.push({ lane: this.first, frame, order: "all", seq: 0, packable: null, holds });
+    this.#held.push({ lane: this.first, frame, order: "all", seq: 0, packable: null, flushId: id });
     this.advance();
   }
 
   goOn(): void {
-    [this.#mustHold, this.#isHolding] = [false, false];
+    [this.#holdId, this.#isHolding] = [null, false];
     this.advance();
   }
 
@@ -247,7 +247,7 @@ export class Lanes {
     for (let next = this.#held.first; next !== undefined && this.#mayGo(next.lane, next.order); next = this.#held.first) {
       this.#held.shift();
       if (next.isClose === true) [next.lane.heldCloses, next.lane.openCloses] = [next.lane.heldCloses - 1, next.lane.openCloses + 1];
-      this.#isHolding = next.holds === true && this.#mustHold;
+      this.#isHolding = next.flushId === this.#holdId;
       if (next.seq === 0) next.lane.writes.pass(next.frame, false);
       else this.#sendCommand(next);
     }

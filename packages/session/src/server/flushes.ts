@@ -6,12 +6,13 @@
  * mount also holds its later changes back until the cut is made, so that the snapshot has no change
  * without those before it.
  */
-import { waitAtMost } from "@cfs/core";
-import type { Clock } from "@cfs/core";
+import { pause, waitAtMost } from "@cfs/core";
+import type { ClientId, Clock } from "@cfs/core";
 import type { ServerMessage } from "../format/server-format.ts";
 
 /** As long as others wait for the leases of a silent mount. */
 const flushMs = 3_000;
+const lookMs = 20;
 
 /** The flushes of one connection. */
 export class Flushes {
@@ -50,10 +51,23 @@ export class Flushes {
   }
 }
 
-export interface Flushable<Mount> {
-  readonly mount: Mount;
+/** Host and mount point are empty while the mount has not been here in this epoch. */
+export interface NamedMount {
+  readonly clientId: ClientId;
+  readonly host: string;
+  readonly mountpoint: string;
+}
+
+export interface Flushable {
+  readonly mount: NamedMount;
   /** Null for a mount that is away, or of an older release. */
   readonly flushes: Flushes | null;
+  /** It cannot answer now, but is expected to have its connections in a moment. */
+  readonly isComing: boolean;
+}
+
+export function notBackYet(clientId: ClientId, isComing: boolean): Flushable {
+  return { mount: { clientId, host: "", mountpoint: "" }, flushes: null, isComing };
 }
 
 async function flushAll(clock: Clock, all: readonly Flushes[], holds: boolean): Promise<Flushes[]> {
@@ -66,22 +80,25 @@ async function flushAll(clock: Clock, all: readonly Flushes[], holds: boolean): 
  * Runs `cut` when the mounts have sent what they have. Returns those that have not: their part is
  * as after a crash. The first round holds nobody, so that a silent mount stops no other.
  */
-export async function whileFlushed<Mount>(
+export async function whileFlushed(
   { clock, isSpread }: { readonly clock: Clock; readonly isSpread: boolean },
-  mounts: readonly Flushable<Mount>[],
+  list: () => readonly Flushable[],
   cut: () => Promise<void>,
-): Promise<Mount[]> {
-  const answering = await flushAll(
-    clock,
-    mounts.flatMap(({ flushes }) => flushes ?? []),
-    false,
-  );
+): Promise<NamedMount[]> {
+  // A command that has waited for a new epoch comes before the mounts are back.
+  const endMs = clock.monotonicMs() + flushMs;
+  while (list().some(({ isComing }) => isComing) && clock.monotonicMs() < endMs) await pause(clock, lookMs);
+  const mounts = list();
+  const connected = mounts.flatMap(({ flushes }) => flushes ?? []);
+  const answering = await flushAll(clock, connected, false);
   try {
     const flushed = new Set(isSpread ? await flushAll(clock, answering, true) : answering);
     await cut();
-    return mounts
-      .filter(({ flushes }) => flushes === null || !flushed.has(flushes) || (isSpread && flushes.isEnded))
-      .map(({ mount }) => mount);
+    const asked = new Set(mounts.map(({ mount }) => mount.clientId));
+    // A mount that has come meanwhile holds nothing back.
+    const newcomers = isSpread ? list().filter(({ mount }) => !asked.has(mount.clientId)) : [];
+    const silent = mounts.filter(({ flushes }) => flushes === null || !flushed.has(flushes) || (isSpread && flushes.isEnded));
+    return [...silent, ...newcomers].map(({ mount }) => mount);
   } finally {
     if (isSpread) for (const flushes of answering) flushes.goOn();
   }

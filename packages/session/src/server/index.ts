@@ -11,3 +11,4 @@ export { openSessionIn } from "./shard-logs.ts";
 export type { SharingWait } from "../locks/lock-waits.ts";
 export type { LockedFile } from "../locks/lock-table.ts";
 export type { TakenLocks } from "../locks/suspended-locks.ts";
+export type { NamedMount } from "./flushes.ts";

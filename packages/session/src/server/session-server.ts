@@ -12,7 +12,8 @@ import type { ClientId, Random } from "@cfs/core";
 import { rulesWithSuspension } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
 import { mustKnowVersion, sessionVersion, sessionVersionMin, sessionVersionWithSnapshots } from "../format/session-format.ts";
-import { whileFlushed } from "./flushes.ts";
+import { notBackYet, whileFlushed } from "./flushes.ts";
+import type { Flushable, NamedMount } from "./flushes.ts";
 import type { Admission, Hello, Rejected } from "./link-owner.ts";
 import type { FilePlanner, FileReader, FindPath, FindSnapshots } from "./ports.ts";
 import { RequestHandler } from "./request-handler.ts";
@@ -160,12 +161,19 @@ export class SessionServer {
   }
 
   /** Only on the coordinator. Returns the mounts that may have had unsent changes at the cut. */
-  whileFlushed(cut: () => Promise<void>): Promise<SessionInfo[]> {
-    const mounts = this.sessions.map((mount) => {
-      const { hello, link } = this.#active.get(mount.clientId) as ActiveSession;
-      return { mount, flushes: hello.version < sessionVersionWithSnapshots ? null : (link?.flushes ?? null) };
+  whileFlushed(cut: () => Promise<void>): Promise<NamedMount[]> {
+    const { clock, others } = this.#parts;
+    return whileFlushed({ clock, isSpread: others.map.others.length > 0 }, () => this.#flushable(), cut);
+  }
+
+  #flushable(): Flushable[] {
+    const nowMs = this.#parts.clock.monotonicMs();
+    const known = this.sessions.map((mount) => {
+      const { hello, link, keptUntilMs, isSuspended } = this.#active.get(mount.clientId) as ActiveSession;
+      const flushes = hello.version < sessionVersionWithSnapshots ? null : (link?.flushes ?? null);
+      return { mount, flushes, isComing: !isSuspended && (link?.isConnecting ?? nowMs < keptUntilMs) };
     });
-    return whileFlushed({ clock: this.#parts.clock, isSpread: this.#parts.others.map.others.length > 0 }, mounts, cut);
+    return [...known, ...[...this.#returning].map(([clientId, untilMs]) => notBackYet(clientId, nowMs < untilMs))];
   }
 
   /** Clients hear at once where the servers of the cluster are now. */
