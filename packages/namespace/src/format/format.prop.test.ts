@@ -8,7 +8,9 @@ import { decodeCommand, encodeCommand } from "./command-format.ts";
 import * as content from "./content-format.ts";
 import * as record from "./record-format.ts";
 import * as system from "./system-format.ts";
+import * as snapshot from "../snapshots/snapshot-format.ts";
 import * as arbitrary from "../testing/arbitraries.ts";
+import * as ofSnapshots from "../testing/snapshot-arbitraries.ts";
 
 interface Form {
   readonly values: fc.Arbitrary<unknown>;
@@ -52,6 +54,11 @@ const forms: Readonly<Record<string, Form>> = {
   },
   book: { values: arbitrary.transactionBooks, encode: encodeBook, decode: decodeBook },
   command: { values: arbitrary.commands, encode: encodeCommand, decode: decodeCommand },
+  "command of snapshots": { values: ofSnapshots.commands, encode: encodeCommand, decode: decodeCommand },
+  "record of cuts": { values: ofSnapshots.cuts, encode: snapshot.encodeCuts, decode: snapshot.decodeCuts },
+  snapshot: { values: ofSnapshots.snapshots, encode: snapshot.encodeSnapshot, decode: snapshot.decodeSnapshot },
+  schedule: { values: ofSnapshots.schedules, encode: snapshot.encodeSchedule, decode: snapshot.decodeSchedule },
+  "list of versions": { values: ofSnapshots.marks, encode: snapshot.encodeMarks, decode: snapshot.decodeMarks },
 };
 
 /** Views of Buffers and plain arrays compare as the same bytes. */
@@ -121,6 +128,39 @@ describe.each(Object.entries(forms))("the binary form of a %s", (_name, form) =>
       { numRuns: runs(500) },
     );
   });
+});
+
+test("a stored inode keeps its birth and its home, and a mount gets neither", () => {
+  const form = forms["inode"] as Form;
+  fc.assert(
+    fc.property(ofSnapshots.storedInodes, fc.nat(), fc.nat(255), (inode, draw, byte) => {
+      const bytes = record.encodeInode(inode);
+      expect(plain(record.decodeInode(bytes))).toEqual(plain(inode));
+      const writer = new ByteWriter();
+      record.writeInode(writer, inode, false);
+      const sent = writer.take();
+      const bare = { ...inode, born: undefined, home: undefined };
+      expect(plain(record.decodeInode(sent))).toEqual(plain(bare));
+      if (bytes.length === sent.length) return;
+      // Without the whole trailer it is an inode of an earlier release.
+      const at = sent.length + 1 + (draw % (bytes.length - sent.length - 1));
+      expect(() => record.decodeInode(bytes.subarray(0, at))).toThrow("CORRUPT");
+      expect(() => record.decodeInode(Buffer.concat([bytes, Uint8Array.of(byte)]))).toThrow("CORRUPT");
+      decodesOrIsCorrupt(form, Uint8Array.from(bytes).with(at - (draw % 2), byte));
+    }),
+    { numRuns: runs(300) },
+  );
+});
+
+test("a version is any bytes, absent or trimmed, and nothing else", () => {
+  const form: Form = { values: fc.uint8Array(), encode: snapshot.encodeVersion, decode: snapshot.decodeVersion };
+  fc.assert(
+    fc.property(fc.oneof(fc.constantFrom("absent" as const, "trimmed" as const), fc.uint8Array()), fc.uint8Array(), (version, noise) => {
+      expect(plain(snapshot.decodeVersion(snapshot.encodeVersion(version)))).toEqual(plain(version));
+      decodesOrIsCorrupt(form, noise);
+    }),
+  );
+  for (const wrong of [[], [0, 0], [2, 0], [3]]) expect(() => snapshot.decodeVersion(Uint8Array.from(wrong))).toThrow("CORRUPT");
 });
 
 test("a count of 2^53 costs nothing but an error", () => {

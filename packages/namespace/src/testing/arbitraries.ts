@@ -2,7 +2,7 @@
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import fc from "fast-check";
 import type { Arbitrary } from "fast-check";
-import type { Caller, Command, Moment, NewSegment, Write } from "../commands.ts";
+import type { Caller, Command, CopyRange, Moment, NewSegment, Write } from "../commands.ts";
 import { isName } from "../names/names.ts";
 import { usageNames } from "../operations/mend.ts";
 import type { MendItem } from "../operations/mend.ts";
@@ -284,6 +284,16 @@ const mendItems: Arbitrary<MendItem> = fc.oneof(
   fc.record({ kind: fc.constant("counters" as const), nextInodeCount: safe, nextSegment: safe }),
 ) as Arbitrary<MendItem>;
 
+export const copyRanges: Arbitrary<CopyRange> = fc.record({
+  type: fc.constant("copyRange" as const),
+  source: inodeNumbers,
+  sourceOffsetBytes: safe,
+  target: inodeNumbers,
+  targetOffsetBytes: safe,
+  lengthBytes: safe,
+  ...change,
+});
+
 export const commands: Arbitrary<Command> = fc.oneof(
   fc.record({
     type: fc.constant("makeNode" as const),
@@ -343,15 +353,7 @@ export const commands: Arbitrary<Command> = fc.oneof(
     lengthBytes: safe,
     ...change,
   }),
-  fc.record({
-    type: fc.constant("copyRange" as const),
-    source: inodeNumbers,
-    sourceOffsetBytes: safe,
-    target: inodeNumbers,
-    targetOffsetBytes: safe,
-    lengthBytes: safe,
-    ...change,
-  }),
+  copyRanges,
   fc.record({ type: fc.constant("reap" as const), ino: inodeNumbers }),
   fc.record({ type: fc.constantFrom("openSession" as const, "closeSession" as const), clientId: clientIds }),
   fc.record({ type: fc.constant("setSuspension" as const), clientId: clientIds, suspension: fc.option(suspensions) }),

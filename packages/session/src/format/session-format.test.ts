@@ -7,6 +7,7 @@ import { decodeServerMessage, encodeServerMessage } from "./server-format.ts";
 import { decodeClientMessage, encodeClientMessage } from "./session-format.ts";
 import type { ServerMessage } from "./server-format.ts";
 import type { ClientMessage, Request } from "./session-format.ts";
+import { decodeSnapshotsReply, encodeSnapshotsReply } from "./view-format.ts";
 
 const ino = fc.integer({ min: 65_536, max: Number.MAX_SAFE_INTEGER }) as unknown as fc.Arbitrary<InodeNumber>;
 const count = fc.integer({ min: 0, max: Number.MAX_SAFE_INTEGER });
@@ -32,7 +33,8 @@ const lock = fc
     pid: count,
   })
   .map((drawn) => ({ ...drawn, end: drawn.begin > drawn.end ? drawn.begin : drawn.end }));
-const request: fc.Arbitrary<Request> = fc.oneof(
+const cut = fc.integer({ min: 1, max: 2 ** 32 - 1 });
+const liveRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("lease" as const), leases: fc.array(lease) }),
   fc.record({ kind: fc.constant("lock" as const), lock }),
   fc.record({
@@ -61,10 +63,11 @@ const request: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("read" as const), ino, offsetBytes: count, lengthBytes: count }),
   fc.record({ kind: fc.constant("seek" as const), ino, offsetBytes: count, whence: fc.integer({ min: 0, max: 255 }) }),
   fc.record({ kind: fc.constant("promised" as const), ino, offsetBytes: count, lengthBytes: count }),
-  fc.record({ kind: fc.constant("path" as const), ino }),
+  fc.record({ kind: fc.constantFrom("path" as const, "snapshots" as const), ino }),
   fc.record({ kind: fc.constant("statistics" as const) }),
   fc.record({ kind: fc.constant("grant" as const), shard: count }),
 );
+const request: fc.Arbitrary<Request> = fc.oneof(liveRequest, fc.record({ kind: fc.constant("view" as const), cut, request: liveRequest }));
 const clientMessage: fc.Arbitrary<ClientMessage> = fc.oneof(
   fc.record({
     type: fc.constant("hello" as const),
@@ -99,7 +102,7 @@ const clientMessage: fc.Arbitrary<ClientMessage> = fc.oneof(
   }),
   fc.record({ type: fc.constant("keep" as const), leases: fc.array(lease) }),
   fc.record({ type: fc.constant("closed" as const), ino }),
-  fc.record({ type: fc.constant("cancel" as const), id: count }),
+  fc.record({ type: fc.constantFrom("cancel" as const, "flushed" as const), id: count }),
   fc.record({ type: fc.constant("ping" as const), sentMs: count }),
   fc.record({ type: fc.constant("request" as const), id: count, request }),
   fc.record({ type: fc.constant("goodbye" as const) }),
@@ -131,7 +134,8 @@ const serverMessage: fc.Arbitrary<ServerMessage> = fc.oneof(
   fc.record({ type: fc.constant("recall" as const), lease: lease.map((one) => ({ ...one, kind: "split" as const })) }),
   fc.record({ type: fc.constant("resumed" as const) }),
   fc.record({ type: fc.constant("pong" as const), sentMs: count }),
-  fc.record({ type: fc.constant("leaving" as const) }),
+  fc.record({ type: fc.constantFrom("leaving" as const, "goOn" as const) }),
+  fc.record({ type: fc.constant("flush" as const), id: count, holds: fc.boolean() }),
   fc.record({
     type: fc.constant("recallDelegation" as const),
     file: lockedFile,
@@ -170,8 +174,34 @@ test("random bytes are refused with CORRUPT and nothing else", () => {
       refuse(() => decodeClientMessage(bytes));
       refuse(() => decodeServerMessage(bytes));
       refuse(() => decodeDirectoryReply(bytes));
+      refuse(() => decodeSnapshotsReply(bytes));
     }),
     { numRuns: 5000 },
+  );
+  const damaged = (whole: Uint8Array, at: number, byte: number): Uint8Array => Uint8Array.from(whole).with(at % whole.length, byte);
+  fc.assert(
+    fc.property(request, serverMessage, fc.nat(), fc.nat(255), (one, message, at, byte) => {
+      refuse(() => decodeClientMessage(damaged(encodeClientMessage({ type: "request", id: 1, request: one }), at, byte)));
+      refuse(() => decodeServerMessage(damaged(encodeServerMessage(message), at, byte)));
+    }),
+    { numRuns: 1000 },
+  );
+});
+
+test("a view has the number of a cut, and no other view inside", () => {
+  const view = (number: number, inner: Request): Request => ({ kind: "view", cut: number, request: inner });
+  const plain = { kind: "statistics" } as const;
+  for (const wrong of [view(0, plain), view(2 ** 32, plain), view(1, view(1, plain))])
+    expect(() => decodeClientMessage(encodeClientMessage({ type: "request", id: 1, request: wrong }))).toThrow("CORRUPT");
+});
+
+test("a list of snapshots comes back as it was, and not in part", () => {
+  fc.assert(
+    fc.property(fc.array(fc.record({ name, cut, timeMs: count }), { maxLength: 4 }), fc.nat(), (snapshots, draw) => {
+      const body = encodeSnapshotsReply(snapshots);
+      expect(decodeSnapshotsReply(body)).toEqual(snapshots);
+      expect(() => decodeSnapshotsReply(body.subarray(0, draw % body.length))).toThrow("CORRUPT");
+    }),
   );
 });
 

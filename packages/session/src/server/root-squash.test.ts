@@ -3,8 +3,8 @@
  */
 import { allButRoot, rootInode } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
-import { applyCommand, copyRecord, KvState, MemoryKv } from "@cfs/namespace";
-import type { ClientCommand } from "@cfs/namespace";
+import { applyCommand, copyRecord, KvState, MemoryKv, rulesWithSnapshots } from "@cfs/namespace";
+import type { ClientCommand, Command } from "@cfs/namespace";
 import { beforeEach, expect, test } from "vitest";
 import type { Request } from "../format/session-format.ts";
 import type { ShardLogs } from "./ports.ts";
@@ -69,4 +69,43 @@ test("a directory of root on another node is judged too", async () => {
   const spread = new RootSquash(shards, { read: async (wanted) => copyRecord(state, wanted) }, allButRoot);
   const rename = { type: "rename", parent: open + 1, name: "a", newParent: rootInode, newName: "b" } as ClientCommand;
   expect((await spread.refusalOf(rename, clientId))?.code).toBe("NOT_PERMITTED");
+});
+
+test("a file of another user can be neither read nor cloned through a view, whatever its mode is now", async () => {
+  const run = (command: Command): void =>
+    expect(applyCommand(state, command, { clientId: null, payloadIndex: null, areNumbersJudged: true })).toMatchObject({ errno: 0 });
+  const root = { caller: { uid: 0, gid: 0, groups: null }, time };
+  const unchanged = { uid: null, gid: null, sizeBytes: null, atime: null, mtime: null, ctime: null, killSetId: false, isTouch: false };
+  const chmod = (ino: InodeNumber, mode: number): void => run({ type: "setAttributes", ino, mode, ...unchanged, ...root });
+  run({ type: "raiseRules", version: rulesWithSnapshots });
+  run({ type: "setXattr", ino: secret, name: "user.key", value: Uint8Array.of(1), flags: 0, killSetGid: false, ...root });
+  chmod(rootInode, 0o700);
+  run({ type: "changeSnapshots", change: { kind: "keep", cut: 1 } });
+  chmod(rootInode, 0o755);
+  chmod(secret, 0o666);
+  const view = (request: Request, cut = 1): Request => ({ kind: "view", cut, request });
+  const read = (ino: InodeNumber): Request => ({ kind: "read", ino, offsetBytes: 0, lengthBytes: 1 });
+  const held = { withInline: true, lease: "held" } as const;
+  const refused: Request[] = [
+    read(secret),
+    { kind: "inode", ino: secret, ...held },
+    { kind: "xattr", ino: secret, name: "user.key" },
+    { kind: "dirent", parent: rootInode, name: `f${secret}` as Name, ...held },
+    { kind: "directory", parent: rootInode, cookie: 0, limit: 10, ...held },
+  ];
+  for (const request of refused) {
+    expect(squash.allowed(request).kind).toBe(request.kind);
+    expect(() => squash.allowed(view(request))).toThrow(/^ACCESS_DENIED/);
+  }
+  expect(squash.allowed(view(read(open)))).toEqual(view(read(open)));
+  expect(() => squash.allowed(view(read(open), 2))).toThrow(/^STALE_HANDLE/);
+
+  const range = { sourceOffsetBytes: 0, targetOffsetBytes: 0, lengthBytes: 1, caller: { uid: 1000, gid: 1000, groups: null }, time };
+  const refusal = async (source: InodeNumber, cut: number): Promise<string | undefined> =>
+    (await squash.refusalOf({ type: "copyRange", cut, source, target: secret, ...range }, clientId))?.code;
+  expect([await refusal(open, 1), await refusal(secret, 1), await refusal(open, 2)]).toEqual([undefined, "NOT_PERMITTED", "NOT_PERMITTED"]);
+
+  // Listings carry inodes of files, and these have the content of small ones.
+  run({ type: "changeSnapshots", change: { kind: "keep", cut: 2 } });
+  for (const request of refused.slice(3)) expect(squash.allowed(view(request, 2))).toMatchObject({ request: { withInline: false } });
 });
