@@ -17,7 +17,16 @@ import { runPlanted } from "./sim/planted.ts";
 import { runSeeds } from "./sim/many-seeds.ts";
 
 /** Seeds that run for every change, by family: about two minutes on two threads. */
-const ciSeeds: Readonly<Record<string, number>> = { raft: 100, shard: 12, swim: 30, mount: 15, sharded: 2, transaction: 6, cluster: 10 };
+const ciSeeds: Readonly<Record<string, number>> = {
+  raft: 100,
+  shard: 12,
+  swim: 30,
+  mount: 15,
+  sharded: 2,
+  transaction: 6,
+  cluster: 10,
+  snapshots: 10,
+};
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {
   "cluster trustParity": 14,
@@ -33,6 +42,9 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "raft openTheGateForAnotherEntry": 66,
   "raft twoChangesAtOnce": 18,
   "raft voteForALongerLogOfAnOlderTerm": 12,
+  "snapshots cutWithoutBarrier": 8,
+  "snapshots mountsHoldNothing": 6,
+  "snapshots swapOnlyLive": 4,
   "swim deathByHearsay": 14,
   "swim mixedValue": 12,
 };

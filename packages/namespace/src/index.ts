@@ -115,7 +115,7 @@ export { ownerOfKey, parseDirentKey, parseVersionKey } from "./format/keys.ts";
 export { regionKey } from "./format/keys.ts";
 export { cloneBytesMax } from "./operations/copy-range.ts";
 export { isVersionNeeded } from "./snapshots/change-snapshots.ts";
-export { allExtents, extentsNotIn, regionOf } from "./snapshots/region-versions.ts";
+export { allExtents, extentsNotIn, regionOf, setRegionVersion } from "./snapshots/region-versions.ts";
 export { decodeVersion, readCut } from "./snapshots/snapshot-format.ts";
 export { changeItemsMax, live, snapshotsMax } from "./snapshots/snapshot-records.ts";
 export type { Cuts, Schedule, Snapshot, SnapshotChange, Version, VersionId } from "./snapshots/snapshot-records.ts";

@@ -11,7 +11,7 @@ const safe = fc.maxSafeNat();
 const cut = fc.integer({ min: 1, max: cutMax });
 const cutList = fc.uniqueArray(cut, { maxLength: 6 }).map((list) => list.sort((one, other) => one - other));
 const path = fc.array(names, { maxLength: 3 }).map((parts) => `/${parts.join("/")}`);
-const key = fc.tuple(fc.constantFrom(..."IFDXE"), names).map(([letter, rest]) => letter + rest.padEnd(8, "\0"));
+const key = fc.tuple(fc.constantFrom("I", "F", "D", "X", "E"), names).map(([letter, rest]) => letter + rest.padEnd(8, "\0"));
 
 export const cuts: Arbitrary<Cuts> = fc.record({ kept: cutList, dropped: cutList, lastReserved: safe, isAdopted: fc.boolean() });
 export const snapshots: Arbitrary<Snapshot> = fc.record({

@@ -22,7 +22,7 @@ function bed(isSpread: boolean) {
     const cut = async (): Promise<void> => void [events.push("cut"), duringCut()];
     const named = whileFlushed({ clock, isSpread }, () => [...mounts], cut);
     const ended = Promise.allSettled([named]).then(() => true);
-    while (!(await Promise.race([ended, new Promise((resolve) => setImmediate(resolve, false))]))) await clock.advance(100);
+    while (!(await Promise.race([ended, new Promise((resolve) => setImmediate(resolve, false))]))) clock.advance(100);
     return (await named).map(({ clientId }) => clientId);
   };
   return { clock, events, mounts, mountOf, run };

@@ -2,7 +2,7 @@
 import { assert } from "@cfs/core";
 
 import type { Family } from "./family.ts";
-import { clusterFamily, mountFamily, shardedFamily } from "./mount/mount-family.ts";
+import { clusterFamily, mountFamily, shardedFamily, snapshotsFamily } from "./mount/mount-family.ts";
 import { raftFamily } from "./raft/raft-family.ts";
 import { shardFamily } from "./shard/shard-family.ts";
 import { swimFamily } from "./swim/swim-family.ts";
@@ -16,6 +16,7 @@ export const families: readonly Family[] = [
   shardedFamily,
   transactionFamily,
   clusterFamily,
+  snapshotsFamily,
 ];
 
 export function familyOf(name: string): Family {

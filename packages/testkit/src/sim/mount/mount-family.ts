@@ -4,10 +4,11 @@
  */
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
 import { standardMountRules } from "./mount-rules.ts";
-import { drawClusterPlan, drawShardedPlan } from "./mount-plan.ts";
+import { drawClusterPlan, drawShardedPlan, drawSnapshotsPlan } from "./mount-plan.ts";
 import { runMount } from "./mount-run.ts";
 import { plantedClusterBugs } from "./planted-cluster.ts";
 import { mountRulesWithBug, plantedMountBugs } from "./planted-mounts.ts";
+import { plantedSnapshotBugs } from "./planted-snapshots.ts";
 
 export const mountFamily: Family = {
   name: "mount",
@@ -30,4 +31,12 @@ export const clusterFamily: Family = {
   planted: Object.keys(plantedClusterBugs),
   run: (seed: number, options: RunOptions): Promise<RunOutcome> =>
     runMount(seed, options, { ...standardMountRules, ...plantedClusterBugs[options.planted ?? ""] }, drawClusterPlan),
+};
+
+export const snapshotsFamily: Family = {
+  name: "snapshots",
+  about: "as sharded or cluster, while snapshots are made, read and deleted",
+  planted: Object.keys(plantedSnapshotBugs),
+  run: (seed: number, options: RunOptions): Promise<RunOutcome> =>
+    runMount(seed, options, { ...standardMountRules, ...plantedSnapshotBugs[options.planted ?? ""] }, drawSnapshotsPlan),
 };

@@ -19,7 +19,21 @@ const clusterTroubles = [...mountTroubles, "partition", "cutLink", "drain"] as c
 const serverTroubles = ["killServer", "losePower", "pauseServer", "partition", "cutLink", "drain"] as const;
 export type MountTrouble = (typeof mountTroubles)[number] | "partition" | "cutLink" | "drain";
 
+export interface SnapshotPlan {
+  /** Between two commands of the operator. */
+  readonly commandMeanUs: number;
+  /** 0 to 1: snapshots of one folder; the others are of the whole tree. */
+  readonly folderRate: number;
+  /** A node takes so long to hear of a step of a cut. */
+  readonly stepMeanUs: number;
+  readonly thinkMeanUs: number;
+  /** The mounts that tell stories answer no flush, as those of older releases. */
+  readonly areStoriesDeaf: boolean;
+}
+
 export interface MountPlan {
+  /** With it, two more mounts tell stories (story.ts), and an operator makes snapshots. */
+  readonly snapshots?: SnapshotPlan;
   /** How the file system is divided. */
   readonly placement: Placement;
   readonly serverCount: number;
@@ -164,4 +178,22 @@ export function drawClusterPlan(random: SimRandom): MountPlan {
     packedRecordsMin: own.pick([0, 1, 1, 1, 2]),
     wrongSegmentRate: own.pick([0, 0, 0.1]),
   };
+}
+
+/** One seed in four has one server. No session ends, so a story loses nothing while it lives. */
+export function drawSnapshotsPlan(random: SimRandom): MountPlan {
+  const own = random.fork("snapshots");
+  const plan = own.chance(0.25) ? drawShardedPlan(random) : drawClusterPlan(random);
+  const usual = {
+    commandMeanUs: own.pick([200_000, 800_000]),
+    folderRate: own.pick([0, 0.5, 1]),
+    stepMeanUs: own.pick([1_000, 100_000, 300_000]),
+    thinkMeanUs: own.pick([50_000, 200_000]),
+    areStoriesDeaf: false,
+  };
+  // Only the barrier orders the changes of mounts that hold nothing back.
+  const deaf = { commandMeanUs: 200_000, folderRate: 0, stepMeanUs: 300_000, thinkMeanUs: 50_000, areStoriesDeaf: true };
+  const snapshots = own.chance(0.3) ? deaf : usual;
+  const meanUsBetween = new Map([...plan.meanUsBetween].map(([kind, meanUs]) => [kind, 2 * meanUs]));
+  return { ...plan, snapshots, meanUsBetween, mountCount: 2, thinkMeanUs: 400_000, longOutageUs: 0, sessionKeepMs: undefined };
 }

@@ -3,7 +3,7 @@
  * nothing.
  */
 import type { Engine, Shards } from "@cfs/engine";
-import type { DriverRules, Shard } from "@cfs/replication";
+import type { DriverRules, NamespaceMachine, Shard } from "@cfs/replication";
 import type { SessionClient } from "@cfs/session/client";
 import type { Sharing } from "@cfs/session/server";
 
@@ -12,6 +12,8 @@ import type { Reorder } from "./sim-connection.ts";
 export interface MountRules {
   /** Of the driver of the shards; null: its standard rules. */
   readonly driver: DriverRules | null;
+  /** The state machine of each replica. */
+  readonly machine: (machine: NamespaceMachine) => void;
   /** The shard of each life of the server. */
   readonly shard: (shard: Shard) => void;
   /** The shards of a node in each epoch, before its engine opens. */
@@ -28,6 +30,7 @@ export interface MountRules {
 
 export const standardMountRules: MountRules = {
   driver: null,
+  machine: () => undefined,
   shard: () => undefined,
   shards: () => undefined,
   engine: () => undefined,

@@ -9,7 +9,7 @@
 import { assert, rootInode } from "@cfs/core";
 import type { InodeNumber, Logger, Name } from "@cfs/core";
 
-import type { Shards } from "@cfs/engine";
+import type { Engine, Shards } from "@cfs/engine";
 import type { Sharing } from "@cfs/session/server";
 import { simulationOf } from "../family.ts";
 import type { RunOptions, RunOutcome } from "../family.ts";
@@ -22,7 +22,7 @@ import { LockWatch } from "./lock-watch.ts";
 import { checkLostFound } from "./lost-found-check.ts";
 import { MountHistory } from "./mount-history.ts";
 import { MountNode } from "./mount-node.ts";
-import type { Mounted } from "./mount-node.ts";
+import type { Mounted, MountNodeParts } from "./mount-node.ts";
 import { drawMountPlan } from "./mount-plan.ts";
 import type { MountPlan, MountTrouble } from "./mount-plan.ts";
 import type { MountRules } from "./mount-rules.ts";
@@ -30,10 +30,14 @@ import { MountUser, nameCount, superuser } from "./mount-user.ts";
 import type { Places } from "./mount-user.ts";
 import { ServerGroup } from "./server-group.ts";
 import { SimWires } from "./sim-connection.ts";
+import { SnapshotWatch } from "./snapshot-watch.ts";
 
 const beginMaxUs = 30e6;
 const workInOutageUs = 6e6;
 const stepUs = 250_000;
+const storyMountCount = 2;
+/** The trimmer and the compactor have had their turns after this. */
+const workersUs = 12e6;
 
 export async function runMount(
   seed: number,
@@ -77,6 +81,7 @@ class MountRun {
   readonly #lockUsers: Map<MountNode, readonly LockUser[]> = new Map();
   readonly #locks: LockWatch;
   readonly #late: LateWatch;
+  readonly #snapshots: SnapshotWatch | null;
   /** The mounts whose network is away. */
   readonly #cutOff: Set<number> = new Set();
   #areApart: (one: number, other: number) => boolean = () => false;
@@ -100,19 +105,17 @@ class MountRun {
       },
       observe: (shards, sharing) => this.#observe(shards, sharing),
     });
-    for (let id = plan.serverCount + 1; id <= plan.serverCount + plan.mountCount; id++) {
-      const node = new MountNode(
-        {
-          ...parts,
-          random: sim.random.fork(`mount ${id}`),
-          history: this.history,
-          late: this.#late,
-          onMounted: (mount) => this.#mounted(mount),
-        },
-        id,
-      );
-      this.#mounts.push(node);
-    }
+    const snapshots = (this.#snapshots = plan.snapshots ? new SnapshotWatch({ sim, plan: plan.snapshots, servers: this.#servers }) : null);
+    const add = (own: Pick<MountNodeParts, "history" | "late" | "onMounted">): void => {
+      const id = plan.serverCount + this.#mounts.length + 1;
+      this.#mounts.push(new MountNode({ ...parts, random: sim.random.fork(`mount ${id}`), ...own }, id));
+    };
+    for (let count = 0; count < plan.mountCount; count++)
+      add({ history: this.history, late: this.#late, onMounted: (mount) => this.#mounted(mount) });
+    // Stories have a model of their own.
+    const history = { submitted: () => undefined, promised: () => undefined };
+    for (let count = 0; snapshots !== null && count < storyMountCount; count++)
+      add({ history, onMounted: (mount) => snapshots.tell(mount) });
   }
 
   #observe({ list, team }: Shards, sharing: Sharing): void {
@@ -145,7 +148,7 @@ class MountRun {
   }
 
   get checkCount(): number {
-    return this.history.checkCount + this.#locks.checkCount + this.#late.checkCount;
+    return this.history.checkCount + this.#locks.checkCount + this.#late.checkCount + (this.#snapshots?.checkCount ?? 0);
   }
 
   #logger(who: number): Logger {
@@ -167,13 +170,27 @@ class MountRun {
     for (const node of others) node.start();
     this.#wires.delayMeanUs = this.#plan.delayMeanUs;
     for (const [kind, meanUs] of this.#plan.meanUsBetween) this.#later(kind as MountTrouble, meanUs);
+    this.#snapshots?.start();
     await this.#sim.run(this.#sim.nowUs + this.#plan.troubleUs);
     await this.#longOutage();
     await this.#calm();
     await this.#lookAgain();
     await this.#until(calmUs, () => this.#servers.unsettled);
     await this.#within(calmUs, "the state is to be checked", this.#servers.check());
+    if (this.#snapshots !== null) await this.#judgeSnapshots(this.#snapshots, first);
     this.history.judge();
+  }
+
+  async #judgeSnapshots(snapshots: SnapshotWatch, reader: MountNode): Promise<void> {
+    const { calmUs } = this.#plan;
+    await this.#sim.run(this.#sim.nowUs + workersUs);
+    await this.#until(calmUs, () => this.#servers.unsettled);
+    const engine = this.#servers.engine as Engine;
+    await this.#within(calmUs, "the snapshots are to be read", snapshots.readAll((reader.mounted as Mounted).session, engine));
+    await this.#within(calmUs, "the snapshots are to be deleted", snapshots.removeAll(engine));
+    await this.#until(calmUs, () => this.#servers.unsettled ?? snapshots.unswept);
+    await this.#within(calmUs, "the versions are to be listed", snapshots.checkNothingLeft());
+    await this.#within(calmUs, "the state is to be checked", this.#servers.check());
   }
 
   /** Runs until nothing is missing; `missing` says what. */
@@ -332,6 +349,7 @@ class MountRun {
   }
 
   #stopPrograms(): void {
+    this.#snapshots?.stop();
     for (const user of [...this.#users.values(), ...[...this.#lockUsers.values()].flat()]) user.stop();
   }
 
@@ -357,11 +375,11 @@ class MountRun {
     for (const node of [...this.#servers.list, ...this.#mounts]) if (node.process.state === "down") node.start();
     this.#stopPrograms();
     await this.#until(this.#plan.calmUs, () => {
-      for (const mount of this.#mounts) {
+      for (const mount of this.#mounts.slice(0, this.#plan.mountCount)) {
         if (this.#users.get(mount)?.isIdle !== true) return `mount ${mount.process.id} waits`;
         if (this.#lockUsers.get(mount)?.some(({ isIdle }) => !isIdle)) return `mount ${mount.process.id} waits for a lock`;
       }
-      return null;
+      return this.#snapshots?.waiting ?? null;
     });
     for (const user of this.#users.values()) await this.#within(this.#plan.calmUs, "everything is to be durable", user.sync());
   }

@@ -1,7 +1,9 @@
 /** All servers of a run: what an operator does to them, and what must hold of them at the end. */
 import { assert } from "@cfs/core";
+import type { Engine } from "@cfs/engine";
 import { checkShards } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
 import type { SegmentStore } from "@cfs/storage";
 import type { Simulation } from "../engine/simulation.ts";
 import { SafetyViolation } from "../violation.ts";
@@ -25,6 +27,16 @@ export class ServerGroup {
     return this.list.find(({ process, service }) => process.isUp && service?.book);
   }
 
+  /** That of the coordinator. */
+  get engine(): Engine | undefined {
+    return this.#coordinator?.service?.engine;
+  }
+
+  /** Those that are served now. */
+  get shards(): Shard[] {
+    return this.list.flatMap(({ service }) => service?.engine.shards.list ?? []);
+  }
+
   /** Drains a server, or ends the drain that is under way. */
   toggleDrain(number: number): void {
     const { book, engine } = this.#coordinator?.service ?? {};
@@ -38,7 +50,7 @@ export class ServerGroup {
 
   /** Null when replicas and leaders are where they belong, and all file data is in its segments. */
   get unsettled(): string | null {
-    const { engine } = this.#coordinator?.service ?? {};
+    const { engine } = this;
     const overview = this.#coordinator?.serving?.coordinator.overview;
     if (engine === undefined || !overview) return "no server coordinates";
     if (this.list.length === 1) return null;
@@ -60,7 +72,7 @@ export class ServerGroup {
 
   /** Recounts the whole state, and reads every fragment that a file needs. */
   async check(): Promise<void> {
-    const { engine } = this.#coordinator?.service ?? {};
+    const { engine } = this;
     assert(engine !== undefined, "a server coordinates");
     const [problem] = await engine.inspection.with(new AbortController().signal, checkShards);
     if (problem !== undefined) throw new SafetyViolation("sound state", `${problem.what} ${problem.id}: ${problem.message}`);

@@ -167,6 +167,7 @@ export class ServerNode {
   }
 
   #watch(machine: NamespaceMachine, shard: number): void {
+    this.#parts.rules.machine(machine);
     const apply = machine.apply.bind(machine);
     machine.apply = (commands, index) => {
       const outcomes = apply(commands, index);
@@ -211,6 +212,7 @@ export class ServerNode {
     const { shards } = parts;
     const sharing = new Sharing();
     for (const shard of shards.list) rules.shard(shard);
+    if (plan.snapshots !== undefined) this.#delayCuts(shards, plan.snapshots.stepMeanUs);
     rules.shards(shards, sharing);
     rules.sharing(sharing);
     observe(shards, sharing);
@@ -220,6 +222,17 @@ export class ServerNode {
     );
     rules.engine(engine);
     return { engine, book: shards.team.isCoordinator ? new NodeBook(shards.first) : null, isBusy: false, close: () => engine.close() };
+  }
+
+  /** A cut takes a few round trips. With slow nodes, work and faults get in between its steps. */
+  #delayCuts({ team }: Shards, meanUs: number): void {
+    const random = this.#parts.random.fork(`cuts of epoch ${team.epoch}`);
+    const answer = team.answer.bind(team);
+    team.answer = async (name, args) => {
+      if (name === "holdProposals" || name === "keepCut")
+        await new Promise<void>((resolve) => this.process.after(random.exponential(meanUs), resolve));
+      return answer(name, args);
+    };
   }
 
   /** Nodes join in the order of their numbers. */
