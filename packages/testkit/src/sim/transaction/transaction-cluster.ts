@@ -4,7 +4,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
-import { checkState, decodeCommands, encodeCommands } from "@cfs/namespace";
+import { checkState, decodeCommands, encodeCommands, rulesVersionMax } from "@cfs/namespace";
 import type { Command, Outcome } from "@cfs/namespace";
 import { firstDifference, OneState, treeRecords } from "@cfs/namespace/testing";
 import { decodeEntry, decodePeerBatch, encodePeerBatch } from "@cfs/replication";
@@ -216,6 +216,7 @@ export class TransactionCluster implements Patient {
     if (problem !== undefined)
       throw new SafetyViolation("sound state", `shard ${problem.shard}, ${problem.what} ${problem.id}: ${problem.message}`);
     const one = new OneState(clients, startTime);
+    one.run({ type: "raiseRules", version: rulesVersionMax });
     for (const { clientId, command } of this.committed) {
       const errno = one.run(command, clientId);
       if (errno !== 0)
