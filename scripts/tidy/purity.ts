@@ -15,9 +15,14 @@ const realPorts = new Set(["packages/core/src/system.ts"]);
  * drivers call them.
  */
 const waitingScans = new Set(
-  ["state/kv-scan.ts", "state/state-scans.ts", "names/all-dirents.ts", "names/name-search.ts", "snapshots/snapshot-scans.ts"].map(
-    (name) => `packages/namespace/src/${name}`,
-  ),
+  [
+    "state/kv-scan.ts",
+    "state/state-scans.ts",
+    "names/all-dirents.ts",
+    "names/name-search.ts",
+    "snapshots/snapshot-scans.ts",
+    "trash/trash-state.ts",
+  ].map((name) => `packages/namespace/src/${name}`),
 );
 /** The key-value interface, and the recount of the whole state, which reads it page by page. */
 const waitingFolders: readonly string[] = ["packages/namespace/src/kv/", "packages/namespace/src/check/"];

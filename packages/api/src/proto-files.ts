@@ -6,7 +6,15 @@ import { fileURLToPath } from "node:url";
 import protobuf from "protobufjs";
 
 const folder = new URL("../proto/", import.meta.url);
-const protoFiles: readonly string[] = ["session.proto", "admin.proto", "snapshots.proto", "tier.proto", "trust.proto", "maintenance.proto"];
+const protoFiles: readonly string[] = [
+  "session.proto",
+  "admin.proto",
+  "snapshots.proto",
+  "trash.proto",
+  "tier.proto",
+  "trust.proto",
+  "maintenance.proto",
+];
 
 export const structName = ".google.protobuf.Struct";
 

@@ -19,6 +19,7 @@ import { repairCommand } from "./commands/repair.ts";
 import { serverCommand } from "./commands/server.ts";
 import { setupCommand } from "./commands/setup.ts";
 import { statusCommand } from "./commands/status.ts";
+import { trashCommand } from "./commands/trash.ts";
 import { umountCommand } from "./commands/umount.ts";
 import { upgradeCommand } from "./commands/upgrade.ts";
 import { versionCommand } from "./commands/version.ts";
@@ -48,6 +49,7 @@ const commands: readonly CommandFactory[] = [
   volumeCommand,
   poolCommand,
   fsckCommand,
+  trashCommand,
   warmupCommand,
   repairCommand,
   upgradeCommand,

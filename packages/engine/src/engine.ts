@@ -51,6 +51,8 @@ import { VersionSweeper } from "./snapshots/version-sweeper.ts";
 import { Views } from "./snapshots/views.ts";
 import { SessionSpace } from "./tier-hooks.ts";
 import type { TierHooks } from "./tier-hooks.ts";
+import { TrashPurger } from "./trash/trash-purger.ts";
+import { Trash } from "./trash/trash.ts";
 import { addEngineWorkers } from "./workers/engine-workers.ts";
 import type { EngineWorkers } from "./workers/engine-workers.ts";
 import { WorkerGuard } from "./workers/worker-guard.ts";
@@ -145,6 +147,8 @@ export class Engine {
   readonly snapshots: Snapshots;
   readonly versionSweeper: VersionSweeper;
   readonly heldSpace: HeldSpace;
+  readonly trash: Trash;
+  readonly trashPurger: TrashPurger;
   readonly allShards: AllShards;
   readonly overview: Overview;
   readonly workers: Workers;
@@ -189,16 +193,8 @@ export class Engine {
     this.pushed = new PushedSegments({ ...parts, ...parts.directReads, ...writing, inbox: parts.own.inbox });
     const availableBytes = (): number => capacity.availableBytes;
     const logBytes = (): number => log.totalBytes;
-    this.packer = new Packer({
-      shards,
-      logBytes,
-      queue: this.packQueue,
-      worker: own.packer,
-      writer: this.writer,
-      availableBytes,
-      clock,
-      logger,
-    });
+    const queued = { queue: this.packQueue, worker: own.packer, writer: this.writer };
+    this.packer = new Packer({ ...queued, shards, logBytes, availableBytes, clock, logger });
     const walk = (this.references = new ReferenceWalk({ shards, availableBytes, clock }));
     this.compactor = new Compactor({ shards, store, reads: this.reads, writer: this.writer, walk, rate, availableBytes, clock, logger });
     this.sweeper = new Sweeper({ shards, store, logger });
@@ -220,6 +216,8 @@ export class Engine {
     this.snapshots = new Snapshots({ shards, views, inspection: this.inspection, sessions: () => this.sessions, clock });
     this.versionSweeper = new VersionSweeper(shards);
     this.heldSpace = new HeldSpace({ shards, views, snapshots: this.snapshots, clock });
+    this.trashPurger = new TrashPurger({ shards, views, capacity, clock, logger });
+    this.trash = new Trash({ shards, views, purger: this.trashPurger });
     this.allShards = new AllShards(this);
     this.overview = new Overview({ engine: this, reserved, clock, logger });
     this.sessions = this.#openSessions(sessionKeepMs);
@@ -278,6 +276,7 @@ export class Engine {
       endSession: (clientId) => this.reclaimer.endSession(clientId),
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
       findSnapshots: (directory) => this.snapshots.showing(directory),
+      trash: this.trash,
       sessionKeepMs,
       onConflict: this.#parts.onConflict,
     });

@@ -1,9 +1,10 @@
 /** What the engine of one node reports to the coordinator about its shards. Plain data. */
 import type { Progress } from "@cfs/core";
-import type { Usage } from "@cfs/namespace";
+import type { TrashSums, Usage } from "@cfs/namespace";
 import type { Engine } from "./engine.ts";
 import type { CensusResult } from "./repair/census.ts";
 import type { RepairProblem } from "./repair/repairer.ts";
+import { sumOfTrash } from "./trash/trash-shards.ts";
 
 export type SummaryParts = Pick<
   Engine,
@@ -16,6 +17,7 @@ export type SummaryParts = Pick<
   | "reclaimer"
   | "packer"
   | "packQueue"
+  | "trashPurger"
   | "inspection"
   | "sessions"
   | "workers"
@@ -59,6 +61,8 @@ export interface Summary {
   readonly emptyDrives: readonly number[];
   readonly slowDrives: readonly number[];
   readonly problems: readonly RepairProblem[];
+  /** An older release has no trash. */
+  readonly trash?: TrashSums & { readonly earlyBytes: number };
   readonly contradictions: readonly string[];
   /** An older release does not report them. */
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
@@ -83,6 +87,7 @@ export function summaryOf(parts: SummaryParts): Summary {
     healing: healer.progress,
     emptyDrives: drives.filter((drive) => !writable.has(drive) && healer.isEmpty(drive)),
     slowDrives: drives.filter((drive) => segments.slow.has(drive)),
+    trash: { ...sumOfTrash(shards.list.map(({ state }) => state.trash.sums)), earlyBytes: parts.trashPurger.earlyBytes },
     problems: repairer.progress.problems.slice(0, problemsMax),
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),
     stoppedWorkers: [...parts.workers.guard.stopped.keys()].map((name) => ({ node: shards.team.self, name })),

@@ -29,6 +29,7 @@ import { changeSnapshots } from "./snapshots/change-snapshots.ts";
 import type { ApplyContext, Outcome, State } from "./state/state.ts";
 import { changeTier } from "./tier/change-tier.ts";
 import { decide, finish, forget, prepare } from "./transaction/apply-transaction.ts";
+import { changeTrash } from "./trash/change-trash.ts";
 import { changeTrust } from "./trust/apply-trust.ts";
 
 export function applyCommand(state: State, command: Command, context: ApplyContext): Outcome {
@@ -94,6 +95,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return changeTier(state, command);
     case "changeSnapshots":
       return changeSnapshots(state, command);
+    case "changeTrash":
+      return changeTrash(state, command);
     case "format":
       return format(state, command);
     case "mend":

@@ -12,6 +12,7 @@ import type { ChangeSnapshots } from "./snapshots/snapshot-records.ts";
 import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord, Suspension } from "./state/records.ts";
 import type { ChangeTier } from "./tier/change-tier.ts";
 import type { Crossing, TransactionId } from "./transaction/transactions.ts";
+import type { ChangeTrash, TrashId } from "./trash/trash-records.ts";
 import type { ChangeTrust } from "./trust/trust-records.ts";
 
 export interface Caller {
@@ -52,6 +53,8 @@ export interface MakeNode extends Change {
 
 export interface Link extends Change {
   readonly type: "link";
+  /** The entry of the trash that ends with this. Then the inode may be a removed directory. */
+  readonly restores?: Omit<TrashId, "ino">;
   readonly ino: InodeNumber;
   readonly parent: InodeNumber;
   readonly name: Name;
@@ -368,6 +371,7 @@ export type Command =
   | SetNode
   | ChangeTier
   | ChangeSnapshots
+  | ChangeTrash
   | RaiseRules
   | ChangeTrust
   | Format

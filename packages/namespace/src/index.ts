@@ -30,8 +30,9 @@ export {
 } from "./format/keys.ts";
 export { isAppendOnly, isImmutable, isSealed } from "./access/inode-flags.ts";
 export { Generations } from "./state/generations.ts";
-export { KvState, kvStateDefaults } from "./state/kv-state.ts";
-export type { KvStateOptions } from "./state/kv-state.ts";
+export { KvState } from "./state/kv-state.ts";
+export { kvStateDefaults } from "./state/record-caches.ts";
+export type { KvStateOptions } from "./state/record-caches.ts";
 export { isName, nameBytesMax, nameError, targetBytesMax } from "./names/names.ts";
 export {
   isInGroup,
@@ -122,3 +123,9 @@ export type { Cuts, Schedule, Snapshot, SnapshotChange, Version, VersionId } fro
 export { listDirectoryAt, listSchedules, listSnapshots, listVersionedKeys, listVersions, seekAt } from "./snapshots/snapshot-scans.ts";
 export type { DirectoryPage } from "./snapshots/snapshot-scans.ts";
 export type { ReadableState } from "./snapshots/view.ts";
+export { trashEntryKey } from "./format/keys.ts";
+export { readTrashId, writeTrashId } from "./trash/trash-format.ts";
+export { isEntryOf, trashItemsMax, trashRootsMax } from "./trash/trash-records.ts";
+export type { TrashChange, TrashEntry, TrashId, TrashRoot, TrashSettings, TrashSums } from "./trash/trash-records.ts";
+export type { Expiry } from "./trash/trash-state.ts";
+export { readCaller, writeCaller } from "./format/command-parts.ts";

@@ -25,6 +25,7 @@ const ofClients = [
   "Admin/TierStatus",
 ];
 const ofAdministrators = [
+  ..."Set Show".split(" ").map((name) => `Admin/Trash${name}`),
   ..."Create List Delete".split(" ").map((name) => `Admin/Snapshot${name}`),
   ..."TierSet TierFlush TierRemove Warmup Drill WorkerList WorkerStart".split(" ").map((name) => `Admin/${name}`),
   ..."AuthorityList AuthorityRotate TokenCreate TokenList TokenRevoke EnrolmentList EnrolmentRevoke Audit"

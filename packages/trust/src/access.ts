@@ -47,6 +47,8 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Admin/TierRemove": "admin",
   "/cfs.v1.Admin/Warmup": "admin",
   "/cfs.v1.Admin/Drill": "admin",
+  "/cfs.v1.Admin/TrashSet": "admin",
+  "/cfs.v1.Admin/TrashShow": "admin",
   "/cfs.v1.Admin/SnapshotCreate": "admin",
   "/cfs.v1.Admin/SnapshotList": "admin",
   "/cfs.v1.Admin/SnapshotDelete": "admin",

@@ -12,6 +12,7 @@
 import { CfsError } from "@cfs/core";
 import type { Clock, IdRange, InodeNumber, Logger, Name } from "@cfs/core";
 import { setGid, setUid } from "@cfs/namespace";
+import type { TrashId } from "@cfs/namespace";
 import { Fetcher } from "./cache/fetcher.ts";
 import { LazyAtimes } from "./cache/lazy-atimes.ts";
 import { PartialState } from "./cache/partial-state.ts";
@@ -242,6 +243,11 @@ export class CachedVfs implements GuardedVfs {
 
   link(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
     return this.#tree.link(ino, parent, name, caller);
+  }
+
+  /** As `link`, for an entry of the trash. The caller tells the kernel. */
+  restore(id: TrashId, parent: InodeNumber, name: Name, caller: Caller): Awaitable<void> {
+    return this.#tree.restore(id, parent, name, caller);
   }
 
   unlink(parent: InodeNumber, name: Name, caller: Caller): Awaitable<void> {

@@ -125,6 +125,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     },
     ...tierHandlers,
     ...snapshotHandlers,
+    ...trashHandlers,
     nodeDrain: async () => ({}),
     workerList: async () => ({ workers: [], silentNodes: [] }),
     workerStart: async () => ({ nodes: [] }),
@@ -169,6 +170,9 @@ const client: Client = {
 async function* tierWork(): AsyncGenerator<TierProgress> {
   yield { phase: "", doneBytes: 0, totalBytes: 0, fileCount: 0, findings: [] };
 }
+
+const trash = { directories: [], entryCount: 0, heldBytes: 0 };
+const trashHandlers = { trashSet: async () => trash, trashShow: async () => trash };
 
 const snapshot = { name: "weekly", path: "/", timeMs: 0, isScheduled: false, ownBytes: 0, bucketOnlyBytes: 0 };
 const snapshotHandlers = {

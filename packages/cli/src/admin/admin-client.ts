@@ -32,6 +32,8 @@ import type {
   Token,
   TokenCreateReply,
   TokenCreateRequest,
+  TrashReply,
+  TrashSetRequest,
   WorkerListReply,
 } from "@cfs/api";
 import { isOfOtherCluster, noCertificateFits, OwnCertificate } from "@cfs/client";
@@ -163,6 +165,14 @@ export class AdminClient {
 
   drill(sampleCount: number): AsyncIterable<TierProgress> {
     return this.#stream(adminService.drill, { sampleCount });
+  }
+
+  trashSet(request: TrashSetRequest): Promise<TrashReply> {
+    return this.#call(adminService.trashSet, request, driveTimeoutMs);
+  }
+
+  trashShow(): Promise<TrashReply> {
+    return this.#call(adminService.trashShow, {}, callTimeoutMs);
   }
 
   snapshotCreate(request: SnapshotCreateRequest): Promise<SnapshotCreateReply> {

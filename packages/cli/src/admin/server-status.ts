@@ -168,6 +168,11 @@ export function printServerLine(address: string, status: StatusReply, ui: Ui): v
 }
 
 /** Where every byte of the drives is; the lines add up to the total. */
+function trashRows({ trash }: NodeDetails): string[][] {
+  if (trash === undefined || trash.directoryCount + trash.entryCount === 0) return [];
+  return [["trash", `${formatCount(trash.entryCount)} deleted names; only it holds ${formatBytes(trash.heldBytes)} of file data`]];
+}
+
 function printSpace(details: NodeDetails, ui: Ui): void {
   const { space } = details;
   const row = (name: string, bytes: number, meaning: string): string[] => [name, formatBytes(bytes), formatCount(bytes), meaning];
@@ -196,6 +201,7 @@ function rows(status: StatusReply, details: NodeDetails): string[][] {
     ["node", `${status.nodeId}, cfs ${status.version}, up ${formatDuration(status.uptimeMs / 1000)}`],
     ["files", `${formatCount(details.inodes)} inodes; free space for ${formatBytes(status.availableBytes)} of user data`],
     ["redundancy", layout === null ? "none: no healthy drive" : `new data is stored ${layout.k}+${layout.m}`],
+    ...trashRows(details),
     ...(details.nodes.length === 0 ? [] : [["may fail now", spareText(details)]]),
     ["not packed yet", `${formatBytes(packing.waitingBytes)} in ${formatCount(packing.waitingWrites)} writes; ${formatCount(packing.segmentsPacked)} segments packed since the start`],
     ["journal", `${formatCount(journal.files)} files on ${journal.copies} drives, entry ${formatCount(journal.appliedIndex)}, ${formatBytes(journal.pendingBytes)} under way`],

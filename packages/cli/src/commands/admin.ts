@@ -17,6 +17,7 @@ import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminSnapshotCommand } from "./admin-snapshot.ts";
 import { adminDrillCommand, adminTierCommand } from "./admin-tier.ts";
 import { adminTokenCommand } from "./admin-token.ts";
+import { adminTrashCommand } from "./admin-trash.ts";
 import { adminWorkersCommand } from "./admin-workers.ts";
 import { newCommand } from "./command.ts";
 
@@ -97,6 +98,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminWorkersCommand(ui, ended))
     .addCommand(adminScrubCommand(ui, ended))
     .addCommand(adminSnapshotCommand(ui))
+    .addCommand(adminTrashCommand(ui))
     .addCommand(adminTierCommand(ui, ended))
     .addCommand(adminDrillCommand(ui, ended))
     .addCommand(adminClientCommand(ui))

@@ -5,14 +5,24 @@ import type { Engine } from "../engine.ts";
 import type { Worker, WorkerPlan } from "./worker.ts";
 import type { Workers } from "./workers.ts";
 
-export type EngineWorkers = Readonly<
-  Record<"versions" | "trimmer" | "repairer" | "healer" | "sweeper" | "reclaimer" | "compactor" | "references" | "packer", Worker>
->;
+type HistoryWorkers = Readonly<Record<"trash" | "versions" | "trimmer", Worker>>;
+export type EngineWorkers = HistoryWorkers &
+  Readonly<Record<"repairer" | "healer" | "sweeper" | "reclaimer" | "compactor" | "references" | "packer", Worker>>;
 
-/** Reads the parts of `engine` only later, because some of them are built with their worker. */
-export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorkers {
-  const add = (name: string, plan: Omit<WorkerPlan, "name">): Worker => workers.add({ name, ...plan });
+type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
+
+/** Those of snapshots and the trash. */
+function addHistoryWorkers(add: Add, engine: Engine): HistoryWorkers {
   return {
+    trash: add("trash", {
+      task: "purges the trash by age, and when space is short",
+      intervalMs: 500,
+      step: async () => {
+        if (engine.shards.team.isCoordinator) await engine.trash.settle();
+        await engine.trashPurger.round();
+      },
+      close: async () => engine.trashPurger.close(),
+    }),
     versions: add("versions", {
       task: "frees what deleted snapshots have held",
       intervalMs: 500,
@@ -28,6 +38,14 @@ export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorker
       step: () => engine.heldSpace.passIfDue(),
       close: () => engine.heldSpace.close(),
     }),
+  };
+}
+
+/** Reads the parts of `engine` only later, because some of them are built with their worker. */
+export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorkers {
+  const add: Add = (name, plan) => workers.add({ name, ...plan });
+  return {
+    ...addHistoryWorkers(add, engine),
     repairer: add("repairer", {
       task: "rebuilds and moves fragments",
       intervalMs: 10_000,

@@ -3,20 +3,21 @@ import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, mountAt } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { ownCallSocket } from "../control-socket.ts";
+import { trashMethods } from "../trash/trash-methods.ts";
 import type { CallAccess } from "./call-access.ts";
 import { serveCalls } from "./call-server.ts";
 import type { CallServer } from "./call-server.ts";
 import type { CallMethods } from "./mount-call.ts";
 
-function mountMethods(_connected: ConnectedVfs): CallMethods {
+function mountMethods(connected: ConnectedVfs, isReadOnly: boolean): CallMethods {
   return {
-    caller: ({ caller }) => Promise.resolve(caller),
+    ...trashMethods(connected, isReadOnly),
   };
 }
 
 /** Null when the socket cannot be made: the mount still serves its files. */
 export async function serveMountCalls(
-  mount: Pick<CallAccess, "mountpoint" | "uid" | "gid">,
+  mount: Pick<CallAccess, "mountpoint" | "uid" | "gid"> & { readonly readOnly: boolean },
   connected: ConnectedVfs,
   logger: Logger,
 ): Promise<CallServer | null> {
@@ -24,7 +25,7 @@ export async function serveMountCalls(
   const allowsOthers = mountAt(mountpoint)?.options.split(",").includes("allow_other") === true;
   const access = { mountpoint, uid, gid, allowsOthers, ownerUid: process.getuid?.() ?? 0, ids: connected.ids };
   try {
-    return await serveCalls(await ownCallSocket(mountpoint), access, mountMethods(connected));
+    return await serveCalls(await ownCallSocket(mountpoint), access, mountMethods(connected, mount.readOnly));
   } catch (reason) {
     logger.warn("the mount takes no commands of users", { reason: CfsError.from(reason).text });
     return null;

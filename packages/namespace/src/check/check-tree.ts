@@ -1,7 +1,16 @@
 /** Inodes one by one with what hangs on them: entries of directories, extended attributes, inline data, the orphan list. */
 import { shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { inodeKey, orphanKey, parseDirentKey, parseNumberKey, parseXattrKey, sessionKey, xattrNameBytes } from "../format/keys.ts";
+import {
+  inodeKey,
+  orphanKey,
+  parseDirentKey,
+  parseNumberKey,
+  parseXattrKey,
+  sessionKey,
+  trashHoldKey,
+  xattrNameBytes,
+} from "../format/keys.ts";
 import { decodeDirent, decodeInode, decodeOrphan } from "../format/record-format.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
 import { nameHash } from "../names/cookie.ts";
@@ -96,7 +105,7 @@ function checkInode(run: CheckRun, inode: Inode, around: Around): void {
       inodeMend(inode.ino, { allocatedDelta: inode.inlineBytes - inode.allocatedBytes }),
     );
   const isListed = run.kv.get(orphanKey(inode.ino)) !== null;
-  if (isListed !== (inode.nlink === 0))
+  if (isListed ? inode.nlink > 0 : inode.nlink === 0 && run.kv.get(trashHoldKey(inode.ino)) === null)
     report(isListed ? "is listed as an orphan but has links" : "has no links but is not listed as an orphan", {
       kind: isListed ? "marks" : "reap",
       ino: inode.ino,

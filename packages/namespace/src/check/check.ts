@@ -18,6 +18,7 @@ import { checkLinks, checkRooted } from "./check-links.ts";
 import { checkSegments } from "./check-segments.ts";
 import { checkSessions } from "./check-sessions.ts";
 import { checkTransactions } from "./check-transactions.ts";
+import { checkTrash } from "./check-trash.ts";
 import { checkTree } from "./check-tree.ts";
 import { checkSnapshots, checkVersions } from "./check-versions.ts";
 import { decodeOr } from "./stream.ts";
@@ -25,7 +26,7 @@ import { decodeOr } from "./stream.ts";
 export interface Problem {
   /** Where it was found, and where `mends` belong. */
   readonly shard: number;
-  /** The kind of thing that is wrong: inode, directory, region, segment, logRun, orphan, zombie, session, usage, superblock, record, version, snapshot. */
+  /** The kind of thing that is wrong: inode, directory, region, segment, logRun, orphan, zombie, session, usage, superblock, record, version, snapshot, trash. */
   readonly what: string;
   /** Which one: a number as text, or empty. */
   readonly id: string;
@@ -120,6 +121,7 @@ export function checkedShard(kv: KvReader, shard: number, shardCount: number, li
       await checkContent(run);
       await checkSegments(run);
       await checkVersions(run);
+      await checkTrash(run);
       await checkSessions(run);
       checkTransactions(run);
       checkUsage(run);

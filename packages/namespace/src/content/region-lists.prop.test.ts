@@ -7,7 +7,7 @@ import { kindRange } from "../format/keys.ts";
 import { MemoryKv } from "../kv/memory-kv.ts";
 import { rulesWithBitmaps } from "../rules-version.ts";
 import { KvState } from "../state/kv-state.ts";
-import type { KvStateOptions } from "../state/kv-state.ts";
+import type { KvStateOptions } from "../state/record-caches.ts";
 import { regionNumbers } from "../testing/arbitraries.ts";
 import { runs } from "../testing/runs.ts";
 import { reservedSource } from "./extents.ts";

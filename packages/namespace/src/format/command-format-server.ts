@@ -16,6 +16,7 @@ import {
   writeShards,
   writeTransactionId,
 } from "../transaction/transaction-format.ts";
+import { readChangeTrash, writeChangeTrash } from "../trash/trash-format.ts";
 import { readChangeTrust, writeChangeTrust } from "../trust/trust-format.ts";
 import { readMoment, readWrite, writeMoment, writeWrite } from "./command-parts.ts";
 import {
@@ -60,6 +61,7 @@ const typeNumbers = {
   changeTier: 62,
   setSuspension: 63,
   changeSnapshots: 64,
+  changeTrash: 65,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
 const setDriveOfOneNode = 40;
@@ -193,6 +195,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeChangeTier(writer, command);
     case "changeSnapshots":
       return writeChangeSnapshots(writer, command);
+    case "changeTrash":
+      return writeChangeTrash(writer, command);
     case "format":
       return writeFormat(writer, command);
     case "mend":
@@ -256,6 +260,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readChangeTier(reader);
     case typeNumbers.changeSnapshots:
       return readChangeSnapshots(reader);
+    case typeNumbers.changeTrash:
+      return readChangeTrash(reader);
     case formatOfOneShard:
     case formatOfOneNode:
     case typeNumbers.format:

@@ -32,6 +32,8 @@ const typeNumbers = {
 } as const;
 /** As `copyRange`, behind the number of a cut. */
 const copyRangeOfCut = 12;
+/** As `link`, behind the directory, the time and the name of an entry of the trash. */
+const linkFromTrash = 13;
 const firstServerType = 32;
 const actions = ["reserve", "punch", "zero"] as const;
 const shared = new ByteWriter(16_384);
@@ -57,6 +59,14 @@ function readMakeNode(reader: ByteReader): MakeNode {
   const name = (flags & 1) === 0 ? null : readName(reader);
   const target = (flags & 2) === 0 ? null : reader.bytes();
   return { type: "makeNode", parent, name, ino, kind, mode, umask, rdev, target, ...readChange(reader) };
+}
+
+function writeLink(writer: ByteWriter, command: Link): void {
+  const { restores } = command;
+  if (restores === undefined) writer.u8(typeNumbers.link);
+  else writer.u8(linkFromTrash).varint(restores.parent).varint(restores.timeUs).latin1(restores.name);
+  writer.varint(command.ino).varint(command.parent).latin1(command.name);
+  writeChange(writer, command);
 }
 
 function readLink(reader: ByteReader): Link {
@@ -191,8 +201,7 @@ export function writeCommand(writer: ByteWriter, command: Command): void {
     case "makeNode":
       return writeMakeNode(writer.u8(typeNumbers.makeNode), command);
     case "link":
-      writer.u8(typeNumbers.link).varint(command.ino).varint(command.parent).latin1(command.name);
-      return writeChange(writer, command);
+      return writeLink(writer, command);
     case "unlink":
       writer
         .u8(typeNumbers.unlink)
@@ -232,6 +241,8 @@ export function readCommand(reader: ByteReader): Command {
       return readMakeNode(reader);
     case typeNumbers.link:
       return readLink(reader);
+    case linkFromTrash:
+      return { restores: { parent: readInodeNumber(reader), timeUs: reader.varint(), name: readName(reader) }, ...readLink(reader) };
     case typeNumbers.unlink:
       return readUnlink(reader);
     case typeNumbers.rename:

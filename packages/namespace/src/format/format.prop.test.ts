@@ -4,6 +4,7 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { runs } from "../testing/runs.ts";
 import { decodeBook, encodeBook } from "../transaction/transaction-format.ts";
+import * as trash from "../trash/trash-format.ts";
 import { decodeCommand, encodeCommand } from "./command-format.ts";
 import * as content from "./content-format.ts";
 import * as record from "./record-format.ts";
@@ -19,6 +20,28 @@ interface Form {
 }
 
 const counts = fc.maxSafeNat();
+const trashIds = fc.record({
+  parent: arbitrary.inodeNumbers,
+  timeUs: counts,
+  ino: arbitrary.inodeNumbers,
+  name: fc.constantFrom("a", "\xff "),
+});
+const trashSettings = fc.record({
+  number: counts,
+  roots: fc.array(fc.record({ root: arbitrary.inodeNumbers, path: fc.constantFrom("/", "/\xe4"), keepMs: fc.integer({ min: 1 }) })),
+});
+const trashChanges = fc.oneof(
+  fc.record({ kind: fc.constant("settings"), settings: trashSettings }),
+  fc.record({ kind: fc.constant("expire"), expiresMs: counts, ids: fc.array(trashIds) }),
+  fc.record({ kind: fc.constant("purge"), ids: fc.array(trashIds) }),
+);
+const trashCommands = fc.oneof(
+  trashChanges.map((change) => ({ type: "changeTrash", change })),
+  trashIds.map(({ ino, ...restores }) => {
+    const change = { caller: { uid: 1, gid: 2, groups: [3] }, time: { sec: 4, nsec: 5 } };
+    return { type: "link", restores, ino, parent: ino, name: "b", ...change };
+  }),
+);
 const forms: Readonly<Record<string, Form>> = {
   inode: { values: arbitrary.inodes.map((inode) => ({ ...inode, inline: null })), encode: record.encodeInode, decode: record.decodeInode },
   dirent: {
@@ -52,6 +75,11 @@ const forms: Readonly<Record<string, Form>> = {
     encode: system.encodeUsage,
     decode: system.decodeUsage,
   },
+  trashSettings: { values: trashSettings, ...trash.trashSettingsCodec },
+  trashSums: { values: fc.record({ entryCount: counts, heldBytes: counts }), ...trash.trashSumsCodec },
+  trashEntry: { values: fc.record({ removerUid: fc.nat(), keepMs: counts, expiresMs: counts }), ...trash.trashEntryCodec },
+  trashHold: { values: fc.record({ entryCount: counts, heldBytes: counts, name: fc.constant("a") }), ...trash.trashHoldCodec },
+  trashCommand: { values: trashCommands, encode: encodeCommand, decode: decodeCommand },
   book: { values: arbitrary.transactionBooks, encode: encodeBook, decode: decodeBook },
   command: { values: arbitrary.commands, encode: encodeCommand, decode: decodeCommand },
   "command of snapshots": { values: ofSnapshots.commands, encode: encodeCommand, decode: decodeCommand },

@@ -16,12 +16,15 @@
  *     H|cut4|key           old value of I, F, D, X or E   k              the cuts that are kept
  *     Y|key                the cuts of its old values     s|name         snapshot
  *                                                         r|ino8         schedule of snapshots
+ *     t|ino8               the trash holds the inode      w|0, w|1       its settings, its sums
+ *     u|dir8|-time8|-ino8|name  entry of the trash        w|2|end8|time8|key  when it expires
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { KvKey } from "../kv/ordered-kv.ts";
+import type { TrashId } from "../trash/trash-records.ts";
 
 const twoTo32 = 0x1_0000_0000;
 
@@ -192,6 +195,34 @@ export function scheduleKey(root: InodeNumber): KvKey {
   return `r${big8(root)}`;
 }
 
+export const trashSettingsKey: KvKey = "w\x00";
+export const trashSumsKey: KvKey = "w\x01";
+export const expiryRange: { begin: KvKey; end: KvKey } = { begin: "w\x02", end: "w\x03" };
+
+export function trashHoldKey(ino: InodeNumber): KvKey {
+  return `t${big8(ino)}`;
+}
+
+/** The entries of a directory sort from the newest to the oldest, by time and then by inode. */
+export function trashEntryKey({ parent, timeUs, ino, name }: TrashId): KvKey {
+  return `u${big8(parent)}${big8(Number.MAX_SAFE_INTEGER - timeUs)}${big8(Number.MAX_SAFE_INTEGER - ino)}${name}`;
+}
+
+export function parseTrashEntryKey(key: KvKey): TrashId {
+  const timeUs = Number.MAX_SAFE_INTEGER - number8(key, 9);
+  const ino = (Number.MAX_SAFE_INTEGER - number8(key, 17)) as InodeNumber;
+  return { parent: number8(key, 1) as InodeNumber, timeUs, ino, name: key.slice(25) as Name };
+}
+
+/** Entries that expire together sort from the oldest, because a lack of space takes the first. */
+export function expiryKey(expiresMs: number, id: TrashId): KvKey {
+  return `${expiryRange.begin}${big8(expiresMs)}${big8(id.timeUs)}${trashEntryKey(id)}`;
+}
+
+export function parseExpiryKey(key: KvKey): { expiresMs: number; id: TrashId } {
+  return { expiresMs: number8(key, 2), id: parseTrashEntryKey(key.slice(18)) };
+}
+
 export function sessionKey(clientId: ClientId): KvKey {
   return `C${clientId}`;
 }
@@ -207,8 +238,8 @@ export function kindRange(letter: string): { begin: KvKey; end: KvKey } {
   return { begin: letter, end: String.fromCharCode(letter.charCodeAt(0) + 1) };
 }
 
-/** All regions or all bitmaps of one file. */
-export function fileRange(letter: "E" | "N", ino: InodeNumber): { begin: KvKey; end: KvKey } {
+/** All regions or all bitmaps of one file, or what the trash has of one directory. */
+export function fileRange(letter: "E" | "N" | "u", ino: InodeNumber): { begin: KvKey; end: KvKey } {
   return { begin: `${letter}${big8(ino)}`, end: `${letter}${big8(ino + 1)}` };
 }
 

@@ -31,8 +31,10 @@ export function link(state: State, command: Link): Outcome {
   if (inode === null || parent === null) return fail("STALE_HANDLE");
   const error = createError(state, parent, command);
   if (error !== null) return fail(error);
-  if (inode.kind === "directory" || isSealed(inode)) return fail("NOT_PERMITTED");
-  if (inode.nlink >= linkCountMax) return fail("TOO_MANY_LINKS");
+  const isDirectory = inode.kind === "directory";
+  // A removed directory is empty, so it closes no loop.
+  if ((isDirectory && (command.restores === undefined || inode.nlink > 0)) || isSealed(inode)) return fail("NOT_PERMITTED");
+  if ((isDirectory ? parent : inode).nlink >= linkCountMax) return fail("TOO_MANY_LINKS");
 
   state.setDirent(parent.ino, command.name, { ino: inode.ino, kind: inode.kind });
   state.changeInode(parent);
@@ -42,9 +44,21 @@ export function link(state: State, command: Link): Outcome {
   state.changeInode(inode);
   if (inode.home === undefined) setHome(state, inode, parent.ino, command.name);
   inode.nlink += 1;
+  if (isDirectory) revive(inode, parent);
+  const trash = state.contentOf(inode.ino)?.trash;
+  if (trash?.countHeld(inode.ino, 0) === true && command.restores !== undefined)
+    trash.setEntry({ ...command.restores, ino: inode.ino }, null);
   inode.ctimeSec = command.time.sec;
   inode.ctimeNsec = command.time.nsec;
   return done;
+}
+
+/** A kernel that still knows the directory keeps it dead, unless it has another generation. */
+function revive(directory: Inode, parent: Inode): void {
+  directory.nlink = 2;
+  directory.parent = parent.ino;
+  directory.generation += 1;
+  parent.nlink += 1;
 }
 
 function kindError(victim: Inode, directory: boolean): ErrorCode | null {
@@ -72,6 +86,6 @@ export function unlink(state: State, command: Unlink, context: ApplyContext): Ou
   loseEntry(state.content, parent);
   if (victim.kind === "directory") loseSubdirectory(state.content, parent);
   touchDirectory(parent, command.time);
-  dropLink(state, victim, command, context);
+  dropLink(state, victim, { directory: parent, name: command.name, time: command.time, caller: command.caller }, context);
   return done;
 }

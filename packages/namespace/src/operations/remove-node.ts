@@ -2,9 +2,10 @@
  * The end of an inode: the last name goes, then (when no session holds it open any more) the inode with all that hangs on it.
  *
  * Invariant: an inode with nlink 0 is on the orphan list of the session that took its last name, until that session reaps it.
+ * Behind that only an entry in the trash keeps it.
  * Content of more than a few regions is not dropped in the same command: it becomes a zombie that dropContent empties step by step.
  */
-import type { HandOver, Reap, Unlink } from "../commands.ts";
+import type { HandOver, Reap } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { dropRegions, lastRegions } from "../content/file-ranges.ts";
 import { leaveHome, setHome } from "../names/homes.ts";
@@ -12,6 +13,8 @@ import { done } from "../outcome.ts";
 import { lessen, sums } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
+import { noteRemoval } from "../trash/note-removal.ts";
+import type { Removal } from "../trash/note-removal.ts";
 
 /** A file of up to this many MiB goes in one command; larger ones would hold up the state machine. */
 export const dropAtOnceRegionsMax = 8;
@@ -32,24 +35,28 @@ function dropContentOf(content: ContentState, inode: Inode): void {
   }
 }
 
-function destroyInode(state: State, inode: Inode): void {
+export function destroyInode(state: State, inode: Inode): void {
   for (const name of inode.xattrNames) state.setXattr(inode.ino, name, null);
   const content = state.contentOf(inode.ino);
   if (content !== null) dropContentOf(content, inode);
   state.removeInode(inode);
 }
 
+/** For an inode that nobody uses any more. */
+function staysInTrash(state: State, { ino, allocatedBytes }: Inode): boolean {
+  return state.contentOf(ino)?.trash.countHeld(ino, allocatedBytes) === true;
+}
+
 /** One name less. A directory has only one, and with it go the links of "." and of its parent's count (the caller's work). */
-export function dropLink(
-  state: State,
-  inode: Inode,
-  { parent, name, time }: Pick<Unlink, "parent" | "name" | "time">,
-  context: ApplyContext,
-): void {
+export function dropLink(state: State, inode: Inode, removal: Removal, context: ApplyContext): void {
+  const { name, time } = removal;
+  const parent = removal.directory.ino;
+  const content = state.contentOf(inode.ino);
+  if (content !== null && content.trash.keepMsOf.size > 0) noteRemoval(state, content, inode, removal);
   // An inode of an earlier release may not be adopted yet, and its version should know its home.
   if (inode.home === undefined && inode.nlink === 1) setHome(state, inode, parent, name);
   const nlink = inode.kind === "directory" ? 0 : lessen(state.content, inode.nlink, 1, "the number of links of inode", inode.ino);
-  if (nlink === 0 && context.clientId === null) {
+  if (nlink === 0 && context.clientId === null && !staysInTrash(state, inode)) {
     destroyInode(state, inode);
     return;
   }
@@ -66,7 +73,7 @@ export function reap(state: State, command: Reap): Outcome {
   const inode = state.inode(command.ino);
   if (inode === null || inode.nlink > 0) return done;
   state.setOrphan(inode.ino, null);
-  destroyInode(state, inode);
+  if (!staysInTrash(state, inode)) destroyInode(state, inode);
   return done;
 }
 

@@ -164,7 +164,7 @@ function move(state: State, { parent, newParent, moved, target }: Parties, comma
     return;
   }
   if (target.kind === "directory") loseSubdirectory(state.content, newParent);
-  dropLink(state, target, { parent: newParent.ino, name: command.newName, time: command.time }, context);
+  dropLink(state, target, { directory: newParent, name: command.newName, time: command.time, caller: command.caller }, context);
 }
 
 export function rename(state: State, command: Rename, context: ApplyContext): Outcome {

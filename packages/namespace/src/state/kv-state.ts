@@ -12,7 +12,7 @@
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import { RegionLists } from "../content/region-lists.ts";
-import { corrupt, decodeInode, decodeOrphan, encodeDirent, encodeInode, encodeOrphan } from "../format/record-format.ts";
+import { corrupt, encodeDirent, encodeInode } from "../format/record-format.ts";
 import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
 import { nameHash } from "../names/cookie.ts";
 import { shardOf } from "../names/placement.ts";
@@ -21,61 +21,28 @@ import { live } from "../snapshots/snapshot-records.ts";
 import { Versions } from "../snapshots/versions.ts";
 import { View } from "../snapshots/view.ts";
 import type { ReadableState } from "../snapshots/view.ts";
-import { decodeBook, encodeBook } from "../transaction/transaction-format.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
-import { decodeTrustBook, emptyTrustBook, encodeTrustBook } from "../trust/trust-format.ts";
+import { TrashState } from "../trash/trash-state.ts";
+import { emptyTrustBook } from "../trust/trust-format.ts";
 import type { TrustBook } from "../trust/trust-records.ts";
-import * as content from "../format/content-format.ts";
-import { DirentCache } from "./dirent-cache.ts";
-import type { CacheCapacity } from "./generations.ts";
+import type { DirentCache } from "./dirent-cache.ts";
 import * as keys from "../format/keys.ts";
 import type { ScanParts } from "./kv-scan.ts";
 import { ScanWindows } from "./kv-scan.ts";
-import { RecordCache } from "./record-cache.ts";
+import type { RecordCache } from "./record-cache.ts";
+import { kvStateDefaults, recordCaches } from "./record-caches.ts";
+import type { KvStateOptions, RecordCaches } from "./record-caches.ts";
 import type { Dirent, Inode, LogRunUse, Region, Segment, Session, Superblock, Usage } from "./records.ts";
 import type { ContentState, RegionSearch, State } from "./state.ts";
 import { NotCached } from "./state.ts";
 import * as system from "../format/system-format.ts";
-
-/**
- * Clean records kept at most, by kind, or what several states share. An inode takes about 0.5 KiB.
- */
-export interface KvStateOptions {
-  readonly inodes: CacheCapacity;
-  readonly dirents: CacheCapacity;
-  readonly regions: CacheCapacity;
-  readonly segments: CacheCapacity;
-  /** Values of extended attributes, and inline data. */
-  readonly xattrs: CacheCapacity;
-  /** Each of: runs, bitmaps, orphans, zombies, candidates, runs of log entries, sessions. */
-  readonly others: CacheCapacity;
-  /** A file with more runs gets bitmaps. All replicas must agree, so only tests set it. */
-  readonly runsMax: number;
-}
-
-export const kvStateDefaults: KvStateOptions = {
-  inodes: 65_536,
-  dirents: 262_144,
-  regions: 8192,
-  segments: 8192,
-  xattrs: 1024,
-  others: 16_384,
-  runsMax: 256,
-};
 
 type KindScanParts = ScanParts & Pick<RecordCache<unknown, unknown>, "emptiness">;
 
 /** Damage that is remembered, one by one. */
 const damageMax = 100;
 
-/** The capacity of a cache for one record: it never fills a generation, so the record stays. */
-const loneCapacity = 4;
-
-const noBytes: Uint8Array = new Uint8Array(0);
-const markKind = { encode: (): Uint8Array => noBytes, decode: (): true => true };
-/** A value from the store may share its memory with many others, so the cache keeps a copy. */
-const bytesKind = { encode: (value: Uint8Array): Uint8Array => value, decode: (bytes: Uint8Array): Uint8Array => new Uint8Array(bytes) };
-const sameKey = (key: KvKey): KvKey => key;
+const sameBytes = (bytes: Uint8Array): Uint8Array => bytes;
 
 export class KvState implements State, ContentState {
   readonly content: ContentState = this;
@@ -89,27 +56,11 @@ export class KvState implements State, ContentState {
   /** Is called by each command that changes the usage, possibly before the change. */
   onUsage: (() => void) | null = null;
   readonly versions: Versions;
+  readonly trash: TrashState;
   readonly #kv: OrderedKv;
-  readonly #inodes: RecordCache<InodeNumber, Inode>;
-  readonly #inlines: RecordCache<InodeNumber, Uint8Array>;
-  readonly #dirents: DirentCache;
-  readonly #xattrs: RecordCache<KvKey, Uint8Array>;
-  readonly #orphans: RecordCache<InodeNumber, ClientId>;
-  readonly #zombies: RecordCache<InodeNumber, true>;
+  readonly #records: RecordCaches;
   readonly #fresh: FreshInodes = new FreshInodes();
-  readonly #truncations: RecordCache<InodeNumber, number>;
-  readonly #regions: RecordCache<KvKey, Region>;
   readonly #regionLists: RegionLists;
-  readonly #segments: RecordCache<SegmentId, Segment>;
-  readonly #candidates: RecordCache<SegmentId, true>;
-  readonly #logRuns: RecordCache<number, LogRunUse>;
-  readonly #sessions: RecordCache<ClientId, Session>;
-  readonly #superblocks: RecordCache<KvKey, Superblock>;
-  readonly #usages: RecordCache<KvKey, Usage>;
-  readonly #books: RecordCache<KvKey, TransactionBook>;
-  readonly #trust: RecordCache<KvKey, TrustBook>;
-  readonly #audit: RecordCache<KvKey, Uint8Array>;
-  readonly #tier: RecordCache<KvKey, Uint8Array>;
   #shard = 0;
   #shardCount = 1;
   readonly #caches: readonly Pick<DirentCache, "dirtyCount" | "cleanCount" | "drain">[];
@@ -117,67 +68,11 @@ export class KvState implements State, ContentState {
   constructor(kv: OrderedKv, options: Partial<KvStateOptions> = {}) {
     const max = { ...kvStateDefaults, ...options };
     this.#kv = kv;
-    this.#inodes = new RecordCache(kv, { keyOf: keys.inodeKey, encode: encodeInode, decode: decodeInode }, max.inodes);
-    this.#dirents = new DirentCache(kv, max.dirents);
-    this.#xattrs = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs);
-    this.#inlines = new RecordCache(kv, { keyOf: keys.inlineKey, ...bytesKind }, max.xattrs);
-    this.#orphans = new RecordCache(kv, { keyOf: keys.orphanKey, encode: encodeOrphan, decode: decodeOrphan }, max.others);
-    this.#zombies = new RecordCache(kv, { keyOf: keys.zombieKey, ...markKind }, max.others);
-    this.#truncations = new RecordCache(
-      kv,
-      { keyOf: keys.truncationKey, encode: content.encodeTruncation, decode: content.decodeTruncation },
-      max.others,
-    );
-    this.#regions = new RecordCache(kv, { keyOf: sameKey, encode: content.encodeRegion, decode: content.decodeRegion }, max.regions);
-    const lists = new RecordCache(kv, { keyOf: keys.runsKey, encode: content.encodeRuns, decode: content.decodeRuns }, max.others);
-    const bitmaps = new RecordCache(kv, { keyOf: sameKey, encode: content.encodeBitmap, decode: content.decodeBitmap }, max.others);
-    this.#regionLists = new RegionLists({ lists, bitmaps, state: this }, max.runsMax);
-    this.#segments = new RecordCache(
-      kv,
-      { keyOf: keys.segmentKey, encode: content.encodeSegment, decode: content.decodeSegment },
-      max.segments,
-    );
-    this.#candidates = new RecordCache(kv, { keyOf: keys.candidateKey, ...markKind }, max.others);
-    this.#logRuns = new RecordCache(kv, { keyOf: keys.logRunKey, encode: content.encodeLogRun, decode: content.decodeLogRun }, max.others);
-    this.#sessions = new RecordCache(
-      kv,
-      { keyOf: keys.sessionKey, encode: system.encodeSession, decode: system.decodeSession },
-      max.others,
-    );
-    this.#superblocks = new RecordCache(
-      kv,
-      { keyOf: sameKey, encode: system.encodeSuperblock, decode: system.decodeSuperblock },
-      loneCapacity,
-    );
-    this.#usages = new RecordCache(kv, { keyOf: sameKey, encode: system.encodeUsage, decode: system.decodeUsage }, loneCapacity);
-    this.#books = new RecordCache(kv, { keyOf: sameKey, encode: encodeBook, decode: decodeBook }, loneCapacity);
-    this.#trust = new RecordCache(kv, { keyOf: sameKey, encode: encodeTrustBook, decode: decodeTrustBook }, loneCapacity);
-    this.#audit = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, max.xattrs);
-    this.#tier = new RecordCache(kv, { keyOf: sameKey, ...bytesKind }, 2 * loneCapacity);
-    this.versions = new Versions({ kv, liveInode: (ino) => this.#inodes.get(ino) }, max.xattrs);
-    this.#caches = [
-      ...this.versions.caches,
-      this.#tier,
-      this.#inodes,
-      this.#inlines,
-      this.#dirents,
-      this.#xattrs,
-      this.#orphans,
-      this.#zombies,
-      this.#truncations,
-      this.#regions,
-      lists,
-      bitmaps,
-      this.#segments,
-      this.#candidates,
-      this.#logRuns,
-      this.#sessions,
-      this.#superblocks,
-      this.#usages,
-      this.#books,
-      this.#trust,
-      this.#audit,
-    ];
+    const records = (this.#records = recordCaches(kv, max));
+    this.#regionLists = new RegionLists({ lists: records.lists, bitmaps: records.bitmaps, state: this }, max.runsMax);
+    this.versions = new Versions({ kv, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
+    this.trash = new TrashState({ kv, windows: this.windows }, max.others);
+    this.#caches = [...this.versions.caches, ...this.trash.caches, ...Object.values(records)];
     this.#findShard(this.superblock());
   }
 
@@ -200,17 +95,7 @@ export class KvState implements State, ContentState {
 
   /** What a scan of one kind of record needs (kv-scan.ts, state-scans.ts). */
   scanParts(kind: "orphans" | "zombies" | "truncations" | "regions" | "segments" | "candidates" | "logRuns" | "sessions"): KindScanParts {
-    const caches = {
-      orphans: this.#orphans,
-      zombies: this.#zombies,
-      truncations: this.#truncations,
-      regions: this.#regions,
-      segments: this.#segments,
-      candidates: this.#candidates,
-      logRuns: this.#logRuns,
-      sessions: this.#sessions,
-    };
-    const cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween" | "emptiness"> = caches[kind];
+    const cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween" | "emptiness"> = this.#records[kind];
     return {
       kv: this.#kv,
       windows: this.windows,
@@ -220,7 +105,7 @@ export class KvState implements State, ContentState {
   }
 
   direntScanParts(parent: InodeNumber): ScanParts {
-    return { kv: this.#kv, windows: this.windows, dirtyBetween: (begin, end) => this.#dirents.dirtyBetween(parent, begin, end) };
+    return { kv: this.#kv, windows: this.windows, dirtyBetween: (begin, end) => this.#records.dirents.dirtyBetween(parent, begin, end) };
   }
 
   versionScanParts(): ScanParts {
@@ -233,7 +118,7 @@ export class KvState implements State, ContentState {
 
   /** The directories with entries that the store does not have yet. */
   changedDirectories(): InodeNumber[] {
-    return this.#dirents.dirtyDirectories;
+    return this.#records.dirents.dirtyDirectories;
   }
 
   #findShard(superblock: Superblock | null): void {
@@ -251,7 +136,7 @@ export class KvState implements State, ContentState {
 
   inode(ino: InodeNumber): Inode | null {
     if (this.#isElsewhere(ino)) throw new NotCached({ kind: "inode", ino, withInline: false });
-    return this.#inodes.get(ino);
+    return this.#records.inodes.get(ino);
   }
 
   parentOf(directory: InodeNumber): InodeNumber | 0 {
@@ -265,17 +150,17 @@ export class KvState implements State, ContentState {
 
   inline(inode: Inode): Uint8Array | null {
     if (inode.inlineBytes === 0) return null;
-    const bytes = this.#inlines.get(inode.ino);
+    const bytes = this.#records.inlines.get(inode.ino);
     return bytes?.length === inode.inlineBytes ? bytes : corrupt(`the inline data of inode ${inode.ino} is missing; run: cfs fsck`);
   }
 
   inlineRecord(ino: InodeNumber): Uint8Array | null {
-    return this.#inlines.get(ino);
+    return this.#records.inlines.get(ino);
   }
 
   setInline(ino: InodeNumber, bytes: Uint8Array | null): void {
-    if (this.versions.mayShow(ino)) this.versions.save(keys.inlineKey(ino), this.#inlines.get(ino), bytesKind.encode);
-    this.#inlines.set(ino, bytes);
+    if (this.versions.mayShow(ino)) this.versions.save(keys.inlineKey(ino), this.#records.inlines.get(ino), sameBytes);
+    this.#records.inlines.set(ino, bytes);
   }
 
   /** The inode as a mount gets it: with its inline data, if it has some. */
@@ -287,13 +172,13 @@ export class KvState implements State, ContentState {
   addInode(inode: Inode): void {
     this.#mustBeHere(inode.ino);
     if (this.versions.newest > 0) inode.born = this.versions.newest;
-    this.#inodes.set(inode.ino, inode);
-    if (inode.kind === "directory") this.#dirents.made(inode.ino);
+    this.#records.inodes.set(inode.ino, inode);
+    if (inode.kind === "directory") this.#records.dirents.made(inode.ino);
   }
 
   changeInode(inode: Inode): void {
     this.#saveInode(inode);
-    this.#inodes.set(inode.ino, inode);
+    this.#records.inodes.set(inode.ino, inode);
   }
 
   #saveInode(inode: Inode): void {
@@ -301,55 +186,55 @@ export class KvState implements State, ContentState {
   }
 
   changeHint(inode: Inode): void {
-    this.#inodes.set(inode.ino, inode);
+    this.#records.inodes.set(inode.ino, inode);
   }
 
   removeInode(inode: Inode): void {
     if (inode.inlineBytes > 0) this.setInline(inode.ino, null);
     this.#saveInode(inode);
-    this.#inodes.set(inode.ino, null);
+    this.#records.inodes.set(inode.ino, null);
   }
 
   dirent(parent: InodeNumber, name: Name): Dirent | null {
     if (this.#isElsewhere(parent)) throw new NotCached({ kind: "dirent", parent, name });
-    return this.#dirents.get(parent, name);
+    return this.#records.dirents.get(parent, name);
   }
 
   setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
     this.#mustBeHere(parent);
     if (this.versions.mayShow(parent))
-      this.versions.save(keys.direntKey(parent, nameHash(name), name), this.#dirents.get(parent, name), encodeDirent);
-    this.#dirents.set(parent, name, dirent);
+      this.versions.save(keys.direntKey(parent, nameHash(name), name), this.#records.dirents.get(parent, name), encodeDirent);
+    this.#records.dirents.set(parent, name, dirent);
     if (dirent !== null) this.onName?.(parent, name);
   }
 
   xattr(ino: InodeNumber, name: string): Uint8Array | null {
     if (this.#isElsewhere(ino)) throw new NotCached({ kind: "xattr", ino, name });
-    return this.#xattrs.get(keys.xattrKey(ino, name));
+    return this.#records.xattrs.get(keys.xattrKey(ino, name));
   }
 
   setXattr(ino: InodeNumber, name: string, value: Uint8Array | null): void {
     const key = keys.xattrKey(ino, name);
-    if (this.versions.mayShow(ino)) this.versions.save(key, this.#xattrs.get(key), bytesKind.encode);
-    this.#xattrs.set(key, value);
+    if (this.versions.mayShow(ino)) this.versions.save(key, this.#records.xattrs.get(key), sameBytes);
+    this.#records.xattrs.set(key, value);
   }
 
   orphan(ino: InodeNumber): ClientId | null {
-    return this.#orphans.get(ino);
+    return this.#records.orphans.get(ino);
   }
 
   setOrphan(ino: InodeNumber, owner: ClientId | null): void {
-    this.#orphans.set(ino, owner);
+    this.#records.orphans.set(ino, owner);
   }
 
   region(ino: InodeNumber, index: number): Region | null {
-    return this.#regions.get(keys.regionKey(ino, index));
+    return this.#records.regions.get(keys.regionKey(ino, index));
   }
 
   setRegion(ino: InodeNumber, index: number, region: Region | null): void {
     const key = keys.regionKey(ino, index);
-    const isThere = this.#regions.get(key) !== null;
-    this.#regions.set(key, region);
+    const isThere = this.#records.regions.get(key) !== null;
+    this.#records.regions.set(key, region);
     if (isThere !== (region !== null)) this.#regionLists.note(ino, index, region !== null);
   }
 
@@ -362,11 +247,11 @@ export class KvState implements State, ContentState {
   }
 
   setZombie(ino: InodeNumber, isZombie: boolean): void {
-    this.#zombies.set(ino, isZombie ? true : null);
+    this.#records.zombies.set(ino, isZombie ? true : null);
   }
 
   isZombie(ino: InodeNumber): boolean {
-    return this.#zombies.get(ino) !== null;
+    return this.#records.zombies.get(ino) !== null;
   }
 
   granted(begin: number, end: number): void {
@@ -378,93 +263,93 @@ export class KvState implements State, ContentState {
   }
 
   truncation(ino: InodeNumber): number | null {
-    return this.#truncations.get(ino);
+    return this.#records.truncations.get(ino);
   }
 
   setTruncation(ino: InodeNumber, sizeBytes: number | null): void {
-    this.#truncations.set(ino, sizeBytes);
+    this.#records.truncations.set(ino, sizeBytes);
   }
 
   segment(id: SegmentId): Segment | null {
-    return this.#segments.get(id);
+    return this.#records.segments.get(id);
   }
 
   setSegment(id: SegmentId, segment: Segment | null): void {
-    this.#segments.set(id, segment);
+    this.#records.segments.set(id, segment);
   }
 
   isCandidate(id: SegmentId): boolean {
-    return this.#candidates.get(id) !== null;
+    return this.#records.candidates.get(id) !== null;
   }
 
   setCandidate(id: SegmentId, isCandidate: boolean): void {
-    this.#candidates.set(id, isCandidate ? true : null);
+    this.#records.candidates.set(id, isCandidate ? true : null);
   }
 
   logRun(run: number): LogRunUse | null {
-    return this.#logRuns.get(run);
+    return this.#records.logRuns.get(run);
   }
 
   setLogRun(run: number, use: LogRunUse | null): void {
-    this.#logRuns.set(run, use);
+    this.#records.logRuns.set(run, use);
   }
 
   session(clientId: ClientId): Session | null {
-    return this.#sessions.get(clientId);
+    return this.#records.sessions.get(clientId);
   }
 
   setSession(clientId: ClientId, session: Session | null): void {
-    this.#sessions.set(clientId, session);
+    this.#records.sessions.set(clientId, session);
   }
 
   superblock(): Superblock | null {
-    return this.#superblocks.get(keys.superblockKey);
+    return this.#records.superblocks.get(keys.superblockKey);
   }
 
   setSuperblock(superblock: Superblock): void {
-    this.#superblocks.set(keys.superblockKey, superblock);
+    this.#records.superblocks.set(keys.superblockKey, superblock);
     this.#findShard(superblock);
   }
 
   transactions(): TransactionBook {
-    return this.#books.get(keys.transactionsKey) ?? { prepared: [], decisions: [] };
+    return this.#records.books.get(keys.transactionsKey) ?? { prepared: [], decisions: [] };
   }
 
   setTransactions(book: TransactionBook): void {
-    this.#books.set(keys.transactionsKey, book);
+    this.#records.books.set(keys.transactionsKey, book);
   }
 
   trust(): TrustBook {
-    return this.#trust.get(keys.trustKey) ?? emptyTrustBook();
+    return this.#records.trust.get(keys.trustKey) ?? emptyTrustBook();
   }
 
   setTrust(book: TrustBook): void {
-    this.#trust.set(keys.trustKey, book);
+    this.#records.trust.set(keys.trustKey, book);
   }
 
   auditLine(node: string, seq: number): string | null {
-    const bytes = this.#audit.get(keys.auditKey(node, seq));
+    const bytes = this.#records.audit.get(keys.auditKey(node, seq));
     return bytes === null ? null : Buffer.from(bytes).toString();
   }
 
   setAuditLine(node: string, seq: number, line: string | null): void {
-    this.#audit.set(keys.auditKey(node, seq), line === null ? null : Buffer.from(line));
+    this.#records.audit.set(keys.auditKey(node, seq), line === null ? null : Buffer.from(line));
   }
 
   tierSettings(): Uint8Array | null {
-    return this.#tier.get(keys.tierKey);
+    return this.#records.tier.get(keys.tierKey);
   }
 
   tierStamps(): Uint8Array | null {
-    return this.#tier.get(keys.tierStampsKey);
+    return this.#records.tier.get(keys.tierStampsKey);
   }
 
   setTierRecord(key: KvKey, value: Uint8Array | null): void {
-    this.#tier.set(key, value);
+    this.#records.tier.set(key, value);
   }
 
   usage(): Usage {
-    return this.#usages.get(keys.usageKey) ?? system.emptyUsage();
+    return this.#records.usages.get(keys.usageKey) ?? system.emptyUsage();
   }
 
   noteDamage(what: string): void {
@@ -475,7 +360,7 @@ export class KvState implements State, ContentState {
 
   setUsage(usage: Usage): void {
     assert(usage.inodes >= 0, "there are not fewer than no inodes");
-    this.#usages.set(keys.usageKey, usage);
+    this.#records.usages.set(keys.usageKey, usage);
     this.onUsage?.();
   }
 }

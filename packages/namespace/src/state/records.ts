@@ -18,7 +18,7 @@ export const inodeFlagsMax = 15;
 
 export interface Inode {
   readonly ino: InodeNumber;
-  readonly generation: number;
+  generation: number;
   readonly kind: FileKind;
   /** Permission, set-id and sticky bits, 0 to 0o7777. */
   mode: number;

@@ -11,6 +11,7 @@ import type { Versions } from "../snapshots/versions.ts";
 import type { ReadableState } from "../snapshots/view.ts";
 import type { RecordCopy } from "../transaction/record-copy.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
+import type { TrashState } from "../trash/trash-state.ts";
 import type { TrustBook } from "../trust/trust-records.ts";
 import type { Dirent, Inode, LogRunUse, Region, Segment, Session, Superblock, Usage } from "./records.ts";
 
@@ -76,6 +77,9 @@ export type RegionReader = Pick<ContentState, "region" | "findRegions">;
 /** What only the server has: where bytes are, who may write, and the sums. Every getter's record is changed only after its change call. */
 export interface ContentState {
   readonly versions: Versions;
+  readonly trash: TrashState;
+  /** The session that has an inode without links open. */
+  orphan(ino: InodeNumber): ClientId | null;
   /** The state at a kept cut, or the live one. Throws STALE_HANDLE for any other number. */
   at(cut: number): ReadableState;
   /** As `State.changeInode`, for a field that no view shows. */

@@ -15,7 +15,7 @@ import { decodeCommand, encodeCommand } from "../format/command-format.ts";
 import { MemoryKv } from "../kv/memory-kv.ts";
 import { rulesVersionMax } from "../rules-version.ts";
 import { KvState } from "../state/kv-state.ts";
-import type { KvStateOptions } from "../state/kv-state.ts";
+import type { KvStateOptions } from "../state/record-caches.ts";
 import type { Inode } from "../state/records.ts";
 import { NotCached } from "../state/state.ts";
 import type { State } from "../state/state.ts";

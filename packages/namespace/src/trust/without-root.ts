@@ -60,7 +60,8 @@ export function needsRoot(parts: WithoutRootParts, command: ClientCommand): stri
       if (command.kind === "character" || command.kind === "block") return "a device file";
       return judge.use(command.parent, mayWrite | mayExecute);
     case "link":
-      return judge.use(command.parent, mayWrite | mayExecute);
+      // The entry of a restore may be on another node, so the caller of this judges it.
+      return (command.restores === undefined ? judge.nameless(command.ino) : null) ?? judge.use(command.parent, mayWrite | mayExecute);
     case "unlink":
       return judge.take(command.parent, command.name);
     case "rename":
@@ -101,6 +102,12 @@ class Judge {
   use(ino: InodeNumber, mask: number): string | null {
     const inode = this.#inode(ino);
     return inode === null || isOpenToOthers(this.#parts.stateOf(ino), inode, mask, this.#parts.ids) ? null : `inode ${ino} of another user`;
+  }
+
+  /** It may be in the trash. */
+  nameless(ino: InodeNumber): string | null {
+    const inode = this.#inode(ino);
+    return inode?.nlink === 0 && this.isOther(inode.uid) ? `the deleted inode ${ino} of another user` : null;
   }
 
   source({ source, cut }: CopyRange): string | null {

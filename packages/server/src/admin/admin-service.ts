@@ -18,6 +18,7 @@ import type { TierHost } from "@cfs/tier";
 import { clientNamed } from "./client-named.ts";
 import type { NodeStatus } from "./node-status.ts";
 import { snapshotCalls } from "./snapshot-calls.ts";
+import { trashCalls } from "./trash-calls.ts";
 import type { Waits } from "./waits.ts";
 
 export interface AdminParts {
@@ -38,6 +39,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
   const checks = new Exclusive("a check of the file system");
   return {
     ...tierHandlers(parts.tier),
+    ...trashCalls(engine),
     ...snapshotCalls(engine, parts.tier),
     status: async () => {
       const [report, waits] = await Promise.all([status.report(), parts.waits.report()]);

@@ -35,6 +35,13 @@ export interface NodeDetails {
   readonly tier?: TierStatus;
   readonly nodes: readonly Node[];
   readonly protection: ProtectionDetails;
+  /** An older release does not report it. `earlyBytes` were purged for lack of space. */
+  readonly trash?: {
+    readonly directoryCount: number;
+    readonly entryCount: number;
+    readonly heldBytes: number;
+    readonly earlyBytes: number;
+  };
   /** Data that is being rebuilt, moved or re-encoded; null when there is none. */
   readonly healing: Progress | null;
   readonly drains: readonly DrainDetails[];

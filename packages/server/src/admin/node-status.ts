@@ -159,6 +159,18 @@ export class NodeStatus {
     return reports.nodes.flatMap((relayNode) => reports.of(relayNode)?.relayed.map((report) => ({ ...report, relayNode })) ?? []);
   }
 
+  get trash(): NonNullable<NodeDetails["trash"]> {
+    const { trash, overview } = this.#parts.engine;
+    const sum = (name: "entryCount" | "heldBytes" | "earlyBytes"): number =>
+      overview.summaries.reduce((total, summary) => total + (summary.trash?.[name] ?? 0), 0);
+    return {
+      directoryCount: trash.roots.length,
+      entryCount: sum("entryCount"),
+      heldBytes: sum("heldBytes"),
+      earlyBytes: sum("earlyBytes"),
+    };
+  }
+
   get tier(): TierStatus | null {
     return this.#parts.tier.lead?.status ?? null;
   }
@@ -200,6 +212,7 @@ export class NodeStatus {
       nodes: this.nodes,
       protection: this.protection,
       healing: engine.overview.progress,
+      trash: this.trash,
       drains: nodes.drains,
       health: { level: health.level, notes: health.notes },
       space: explainSpace(usage, engine.capacity.report, this.#measured),

@@ -38,6 +38,7 @@ export class Metrics {
     if (cluster === null) return;
     this.#addSpace();
     this.#addDrives(cluster);
+    this.#addTrash(cluster);
     this.#addHealth(cluster);
     this.#addCluster(cluster);
     this.#addTier(cluster);
@@ -79,6 +80,12 @@ export class Metrics {
     this.#counter("cfs_recoded_segments_total", "Deprecated: cfs_reencoded_segments_total", () => compactor.narrow.reencoded);
     this.#gauge("cfs_recode_waiting_segments", "Deprecated: cfs_reencode_waiting_segments", () => compactor.narrow.waiting);
     this.#gauge("cfs_homeless_fragments", "Deprecated: cfs_unplaced_fragments", () => healer.census.unplacedFragments);
+  }
+
+  #addTrash({ status }: ClusterParts): void {
+    this.#gauge("cfs_trash_entries", "Deleted names in the trash", () => status.trash.entryCount);
+    this.#gauge("cfs_trash_held_bytes", "File data that only the trash holds", () => status.trash.heldBytes);
+    this.#counter("cfs_trash_purged_early_bytes_total", "Purged before their time, for lack of space", () => status.trash.earlyBytes);
   }
 
   #addTraffic(): void {

@@ -55,6 +55,7 @@ export function auditedCalls(calls: Handlers<AdminService>, audit: Pick<AuditLog
     rebalance: unary("rebalance", calls.rebalance),
     // The server stops a moment after this call, so nothing may delay its answer.
     shutdown: (request, context) => writerOf("shut down", request, context)("begun").then(() => calls.shutdown(request, context)),
+    trashSet: unary("set trash", calls.trashSet),
     snapshotCreate: unary("create snapshot", calls.snapshotCreate),
     snapshotDelete: unary("delete snapshot", calls.snapshotDelete),
     tierSet: unary("set tier", calls.tierSet),

@@ -10,3 +10,4 @@ export { SessionClient } from "./session-client.ts";
 export type { SessionClientOptions, SessionClientParts } from "./session-parts.ts";
 export type { SegmentSender } from "./packed-writes.ts";
 export type { SegmentPiece } from "../server/ports.ts";
+export type { ListedTrash, TrashPage, TrashQuery } from "../format/trash-format.ts";

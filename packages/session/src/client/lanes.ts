@@ -112,6 +112,7 @@ export class Lanes {
       case "view":
         return this.ofRequest(request.request);
       case "snapshots":
+      case "trash":
       case "statistics":
         return this.first;
       case "lock":
@@ -270,6 +271,6 @@ export function isHeld(request: Request): boolean {
 }
 
 function orderOf(request: Request): Order {
-  if (request.kind === "lock" || request.kind === "statistics") return "all";
+  if (request.kind === "lock" || request.kind === "statistics" || request.kind === "trash") return "all";
   return request.kind === "names" || request.kind === "grant" || isHeld(request) ? "none" : "crossing";
 }

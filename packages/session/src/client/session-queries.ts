@@ -16,6 +16,8 @@ import {
 } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
 import type { FileSystemStatistics, ListedEntry, ReadResult, VfsWait } from "@cfs/vfs";
+import { decodeTrashPage } from "../format/trash-format.ts";
+import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import { decodeSnapshotsReply } from "../format/view-format.ts";
 import type { SnapshotEntry } from "../format/view-format.ts";
 
@@ -130,6 +132,10 @@ export abstract class SessionQueries {
   /** The snapshots that show the directory, the oldest first. */
   async fetchSnapshots(ino: InodeNumber): Promise<readonly SnapshotEntry[]> {
     return decodeSnapshotsReply((await this.ask({ kind: "snapshots", ino })).body);
+  }
+
+  async askTrash(query: TrashQuery): Promise<TrashPage> {
+    return decodeTrashPage((await this.ask({ kind: "trash", query })).body);
   }
 
   /** Calls fail with STALE_HANDLE once the snapshot is deleted. */

@@ -30,6 +30,8 @@ import {
   writeReleaseDetails,
 } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
+import { readTrashQuery, writeTrashQuery } from "./trash-format.ts";
+import type { TrashQuery } from "./trash-format.ts";
 
 export const sessionVersion = 14;
 /** The first version that knows snapshots, and answers `flush`. */
@@ -87,6 +89,7 @@ export type Request =
   /** See view-format.ts. */
   | { readonly kind: "view"; readonly cut: number; readonly request: Request }
   | { readonly kind: "snapshots"; readonly ino: InodeNumber }
+  | { readonly kind: "trash"; readonly query: TrashQuery }
   /** Inode counts for new files of a shard. */
   | { readonly kind: "grant"; readonly shard: number }
   /** How many bytes of a range fallocate has set aside. */
@@ -186,6 +189,7 @@ const requestKinds = [
   "path",
   "view",
   "snapshots",
+  "trash",
 ] as const;
 
 export function encodeClientMessage(message: ClientMessage): Uint8Array {
@@ -296,6 +300,9 @@ function encodeRequest(writer: ByteWriter, request: Request): void {
       break;
     case "view":
       encodeRequest(writer.varint(request.cut), request.request);
+      break;
+    case "trash":
+      writeTrashQuery(writer, request.query);
       break;
     case "path":
     case "snapshots":
@@ -437,6 +444,8 @@ function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "view":
       if (isInView) throw new CfsError("CORRUPT", "client message with a view in a view");
       return { kind, cut: readCut(reader), request: decodeRequest(reader, true) };
+    case "trash":
+      return { kind, query: readTrashQuery(reader) };
     case "path":
     case "snapshots":
       return { kind, ino: reader.varint() as InodeNumber };

@@ -1,9 +1,9 @@
 /** What a command must be, so that a server takes it from a client. */
 import { CfsError } from "@cfs/core";
-import { rulesWithSnapshots } from "@cfs/namespace";
+import { homeShardOf, rulesWithSnapshots } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { ShardLogs } from "./ports.ts";
-import { logOf } from "./shard-logs.ts";
+import { logAt } from "./shard-logs.ts";
 
 /** What a client may send: everything else is the server's own. */
 const clientCommands: ReadonlySet<string> = new Set([
@@ -26,9 +26,10 @@ export function mustBeOfClient({ type }: ClientCommand): void {
 
 /** A node of an older release could not read the entry. */
 export function mustFitRules(shards: ShardLogs, command: ClientCommand): void {
-  if (command.type !== "copyRange" || command.cut === undefined) return;
-  if ((logOf(shards, command.source).state.superblock()?.rulesVersion ?? 1) < rulesWithSnapshots)
-    throw new CfsError("NOT_SUPPORTED", "a copy from a snapshot, but not all servers know snapshots");
+  const isNew = command.type === "copyRange" ? command.cut !== undefined : command.type === "link" && command.restores !== undefined;
+  if (!isNew || (logAt(shards, homeShardOf(command, shards.list.length)).state.superblock()?.rulesVersion ?? 1) >= rulesWithSnapshots)
+    return;
+  throw new CfsError("NOT_SUPPORTED", `${command.type} from a snapshot or the trash, but not all servers know snapshots`);
 }
 
 export function mustFitPayload(seq: number, command: ClientCommand, payload: Uint8Array | null): void {

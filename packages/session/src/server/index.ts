@@ -12,3 +12,4 @@ export type { SharingWait } from "../locks/lock-waits.ts";
 export type { LockedFile } from "../locks/lock-table.ts";
 export type { TakenLocks } from "../locks/suspended-locks.ts";
 export type { NamedMount } from "./flushes.ts";
+export type { ListedTrash, TrashPage, TrashQuery } from "../format/trash-format.ts";

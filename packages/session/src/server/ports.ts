@@ -2,7 +2,7 @@
  * What the sessions of a server need from the rest of it: the log of a shard, the drives, and the
  * figures. The engine of a storage node implements all of it.
  */
-import type { ClientId, InodeNumber } from "@cfs/core";
+import type { ClientId, IdRange, InodeNumber } from "@cfs/core";
 import type {
   ClientCommand,
   Command,
@@ -13,11 +13,13 @@ import type {
   Outcome,
   Placement,
   RecordCopy,
+  TrashId,
   Usage,
 } from "@cfs/namespace";
 import type { Allotment } from "../format/allotment-format.ts";
 import type { ShardMap } from "../format/map-format.ts";
 import type { PlanPiece } from "../format/plan-format.ts";
+import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import type { SnapshotEntry } from "../format/view-format.ts";
 import type { LockedFile } from "../locks/lock-table.ts";
 import type { TakenLocks } from "../locks/suspended-locks.ts";
@@ -180,6 +182,13 @@ export type FindPath = (ino: InodeNumber) => Promise<{ readonly path: string; re
 
 /** The snapshots that show a directory, the oldest first. */
 export type FindSnapshots = (directory: InodeNumber) => Promise<readonly SnapshotEntry[]>;
+
+/** The trash of all nodes. */
+export interface TrashPort {
+  answer(query: TrashQuery): Promise<TrashPage>;
+  /** Whether the entry exists, and one of these users may restore it. */
+  mayRestore(id: TrashId, ids: IdRange): Promise<boolean>;
+}
 
 interface Durations {
   observeMs(milliseconds: number): void;

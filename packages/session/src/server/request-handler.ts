@@ -19,6 +19,7 @@ import type { Inode, KvState, Usage } from "@cfs/namespace";
 import type { ListedInode } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
 import type { LockMessage } from "../format/lease-format.ts";
+import { encodeTrashPage } from "../format/trash-format.ts";
 import { encodeSnapshotsReply, isViewed } from "../format/view-format.ts";
 import type { LockRequest } from "../locks/lock-table.ts";
 import { NewNames } from "./new-names.ts";
@@ -32,6 +33,7 @@ import type {
   ShardLog,
   ShardLogs,
   Space,
+  TrashPort,
 } from "./ports.ts";
 import { findLog, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { requestOf } from "./sharing.ts";
@@ -64,6 +66,7 @@ export interface RequestHandlerParts {
   readonly planner?: FilePlanner;
   readonly findPath?: FindPath;
   readonly findSnapshots?: FindSnapshots;
+  readonly trash?: TrashPort;
   readonly space: Space;
   readonly clock: Clock;
   readonly random: Random;
@@ -167,6 +170,9 @@ export class RequestHandler {
       case "snapshots":
         later(this.#snapshots(request), send);
         break;
+      case "trash":
+        later(this.#trash(request), send);
+        break;
       case "promised":
         sendNumbers(send, [promisedBytes(this.#stateOf(request.ino), request.ino, request.offsetBytes, request.lengthBytes)]);
         break;
@@ -201,6 +207,11 @@ export class RequestHandler {
 
   async #snapshots({ ino }: Request & { kind: "snapshots" }): Promise<ReplyBody> {
     return { errno: 0, body: encodeSnapshotsReply((await this.#parts.findSnapshots?.(ino)) ?? []) };
+  }
+
+  async #trash({ query }: Request & { kind: "trash" }): Promise<ReplyBody> {
+    if (this.#parts.trash === undefined) throw new CfsError("NOT_SUPPORTED", "this server has no trash");
+    return { errno: 0, body: encodeTrashPage(await this.#parts.trash.answer(query)) };
   }
 
   get #isSpread(): boolean {

@@ -109,3 +109,21 @@ test("a file of another user can be neither read nor cloned through a view, what
   run({ type: "changeSnapshots", change: { kind: "keep", cut: 2 } });
   for (const request of refused.slice(3)) expect(squash.allowed(view(request, 2))).toMatchObject({ request: { withInline: false } });
 });
+
+test("the trash is asked only as a user of the machine, and only its entries are restored", async () => {
+  const ids = { first: 1000, last: 1999 };
+  const shards = { list: [{ state }] } as unknown as ShardLogs;
+  const judge = new RootSquash(shards, { read: () => expect.unreachable() }, ids, { mayRestore: async ({ ino }) => ino === open });
+  const query = { action: "list", path: "", parent: 0, after: null } as const;
+  const ask = (uid: number): Request =>
+    judge.allowed({ kind: "trash", query: { ...query, caller: { uid, gid: 1000, groups: [0, 1001] } } });
+  for (const uid of [0, 2000]) expect(() => ask(uid)).toThrow(/^ACCESS_DENIED/);
+  expect(ask(1000)).toMatchObject({ query: { caller: { groups: [1001] } } });
+  Object.assign(state.inode(rootInode) ?? {}, { mode: 0o777 });
+  Object.assign(state.inode(secret) ?? {}, { nlink: 0 });
+  const link = { type: "link", parent: rootInode, name: "a" as Name, caller: { uid: 1000, gid: 1000, groups: null }, time } as const;
+  const restores = { parent: rootInode, timeUs: 1, name: link.name };
+  expect(await judge.refusalOf({ ...link, ino: open, restores }, clientId)).toBeNull();
+  expect((await judge.refusalOf({ ...link, ino: secret, restores }, clientId))?.code).toBe("NOT_PERMITTED");
+  expect((await judge.refusalOf({ ...link, ino: secret }, clientId))?.text).toContain("deleted inode");
+});

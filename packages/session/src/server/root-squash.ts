@@ -4,13 +4,14 @@
  *
  * The mount itself treats its root user as nobody, so an ordinary one never meets a rejection here.
  */
-import { CfsError, idsOfGrants } from "@cfs/core";
+import { CfsError, idsOfGrants, mayActAs } from "@cfs/core";
 import type { ClientId, IdRange, InodeNumber } from "@cfs/core";
 import { CopiedRecords, isOpenToOthers, live, mayExecute, mayRead, mayWrite, needsRoot, NotCached, ScratchState } from "@cfs/namespace";
-import type { ClientCommand, RecordCopy, State } from "@cfs/namespace";
+import type { ClientCommand, RecordCopy, State, TrashId } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
 import type { Request } from "../format/session-format.ts";
-import type { OtherServers, ShardLogs } from "./ports.ts";
+import type { TrashQuery } from "../format/trash-format.ts";
+import type { OtherServers, ShardLogs, TrashPort } from "./ports.ts";
 import { findLog, logOf } from "./shard-logs.ts";
 
 /** `identity` null: a connection of this machine, which may do everything. */
@@ -22,8 +23,10 @@ export class RootSquash {
   readonly #shards: ShardLogs;
   readonly #ids: IdRange;
   readonly #others: Pick<OtherServers, "read">;
+  readonly #trash: Pick<TrashPort, "mayRestore"> | undefined;
 
-  constructor(shards: ShardLogs, others: Pick<OtherServers, "read">, ids: IdRange) {
+  constructor(shards: ShardLogs, others: Pick<OtherServers, "read">, ids: IdRange, trash?: Pick<TrashPort, "mayRestore">) {
+    this.#trash = trash;
     this.#ids = ids;
     this.#shards = shards;
     this.#others = others;
@@ -34,6 +37,8 @@ export class RootSquash {
     const stateOf = (ino: InodeNumber): State => findLog(this.#shards, ino)?.state ?? new ScratchState(new CopiedRecords(copies).source);
     try {
       const why = needsRoot({ stateOf, orphan: (ino) => logOf(this.#shards, ino).state.orphan(ino), clientId, ids: this.#ids }, command);
+      if (why === null && command.type === "link" && command.restores !== undefined)
+        return this.#refusalOfRestore({ ...command.restores, ino: command.ino }).catch((failure: unknown) => CfsError.from(failure));
       if (why === null) return null;
       return Promise.resolve(
         new CfsError("NOT_PERMITTED", `${command.type}: ${why}; the certificate of this machine has no grant for that`),
@@ -48,6 +53,18 @@ export class RootSquash {
     }
   }
 
+  async #refusalOfRestore(id: TrashId): Promise<CfsError | null> {
+    if ((await this.#trash?.mayRestore(id, this.#ids)) === true) return null;
+    return new CfsError("NOT_PERMITTED", `no user of this machine has inode ${id.ino} in the trash`);
+  }
+
+  #asUser(query: TrashQuery): TrashQuery {
+    const { uid, gid, groups } = query.caller;
+    const isGranted = (id: number): boolean => mayActAs(this.#ids, id);
+    if (!isGranted(uid) || !isGranted(gid)) throw new CfsError("ACCESS_DENIED", `this machine may not act as user ${uid} in group ${gid}`);
+    return { ...query, caller: { uid, gid, groups: groups?.filter(isGranted) ?? [] } };
+  }
+
   /**
    * The request as it may be answered. Throws ACCESS_DENIED for what only root may read. Content
    * inside of inodes is given for the one inode that is asked for, and not along with others.
@@ -56,6 +73,8 @@ export class RootSquash {
     switch (request.kind) {
       case "view":
         return { ...request, request: this.allowed(request.request, request.cut) };
+      case "trash":
+        return { ...request, query: this.#asUser(request.query) };
       case "read":
         this.#mustBeOpen(cut, request.ino, mayRead, mayExecute);
         return request;

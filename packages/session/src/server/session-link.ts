@@ -24,7 +24,7 @@ import type { CommandQueueParts } from "./command-queue.ts";
 import { Flushes } from "./flushes.ts";
 import type { Hello, LinkOwner, Rejected } from "./link-owner.ts";
 import { Pongs } from "./pongs.ts";
-import type { MountSegments, OtherServers, SessionFigures } from "./ports.ts";
+import type { MountSegments, OtherServers, SessionFigures, TrashPort } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
 import { RootSquash, squashedTo } from "./root-squash.ts";
 import { appliedAfter, logAt } from "./shard-logs.ts";
@@ -38,6 +38,7 @@ const repliesPerMessage = 4;
 const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OUT];
 
 export interface SessionLinkParts extends CommandQueueParts {
+  readonly trash?: TrashPort;
   readonly sharing: Sharing;
   readonly others: OtherServers;
   readonly mountSegments: MountSegments;
@@ -94,7 +95,7 @@ export class SessionLink {
     this.#owner = owner;
     this.#allotments = new Allotments(parts, connection.peer);
     const ids = squashedTo(connection.identity);
-    this.#squash = ids === null ? null : new RootSquash(parts.shards, parts.others, ids);
+    this.#squash = ids === null ? null : new RootSquash(parts.shards, parts.others, ids, parts.trash);
     this.#heardMs = parts.clock.monotonicMs();
     this.#whilePaused = new Periodic(parts, { intervalMs: 200, failure: "sending a pong failed" }, () =>
       this.#isPaused && !this.isEnded ? this.#pongs.heard(this.heardMs) : "done",

@@ -18,7 +18,7 @@ import {
   nameBytesMax,
   NotCached,
 } from "@cfs/namespace";
-import type { Inode, MakeNode } from "@cfs/namespace";
+import type { Inode, MakeNode, TrashId } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
@@ -197,6 +197,23 @@ export class Tree {
     return this.#commands.change(() => {
       this.#commands.apply({ type: "link", ino, parent, name, caller, time: this.#commands.now() });
       return this.#counted(this.inodeOf(ino));
+    });
+  }
+
+  /** Gives an inode of the trash a name. No kernel has asked, so it counts no lookup. */
+  restore({ ino, ...restores }: TrashId, parent: InodeNumber, name: Name, caller: Caller): Awaitable<void> {
+    // This mount has reaped the inode, and does not know that the server has kept it.
+    if (this.#state.peekInode(ino)?.inode === null) this.#state.voidInode(ino, this.#durability.lastSeq);
+    return this.#commands.change(() => {
+      const { orphans } = this.#state;
+      const isOwnOrphan = orphans.has(ino);
+      // The state hides other inodes without links.
+      orphans.add(ino);
+      try {
+        this.#commands.apply({ type: "link", restores, ino, parent, name, caller, time: this.#commands.now() });
+      } finally {
+        if (!isOwnOrphan) orphans.delete(ino);
+      }
     });
   }
 

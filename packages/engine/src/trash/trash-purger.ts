@@ -1,0 +1,147 @@
+/**
+ * Gives new entries of the trash their time, and purges entries: those outside all trash
+ * directories, those that have expired, and the oldest when space is short.
+ *
+ * Invariant: only the clock of a server decides when an entry expires. A mount's may be wrong.
+ */
+import { rootInode, Serial } from "@cfs/core";
+import type { Clock, InodeNumber, Logger } from "@cfs/core";
+import type { Capacity } from "@cfs/drives";
+import { live, trashItemsMax } from "@cfs/namespace";
+import type { Expiry, TrashId } from "@cfs/namespace";
+import type { Shard } from "@cfs/replication";
+import type { Shards } from "../shards/shards.ts";
+import type { Views } from "../snapshots/views.ts";
+import { changeTrashIn } from "./trash-shards.ts";
+
+export interface TrashPurgerParts {
+  readonly shards: Pick<Shards, "list">;
+  readonly views: Pick<Views, "inode">;
+  readonly capacity: Pick<Capacity, "availableBytes" | "report">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+/** Of one shard in one round: so the others, and a lack of space, do not wait for long. */
+const pagesMax = 256;
+/** Space is short below this share of all space for data, or below the minimum. */
+const shortShare = 0.05;
+const shortBytesMin = 64 << 20;
+/** A drive is tight when it has less than this share above its reserve. */
+const tightShare = 0.1;
+/** The reclaimer needs so long to turn purged bytes into free space. */
+const freeingMs = 15_000;
+/** Damage can close a circle of directories. */
+const depthMax = 100_000;
+
+export class TrashPurger {
+  readonly #parts: TrashPurgerParts;
+  /** Nothing is due in the shard before this moment, unless its log has grown. */
+  readonly #idle = new Map<Shard, { readonly appliedIndex: number; readonly untilMs: number }>();
+  readonly #turns = new Serial();
+  #freeing = { bytes: 0, untilMs: 0 };
+  #isClosed = false;
+  /** Purged before their time, because space was short. */
+  earlyBytes = 0;
+
+  constructor(parts: TrashPurgerParts) {
+    this.#parts = parts;
+  }
+
+  round(): Promise<void> {
+    return this.#turns.run(() => this.#round());
+  }
+
+  async #round(): Promise<void> {
+    const used = this.#parts.shards.list.filter(({ state }) => state.trash.sums.entryCount > 0);
+    for (const shard of used) for (let page = 0; page < pagesMax && !this.#isClosed && (await this.#workOnPage(shard));) page++;
+    if (used.length > 0) await this.#makeRoom(used);
+  }
+
+  /** False when nothing more is due. */
+  async #workOnPage(shard: Shard): Promise<boolean> {
+    const nowMs = this.#parts.clock.wallTime().sec * 1000;
+    const { appliedIndex, state } = shard;
+    const idle = this.#idle.get(shard);
+    if (idle?.appliedIndex === appliedIndex && nowMs < idle.untilMs) return false;
+    const [first] = await state.trash.listByExpiry(null, 1);
+    this.#idle.set(shard, { appliedIndex, untilMs: first?.expiresMs ?? Infinity });
+    if (first === undefined || first.expiresMs > nowMs) return false;
+    const byKeepMs = new Map<number, TrashId[]>();
+    const known = new Map<InodeNumber, number>();
+    const due = (await state.trash.listByExpiry(null, trashItemsMax)).filter(({ expiresMs }) => expiresMs <= nowMs);
+    for (const { id, expiresMs } of due) {
+      const keepMs = expiresMs > 0 ? 0 : (state.trash.entry(id)?.keepMs ?? 0) || (await this.#keepMsIn(shard, id.parent, known));
+      byKeepMs.set(keepMs, [...(byKeepMs.get(keepMs) ?? []), id]);
+    }
+    // The moment is rounded down to a second, and no entry may go early.
+    for (const [keepMs, ids] of byKeepMs)
+      await changeTrashIn(shard, keepMs === 0 ? { kind: "purge", ids } : { kind: "expire", ids, expiresMs: nowMs + 1000 + keepMs });
+    return due.length === trashItemsMax;
+  }
+
+  /** 0 outside all trash directories. A removed directory inside one is still there to ask. */
+  async #keepMsIn({ state }: Shard, directory: InodeNumber, known: Map<InodeNumber, number>): Promise<number> {
+    const way: InodeNumber[] = [];
+    let keepMs: number | undefined;
+    for (let at: InodeNumber | 0 = directory; at !== 0 && way.length < depthMax;) {
+      keepMs = known.get(at) ?? state.trash.keepMsOf.get(at);
+      if (keepMs !== undefined || at === rootInode) break;
+      way.push(at);
+      at = (await this.#parts.views.inode(live, at))?.parent ?? 0;
+    }
+    for (const ino of way) known.set(ino, keepMs ?? 0);
+    return keepMs ?? 0;
+  }
+
+  /** Drives that are away also make space short. That passes, and must not cost the trash. */
+  #lackingBytes(): number {
+    const { shards, capacity, clock } = this.#parts;
+    const sum = (name: "allocatedBytes" | "reservedBytes"): number =>
+      shards.list.reduce((total, { state }) => total + state.usage()[name], 0);
+    const { availableBytes, report } = capacity;
+    const isTight = report.drives.some(({ freeBytes, reserveBytes, totalBytes }) => freeBytes - reserveBytes < tightShare * totalBytes);
+    if (!isTight && sum("reservedBytes") <= availableBytes) return 0;
+    if (clock.monotonicMs() >= this.#freeing.untilMs) this.#freeing = { bytes: 0, untilMs: clock.monotonicMs() + freeingMs };
+    return Math.max(shortBytesMin, shortShare * (availableBytes + sum("allocatedBytes"))) - availableBytes - this.#freeing.bytes;
+  }
+
+  /** Each shard gives its share, from the entries that would expire first. */
+  async #makeRoom(shards: readonly Shard[]): Promise<void> {
+    const heldBytes = shards.reduce((sum, { state }) => sum + state.trash.sums.heldBytes, 0);
+    const lackingBytes = heldBytes === 0 ? 0 : this.#lackingBytes();
+    if (lackingBytes <= 0) return;
+    let bytes = 0;
+    for (const shard of shards) bytes += await this.#purgeOldest(shard, (lackingBytes * shard.state.trash.sums.heldBytes) / heldBytes);
+    if (bytes === 0) return;
+    this.#freeing = { bytes: this.#freeing.bytes + bytes, untilMs: this.#parts.clock.monotonicMs() + freeingMs };
+    this.earlyBytes += bytes;
+    this.#parts.logger.warn("space is short, so the oldest files of the trash were purged before their time", { bytes });
+  }
+
+  /** Returns the bytes that it has given up. Directories and empty files stay. */
+  async #purgeOldest(shard: Shard, wantedBytes: number): Promise<number> {
+    const { trash } = shard.state;
+    let bytes = 0;
+    let after: Expiry | null = null;
+    while (bytes < wantedBytes && trash.sums.heldBytes > 0 && !this.#isClosed) {
+      const page: Expiry[] = await trash.listByExpiry(after, trashItemsMax);
+      const ids: TrashId[] = [];
+      for (const { id, expiresMs } of page) {
+        const hold = trash.hold(id.ino);
+        // One without a time is the newest.
+        if (expiresMs === 0 || hold === null || hold.heldBytes === 0 || bytes >= wantedBytes) continue;
+        bytes += Math.ceil(hold.heldBytes / hold.entryCount);
+        ids.push(id);
+      }
+      if (ids.length > 0) await changeTrashIn(shard, { kind: "purge", ids });
+      if (page.length < trashItemsMax) break;
+      after = page.at(-1) ?? null;
+    }
+    return bytes;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+}

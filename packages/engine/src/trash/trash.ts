@@ -1,0 +1,144 @@
+/**
+ * The settings of the trash, and what users ask of it (docs/internals/trash.md). All but
+ * `mayRestore` runs on the coordinator.
+ *
+ * Invariant: a reply has no name of an entry that its caller may not restore, not even as a cursor.
+ */
+import { CfsError, mayActAs, Serial } from "@cfs/core";
+import type { IdRange, Name } from "@cfs/core";
+import { isEntryOf, nameBytesMax, trashRootsMax } from "@cfs/namespace";
+import type { TrashId, TrashRoot, TrashSettings, TrashSums } from "@cfs/namespace";
+import type { ListedTrash, TrashPage, TrashPort, TrashQuery } from "@cfs/session/server";
+import type { Shards } from "../shards/shards.ts";
+import { TrashPaths } from "./trash-paths.ts";
+import type { TrashPathsParts } from "./trash-paths.ts";
+import type { TrashPurger } from "./trash-purger.ts";
+import { changeTrashIn, TrashShards } from "./trash-shards.ts";
+import type { Scanned } from "./trash-shards.ts";
+
+export interface TrashParts extends Pick<TrashPathsParts, "views"> {
+  readonly shards: Shards;
+  readonly purger: Pick<TrashPurger, "round">;
+}
+
+/** With the longest paths, a page stays below 1 MiB. */
+const pageEntries = 200;
+/** A request that finds nothing reads so many pages, and then lets the mount ask again. */
+const scansMax = 16;
+const lastName = "\xff".repeat(nameBytesMax) as Name;
+
+export class Trash implements TrashPort {
+  readonly #shards: Shards;
+  readonly #all: TrashShards;
+  readonly #views: TrashPathsParts["views"];
+  readonly #turns = new Serial();
+  /** The settings that all shards are known to have. */
+  #settledNumber = 0;
+
+  constructor({ shards, views, purger }: TrashParts) {
+    this.#shards = shards;
+    this.#views = views;
+    this.#all = new TrashShards(shards, () => purger.round());
+  }
+
+  get #settings(): TrashSettings {
+    return this.#shards.first.state.trash.settings;
+  }
+
+  get #wasEverSet(): boolean {
+    return this.#shards.list.some(({ state }) => state.trash.settings.number > 0);
+  }
+
+  get roots(): readonly TrashRoot[] {
+    return this.#settings.roots;
+  }
+
+  async sums(): Promise<TrashSums> {
+    return this.#wasEverSet ? await this.#all.sums() : { entryCount: 0, heldBytes: 0 };
+  }
+
+  /** Afterwards the entries so far do not depend on the settings any more. */
+  whenJudged(): Promise<void> {
+    return this.#all.judge();
+  }
+
+  /** All shards follow the new list when this resolves. Entries keep their time. */
+  change(rootsOf: (old: readonly TrashRoot[]) => readonly TrashRoot[]): Promise<void> {
+    return this.#turns.run(async () => {
+      const settings = { number: this.#settings.number + 1, roots: rootsOf(this.roots) };
+      if (settings.roots.length > trashRootsMax) {
+        throw new CfsError("NO_SPACE", `${trashRootsMax} directories at most can have a trash`, {
+          details: { next: "set one on a directory above them" },
+        });
+      }
+      await changeTrashIn(this.#shards.first, { kind: "settings", settings });
+      await this.settle();
+    });
+  }
+
+  /** An epoch can end when only the first shard has the settings, so the worker calls this too. */
+  async settle(): Promise<void> {
+    const settings = this.#settings;
+    if (settings.number <= this.#settledNumber) return;
+    await this.#all.settle(settings);
+    this.#settledNumber = Math.max(this.#settledNumber, settings.number);
+  }
+
+  async mayRestore(id: TrashId, ids: IdRange): Promise<boolean> {
+    const entry = this.#wasEverSet ? await this.#all.entry(id) : null;
+    return entry !== null && isEntryOf((uid) => mayActAs(ids, uid), entry);
+  }
+
+  async answer(query: TrashQuery): Promise<TrashPage> {
+    if (!this.#shards.team.isCoordinator) throw new CfsError("INVALID", "only the coordinator answers for the trash");
+    if (!this.#wasEverSet) return { entries: [], leftCount: 0, next: null };
+    const page = await this.#list(query);
+    if (query.action === "list") return page;
+    const due: ListedTrash[] = [];
+    for (const entry of page.entries) if (await this.#mayPurge(query.caller.uid, entry)) due.push(entry);
+    const entries = await this.#all.purge(due);
+    return { entries, leftCount: page.entries.length - entries.length, next: page.next };
+  }
+
+  /** The entries in a directory need it for their path. */
+  async #mayPurge(uid: number, entry: ListedTrash): Promise<boolean> {
+    if (uid !== 0 && uid !== entry.uid) return false;
+    return entry.kind !== "directory" || (await this.#all.ofDirectory(entry.ino, null, 1)).entries.length === 0;
+  }
+
+  async #list(query: TrashQuery): Promise<TrashPage> {
+    const { caller, parent } = query;
+    const isCallers = (entry: ListedTrash): boolean => isEntryOf((uid) => uid === caller.uid, entry);
+    const paths = new TrashPaths({ all: this.#all, views: this.#views }, caller);
+    let { after } = query;
+    let shard = after === null ? 0 : this.#all.shardOf(after.ino);
+    for (let scanCount = 1; ; scanCount++) {
+      const scanned: Scanned = await (parent === 0
+        ? this.#all.ofShard(shard, after, pageEntries)
+        : this.#all.ofDirectory(parent, after, pageEntries));
+      const own = scanned.entries.filter(isCallers);
+      const entries = parent === 0 ? await placed(own, paths, query.path) : own;
+      const isEnd = scanned.last === null && (parent !== 0 || shard === this.#shards.count - 1);
+      if (isEnd) return { entries, leftCount: 0, next: null };
+      const last = scanned.last ?? scanned.entries.at(-1);
+      if (last !== undefined && (entries.length > 0 || (scanCount >= scansMax && scanned.last !== null))) {
+        const isShown = own.some(({ ino, name }) => ino === last.ino && name === last.name);
+        return { entries, leftCount: 0, next: isShown ? last : { ...last, name: lastName } };
+      }
+      after = scanned.last;
+      if (after === null) shard++;
+    }
+  }
+}
+
+/** Those at or below `prefix`, with their paths. */
+async function placed(entries: readonly ListedTrash[], paths: TrashPaths, prefix: string): Promise<ListedTrash[]> {
+  const found: ListedTrash[] = [];
+  for (const entry of entries) {
+    const place = await paths.of(entry.parent);
+    const path = place === null ? "" : `${place.path}/${entry.name}`;
+    if (prefix === "" || path === prefix || path.startsWith(`${prefix}/`))
+      found.push({ ...entry, path, isParentLive: place?.isLive === true });
+  }
+  return found;
+}

@@ -1,0 +1,76 @@
+/**
+ * The entries of the trash agree with their order of expiry, the holds, the inodes and the sums.
+ */
+import { shardKeyCount } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
+import * as keys from "../format/keys.ts";
+import { decodeInode } from "../format/record-format.ts";
+import type { KvKey } from "../kv/ordered-kv.ts";
+import { trashEntryCodec, trashHoldCodec, trashSettingsCodec, trashSumsCodec } from "../trash/trash-format.ts";
+import type { TrashHold, TrashSums } from "../trash/trash-records.ts";
+import type { CheckRun } from "./check.ts";
+import { decodeOr, pagesIn, pagesOf } from "./stream.ts";
+
+function recordAt<Value>(run: CheckRun, key: KvKey, decode: (bytes: Uint8Array) => Value): Value | null {
+  const value = run.kv.get(key);
+  return value === null ? null : decodeOr(run, { key, value }, decode);
+}
+
+/** Returns the number of entries. */
+async function checkExpiries(run: CheckRun): Promise<number> {
+  let entryCount = 0;
+  for await (const page of pagesOf(run.kv, "u")) {
+    for (const record of page) {
+      const id = keys.parseTrashEntryKey(record.key);
+      const entry = decodeOr(run, record, trashEntryCodec.decode);
+      entryCount++;
+      if (entry !== null && run.kv.get(keys.expiryKey(entry.expiresMs, id)) === null) run.report("trash", id.ino, "an entry never expires");
+    }
+  }
+  for await (const page of pagesIn(run.kv, keys.expiryRange)) {
+    for (const { expiresMs, id } of page.map(({ key }) => keys.parseExpiryKey(key))) {
+      if (recordAt(run, keys.trashEntryKey(id), trashEntryCodec.decode)?.expiresMs !== expiresMs)
+        run.report("trash", id.ino, "a time of expiry belongs to no entry");
+    }
+  }
+  return entryCount;
+}
+
+function checkHold(run: CheckRun, ino: InodeNumber, hold: TrashHold, entryCount: number): void {
+  const inode = recordAt(run, keys.inodeKey(ino), decodeInode);
+  if (hold.entryCount !== entryCount) run.report("trash", ino, `the inode counts ${hold.entryCount} entries, but has ${entryCount}`);
+  if (inode === null) run.report("trash", ino, "is in the trash, but has no inode");
+  else if (inode.nlink > 0 && hold.heldBytes > 0) run.report("trash", ino, "has links, but its bytes count for the trash");
+}
+
+/** Returns the bytes that the holds of this pass count. */
+async function checkHolds(run: CheckRun, isMine: (ino: number) => boolean): Promise<number> {
+  const counts = new Map<number, number>();
+  for await (const page of pagesOf(run.kv, "u"))
+    for (const { ino } of page.map(({ key }) => keys.parseTrashEntryKey(key))) if (isMine(ino)) counts.set(ino, (counts.get(ino) ?? 0) + 1);
+  let heldBytes = 0;
+  for await (const page of pagesOf(run.kv, "t")) {
+    for (const record of page) {
+      const ino = keys.parseNumberKey(record.key) as InodeNumber;
+      const hold = isMine(ino) ? decodeOr(run, record, trashHoldCodec.decode) : null;
+      if (hold !== null) checkHold(run, ino, hold, counts.get(ino) ?? 0);
+      heldBytes += hold?.heldBytes ?? 0;
+      counts.delete(ino);
+    }
+  }
+  for (const ino of counts.keys()) run.report("trash", ino, "has entries, but the trash does not hold it");
+  return heldBytes;
+}
+
+export async function checkTrash(run: CheckRun): Promise<void> {
+  recordAt(run, keys.trashSettingsKey, trashSettingsCodec.decode);
+  const counted = { entryCount: await checkExpiries(run), heldBytes: 0 };
+  const passes = Math.max(1, Math.ceil(counted.entryCount / run.limits.inodesPerPass));
+  for (let pass = 0; pass < passes; pass++)
+    counted.heldBytes += await checkHolds(run, (ino) => Math.floor(ino / shardKeyCount) % passes === pass);
+  const stored = recordAt(run, keys.trashSumsKey, trashSumsCodec.decode);
+  for (const name of Object.keys(counted) as (keyof TrashSums)[]) {
+    const sum = stored?.[name] ?? 0;
+    if (sum !== counted[name]) run.report("trash", name, `the sum is ${sum}, but a recount gives ${counted[name]}`);
+  }
+}

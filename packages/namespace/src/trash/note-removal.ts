@@ -1,0 +1,44 @@
+/**
+ * Gives a removed name its entry in the trash. Mounts know nothing of this: only the shard of the
+ * inode does it, also in a transaction.
+ *
+ * Invariant: a name gets no entry only if the shard's own records prove that no trash directory is
+ * above it. In doubt it gets one, and the worker decides.
+ */
+import { rootInode } from "@cfs/core";
+import type { Unlink } from "../commands.ts";
+import { isOwnInode } from "../names/placement.ts";
+import type { Inode } from "../state/records.ts";
+import type { ContentState, State } from "../state/state.ts";
+
+export interface Removal extends Pick<Unlink, "name" | "time" | "caller"> {
+  readonly directory: Inode;
+}
+
+/** So that a deep tree costs no more for each name. */
+const levelsMax = 64;
+/** A kernel that allows id-mapped mounts does not tell FUSE who removes a name. */
+const unnamedUid = 0xffff_ffff;
+
+/** Null: outside all trash directories. 0: the shard cannot tell. */
+function keepMsIn(state: State, content: ContentState, directory: Inode): number | null {
+  const isOwn = isOwnInode(content);
+  let at = directory.ino;
+  for (let level = 0; level < levelsMax; level++) {
+    const keepMs = content.trash.keepMsOf.get(at);
+    if (keepMs !== undefined) return keepMs;
+    if (at === rootInode) return null;
+    const above = level === 0 ? directory.parent : isOwn(at) ? state.parentOf(at) : 0;
+    if (above === 0) break;
+    at = above;
+  }
+  return 0;
+}
+
+export function noteRemoval(state: State, content: ContentState, { ino }: Inode, { directory, name, time, caller }: Removal): void {
+  const keepMs = content.trash.keepMsOf.get(ino) ?? keepMsIn(state, content, directory);
+  if (keepMs === null) return;
+  const timeUs = Math.min(Math.max(time.sec * 1e6 + Math.floor(time.nsec / 1e3), 0), Number.MAX_SAFE_INTEGER);
+  const removerUid = caller.uid === unnamedUid ? directory.uid : caller.uid;
+  content.trash.setEntry({ parent: directory.ino, timeUs, ino, name }, { removerUid, keepMs, expiresMs: 0 });
+}

@@ -1,0 +1,106 @@
+/**
+ * Binary form of the records and the command of the trash (v = varint). Their keys are in keys.ts.
+ *
+ *     settings  | version 1 | number v | count v | root v, path, keepMs v | … |
+ *     sums      | version 1 | entryCount v | heldBytes v |
+ *     entry     | version 1 | removerUid v | keepMs v | expiresMs v |
+ *     hold      | version 1 | entryCount v | heldBytes v | name |
+ *     id        | parent v | timeUs v | ino v | name |
+ *     command   | 0 | settings |   | 1 | expiresMs v | count v | ids |   | 2 | count v | ids |
+ *
+ * Invariant: a decoder gives a record whose every field is in range, or throws CORRUPT.
+ */
+import { ByteReader, ByteWriter } from "@cfs/core";
+import { readName } from "../format/command-parts.ts";
+import { readList } from "../format/content-format.ts";
+import { corrupt, readId, readInodeNumber } from "../format/record-format.ts";
+import type { RecordKind } from "../state/record-cache.ts";
+import { trashItemsMax, trashRootsMax } from "./trash-records.ts";
+import type { ChangeTrash, TrashEntry, TrashHold, TrashId, TrashSettings, TrashSums } from "./trash-records.ts";
+
+type Codec<Value> = Pick<RecordKind<never, Value>, "encode" | "decode">;
+
+const version = 1;
+/** The numbers are on disk: never changed. */
+const changeKinds = ["settings", "expire", "purge"] as const;
+const shared = new ByteWriter(1024);
+
+function codec<Value>(
+  what: string,
+  write: (writer: ByteWriter, value: Value) => unknown,
+  read: (reader: ByteReader) => Value,
+): Codec<Value> {
+  return {
+    encode(value) {
+      write(shared.u8(version), value);
+      return shared.take();
+    },
+    decode(bytes) {
+      const reader = new ByteReader(bytes, what);
+      if (reader.u8() !== version) corrupt(`${what} has an unknown version`);
+      const value = read(reader);
+      reader.end();
+      return value;
+    },
+  };
+}
+
+function readUpTo<Item>(reader: ByteReader, countMax: number, read: (reader: ByteReader) => Item): Item[] {
+  const count = reader.varint();
+  return count > countMax ? corrupt(`a list of the trash has ${count} items`) : readList(reader, count, read);
+}
+
+function writeSettings(writer: ByteWriter, { number, roots }: TrashSettings): void {
+  writer.varint(number).varint(roots.length);
+  for (const { root, path, keepMs } of roots) writer.varint(root).latin1(path).varint(keepMs);
+}
+
+function readSettings(reader: ByteReader): TrashSettings {
+  const number = reader.varint();
+  const roots = readUpTo(reader, trashRootsMax, () => ({ root: readInodeNumber(reader), path: reader.latin1(), keepMs: reader.varint() }));
+  return roots.some(({ keepMs }) => keepMs === 0) ? corrupt("a trash keeps files for no time") : { number, roots };
+}
+
+export const trashSettingsCodec: Codec<TrashSettings> = codec("the settings of the trash", writeSettings, readSettings);
+
+export const trashSumsCodec: Codec<TrashSums> = codec<TrashSums>(
+  "the sums of the trash",
+  (writer, { entryCount, heldBytes }) => writer.varint(entryCount).varint(heldBytes),
+  (reader) => ({ entryCount: reader.varint(), heldBytes: reader.varint() }),
+);
+
+export const trashEntryCodec: Codec<TrashEntry> = codec<TrashEntry>(
+  "an entry of the trash",
+  (writer, { removerUid, keepMs, expiresMs }) => writer.varint(removerUid).varint(keepMs).varint(expiresMs),
+  (reader) => ({ removerUid: readId(reader), keepMs: reader.varint(), expiresMs: reader.varint() }),
+);
+
+export const trashHoldCodec: Codec<TrashHold> = codec<TrashHold>(
+  "a hold of the trash",
+  (writer, { entryCount, heldBytes, name }) => writer.varint(entryCount).varint(heldBytes).latin1(name),
+  (reader) => ({ entryCount: reader.varint(), heldBytes: reader.varint(), name: readName(reader) }),
+);
+
+export function writeTrashId(writer: ByteWriter, { parent, timeUs, ino, name }: TrashId): ByteWriter {
+  return writer.varint(parent).varint(timeUs).varint(ino).latin1(name);
+}
+
+export function readTrashId(reader: ByteReader): TrashId {
+  return { parent: readInodeNumber(reader), timeUs: reader.varint(), ino: readInodeNumber(reader), name: readName(reader) };
+}
+
+export function writeChangeTrash(writer: ByteWriter, { change }: ChangeTrash): void {
+  writer.u8(changeKinds.indexOf(change.kind));
+  if (change.kind === "settings") return writeSettings(writer, change.settings);
+  if (change.kind === "expire") writer.varint(change.expiresMs);
+  writer.varint(change.ids.length);
+  for (const id of change.ids) writeTrashId(writer, id);
+}
+
+export function readChangeTrash(reader: ByteReader): ChangeTrash {
+  const type = "changeTrash";
+  const kind = changeKinds[reader.u8()] ?? corrupt("a change of the trash has an unknown kind");
+  if (kind === "settings") return { type, change: { kind, settings: readSettings(reader) } };
+  const readIds = (): TrashId[] => readUpTo(reader, trashItemsMax, readTrashId);
+  return { type, change: kind === "expire" ? { kind, expiresMs: reader.varint(), ids: readIds() } : { kind, ids: readIds() } };
+}

@@ -1,0 +1,130 @@
+/**
+ * The part of a shard's state that the trash adds.
+ *
+ * Invariants: each entry has one record in the order of expiry. The hold of an inode counts its
+ * entries, and the sums are those of all holds. While there is no entry, no call reads the store.
+ */
+import type { InodeNumber } from "@cfs/core";
+import * as keys from "../format/keys.ts";
+import type { KvEntry, KvKey, OrderedKv } from "../kv/ordered-kv.ts";
+import type { CacheCapacity } from "../state/generations.ts";
+import { scanMerged } from "../state/kv-scan.ts";
+import type { ScanWindows } from "../state/kv-scan.ts";
+import { RecordCache } from "../state/record-cache.ts";
+import { trashEntryCodec, trashHoldCodec, trashSettingsCodec, trashSumsCodec } from "./trash-format.ts";
+import type { TrashEntry, TrashHold, TrashId, TrashSettings, TrashSums } from "./trash-records.ts";
+
+export interface TrashStateParts {
+  readonly kv: Pick<OrderedKv, "get" | "scan">;
+  readonly windows: ScanWindows;
+}
+
+type Cache = Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain" | "dirtyBetween">;
+
+const fewRecords = 4;
+const noBytes: Uint8Array = new Uint8Array(0);
+
+export class TrashState {
+  readonly caches: readonly Cache[];
+  readonly #parts: TrashStateParts;
+  readonly #settingsRecord: RecordCache<KvKey, TrashSettings>;
+  readonly #sumsRecord: RecordCache<KvKey, TrashSums>;
+  readonly #holds: RecordCache<InodeNumber, TrashHold>;
+  readonly #entries: RecordCache<KvKey, TrashEntry>;
+  readonly #expiries: RecordCache<KvKey, true>;
+  #settings: TrashSettings = { number: 0, roots: [] };
+  #sums: TrashSums;
+  /** By trash directory. */
+  keepMsOf: ReadonlyMap<InodeNumber, number> = new Map();
+
+  constructor(parts: TrashStateParts, capacity: CacheCapacity) {
+    const { kv } = parts;
+    const keyOf = (key: KvKey): KvKey => key;
+    this.#parts = parts;
+    this.#settingsRecord = new RecordCache(kv, { keyOf, ...trashSettingsCodec }, fewRecords);
+    this.#sumsRecord = new RecordCache(kv, { keyOf, ...trashSumsCodec }, fewRecords);
+    this.#holds = new RecordCache(kv, { keyOf: keys.trashHoldKey, ...trashHoldCodec }, capacity);
+    this.#entries = new RecordCache(kv, { keyOf, ...trashEntryCodec }, capacity);
+    this.#expiries = new RecordCache<KvKey, true>(kv, { keyOf, encode: () => noBytes, decode: () => true }, fewRecords);
+    this.caches = [this.#settingsRecord, this.#sumsRecord, this.#holds, this.#entries, this.#expiries];
+    this.#sums = this.#sumsRecord.get(keys.trashSumsKey) ?? { entryCount: 0, heldBytes: 0 };
+    this.#use(this.#settingsRecord.get(keys.trashSettingsKey) ?? this.#settings);
+  }
+
+  get settings(): TrashSettings {
+    return this.#settings;
+  }
+
+  get sums(): TrashSums {
+    return this.#sums;
+  }
+
+  #use(settings: TrashSettings): void {
+    this.#settings = settings;
+    this.keepMsOf = new Map(settings.roots.map(({ root, keepMs }) => [root, keepMs]));
+  }
+
+  setSettings(settings: TrashSettings): void {
+    this.#use(settings);
+    this.#settingsRecord.set(keys.trashSettingsKey, settings);
+  }
+
+  hold(ino: InodeNumber): TrashHold | null {
+    return this.#sums.entryCount === 0 ? null : this.#holds.get(ino);
+  }
+
+  entry(id: TrashId): TrashEntry | null {
+    return this.#sums.entryCount === 0 ? null : this.#entries.get(keys.trashEntryKey(id));
+  }
+
+  /** Adds, replaces or, with null, removes. */
+  setEntry(id: TrashId, entry: TrashEntry | null): void {
+    const old = this.entry(id);
+    const hold = this.hold(id.ino) ?? { entryCount: 0, heldBytes: 0, name: id.name };
+    if (old === null && entry === null) return;
+    if (old !== null) this.#expiries.set(keys.expiryKey(old.expiresMs, id), null);
+    if (entry !== null) this.#expiries.set(keys.expiryKey(entry.expiresMs, id), true);
+    this.#entries.set(keys.trashEntryKey(id), entry);
+    if (old === null) this.#setHold(id.ino, { ...hold, entryCount: hold.entryCount + 1, name: id.name });
+    else if (entry === null) this.#setHold(id.ino, hold.entryCount > 1 ? { ...hold, entryCount: hold.entryCount - 1 } : null);
+  }
+
+  /** Says how many bytes of the inode only the trash keeps. False when it has no entry. */
+  countHeld(ino: InodeNumber, heldBytes: number): boolean {
+    const hold = this.hold(ino);
+    if (hold !== null && hold.heldBytes !== heldBytes) this.#setHold(ino, { ...hold, heldBytes });
+    return hold !== null;
+  }
+
+  #setHold(ino: InodeNumber, hold: TrashHold | null): void {
+    const old = this.hold(ino);
+    const sum = (name: keyof TrashSums): number => Math.max(0, this.#sums[name] - (old?.[name] ?? 0)) + (hold?.[name] ?? 0);
+    this.#holds.set(ino, hold);
+    this.#sums = { entryCount: sum("entryCount"), heldBytes: Math.min(sum("heldBytes"), Number.MAX_SAFE_INTEGER) };
+    this.#sumsRecord.set(keys.trashSumsKey, this.#sums);
+  }
+
+  #scan(cache: Cache, { begin, end }: { begin: KvKey; end: KvKey }, after: KvKey | null, limit: number): Promise<KvEntry[]> {
+    const from = after === null || after < begin ? begin : keys.keyAfter(after);
+    if (this.#sums.entryCount === 0 || from >= end) return Promise.resolve([]);
+    return scanMerged({ ...this.#parts, dirtyBetween: (first, last) => cache.dirtyBetween(first, last) }, from, end, limit);
+  }
+
+  /** By directory, the newest first; fewer than `limit` only at the end. `parent` 0: of all. */
+  async list(parent: InodeNumber | 0, after: TrashId | null, limit: number): Promise<TrashId[]> {
+    const range = parent === 0 ? keys.kindRange("u") : keys.fileRange("u", parent);
+    const found = await this.#scan(this.#entries, range, after && keys.trashEntryKey(after), limit);
+    return found.map(({ key }) => keys.parseTrashEntryKey(key));
+  }
+
+  /** Those that the worker has not seen come first, and then those that expire first. */
+  async listByExpiry(after: Expiry | null, limit: number): Promise<Expiry[]> {
+    const found = await this.#scan(this.#expiries, keys.expiryRange, after && keys.expiryKey(after.expiresMs, after.id), limit);
+    return found.map(({ key }) => keys.parseExpiryKey(key));
+  }
+}
+
+export interface Expiry {
+  readonly expiresMs: number;
+  readonly id: TrashId;
+}
