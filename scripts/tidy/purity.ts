@@ -21,6 +21,7 @@ const waitingScans = new Set(
     "names/all-dirents.ts",
     "names/name-search.ts",
     "snapshots/snapshot-scans.ts",
+    "snapshots/changed-records.ts",
     "trash/trash-state.ts",
   ].map((name) => `packages/namespace/src/${name}`),
 );

@@ -115,7 +115,7 @@ function settle(command: Command, ui: Ui, path: string): void {
 function report(failure: Failure, ui: Ui): void {
   if (ui.isJson) {
     const { code, message, next } = failure;
-    ui.stdout.write(`${JSON.stringify({ error: next === "" ? { code, message } : { code, message, next } }, null, 2)}\n`);
+    ui.result({ error: next === "" ? { code, message } : { code, message, next } }, () => undefined);
   } else {
     ui.note(`${ui.paintError("red", "cfs:")} ${failure.code}: ${shownText(failure.message)}`);
     if (failure.next !== "") ui.note(`  ${shownText(failure.next)}`);

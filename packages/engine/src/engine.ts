@@ -11,6 +11,7 @@ import { CfsError, errnoByCode, Serial, stopStep } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SegmentId } from "@cfs/core";
 import type { EngineDrive, OtherNodes, OwnDrives } from "@cfs/drives";
 import { Capacity, payloadPool } from "@cfs/drives";
+import { listSchedules } from "@cfs/namespace";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { FileGroupLog } from "@cfs/replication";
 import type { Connection } from "@cfs/rpc";
@@ -45,8 +46,10 @@ import { otherServers } from "./shards/other-servers.ts";
 import type { Replicas } from "./shards/replicas.ts";
 import { clientsOf } from "./shards/shards.ts";
 import type { Shards } from "./shards/shards.ts";
+import { Diffs } from "./snapshots/diffs.ts";
 import { HeldSpace } from "./snapshots/held-space.ts";
-import { Snapshots } from "./snapshots/snapshots.ts";
+import { Schedules } from "./snapshots/schedules.ts";
+import { changeSnapshotsIn, Snapshots } from "./snapshots/snapshots.ts";
 import { VersionSweeper } from "./snapshots/version-sweeper.ts";
 import { Views } from "./snapshots/views.ts";
 import { SessionSpace } from "./tier-hooks.ts";
@@ -149,6 +152,8 @@ export class Engine {
   readonly heldSpace: HeldSpace;
   readonly trash: Trash;
   readonly trashPurger: TrashPurger;
+  readonly diffs: Diffs;
+  readonly schedules: Schedules;
   readonly allShards: AllShards;
   readonly overview: Overview;
   readonly workers: Workers;
@@ -218,6 +223,8 @@ export class Engine {
     this.heldSpace = new HeldSpace({ shards, views, snapshots: this.snapshots, clock });
     this.trashPurger = new TrashPurger({ shards, views, capacity, clock, logger });
     this.trash = new Trash({ shards, views, purger: this.trashPurger });
+    this.diffs = new Diffs({ shards, views, clock });
+    this.schedules = this.#openSchedules();
     this.allShards = new AllShards(this);
     this.overview = new Overview({ engine: this, reserved, clock, logger });
     this.sessions = this.#openSessions(sessionKeepMs);
@@ -236,6 +243,19 @@ export class Engine {
       isHeld: (segment) => this.tier?.needs(segment) === true,
       onDropped: (id) => this.sweeper.dropped(id),
       compact: (segments) => this.#own.compactor.run(() => this.compactor.compact(segments)),
+    });
+  }
+
+  #openSchedules(): Schedules {
+    const { shards, snapshots, views } = this;
+    const { clock, logger } = this.#parts;
+    return new Schedules({
+      snapshots,
+      views,
+      read: () => listSchedules(shards.first.state),
+      change: (change) => changeSnapshotsIn(shards.first, change),
+      clock,
+      logger,
     });
   }
 

@@ -23,6 +23,7 @@ export type { NodeLog } from "./shards/node-log.ts";
 export { clientsOf, Shards, sumOf } from "./shards/shards.ts";
 export { epochsPerTerm, isPassing, Team } from "./shards/team.ts";
 export type { Called, Roster } from "./shards/team.ts";
+export type { ScheduleReport } from "./snapshots/schedules.ts";
 export { directoryAt } from "./snapshots/view-paths.ts";
 export { currentWorker, WorkerGuard } from "./workers/worker-guard.ts";
 export type { Worker, WorkerPlan } from "./workers/worker.ts";

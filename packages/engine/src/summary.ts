@@ -20,6 +20,7 @@ export type SummaryParts = Pick<
   | "trashPurger"
   | "inspection"
   | "sessions"
+  | "heldSpace"
   | "workers"
 >;
 
@@ -66,6 +67,8 @@ export interface Summary {
   readonly contradictions: readonly string[];
   /** An older release does not report them. */
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
+  /** File data that only snapshots hold. An older release has none. */
+  readonly heldBytes?: number;
   /** The number of leases, by client. */
   readonly leases: Readonly<Record<string, number>>;
 }
@@ -91,6 +94,7 @@ export function summaryOf(parts: SummaryParts): Summary {
     problems: repairer.progress.problems.slice(0, problemsMax),
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),
     stoppedWorkers: [...parts.workers.guard.stopped.keys()].map((name) => ({ node: shards.team.self, name })),
+    heldBytes: parts.heldSpace.totalBytes,
     leases: Object.fromEntries(sessions.sessions.filter(({ leases }) => leases > 0).map(({ clientId, leases }) => [clientId, leases])),
   };
 }

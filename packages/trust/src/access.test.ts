@@ -26,7 +26,8 @@ const ofClients = [
 ];
 const ofAdministrators = [
   ..."Set Show".split(" ").map((name) => `Admin/Trash${name}`),
-  ..."Create List Delete".split(" ").map((name) => `Admin/Snapshot${name}`),
+  ..."Create List Delete Diff".split(" ").map((name) => `Admin/Snapshot${name}`),
+  ..."Set List Remove".split(" ").map((name) => `Admin/Schedule${name}`),
   ..."TierSet TierFlush TierRemove Warmup Drill WorkerList WorkerStart".split(" ").map((name) => `Admin/${name}`),
   ..."AuthorityList AuthorityRotate TokenCreate TokenList TokenRevoke EnrolmentList EnrolmentRevoke Audit"
     .split(" ")

@@ -175,7 +175,14 @@ const trash = { directories: [], entryCount: 0, heldBytes: 0 };
 const trashHandlers = { trashSet: async () => trash, trashShow: async () => trash };
 
 const snapshot = { name: "weekly", path: "/", timeMs: 0, isScheduled: false, ownBytes: 0, bucketOnlyBytes: 0 };
+const schedule = { path: "/", everyMs: 60_000, keepCount: 1, keepDailyCount: 0, snapshotCount: 0, lastMs: 0, failure: "" };
 const snapshotHandlers = {
+  async *snapshotDiff() {
+    yield { changes: [], readCount: 0 };
+  },
+  scheduleSet: async () => ({ schedule }),
+  scheduleList: async () => ({ schedules: [] }),
+  scheduleRemove: async () => ({ schedule }),
   snapshotCreate: async () => ({ snapshot, unflushed: [] }),
   snapshotList: async () => ({ snapshots: [], heldBytes: 0, isCurrent: true }),
   snapshotDelete: async () => ({ snapshot }),

@@ -18,11 +18,15 @@ import type {
   FsckProgress,
   FsckRequest,
   NodeListReply,
+  ScheduleInfo,
+  ScheduleSetRequest,
   ScrubProgress,
   ScrubRequest,
   ShutdownReply,
   SnapshotCreateReply,
   SnapshotCreateRequest,
+  SnapshotDiffReply,
+  SnapshotDiffRequest,
   SnapshotInfo,
   SnapshotListReply,
   StatusReply,
@@ -185,6 +189,22 @@ export class AdminClient {
 
   async snapshotDelete(name: string): Promise<SnapshotInfo> {
     return (await this.#call(adminService.snapshotDelete, { name }, driveTimeoutMs)).snapshot;
+  }
+
+  snapshotDiff(request: SnapshotDiffRequest): AsyncIterable<SnapshotDiffReply> {
+    return this.#stream(adminService.snapshotDiff, request);
+  }
+
+  async scheduleSet(request: ScheduleSetRequest): Promise<ScheduleInfo> {
+    return (await this.#call(adminService.scheduleSet, request, driveTimeoutMs)).schedule;
+  }
+
+  async scheduleList(): Promise<readonly ScheduleInfo[]> {
+    return (await this.#call(adminService.scheduleList, {}, callTimeoutMs)).schedules;
+  }
+
+  async scheduleRemove(path: string): Promise<ScheduleInfo> {
+    return (await this.#call(adminService.scheduleRemove, { path }, driveTimeoutMs)).schedule;
   }
 
   shutdown(graceMs: number): Promise<ShutdownReply> {

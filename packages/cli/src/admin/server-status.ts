@@ -194,12 +194,20 @@ function printSpace(details: NodeDetails, ui: Ui): void {
   );
 }
 
+function snapshotRows({ snapshots }: NodeDetails): string[][] {
+  if (snapshots === undefined || snapshots.count + snapshots.scheduleCount === 0) return [];
+  const { count, heldBytes, scheduleCount } = snapshots;
+  const schedules = `${formatCount(scheduleCount)} schedule${scheduleCount === 1 ? "" : "s"}`;
+  return [["snapshots", `${formatCount(count)}; only they hold ${formatBytes(heldBytes)} of file data; ${schedules}`]];
+}
+
 function rows(status: StatusReply, details: NodeDetails): string[][] {
   const { journal, packing, segments, repair, reencode, reads, layout, memory, io } = details;
   return [
     ["cluster", `${status.clusterId}, ${formatCount(details.shards)} shard${details.shards === 1 ? "" : "s"}`],
     ["node", `${status.nodeId}, cfs ${status.version}, up ${formatDuration(status.uptimeMs / 1000)}`],
     ["files", `${formatCount(details.inodes)} inodes; free space for ${formatBytes(status.availableBytes)} of user data`],
+    ...snapshotRows(details),
     ["redundancy", layout === null ? "none: no healthy drive" : `new data is stored ${layout.k}+${layout.m}`],
     ...trashRows(details),
     ...(details.nodes.length === 0 ? [] : [["may fail now", spareText(details)]]),

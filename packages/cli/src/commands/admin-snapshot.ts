@@ -8,7 +8,11 @@ import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
 import { flag } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
+import { shownMoment } from "../output/moment.ts";
 import type { Ui } from "../output/output.ts";
+import type { Ended } from "../program.ts";
+import { snapshotDiffCommand } from "./admin-snapshot-diff.ts";
+import { snapshotScheduleCommand } from "./admin-snapshot-schedule.ts";
 import { newCommand } from "./command.ts";
 
 interface CreateFlags extends ServerFlags {
@@ -17,10 +21,6 @@ interface CreateFlags extends ServerFlags {
 
 /** A longer count goes on in the background. */
 const countWaitMs = 2_000;
-
-export function shownMoment(timeMs: number): string {
-  return `${new Date(timeMs).toISOString().slice(0, 19).replace("T", " ")} UTC`;
-}
 
 /** Each attempt connects again, because the server that was asked may be the one that has gone. */
 async function snapshotsOf(server: ServerAddress, ui: Ui, waitMs = 0): Promise<SnapshotListReply> {
@@ -80,7 +80,7 @@ async function runDelete(name: string, { server }: ServerFlags, ui: Ui): Promise
   ui.result({ snapshot }, () => ui.print(`deleted the snapshot ${name} of ${snapshot.path}; its space comes back in the background`));
 }
 
-export function adminSnapshotCommand(ui: Ui): Command {
+export function adminSnapshotCommand(ui: Ui, ended: Ended): Command {
   const create = newCommand({
     name: "create",
     description: "keep a directory as it is now; this copies no data",
@@ -118,5 +118,7 @@ export function adminSnapshotCommand(ui: Ui): Command {
   })
     .addCommand(create)
     .addCommand(list)
+    .addCommand(snapshotDiffCommand(ui))
+    .addCommand(snapshotScheduleCommand(ui, ended))
     .addCommand(remove);
 }

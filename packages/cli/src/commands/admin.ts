@@ -97,7 +97,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminRebalanceCommand(ui, ended))
     .addCommand(adminWorkersCommand(ui, ended))
     .addCommand(adminScrubCommand(ui, ended))
-    .addCommand(adminSnapshotCommand(ui))
+    .addCommand(adminSnapshotCommand(ui, ended))
     .addCommand(adminTrashCommand(ui))
     .addCommand(adminTierCommand(ui, ended))
     .addCommand(adminDrillCommand(ui, ended))

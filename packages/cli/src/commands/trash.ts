@@ -7,10 +7,10 @@ import type { Restored, TrashItem, TrashProgress, TrashTotals } from "@cfs/mount
 import { type Command, Option } from "commander";
 import { pathInMount } from "../input/cluster-path.ts";
 import { flag, parseDuration, parsePath, UsageError } from "../input/parse.ts";
+import { shownMoment } from "../output/moment.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
-import { shownMoment } from "./admin-snapshot.ts";
 import { newCommand } from "./command.ts";
 
 interface RestoreFlags {

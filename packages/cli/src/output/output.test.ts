@@ -1,6 +1,6 @@
 import { expect, test } from "vitest";
 import { memoryUi } from "../testing.ts";
-import { painter, renderTable } from "./output.ts";
+import { painter, renderTable, Ui } from "./output.ts";
 
 const plain = (_style: string, text: string): string => text;
 
@@ -43,3 +43,15 @@ test("with --json only the result reaches stdout", () => {
   memory.ui.result({ count: 2n ** 60n }, () => memory.ui.print("also for people"));
   expect(JSON.parse(memory.outText())).toEqual({ count: "1152921504606846976" });
 });
+
+test.each([[{ items: [], count: 2 }], [{ error: { code: "IO" } }], [{}]])(
+  "streamed items and the result %j are one JSON value",
+  (result) => {
+    const memory = memoryUi({});
+    const ui = new Ui(memory.parts);
+    ui.isJson = true;
+    for (const value of ["a", { b: "\n" }]) ui.item("items", value, () => expect.unreachable());
+    ui.result(result, () => expect.unreachable());
+    expect(JSON.parse(memory.outText())).toEqual({ ...result, items: ["a", { b: "\n" }] });
+  },
+);

@@ -62,6 +62,8 @@ export class Ui {
   readonly nowMs: () => number;
   /** Set before a command runs, when `--json` was given. */
   isJson = false;
+  /** The field whose items are being printed. */
+  #openList: string | null = null;
 
   constructor(parts: UiParts) {
     this.stdout = parts.stdout;
@@ -86,10 +88,22 @@ export class Ui {
     this.stderr.write(shownLine(line));
   }
 
+  /**
+   * An item of a list that is too long to keep. With `--json` it goes into the field `list` of the
+   * result, or of the error that ends the command.
+   */
+  item(list: string, value: unknown, show: () => void): void {
+    if (!this.isJson) return show();
+    this.stdout.write(`${this.#openList === null ? `{\n  "${list}": [` : ","}\n    ${JSON.stringify(value, jsonValue)}`);
+    this.#openList = list;
+  }
+
   /** The result: `value` as JSON with `--json`, otherwise whatever `show` prints. */
   result(value: unknown, show: () => void): void {
-    if (this.isJson) this.stdout.write(`${JSON.stringify(value, jsonValue, 2)}\n`);
-    else show();
+    if (!this.isJson) return show();
+    if (this.#openList === null) return this.stdout.write(`${JSON.stringify(value, jsonValue, 2)}\n`);
+    const rest = JSON.stringify({ ...(value as object), [this.#openList]: undefined }, jsonValue, 2);
+    this.stdout.write(`\n  ]${rest === "{}" ? "\n}" : `,${rest.slice(1)}`}\n`);
   }
 
   table(columns: readonly Column[], rows: readonly (readonly string[])[]): void {

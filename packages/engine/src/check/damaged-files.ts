@@ -3,20 +3,35 @@ import type { InodeNumber, SegmentId } from "@cfs/core";
 import type { Engine } from "../engine.ts";
 import type { Inspection } from "../inspection.ts";
 import { findPaths, inodesMax } from "./paths.ts";
+import { SnapshotPaths } from "./snapshot-paths.ts";
 
 /** Files named for one segment. */
 const filesShown = 20;
 
-/** For each segment, the files in it: a path, or "inode N" where it has no name. */
+/**
+ * For each segment, the files in it: a path, or "inode N" where it has no name. Bytes that only
+ * snapshots have are named by a path in `.snapshots`, because the live file is sound.
+ */
 export async function filesIn(
-  { allShards, inspection }: Pick<Engine, "allShards" | "inspection">,
+  { allShards, inspection, snapshots, views }: Pick<Engine, "allShards" | "inspection" | "snapshots" | "views">,
   ids: readonly SegmentId[],
   signal: AbortSignal,
 ): Promise<Map<SegmentId, string[]>> {
   const users = await allShards.usersOf([...new Set(ids)]);
   const wanted = new Set(users.flatMap(([, numbers]) => numbers).slice(0, inodesMax));
   const paths = await pathsNow(inspection, wanted, signal);
-  return new Map(users.map(([id, numbers]) => [id, numbers.map((ino) => paths.get(ino) ?? `inode ${ino}`).toSorted()]));
+  const inSnapshots = new SnapshotPaths(views, users.length > 0 ? await snapshots.listIfSound() : [], signal);
+  const files = new Map<SegmentId, string[]>();
+  for (const [id, numbers, old = []] of users) {
+    const cutsByInode = new Map(old);
+    const names: string[] = [];
+    for (const ino of numbers) {
+      const cuts = cutsByInode.get(ino);
+      names.push((cuts === undefined ? paths.get(ino) : null) ?? (await inSnapshots.of(ino, cuts)) ?? `inode ${ino}`);
+    }
+    files.set(id, names.toSorted());
+  }
+  return files;
 }
 
 /** As `findPaths`, for the file system as it is now. */

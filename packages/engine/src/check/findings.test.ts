@@ -2,7 +2,8 @@
  * What a check and a scrub say about fragments: which segment, on which drive, whose bytes, and one
  * line for a drive that is not there.
  */
-import { silentLogger, systemClock } from "@cfs/core";
+import { rootInode, silentLogger, systemClock } from "@cfs/core";
+import type { Name } from "@cfs/core";
 import { expect, test } from "vitest";
 import { EngineBed } from "../testing/engine-bed.ts";
 import { fsck } from "./fsck.ts";
@@ -78,4 +79,29 @@ test("a check reports the files that a scrub could not repair, although their he
     expect(steps.at(-1)).toMatchObject({ problemsFound: 3, problemsRepaired: 0 });
     expect(steps.flatMap(({ findings }) => findings).join()).toContain("holds parts of /f3");
   }
+});
+
+test("bytes that only a snapshot has are named by their path in it", async () => {
+  await using bed = await EngineBed.start({ shardCount: 2 });
+  const { engine } = bed;
+  const parts = { engine, drives: { members: [], noteDamage: () => undefined }, clock, logger: silentLogger };
+  const [deleted, overwritten, kept] = [await bed.create(1), await bed.create(1), await bed.create(1)];
+  await bed.write(...[deleted, overwritten, kept].map((ino) => ({ ino, offsetBytes: 0, lengthBytes: 100_000 })));
+  const [segment = expect.unreachable()] = await bed.segments();
+  const inode = (await engine.views.inode(0, deleted)) ?? expect.unreachable();
+  const [parent, name] = [inode.home?.parent ?? rootInode, (await engine.views.nameInHome(0, inode)) ?? expect.unreachable()];
+  const snapshot = (text: string) =>
+    engine.snapshots.create({ name: text as Name, isScheduled: false }, async () => ({ root: parent, path: "/d1" }));
+  await snapshot("old");
+  await bed.run({ type: "unlink", parent, name, directory: false, caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } }, 1);
+  await bed.write({ ino: overwritten, offsetBytes: 0, lengthBytes: 100_000 });
+  await snapshot("new");
+  const files = /; holds parts of \/d1\/\.snapshots\/old\/f\d+, \/d1\/\.snapshots\/old\/f\d+, \/d1\/f\d+$/;
+  await bed.damage(segment.places[0] ?? expect.unreachable());
+  expect(await findingsOf(fsck(parts, { repair: false }, never))).toEqual([expect.stringMatching(files)]);
+  // Now the table of the segment is lost too.
+  for (const place of segment.places) await bed.damage(place);
+  for (const place of segment.places.slice(2)) engine.segments.removeDrive(place.drive);
+  const scrubbed = await findingsOf(scrub(parts, { driveId: "", bytesPerSecondMax: 0 }, null, never));
+  expect(scrubbed).toContainEqual(expect.stringMatching(files));
 });

@@ -21,9 +21,10 @@ import { filesIn, heldFiles, pathsNow } from "./damaged-files.ts";
 import { mendProblems } from "./fsck-mend.ts";
 import { inodesMax } from "./paths.ts";
 import { reportWhile } from "./running-report.ts";
+import { SnapshotPaths } from "./snapshot-paths.ts";
 
 export interface FsckParts {
-  readonly engine: Pick<Engine, "allShards" | "inspection" | "overview" | "segments">;
+  readonly engine: Pick<Engine, "allShards" | "inspection" | "overview" | "segments" | "snapshots" | "views">;
   readonly drives: { readonly members: readonly NamedMember[] };
   readonly clock: Clock;
   readonly logger: Logger;
@@ -119,6 +120,13 @@ class FsckRun {
     const wanted = new Set<InodeNumber>();
     for (const problem of problems) if (wanted.size < inodesMax) inodeOf(problem).forEach((ino) => wanted.add(ino));
     const paths = await pathsNow(this.#parts.engine.inspection, wanted, signal);
+    const { views, snapshots } = this.#parts.engine;
+    const unnamed = [...wanted].filter((ino) => !paths.has(ino));
+    const inSnapshots = new SnapshotPaths(views, unnamed.length > 0 ? await snapshots.listIfSound() : [], signal);
+    for (const ino of unnamed) {
+      const path = await inSnapshots.of(ino);
+      if (path !== null) paths.set(ino, path);
+    }
     return problems.map((problem) => {
       const { what, id, message } = problem;
       const path = inodeOf(problem).map((ino) => paths.get(ino))[0];
@@ -240,6 +248,7 @@ function keyOf({ shard, what, id, message }: Problem): string {
 }
 
 function inodeOf({ what, id }: Problem): InodeNumber[] {
+  if (what === "version") return [Number.parseInt(id.slice("E/".length), 10) as InodeNumber];
   if (what !== "inode" && what !== "directory" && what !== "region") return [];
   return [Number.parseInt(id, 10) as InodeNumber];
 }

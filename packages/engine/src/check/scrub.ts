@@ -20,7 +20,7 @@ import { filesIn, heldFiles } from "./damaged-files.ts";
 import { reportWhile } from "./running-report.ts";
 
 export interface ScrubParts {
-  readonly engine: Pick<Engine, "allShards" | "inspection" | "overview" | "segments">;
+  readonly engine: Pick<Engine, "allShards" | "inspection" | "overview" | "segments" | "snapshots" | "views">;
   readonly drives: { readonly members: readonly NamedMember[]; noteDamage(damage: Damage): void };
   readonly clock: Clock;
   readonly logger: Logger;

@@ -100,6 +100,11 @@ export class HeldSpace {
     return { ...sumOfHeld(counts.map(([, { totalBytes, ownBytes }]) => ({ totalBytes, ownBytes: [...ownBytes], isCurrent }))), isCurrent };
   }
 
+  /** In the shards of this node, at the last count. */
+  get totalBytes(): number {
+    return [...this.#counts].reduce((sum, [{ state }, { totalBytes }]) => sum + (state.versions.newest > 0 ? totalBytes : 0), 0);
+  }
+
   get #stale(): Shard[] {
     const isStale = (shard: Shard): boolean =>
       shard.state.versions.newest > 0 && this.#counts.get(shard)?.appliedIndex !== shard.appliedIndex;

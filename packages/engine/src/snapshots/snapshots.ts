@@ -80,8 +80,22 @@ export class Snapshots {
     return this.#callsOf(this.#parts.shards.team.coordinator).snapshotList();
   }
 
+  /** For reports of damage, which a damaged record must not end. */
+  listIfSound(): Promise<readonly Snapshot[]> {
+    if (this.#parts.shards.list.every(({ state }) => state.versions.newest === 0)) return Promise.resolve([]);
+    return this.list().catch((reason: unknown) => {
+      if (CfsError.from(reason).code !== "CORRUPT") throw reason;
+      return [];
+    });
+  }
+
   #list(): Promise<readonly Snapshot[]> {
     return this.#reads.run(async () => (this.#known ??= await listSnapshots(this.#parts.shards.first.state)));
+  }
+
+  /** On the coordinator, without waiting. */
+  get count(): number {
+    return this.#known?.length ?? this.#parts.shards.first.state.versions.cuts.kept.length;
   }
 
   /** Throws NOT_FOUND. */
@@ -181,11 +195,12 @@ export class Snapshots {
       throw new CfsError("AGAIN", "a shard is not ready for snapshots yet", { details: { next: "try again" } });
   }
 
-  /** Its space comes back in the background. */
-  remove(name: Name): Promise<Snapshot> {
+  /** Its space comes back in the background. With `cut`, a newer one of this name is safe. */
+  remove(name: Name, cut?: number): Promise<Snapshot> {
     return this.#turns.run(async () => {
       const { shards, inspection } = this.#parts;
       const snapshot = await this.named(name);
+      if (cut !== undefined && snapshot.cut !== cut) throw new CfsError("NOT_FOUND", `${shownName(name)} is another snapshot now`);
       this.#hasVoidCuts = true;
       // So no recovery point and no check has the name in one shard, and lacks the cut in another.
       await inspection.whileQuiet(() => changeSnapshotsIn(shards.first, { kind: "remove", name }));

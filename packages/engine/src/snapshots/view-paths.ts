@@ -14,8 +14,8 @@ export type Directory = Pick<Snapshot, "root" | "path">;
 const nameBytesMax = 255;
 const pathBytesMax = 4_095;
 
-/** `text` is as people write it. Throws INVALID, NOT_FOUND or NOT_DIRECTORY. */
-export async function directoryAt(views: Pick<Views, "dirent">, cut: number, text: string): Promise<Directory> {
+/** `text` is as people write it, or bytes. Throws INVALID, NOT_FOUND or NOT_DIRECTORY. */
+export async function directoryAt(views: Pick<Views, "dirent">, cut: number, text: string | Uint8Array): Promise<Directory> {
   const bytes = Buffer.from(text).toString("latin1");
   const names = bytes.split("/").filter((name) => name !== "" && name !== ".");
   if (!bytes.startsWith("/") || bytes.length > pathBytesMax || bytes.includes("\0") || names.includes("..")) {

@@ -5,7 +5,7 @@ import type { Engine } from "../engine.ts";
 import type { Worker, WorkerPlan } from "./worker.ts";
 import type { Workers } from "./workers.ts";
 
-type HistoryWorkers = Readonly<Record<"trash" | "versions" | "trimmer", Worker>>;
+type HistoryWorkers = Readonly<Record<"trash" | "scheduler" | "versions" | "trimmer", Worker>>;
 export type EngineWorkers = HistoryWorkers &
   Readonly<Record<"repairer" | "healer" | "sweeper" | "reclaimer" | "compactor" | "references" | "packer", Worker>>;
 
@@ -22,6 +22,12 @@ function addHistoryWorkers(add: Add, engine: Engine): HistoryWorkers {
         await engine.trashPurger.round();
       },
       close: async () => engine.trashPurger.close(),
+    }),
+    scheduler: add("scheduler", {
+      task: "makes and deletes the snapshots of schedules",
+      intervalMs: 1_000,
+      step: () => (engine.shards.team.isCoordinator ? engine.schedules.step() : Promise.resolve("done" as const)),
+      close: async () => engine.schedules.close(),
     }),
     versions: add("versions", {
       task: "frees what deleted snapshots have held",

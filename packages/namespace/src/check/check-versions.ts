@@ -68,7 +68,8 @@ async function hasInodeAt(run: LinkRun, cut: number, ino: InodeNumber): Promise<
   const kv = run.shards[shardOf(ino, run.shards.length)] as ShardReader;
   const key = keys.inodeKey(ino);
   const mark = (await read(run, kv, keys.marksKey(key), decodeMarks))?.find((one) => one.cut >= cut);
-  return (await kv.get(mark === undefined ? key : keys.versionKey(mark.cut, key))) !== null;
+  if (mark === undefined) return (await kv.get(key)) !== null;
+  return (await read(run, kv, keys.versionKey(mark.cut, key), decodeVersion)) instanceof Uint8Array;
 }
 
 async function checkOldNames(run: LinkRun, key: KvKey, marks: readonly VersionMark[], snapshotCuts: readonly number[]): Promise<void> {

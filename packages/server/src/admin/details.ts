@@ -30,7 +30,17 @@ export interface ProtectionDetails {
   readonly exposedLogBytes: number;
 }
 
+export interface SnapshotDetails {
+  readonly count: number;
+  /** File data that only snapshots hold, at the last count. */
+  readonly heldBytes: number;
+  readonly scheduleCount: number;
+  readonly failingScheduleCount: number;
+}
+
 export interface NodeDetails {
+  /** An older release does not report them. */
+  readonly snapshots?: SnapshotDetails;
   /** Absent without an S3 tier. */
   readonly tier?: TierStatus;
   readonly nodes: readonly Node[];

@@ -46,6 +46,13 @@ test("segments that are coded again are a note: nothing has to be done", () => {
   expect(notes).toEqual(["12 segments wait to be re-encoded to full redundancy"]);
 });
 
+test("full drives point to the snapshots that hold space, and a failing schedule warns", () => {
+  expect(judgeHealth({ ...well, availableBytes: 0, heldBytes: 3 << 20 }).warnings[0]).toMatch(/are full.*only snapshots hold 3.*MiB/);
+  expect(judgeHealth({ ...well, rawFreeBytes: 1, heldBytes: 3 << 20 }).warnings[0]).toMatch(/% full; only snapshots hold/);
+  expect(judgeHealth({ ...well, availableBytes: 0 }).warnings[0]).not.toContain("snapshot");
+  expect(judgeHealth({ ...well, scheduleWarnings: ["it fails"] })).toMatchObject({ level: "warning", warnings: ["it fails"] });
+});
+
 test("a server that is down is named, with what the next loss would mean", () => {
   const down = servers.map((one) => (one.number === 2 ? { ...one, isUp: false, graceLeftMs: 90_000 } : one));
   const { level, warnings } = judgeHealth({ ...well, servers: down, spareVoters: { nodes: 0, domains: 0 } });

@@ -26,6 +26,9 @@ export interface HealthFacts extends ClusterFacts {
   }[];
   /** Fragments of a segment that new data gets, and how many of them may be lost. */
   readonly layout: { readonly k: number; readonly m: number } | null;
+  readonly scheduleWarnings?: readonly string[];
+  /** File data that only snapshots hold. */
+  readonly heldBytes?: number;
   readonly tierWarnings?: readonly string[];
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   readonly repairQueued: number;
@@ -74,6 +77,11 @@ const nearFullShare = 0.85;
 /** Problems of one kind that are shown; the rest is counted. */
 const problemsShown = 5;
 
+/** Deleting files frees nothing that a snapshot has, so people must hear of them. */
+function snapshotHint({ heldBytes = 0 }: HealthFacts): string {
+  return heldBytes === 0 ? "" : `; only snapshots hold ${formatBytes(heldBytes)}, see: cfs admin snapshot list`;
+}
+
 function criticalOf(facts: HealthFacts): string[] {
   const found: string[] = [];
   if (facts.fatal !== null) found.push(`this server has stopped: ${facts.fatal}`);
@@ -89,7 +97,7 @@ function criticalOf(facts: HealthFacts): string[] {
     );
   if (!facts.layout) found.push("no drive is healthy, so nothing can be written; see: cfs admin drive list");
   if (facts.layout && facts.availableBytes <= 0) {
-    found.push("the drives are full, and writes return ENOSPC; delete files or add a drive: cfs admin drive add DIR");
+    found.push(`the drives are full, and writes return ENOSPC; delete files or add a drive: cfs admin drive add DIR${snapshotHint(facts)}`);
   }
   for (const { path, freeBytes, reserveBytes, hasBallast } of facts.rooms) {
     // Writes of cfs end where the reserve begins: this is the work of others, as a rule.
@@ -153,7 +161,9 @@ function warningsOf(facts: HealthFacts): string[] {
   }
   if (facts.stateCopies < facts.stateCopiesWanted) found.push(`the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`);
   const usedShare = facts.rawTotalBytes > 0 ? 1 - facts.rawFreeBytes / facts.rawTotalBytes : 0;
-  if (facts.availableBytes > 0 && usedShare > nearFullShare) found.push(`the drives are ${Math.floor(usedShare * 100)} % full`);
+  if (facts.availableBytes > 0 && usedShare > nearFullShare)
+    found.push(`the drives are ${Math.floor(usedShare * 100)} % full${snapshotHint(facts)}`);
+  found.push(...shortened(facts.scheduleWarnings ?? [], "more schedules fail"));
   return found;
 }
 

@@ -13,7 +13,7 @@ import type { JsonObject } from "@cfs/rpc";
 import type { Drive, Io } from "@cfs/storage";
 import type { TierHost } from "@cfs/tier";
 import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
-import type { NodeDetails, ProtectionDetails } from "./details.ts";
+import type { NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
 import { judgeHealth } from "./health.ts";
 import type { Health } from "./health.ts";
 import { withOldFields } from "./old-fields.ts";
@@ -105,6 +105,8 @@ export class NodeStatus {
         return reply === null ? [] : [{ ...reply, node }];
       }),
       layout: engine.segments.layout,
+      scheduleWarnings: engine.schedules.warnings,
+      heldBytes: this.snapshots.heldBytes,
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
       repairQueued: counts.repairQueued,
@@ -175,6 +177,16 @@ export class NodeStatus {
     return this.#parts.tier.lead?.status ?? null;
   }
 
+  get snapshots(): SnapshotDetails {
+    const { snapshots, schedules, overview } = this.#parts.engine;
+    return {
+      count: snapshots.count,
+      heldBytes: overview.summaries.reduce((sum, { heldBytes = 0 }) => sum + heldBytes, 0),
+      scheduleCount: schedules.count,
+      failingScheduleCount: schedules.warnings.length,
+    };
+  }
+
   get nodes(): NodeDetails["nodes"] {
     return nodesOf(this.#parts);
   }
@@ -209,6 +221,7 @@ export class NodeStatus {
     const memory = process.memoryUsage();
     return {
       ...(this.tier === null ? {} : { tier: this.tier }),
+      snapshots: this.snapshots,
       nodes: this.nodes,
       protection: this.protection,
       healing: engine.overview.progress,

@@ -1,14 +1,17 @@
 /** The admin calls about snapshots, on the coordinator. */
-import type { SnapshotInfo } from "@cfs/api";
+import type { ScheduleInfo, SnapshotInfo } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
 import { CfsError, snapshotName, UsageError } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { directoryAt, shownName } from "@cfs/engine";
-import type { Engine } from "@cfs/engine";
+import type { Engine, ScheduleReport } from "@cfs/engine";
 import type { Snapshot } from "@cfs/namespace";
 import type { TierHost } from "@cfs/tier";
 
-type SnapshotCalls = Pick<ServingCalls, "snapshotCreate" | "snapshotList" | "snapshotDelete">;
+type SnapshotCalls = Pick<
+  ServingCalls,
+  "snapshotCreate" | "snapshotList" | "snapshotDelete" | "snapshotDiff" | `schedule${"Set" | "List" | "Remove"}`
+>;
 
 function nameOf(text: string): Name {
   try {
@@ -22,7 +25,13 @@ export function snapshotInfo({ name, path, timeMs, isScheduled }: Snapshot, ownB
   return { name, path: shownName(path), timeMs, isScheduled, ownBytes, bucketOnlyBytes };
 }
 
-export function snapshotCalls({ snapshots, views, heldSpace }: Engine, tier: Pick<TierHost, "lead">): SnapshotCalls {
+function scheduleInfo({ root: _root, path, ...rest }: ScheduleReport): ScheduleInfo {
+  return { path: shownName(path), ...rest };
+}
+
+const relativePath = (path: string): string => shownName(path.slice(1)) || ".";
+
+export function snapshotCalls({ snapshots, views, heldSpace, diffs, schedules }: Engine, tier: Pick<TierHost, "lead">): SnapshotCalls {
   return {
     snapshotCreate: async (request) => {
       const name = nameOf(request.name);
@@ -40,6 +49,22 @@ export function snapshotCalls({ snapshots, views, heldSpace }: Engine, tier: Pic
         isCurrent,
       };
     },
+    async *snapshotDiff({ from, to }, { signal }) {
+      const first = await snapshots.named(nameOf(from));
+      const second = to === "" ? null : await snapshots.named(nameOf(to));
+      if (second === null) await snapshots.flushMounts();
+      for await (const { changes, readCount } of diffs.between(first, second, signal)) {
+        const shown = changes.map(({ path, oldPath, ...rest }) => ({
+          ...rest,
+          path: relativePath(path),
+          oldPath: oldPath === undefined ? "" : relativePath(oldPath),
+        }));
+        yield { changes: shown, readCount };
+      }
+    },
+    scheduleSet: async ({ path, ...rule }) => ({ schedule: scheduleInfo(await schedules.set(path, rule)) }),
+    scheduleList: async () => ({ schedules: (await schedules.list()).map(scheduleInfo) }),
+    scheduleRemove: async ({ path }) => ({ schedule: scheduleInfo(await schedules.remove(path)) }),
     snapshotDelete: async ({ name }) => ({ snapshot: snapshotInfo(await snapshots.remove(nameOf(name))) }),
   };
 }

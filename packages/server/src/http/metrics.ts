@@ -42,6 +42,7 @@ export class Metrics {
     this.#addHealth(cluster);
     this.#addCluster(cluster);
     this.#addTier(cluster);
+    this.#addSnapshots(cluster);
   }
 
   text(): Promise<string> {
@@ -237,6 +238,17 @@ export class Metrics {
     this.#counter("cfs_tier_uploaded_bytes_total", "Bytes that the store has confirmed", of("uploadedBytes"));
     this.#counter("cfs_tier_downloaded_bytes_total", "Bytes that the store has sent", of("downloadedBytes"));
     this.#counter("cfs_tier_failed_requests_total", "Requests that failed or returned wrong bytes", of("failedRequests"));
+  }
+
+  #addSnapshots({ status }: ClusterParts): void {
+    this.#gauge("cfs_snapshots_count", "Snapshots of directories", () => status.snapshots.count);
+    this.#gauge("cfs_snapshot_held_bytes", "File data that only snapshots hold", () => status.snapshots.heldBytes);
+    this.#gauge("cfs_snapshot_schedules_count", "Schedules of snapshots", () => status.snapshots.scheduleCount);
+    this.#gauge(
+      "cfs_snapshot_schedules_failing_count",
+      "Schedules whose last attempt has failed",
+      () => status.snapshots.failingScheduleCount,
+    );
   }
 
   #addHealth({ status }: ClusterParts): void {

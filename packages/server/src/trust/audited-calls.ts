@@ -58,6 +58,8 @@ export function auditedCalls(calls: Handlers<AdminService>, audit: Pick<AuditLog
     trashSet: unary("set trash", calls.trashSet),
     snapshotCreate: unary("create snapshot", calls.snapshotCreate),
     snapshotDelete: unary("delete snapshot", calls.snapshotDelete),
+    scheduleSet: unary("set schedule", calls.scheduleSet),
+    scheduleRemove: unary("remove schedule", calls.scheduleRemove),
     tierSet: unary("set tier", calls.tierSet),
     tierRemove: stream("remove tier", calls.tierRemove),
     scrub: stream("scrub", calls.scrub),

@@ -1,0 +1,121 @@
+/** Compares a snapshot with another one or with the live tree, over the shards of all nodes. */
+import { CfsError, pause } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
+import { isModified, listChangedRecords, live, shardOf } from "@cfs/namespace";
+import type { ChangedPage, ChangedRecord, CutPair, Snapshot, VersionId } from "@cfs/namespace";
+import { shownName } from "../check/paths.ts";
+import type { Shards } from "../shards/shards.ts";
+import type { Called } from "../shards/team.ts";
+import { TreeDiff } from "./tree-diff.ts";
+import type { PathChange } from "./tree-diff.ts";
+import { directoryAt } from "./view-paths.ts";
+import { ViewTree } from "./view-tree.ts";
+import type { Views } from "./views.ts";
+
+export interface DiffsParts {
+  readonly shards: Shards;
+  readonly views: Views;
+  readonly clock: Clock;
+}
+
+export interface DiffBatch {
+  readonly changes: readonly PathChange[];
+  /** Versions and names so far. */
+  readonly readCount: number;
+}
+
+interface DiffCalls {
+  changedRecords(shard: number, cuts: CutPair, after: VersionId | null): Promise<ChangedPage>;
+  isModified(ino: InodeNumber, cuts: CutPair): Promise<boolean>;
+}
+
+const versionsPerPage = 256;
+const batchBytes = 1 << 16;
+const batchReadCount = 10_000;
+/** What a change costs in a message, without its paths. */
+const changeBytes = 32;
+
+export class Diffs {
+  readonly #parts: DiffsParts;
+  readonly #callsOf: (node: number) => Called<DiffCalls>;
+
+  constructor(parts: DiffsParts) {
+    const { shards } = parts;
+    this.#parts = parts;
+    this.#callsOf = shards.team.offer<DiffCalls>({
+      changedRecords: (shard, cuts, after) => listChangedRecords(shards.at(shard).state, cuts, after, versionsPerPage),
+      isModified: (ino, cuts) => isModified(shards.ofInode(ino).state, ino, cuts),
+    });
+  }
+
+  #of(shard: number): Called<DiffCalls> {
+    return this.#callsOf(this.#parts.shards.team.ownerOf(shard));
+  }
+
+  /**
+   * What leads from `first` to `second`, or to the live tree, below the directory of `first`.
+   * Either may be the older one. The live tree may change meanwhile.
+   */
+  async *between(first: Snapshot, second: Snapshot | null, signal: AbortSignal): AsyncGenerator<DiffBatch, void, void> {
+    const { shards, views, clock } = this.#parts;
+    const from = new ViewTree(views, first.cut, first.root);
+    const to = new ViewTree(views, second?.cut ?? live, await this.#rootIn(second, first));
+    const isBackward = to.cut !== live && to.cut < from.cut;
+    const cuts = isBackward ? { older: to.cut, newer: from.cut } : { older: from.cut, newer: to.cut };
+    let readCount = 0;
+    const onRead = async (count: number): Promise<void> => {
+      readCount += count;
+      await pause(clock, 0);
+      signal.throwIfAborted();
+    };
+    const diff = new TreeDiff({
+      views,
+      from,
+      to,
+      records: this.#records(cuts, isBackward, onRead),
+      isModified: (ino) => this.#of(shardOf(ino, shards.count)).isModified(ino, cuts),
+      onWalked: onRead,
+    });
+    let [changes, bytes, toldCount]: [PathChange[], number, number] = [[], 0, 0];
+    for await (const change of diff.changes()) {
+      changes.push(change);
+      bytes += changeBytes + change.path.length + (change.oldPath?.length ?? 0);
+      if (bytes < batchBytes && readCount < toldCount + batchReadCount) continue;
+      yield { changes, readCount };
+      [changes, bytes, toldCount] = [[], 0, readCount];
+    }
+    yield { changes, readCount };
+  }
+
+  /** The same directory, wherever it is. If it does not exist, the one that has its path. */
+  async #rootIn(second: Snapshot | null, first: Snapshot): Promise<InodeNumber | null> {
+    const { views } = this.#parts;
+    const cut = second?.cut ?? live;
+    const root = ((await views.inode(cut, first.root))?.nlink ?? 0) > 0 ? first.root : await this.#directoryOrNull(cut, first.path);
+    if (second === null || (root !== null && (await views.placeOf(root, [second])).inside.length > 0)) return root;
+    if (root === null && `${first.path}/`.startsWith(second.path.replace(/\/?$/, "/"))) return null;
+    const text = `the snapshot ${second.name} of ${shownName(second.path)} does not show ${shownName(first.path)}`;
+    throw new CfsError("INVALID", text, { details: { next: "name the snapshot of the inner directory first, or choose another one" } });
+  }
+
+  async #directoryOrNull(cut: number, path: string): Promise<InodeNumber | null> {
+    try {
+      return (await directoryAt(this.#parts.views, cut, Buffer.from(path, "latin1"))).root;
+    } catch (reason) {
+      if (["NOT_FOUND", "NOT_DIRECTORY", "INVALID"].includes(CfsError.from(reason).code)) return null;
+      throw reason;
+    }
+  }
+
+  async *#records(cuts: CutPair, isBackward: boolean, onRead: (count: number) => Promise<void>): AsyncGenerator<ChangedRecord> {
+    for (let shard = 0; shard < this.#parts.shards.count; shard++) {
+      let after: VersionId | null = null;
+      do {
+        const page: ChangedPage = await this.#of(shard).changedRecords(shard, cuts, after);
+        await onRead(page.readCount);
+        for (const one of page.records) yield isBackward && one.kind === "name" ? { ...one, older: one.newer, newer: one.older } : one;
+        after = page.last;
+      } while (after !== null);
+    }
+  }
+}

@@ -1,0 +1,40 @@
+/**
+ * What a schedule has to do. Pure: it follows from the snapshots that exist, so a restart or
+ * another coordinator forgets nothing.
+ *
+ * Invariant: snapshots expire by count, in the order in which they were made, and never by the
+ * clock. So an outage or a wrong clock deletes none. Only those of the schedule itself expire.
+ */
+import type { Schedule, Snapshot } from "@cfs/namespace";
+
+export const dayMs = 86_400_000;
+
+type Made = Pick<Snapshot, "root" | "timeMs" | "isScheduled">;
+
+/** Those that the schedule has made. `all` has the oldest first, and so has the result. */
+export function madeBy<One extends Made>({ root }: Schedule, all: readonly One[]): One[] {
+  return all.filter((one) => one.isScheduled && one.root === root);
+}
+
+/** Periods count from 1970, so hours and days begin as in UTC. A missed one is not made up for. */
+export function isDue({ everyMs }: Schedule, timesMs: readonly number[], nowMs: number): boolean {
+  return !timesMs.some((timeMs) => Math.floor(timeMs / everyMs) === Math.floor(nowMs / everyMs));
+}
+
+/** The newest ones stay, and the first one of each of the last days that have one. */
+export function expiredOf<One extends Made>(schedule: Schedule, all: readonly One[]): One[] {
+  const own = madeBy(schedule, all);
+  const firsts = [...Map.groupBy(own, ({ timeMs }) => Math.floor(timeMs / dayMs)).values()].map(([first]) => first);
+  const kept = new Set([...own.slice(-schedule.keepCount), ...firsts.reverse().slice(0, schedule.keepDailyCount)]);
+  return own.filter((one) => !kept.has(one));
+}
+
+/** For a file system that can have no more: one that the next snapshot would replace anyway. */
+export function replacedNext<One extends Made>(schedule: Schedule, all: readonly One[], nowMs: number): One | undefined {
+  const next: Made = { root: schedule.root, timeMs: nowMs, isScheduled: true };
+  const expired = new Set(expiredOf<Made>(schedule, [...all, next]));
+  // The newest one stays until it has a successor.
+  return madeBy(schedule, all)
+    .slice(0, -1)
+    .find((one) => expired.has(one));
+}

@@ -1,0 +1,167 @@
+/** Schedules under a manual clock, with a list in place of the snapshots. */
+import { CfsError, inodeNumber, rootInode, silentLogger } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
+import { snapshotsMax } from "@cfs/namespace";
+import type { Inode, Schedule, Snapshot } from "@cfs/namespace";
+import { expect, test } from "vitest";
+import { Schedules } from "./schedules.ts";
+import type { SchedulesParts } from "./schedules.ts";
+
+const hourMs = 3_600_000;
+const hourly = { everyMs: hourMs, keepCount: 3, keepDailyCount: 2 };
+const data = inodeNumber(5, 0);
+
+class Bed {
+  all: Snapshot[] = [];
+  /** The directories in the root. */
+  readonly names = new Map<InodeNumber, string>([[data, "data"]]);
+  readonly records = new Map<InodeNumber, Schedule>();
+  readonly clock = new ManualClock({ startMs: Date.UTC(2027, 0, 1, 0, 30) });
+  /** How wrong the wall clock is. */
+  skewMs = 0;
+  schedules = this.started();
+  #cut = 0;
+
+  #nowMs(): number {
+    return this.clock.monotonicMs() + this.skewMs;
+  }
+
+  add(name: string, root: InodeNumber, isScheduled: boolean, path = "/data"): Snapshot {
+    const snapshot = { name: name as Name, cut: ++this.#cut, root, path, timeMs: this.#nowMs(), isScheduled };
+    this.all = [...this.all, snapshot];
+    return snapshot;
+  }
+
+  started(): Schedules {
+    const snapshots: SchedulesParts["snapshots"] = {
+      list: async () => this.all,
+      create: async ({ name, isScheduled }, findRoot) => {
+        if (this.all.length >= snapshotsMax) throw new CfsError("NO_SPACE", "too many");
+        const { root, path } = await findRoot(1);
+        return { snapshot: this.add(name, root, isScheduled, path), unflushed: [] };
+      },
+      remove: async (name) => {
+        const found = this.all.find((one) => one.name === name) ?? expect.unreachable();
+        this.all = this.all.filter((one) => one !== found);
+        return found;
+      },
+      directoryNow: async (path) => ({ root: [...this.names].find(([, name]) => path === `/${name}`)?.[0] ?? rootInode, path }),
+    };
+    return new Schedules({
+      snapshots,
+      views: {
+        inode: async (_cut, ino) => (this.names.has(ino) ? ({ ino, nlink: 2, parent: rootInode } as Inode) : null),
+        nameInHome: async (_cut, { ino }) => this.names.get(ino) as Name,
+        dirent: () => expect.unreachable(),
+        list: () => expect.unreachable(),
+      },
+      read: async () => [...this.records.values()],
+      change: async (change) =>
+        change.kind === "schedule"
+          ? this.records.set(change.schedule.root, change.schedule)
+          : change.kind === "unschedule" && this.records.delete(change.root),
+      clock: {
+        wallTime: () => ({ sec: Math.floor(this.#nowMs() / 1000), nsec: 0 }),
+        monotonicMs: () => this.clock.monotonicMs(),
+        after: () => expect.unreachable(),
+      },
+      logger: silentLogger,
+    });
+  }
+
+  /** A step now, and one after each half hour. Returns the names. */
+  async run(hours: number): Promise<string[]> {
+    await this.schedules.step();
+    for (let step = 0; step < 2 * hours; step++) {
+      this.clock.advance(hourMs / 2);
+      await this.schedules.step();
+    }
+    return this.all.map(({ name }) => name.replace("auto-data-2027-", ""));
+  }
+}
+
+async function scheduled(): Promise<Bed> {
+  const bed = new Bed();
+  await bed.schedules.set("/data", hourly);
+  return bed;
+}
+
+test("the newest and the first of each day stay, and so do those of people and of other directories", async () => {
+  const bed = await scheduled();
+  bed.add("auto-data-mine", data, false);
+  bed.add("other", rootInode, true);
+  expect(await bed.run(1)).toEqual(["auto-data-mine", "other", "01-01-003000", "01-01-010000"]);
+  expect(await bed.run(55)).toEqual([
+    "auto-data-mine",
+    "other",
+    "01-02-000000",
+    "01-03-000000",
+    "01-03-060000",
+    "01-03-070000",
+    "01-03-080000",
+  ]);
+});
+
+test("a restart makes no second snapshot, and a long outage makes one and deletes by count", async () => {
+  const bed = await scheduled();
+  const before = await bed.run(2);
+  bed.schedules = bed.started();
+  expect(await bed.run(0)).toEqual(before);
+  bed.clock.advance(100 * 24 * hourMs);
+  bed.schedules = bed.started();
+  expect(await bed.run(0)).toEqual([...before, "04-11-023000"]);
+});
+
+test("a clock that jumps neither empties the schedule nor stops it", async () => {
+  const bed = await scheduled();
+  await bed.run(2);
+  bed.skewMs = 300 * 24 * hourMs;
+  expect(await bed.run(0)).toEqual(["01-01-003000", "01-01-010000", "01-01-020000", "10-28-023000"]);
+  bed.skewMs = 0;
+  expect(await bed.run(3)).toEqual(["01-01-003000", "10-28-023000", "01-01-030000", "01-01-040000", "01-01-050000"]);
+});
+
+test("a snapshot that somebody has deleted does not come back before its time", async () => {
+  const bed = await scheduled();
+  await bed.run(0);
+  bed.all = [];
+  expect(await bed.run(0)).toEqual([]);
+  expect(await bed.run(0.5)).toEqual(["01-01-010000"]);
+});
+
+test("a schedule follows a rename; without its directory it warns, and deletes nothing", async () => {
+  const bed = await scheduled();
+  await bed.run(1);
+  bed.names.set(data, "ne w\xff");
+  const before = await bed.run(1);
+  expect(bed.all.at(-1)).toMatchObject({ name: "auto-new-2027-01-01-020000", path: "/ne w\xff" });
+  bed.names.delete(data);
+  expect(await bed.run(100)).toEqual(before);
+  expect(bed.schedules.warnings).toEqual([expect.stringContaining("schedule of /data fails: its directory has been deleted")]);
+  bed.names.set(inodeNumber(6, 0), "data");
+  await bed.schedules.set("/data", hourly);
+  expect([bed.schedules.warnings, bed.records.size]).toEqual([[], 1]);
+  expect(await bed.run(5)).toEqual(expect.arrayContaining(before));
+  await bed.schedules.remove("/data/");
+  expect(await bed.run(0)).toEqual(await bed.run(5));
+  await expect(bed.schedules.remove("/data")).rejects.toMatchObject({ code: "NOT_FOUND" });
+});
+
+test("at the limit a schedule replaces its own snapshots, or else warns until there is room", async () => {
+  const bed = await scheduled();
+  await bed.run(0);
+  while (bed.all.length < snapshotsMax) bed.add(`hand${bed.all.length}`, data, false);
+  await bed.run(2);
+  expect([bed.schedules.warnings, bed.all[0]?.isScheduled]).toEqual([[expect.stringContaining("too many")], true]);
+  bed.all = bed.all.slice(0, -3);
+  expect((await bed.run(8)).slice(-3)).toEqual(["01-01-080000", "01-01-090000", "01-01-100000"]);
+  expect([bed.schedules.warnings, bed.all.length]).toEqual([[], snapshotsMax]);
+});
+
+test.each([{ everyMs: 59_000 }, { everyMs: 400 * 24 * hourMs }, { keepCount: 0 }, { keepCount: snapshotsMax - 5 }])(
+  "%j is refused",
+  async (rule) => {
+    await expect((await scheduled()).schedules.set("/", { ...hourly, ...rule })).rejects.toMatchObject({ code: "INVALID" });
+  },
+);

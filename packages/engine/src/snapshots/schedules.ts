@@ -1,0 +1,184 @@
+/**
+ * Keeps and runs the schedules of snapshots, on the coordinator. A schedule follows its directory.
+ */
+import { CfsError, formatCount, isDefect, nameByTime, rootInode, Serial } from "@cfs/core";
+import type { Clock, InodeNumber, Logger } from "@cfs/core";
+import { live, snapshotsMax } from "@cfs/namespace";
+import type { Schedule, SnapshotChange } from "@cfs/namespace";
+import { shownName } from "../check/paths.ts";
+import { dayMs, expiredOf, isDue, madeBy, replacedNext } from "./schedule-plan.ts";
+import type { Snapshots } from "./snapshots.ts";
+import { ViewTree } from "./view-tree.ts";
+import type { ViewReader } from "./view-tree.ts";
+
+export interface SchedulesParts {
+  readonly snapshots: Pick<Snapshots, "list" | "create" | "remove" | "directoryNow">;
+  readonly views: ViewReader;
+  /** The records in the first shard. */
+  readonly read: () => Promise<readonly Schedule[]>;
+  readonly change: (change: SnapshotChange) => Promise<unknown>;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export type ScheduleRule = Omit<Schedule, "root" | "path">;
+
+export interface ScheduleReport extends Schedule {
+  readonly snapshotCount: number;
+  /** Of its newest snapshot; 0 without one. */
+  readonly lastMs: number;
+  /** Why its last attempt has failed; empty otherwise. */
+  readonly failure: string;
+}
+
+const everyMsMin = 60_000;
+const everyMsMax = 366 * dayMs;
+const retryMs = 30_000;
+/** Of the directory's name, in the name of a snapshot. */
+const labelChars = 40;
+
+export class Schedules {
+  readonly #parts: SchedulesParts;
+  readonly #turns = new Serial();
+  /** Only this object changes the records, so it reads them once. */
+  #known: readonly Schedule[] | null = null;
+  readonly #failures = new Map<InodeNumber, { readonly text: string; readonly retryAtMs: number }>();
+  /** So a snapshot that somebody deletes does not come back at once. */
+  readonly #madeMs = new Map<InodeNumber, number>();
+  #isClosed = false;
+
+  constructor(parts: SchedulesParts) {
+    this.#parts = parts;
+  }
+
+  async #all(): Promise<readonly Schedule[]> {
+    const read = this.#known ?? (await this.#parts.read());
+    return (this.#known ??= read);
+  }
+
+  get count(): number {
+    return this.#known?.length ?? 0;
+  }
+
+  get warnings(): string[] {
+    return (this.#known ?? []).flatMap(({ root, path }) => {
+      const text = this.#failures.get(root)?.text;
+      return text === undefined ? [] : [`the snapshot schedule of ${shownName(path)} fails: ${text}`];
+    });
+  }
+
+  /** Null if the directory has been deleted. */
+  async #pathAt(cut: number, root: InodeNumber): Promise<string | null> {
+    const path = await new ViewTree(this.#parts.views, cut, rootInode).pathOfDirectory(root);
+    return path === "" ? "/" : path;
+  }
+
+  /** With the paths that the directories have now, or else had when the schedule was set. */
+  async list(): Promise<ScheduleReport[]> {
+    const reports: ScheduleReport[] = [];
+    for (const schedule of await this.#all()) reports.push(await this.#report(schedule));
+    return reports;
+  }
+
+  async #report(schedule: Schedule): Promise<ScheduleReport> {
+    const own = madeBy(schedule, await this.#parts.snapshots.list());
+    const path = (await this.#pathAt(live, schedule.root)) ?? schedule.path;
+    const failure = this.#failures.get(schedule.root)?.text ?? "";
+    return { ...schedule, path, snapshotCount: own.length, lastMs: own.at(-1)?.timeMs ?? 0, failure };
+  }
+
+  /** Replaces the schedule of this directory, and that of a deleted one with this path. */
+  async set(text: string, rule: ScheduleRule): Promise<ScheduleReport> {
+    if (rule.everyMs < everyMsMin || rule.everyMs > everyMsMax || rule.keepCount < 1)
+      throw new CfsError("INVALID", "a schedule needs an interval from 1 minute to 366 days, and keeps at least one snapshot");
+    const schedule = { ...rule, ...(await this.#parts.snapshots.directoryNow(text)) };
+    return this.#turns.run(async () => {
+      const all = await this.list();
+      const replaced = all.filter(({ root, path }) => root === schedule.root || path === schedule.path);
+      const staying = [...all.filter((one) => !replaced.includes(one)), schedule];
+      // Each one makes its next snapshot before the oldest goes.
+      const count = staying.reduce((sum, { keepCount, keepDailyCount }) => sum + keepCount + keepDailyCount, 1);
+      if (count > snapshotsMax) {
+        const problem = `the schedules would need ${formatCount(count)} snapshots, and the limit is ${formatCount(snapshotsMax)}`;
+        throw new CfsError("INVALID", problem, { details: { next: "let them keep fewer" } });
+      }
+      await this.#change(schedule.root, schedule);
+      for (const { root } of replaced) if (root !== schedule.root) await this.#change(root, null);
+      return this.#report(schedule);
+    });
+  }
+
+  /** Its snapshots stay. `text` is the path as `list` shows it. */
+  remove(text: string): Promise<ScheduleReport> {
+    return this.#turns.run(async () => {
+      const wanted = text.replace(/(?<=.)\/$/, "");
+      const found = (await this.list()).filter(({ path }) => shownName(path) === wanted);
+      const report = found.find(({ failure }) => failure !== "") ?? found[0];
+      if (report === undefined)
+        throw new CfsError("NOT_FOUND", `${wanted} has no schedule`, { details: { next: "see: cfs admin snapshot schedule --list" } });
+      await this.#change(report.root, null);
+      return report;
+    });
+  }
+
+  async #change(root: InodeNumber, schedule: Schedule | null): Promise<void> {
+    const others = (await this.#all()).filter((one) => one.root !== root);
+    await this.#parts.change(schedule === null ? { kind: "unschedule", root } : { kind: "schedule", schedule });
+    this.#known = schedule === null ? others : [...others, schedule];
+    this.#failures.delete(root);
+    this.#madeMs.delete(root);
+  }
+
+  /** A step of the worker. One schedule that fails does not stop the others. */
+  async step(): Promise<void> {
+    for (const { root } of await this.#all()) if (!this.#isClosed) await this.#turns.run(() => this.#attempt(root));
+  }
+
+  async #attempt(root: InodeNumber): Promise<void> {
+    const { clock, logger } = this.#parts;
+    const schedule = (await this.#all()).find((one) => one.root === root);
+    const failure = this.#failures.get(root);
+    if (schedule === undefined || clock.monotonicMs() < (failure?.retryAtMs ?? -Infinity)) return;
+    try {
+      await this.#run(schedule);
+      this.#failures.delete(root);
+    } catch (reason) {
+      if (isDefect(reason)) throw reason;
+      const { text: what, details } = CfsError.from(reason);
+      const text = details["next"] === undefined ? what : `${what}; ${String(details["next"])}`;
+      if (text !== failure?.text && !this.#isClosed) logger.warn("a schedule failed", { path: shownName(schedule.path), reason: text });
+      this.#failures.set(root, { text, retryAtMs: clock.monotonicMs() + retryMs });
+    }
+  }
+
+  async #run(schedule: Schedule): Promise<void> {
+    const { snapshots, clock } = this.#parts;
+    const nowMs = clock.wallTime().sec * 1000;
+    const timesMs = madeBy(schedule, await snapshots.list()).map(({ timeMs }) => timeMs);
+    if (isDue(schedule, [...timesMs, this.#madeMs.get(schedule.root) ?? Number.NaN], nowMs)) await this.#make(schedule, nowMs);
+    for (const { name, cut } of expiredOf(schedule, await snapshots.list())) if (!this.#isClosed) await snapshots.remove(name, cut);
+  }
+
+  async #make(schedule: Schedule, nowMs: number): Promise<void> {
+    const { snapshots } = this.#parts;
+    const { root } = schedule;
+    const pathAt = async (cut: number): Promise<string> => {
+      const path = await this.#pathAt(cut, root);
+      if (path !== null) return path;
+      const next =
+        "its snapshots stay; set the schedule again for a new directory, or remove it: cfs admin snapshot schedule PATH --remove";
+      throw new CfsError("NOT_FOUND", "its directory has been deleted", { details: { next } });
+    };
+    const label = ((await pathAt(live)).split("/").at(-1) ?? "").replaceAll(/[^\w.-]/g, "").slice(0, labelChars);
+    const all = await snapshots.list();
+    const replaced = all.length < snapshotsMax ? undefined : replacedNext(schedule, all, nowMs);
+    if (replaced !== undefined) await snapshots.remove(replaced.name, replaced.cut);
+    const name = nameByTime(label === "" ? "auto-" : `auto-${label}-`, nowMs, all);
+    await snapshots.create({ name, isScheduled: true }, async (cut) => ({ root, path: await pathAt(cut) }));
+    this.#madeMs.set(root, nowMs);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+}

@@ -1,0 +1,114 @@
+/**
+ * The tree below one directory, at a cut or live: finds the paths of inodes, and walks. A path is
+ * bytes, and leads from that directory, whose own path is empty. Any other begins with a slash.
+ */
+import { CfsError, rootInode } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import type { Inode, NamedDirent } from "@cfs/namespace";
+import type { Views } from "./views.ts";
+
+export type ViewReader = Pick<Views, "inode" | "dirent" | "list" | "nameInHome">;
+
+/** A name in a directory. */
+export interface Link {
+  readonly parent: InodeNumber;
+  readonly name: Name;
+  readonly path: string;
+}
+
+export interface WalkPage {
+  readonly entries: readonly (NamedDirent & Link)[];
+  /** The reader adds those of the directories that the walk shall enter. */
+  readonly enter: (NamedDirent & Link)[];
+}
+
+const namesPerPage = 256;
+const directoriesMax = 4_096;
+const pathBytesMax = 65_536;
+/** Damage can close a circle of directories. */
+const depthMax = 100_000;
+
+export function pathBelow(directory: string, name: Name): string {
+  if (directory.length + name.length < pathBytesMax) return `${directory}/${name}`;
+  throw new CfsError("NAME_TOO_LONG", `a path in the tree has more than ${pathBytesMax} bytes`);
+}
+
+export class ViewTree {
+  readonly cut: number;
+  /** Null: the tree is empty. */
+  readonly root: InodeNumber | null;
+  readonly #views: ViewReader;
+  readonly #paths = new Map<InodeNumber, string | null>();
+
+  constructor(views: ViewReader, cut: number, root: InodeNumber | null) {
+    this.#views = views;
+    this.cut = cut;
+    this.root = root;
+  }
+
+  /** Null if the directory is not in this tree. */
+  async pathOfDirectory(directory: InodeNumber): Promise<string | null> {
+    const below: Inode[] = [];
+    let path: string | null = null;
+    for (let at = directory; below.length < depthMax;) {
+      const known = at === this.root ? "" : this.#paths.get(at);
+      const inode = known !== undefined || at === rootInode ? null : await this.#views.inode(this.cut, at);
+      path = known ?? null;
+      if (inode === null || inode.nlink === 0 || inode.parent === 0) break;
+      below.push(inode);
+      at = inode.parent;
+    }
+    for (const inode of below.reverse()) {
+      const name: Name | null = path === null ? null : await this.#nameOfDirectory(inode);
+      path = path === null || name === null ? null : pathBelow(path, name);
+      if (this.#paths.size >= directoriesMax) this.#paths.clear();
+      this.#paths.set(inode.ino, path);
+    }
+    return path;
+  }
+
+  /** A directory of an earlier release can lack its home, but it knows its parent. */
+  async #nameOfDirectory(inode: Inode): Promise<Name | null> {
+    const name = await this.#views.nameInHome(this.cut, inode);
+    if (name !== null || inode.parent === 0) return name;
+    for await (const { entries } of this.walk(inode.parent, "")) {
+      const entry = entries.find(({ ino }) => ino === inode.ino);
+      if (entry !== undefined) return entry.name;
+    }
+    return null;
+  }
+
+  /** The name that the inode has in its home. "unknown": only a walk can find its names. */
+  async homeOf(inode: Inode): Promise<Link | "outside" | "unknown"> {
+    if (inode.nlink === 0 || inode.ino === this.root) return "outside";
+    if (inode.parent !== 0) {
+      const path = await this.pathOfDirectory(inode.ino);
+      return path === null ? "outside" : { parent: inode.parent, name: path.slice(path.lastIndexOf("/") + 1) as Name, path };
+    }
+    const name = await this.#views.nameInHome(this.cut, inode);
+    if (name === null || inode.home === undefined) return "unknown";
+    const { parent } = inode.home;
+    const directory = await this.pathOfDirectory(parent);
+    return directory === null ? "outside" : { parent, name, path: pathBelow(directory, name) };
+  }
+
+  /** As `homeOf`, but a file with several names is "unknown". */
+  async onlyLinkOf(ino: InodeNumber): ReturnType<ViewTree["homeOf"]> {
+    const inode = await this.#views.inode(this.cut, ino);
+    if (inode === null) return "outside";
+    return inode.kind !== "directory" && inode.nlink > 1 ? "unknown" : this.homeOf(inode);
+  }
+
+  /** Depth first, so it keeps one page for each level. */
+  async *walk(directory: InodeNumber, path: string): AsyncGenerator<WalkPage, void, void> {
+    const open = [{ ino: directory, path, cookie: 0 }];
+    for (let at = open.pop(); at !== undefined; at = open.pop()) {
+      const { ino: parent, path: above } = at;
+      const { entries, isEnd } = await this.#views.list(this.cut, parent, at.cookie, namesPerPage);
+      const page: WalkPage = { entries: entries.map((entry) => ({ ...entry, parent, path: pathBelow(above, entry.name) })), enter: [] };
+      yield page;
+      if (!isEnd) open.push({ ...at, cookie: entries.at(-1)?.cookie ?? 0 });
+      for (const entry of page.enter) open.push({ ino: entry.ino, path: entry.path, cookie: 0 });
+    }
+  }
+}
