@@ -9,6 +9,7 @@ import { oneOf, ownVersion, shownText } from "@cfs/core";
 import { Command, type CommanderError } from "commander";
 import { adminCommand } from "./commands/admin.ts";
 import { benchCommand } from "./commands/bench.ts";
+import { cloneCommand } from "./commands/clone.ts";
 import { doctorCommand } from "./commands/doctor.ts";
 import { fsckCommand } from "./commands/fsck.ts";
 import { gatewayCommand } from "./commands/gateway.ts";
@@ -46,6 +47,7 @@ const commands: readonly CommandFactory[] = [
   gatewayCommand,
   statusCommand,
   adminCommand,
+  cloneCommand,
   volumeCommand,
   poolCommand,
   fsckCommand,

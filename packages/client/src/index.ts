@@ -7,3 +7,5 @@ export { connectGateway, connectVfs } from "./connected-vfs.ts";
 export type { ConnectedVfs } from "./connected-vfs.ts";
 export { DirectWrites } from "./direct/direct-writes.ts";
 export { troublesOf } from "./session-troubles.ts";
+export { clonePath, restoreSnapshot } from "./tree-copies.ts";
+export type { ApplyProgress, ApplyResult } from "@cfs/vfs";

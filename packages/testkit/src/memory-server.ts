@@ -10,7 +10,7 @@
  */
 import { assert, CfsError, silentLogger, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
-import { decodeCommand, encodeCommand, homeShardOf, listOrphans, live, locate } from "@cfs/namespace";
+import { decodeCommand, encodeCommand, homeShardOf, listOrphans, live, locate, rulesWithSnapshots } from "@cfs/namespace";
 import type { ClientCommand, Command, KvState, Outcome, Placement } from "@cfs/namespace";
 import { RequestHandler, Sharing, UnlinkedFiles } from "@cfs/session/server";
 import type { FileRange, FileReader, ShardLog, ShardLogs, Space } from "@cfs/session/server";
@@ -59,6 +59,7 @@ export class MemoryServer {
   readonly handler: RequestHandler;
   readonly unlinked: UnlinkedFiles;
   #clients = 0;
+  #cutCount = 0;
 
   constructor(options: Partial<MemoryServerOptions> = {}) {
     this.options = { ...defaults, ...options };
@@ -110,6 +111,20 @@ export class MemoryServer {
 
   #remoteOf(clientId: ClientId): MemoryRemote | undefined {
     return [...this.#remotes].find((remote) => remote.clientId === clientId);
+  }
+
+  /** Keeps a cut of what has arrived so far, and returns its number. */
+  keepCut(): number {
+    const cut = ++this.#cutCount;
+    for (const shard of this.#shards.states.keys()) this.#mustRun({ type: "raiseRules", version: rulesWithSnapshots }, shard);
+    this.#mustRun({ type: "changeSnapshots", change: { kind: "reserve", cut } }, 0);
+    for (const shard of this.#shards.states.keys()) this.#mustRun({ type: "changeSnapshots", change: { kind: "keep", cut } }, shard);
+    return cut;
+  }
+
+  dropCut(cut: number): void {
+    for (const shard of this.#shards.states.keys())
+      this.#mustRun({ type: "changeSnapshots", change: { kind: "drop", cuts: [cut] } }, shard);
   }
 
   /** Opens a session of its own. */

@@ -13,6 +13,7 @@ import { CfsError } from "@cfs/core";
 import type { Clock, IdRange, InodeNumber, Logger, Name } from "@cfs/core";
 import { setGid, setUid } from "@cfs/namespace";
 import type { TrashId } from "@cfs/namespace";
+import { LiveTree } from "./applier/live-tree.ts";
 import { Fetcher } from "./cache/fetcher.ts";
 import { LazyAtimes } from "./cache/lazy-atimes.ts";
 import { PartialState } from "./cache/partial-state.ts";
@@ -96,6 +97,8 @@ export class CachedVfs implements GuardedVfs {
   onInvalidate: ((what: Invalidation, done?: () => void) => void) | null = null;
   /** Late changes of this mount that were not applied as they were made. */
   readonly conflicts: Conflicts;
+  /** For clones and restores. */
+  readonly liveTree: LiveTree;
   readonly #remote: Remote;
   readonly #late: LateChanges;
   readonly #options: CachedVfsOptions;
@@ -181,6 +184,7 @@ export class CachedVfs implements GuardedVfs {
     const conflicts = (this.conflicts = new Conflicts({ remote, state, errors, clock, logger }));
     const late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids: parts.ids ?? null });
     this.#late = late;
+    this.liveTree = new LiveTree({ ...this.#forgetting, fetcher, attempts, commands, tree, content, errors, ranges: this.#ranges });
     if (parts.inherited !== undefined) durability.inherit(parts.inherited);
     const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
     remote.listener = sessionEvents({ forgetting: this.#forgetting, numbers, locks, errors, late, conflicts, logger, invalidate });

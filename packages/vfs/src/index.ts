@@ -40,3 +40,8 @@ export type { Conflict, Conflicts, Finding } from "./outages/conflicts.ts";
 export { BrowsingVfs } from "./snapshots/browsing-vfs.ts";
 export { shownNumberOf, SnapshotFiles, snapshotsName } from "./snapshots/snapshot-files.ts";
 export type { SnapshotFile, SnapshotPlace } from "./snapshots/snapshot-files.ts";
+export { clone, unfinishedMark } from "./applier/clone.ts";
+export { restore } from "./applier/restore.ts";
+export { inodeIn, resolvePath } from "./applier/tree-paths.ts";
+export { viewSource } from "./applier/view-source.ts";
+export type { ApplyOptions, ApplyProgress, ApplyResult } from "./applier/walk.ts";

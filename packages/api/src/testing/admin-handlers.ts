@@ -174,8 +174,17 @@ async function* tierWork(): AsyncGenerator<TierProgress> {
 const trash = { directories: [], entryCount: 0, heldBytes: 0 };
 const trashHandlers = { trashSet: async () => trash, trashShow: async () => trash };
 
-const snapshot = { name: "weekly", path: "/", timeMs: 0, isScheduled: false, ownBytes: 0, bucketOnlyBytes: 0 };
 const schedule = { path: "/", everyMs: 60_000, keepCount: 1, keepDailyCount: 0, snapshotCount: 0, lastMs: 0, failure: "" };
+const snapshot = {
+  name: "weekly",
+  path: "/",
+  timeMs: 0,
+  isScheduled: false,
+  ownBytes: 0,
+  bucketOnlyBytes: 0,
+  consistencyPoint: 1,
+  inode: 1,
+};
 const snapshotHandlers = {
   async *snapshotDiff() {
     yield { changes: [], readCount: 0 };

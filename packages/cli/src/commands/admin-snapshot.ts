@@ -13,6 +13,7 @@ import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { snapshotDiffCommand } from "./admin-snapshot-diff.ts";
 import { snapshotScheduleCommand } from "./admin-snapshot-schedule.ts";
+import { snapshotRestoreCommand } from "./admin-snapshot-restore.ts";
 import { newCommand } from "./command.ts";
 
 interface CreateFlags extends ServerFlags {
@@ -120,5 +121,6 @@ export function adminSnapshotCommand(ui: Ui, ended: Ended): Command {
     .addCommand(list)
     .addCommand(snapshotDiffCommand(ui))
     .addCommand(snapshotScheduleCommand(ui, ended))
+    .addCommand(snapshotRestoreCommand(ui, ended))
     .addCommand(remove);
 }

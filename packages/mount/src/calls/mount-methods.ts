@@ -1,4 +1,5 @@
 /** The commands that users can have a mount carry out, and the start of their socket. */
+import { clonePath } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, mountAt } from "@cfs/core";
 import type { Logger } from "@cfs/core";
@@ -12,6 +13,11 @@ import type { CallMethods } from "./mount-call.ts";
 function mountMethods(connected: ConnectedVfs, isReadOnly: boolean): CallMethods {
   return {
     ...trashMethods(connected, isReadOnly),
+    caller: ({ caller }) => Promise.resolve(caller),
+    async clone({ args, caller, signal, progress }) {
+      if (isReadOnly) throw new CfsError("READ_ONLY", "this mount is read-only");
+      return clonePath(connected, { source: args.path("source"), target: args.path("target"), caller }, { signal, onProgress: progress });
+    },
   };
 }
 

@@ -21,8 +21,8 @@ function nameOf(text: string): Name {
   }
 }
 
-export function snapshotInfo({ name, path, timeMs, isScheduled }: Snapshot, ownBytes = 0, bucketOnlyBytes = 0): SnapshotInfo {
-  return { name, path: shownName(path), timeMs, isScheduled, ownBytes, bucketOnlyBytes };
+export function snapshotInfo({ name, path, timeMs, isScheduled, cut, root }: Snapshot, ownBytes = 0, bucketOnlyBytes = 0): SnapshotInfo {
+  return { name, path: shownName(path), timeMs, isScheduled, ownBytes, bucketOnlyBytes, consistencyPoint: cut, inode: root };
 }
 
 function scheduleInfo({ root: _root, path, ...rest }: ScheduleReport): ScheduleInfo {

@@ -163,17 +163,18 @@ export class CommandRunner {
 
   /** Like apply, with the next new inode number, which is used up only by success. */
   applyNew(node: Omit<NewPlace, "above">, make: (ino: InodeNumber) => ClientCommand): InodeNumber {
-    const ino = this.#numbers.peek({ ...node, above: () => this.#holderOf(node.parent) });
+    const ino = this.#numbers.peek({ ...node, above: () => this.#changing(() => this.#state.parentOf(node.parent)) });
+    if (node.beside !== undefined && !this.#numbers.isInOwnSlot(ino, node.parent)) this.#changing(() => this.#state.inode(ino));
     this.apply(make(ino));
     this.#numbers.take(ino);
     return ino;
   }
 
-  /** Of a directory that is about to be changed. */
-  #holderOf(directory: InodeNumber): InodeNumber | 0 {
+  /** Reads what is about to be changed, with a lease to write. */
+  #changing<T>(read: () => T): T {
     this.#state.isChanging = true;
     try {
-      return this.#state.parentOf(directory);
+      return read();
     } finally {
       this.#state.isChanging = false;
     }

@@ -36,6 +36,8 @@ export interface NewPlace {
   readonly kind: FileKind;
   readonly parent: InodeNumber;
   readonly name: Name | null;
+  /** See `NewNode.beside`. */
+  readonly beside?: InodeNumber | undefined;
   /** The directory that holds `parent`. Asked only where it matters. */
   readonly above: () => InodeNumber | 0;
 }
@@ -56,14 +58,22 @@ export class InodeNumbers {
    * The number for a new node; not used up yet. @throws MustWait until its shard has granted some
    */
   peek(place: NewPlace): InodeNumber {
-    const { kind, parent } = place;
-    const home = shardOf(parent, this.#remote.placement.shardCount);
-    if (kind === "directory") {
-      const numbers = this.#ready(this.#shardFor(place, home));
-      const slot = this.#freshSlot(numbers);
+    const { kind, parent, beside } = place;
+    const { shardCount } = this.#remote.placement;
+    const home = shardOf(parent, shardCount);
+    const wanted = beside === undefined ? null : shardOf(beside, shardCount);
+    const isAway = beside !== undefined && wanted !== home;
+    if (kind === "directory" || isAway) {
+      const numbers = this.#ready(wanted ?? this.#shardFor(place, home));
+      const slot = this.#freshSlot(numbers) ?? (isAway ? shardKeyOf(beside) : null);
       if (slot !== null) return nextOf(numbers, slot);
     }
     return nextOf(this.#ready(home), shardKeyOf(parent));
+  }
+
+  /** Whether a new inode of this number needs no lease of its own. */
+  isInOwnSlot(ino: InodeNumber, parent: InodeNumber): boolean {
+    return shardKeyOf(ino) === shardKeyOf(parent) || this.#leases.allows(shardKeyOf(ino), true);
   }
 
   /** Of a directory. */

@@ -19,6 +19,8 @@ const inodesMax = 10_000;
 export class LatchedErrors {
   readonly #byInode: Map<InodeNumber, Latched> = new Map();
   #anywhere: CfsError | null = null;
+  /** For work that must know of an error, and must not take it from a program. */
+  newest: CfsError | null = null;
 
   latch(ino: InodeNumber, error: CfsError): void {
     const known = this.#byInode.get(ino);
@@ -30,12 +32,13 @@ export class LatchedErrors {
         break;
       }
     }
-    this.#anywhere ??= error;
+    this.latchAnywhere(error);
   }
 
   /** An error of the mount that belongs to no inode. */
   latchAnywhere(error: CfsError): void {
     this.#anywhere ??= error;
+    this.newest = error;
   }
 
   /** Where a new handle starts to look. */

@@ -190,7 +190,7 @@ export class Tree {
       caller,
       time: this.#commands.now(),
     });
-    return this.inodeOf(this.#commands.applyNew({ kind, parent, name }, make));
+    return this.inodeOf(this.#commands.applyNew({ kind, parent, name, beside: node.beside }, make));
   }
 
   link(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {

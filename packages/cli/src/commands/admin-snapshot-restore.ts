@@ -1,0 +1,157 @@
+/**
+ * `cfs admin snapshot restore`: runs the applier in this process, with a session of its own.
+ *
+ * Invariant: nothing in the directory changes before a snapshot of its present state exists.
+ */
+import { createInterface } from "node:readline/promises";
+import type { SnapshotInfo } from "@cfs/api";
+import { connectGateway, restoreSnapshot } from "@cfs/client";
+import type { ApplyResult } from "@cfs/client";
+import { CfsError, formatBytes, formatCount, nameByTime, shellWord, shownText, silentLogger, snapshotName } from "@cfs/core";
+import type { Logger, Name } from "@cfs/core";
+import type { Command } from "commander";
+import { defaultServer, serverOption, withAdmin } from "../admin/admin-client.ts";
+import type { ServerFlags } from "../admin/admin-client.ts";
+import { certificateHome } from "../admin/certificate-home.ts";
+import { insist } from "../admin/insist.ts";
+import { exitCodes } from "../exit.ts";
+import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
+import { flag, formatAddress, UsageError } from "../input/parse.ts";
+import type { ServerAddress } from "../input/parse.ts";
+import { CopyBars, entriesText, reportProblems } from "../output/copy-report.ts";
+import type { Ui } from "../output/output.ts";
+import type { Ended } from "../program.ts";
+import { PhaseBars } from "../tier/tier-progress.ts";
+import { newCommand } from "./command.ts";
+
+interface RestoreFlags extends ServerFlags {
+  readonly to?: string;
+  readonly yes?: true;
+  readonly fromS3?: true;
+}
+
+interface Restored extends ApplyResult {
+  readonly path: string;
+  /** It has the directory as it was before. Null with `--to`. */
+  readonly undoSnapshot: string | null;
+}
+
+async function confirm({ name, path, timeMs }: SnapshotInfo, ui: Ui): Promise<void> {
+  if (!process.stdin.isTTY)
+    throw new UsageError(`a restore replaces what is in ${path} now`, "add --yes, or name a new directory with --to");
+  ui.note(`${path} becomes what it was in the snapshot ${name} of ${new Date(timeMs).toUTCString()}.`);
+  ui.note("Newer files and changes go away. A new snapshot keeps them, so that you can undo this.");
+  using terminal = createInterface({ input: process.stdin, output: process.stderr, terminal: false });
+  const closed = new Promise<string>((resolve) => void terminal.once("close", () => resolve("")));
+  const answer = await Promise.race([terminal.question("Restore it? [y/N] ", { signal: ui.signal }), closed]);
+  if (!/^y(es)?$/i.test(answer.trim())) throw new CfsError("INTERRUPTED", "nothing was changed");
+}
+
+async function keepPresent(server: ServerAddress, path: string, inode: number, ui: Ui): Promise<string> {
+  const { snapshots } = await insist(() => withAdmin(server, ui, (admin) => admin.snapshotList(0)));
+  const name = nameByTime("before-restore-", Date.now(), snapshots);
+  const { snapshot, unflushed } = await insist(() => withAdmin(server, ui, (admin) => admin.snapshotCreate({ path, name })));
+  if (snapshot.inode !== inode) throw new CfsError("AGAIN", `another program has just replaced ${path}; nothing was restored`);
+  for (const { host, mountpoint } of unflushed)
+    ui.note(`the mount ${mountpoint} on ${host} did not answer; the snapshot ${name} lacks the changes that it had not sent`);
+  const where = formatAddress(server) === formatAddress(defaultServer) ? "" : ` --server ${shellWord(formatAddress(server))}`;
+  ui.note(`the snapshot ${name} keeps ${path} as it is now; to undo the restore: cfs admin snapshot restore ${name}${where}`);
+  return name;
+}
+
+function textOf(names: readonly Name[]): string {
+  const bytes = Buffer.from(`/${names.join("/")}`, "latin1");
+  if (bytes.equals(Buffer.from(bytes.toString()))) return bytes.toString();
+  throw new CfsError("NOT_SUPPORTED", `the path ${bytes.toString()} is not UTF-8, so its present state cannot be kept`, {
+    details: { next: "restore to another place with --to" },
+  });
+}
+
+function namesOf(path: string): Name[] {
+  const names = Buffer.from(path).toString("latin1").split("/");
+  return names.filter((name) => name !== "") as Name[];
+}
+
+/** A user waits while a server is away, and must hear why. */
+function loggerOf(ui: Ui): Logger {
+  const note: Logger["warn"] = (message) => ui.note(shownText(message));
+  return { ...silentLogger, warn: note, error: note };
+}
+
+async function apply(server: ServerAddress, snapshot: SnapshotInfo, to: string | null, ui: Ui): Promise<Restored> {
+  const options = { server, home: await certificateHome(server, "admin"), name: `restore of ${snapshot.name}` };
+  const connected = await connectGateway(loggerOf(ui), { ...options, settings: { atime: "noatime" } });
+  let [path, undoSnapshot]: [string, string | null] = [to ?? "", null];
+  const keep = async (inode: number, names: readonly Name[]): Promise<void> => {
+    path = textOf(names);
+    undoSnapshot = await keepPresent(server, path, inode, ui);
+  };
+  let result: ApplyResult;
+  try {
+    if (!connected.mayBeRoot) throw new CfsError("ACCESS_DENIED", "your certificate lacks the grant root, which a restore needs");
+    using bars = new CopyBars(ui);
+    const place = to === null ? { keepPresent: keep } : { to: namesOf(to) };
+    result = await restoreSnapshot(connected, snapshot, place, { signal: ui.signal, onProgress: (step) => bars.update(step) });
+  } catch (reason) {
+    if (undoSnapshot !== null || ui.signal.aborted) ui.note("the restore is not complete; the same command completes it");
+    // The first error explains the later ones, and would keep the session open.
+    await Promise.allSettled([connected.vfs.syncAll()]);
+    await Promise.allSettled([connected.close()]);
+    throw reason;
+  }
+  await connected.close();
+  return { path, undoSnapshot, ...result };
+}
+
+async function fetchData(server: ServerAddress, path: string, ui: Ui): Promise<{ fetchedBytes: number; findings: string[] }> {
+  const fetched = { fetchedBytes: 0, findings: [] as string[] };
+  await withAdmin(server, ui, async (admin) => {
+    using bars = new PhaseBars(ui);
+    for await (const step of admin.warmup(path)) {
+      bars.update(step);
+      fetched.fetchedBytes = step.doneBytes;
+      fetched.findings.push(...step.findings);
+    }
+  });
+  return fetched;
+}
+
+async function runRestore(name: string, flags: RestoreFlags, ui: Ui, ended: Ended): Promise<void> {
+  const { server, path: to } = flags.to === undefined ? { server: flags.server, path: null } : await clusterPath(flags.to, flags.server);
+  const { snapshots } = await insist(() => withAdmin(server, ui, (admin) => admin.snapshotList(0)));
+  const snapshot = snapshots.find((one) => one.name === name);
+  if (snapshot === undefined)
+    throw new CfsError("NOT_FOUND", `there is no snapshot ${name}`, { details: { next: "see: cfs admin snapshot list" } });
+  if (flags.fromS3 && (await withAdmin(server, ui, (admin) => admin.tierStatus())).tier === null)
+    throw new UsageError("this file system has no S3 tier", "all its data is on the drives, so leave --from-s3 out");
+  if (to === null && !flags.yes) await confirm(snapshot, ui);
+  const restored = await apply(server, snapshot, to, ui);
+  const { fetchedBytes, findings } = flags.fromS3 ? await fetchData(server, restored.path, ui) : { fetchedBytes: 0, findings: [] };
+  for (const finding of findings) ui.print(`${ui.paint("yellow", "!")} ${shownText(finding)}`);
+  if (findings.length > 0) ended.exitCode = exitCodes.unhealthy;
+  reportProblems(restored, ui, ended);
+  ui.result({ snapshot: name, ...restored, fetchedBytes, findings }, () => {
+    const { path, madeCount, changedCount, removedCount, unchangedCount } = restored;
+    const counts = `${formatCount(changedCount)} changed, ${formatCount(removedCount)} removed, ${formatCount(unchangedCount)} unchanged`;
+    ui.print(`restored ${path} from the snapshot ${name}: ${entriesText(madeCount)} brought back, ${counts}`);
+    if (flags.fromS3) ui.print(`fetched ${formatBytes(fetchedBytes)} from the bucket`);
+  });
+}
+
+export function snapshotRestoreCommand(ui: Ui, ended: Ended): Command {
+  return newCommand({
+    name: "restore",
+    description: "make a directory again what it was in a snapshot; this copies no data",
+    examples: [
+      ["cfs admin snapshot restore weekly", "in place; a new snapshot keeps the present state"],
+      ["cfs admin snapshot restore weekly --to /data-old", "leaves the directory of the snapshot alone"],
+      ["cfs admin snapshot restore weekly --from-s3", "also brings the data back from the bucket to the drives"],
+    ],
+  })
+    .argument("<name>", "the snapshot", flag(snapshotName))
+    .option("--to <path>", `a new or empty directory: ${clusterPathHelp}`)
+    .option("--yes", "do not ask before a restore in place")
+    .option("--from-s3", "fetch the data of the restored files from the S3 tier; otherwise the first read does")
+    .addOption(serverOption())
+    .action((name: string, flags: RestoreFlags) => runRestore(name, flags, ui, ended));
+}

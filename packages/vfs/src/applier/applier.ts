@@ -1,0 +1,206 @@
+/**
+ * The applier makes a live directory equal to a directory of a source, and moves no file data.
+ * docs/internals/applier.md describes its passes.
+ *
+ * Invariants: it goes from inode to inode, so it never follows a symbolic link. It changes an
+ * existing file only if that is the very inode of the source, and has no name outside the target.
+ * A run may end at any point, and the next one reaches the same result.
+ */
+import { CfsError } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
+import type { Inode } from "@cfs/namespace";
+import { Clearing, linkedFilesMax } from "./clearing.ts";
+import type { Tops } from "./clearing.ts";
+import { InodeCopies, isUntouched } from "./inode-copies.ts";
+import type { EntryName } from "./live-tree.ts";
+import { mayCopy, mustCopy, NameCursor, pagesOf } from "./tree-source.ts";
+import type { ApplyOptions, Path, Walk } from "./walk.ts";
+
+/** A file of the source with names that are still to come. */
+interface Linked {
+  /** Its copy, once the work on the names so far has ended. Null if that has failed. */
+  copy: Promise<InodeNumber | null>;
+  namesLeft: number;
+}
+
+export class Applier {
+  readonly #walk: Walk;
+  readonly #options: ApplyOptions;
+  readonly #tops: Tops;
+  readonly #copies: InodeCopies;
+  readonly #clearing: Clearing;
+  readonly #linked: Map<InodeNumber, Linked> = new Map();
+
+  constructor(walk: Walk, tops: Tops) {
+    this.#walk = walk;
+    this.#options = walk.options;
+    this.#tops = tops;
+    this.#copies = new InodeCopies(walk);
+    this.#clearing = new Clearing(walk, this.#copies, tops);
+  }
+
+  /** `mark`: an attribute of the target that goes when all else is durable. */
+  async run(mark: string | null): Promise<void> {
+    const { tree, caller } = this.#options;
+    const { from, to } = this.#tops;
+    this.#walk.begin("counting", null);
+    const totalCount = await this.#count(from);
+    this.#walk.begin("comparing", this.#tops.isRestore ? totalCount : null);
+    await this.#clearing.run();
+    this.#walk.begin("copying", totalCount);
+    await this.#fillDirectory(from, await tree.existing(to), null);
+    await this.#clearing.dropStash();
+    if (mark === null) return void (await this.#finishDirectory(from, to));
+    await this.#walk.settle();
+    await this.#copies.copyAttributes(from, to, mark);
+    // The mode may no longer allow it.
+    await tree.setXattr(to, mark, null, { ...caller, groups: null });
+    await this.#copies.copyFlags(from, to);
+  }
+
+  #isTarget({ ino }: Inode): boolean {
+    return this.#options.source.isLive && ino === this.#tops.to;
+  }
+
+  /** A directory knows how many entries it has, so only those with subdirectories are listed. */
+  async #count(directory: Inode): Promise<number> {
+    const { source, caller } = this.#options;
+    if (this.#isTarget(directory) || !(await mayCopy(source, directory, caller))) return 0;
+    let count = directory.entryCount;
+    if (directory.nlink <= 2) return count;
+    const add = async (inode: Inode): Promise<void> => {
+      // The copy meets the same error, and reports it.
+      const below = await this.#count(inode).catch(() => 0);
+      count += below;
+    };
+    await this.#walk.withBranches(async (branch) => {
+      for await (const entries of pagesOf(source, directory, false)) {
+        for (const { inode } of entries) {
+          await this.#walk.step();
+          if (inode.kind === "directory") await branch(() => add(inode));
+        }
+      }
+    });
+    return count;
+  }
+
+  async #fillDirectory(from: Inode, to: Inode, above: Path): Promise<void> {
+    const { source, tree } = this.#options;
+    const names = new NameCursor(tree, to);
+    await this.#walk.withBranches(async (branch) => {
+      for await (const entries of pagesOf(source, from, true)) {
+        for (const entry of entries) {
+          const { name, inode } = entry;
+          await this.#walk.step();
+          if (this.#isTarget(inode)) continue;
+          const [path, at, there] = [{ above, name }, { parent: to.ino, name }, await names.find(entry)];
+          if (inode.kind === "directory") await branch(() => this.#walk.entry(path, () => this.#directory(inode, at, there, path)));
+          else await this.#walk.entry(path, () => this.#file(inode, at, there, path));
+        }
+      }
+    });
+  }
+
+  async #openParent({ parent }: EntryName): Promise<void> {
+    await this.#copies.open(await this.#options.tree.existing(parent));
+  }
+
+  async #directory(from: Inode, at: EntryName, there: Inode | null, path: Path): Promise<void> {
+    const { source, tree, caller } = this.#options;
+    await mustCopy(source, from, caller);
+    const isKept = there?.kind === "directory" && (!this.#tops.isRestore || there.ino === from.ino);
+    if (isKept && caller.uid !== 0 && there.uid !== caller.uid)
+      throw new CfsError("NOT_PERMITTED", `its copy belongs to user ${there.uid}`);
+    let to = isKept ? there : null;
+    if (to === null) {
+      await this.#openParent(at);
+      to = (await this.#moveBack(from.ino, at)) ? await tree.existing(from.ino) : await this.#copies.make(from, at);
+      this.#walk.result.madeCount++;
+    }
+    await this.#fillDirectory(from, to, path);
+    const isChanged = await this.#finishDirectory(from, to.ino);
+    if (isKept) this.#walk.result[isChanged ? "changedCount" : "unchangedCount"]++;
+  }
+
+  /** False if nothing was left to change. */
+  async #finishDirectory(from: Inode, ino: InodeNumber): Promise<boolean> {
+    const to = await this.#options.tree.existing(ino);
+    if (isUntouched(from, to) || (await this.#copies.hasAttributesOf(from, to))) return false;
+    await this.#copies.open(to);
+    await this.#copies.copyAttributes(from, ino);
+    await this.#copies.copyFlags(from, ino);
+    return true;
+  }
+
+  async #moveBack(ino: InodeNumber, at: EntryName): Promise<boolean> {
+    const { tree, caller } = this.#options;
+    const found = await this.#clearing.stashed(ino);
+    if (found === null || !this.#clearing.isOnlyInside(found.inode)) return false;
+    await this.#copies.unsealed(found.inode, () => tree.rename(ino, found.at, at, caller));
+    return true;
+  }
+
+  /** Anything but a directory. The names of one file take their turns. */
+  async #file(from: Inode, at: EntryName, there: Inode | null, path: Path): Promise<unknown> {
+    await mustCopy(this.#options.source, from, this.#options.caller);
+    let linked = this.#linked.get(from.ino);
+    if (linked === undefined) {
+      if (from.nlink <= 1) return this.#firstName(from, at, there);
+      if (this.#linked.size >= linkedFilesMax) {
+        this.#walk.report(path, new CfsError("TOO_MANY_LINKS", `it is no hard link, because ${linkedFilesMax} other files have links`));
+        return this.#firstName(from, at, there);
+      }
+      this.#linked.set(from.ino, (linked = { copy: Promise.resolve(null), namesLeft: from.nlink }));
+    }
+    if (--linked.namesLeft === 0) this.#linked.delete(from.ino);
+    const before = linked.copy;
+    const named = before.then((copy) => (copy === null ? this.#firstName(from, at, there) : this.#furtherName(copy, at, there)));
+    linked.copy = named.catch(() => before);
+    return named;
+  }
+
+  async #firstName(from: Inode, at: EntryName, there: Inode | null): Promise<InodeNumber> {
+    const { result } = this.#walk;
+    if (there !== null && (this.#tops.isRestore ? isUntouched(from, there) : await this.#copies.isCopyOf(from, there))) {
+      result.unchangedCount++;
+      return there.ino;
+    }
+    const isKept = this.#tops.isRestore && there?.ino === from.ino && this.#clearing.isOnlyInside(there);
+    const to = isKept ? there : await this.#replace(from, at, there);
+    await this.#copies.fill(from, to);
+    await this.#copies.copyFlags(from, to.ino);
+    result[isKept ? "changedCount" : "madeCount"]++;
+    return to.ino;
+  }
+
+  /** Gives the name to the inode of the source if the target has that, or else to a new one. */
+  async #replace(from: Inode, at: EntryName, there: Inode | null): Promise<Inode> {
+    const { tree } = this.#options;
+    await this.#free(at, there);
+    if (await this.#moveBack(from.ino, at)) return tree.existing(from.ino);
+    const elsewhere = this.#clearing.hasLinked(from.ino) ? await tree.inode(from.ino) : null;
+    if (elsewhere === null || !this.#clearing.isOnlyInside(elsewhere)) return this.#copies.make(from, at);
+    await this.#link(from.ino, at);
+    return tree.existing(from.ino);
+  }
+
+  async #furtherName(copy: InodeNumber, at: EntryName, there: Inode | null): Promise<InodeNumber> {
+    if (there?.ino !== copy) {
+      await this.#free(at, there);
+      if (!(await this.#moveBack(copy, at))) await this.#link(copy, at);
+    }
+    this.#walk.result[there?.ino === copy ? "unchangedCount" : "madeCount"]++;
+    return copy;
+  }
+
+  async #link(ino: InodeNumber, at: EntryName): Promise<void> {
+    const { tree, caller } = this.#options;
+    await this.#copies.unsealed(await tree.existing(ino), () => tree.link(ino, at, caller));
+  }
+
+  async #free(at: EntryName, there: Inode | null): Promise<void> {
+    const { tree, caller } = this.#options;
+    await this.#openParent(at);
+    if (there !== null) await this.#copies.unsealed(await tree.existing(there.ino), () => tree.unlink(there, at, caller));
+  }
+}

@@ -1,0 +1,86 @@
+/**
+ * A writable copy of a tree or a file, which shares its data with the source.
+ *
+ * Invariant: a clone destroys nothing of its user. Its target is new, empty, or has the mark of an
+ * unfinished clone of the same source.
+ */
+import { CfsError } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import { nameHash } from "@cfs/namespace";
+import type { Inode } from "@cfs/namespace";
+import { Applier } from "./applier.ts";
+import { InodeCopies } from "./inode-copies.ts";
+import type { EntryName } from "./live-tree.ts";
+import { mustEnter, resolvePath, shownPath } from "./tree-paths.ts";
+import { mayCopy } from "./tree-source.ts";
+import { walking } from "./walk.ts";
+import type { ApplyOptions, ApplyResult, Walk } from "./walk.ts";
+
+export const unfinishedMark = "user.cfs.unfinished-clone";
+
+/** `target`: a path from the root. Resolves when the clone is durable. */
+export function clone(options: ApplyOptions, from: Inode, target: readonly Name[]): Promise<ApplyResult> {
+  const { tree, source, caller } = options;
+  return walking(options, from, async (walk) => {
+    if (!(await mayCopy(source, from, caller))) throw new CfsError("ACCESS_DENIED", `user ${caller.uid} may not read the source`);
+    const [above, name] = [target.slice(0, -1), target.at(-1)];
+    if (name === undefined) throw new CfsError("EXISTS", "the target is the root of the file system");
+    const { inode: parent } = await resolvePath(tree, above, caller);
+    await mustEnter(tree, parent, above, caller);
+    const at = { parent: parent.ino, name };
+    await (from.kind === "directory" ? cloneTree : cloneFile)(walk, from, at, shownPath(target));
+  });
+}
+
+async function makeTop(walk: Walk, from: Inode, at: EntryName, path: string): Promise<Inode> {
+  try {
+    return await new InodeCopies(walk).make(from, at);
+  } catch (cause) {
+    if (!(cause instanceof CfsError) || (cause.code !== "ACCESS_DENIED" && cause.code !== "NOT_PERMITTED")) throw cause;
+    throw new CfsError(cause.code, `user ${walk.options.caller.uid} may not make ${path}`, { cause });
+  }
+}
+
+async function cloneTree(walk: Walk, from: Inode, at: EntryName, path: string): Promise<void> {
+  const { tree, source, caller } = walk.options;
+  const mark = Buffer.from(`${source.id} ${from.ino}`);
+  const to = (await tree.child(at.parent, at.name)) ?? (await makeTop(walk, from, at, path));
+  if (source.isLive && to.ino === from.ino) throw new CfsError("INVALID", `${path} is the source itself`);
+  if (to.kind !== "directory") throw new CfsError("EXISTS", `${path} exists, and is a ${to.kind}`);
+  if (caller.uid !== 0 && to.uid !== caller.uid) throw new CfsError("EXISTS", `${path} exists, and belongs to user ${to.uid}`);
+  if (to.entryCount > 0 && !mark.equals((await tree.xattr(to.ino, unfinishedMark)) ?? Buffer.of()))
+    throw new CfsError("NOT_EMPTY", `${path} is not empty`, { details: { next: "name a new or an empty directory" } });
+  if (tree.busyTargets.has(to.ino)) throw new CfsError("BUSY", `another command makes ${path}`, { details: { next: "wait for its end" } });
+  tree.busyTargets.add(to.ino);
+  try {
+    await new InodeCopies(walk).open(to);
+    await tree.setXattr(to.ino, unfinishedMark, mark, caller);
+    await new Applier(walk, { from, to: to.ino, isRestore: false }).run(unfinishedMark);
+  } finally {
+    tree.busyTargets.delete(to.ino);
+  }
+  walk.result.madeCount++;
+}
+
+/** The file gets its name when it is complete. The next run removes what a killed one has left. */
+async function cloneFile(walk: Walk, from: Inode, at: EntryName, path: string): Promise<void> {
+  const { tree, caller } = walk.options;
+  if ((await tree.child(at.parent, at.name)) !== null) throw new CfsError("EXISTS", `${path} exists`);
+  const copies = new InodeCopies(walk);
+  const draft = { parent: at.parent, name: `.cfs-clone-${caller.uid}-${nameHash(at.name)}` as Name };
+  const left = await tree.child(draft.parent, draft.name);
+  if (left !== null) await tree.unlink(left, draft, caller);
+  const to = await makeTop(walk, from, draft, path);
+  const isOurs = async (): Promise<boolean> => (await tree.child(draft.parent, draft.name))?.ino === to.ino;
+  try {
+    await copies.fill(from, to);
+    await walk.settle();
+    if (!(await isOurs())) throw new CfsError("BUSY", `another command makes ${path}`);
+    await tree.rename(to.ino, draft, at, caller);
+  } catch (reason) {
+    if (await isOurs()) await tree.unlink(to, draft, caller);
+    throw reason;
+  }
+  await copies.copyFlags(from, to.ino);
+  walk.result.madeCount++;
+}

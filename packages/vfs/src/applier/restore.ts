@@ -1,0 +1,42 @@
+/** Makes a directory again what a snapshot has, at the path that it had then. */
+import { CfsError, rootInode } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import type { Inode } from "@cfs/namespace";
+import { Applier } from "./applier.ts";
+import { InodeCopies } from "./inode-copies.ts";
+import { shownPath, wayTo } from "./tree-paths.ts";
+import { walking } from "./walk.ts";
+import type { ApplyOptions, ApplyResult } from "./walk.ts";
+
+/**
+ * The caller is root. Directories that are missing on the way are made as they were, but empty.
+ * `keepPresent` is called with the target before anything in it changes. Resolves when all is
+ * durable.
+ */
+export function restore(
+  options: ApplyOptions,
+  from: Inode,
+  keepPresent: (target: InodeNumber, path: readonly Name[]) => Promise<void>,
+): Promise<ApplyResult> {
+  const { tree, source } = options;
+  return walking(options, from, async (walk) => {
+    const copies = new InodeCopies(walk);
+    const path: Name[] = [];
+    let to = rootInode;
+    for (const { name, inode: old } of await wayTo(source, from.ino)) {
+      path.push(name);
+      let present = await tree.child(to, name);
+      if (present === null) {
+        present = await copies.make(old, { parent: to, name });
+        await copies.copyAttributes(old, present.ino);
+      } else if (present.kind !== "directory") {
+        const next = "move it away, or restore to another place with --to";
+        throw new CfsError("NOT_DIRECTORY", `${shownPath(path)} is a ${present.kind} now`, { details: { next } });
+      }
+      to = present.ino;
+    }
+    await walk.settle();
+    await keepPresent(to, path);
+    await new Applier(walk, { from, to, isRestore: true }).run(null);
+  });
+}
