@@ -59,10 +59,11 @@ const needs = [
   { apt: "openssl", for: "test", found: () => onPath("openssl") },
   { apt: "python3-venv", for: "test", found: () => probe("python3", ["-c", "import ensurepip; print(1)"])?.trim() === "1" },
   { apt: "sqlite3", for: "test", found: () => onPath("sqlite3") },
+  { apt: "postgresql", for: "test", isService: true, found: () => onPath("pg_ctlcluster") },
   { apt: "qemu-utils", for: "test", found: () => onPath("qemu-img") },
   { apt: "libnbd-bin", for: "test", found: () => onPath("nbdinfo") },
   { apt: "nbd-client", for: "test", found: () => onPath("nbd-client") },
-  { apt: "nats-server", for: "test", found: () => onPath("nats-server") },
+  { apt: "nats-server", for: "test", isService: true, found: () => onPath("nats-server") },
   { apt: "e2fsprogs", for: "test", found: () => onPath("e2fsck") },
   { apt: "xfsprogs", for: "test", found: () => onPath("mkfs.xfs") },
   { apt: "fio", for: "test", found: () => onPath("fio") },
@@ -192,6 +193,9 @@ export async function checkSystem(level) {
     const cure = `Run: sudo ${installCommand(missing)}${hasDnf ? `\n  ${epel}` : ""}`;
     if (!isRoot()) throw new SetupProblem(`system packages are missing: ${missing.join(" ")}`, cure);
     await install(missing);
+    // Debian starts a server when it is installed. The tests start their own.
+    const services = unmet.filter((need) => need.isService && missing.includes(need.apt)).map((need) => need.apt);
+    if (services.length > 0 && existsSync("/run/systemd/system")) probe("systemctl", ["disable", "--now", ...services]);
   }
   await ensureRust(level);
 }

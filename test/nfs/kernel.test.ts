@@ -140,6 +140,24 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
     await expect.poll(() => tryLocks(guests[3], "lock4.1"), patiently).toBe("");
   });
 
+  test("reads a snapshot, and cannot change it", async () => {
+    const snapshot = (...words: string[]): Promise<string> => site.cfs("admin", "snapshot", ...words, "--server", serverAddress);
+    const inBoth = (script: string): Promise<string[]> =>
+      Promise.all(Object.values(guests).map((guest) => guest.must(`cd /mnt/cluster/past; ${script}`)));
+    await guests[3].must("mkdir -p /mnt/cluster/past/sub; cd /mnt/cluster/past; seq 50000 >sub/file; ln -s sub/file link; cp /bin/true .");
+    await snapshot("create", "/past", "--name", "one");
+    await guests[3].must("echo new >/mnt/cluster/past/sub/file");
+    const reading = `ls -A . .snapshots | xargs; test ! sub/file -ef sub/.snapshots/one/file; cd .snapshots/one; ./true
+      seq 50000 | cmp - link; flock -s 9 9<link; find . | sort | xargs; stat -f . >/dev/null
+      for change in "chmod 0 link" "mkdir new" "rm -f link"; do $change 2>&1 | grep -c 'Read-only\\|denied' || true; done`;
+    const read = ".: link sub true .snapshots: one\n. ./link ./sub ./sub/file ./true\n1\n1\n1\n";
+    expect(await inBoth(reading)).toEqual([read, read]);
+    await snapshot("create", "/past", "--name", "two");
+    await snapshot("delete", "one");
+    expect(await inBoth("ls .snapshots; cat .snapshots/two/link")).toEqual(["two\nnew\n", "two\nnew\n"]);
+    await snapshot("delete", "two");
+  });
+
   test("loses its NLM locks when it reports a restart", async () => {
     await guests[3].must("sm-notify -f -d");
     await expect.poll(() => tryLocks(guests[4.1], "lock3"), patiently).toBe("");

@@ -104,6 +104,13 @@ describe.skipIf(reason !== null)("a cluster and another machine", () => {
     const read = (id: number): Promise<unknown> => promisify(execFile)("cat", [`of-${id}`], { cwd, uid: id, gid: id });
     expect(await read(2_000)).toMatchObject({ stdout: "private" });
     await expect(read(1_000)).rejects.toThrow(/Permission denied/);
+    await machines.must(operator, "admin", "snapshot", "create", "/shared", "--name", "s", "--server", `127.0.0.1:${port}`);
+    const readOld = (id: number): Promise<unknown> => promisify(execFile)("cat", [`.snapshots/s/of-${id}`], { cwd, uid: id, gid: id });
+    expect(await readOld(2_000)).toMatchObject({ stdout: "private" });
+    await expect(readOld(1_000)).rejects.toThrow(/Permission denied/);
+    // Root is nobody here, although its kernel has the pages by now.
+    await expect(readFile(join(cwd, ".snapshots/s/of-2000"))).rejects.toThrow(/EACCES/);
+    await machines.must(operator, "admin", "snapshot", "delete", "s", "--server", `127.0.0.1:${port}`);
   });
 
   test("a token of another cluster goes nowhere", async () => {
