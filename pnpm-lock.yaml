@@ -189,6 +189,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/metrics':
+        specifier: workspace:*
+        version: link:../metrics
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
@@ -321,6 +324,15 @@ importers:
         specifier: workspace:*
         version: link:../core
 
+  packages/metrics:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      prom-client:
+        specifier: 15.1.3
+        version: 15.1.3
+
   packages/mount:
     dependencies:
       '@cfs/api':
@@ -335,6 +347,9 @@ importers:
       '@cfs/fuse':
         specifier: workspace:*
         version: link:../fuse
+      '@cfs/metrics':
+        specifier: workspace:*
+        version: link:../metrics
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
@@ -362,6 +377,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/metrics':
+        specifier: workspace:*
+        version: link:../metrics
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
@@ -383,9 +401,6 @@ importers:
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs
-      prom-client:
-        specifier: 15.1.3
-        version: 15.1.3
 
   packages/object-store:
     dependencies:
@@ -408,6 +423,9 @@ importers:
       '@cfs/fuse':
         specifier: workspace:*
         version: link:../fuse
+      '@cfs/metrics':
+        specifier: workspace:*
+        version: link:../metrics
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
@@ -479,6 +497,9 @@ importers:
       '@cfs/engine':
         specifier: workspace:*
         version: link:../engine
+      '@cfs/metrics':
+        specifier: workspace:*
+        version: link:../metrics
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
@@ -503,9 +524,6 @@ importers:
       '@cfs/trust':
         specifier: workspace:*
         version: link:../trust
-      prom-client:
-        specifier: 15.1.3
-        version: 15.1.3
 
   packages/session:
     dependencies:
@@ -653,6 +671,9 @@ importers:
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/metrics':
+        specifier: workspace:*
+        version: link:../metrics
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace

@@ -47,6 +47,8 @@ export interface ConnectedVfs {
   readonly mayBeRoot: boolean;
   /** The users and groups that it may act as. Null: all. */
   readonly ids: IdRange | null;
+  /** For how long the server has been away; 0 while it answers. */
+  readonly waitingMs: () => number;
   /** The server is away, and the next client on this machine will send what it lacks. */
   readonly isLeftToNext: boolean;
   /** Waits until everything is durable, and ends the session. */
@@ -130,6 +132,7 @@ export async function connectVfs(
     ways,
     mayBeRoot: certificate === null || certificate.ids === null,
     ids: certificate?.ids ?? null,
+    waitingMs: () => (remote.state.kind === "connecting" ? clock.monotonicMs() - remote.state.sinceMs : 0),
     get isLeftToNext() {
       return remote.state.kind === "connecting" && (remote.undurableCount === 0 || keeping?.kept.isComplete === true);
     },

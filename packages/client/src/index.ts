@@ -9,3 +9,4 @@ export { DirectWrites } from "./direct/direct-writes.ts";
 export { troublesOf } from "./session-troubles.ts";
 export { clonePath, restoreSnapshot } from "./tree-copies.ts";
 export type { ApplyProgress, ApplyResult } from "@cfs/vfs";
+export { addSessionMetrics } from "./session-metrics.ts";

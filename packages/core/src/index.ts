@@ -5,6 +5,11 @@ export { inodeNumber, rootInode, shardKeyCount, shardKeyOf, shownInode } from ".
 export type { Brand, ClientId, ClusterId, DriveId, InodeNumber, Name, NodeId, SegmentId } from "./brand.ts";
 export { overlaps, withRange } from "./byte-ranges.ts";
 export type { LockedRange, LockType } from "./byte-ranges.ts";
+export { addressError } from "./address-error.ts";
+export { CallFigures } from "./call-figures.ts";
+export type { CallGroup } from "./call-figures.ts";
+export { latencyBounds, LatencyFigures } from "./latency-figures.ts";
+export { errnoName } from "./errno-name.ts";
 export { ChurnMap } from "./churn-map.ts";
 export { ByteReader, ByteWriter } from "./codec.ts";
 export { CfsError, errnoByCode } from "./errors.ts";

@@ -2,7 +2,7 @@
 export { Rebuilder } from "./repair/rebuilder.ts";
 export { Engine } from "./engine.ts";
 export type { EngineOptions, EngineParts } from "./engine.ts";
-export { latencyBounds, LatencyFigures, OperationFigures } from "./operation-figures.ts";
+export { OperationFigures } from "./operation-figures.ts";
 export { firstGroup, Replicas } from "./shards/replicas.ts";
 export type { ShardsOptions, ShardsParts } from "./shards/shards.ts";
 export { filesIn, heldFiles } from "./check/damaged-files.ts";

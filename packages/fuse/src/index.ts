@@ -3,6 +3,7 @@ export type { Awaited } from "./awaited-change.ts";
 export type { Device, DeviceHandlers, DeviceLayout } from "./device.ts";
 export { fuseErrnoByCode } from "./errno.ts";
 export type { Negotiated } from "./init.ts";
+export { MeasuredDevice } from "./measured-device.ts";
 export { mountFuse } from "./mount.ts";
 export type { FuseMount, MountOptions, MountParts } from "./mount.ts";
 export type { Presented } from "./encode.ts";

@@ -4,9 +4,10 @@
  * Invariant: a failure on the way leaves neither a mount nor an open descriptor behind.
  */
 import { realpath } from "node:fs/promises";
-import type { Clock, Logger } from "@cfs/core";
+import type { CallFigures, Clock, Logger } from "@cfs/core";
 import { FuseDevice, fuseMount, fuseUnmount, type FuseMountOptions, type FuseUnmountOptions } from "@cfs/native";
 import type { Vfs } from "@cfs/vfs";
+import { MeasuredDevice } from "./measured-device.ts";
 import type { SessionOptions } from "./options.ts";
 import { setReadAhead } from "./readahead.ts";
 import { FuseSession } from "./session.ts";
@@ -15,6 +16,8 @@ export interface MountParts {
   readonly vfs: Vfs;
   readonly clock: Clock;
   readonly logger: Logger;
+  /** Counts the requests, for metrics. */
+  readonly calls?: CallFigures | undefined;
 }
 
 export interface MountOptions extends Omit<FuseMountOptions, "readOnly" | "defaultPermissions">, SessionOptions {
@@ -36,7 +39,8 @@ export async function mountFuse(parts: MountParts, options: MountOptions): Promi
   const fd = await fuseMount({ ...options, mountpoint });
   let session: FuseSession | null = null;
   try {
-    const device = new FuseDevice({ fd, ownsFd: true, maxWriteBytes: options.maxWriteBytes ?? 1 << 20 });
+    const kernel = new FuseDevice({ fd, ownsFd: true, maxWriteBytes: options.maxWriteBytes ?? 1 << 20 });
+    const device = parts.calls === undefined ? kernel : new MeasuredDevice(kernel, parts.calls, parts.clock);
     session = new FuseSession({ vfs: parts.vfs, device, clock: parts.clock, logger: parts.logger }, options);
     session.start();
     await session.ready;

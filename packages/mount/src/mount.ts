@@ -13,7 +13,7 @@ import { resolve as resolvePath } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { CfsError, listMounts, mountAt, placeOf, shellWord, SteadyClock, systemClock } from "@cfs/core";
-import type { LogLevel, MountEntry } from "@cfs/core";
+import type { Address, LogLevel, MountEntry } from "@cfs/core";
 import { fuseMount, fuseUnmount } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
@@ -52,6 +52,8 @@ export interface MountOptions extends TransportOptions {
   /** Where the worker logs; null for nowhere, or for this terminal in the foreground. */
   readonly logFile: string | null;
   readonly logLevel: LogLevel;
+  /** Where the worker serves its metrics. */
+  readonly http: Address | null;
 }
 
 export interface Mounted {
@@ -276,6 +278,7 @@ async function whenServing(worker: ChildProcess, options: MountOptions, signal: 
     logLevel,
     transport,
     isNetworkPrivate,
+    http: options.http,
     fuseFd: 3,
   };
   using clock = new SteadyClock(systemClock());

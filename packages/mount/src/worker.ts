@@ -5,13 +5,12 @@
 import { connectVfs, troublesOf } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, jsonLogger, SteadyClock, systemClock } from "@cfs/core";
-import type { Clock, ErrorCode, LogLevel } from "@cfs/core";
+import type { Address, ErrorCode, LogLevel } from "@cfs/core";
 import { FuseSession, setReadAhead } from "@cfs/fuse";
 import type { SessionOptions } from "@cfs/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
-import type { SessionClient } from "@cfs/session/client";
 import { BrowsingVfs, SnapshotFiles } from "@cfs/vfs";
 import type { CachedVfsSettings } from "@cfs/vfs";
 import { startAbortGuard } from "./abort-guard.ts";
@@ -35,6 +34,7 @@ export interface WorkerConfig extends TransportOptions {
   readonly uid: number | null;
   readonly gid: number | null;
   readonly logLevel: LogLevel;
+  readonly http: Address | null;
   /** An open /dev/fuse descriptor that is already mounted. */
   readonly fuseFd: number;
 }
@@ -70,6 +70,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   const starting = { ...config, server: serverText(config.server) };
   let status = (): MountStatus => startingStatus(starting);
   const control = await serveControl(config.mountpoint, "serving", () => status());
+  const metrics = config.http && (await (await import("./mount-metrics.ts")).serveMountMetrics(config.mountpoint, config.http, logger));
   const mayMapDirect = (): boolean => session.negotiated?.flags.includes("directIoAllowMmap") === true;
   const connected = await connectVfs(
     { clock, machineClock, logger },
@@ -78,11 +79,16 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   const { vfs, remote } = connected;
   const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
   const session = new FuseSession(
-    { vfs: new BrowsingVfs(vfs, new SnapshotFiles(remote, clock)), device, clock, logger },
+    {
+      vfs: new BrowsingVfs(vfs, new SnapshotFiles(remote, clock)),
+      device: metrics?.measure(device, connected, clock) ?? device,
+      clock,
+      logger,
+    },
     {
       ...fuseOptions(config),
       allowedIds: connected.ids,
-      isOutOfReach: () => isOutOfReach(remote, clock),
+      isOutOfReach: () => connected.waitingMs() > outOfReachMs,
       beforeRequests: () => remote.checkLeases(),
     },
   );
@@ -90,11 +96,13 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   session.start();
   await session.ready;
   await setReadAhead(config.mountpoint, readAheadBytes, logger);
-  status = () => mountStatus(config, connected, clock, session.isShutDown);
+  status = () => mountStatus(config, connected, session.isShutDown);
   const calls = await serveMountCalls(config, connected, logger);
   logger.info("mounted", { mountpoint: config.mountpoint, server: serverText(config.server) });
   const ended = session.ended.then(async () => {
     guard.close();
+    // The next mount needs the address, also while this one still sends its last changes.
+    metrics?.close();
     logger.info("unmounted", { mountpoint: config.mountpoint });
     try {
       await Promise.all([calls?.close(), connected.close()]);
@@ -142,21 +150,16 @@ function fuseOptions(config: WorkerConfig): SessionOptions {
   };
 }
 
-function isOutOfReach({ state }: SessionClient, clock: Clock): boolean {
-  return state.kind === "connecting" && clock.monotonicMs() - state.sinceMs > outOfReachMs;
-}
-
 const shutDownReason = "a program has shut it down (FS_IOC_SHUTDOWN): every call fails with EIO until it is unmounted and mounted again";
 
-function mountStatus(config: WorkerConfig, connected: ConnectedVfs, clock: Clock, isShutDown: boolean): MountStatus {
+function mountStatus(config: WorkerConfig, connected: ConnectedVfs, isShutDown: boolean): MountStatus {
   const { remote, reader, writer, vfs } = connected;
   const { state } = remote;
-  const waitingSeconds = state.kind === "connecting" ? (clock.monotonicMs() - state.sinceMs) / 1000 : 0;
   return {
     ...startingStatus({ ...config, server: serverText(config.server) }),
     state: isShutDown ? "closing" : ({ connected: "connected", connecting: "waiting", closed: "closing" } as const)[state.kind],
     reason: isShutDown ? shutDownReason : state.kind === "connecting" ? state.lastError : "",
-    waitingSeconds,
+    waitingSeconds: connected.waitingMs() / 1000,
     undurableCommands: remote.undurableCount,
     undurableBytes: vfs.holdings.undurableBytes,
     directReadBytes: reader.readBytes,

@@ -1,6 +1,6 @@
 /** An NFS server for a list of shares. It joins the programs, and serves them all on one port. */
 import { CfsError, Periodic } from "@cfs/core";
-import type { Clock, Logger, PeriodicWork, Random } from "@cfs/core";
+import type { CallFigures, Clock, Logger, PeriodicWork, Random } from "@cfs/core";
 import { CallCounts } from "./call-counts.ts";
 import type { CallCount } from "./call-counts.ts";
 import { Grace } from "./locks/grace.ts";
@@ -31,6 +31,7 @@ export interface NfsServerParts {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly calls?: CallFigures | undefined;
 }
 
 export interface NfsServerOptions {
@@ -70,7 +71,7 @@ export interface NfsReport {
 export class NfsServer {
   readonly #options: NfsServerOptions;
   readonly #logger: Logger;
-  readonly #counts = new CallCounts();
+  readonly #counts: CallCounts;
   readonly #locks: LockRegistry;
   readonly #waiters: LockWaiters;
   readonly #clients: ClientTable;
@@ -83,7 +84,7 @@ export class NfsServer {
   private constructor(parts: NfsServerParts, options: NfsServerOptions) {
     const { clock, random, records, pool } = parts;
     const logger = sparingLogger(parts.logger, clock);
-    const counts = this.#counts;
+    const counts = new CallCounts(parts.calls);
     const shares = new ShareTable(parts.shares, logger);
     const locks = new LockRegistry(new Grace(records, options.leaseSeconds), logger, options.lockHoldersMax);
     const waiters = new LockWaiters(locks, logger);
@@ -94,6 +95,7 @@ export class NfsServer {
     locks.clientsWithOpenFiles = () => clients.keysWithOpenFiles();
     this.#options = options;
     this.#logger = logger;
+    this.#counts = counts;
     this.#locks = locks;
     this.#waiters = waiters;
     this.#clients = clients;

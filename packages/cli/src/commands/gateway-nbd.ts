@@ -6,12 +6,13 @@ import { isLoopback } from "@cfs/trust";
 import type { Endpoint } from "@cfs/volumes/gateway";
 import { type Command, Option } from "commander";
 import type { ServerFlags } from "../admin/admin-client.ts";
+import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { flag, parsePath, parseSize, repeatedFlag, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { apiPort, chosenStore, endpointParser, nbdPort, storeFlags, withStack, withStoreOptions } from "../volumes/volume-store.ts";
 import { newCommand } from "./command.ts";
 
-interface NbdFlags extends ServerFlags {
+interface NbdFlags extends ServerFlags, HttpFlags {
   readonly listen?: readonly Endpoint[];
   readonly memory?: number;
   readonly tlsNode?: string;
@@ -58,7 +59,8 @@ async function runNbdGateway(command: Command, ui: Ui): Promise<void> {
     const store = memory === undefined ? await chosenStore(command, ui, true) : { memoryBytes: memory };
     const { server } = "server" in store ? store : flags;
     const security = tlsNode !== undefined ? await clusterTls(tlsNode, server) : tlsDir !== undefined ? await directoryTls(tlsDir) : null;
-    const running = await startNbdGateway(stack, logger, { store, endpoints, security, api, natsUrl: flags.nats ?? null, hive, signal });
+    const { nats: natsUrl = null, http = null } = flags;
+    const running = await startNbdGateway(stack, logger, { store, endpoints, security, api, http, natsUrl, hive, signal });
     ui.result(running, () => {
       ui.print(`serving the volumes in ${running.location} at ${running.uris.join(" and ")}`);
       if (running.api !== null) ui.print(`the API is at ${running.api}; try: cfs volume list --api ${running.api}`);
@@ -103,6 +105,7 @@ export function nbdGatewayCommand(ui: Ui): Command {
     .addOption(new Option("--nats <url>", "serve the subjects ebs.* of this NATS server").env("CFS_NATS"))
     .option("--hive <directory>", "also serve the subjects of Hive, with a socket there for each volume", flag(parsePath))
     .option("--hive-node <name>", "the name of this machine in a Hive of several nodes", flag(parseHiveNode))
+    .addOption(httpOption())
     .addOption(new Option("--log-level <level>", "what to log on stderr").choices(logLevels).default("info"))
     .action(async () => runNbdGateway(command, ui));
 }

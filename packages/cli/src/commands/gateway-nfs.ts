@@ -3,6 +3,7 @@ import { logLevels } from "@cfs/core";
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
+import { httpOption } from "../input/http-option.ts";
 import { flag, parsePath, repeatedFlag, UsageError } from "../input/parse.ts";
 import { parseLogLevel } from "../input/server-values.ts";
 import type * as Actions from "../nfs/actions.ts";
@@ -10,7 +11,6 @@ import {
   durabilityLevels,
   parseConnectionsMax,
   parseListen,
-  parseMetrics,
   parseNetwork,
   parseSharePath,
   parseStopTimeout,
@@ -68,7 +68,7 @@ export function nfsCommand(ui: Ui): Command {
     .option("--listen <address>", "HOST:PORT or PORT (default: 2049)", flag(parseListen))
     .option("--portmapper", "announce the port on port 111, which locks of NFS 3 need (default for port 2049)")
     .option("--no-portmapper", "leave port 111 alone")
-    .option("--metrics <address>", "serve /metrics for Prometheus at HOST:PORT", flag(parseMetrics))
+    .addOption(httpOption("--http, --metrics <address>"))
     .option("--max-connections <count>", "above it, idle connections are closed (default: 16384)", flag(parseConnectionsMax))
     .option("--stop-timeout <duration>", "how long a stop waits for the stores (default: 30s)", flag(parseStopTimeout))
     .addOption(

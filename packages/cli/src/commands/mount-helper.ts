@@ -74,6 +74,7 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
     ...(request.allowOther === null ? {} : { allowOther: request.allowOther }),
     ...(request.uid === null ? {} : { uid: request.uid }),
     ...(request.gid === null ? {} : { gid: request.gid }),
+    ...(request.http === undefined ? {} : { http: request.http }),
     ...(request.log === null ? {} : { log: request.log }),
   });
   await mountCfs(options, false, ui.signal);

@@ -9,6 +9,7 @@ import { serverOption } from "../admin/admin-client.ts";
 import { certificateHome } from "../admin/certificate-home.ts";
 import { exitCodes } from "../exit.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
+import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { countBetween, flag, parsePath, type ServerAddress } from "../input/parse.ts";
 import { parseLogLevel } from "../input/server-values.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
@@ -20,7 +21,7 @@ import { newCommand } from "./command.ts";
 /** uid_t without the one that means "unchanged". */
 const idMax = 4_294_967_294;
 
-export interface MountFlags extends TransportFlags {
+export interface MountFlags extends TransportFlags, HttpFlags {
   readonly server: ServerAddress;
   /** Lets this machine into the cluster, once. */
   readonly token?: string;
@@ -55,6 +56,7 @@ export async function mountOptions(mountpoint: string, flags: Omit<MountFlags, "
     gid: flags.gid ?? null,
     logFile: flags.log === undefined ? null : resolve(flags.log),
     logLevel: flags.logLevel,
+    http: flags.http ?? null,
     transport: flags.transport,
     isNetworkPrivate: flags.privateNetwork,
   };
@@ -104,6 +106,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
       ["cfs mount --token TOKEN /mnt/cfs", "the first time on another machine; cfs admin token create makes the token"],
       ["cfs mount --server 10.0.0.5:9400,10.0.0.6:9400 /mnt/cfs", "from then on; any of these servers will do"],
       ["cfs mount --ro --log /var/log/cfs.log /mnt/cfs", "read only, with a log file"],
+      ["cfs mount --http 127.0.0.1:9402 /mnt/cfs", "with metrics for Prometheus"],
       ["mount -t fuse.cfs 10.0.0.5:9400 /mnt/cfs -o ro", "the same with mount(8); see: cfs mount-helper --help"],
     ],
   });
@@ -130,6 +133,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .option("--gid <number>", "show and store all files as owned by this group", flag(countBetween(0, idMax)))
     .option("--log <file>", "the log file (default: none, or this terminal with --foreground)", flag(parsePath))
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info")
+    .addOption(httpOption().env("CFS_MOUNT_HTTP"))
     .option("--foreground", "stay in the foreground; Ctrl-C unmounts");
   return withTransportFlags(command).action(async (mountpoint: string, flags: MountFlags) => {
     const server = await chosenServer(command, ui);

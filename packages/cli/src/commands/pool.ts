@@ -2,6 +2,7 @@
  * `cfs pool`: the words and flags of its commands. Their work is loaded only when one of them runs.
  */
 import type { Command } from "commander";
+import { httpOption } from "../input/http-option.ts";
 import { flag, parsePath } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import type { PoolActions, PoolFlags } from "../pool/pool-actions.ts";
@@ -38,6 +39,7 @@ function defineUse(define: Define): void {
     .option("-o, --options <list>", "options of FUSE, such as allow_other", (list: string, all?: string[]) => [...(all ?? []), list])
     .option("--log <file>", "the log file (default: /var/log/cfs-pool.log, or beside a configuration outside of /etc)", flag(parsePath))
     .option("--allow-other", "let other users in, as owners, modes and ACLs allow (default for root)")
+    .addOption(httpOption())
     .option("--force", "accept changes although too many drives are missing; this gives up their files");
   define(
     "umount",

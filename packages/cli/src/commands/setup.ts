@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import { CfsError, parseAdvertised, parseLabel } from "@cfs/core";
 import { type JoinToken, lifetimes, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
+import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { flag, parseAddress, parseDuration, parsePath, parseServers, repeatedFlag, type ServerAddress } from "../input/parse.ts";
 import { parseShards } from "../input/server-values.ts";
 import { tokenText } from "../input/token-input.ts";
@@ -18,7 +19,7 @@ interface TokenFlags {
   readonly token?: string;
 }
 
-interface MountSetupFlags extends TokenFlags {
+interface MountSetupFlags extends TokenFlags, HttpFlags {
   readonly server?: ServerAddress;
   readonly force?: true;
 }
@@ -100,11 +101,14 @@ function mountCommand(ui: Ui): Command {
     .argument("<mountpoint>", "an empty directory, or a new one", flag(parsePath))
     .option("--token <token>", "lets this machine into the cluster, once; - reads it from standard input")
     .option("--server <addresses>", "servers of the cluster, HOST:PORT[,HOST:PORT…] (default: found by the token)", flag(parseServers))
+    .addOption(httpOption())
     .option("--force", "replace the servers that /etc/cfs/mount.env names")
     .action(async (path: string, flags: MountSetupFlags) => {
       mustBeRoot();
       const setup = { mountpoint: resolve(path), token: await tokenOf(flags, ui), server: flags.server ?? null };
-      await (await import("../setup/mount-setup.ts")).setUpMount({ ...setup, isForced: flags.force === true }, ui);
+      await (
+        await import("../setup/mount-setup.ts")
+      ).setUpMount({ ...setup, http: flags.http ?? null, isForced: flags.force === true }, ui);
     });
 }
 

@@ -6,14 +6,16 @@
  * does not know, which are refused unless `-s` asks for silence.
  * Source: mount(8) "External helpers", fuse(8).
  */
-import type { LogLevel } from "@cfs/core";
+import type { Address, LogLevel } from "@cfs/core";
 import { type CacheMode, cacheModes } from "@cfs/mount";
+import type { HttpFlags } from "../input/http-option.ts";
 import { countBetween, parsePath, parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
 import { parseLogLevel } from "../input/server-values.ts";
 import { parseTransport, type TransportFlags } from "../input/transport-flags.ts";
+import { parseMetrics } from "../nfs/values.ts";
 import { FlagWords } from "./mount-flag-words.ts";
 
-export interface HelperRequest extends TransportFlags {
+export interface HelperRequest extends TransportFlags, HttpFlags {
   readonly server: ServerAddress;
   readonly mountpoint: string;
   readonly isRemount: boolean;
@@ -61,6 +63,7 @@ interface Draft {
   logLevel: LogLevel;
   transport?: TransportFlags["transport"];
   privateNetwork?: true;
+  http?: Address;
   readonly flags: FlagWords;
 }
 
@@ -92,6 +95,7 @@ const valueEffects: Readonly<Record<string, (draft: Draft, value: string) => voi
   gid: (draft, value) => void (draft.gid = parseId(value)),
   log: (draft, value) => void (draft.log = parsePath(value)),
   transport: (draft, value) => void (draft.transport = parseTransport(value)),
+  http: (draft, value) => void (draft.http = parseMetrics(value)),
   log_level: (draft, value) => void (draft.logLevel = parseLogLevel(value)),
 };
 

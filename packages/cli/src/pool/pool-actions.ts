@@ -21,6 +21,7 @@ import {
   unmountPool,
 } from "@cfs/pool";
 import { exitCodes } from "../exit.ts";
+import type { HttpFlags } from "../input/http-option.ts";
 import { parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
@@ -30,7 +31,7 @@ import { healthLine, printPoolStatus, printRemarks } from "./pool-status.ts";
 
 const defaultPath = "/etc/cfs/pool.conf";
 
-export interface PoolFlags {
+export interface PoolFlags extends HttpFlags {
   readonly config?: string;
   readonly data?: readonly string[];
   readonly parity?: readonly string[];
@@ -87,7 +88,8 @@ export class PoolActions {
     const allowOther = allowsOthers(options) || (this.#flags.allowOther ?? process.geteuid?.() === 0);
     const config = readConfig(this.#flags.config ?? defaultPath);
     const logPath = log === undefined ? (foreground ? null : defaultLogPath(config)) : resolve(log);
-    const { answer, worker } = await mountPool(config, { mountpoint: mountpoint || null, allowOther, isForced: force, logPath }, ui);
+    const how = { mountpoint: mountpoint || null, allowOther, isForced: force, logPath, http: this.#flags.http };
+    const { answer, worker } = await mountPool(config, how, ui);
     ui.signal.throwIfAborted();
     const status = statusIn(answer);
     ui.result(status, () => {

@@ -5,7 +5,7 @@
 import { readdirSync } from "node:fs";
 import { userInfo } from "node:os";
 import { enrolMachine } from "@cfs/client";
-import { CfsError, mountAt, placeOf, shellWord } from "@cfs/core";
+import { type Address, CfsError, formatAddress, mountAt, placeOf, shellWord } from "@cfs/core";
 import { type ClientCredentials, CredentialStore, fingerprintOf, type JoinToken, serviceHome } from "@cfs/trust";
 import { defaultServer, withAdmin } from "../admin/admin-client.ts";
 import { ntpFindings } from "../doctor/clock.ts";
@@ -17,13 +17,15 @@ import type { Ui } from "../output/output.ts";
 import { configuredServers, differentValue, mountConfigPath, replaceFile, textOf, withServers } from "./config-files.ts";
 import { mustRun, runProgram } from "./run-program.ts";
 import { ownProgram } from "./service-user.ts";
-import { enableAndStart, hasSystemd, installUnit, isEnabled, mountUnit, mountUnitOf } from "./systemd.ts";
+import { enableAndStart, hasSystemd, httpDropIn, installUnit, isEnabled, mountUnit, mountUnitOf } from "./systemd.ts";
 
 export interface MountSetup {
   readonly mountpoint: string;
   readonly token: JoinToken | null;
   /** Null: those of the token, of mount.env, or of this machine. */
   readonly server: ServerAddress | null;
+  /** For metrics. Null leaves the unit as it is. */
+  readonly http: Address | null;
   readonly isForced: boolean;
 }
 
@@ -90,8 +92,9 @@ async function chooseServers({ token, server, isForced }: MountSetup, ui: Ui): P
   return server ?? { ...first, others };
 }
 
-function reportWithoutSystemd(mountpoint: string, server: string, ui: Ui): void {
-  const command = [ownProgram(), "mount", "--server", server, mountpoint].map(shellWord).join(" ");
+function reportWithoutSystemd(mountpoint: string, server: string, http: Address | null, ui: Ui): void {
+  const metrics = http === null ? [] : ["--http", formatAddress(http)];
+  const command = [ownProgram(), "mount", "--server", server, ...metrics, mountpoint].map(shellWord).join(" ");
   ui.result({ mountpoint, server, unit: null, command }, () => {
     ui.printLines(["this machine may mount; systemd does not run here, so run this as root, now and at each boot:", `  ${command}`]);
   });
@@ -119,13 +122,18 @@ export async function setUpMount(setup: MountSetup, ui: Ui): Promise<void> {
     const { code } = await runProgram(["chattr", "+i", mountpoint], { signal });
     if (code !== 0) ui.note(`chattr +i failed, so programs can write into ${mountpoint} while cfs is not mounted`);
   }
-  if (!hasSystemd()) return reportWithoutSystemd(mountpoint, server, ui);
+  if (!hasSystemd()) return reportWithoutSystemd(mountpoint, server, setup.http, ui);
   if (!isFree && !(await isEnabled(unit, signal))) {
     throw new CfsError("BUSY", `cfs was mounted at ${mountpoint} without the unit`, {
       details: { next: `run cfs umount ${shellWord(mountpoint)}, and repeat this command` },
     });
   }
   if (installUnit(mountUnit, ownProgram())) ui.print(`installed ${mountUnit}`);
+  const dropIn = setup.http && httpDropIn(unit, formatAddress(setup.http));
+  if (dropIn !== null && replaceFile(dropIn.path, dropIn.text)) {
+    ui.print(`wrote ${dropIn.path}`);
+    if (!isFree) ui.note(`the metrics begin with the next mount: systemctl restart ${shellWord(unit)}`);
+  }
   await enableAndStart(unit, signal);
   ui.result({ mountpoint, server, unit }, () => ui.print(`cfs is mounted at ${mountpoint}, now and at each boot, by ${unit}`));
 }

@@ -57,6 +57,11 @@ export function drivesDropIn(data: readonly string[]): string {
 
 export const dropInPath: string = `${ownFolder}/${serverUnit}.d/drives.conf`;
 
+/** Each mount needs a port of its own, so mount.env cannot have it. */
+export function httpDropIn(unit: string, address: string): { readonly path: string; readonly text: string } {
+  return { path: `${ownFolder}/${unit}.d/http.conf`, text: `[Service]\nEnvironment=${unitWord(`CFS_MOUNT_HTTP=${address}`)}\n` };
+}
+
 /** The unit that mounts at this absolute path, as systemd-escape --path names it. */
 export function mountUnitOf(mountpoint: string): string {
   const bytes = Buffer.from(mountpoint.slice(1)).toString("latin1");

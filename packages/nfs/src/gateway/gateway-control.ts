@@ -1,6 +1,6 @@
 /**
  * How operators look into a running gateway. Commands use HTTP on a socket in the state directory,
- * which only its user can reach. Prometheus gets the metrics on a TCP port.
+ * which only its user can reach.
  */
 import { chmod, open } from "node:fs/promises";
 import { createServer } from "node:http";
@@ -10,7 +10,6 @@ import { askJson, isNobodyThere, listenOn } from "@cfs/rpc";
 import type { Endpoint } from "@cfs/rpc";
 import type { NfsReport } from "../nfs-server.ts";
 import type { GatewayConfig } from "./gateway-config.ts";
-import { metricsOf } from "./gateway-metrics.ts";
 
 export interface GatewayReport extends NfsReport, SessionTroubles {
   readonly pid: number;
@@ -29,10 +28,10 @@ function socketPath(directory: { readonly fd: number }, port: number): string {
   return `/proc/self/fd/${directory.fd}/control-${port}`;
 }
 
-async function serve(owner: AsyncDisposableStack, where: Endpoint, answer: (path: string) => Promise<string | null>): Promise<void> {
+async function serve(owner: AsyncDisposableStack, where: Endpoint, answer: (path: string) => Promise<string>): Promise<void> {
   const server = createServer(({ url = "" }, response) => {
     answer(url).then(
-      (text) => response.writeHead(text === null ? 404 : 200, { "content-type": "text/plain; version=0.0.4" }).end(text ?? ""),
+      (text) => response.end(text),
       () => response.destroy(),
     );
   });
@@ -49,7 +48,6 @@ export async function serveControl(owner: AsyncDisposableStack, config: GatewayC
     return before;
   });
   await chmod(path, 0o600);
-  if (config.metrics !== null) await serve(owner, config.metrics, async (url) => (url === "/metrics" ? metricsOf(gateway.report()) : null));
 }
 
 /** Returns the report, and then disconnects the client if one is named. Null if no gateway runs. */

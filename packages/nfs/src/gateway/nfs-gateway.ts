@@ -3,8 +3,10 @@ import { createHmac } from "node:crypto";
 import { accessSync, constants, existsSync, readFileSync, realpathSync, statSync } from "node:fs";
 import { hostname } from "node:os";
 import { dirname, join } from "node:path";
+import { addSessionMetrics } from "@cfs/client";
 import { CfsError, shellWord, SteadyClock, systemClock, systemRandom } from "@cfs/core";
-import type { Logger } from "@cfs/core";
+import type { CallFigures, Logger } from "@cfs/core";
+import type { FrontEndMetrics } from "@cfs/metrics";
 import { pollBeforeSleep } from "@cfs/native";
 import type { Time } from "@cfs/vfs";
 import { poolThreadsPerDisk } from "../directory/pool-share.ts";
@@ -16,6 +18,8 @@ import { Share } from "../shares/share.ts";
 import { checkStoreDirectory } from "../store/local-store.ts";
 import type { GatewayConfig, ShareConfig } from "./gateway-config.ts";
 import { askGateway, serveControl } from "./gateway-control.ts";
+import type { GatewayReport } from "./gateway-control.ts";
+import { addGatewayMetrics } from "./gateway-metrics.ts";
 import { keyAt, makePrivateDirectory, openLockRecords } from "./gateway-state.ts";
 import { keepVerifiers } from "./kept-verifiers.ts";
 import { storageOf, StoreRegistry } from "./store-registry.ts";
@@ -79,13 +83,14 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
     throw new CfsError("ADDRESS_IN_USE", `a gateway runs on port ${port} already (process ${other.pid})`, { details: { next } });
   }
   await using owner = new AsyncDisposableStack();
+  const metrics = await serveMetrics(owner, config, logger);
   const machineClock = systemClock(risingTime());
   const clock = owner.use(new SteadyClock(machineClock));
   const pool = new BufferPool();
   const failure = Promise.withResolvers<unknown>();
   const stores = new StoreRegistry({ clock, machineClock, logger, pool, home, owner, onFailure: failure.resolve }, config);
   const shares: Share[] = [];
-  for (const share of config.shares) shares.push(await openShare(stores, share));
+  for (const share of config.shares) shares.push(await openShare(stores, share, metrics?.calls));
   const serverName = createHmac("sha256", await keyAt(join(stateDirectory, "key")))
     .update(`${hostname()} ${port}`)
     .digest("hex");
@@ -94,14 +99,16 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
   // Clients have applied their own.
   process.umask(0);
   const server = await NfsServer.open(
-    { shares, records, pool, clock, random: systemRandom(), logger },
+    { shares, records, pool, clock, random: systemRandom(), logger, calls: metrics?.calls },
     { ...config, serverName, ...descriptorLimits(config) },
   );
   owner.defer(() => server.close());
-  await serveControl(owner, config, {
-    report: () => ({ ...server.report(), ...stores.troubles, pid: process.pid, undurableBytes: stores.undurableBytes }),
-    disconnect: (address) => server.disconnect(address),
-  });
+  const report = (): GatewayReport => ({ ...server.report(), ...stores.troubles, pid: process.pid, undurableBytes: stores.undurableBytes });
+  await serveControl(owner, config, { report, disconnect: (address) => server.disconnect(address) });
+  if (metrics !== null) {
+    addGatewayMetrics(metrics.set, report);
+    addSessionMetrics(metrics.set, () => stores.sessions);
+  }
   const unannounced = config.usesPortmapper ? await server.announce() : null;
   const served = await Promise.all(shares.map(describe));
   pollBeforeSleep(pollMicros);
@@ -115,7 +122,14 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
   };
 }
 
-async function openShare(stores: StoreRegistry, config: ShareConfig): Promise<Share> {
+async function serveMetrics(owner: AsyncDisposableStack, config: GatewayConfig, logger: Logger): Promise<FrontEndMetrics | null> {
+  if (config.metrics === null) return null;
+  const library = await import("@cfs/metrics");
+  const metrics = await library.FrontEndMetrics.listen({ kind: "nfs", name: `:${config.port}` }, config.metrics, logger);
+  return owner.adopt(metrics, () => metrics.close());
+}
+
+async function openShare(stores: StoreRegistry, config: ShareConfig, calls: CallFigures | undefined): Promise<Share> {
   const opened = await stores.open(config).catch((reason: unknown) => {
     if (!(reason instanceof CfsError)) throw reason;
     throw new CfsError(reason.code, `the share ${config.name} cannot be opened: ${reason.text}`, { details: reason.details });
@@ -139,7 +153,7 @@ async function openShare(stores: StoreRegistry, config: ShareConfig): Promise<Sh
       details: { next },
     });
   }
-  return new Share({ ...opened, random: systemRandom() }, { ...config, ...users, syncsChanges: config.durability !== "memory" });
+  return new Share({ ...opened, random: systemRandom(), calls }, { ...config, ...users, syncsChanges: config.durability !== "memory" });
 }
 
 async function describe(share: Share): Promise<ServedShare> {

@@ -73,11 +73,15 @@ export class StoreRegistry {
     this.#config = config;
   }
 
-  /** What clients have written to stores, and is not durable yet. */
-  get troubles(): SessionTroubles {
-    return troublesOf([...this.#clusters.values()]);
+  get sessions(): readonly ConnectedVfs[] {
+    return [...this.#clusters.values()];
   }
 
+  get troubles(): SessionTroubles {
+    return troublesOf(this.sessions);
+  }
+
+  /** What clients have written to stores, and is not durable yet. */
   get undurableBytes(): number {
     return this.#vfsList.reduce((sum, vfs) => sum + vfs.holdings.undurableBytes, 0);
   }

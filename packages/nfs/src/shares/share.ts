@@ -8,7 +8,7 @@
 import { createHmac, hash } from "node:crypto";
 import { BlockList, isIP } from "node:net";
 import { assert, RecentMap } from "@cfs/core";
-import type { Random } from "@cfs/core";
+import type { CallFigures, Random } from "@cfs/core";
 import type { Caller } from "@cfs/vfs";
 import type { Peer } from "../rpc/dispatcher.ts";
 import type { Credentials } from "../rpc/message-format.ts";
@@ -36,6 +36,8 @@ export interface ShareParts {
   readonly root: FileId;
   readonly handleKey: Uint8Array;
   readonly random: Random;
+  /** Counts the bytes, for metrics. */
+  readonly calls?: CallFigures | undefined;
 }
 
 export interface ShareCaller extends Caller {
@@ -63,6 +65,7 @@ export class Share {
   /** The name as bytes. */
   readonly path: string;
   readonly tag: string;
+  readonly calls: CallFigures | undefined;
   readonly #sign: (id: FileId) => string;
   readonly #random: Random;
   readonly #networks = new BlockList();
@@ -70,10 +73,11 @@ export class Share {
   readonly #handles = new RecentMap<FileId, string>(1024);
   #verifier = { lossCount: -1, text: "" };
 
-  constructor({ tree, root, handleKey, random }: ShareParts, options: ShareOptions) {
+  constructor({ tree, root, handleKey, random, calls }: ShareParts, options: ShareOptions) {
     this.options = options;
     this.tree = tree;
     this.root = root;
+    this.calls = calls;
     this.path = Buffer.from(options.name).toString("latin1");
     this.tag = tagOf(this.path);
     this.#sign = hmacWith(

@@ -141,10 +141,10 @@ export class SharedFile {
   read(offsetBytes: number, wantedBytes: number): Awaitable<{ readonly data: ReadResult; readonly isEnd: boolean }> {
     const leftBytes = Math.min(this.status.sizeBytes, fileBytesMax) - offsetBytes;
     const lengthBytes = Math.min(wantedBytes, transferBytesMax, leftBytes);
-    return andThen(lengthBytes > 0 ? this.#tree.read(this.id, offsetBytes, lengthBytes) : noData, (data) => ({
-      data,
-      isEnd: data.lengthBytes >= leftBytes || (data.lengthBytes === 0 && lengthBytes > 0),
-    }));
+    return andThen(lengthBytes > 0 ? this.#tree.read(this.id, offsetBytes, lengthBytes) : noData, (data) => {
+      if (this.share.calls !== undefined) this.share.calls.readBytes += data.lengthBytes;
+      return { data, isEnd: data.lengthBytes >= leftBytes || (data.lengthBytes === 0 && lengthBytes > 0) };
+    });
   }
 
   /** The caller has checked the permission. */
@@ -153,7 +153,10 @@ export class SharedFile {
     // A loss during the write must make this verifier differ from that of the COMMIT.
     const verifier = this.share.writeVerifier;
     const writing = this.#changing(() => this.#tree.write(this.id, offsetBytes, data, this.caller));
-    return andThen(writing, (count) => (isStable ? this.#sync(this).then(() => ({ count, verifier })) : { count, verifier }));
+    return andThen(writing, (count) => {
+      if (this.share.calls !== undefined) this.share.calls.writtenBytes += count;
+      return isStable ? this.#sync(this).then(() => ({ count, verifier })) : { count, verifier };
+    });
   }
 
   /** Returns the write verifier. */

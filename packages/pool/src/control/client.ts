@@ -6,6 +6,7 @@ import { totalmem } from "node:os";
 import { basename } from "node:path";
 import { createInterface } from "node:readline";
 import { fileURLToPath } from "node:url";
+import type { Address } from "@cfs/core";
 import { type Config, contentPaths } from "../config.ts";
 import { refusal } from "../refusal.ts";
 import { type Answer, type Event, type Report, type Request, socketAddress } from "./messages.ts";
@@ -16,7 +17,7 @@ export interface Order {
   readonly request:
     | Request
     | { readonly command: "create" }
-    | { readonly command: "mount"; readonly mountpoint: string; readonly allowOther: boolean };
+    | { readonly command: "mount"; readonly mountpoint: string; readonly allowOther: boolean; readonly http: Address | undefined };
   /** Null for a process in the foreground, which logs to stderr. */
   readonly logPath: string | null;
   readonly isForced?: boolean;

@@ -3,7 +3,7 @@ import { statfsSync, statSync } from "node:fs";
 import { resolve } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { hasEnded, listMounts, mountAt, type MountEntry, shellWord } from "@cfs/core";
+import { type Address, hasEnded, listMounts, mountAt, type MountEntry, shellWord } from "@cfs/core";
 import { fuseUnmount } from "@cfs/native";
 import { checkApart, type Config } from "../config.ts";
 import { realPath } from "../paths.ts";
@@ -20,6 +20,8 @@ export interface PoolMountOptions {
   readonly allowOther: boolean;
   readonly isForced: boolean;
   readonly logPath: string | null;
+  /** Where the pool serves its metrics. */
+  readonly http?: Address | undefined;
 }
 
 /** The source of each is its configuration file. */
@@ -62,7 +64,7 @@ export async function mountPool(config: Config, options: PoolMountOptions, liste
     throw refusal("BUSY", `something is mounted at ${mountpoint}`, "unmount it, or choose another directory");
   if (statSync(mountpoint, { throwIfNoEntry: false })?.isDirectory() !== true)
     throw refusal("NOT_FOUND", `there is no directory ${mountpoint}`, `make it first: mkdir -p ${shellWord(mountpoint)}`);
-  return startWorker(config, { request: { command: "mount", mountpoint, allowOther }, isForced, logPath }, listener);
+  return startWorker(config, { request: { command: "mount", mountpoint, allowOther, http: options.http }, isForced, logPath }, listener);
 }
 
 /** Returns when the drives have everything and are free. */

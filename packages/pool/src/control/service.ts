@@ -1,6 +1,7 @@
 /** An open pool with its jobs, its control sockets and, if it is mounted, its FUSE session. */
-import { CfsError, Periodic } from "@cfs/core";
+import { type Address, CfsError, Periodic } from "@cfs/core";
 import { type FuseMount, mountFuse } from "@cfs/fuse";
+import type { FrontEndMetrics } from "@cfs/metrics";
 import { PoolVfs } from "../files/pool-vfs.ts";
 import { Jobs } from "../jobs/jobs.ts";
 import { closePool, type Pool } from "../pool.ts";
@@ -17,6 +18,7 @@ export class Service {
   readonly #jobs: Jobs;
   readonly #upkeep: Periodic;
   #mounted: { readonly mount: FuseMount; readonly vfs: PoolVfs } | null = null;
+  #metrics: FrontEndMetrics | null = null;
   #closing: Promise<void> | null = null;
 
   constructor(pool: Pool) {
@@ -27,13 +29,15 @@ export class Service {
     this.#upkeep.start();
   }
 
-  async mount(mountpoint: string, allowOther: boolean): Promise<FuseMount> {
+  async mount(mountpoint: string, allowOther: boolean, http?: Address): Promise<FuseMount> {
+    if (http !== undefined) this.#metrics = await (await import("./pool-metrics.ts")).servePoolMetrics(this.#pool, mountpoint, http);
     const { config, clock, logger, commits } = this.#pool;
     const isRoot = process.geteuid?.() === 0;
     const vfs = new PoolVfs(this.#pool);
     const options = { source: config.path, subtype: "cfs-pool", mountpoint, allowOther, noDev: !isRoot, noSuid: !isRoot };
     const beforeRequests = (count: number): void => commits.sawRequests(count);
-    const mount = await mountFuse({ vfs, clock, logger }, { ...options, beforeRequests, passthrough: config.hasPassthrough && isRoot });
+    const parts = { vfs, clock, logger, calls: this.#metrics?.calls };
+    const mount = await mountFuse(parts, { ...options, beforeRequests, passthrough: config.hasPassthrough && isRoot });
     if (mount.session.negotiated?.flags.includes("passthrough") === true) vfs.passthrough.deviceFd = mount.deviceFd;
     config.mountpoint = mount.mountpoint;
     this.#mounted = { mount, vfs };
@@ -73,6 +77,7 @@ export class Service {
   async #close(): Promise<void> {
     if (this.#mounted !== null) this.#mounted.vfs.passthrough.deviceFd = null;
     this.#mounted = null;
+    this.#metrics?.close();
     await this.#upkeep.close();
     await this.sockets.close();
     await this.#jobs.close();

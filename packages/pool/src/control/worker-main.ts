@@ -66,8 +66,9 @@ async function inspect(config: Config): Promise<Answer> {
   return { type: "status", status: await poolStatus(store, null) };
 }
 
-async function serve(service: Service, mountpoint: string, allowOther: boolean, logger: Logger): Promise<void> {
-  const mount = await service.mount(mountpoint, allowOther);
+async function serve(service: Service, request: Extract<Order["request"], { command: "mount" }>, logger: Logger): Promise<void> {
+  const { mountpoint, allowOther, http } = request;
+  const mount = await service.mount(mountpoint, allowOther, http);
   const complain = (reason: unknown): void => logger.warn("a signal had no effect", { reason: CfsError.from(reason).text });
   for (const [name, repair] of [
     ["SIGUSR1", false],
@@ -94,7 +95,7 @@ async function run(order: Order, logger: Logger): Promise<Answer> {
   try {
     await service.sockets.update();
     if (request.command === "mount") {
-      await serve(service, request.mountpoint, request.allowOther, logger);
+      await serve(service, request, logger);
       return { type: "done", result: null };
     }
     process.once("disconnect", () => stopped.abort());

@@ -1,17 +1,14 @@
-import { silentLogger } from "@cfs/core";
-import { LatencyFigures } from "@cfs/engine";
-import { Registry } from "prom-client";
+import { LatencyFigures, silentLogger } from "@cfs/core";
+import { MetricSet } from "@cfs/metrics";
 import { expect, onTestFinished, test } from "vitest";
 import { checkAddress } from "./check-address.ts";
 import { HttpServer } from "./http-server.ts";
-import { registerLatency } from "./latency-metric.ts";
 
 async function serve(fatal: string | null): Promise<{ server: HttpServer; url: string }> {
-  const registry = new Registry();
+  const metrics = new MetricSet();
   const figures = new LatencyFigures();
   for (const milliseconds of [0.01, 3, 3, 70_000]) figures.observeMs(milliseconds);
-  registerLatency(registry, { name: "cfs_x_seconds", help: "x" }, figures);
-  const metrics = { contentType: registry.contentType, text: () => registry.metrics() };
+  metrics.latency("cfs_x_seconds", "x", () => figures);
   const health = { level: "warning" as const, warnings: ["drive 7 is failed"], notes: [], fatal };
   const server = await HttpServer.listen({ metrics, health: () => health, logger: silentLogger }, { host: "127.0.0.1", port: 0 });
   onTestFinished(() => server.close());

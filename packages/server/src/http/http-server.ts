@@ -5,12 +5,11 @@
  * /healthz answers 200 while the node serves (its body names the level and the warnings), 503 when
  * it cannot go on. Reads only; nothing here changes anything.
  */
-import { CfsError } from "@cfs/core";
+import { addressError, CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Address } from "@cfs/rpc";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
 import type { Health } from "../admin/health.ts";
-import { addressError } from "./check-address.ts";
 import type { NodeMetrics } from "./node-metrics.ts";
 
 export interface HttpServerParts {

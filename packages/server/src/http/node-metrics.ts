@@ -1,6 +1,6 @@
 /** The metrics that every node has, whether it serves or not. */
+import { MetricSet } from "@cfs/metrics";
 import type { Relay } from "@cfs/rpc";
-import { collectDefaultMetrics, Counter, Gauge, Registry } from "prom-client";
 
 export interface NodeMetricsParts {
   readonly isServing: () => boolean;
@@ -13,67 +13,35 @@ export interface NodeMetricsParts {
 }
 
 export class NodeMetrics {
-  readonly #registry: Registry = new Registry();
+  readonly #set: MetricSet = new MetricSet();
   readonly #parts: NodeMetricsParts;
 
   constructor(parts: NodeMetricsParts) {
-    const registers = [this.#registry];
+    const [set, { relay }] = [this.#set, parts];
     this.#parts = parts;
-    collectDefaultMetrics({ register: this.#registry });
-    const serving: Gauge = new Gauge({
-      name: "cfs_serving",
-      help: "1 if this server serves shards",
-      registers,
-      collect: () => serving.set(Number(parts.isServing())),
-    });
-    const rebuilt = new Counter({
-      name: "cfs_rebuilt_here_bytes_total",
-      help: "Bytes of fragments that this server has rebuilt or fetched for its own drives",
-      registers,
-      collect() {
-        rebuilt.reset();
-        rebuilt.inc(parts.rebuiltBytes());
-      },
-    });
-    const rejections = new Counter({
-      name: "cfs_rejections_total",
-      help: "Connections and calls from other machines that were rejected, by reason",
-      labelNames: ["reason"],
-      registers,
-      collect() {
-        rejections.reset();
-        for (const [reason, count] of Object.entries(parts.rejections())) rejections.inc({ reason }, count);
-      },
-    });
-    this.#registerRelay(parts.relay);
-  }
-
-  #registerRelay(relay: NodeMetricsParts["relay"]): void {
-    const registers = [this.#registry];
-    const tunnels = new Gauge({
-      name: "cfs_relayed_connections",
-      help: "Connections of mounts that pass this server, because they do not reach another one directly",
-      registers,
-      collect() {
-        tunnels.set(relay.reports.reduce((sum, report) => sum + report.tunnels, 0));
-      },
-    });
-    const bytes = new Counter({
-      name: "cfs_relayed_bytes_total",
-      help: "Bytes that this server has passed between mounts and other servers",
-      registers,
-      collect() {
-        bytes.reset();
-        bytes.inc(relay.relayedBytes);
-      },
-    });
+    set.addProcess();
+    set.gauge("cfs_serving", "1 if this server serves shards", () => Number(parts.isServing()));
+    set.counter(
+      "cfs_rebuilt_here_bytes_total",
+      "Bytes of fragments that this server has rebuilt or fetched for its own drives",
+      parts.rebuiltBytes,
+    );
+    set.counter("cfs_rejections_total", "Connections and calls from other machines that were rejected, by reason", () =>
+      Object.entries(parts.rejections()).map(([reason, count]) => [{ reason }, count]),
+    );
+    set.gauge(
+      "cfs_relayed_connections",
+      "Connections of mounts that pass this server, because they do not reach another one directly",
+      () => relay.reports.reduce((sum, report) => sum + report.tunnels, 0),
+    );
+    set.counter("cfs_relayed_bytes_total", "Bytes that this server has passed between mounts and other servers", () => relay.relayedBytes);
   }
 
   get contentType(): string {
-    return this.#registry.contentType;
+    return this.#set.contentType;
   }
 
   async text(): Promise<string> {
-    return `${await this.#registry.metrics()}${await this.#parts.clusterText()}`;
+    return `${await this.#set.text()}${await this.#parts.clusterText()}`;
   }
 }

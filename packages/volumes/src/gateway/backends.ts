@@ -1,5 +1,6 @@
 /** Opens the volumes of a cluster, of a directory, of a bucket or in memory. */
 import { connectGateway } from "@cfs/client";
+import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, systemClock, systemRandom } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { S3Store } from "@cfs/object-store";
@@ -21,6 +22,8 @@ export interface ClusterChoice {
   readonly home: string;
   /** What `cfs admin client list` shows. */
   readonly name: string;
+  /** Has the session while it is open, for metrics. */
+  readonly sessions?: Set<ConnectedVfs>;
 }
 
 export type StoreChoice = ClusterChoice | DirectoryChoice | { readonly memoryBytes: number };
@@ -35,7 +38,8 @@ async function openCluster(stack: AsyncDisposableStack, logger: Logger, choice: 
     const { code, text, details } = CfsError.from(reason);
     throw code === "UNREACHABLE" ? new CfsError(code, text, { cause: reason, details: { next: withoutServer, ...details } }) : reason;
   });
-  stack.defer(() => connected.close());
+  choice.sessions?.add(connected);
+  stack.defer(() => connected.close().finally(() => choice.sessions?.delete(connected)));
   // Each disk has repaired or reported its own losses. They must not keep the session open.
   stack.defer(async () => void (await Promise.allSettled([connected.vfs.syncAll()])));
   if (!connected.mayBeRoot) {

@@ -1,6 +1,9 @@
 /** The parts of `cfs gateway nbd`, in the order in which they start. They stop in reverse. */
 import { chmodSync } from "node:fs";
-import type { Logger } from "@cfs/core";
+import { addSessionMetrics } from "@cfs/client";
+import type { ConnectedVfs } from "@cfs/client";
+import type { Address, CallFigures, Logger } from "@cfs/core";
+import type { FrontEndMetrics } from "@cfs/metrics";
 import { pollBeforeSleep } from "@cfs/native";
 import { hiveSubjects } from "../api/hive-api.ts";
 import { httpApi } from "../api/http-api.ts";
@@ -10,6 +13,7 @@ import type { CallVerb } from "../api/verbs.ts";
 import { Exports } from "../exports.ts";
 import type { NbdSecurity } from "../nbd/connection.ts";
 import { NbdServer } from "../nbd/nbd-server.ts";
+import { RequestMeter } from "../nbd/request-meter.ts";
 import { VolumeEvents } from "../volume-events.ts";
 import type { Volumes } from "../volumes.ts";
 import { attachmentSockets } from "./attachment-sockets.ts";
@@ -26,6 +30,8 @@ export interface NbdGatewayOptions {
   /** For TCP. A Unix socket has its permissions instead. */
   readonly security: NbdSecurity | null;
   readonly api: Endpoint | null;
+  /** Where the gateway serves its metrics. */
+  readonly http: Address | null;
   readonly natsUrl: string | null;
   /** The directory for its sockets, and the name of this machine in Hive. */
   readonly hive: { readonly directory: string; readonly node: string | null } | null;
@@ -41,16 +47,30 @@ export interface RunningGateway {
 /** Longer than a fast disk needs for a request. */
 const pollMicros = 300;
 
-export function serveNbd(stack: AsyncDisposableStack, volumes: Volumes): NbdServer {
+export function serveNbd(stack: AsyncDisposableStack, volumes: Volumes, calls?: CallFigures): NbdServer {
+  const meter = calls && new RequestMeter(calls, volumes.catalog.parts.clock);
   const exports = stack.adopt(new Exports(volumes), (opened) => opened.close());
-  return stack.adopt(new NbdServer({ ...volumes.catalog.parts, exports }), (server) => server.close());
+  return stack.adopt(new NbdServer({ ...volumes.catalog.parts, exports, meter }), (server) => server.close());
+}
+
+async function serveMetrics(stack: AsyncDisposableStack, logger: Logger, options: NbdGatewayOptions): Promise<FrontEndMetrics | null> {
+  if (options.http === null) return null;
+  const library = await import("@cfs/metrics");
+  const name = endpointText(options.endpoints[0] as Endpoint);
+  return stack.adopt(await library.FrontEndMetrics.listen({ kind: "nbd", name }, options.http, logger), (metrics) => metrics.close());
 }
 
 /** `stack` stops the gateway. */
 export async function startNbdGateway(stack: AsyncDisposableStack, logger: Logger, options: NbdGatewayOptions): Promise<RunningGateway> {
   const { store, endpoints, security, api, natsUrl, hive, signal } = options;
-  const volumes = await openPatiently(stack, logger, store, signal);
-  const nbd = serveNbd(stack, volumes);
+  const metrics = await serveMetrics(stack, logger, options);
+  const sessions = new Set<ConnectedVfs>();
+  const volumes = await openPatiently(stack, logger, "server" in store ? { ...store, sessions } : store, signal);
+  const nbd = serveNbd(stack, volumes, metrics?.calls);
+  if (metrics !== null) {
+    metrics.set.gauge("cfs_nbd_connections", "Open connections", () => nbd.connectionCount);
+    addSessionMetrics(metrics.set, () => [...sessions]);
+  }
   for (const endpoint of endpoints) await listen(nbd.newListener("path" in endpoint ? null : security), endpoint, logger);
   const events = stack.adopt(await VolumeEvents.open(volumes.catalog), (opened) => opened.close());
   const serveApi = async (endpoint: Endpoint, call: CallVerb): Promise<void> => {

@@ -9,6 +9,7 @@ import type { Exports, OpenExport } from "../exports.ts";
 import type { Buffers } from "./buffers.ts";
 import { Negotiation } from "./negotiation.ts";
 import { peerLeft } from "./read-exactly.ts";
+import type { RequestMeter } from "./request-meter.ts";
 import { Transmission } from "./transmission.ts";
 
 export interface NbdSecurity {
@@ -24,6 +25,7 @@ export interface NbdSecurity {
 export interface ConnectionParts {
   readonly exports: Pick<Exports, "names" | "info" | "open">;
   readonly buffers: Buffers;
+  readonly meter?: RequestMeter | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
   readonly security: NbdSecurity | null;
@@ -56,7 +58,7 @@ export class Connection {
 
   /** Never rejects. */
   async run(): Promise<void> {
-    const { exports, buffers, security, logger } = this.#parts;
+    const { exports, buffers, meter, security, logger } = this.#parts;
     const startTls = security === null ? null : () => this.#startTls(security);
     const onRefused = (reason: CfsError): void => this.#warn("a client was refused", reason);
     this.#closeAfter(negotiationMs);
@@ -64,7 +66,7 @@ export class Connection {
       const agreement = await new Negotiation({ exports, open: (name) => this.#open(name), startTls, onRefused }, this.#socket).run();
       this.#cancelDeadline();
       logger.info("a client has connected", { client: this.#client, export: this.#exportName });
-      this.#transmission = new Transmission({ buffers, onError: (reason) => this.#warn("a request failed", reason) }, agreement);
+      this.#transmission = new Transmission({ buffers, meter, onError: (reason) => this.#warn("a request failed", reason) }, agreement);
       this.#socket = this.#transmission.socket.on("error", this.#onSocketError);
       await this.#transmission.run();
       logger.info("a client has disconnected", { client: this.#client, export: this.#exportName });

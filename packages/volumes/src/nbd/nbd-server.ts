@@ -6,7 +6,7 @@ import { Buffers } from "./buffers.ts";
 import { Connection } from "./connection.ts";
 import type { ConnectionParts, NbdSecurity } from "./connection.ts";
 
-export type NbdServerParts = Pick<ConnectionParts, "exports" | "clock" | "logger">;
+export type NbdServerParts = Pick<ConnectionParts, "exports" | "clock" | "logger" | "meter">;
 
 const connectionsMax = 1024;
 /** The kernel finds out that the machine of a client has died, so its volume becomes free. */
@@ -33,6 +33,10 @@ export class NbdServer {
 
   constructor(parts: NbdServerParts) {
     this.#parts = parts;
+  }
+
+  get connectionCount(): number {
+    return this.#connections.size;
   }
 
   /** The caller makes it listen. With `security`, its clients must use TLS. */

@@ -17,9 +17,11 @@ import type { Agreement } from "./negotiation.ts";
 import { command, payloadBytesMax, requestBytes } from "./protocol.ts";
 import { dataReply, decodeRequest, errorReply, simpleReply, statusReply } from "./replies.ts";
 import type { Request } from "./replies.ts";
+import type { RequestMeter } from "./request-meter.ts";
 
 export interface TransmissionParts {
   readonly buffers: Buffers;
+  readonly meter: RequestMeter | undefined;
   readonly onError: (reason: CfsError) => void;
 }
 
@@ -137,6 +139,7 @@ export class Transmission {
   }
 
   #start(request: Request): void {
+    this.#parts.meter?.begin(request);
     this.#openCount++;
     this.#openBytes += request.buffer?.data.length ?? 0;
     try {
@@ -152,6 +155,7 @@ export class Transmission {
   }
 
   #succeed(request: Request, extents: Extent[] | void): void {
+    this.#parts.meter?.end(request, null);
     const { type, loan, lengthBytes } = request;
     if (type !== command.read)
       return this.#reply(request, type === command.blockStatus ? statusReply(request, extents as Extent[]) : simpleReply(request, 0));
@@ -162,6 +166,7 @@ export class Transmission {
 
   #fail(request: Request, reason: unknown): void {
     const error = CfsError.from(reason);
+    this.#parts.meter?.end(request, error);
     this.#reply(request, errorReply(request, error, this.#agreement.isStructured));
     if (error.code === "STALE_HANDLE") this.#agreement.opened.abandon(error);
     else this.#parts.onError(error);

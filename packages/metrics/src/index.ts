@@ -1,0 +1,3 @@
+/** The figures of a process as text for Prometheus. */
+export { FrontEndMetrics } from "./front-end-metrics.ts";
+export { MetricSet } from "./metric-set.ts";

@@ -1,0 +1,25 @@
+/**
+ * The metrics of a mounted pool. They come from memory: the status would wake sleeping disks, and
+ * go through all files while programs wait.
+ */
+import type { Address } from "@cfs/core";
+import { FrontEndMetrics } from "@cfs/metrics";
+import type { Drive } from "../drives/drive.ts";
+import type { Pool } from "../pool.ts";
+
+export async function servePoolMetrics(pool: Pool, mountpoint: string, address: Address): Promise<FrontEndMetrics> {
+  const { catalog, commits, drives, logger } = pool;
+  const metrics = await FrontEndMetrics.listen({ kind: "pool", name: mountpoint }, address, logger);
+  const { set } = metrics;
+  const byDrive = (name: string, help: string, read: (drive: Drive) => number): void =>
+    set.gauge(name, help, () => drives.all.map((drive) => [{ drive: drive.record.name, role: drive.record.role }, read(drive)]));
+  byDrive("cfs_pool_drive_up", "1 if the drive is there", ({ isOnline }) => Number(isOnline));
+  byDrive("cfs_pool_drive_size_bytes", "Size of the drive's file system", ({ totalBytes }) => totalBytes);
+  byDrive("cfs_pool_drive_free_bytes", "Free space of the drive's file system", ({ freeBytes }) => freeBytes);
+  set.gauge("cfs_pool_writable", "1 if the pool accepts changes", () => Number(commits.failure === null && !commits.isReadOnly));
+  set.gauge("cfs_pool_damaged_files", "Files that are damaged on their drives", () => catalog.damaged.size);
+  set.gauge("cfs_pool_lag_bytes", "Changes that only the memory has", () => commits.lag.bytes);
+  set.gauge("cfs_pool_lag_seconds", "The age of the oldest such change", () => commits.lag.ms / 1000);
+  set.gauge("cfs_pool_scrub_timestamp_seconds", "When the last scrub ended", () => catalog.header.scrubbedSec);
+  return metrics;
+}
