@@ -10,6 +10,7 @@ const protoFiles: readonly string[] = [
   "session.proto",
   "admin.proto",
   "snapshots.proto",
+  "file-info.proto",
   "trash.proto",
   "tier.proto",
   "trust.proto",

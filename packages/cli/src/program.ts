@@ -13,6 +13,7 @@ import { cloneCommand } from "./commands/clone.ts";
 import { doctorCommand } from "./commands/doctor.ts";
 import { fsckCommand } from "./commands/fsck.ts";
 import { gatewayCommand } from "./commands/gateway.ts";
+import { infoCommand } from "./commands/info.ts";
 import { mountHelperCommand } from "./commands/mount-helper.ts";
 import { mountCommand } from "./commands/mount.ts";
 import { poolCommand } from "./commands/pool.ts";
@@ -46,6 +47,7 @@ const commands: readonly CommandFactory[] = [
   umountCommand,
   gatewayCommand,
   statusCommand,
+  infoCommand,
   adminCommand,
   cloneCommand,
   volumeCommand,

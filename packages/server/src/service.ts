@@ -9,7 +9,7 @@ import { CfsError, ownVersion, Serial, stopStep } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import type { NodeCallsParts, OpenDrives, OwnDrives } from "@cfs/drives";
 import { NodeCalls } from "@cfs/drives";
-import { Engine } from "@cfs/engine";
+import { Engine, FileLayouts } from "@cfs/engine";
 import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions, WorkerGuard } from "@cfs/engine";
 import type { AbandonableIo } from "@cfs/storage";
 import { TierHost } from "@cfs/tier";
@@ -87,6 +87,7 @@ export async function openService(
   );
   atStop("the engine", () => engine.close());
   stack.defer(followOwnDrives(engine, parts));
+  const layouts = new FileLayouts(engine, clock);
   const tier = new TierHost({ ...parts, engine, clusterId, startedMs, pool: parts.io.pool, drivePath: () => open[0]?.path ?? "" });
   atStop("the S3 tier", () => tier.close());
   await tier.start();
@@ -120,7 +121,7 @@ export async function openService(
     { ...parts, engine, tier, drives, nodes, reports, keeper, open },
     { clusterId, nodeId, version: ownVersion(), startedMs },
   );
-  const calls = adminHandlers({ engine, tier, drives, nodes, status, waits, book, clock, logger });
+  const calls = adminHandlers({ ...parts, layouts, reports, keeper, engine, tier, drives, nodes, status, waits, book, clock, logger });
   return built({ status, calls }, new Metrics(engine, { drives, status }));
 }
 

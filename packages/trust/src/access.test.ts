@@ -32,7 +32,7 @@ const ofAdministrators = [
   ..."AuthorityList AuthorityRotate TokenCreate TokenList TokenRevoke EnrolmentList EnrolmentRevoke Audit"
     .split(" ")
     .map((name) => `Trust/${name}`),
-  ..."DriveAdd DriveRemove DriveReplace Scrub Fsck ClientList ClientEvict NodeDrain Rebalance NodeRemove Shutdown"
+  ..."DriveAdd DriveRemove DriveReplace Scrub Fsck FileInfo ClientList ClientEvict NodeDrain Rebalance NodeRemove Shutdown"
     .split(" ")
     .map((name) => `Admin/${name}`),
 ];

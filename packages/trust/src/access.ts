@@ -33,6 +33,7 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Admin/DriveReplace": "admin",
   "/cfs.v1.Admin/Scrub": "admin",
   "/cfs.v1.Admin/Fsck": "admin",
+  "/cfs.v1.Admin/FileInfo": "admin",
   "/cfs.v1.Admin/ClientList": "admin",
   "/cfs.v1.Admin/ClientEvict": "admin",
   "/cfs.v1.Admin/NodeList": "enrolled",

@@ -126,6 +126,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     ...tierHandlers,
     ...snapshotHandlers,
     ...trashHandlers,
+    fileInfo: () => Promise.reject(new CfsError("NOT_FOUND", "the file system has no files")),
     nodeDrain: async () => ({}),
     workerList: async () => ({ workers: [], silentNodes: [] }),
     workerStart: async () => ({ nodes: [] }),

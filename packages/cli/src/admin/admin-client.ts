@@ -15,6 +15,8 @@ import type {
   DriveListReply,
   DriveReply,
   EnrolmentRecord,
+  FileInfoReply,
+  FileInfoRequest,
   FsckProgress,
   FsckRequest,
   NodeListReply,
@@ -111,6 +113,10 @@ export class AdminClient {
 
   fsck(request: FsckRequest): AsyncGenerator<FsckProgress, void, void> {
     return this.#stream(adminService.fsck, request);
+  }
+
+  fileInfo(request: FileInfoRequest): Promise<FileInfoReply> {
+    return this.#call(adminService.fileInfo, request, driveTimeoutMs);
   }
 
   clientList(): Promise<ClientListReply> {

@@ -6,26 +6,22 @@
  * run at a time.
  */
 import type { FsckProgress, ScrubProgress } from "@cfs/api";
-import type { ClusterDrives, ClusterNodes, NodeBook, ServingCalls } from "@cfs/cluster";
+import type { NodeBook, ServingCalls } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import { memberNamed } from "@cfs/drives";
-import type { Engine } from "@cfs/engine";
 import { fsck, scrub } from "@cfs/engine";
 import { decodeCommand } from "@cfs/namespace";
 import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
 import { clientNamed } from "./client-named.ts";
-import type { NodeStatus } from "./node-status.ts";
+import { fileInfo } from "./file-info.ts";
+import type { FileInfoParts } from "./file-info.ts";
 import { snapshotCalls } from "./snapshot-calls.ts";
 import { trashCalls } from "./trash-calls.ts";
 import type { Waits } from "./waits.ts";
 
-export interface AdminParts {
-  readonly engine: Engine;
-  readonly drives: ClusterDrives;
-  readonly nodes: ClusterNodes;
-  readonly status: NodeStatus;
+export interface AdminParts extends FileInfoParts {
   readonly waits: Waits;
   readonly tier: TierHost;
   readonly book: NodeBook;
@@ -57,6 +53,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
       return scrubs.run(() => scrub(parts, request, drive, signal));
     },
     fsck: (request, { signal }): AsyncIterable<FsckProgress> => checks.run(() => fsck(parts, request, signal)),
+    fileInfo: (request) => fileInfo(parts, request),
     clientList: async () => {
       const [waits] = await Promise.all([parts.waits.report(), status.askNodes()]);
       return { clients: status.clients, waits };

@@ -62,7 +62,7 @@ export class NodeStatus {
   }
 
   async report(): Promise<Omit<StatusReply, "waits">> {
-    await this.#refresh();
+    await this.refresh();
     const { engine, drives } = this.#parts;
     const { report } = engine.capacity;
     const usage = engine.overview.usage;
@@ -304,7 +304,7 @@ export class NodeStatus {
   }
 
   /** Asks for new figures, and waits a moment for them. */
-  async #refresh(): Promise<void> {
+  async refresh(): Promise<void> {
     const { engine, reports, clock } = this.#parts;
     const asked = reports.nodes.map((node) => reports.ask(node, true));
     await waitAtMost(clock, measureWaitMs, Promise.allSettled([...asked, engine.capacity.refresh(), engine.overview.current()]));
