@@ -23,6 +23,10 @@ const waitingScans = new Set(
     "snapshots/snapshot-scans.ts",
     "snapshots/changed-records.ts",
     "trash/trash-state.ts",
+    "feed/feed-state.ts",
+    "feed/batch-reader.ts",
+    "feed/event-places.ts",
+    "feed/watch-events.ts",
   ].map((name) => `packages/namespace/src/${name}`),
 );
 /** The key-value interface, and the recount of the whole state, which reads it page by page. */

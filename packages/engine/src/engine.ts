@@ -20,6 +20,7 @@ import type { ConflictReport } from "@cfs/session/server";
 import { NativePacker } from "@cfs/storage";
 import type { DrivePresence, FragmentDrive, Io, SegmentPacker, SegmentStore } from "@cfs/storage";
 import { DriveTable } from "./drive-table.ts";
+import { Feed } from "./feed/feed.ts";
 import { formatOrCheck } from "./format.ts";
 import { Inspection } from "./inspection.ts";
 import type { OperationFigures } from "./operation-figures.ts";
@@ -118,6 +119,8 @@ export interface EngineOptions {
 
 /** Segment numbers that a crash may have used without logging them. */
 const segmentGap = 4_096;
+/** A mount that ends waits for its requests, so they are short. */
+const watchWaitMs = 1_000;
 const rebuildBytesPerSecondDefault = 200 << 20;
 
 export class Engine {
@@ -150,6 +153,7 @@ export class Engine {
   readonly snapshots: Snapshots;
   readonly versionSweeper: VersionSweeper;
   readonly heldSpace: HeldSpace;
+  readonly feed: Feed;
   readonly trash: Trash;
   readonly trashPurger: TrashPurger;
   readonly diffs: Diffs;
@@ -225,6 +229,7 @@ export class Engine {
     this.trash = new Trash({ shards, views, purger: this.trashPurger });
     this.diffs = new Diffs({ shards, views, clock });
     this.schedules = this.#openSchedules();
+    this.feed = new Feed({ shards, inspection: this.inspection, paths: this.paths, clock });
     this.allShards = new AllShards(this);
     this.overview = new Overview({ engine: this, reserved, clock, logger });
     this.sessions = this.#openSessions(sessionKeepMs);
@@ -297,6 +302,7 @@ export class Engine {
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
       findSnapshots: (directory) => this.snapshots.showing(directory),
       trash: this.trash,
+      watch: (query) => this.feed.watch(query, { waitMs: watchWaitMs }),
       sessionKeepMs,
       onConflict: this.#parts.onConflict,
     });

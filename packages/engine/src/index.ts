@@ -30,3 +30,6 @@ export type { ScheduleReport } from "./snapshots/schedules.ts";
 export { directoryAt } from "./snapshots/view-paths.ts";
 export { currentWorker, WorkerGuard } from "./workers/worker-guard.ts";
 export type { Worker, WorkerPlan } from "./workers/worker.ts";
+export type { Feed } from "./feed/feed.ts";
+export type { FeedReport } from "./feed/feed-keeper.ts";
+export { changeFeedIn } from "./feed/feed-shards.ts";

@@ -6,9 +6,9 @@
  * Invariant: a search reads about `budget.entries` directory entries at most.
  */
 import { rootInode, shardKeyOf } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import { accessAclName, directoriesOf, nameIn, shardOf } from "@cfs/namespace";
-import type { KvState, SearchBudget } from "@cfs/namespace";
+import type { FoundLink, KvState, SearchBudget } from "@cfs/namespace";
 import { shownName } from "./check/paths.ts";
 import type { Shards } from "./shards/shards.ts";
 import type { Called } from "./shards/team.ts";
@@ -80,6 +80,12 @@ export class PathSearch {
     const { parent, entriesLeft } = await this.#owner(slot).pathOfSlot(slot, budget.entries);
     budget.entries = entriesLeft;
     return parent === 0 ? null : this.ofInode(parent, budget);
+  }
+
+  /** One of the names of the inode. `directory` is 0 if it is not known. */
+  async linkOf(ino: InodeNumber, directory: InodeNumber | 0, budget: SearchBudget): Promise<FoundLink | null> {
+    const { parent, name } = await this.#findLink(ino, directory, budget);
+    return parent === 0 ? null : { parent, name: name as Name };
   }
 
   #owner(key: number): Called<PathCalls> {

@@ -11,6 +11,7 @@ import { unreachable } from "@cfs/core";
 import { setFlags } from "./access/inode-flags.ts";
 import type { ClientCommand, Command } from "./commands.ts";
 import { dropSegment, publish, relocate } from "./content/segments.ts";
+import { changeFeed } from "./feed/change-feed.ts";
 import { allocate } from "./operations/allocate.ts";
 import { setAttributes } from "./operations/attributes.ts";
 import { copyRange } from "./operations/copy-range.ts";
@@ -97,6 +98,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return changeSnapshots(state, command);
     case "changeTrash":
       return changeTrash(state, command);
+    case "changeFeed":
+      return changeFeed(state, command);
     case "format":
       return format(state, command);
     case "mend":

@@ -7,6 +7,7 @@
  * has). Encodings are in command-format.ts. Times are those of the client that made the command.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { ChangeFeed } from "./feed/feed-records.ts";
 import type { Mend } from "./operations/mend.ts";
 import type { ChangeSnapshots } from "./snapshots/snapshot-records.ts";
 import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord, Suspension } from "./state/records.ts";
@@ -372,6 +373,7 @@ export type Command =
   | ChangeTier
   | ChangeSnapshots
   | ChangeTrash
+  | ChangeFeed
   | RaiseRules
   | ChangeTrust
   | Format

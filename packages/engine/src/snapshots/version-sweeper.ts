@@ -1,6 +1,6 @@
 /**
  * Removes the versions that only deleted snapshots have needed, and gives the inodes of earlier
- * releases their homes when a shard has its first snapshot.
+ * releases their homes when a shard has its first snapshot, or a feed.
  *
  * A cut can only have read versions from itself up to the next kept cut. So the work grows with the
  * changes in between, and not with the tree. The state lists what is left to do.
@@ -27,8 +27,8 @@ export class VersionSweeper {
     for (const shard of this.#shards.list) for (const cut of shard.state.versions.cuts.dropped) await this.#sweep(shard, cut);
     let pagesLeft = adoptPagesMax;
     for (const shard of this.#shards.list) {
-      const { versions } = shard.state;
-      while (versions.newest > 0 && !versions.cuts.isAdopted && !this.#isClosed && pagesLeft-- > 0) await this.#adopt(shard);
+      const { versions, feed } = shard.state;
+      while ((versions.newest > 0 || feed.isOn) && !versions.cuts.isAdopted && !this.#isClosed && pagesLeft-- > 0) await this.#adopt(shard);
     }
   }
 

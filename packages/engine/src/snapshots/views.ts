@@ -6,7 +6,7 @@
  */
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { firstNameCookie, listDirectoryAt, shardOf } from "@cfs/namespace";
+import { listDirectoryAt, shardOf } from "@cfs/namespace";
 import type { DirectoryPage, Dirent, Inode, KvState, Snapshot } from "@cfs/namespace";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
@@ -60,8 +60,7 @@ export class Views {
   /** The name that the inode has in its home at the cut; null if the home is unknown or wrong. */
   async nameInHome(cut: number, { ino, home }: Pick<Inode, "ino" | "home">): Promise<Name | null> {
     if (home === undefined) return null;
-    const { entries } = await this.list(cut, home.parent, home.hash + firstNameCookie - 1, 1);
-    return entries.find((entry) => entry.ino === ino)?.name ?? null;
+    return (await this.dirent(cut, home.parent, home.name))?.ino === ino ? home.name : null;
   }
 
   /**

@@ -5,7 +5,7 @@ import type { Engine } from "../engine.ts";
 import type { Worker, WorkerPlan } from "./worker.ts";
 import type { Workers } from "./workers.ts";
 
-type HistoryWorkers = Readonly<Record<"trash" | "scheduler" | "versions" | "trimmer", Worker>>;
+type HistoryWorkers = Readonly<Record<"feed" | "trash" | "scheduler" | "versions" | "trimmer", Worker>>;
 export type EngineWorkers = HistoryWorkers &
   Readonly<Record<"repairer" | "healer" | "sweeper" | "reclaimer" | "compactor" | "references" | "packer", Worker>>;
 
@@ -14,6 +14,11 @@ type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
 /** Those of snapshots and the trash. */
 function addHistoryWorkers(add: Add, engine: Engine): HistoryWorkers {
   return {
+    feed: add("feed", {
+      task: "cuts the feed of changes into batches, and drops old events",
+      intervalMs: 250,
+      step: () => (engine.shards.team.isCoordinator ? engine.feed.keeper.round() : "done"),
+    }),
     trash: add("trash", {
       task: "purges the trash by age, and when space is short",
       intervalMs: 500,

@@ -42,7 +42,12 @@ export function isInGroupOrRoot(caller: Caller, gid: number): boolean {
 }
 
 /** `mask`: any of mayRead, mayWrite, mayExecute. May ask the state for the access ACL. */
-export function mayAccess(state: Pick<State, "xattr">, inode: Inode, caller: Caller, mask: number): boolean {
+export function mayAccess(
+  state: Pick<State, "xattr">,
+  inode: Pick<Inode, "ino" | "kind" | "mode" | "uid" | "gid" | "xattrNames">,
+  caller: Caller,
+  mask: number,
+): boolean {
   if (caller.groups === null) return true;
   if (caller.uid === 0) return (mask & mayExecute) === 0 || inode.kind === "directory" || (inode.mode & 0o111) !== 0;
   if (caller.uid === inode.uid) return ((inode.mode >> 6) & mask) === mask;

@@ -5,6 +5,7 @@
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import type { ClientCommand, Command, Format, NewSegment, Publish, Relocate, Swap, WriteSegment } from "../commands.ts";
+import { readChangeFeed, writeChangeFeed } from "../feed/feed-format.ts";
 import { readChangeSnapshots, writeChangeSnapshots } from "../snapshots/snapshot-format.ts";
 import { readChangeTier, writeChangeTier } from "../tier/tier-format.ts";
 import {
@@ -62,6 +63,7 @@ const typeNumbers = {
   setSuspension: 63,
   changeSnapshots: 64,
   changeTrash: 65,
+  changeFeed: 66,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
 const setDriveOfOneNode = 40;
@@ -195,6 +197,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeChangeTier(writer, command);
     case "changeSnapshots":
       return writeChangeSnapshots(writer, command);
+    case "changeFeed":
+      return writeChangeFeed(writer, command);
     case "changeTrash":
       return writeChangeTrash(writer, command);
     case "format":
@@ -260,6 +264,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readChangeTier(reader);
     case typeNumbers.changeSnapshots:
       return readChangeSnapshots(reader);
+    case typeNumbers.changeFeed:
+      return readChangeFeed(reader);
     case typeNumbers.changeTrash:
       return readChangeTrash(reader);
     case formatOfOneShard:

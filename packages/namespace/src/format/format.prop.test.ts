@@ -4,6 +4,8 @@ import fc from "fast-check";
 import { describe, expect, test } from "vitest";
 import { runs } from "../testing/runs.ts";
 import { decodeBook, encodeBook } from "../transaction/transaction-format.ts";
+import * as feed from "../feed/feed-format.ts";
+import * as ofFeed from "../testing/feed-arbitraries.ts";
 import * as trash from "../trash/trash-format.ts";
 import { decodeCommand, encodeCommand } from "./command-format.ts";
 import * as content from "./content-format.ts";
@@ -79,6 +81,13 @@ const forms: Readonly<Record<string, Form>> = {
   trashSums: { values: fc.record({ entryCount: counts, heldBytes: counts }), ...trash.trashSumsCodec },
   trashEntry: { values: fc.record({ removerUid: fc.nat(), keepMs: counts, expiresMs: counts }), ...trash.trashEntryCodec },
   trashHold: { values: fc.record({ entryCount: counts, heldBytes: counts, name: fc.constant("a") }), ...trash.trashHoldCodec },
+  feedPage: { values: fc.array(ofFeed.items), ...feed.feedPageCodec },
+  feedHead: { values: fc.record({ isOn: fc.boolean(), first: counts, count: counts, sealed: counts }), ...feed.feedHeadCodec },
+  pastDirectory: { values: ofFeed.pastDirectories, ...feed.pastDirectoryCodec },
+  feedBatch: { values: ofFeed.batches, ...feed.feedBatchCodec },
+  feedSettings: { values: ofFeed.settings, ...feed.feedSettingsCodec },
+  webhooks: { values: fc.array(ofFeed.webhooks), ...feed.webhooksCodec },
+  feedCommand: { values: ofFeed.commands, encode: encodeCommand, decode: decodeCommand },
   trashCommand: { values: trashCommands, encode: encodeCommand, decode: decodeCommand },
   book: { values: arbitrary.transactionBooks, encode: encodeBook, decode: decodeBook },
   command: { values: arbitrary.commands, encode: encodeCommand, decode: decodeCommand },

@@ -18,6 +18,8 @@
  *                                                         r|ino8         schedule of snapshots
  *     t|ino8               the trash holds the inode      w|0, w|1       its settings, its sums
  *     u|dir8|-time8|-ino8|name  entry of the trash        w|2|end8|time8|key  when it expires
+ *     W|0, W|1|page8       feed: its head, its items      W|3|id8, W|4   a batch, the newest one
+ *     W|2|ino8|number8     a directory before that item   f|0, f|1       its settings, the webhooks
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
@@ -221,6 +223,23 @@ export function expiryKey(expiresMs: number, id: TrashId): KvKey {
 
 export function parseExpiryKey(key: KvKey): { expiresMs: number; id: TrashId } {
   return { expiresMs: number8(key, 2), id: parseTrashEntryKey(key.slice(18)) };
+}
+
+export const feedHeadKey: KvKey = "W\x00";
+export const feedNewestKey: KvKey = "W\x04";
+export const feedSettingsKey: KvKey = "f\x00";
+export const webhooksKey: KvKey = "f\x01";
+
+export function feedPageKey(page: number): KvKey {
+  return `W\x01${big8(page)}`;
+}
+
+export function pastDirectoryKey(ino: InodeNumber, number: number): KvKey {
+  return `W\x02${big8(ino)}${big8(number)}`;
+}
+
+export function feedBatchKey(id: number): KvKey {
+  return `W\x03${big8(id)}`;
 }
 
 export function sessionKey(clientId: ClientId): KvKey {

@@ -10,12 +10,12 @@
  *
  * flags: 1 the content is in extents; 2 the inline bytes are included (never in the store; on the wire when asked for); 4 and up: four
  * times the inode flags.
- * The store adds | born v | home's directory v, or 0 | home's hash v | if the inode has either. Mounts never get them.
+ * The store adds | born v | home's directory v, or 0 | its name | if the inode has either. Mounts never get them.
  * Dirent: | kind 1 | ino v |. Orphan: | owner's client id |. The kinds' numbers are positions in `fileKinds`.
  * Invariant: a decoder gives a record whose every field is in range, or throws CORRUPT.
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
-import type { ClientId, InodeNumber } from "@cfs/core";
+import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import { fileKinds, inlineBytesMax, inodeFlagsMax } from "../state/records.ts";
 import type { Dirent, FileKind, Inode } from "../state/records.ts";
 
@@ -103,7 +103,7 @@ export function encodeInode(inode: Inode): Uint8Array {
     shared
       .varint(born)
       .varint(home?.parent ?? 0)
-      .varint(home?.hash ?? 0);
+      .latin1(home?.name ?? "");
   return shared.take();
 }
 
@@ -180,9 +180,9 @@ export function decodeInode(bytes: Uint8Array): Inode {
   const reader = new ByteReader(bytes, "an inode record");
   const inode = readInode(reader);
   if (reader.remaining > 0) {
-    const [born, parent, hash] = [reader.varint(), reader.varint() as InodeNumber, reader.varint()];
+    const [born, parent, name] = [reader.varint(), reader.varint() as InodeNumber, reader.latin1() as Name];
     if (born > 0) inode.born = born;
-    if (parent > 0) inode.home = { parent, hash };
+    if (parent > 0) inode.home = { parent, name };
   }
   reader.end();
   return inode;

@@ -1,5 +1,5 @@
 /**
- * The home of an inode: the directory and the hash of one of its names. It leads from an inode to
+ * The home of an inode: one of its names, and the directory of that. It leads from an inode to
  * its path without a search.
  *
  * Only the shard of the inode knows it, and only with `rulesWithSnapshots`. It is missing for
@@ -10,15 +10,14 @@ import type { InodeNumber, Name } from "@cfs/core";
 import { rulesWithSnapshots } from "../rules-version.ts";
 import type { Inode } from "../state/records.ts";
 import type { State } from "../state/state.ts";
-import { nameHash } from "./cookie.ts";
 
 /** The inode has this name now, and has been announced as changing. */
 export function setHome(state: State, inode: Inode, parent: InodeNumber, name: Name): void {
   if ((state.contentOf(inode.ino)?.superblock()?.rulesVersion ?? 1) < rulesWithSnapshots) return;
-  inode.home = { parent, hash: nameHash(name) };
+  inode.home = { parent, name };
 }
 
 /** The inode has lost this name, and has been announced as changing. */
 export function leaveHome(inode: Inode, parent: InodeNumber, name: Name): void {
-  if (inode.home?.parent === parent && inode.home.hash === nameHash(name)) inode.home = undefined;
+  if (inode.home?.parent === parent && inode.home.name === name) inode.home = undefined;
 }

@@ -17,6 +17,7 @@ import {
   setGid,
 } from "../access/permission.ts";
 import type { Command, SetAttributes } from "../commands.ts";
+import { noteChange } from "../feed/note-events.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
@@ -86,6 +87,9 @@ export function setAttributes(state: State, command: SetAttributes): Outcome {
   const acl = isAclChanged ? state.xattr(inode.ino, accessAclName) : null;
   const kept = command.sizeBytes === null ? null : truncateReads(state, inode, command.sizeBytes);
 
+  if (command.sizeBytes !== null) noteChange(state, "written", command, inode);
+  if (command.sizeBytes === null || (command.mode ?? command.uid ?? command.gid) !== null)
+    noteChange(state, isAtimeUpdate(command) ? "accessed" : "attributes", command, inode);
   state.changeInode(inode);
   inode.mode = newMode(inode, command);
   if (command.uid !== null) inode.uid = command.uid;

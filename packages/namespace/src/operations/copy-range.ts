@@ -9,6 +9,7 @@ import { isRoot, modeWithoutSetId } from "../access/permission.ts";
 import type { CopyRange } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { piecesOf, placeRange, punchRange } from "../content/file-ranges.ts";
+import { noteChange } from "../feed/note-events.ts";
 import { done, fail } from "../outcome.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import { locate } from "../state/queries.ts";
@@ -74,6 +75,7 @@ export function copyRange(state: State, command: CopyRange): Outcome {
   const lengthBytes = Math.min(command.lengthBytes, source.sizeBytes - command.sourceOffsetBytes);
   if (lengthBytes <= 0) return done;
 
+  noteChange(state, "written", command, target);
   state.changeInode(target);
   const end = command.targetOffsetBytes + lengthBytes;
   target.hasExtents = true;

@@ -7,6 +7,7 @@ import type { ErrorCode } from "@cfs/core";
 import { isAppendOnly, isImmutable, isSealed } from "../access/inode-flags.ts";
 import { isStickyRefusal, mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
 import type { Link, Unlink } from "../commands.ts";
+import { noteName } from "../feed/note-events.ts";
 import { setHome } from "../names/homes.ts";
 import { nameError } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
@@ -36,6 +37,7 @@ export function link(state: State, command: Link): Outcome {
   if ((isDirectory && (command.restores === undefined || inode.nlink > 0)) || isSealed(inode)) return fail("NOT_PERMITTED");
   if ((isDirectory ? parent : inode).nlink >= linkCountMax) return fail("TOO_MANY_LINKS");
 
+  noteName(state, inode.nlink === 0 ? "created" : "linked", command, inode);
   state.setDirent(parent.ino, command.name, { ino: inode.ino, kind: inode.kind });
   state.changeInode(parent);
   parent.entryCount += 1;
@@ -81,6 +83,7 @@ export function unlink(state: State, command: Unlink, context: ApplyContext): Ou
   const error = removeError(state, parent, victim, command.caller) ?? kindError(victim, command.directory);
   if (error !== null) return fail(error);
 
+  noteName(state, "deleted", command, victim);
   state.setDirent(parent.ino, command.name, null);
   state.changeInode(parent);
   loseEntry(state.content, parent);

@@ -10,6 +10,7 @@ import { accessAclName, defaultAclName, inheritAcl } from "../access/acl.ts";
 import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
 import { groupExecute, isInGroupOrRoot, isPrivileged, mayAccess, mayExecute, mayWrite, setGid, sticky } from "../access/permission.ts";
 import type { Caller, MakeNode, Moment } from "../commands.ts";
+import { noteName } from "../feed/note-events.ts";
 import { setHome } from "../names/homes.ts";
 import { nameError, targetBytesMax } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
@@ -185,6 +186,7 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
     state.setOrphan(ino, context.clientId);
     return done;
   }
+  noteName(state, "created", command, inode);
   setHome(state, inode, parent.ino, name);
   state.setDirent(parent.ino, name, { ino, kind });
   state.changeInode(parent);

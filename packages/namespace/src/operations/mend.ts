@@ -79,6 +79,7 @@ export function mend(state: State, command: Mend): Outcome {
   // The root directory may be in another shard. Then these come alone, as a transaction.
   const lost = command.items.filter((item) => item.kind === "reconnect");
   for (const { ino } of lost) readLost(state, ino);
+  content?.feed.add({ kind: "repaired" });
   if (lost.length === command.items.length) {
     for (const { ino } of lost) reconnect(state, ino);
     return done;

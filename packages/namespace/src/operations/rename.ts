@@ -8,6 +8,7 @@ import type { ErrorCode, InodeNumber } from "@cfs/core";
 import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
 import { mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
 import type { Moment, Rename } from "../commands.ts";
+import { noteName, noteRename } from "../feed/note-events.ts";
 import { setHome } from "../names/homes.ts";
 import { nameError } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
@@ -144,6 +145,7 @@ function makeWhiteout(state: State, parent: Inode, command: Rename, ino: InodeNu
     { ino, kind: "character", mode: 0, flags: parent.flags & inheritedFlags, uid, gid, nlink: 1, rdev: 0, parent: 0, target: null },
     command.time,
   );
+  noteName(state, "created", command, whiteout);
   setHome(state, whiteout, parent.ino, command.name);
   state.setDirent(parent.ino, command.name, { ino, kind: "character" });
 }
@@ -180,6 +182,7 @@ export function rename(state: State, command: Rename, context: ApplyContext): Ou
   const error = accessError(state, parties, command) ?? limitError(state, parties, command, context);
   if (error !== null) return fail(error);
 
+  noteRename(state, command, moved, target, isExchange);
   state.changeInode(parent);
   touchDirectory(parent, command.time);
   if (newParent.ino !== parent.ino) {

@@ -11,6 +11,7 @@ import type { Allocate, CopyRange, Write, WriteSource } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { placeRange } from "../content/file-ranges.ts";
 import { isPlaceable } from "../content/segments.ts";
+import { noteChange } from "../feed/note-events.ts";
 import { done, fail } from "../outcome.ts";
 import { inlineBytesMax } from "../state/records.ts";
 import type { ExtentSource, Inode } from "../state/records.ts";
@@ -119,6 +120,7 @@ export function applyWrite(state: State, inode: Inode, command: Write, context: 
     else placeExtents(state.content, inode, offsetBytes, extentsOf(command, context));
   }
   if (command.spill) return;
+  noteChange(state, "written", command, inode);
   inode.sizeBytes = Math.max(inode.sizeBytes, end);
   if (command.setTimes) touchContent(inode, command);
   if (command.killSetId) inode.mode = modeWithoutSetId(inode, command.caller);

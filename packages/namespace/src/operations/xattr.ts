@@ -10,6 +10,7 @@ import type { Acl } from "../access/acl.ts";
 import { isAppendOnly, isImmutable } from "../access/inode-flags.ts";
 import { isInGroupOrRoot, isOwnerOrPrivileged, isPrivileged, mayAccess, mayWrite, setGid, sticky } from "../access/permission.ts";
 import type { SetXattr } from "../commands.ts";
+import { noteChange } from "../feed/note-events.ts";
 import { xattrNameBytes } from "../format/keys.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode } from "../state/records.ts";
@@ -88,6 +89,7 @@ function store(state: State, inode: Inode, name: string, value: Uint8Array | nul
 }
 
 function setChanged(state: State, inode: Inode, command: SetXattr): void {
+  noteChange(state, "attributes", command, inode);
   state.changeInode(inode);
   inode.ctimeSec = command.time.sec;
   inode.ctimeNsec = command.time.nsec;

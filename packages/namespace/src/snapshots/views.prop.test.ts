@@ -4,7 +4,6 @@ import type { InodeNumber, Name } from "@cfs/core";
 import fc from "fast-check";
 import { expect, test } from "vitest";
 import { encodeInode } from "../format/record-format.ts";
-import { nameHash } from "../names/cookie.ts";
 import type { KvState } from "../state/kv-state.ts";
 import { DrawnCommands } from "../testing/drawn-commands.ts";
 import { KeptCuts } from "../testing/kept-cuts.ts";
@@ -65,7 +64,7 @@ test("views never change, homes are true, and nothing stays of deleted snapshots
     for (const node of drawn.model.nodes.values()) {
       const { home } = world.inode(node.ino);
       const names = [...(drawn.model.nodes.get(home?.parent ?? rootInode)?.children ?? [])];
-      expect(home === undefined || names.some(([name, child]) => child === node && nameHash(name as Name) === home.hash)).toBe(true);
+      expect(home === undefined || names.some(([name, child]) => child === node && name === home.name)).toBe(true);
     }
     expect(await cuts.dropAll()).toEqual([]);
   });

@@ -12,6 +12,7 @@
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import { RegionLists } from "../content/region-lists.ts";
+import { FeedState } from "../feed/feed-state.ts";
 import { corrupt, encodeDirent, encodeInode } from "../format/record-format.ts";
 import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
 import { nameHash } from "../names/cookie.ts";
@@ -57,6 +58,7 @@ export class KvState implements State, ContentState {
   onUsage: (() => void) | null = null;
   readonly versions: Versions;
   readonly trash: TrashState;
+  readonly feed: FeedState;
   readonly #kv: OrderedKv;
   readonly #records: RecordCaches;
   readonly #fresh: FreshInodes = new FreshInodes();
@@ -72,7 +74,8 @@ export class KvState implements State, ContentState {
     this.#regionLists = new RegionLists({ lists: records.lists, bitmaps: records.bitmaps, state: this }, max.runsMax);
     this.versions = new Versions({ kv, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
     this.trash = new TrashState({ kv, windows: this.windows }, max.others);
-    this.#caches = [...this.versions.caches, ...this.trash.caches, ...Object.values(records)];
+    this.feed = new FeedState({ kv, windows: this.windows });
+    this.#caches = [...this.versions.caches, ...this.trash.caches, this.feed, ...Object.values(records)];
     this.#findShard(this.superblock());
   }
 

@@ -65,7 +65,7 @@ export interface Inode {
   /** Only on a server: the newest kept cut when the inode was made. Only later cuts show it. */
   born?: number;
   /** Only on a server (names/homes.ts). */
-  home?: { readonly parent: InodeNumber; readonly hash: number } | undefined;
+  home?: { readonly parent: InodeNumber; readonly name: Name } | undefined;
 }
 
 export interface Dirent {

@@ -6,6 +6,7 @@
  * Invariant: applyCommand reads everything that it may need before its first change, so NotCached never leaves half a change.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { FeedState } from "../feed/feed-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import type { Versions } from "../snapshots/versions.ts";
 import type { ReadableState } from "../snapshots/view.ts";
@@ -78,6 +79,7 @@ export type RegionReader = Pick<ContentState, "region" | "findRegions">;
 export interface ContentState {
   readonly versions: Versions;
   readonly trash: TrashState;
+  readonly feed: FeedState;
   /** The session that has an inode without links open. */
   orphan(ino: InodeNumber): ClientId | null;
   /** The state at a kept cut, or the live one. Throws STALE_HANDLE for any other number. */

@@ -43,6 +43,10 @@ export interface ChaosOptions {
   /** Of 1,000 steps: those at which a process ends, or a shard gets another leader. */
   readonly troubles: number;
   readonly bugs?: ShardedBugs;
+  /**
+   * Is called before each step, and judges in the end in place of the comparison with one state.
+   */
+  readonly observer?: { step(world: ShardedWorld): void; judge(world: ShardedWorld): Promise<string | null> };
 }
 
 /** What was wrong in the end; null: nothing. */
@@ -53,6 +57,7 @@ export async function runShardedChaos(seed: number, options: ChaosOptions): Prom
 class Chaos {
   readonly #below: (below: number) => number;
   readonly #troubles: number;
+  readonly #observer: ChaosOptions["observer"];
   readonly #clients: readonly Client[];
   readonly #world: ShardedWorld;
   readonly #drawn: DrawnCommands;
@@ -65,7 +70,8 @@ class Chaos {
   #followed = 0;
   #drawing: ClientId | null = null;
 
-  constructor(seed: number, { commandCount, troubles, bugs = {} }: ChaosOptions) {
+  constructor(seed: number, { commandCount, troubles, bugs = {}, observer }: ChaosOptions) {
+    this.#observer = observer;
     this.#troubles = troubles;
     this.#below = numbersOf(seed);
     this.#left = commandCount;
@@ -93,6 +99,7 @@ class Chaos {
   async run(): Promise<string | null> {
     for (let steps = 0; this.#left > 0 || this.#clients.some(({ request }) => request !== null); steps++) {
       if (steps > stepsMax) return "clients wait for ever";
+      this.#observer?.step(this.#world);
       this.#step();
     }
     for (let steps = 0; this.#others.length > 0 || this.#hasOpenTransactions(); steps++) {
@@ -100,7 +107,7 @@ class Chaos {
       if (this.#others.length === 0) for (const shard of this.#world.shards.keys()) this.#others.push(this.#world.beginSettling(shard));
       this.#stepOther();
     }
-    return this.#judge();
+    return this.#observer?.judge(this.#world) ?? this.#judge();
   }
 
   #hasOpenTransactions(): boolean {

@@ -29,7 +29,7 @@ export const marks: Arbitrary<VersionMark[]> = fc
 
 /** With the fields that only the store has. */
 export const storedInodes: Arbitrary<Inode> = fc
-  .tuple(inodes, fc.record({ born: cut, home: fc.record({ parent: inodeNumbers, hash: safe }) }, { requiredKeys: [] }))
+  .tuple(inodes, fc.record({ born: cut, home: fc.record({ parent: inodeNumbers, name: names }) }, { requiredKeys: [] }))
   .map(([inode, trailer]) => ({ ...inode, inline: null, ...trailer }));
 
 const changes: Arbitrary<SnapshotChange> = fc.oneof(

@@ -42,6 +42,7 @@ export function prepare(state: State, { crossing }: Prepare, run: RunCommand): O
   content.setTransactions(book);
   const { id, clientId, commands, reads } = crossing;
   book.prepared.push({ id, clientId, commands, reads: reads.filter((copy) => !isOwn(ownerOf(copy))), locks: trial.locks });
+  content.feed.add({ kind: "prepared", id });
   return { errno: 0, changes: trial.changes };
 }
 
@@ -52,7 +53,9 @@ export function decide(state: State, { crossing, participants }: Decide, context
   if (context.term !== crossing.id.term) return postponed.changed;
   const trial = tryOut(state, content, crossing, run);
   if ("errno" in trial) return trial;
+  content.feed.add({ kind: "deciding", id: crossing.id, participants });
   const outcome = carryOut(state, content, crossing, crossing.clientId, run);
+  content.feed.add({ kind: "decided", id: crossing.id });
   // Never, after the trial; but then nothing has changed, and the others are told to drop it.
   if (outcome.errno !== 0) return outcome;
   const book = content.transactions();
@@ -74,6 +77,7 @@ export function finish(state: State, { id, isCommitted }: Finish, run: RunComman
   // Without a session nobody has files open here: what loses its last name goes at once.
   const { clientId } = prepared;
   const user = clientId !== null && content.session(clientId) !== null ? clientId : null;
+  content.feed.add({ kind: "finished", id });
   const { errno } = carryOut(state, content, prepared, user, run);
   if (errno !== 0) content.noteDamage(`transaction ${transactionText(id)} was decided, but its part here failed with errno ${errno}`);
   return done;
@@ -127,9 +131,14 @@ function isNewNumberFree(
 /** Changes the own part. */
 function carryOut(state: State, content: ContentState, crossing: Crossing, clientId: ApplyContext["clientId"], run: RunCommand): Outcome {
   const joined = new JoinedState(state, isOwnInode(content), new CopiedRecords(crossing.reads));
-  for (const command of decodeCommands(crossing.commands)) {
-    const outcome = run(joined, command, { clientId, payloadIndex: null, areNumbersJudged: true });
-    if (outcome.errno !== 0) return outcome;
+  content.feed.transaction = { id: crossing.id, isOwn: crossing.id.shard === content.superblock()?.shard, stepCount: 0 };
+  try {
+    for (const command of decodeCommands(crossing.commands)) {
+      const outcome = run(joined, command, { clientId, payloadIndex: null, areNumbersJudged: true });
+      if (outcome.errno !== 0) return outcome;
+    }
+  } finally {
+    content.feed.transaction = null;
   }
   return done;
 }

@@ -10,45 +10,16 @@
  *
  * Invariant: a decoder gives a record whose every field is in range, or throws CORRUPT.
  */
-import { ByteReader, ByteWriter } from "@cfs/core";
+import type { ByteReader, ByteWriter } from "@cfs/core";
 import { readName } from "../format/command-parts.ts";
-import { readList } from "../format/content-format.ts";
+import { readUpTo, recordCodec } from "../format/record-codec.ts";
+import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt, readId, readInodeNumber } from "../format/record-format.ts";
-import type { RecordKind } from "../state/record-cache.ts";
 import { trashItemsMax, trashRootsMax } from "./trash-records.ts";
 import type { ChangeTrash, TrashEntry, TrashHold, TrashId, TrashSettings, TrashSums } from "./trash-records.ts";
 
-type Codec<Value> = Pick<RecordKind<never, Value>, "encode" | "decode">;
-
-const version = 1;
 /** The numbers are on disk: never changed. */
 const changeKinds = ["settings", "expire", "purge"] as const;
-const shared = new ByteWriter(1024);
-
-function codec<Value>(
-  what: string,
-  write: (writer: ByteWriter, value: Value) => unknown,
-  read: (reader: ByteReader) => Value,
-): Codec<Value> {
-  return {
-    encode(value) {
-      write(shared.u8(version), value);
-      return shared.take();
-    },
-    decode(bytes) {
-      const reader = new ByteReader(bytes, what);
-      if (reader.u8() !== version) corrupt(`${what} has an unknown version`);
-      const value = read(reader);
-      reader.end();
-      return value;
-    },
-  };
-}
-
-function readUpTo<Item>(reader: ByteReader, countMax: number, read: (reader: ByteReader) => Item): Item[] {
-  const count = reader.varint();
-  return count > countMax ? corrupt(`a list of the trash has ${count} items`) : readList(reader, count, read);
-}
 
 function writeSettings(writer: ByteWriter, { number, roots }: TrashSettings): void {
   writer.varint(number).varint(roots.length);
@@ -61,21 +32,21 @@ function readSettings(reader: ByteReader): TrashSettings {
   return roots.some(({ keepMs }) => keepMs === 0) ? corrupt("a trash keeps files for no time") : { number, roots };
 }
 
-export const trashSettingsCodec: Codec<TrashSettings> = codec("the settings of the trash", writeSettings, readSettings);
+export const trashSettingsCodec: RecordCodec<TrashSettings> = recordCodec("the settings of the trash", writeSettings, readSettings);
 
-export const trashSumsCodec: Codec<TrashSums> = codec<TrashSums>(
+export const trashSumsCodec: RecordCodec<TrashSums> = recordCodec<TrashSums>(
   "the sums of the trash",
   (writer, { entryCount, heldBytes }) => writer.varint(entryCount).varint(heldBytes),
   (reader) => ({ entryCount: reader.varint(), heldBytes: reader.varint() }),
 );
 
-export const trashEntryCodec: Codec<TrashEntry> = codec<TrashEntry>(
+export const trashEntryCodec: RecordCodec<TrashEntry> = recordCodec<TrashEntry>(
   "an entry of the trash",
   (writer, { removerUid, keepMs, expiresMs }) => writer.varint(removerUid).varint(keepMs).varint(expiresMs),
   (reader) => ({ removerUid: readId(reader), keepMs: reader.varint(), expiresMs: reader.varint() }),
 );
 
-export const trashHoldCodec: Codec<TrashHold> = codec<TrashHold>(
+export const trashHoldCodec: RecordCodec<TrashHold> = recordCodec<TrashHold>(
   "a hold of the trash",
   (writer, { entryCount, heldBytes, name }) => writer.varint(entryCount).varint(heldBytes).latin1(name),
   (reader) => ({ entryCount: reader.varint(), heldBytes: reader.varint(), name: readName(reader) }),

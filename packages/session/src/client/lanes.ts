@@ -113,6 +113,7 @@ export class Lanes {
         return this.ofRequest(request.request);
       case "snapshots":
       case "trash":
+      case "watch":
       case "statistics":
         return this.first;
       case "lock":
@@ -272,5 +273,5 @@ export function isHeld(request: Request): boolean {
 
 function orderOf(request: Request): Order {
   if (request.kind === "lock" || request.kind === "statistics" || request.kind === "trash") return "all";
-  return request.kind === "names" || request.kind === "grant" || isHeld(request) ? "none" : "crossing";
+  return request.kind === "names" || request.kind === "watch" || request.kind === "grant" || isHeld(request) ? "none" : "crossing";
 }

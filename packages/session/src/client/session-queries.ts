@@ -1,6 +1,6 @@
 /** What a mount asks of its server, and how the answers are read. Each can be asked again. */
 import type { FileLock, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLease, WantedLease } from "@cfs/core";
-import type { Inode, NamedDirent } from "@cfs/namespace";
+import type { FeedPage, Inode, NamedDirent, WatchEvent, WatchQuery } from "@cfs/namespace";
 import { decodeAllotment } from "../format/allotment-format.ts";
 import type { Allotment } from "../format/allotment-format.ts";
 import { testNumberCount, testOfNumbers } from "../format/lease-format.ts";
@@ -20,6 +20,7 @@ import { decodeTrashPage } from "../format/trash-format.ts";
 import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import { decodeSnapshotsReply } from "../format/view-format.ts";
 import type { SnapshotEntry } from "../format/view-format.ts";
+import { decodeWatchPage } from "../format/watch-format.ts";
 
 export interface Answer {
   readonly body: Uint8Array;
@@ -132,6 +133,11 @@ export abstract class SessionQueries {
   /** The snapshots that show the directory, the oldest first. */
   async fetchSnapshots(ino: InodeNumber): Promise<readonly SnapshotEntry[]> {
     return decodeSnapshotsReply((await this.ask({ kind: "snapshots", ino })).body);
+  }
+
+  /** The server waits a moment for events. */
+  async watch(query: WatchQuery): Promise<FeedPage<WatchEvent>> {
+    return decodeWatchPage((await this.ask({ kind: "watch", query })).body);
   }
 
   async askTrash(query: TrashQuery): Promise<TrashPage> {

@@ -13,7 +13,7 @@
 import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, Lease, Name, NamesMark, RecordLease, ReleaseDetails, WantedLease } from "@cfs/core";
 import { decodeCommand, readCut, readList, writeCommand } from "@cfs/namespace";
-import type { Command } from "@cfs/namespace";
+import type { Command, WatchQuery } from "@cfs/namespace";
 import { readPacked, writePacked } from "./allotment-format.ts";
 import type { AllotmentRequest, PackedMessage } from "./allotment-format.ts";
 import {
@@ -32,6 +32,7 @@ import {
 import type { LockMessage } from "./lease-format.ts";
 import { readTrashQuery, writeTrashQuery } from "./trash-format.ts";
 import type { TrashQuery } from "./trash-format.ts";
+import { readWatchQuery, writeWatchQuery } from "./watch-format.ts";
 
 export const sessionVersion = 14;
 /** The first version that knows snapshots, and answers `flush`. */
@@ -89,6 +90,7 @@ export type Request =
   /** See view-format.ts. */
   | { readonly kind: "view"; readonly cut: number; readonly request: Request }
   | { readonly kind: "snapshots"; readonly ino: InodeNumber }
+  | { readonly kind: "watch"; readonly query: WatchQuery }
   | { readonly kind: "trash"; readonly query: TrashQuery }
   /** Inode counts for new files of a shard. */
   | { readonly kind: "grant"; readonly shard: number }
@@ -190,6 +192,7 @@ const requestKinds = [
   "view",
   "snapshots",
   "trash",
+  "watch",
 ] as const;
 
 export function encodeClientMessage(message: ClientMessage): Uint8Array {
@@ -300,6 +303,9 @@ function encodeRequest(writer: ByteWriter, request: Request): void {
       break;
     case "view":
       encodeRequest(writer.varint(request.cut), request.request);
+      break;
+    case "watch":
+      writeWatchQuery(writer, request.query);
       break;
     case "trash":
       writeTrashQuery(writer, request.query);
@@ -444,6 +450,8 @@ function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "view":
       if (isInView) throw new CfsError("CORRUPT", "client message with a view in a view");
       return { kind, cut: readCut(reader), request: decodeRequest(reader, true) };
+    case "watch":
+      return { kind, query: readWatchQuery(reader) };
     case "trash":
       return { kind, query: readTrashQuery(reader) };
     case "path":

@@ -7,6 +7,7 @@ import type {
   ClientCommand,
   Command,
   ExtentSource,
+  FeedPage,
   KvState,
   Missing,
   NewSegment,
@@ -15,6 +16,8 @@ import type {
   RecordCopy,
   TrashId,
   Usage,
+  WatchEvent,
+  WatchQuery,
 } from "@cfs/namespace";
 import type { Allotment } from "../format/allotment-format.ts";
 import type { ShardMap } from "../format/map-format.ts";
@@ -182,6 +185,9 @@ export type FindPath = (ino: InodeNumber) => Promise<{ readonly path: string; re
 
 /** The snapshots that show a directory, the oldest first. */
 export type FindSnapshots = (directory: InodeNumber) => Promise<readonly SnapshotEntry[]>;
+
+/** The next page of the change feed. */
+export type Watch = (query: WatchQuery) => Promise<FeedPage<WatchEvent>>;
 
 /** The trash of all nodes. */
 export interface TrashPort {

@@ -21,6 +21,7 @@ import type { Request } from "../format/session-format.ts";
 import type { LockMessage } from "../format/lease-format.ts";
 import { encodeTrashPage } from "../format/trash-format.ts";
 import { encodeSnapshotsReply, isViewed } from "../format/view-format.ts";
+import { encodeWatchPage } from "../format/watch-format.ts";
 import type { LockRequest } from "../locks/lock-table.ts";
 import { NewNames } from "./new-names.ts";
 import type {
@@ -34,6 +35,7 @@ import type {
   ShardLogs,
   Space,
   TrashPort,
+  Watch,
 } from "./ports.ts";
 import { findLog, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { requestOf } from "./sharing.ts";
@@ -67,6 +69,7 @@ export interface RequestHandlerParts {
   readonly findPath?: FindPath;
   readonly findSnapshots?: FindSnapshots;
   readonly trash?: TrashPort;
+  readonly watch?: Watch;
   readonly space: Space;
   readonly clock: Clock;
   readonly random: Random;
@@ -170,6 +173,9 @@ export class RequestHandler {
       case "snapshots":
         later(this.#snapshots(request), send);
         break;
+      case "watch":
+        later(this.#watch(request), send);
+        break;
       case "trash":
         later(this.#trash(request), send);
         break;
@@ -207,6 +213,11 @@ export class RequestHandler {
 
   async #snapshots({ ino }: Request & { kind: "snapshots" }): Promise<ReplyBody> {
     return { errno: 0, body: encodeSnapshotsReply((await this.#parts.findSnapshots?.(ino)) ?? []) };
+  }
+
+  async #watch({ query }: Request & { kind: "watch" }): Promise<ReplyBody> {
+    if (this.#parts.watch === undefined) throw new CfsError("NOT_SUPPORTED", "this server has no feed of changes");
+    return { errno: 0, body: encodeWatchPage(await this.#parts.watch(query)) };
   }
 
   async #trash({ query }: Request & { kind: "trash" }): Promise<ReplyBody> {

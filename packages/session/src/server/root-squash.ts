@@ -7,10 +7,9 @@
 import { CfsError, idsOfGrants, mayActAs } from "@cfs/core";
 import type { ClientId, IdRange, InodeNumber } from "@cfs/core";
 import { CopiedRecords, isOpenToOthers, live, mayExecute, mayRead, mayWrite, needsRoot, NotCached, ScratchState } from "@cfs/namespace";
-import type { ClientCommand, RecordCopy, State, TrashId } from "@cfs/namespace";
+import type { Caller, ClientCommand, RecordCopy, State, TrashId } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
 import type { Request } from "../format/session-format.ts";
-import type { TrashQuery } from "../format/trash-format.ts";
 import type { OtherServers, ShardLogs, TrashPort } from "./ports.ts";
 import { findLog, logOf } from "./shard-logs.ts";
 
@@ -58,7 +57,7 @@ export class RootSquash {
     return new CfsError("NOT_PERMITTED", `no user of this machine has inode ${id.ino} in the trash`);
   }
 
-  #asUser(query: TrashQuery): TrashQuery {
+  #asUser<Query extends { readonly caller: Caller }>(query: Query): Query {
     const { uid, gid, groups } = query.caller;
     const isGranted = (id: number): boolean => mayActAs(this.#ids, id);
     if (!isGranted(uid) || !isGranted(gid)) throw new CfsError("ACCESS_DENIED", `this machine may not act as user ${uid} in group ${gid}`);
@@ -73,6 +72,8 @@ export class RootSquash {
     switch (request.kind) {
       case "view":
         return { ...request, request: this.allowed(request.request, request.cut) };
+      case "watch":
+        return { ...request, query: this.#asUser(request.query) };
       case "trash":
         return { ...request, query: this.#asUser(request.query) };
       case "read":

@@ -24,7 +24,7 @@ import type { CommandQueueParts } from "./command-queue.ts";
 import { Flushes } from "./flushes.ts";
 import type { Hello, LinkOwner, Rejected } from "./link-owner.ts";
 import { Pongs } from "./pongs.ts";
-import type { MountSegments, OtherServers, SessionFigures, TrashPort } from "./ports.ts";
+import type { MountSegments, OtherServers, SessionFigures, TrashPort, Watch } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
 import { RootSquash, squashedTo } from "./root-squash.ts";
 import { appliedAfter, logAt } from "./shard-logs.ts";
@@ -39,6 +39,7 @@ const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OU
 
 export interface SessionLinkParts extends CommandQueueParts {
   readonly trash?: TrashPort;
+  readonly watch?: Watch;
   readonly sharing: Sharing;
   readonly others: OtherServers;
   readonly mountSegments: MountSegments;

@@ -2,7 +2,7 @@
 import { rootInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { shownName } from "@cfs/engine";
-import { firstNameCookie, listDirectoryAt, listSnapshots } from "@cfs/namespace";
+import { listSnapshots } from "@cfs/namespace";
 import type { Inode, KvState, Snapshot } from "@cfs/namespace";
 
 /** Damage can close a circle of directories. */
@@ -66,8 +66,6 @@ export class LoadedSnapshots {
     // The inode may have been adopted after its version was saved.
     const home = homeThen ?? (await this.#stateOf(ino)).inode(ino)?.home;
     if (home === undefined) return null;
-    const { entries } = await listDirectoryAt(await this.#stateOf(home.parent), cut, home.parent, home.hash + firstNameCookie - 1, 1);
-    const name = entries.find((entry) => entry.ino === ino)?.name;
-    return name === undefined ? null : { parent: home.parent, name };
+    return (await this.#stateOf(home.parent)).at(cut).dirent(home.parent, home.name)?.ino === ino ? home : null;
   }
 }

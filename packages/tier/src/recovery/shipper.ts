@@ -57,9 +57,10 @@ const politeMs = 30_000;
 /** So long may a cut keep deleted data on full drives. */
 const holdMs = 60_000;
 /**
- * Trust and audit of the cluster, the keys of the tier, and payloads, which follow their extents.
+ * Trust and audit of the cluster, the keys of the tier, payloads, which follow their extents, and
+ * the events of the feed.
  */
-const unshippedKinds = "KVQL";
+const unshippedKinds = "KVQLW";
 
 export class Shipper {
   readonly #tier: TierContext;

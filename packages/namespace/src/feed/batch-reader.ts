@@ -1,0 +1,135 @@
+/**
+ * Merges the items of all shards between two batches into one order. The same items always give the
+ * same order.
+ *
+ * Invariant: the order of each shard stays, and the events of a transaction come behind its
+ * `prepared` and before its `finished` in every other shard. Beyond that, the times decide.
+ */
+import { feedPageCodec } from "./feed-format.ts";
+import { transactionText } from "../transaction/transactions.ts";
+import { feedPageItems, isFeedEvent } from "./feed-records.ts";
+import type { FeedEvent, FeedItem, FeedMark, PastDirectory } from "./feed-records.ts";
+
+/** As `FeedState.pageWith`. */
+export type PageSource = (shard: number, number: number) => Promise<Uint8Array | null>;
+
+/** Events were dropped before they were read, or were never written. */
+export class FeedGap extends Error {
+  override readonly name: string = "FeedGap";
+}
+
+interface Cursor {
+  readonly shard: number;
+  readonly end: number;
+  at: number;
+  /** The rest of the page, the next item last. */
+  items: FeedItem[];
+}
+
+type Deciding = FeedMark & { readonly kind: "deciding" };
+
+interface Transaction {
+  preparedCount: number;
+  /** Of its events, those that were given. */
+  stepCount: number;
+  isDecided: boolean;
+}
+
+export class BatchReader {
+  /** Events that were given. */
+  offset = 0;
+  readonly #source: PageSource;
+  readonly #cursors: readonly Cursor[];
+  #open: Cursor[];
+  readonly #transactions = new Map<string, Transaction>();
+  /** The shard that is giving the events of a transaction. */
+  #deciding: { readonly cursor: Cursor; readonly transaction: Transaction } | null = null;
+
+  constructor(source: PageSource, begin: readonly number[], end: readonly number[]) {
+    this.#source = source;
+    this.#cursors = begin.map((at, shard) => ({ shard, at, end: end[shard] ?? at, items: [] }));
+    this.#open = [...this.#cursors];
+  }
+
+  /** The items of the shard before this number have been passed. */
+  numberIn(shard: number): number {
+    return this.#cursors[shard]?.at ?? 0;
+  }
+
+  /** Whether the event that ended this state of a directory was given, by another shard. */
+  hasGiven({ cause }: PastDirectory): boolean {
+    return cause !== null && (this.#transactions.get(transactionText(cause.id))?.stepCount ?? 0) > cause.step;
+  }
+
+  /** Null at the end. Throws FeedGap. */
+  async next(): Promise<FeedEvent | null> {
+    for (;;) {
+      if (this.#open.some(({ items }) => items.length === 0)) await this.#load();
+      const cursor = this.#deciding?.cursor ?? this.#choose();
+      const item = cursor?.items.pop();
+      if (cursor === undefined || (item === undefined && this.#deciding === null)) return null;
+      if (item === undefined) throw new FeedGap();
+      cursor.at++;
+      if (!isFeedEvent(item)) {
+        this.#pass(cursor, item);
+        continue;
+      }
+      if (this.#deciding !== null) this.#deciding.transaction.stepCount++;
+      this.offset++;
+      return item;
+    }
+  }
+
+  async #load(): Promise<void> {
+    this.#open = this.#open.filter(({ at, end }) => at < end);
+    const load = async (cursor: Cursor): Promise<void> => {
+      const bytes = await this.#source(cursor.shard, cursor.at);
+      const first = cursor.at % feedPageItems;
+      cursor.items = (bytes === null ? [] : feedPageCodec.decode(bytes)).slice(first, first + cursor.end - cursor.at).reverse();
+      if (cursor.items.length === 0) throw new FeedGap();
+    };
+    await Promise.all(this.#open.filter(({ items }) => items.length === 0).map(load));
+  }
+
+  #transactionOf({ id }: FeedMark): Transaction {
+    const key = transactionText(id);
+    const transaction = this.#transactions.get(key) ?? { preparedCount: 0, stepCount: 0, isDecided: false };
+    this.#transactions.set(key, transaction);
+    return transaction;
+  }
+
+  #pass(cursor: Cursor, item: Exclude<FeedItem, FeedEvent>): void {
+    if (item.kind === "repaired") throw new FeedGap();
+    if (item.kind === "prepared") this.#transactionOf(item).preparedCount++;
+    else if (item.kind === "deciding") this.#deciding = { cursor, transaction: this.#transactionOf(item) };
+    else if (item.kind === "decided") [this.#transactionOf(item).isDecided, this.#deciding] = [true, null];
+  }
+
+  /**
+   * A write does not wait for a transaction, and has the old name until its shard has finished. So
+   * a transaction comes when all its shards stand before it, if that is possible.
+   */
+  #isAwaited(mark: Deciding): boolean {
+    return mark.participants.every((shard) => {
+      const item = this.#cursors[shard]?.items.at(-1);
+      return item?.kind === "finished" && this.#transactionOf(item) === this.#transactionOf(mark);
+    });
+  }
+
+  #choose(): Cursor | undefined {
+    let earliest: Cursor | undefined;
+    let earliestMs = Infinity;
+    let possible: Cursor | undefined;
+    for (const cursor of this.#open) {
+      const item = cursor.items.at(-1) as FeedItem;
+      if (isFeedEvent(item)) {
+        if (item.timeMs < earliestMs) [earliest, earliestMs] = [cursor, item.timeMs];
+      } else if (item.kind === "deciding") {
+        if (this.#isAwaited(item)) return cursor;
+        if (this.#transactionOf(item).preparedCount >= item.participants.length) possible ??= cursor;
+      } else if (item.kind !== "finished" || this.#transactionOf(item).isDecided) return cursor;
+    }
+    // Only damage leaves neither of the two.
+    return earliest ?? possible ?? this.#open[0];
+  }
+}

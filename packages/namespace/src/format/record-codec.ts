@@ -1,0 +1,36 @@
+/** Encoder and decoder of a record that begins with its version, 1. */
+import { ByteReader, ByteWriter } from "@cfs/core";
+import type { RecordKind } from "../state/record-cache.ts";
+import { readList } from "./content-format.ts";
+import { corrupt } from "./record-format.ts";
+
+export type RecordCodec<Value> = Pick<RecordKind<never, Value>, "encode" | "decode">;
+
+export const recordVersion = 1;
+const shared = new ByteWriter(1024);
+
+export function recordCodec<Value>(
+  what: string,
+  write: (writer: ByteWriter, value: Value) => unknown,
+  read: (reader: ByteReader) => Value,
+): RecordCodec<Value> {
+  return {
+    encode(value) {
+      write(shared.u8(recordVersion), value);
+      return shared.take();
+    },
+    decode(bytes) {
+      const reader = new ByteReader(bytes, what);
+      if (reader.u8() !== recordVersion) corrupt(`${what} has an unknown version`);
+      const value = read(reader);
+      reader.end();
+      return value;
+    },
+  };
+}
+
+/** Reads a count, and so many items. */
+export function readUpTo<Item>(reader: ByteReader, countMax: number, read: (reader: ByteReader) => Item): Item[] {
+  const count = reader.varint();
+  return count > countMax ? corrupt(`a list has ${count} items, and may have ${countMax}`) : readList(reader, count, read);
+}
