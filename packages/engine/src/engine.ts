@@ -225,7 +225,7 @@ export class Engine {
     this.snapshots = new Snapshots({ shards, views, inspection: this.inspection, sessions: () => this.sessions, clock });
     this.versionSweeper = new VersionSweeper(shards);
     this.heldSpace = new HeldSpace({ shards, views, snapshots: this.snapshots, clock });
-    this.trashPurger = new TrashPurger({ shards, views, capacity, clock, logger });
+    this.trashPurger = new TrashPurger({ shards, views, capacity, hasTier: () => this.trash.hasTier(), clock, logger });
     this.trash = new Trash({ shards, views, purger: this.trashPurger });
     this.diffs = new Diffs({ shards, views, clock });
     this.schedules = this.#openSchedules();

@@ -6,6 +6,7 @@
  */
 import { rootInode, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
+import { computeCapacity } from "@cfs/drives";
 import type { Capacity } from "@cfs/drives";
 import { live, trashItemsMax } from "@cfs/namespace";
 import type { Expiry, TrashId } from "@cfs/namespace";
@@ -18,6 +19,7 @@ export interface TrashPurgerParts {
   readonly shards: Pick<Shards, "list">;
   readonly views: Pick<Views, "inode">;
   readonly capacity: Pick<Capacity, "availableBytes" | "report">;
+  readonly hasTier: () => Promise<boolean>;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -103,14 +105,18 @@ export class TrashPurger {
     const isTight = report.drives.some(({ freeBytes, reserveBytes, totalBytes }) => freeBytes - reserveBytes < tightShare * totalBytes);
     if (!isTight && sum("reservedBytes") <= availableBytes) return 0;
     if (clock.monotonicMs() >= this.#freeing.untilMs) this.#freeing = { bytes: 0, untilMs: clock.monotonicMs() + freeingMs };
-    return Math.max(shortBytesMin, shortShare * (availableBytes + sum("allocatedBytes"))) - availableBytes - this.#freeing.bytes;
+    const empty = computeCapacity(report.drives.map((one) => ({ ...one, device: one.drive, freeBytes: one.totalBytes, preparedBytes: 0 })));
+    // With clones and compression, files have many more bytes than the drives.
+    const spaceBytes = Math.min(availableBytes + sum("allocatedBytes"), empty.freeBytes);
+    return Math.max(shortBytesMin, shortShare * spaceBytes) - availableBytes - this.#freeing.bytes;
   }
 
   /** Each shard gives its share, from the entries that would expire first. */
   async #makeRoom(shards: readonly Shard[]): Promise<void> {
     const heldBytes = shards.reduce((sum, { state }) => sum + state.trash.sums.heldBytes, 0);
     const lackingBytes = heldBytes === 0 ? 0 : this.#lackingBytes();
-    if (lackingBytes <= 0) return;
+    // A tier makes room by eviction, and a purge of evicted files would free nothing.
+    if (lackingBytes <= 0 || (await this.#parts.hasTier())) return;
     let bytes = 0;
     for (const shard of shards) bytes += await this.#purgeOldest(shard, (lackingBytes * shard.state.trash.sums.heldBytes) / heldBytes);
     if (bytes === 0) return;

@@ -33,6 +33,7 @@ interface TrashCalls {
   trashSettle(settings: TrashSettings): Promise<void>;
   trashSums(): TrashSums;
   trashJudge(): Promise<void>;
+  trashHasTier(): boolean;
 }
 
 export async function changeTrashIn(shard: Shard, change: TrashChange): Promise<void> {
@@ -97,6 +98,7 @@ export class TrashShards {
         await Promise.all(behind.map((shard) => changeTrashIn(shard, { kind: "settings", settings })));
       },
       trashJudge: judge,
+      trashHasTier: () => shards.first.state.tierSettings() !== null,
       trashSums: () => sumOfTrash(shards.list.map(({ state }) => state.trash.sums)),
     });
   }
@@ -148,6 +150,11 @@ export class TrashShards {
 
   async judge(): Promise<void> {
     await this.#everywhere((calls) => calls.trashJudge());
+  }
+
+  /** The record counts, because the tier itself opens some time after the engine. */
+  hasTier(): Promise<boolean> {
+    return this.#of(0).trashHasTier();
   }
 
   async sums(): Promise<TrashSums> {

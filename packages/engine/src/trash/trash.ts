@@ -57,6 +57,10 @@ export class Trash implements TrashPort {
     return this.#wasEverSet ? await this.#all.sums() : { entryCount: 0, heldBytes: 0 };
   }
 
+  hasTier(): Promise<boolean> {
+    return this.#all.hasTier();
+  }
+
   /** Afterwards the entries so far do not depend on the settings any more. */
   whenJudged(): Promise<void> {
     return this.#all.judge();
