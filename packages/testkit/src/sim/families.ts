@@ -2,7 +2,7 @@
 import { assert } from "@cfs/core";
 
 import type { Family } from "./family.ts";
-import { clusterFamily, mountFamily, shardedFamily, snapshotsFamily } from "./mount/mount-family.ts";
+import { clusterFamily, mountFamily, shardedFamily, snapshotsFamily, trashFamily } from "./mount/mount-family.ts";
 import { raftFamily } from "./raft/raft-family.ts";
 import { shardFamily } from "./shard/shard-family.ts";
 import { swimFamily } from "./swim/swim-family.ts";
@@ -17,6 +17,7 @@ export const families: readonly Family[] = [
   transactionFamily,
   clusterFamily,
   snapshotsFamily,
+  trashFamily,
 ];
 
 export function familyOf(name: string): Family {

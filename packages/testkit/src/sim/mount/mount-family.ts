@@ -4,11 +4,11 @@
  */
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
 import { standardMountRules } from "./mount-rules.ts";
-import { drawClusterPlan, drawShardedPlan, drawSnapshotsPlan } from "./mount-plan.ts";
+import { drawClusterPlan, drawShardedPlan, drawSnapshotsPlan, drawTrashPlan } from "./mount-plan.ts";
 import { runMount } from "./mount-run.ts";
 import { plantedClusterBugs } from "./planted-cluster.ts";
 import { mountRulesWithBug, plantedMountBugs } from "./planted-mounts.ts";
-import { plantedSnapshotBugs } from "./planted-snapshots.ts";
+import { plantedSnapshotBugs, plantedTrashBugs } from "./planted-snapshots.ts";
 
 export const mountFamily: Family = {
   name: "mount",
@@ -39,4 +39,12 @@ export const snapshotsFamily: Family = {
   planted: Object.keys(plantedSnapshotBugs),
   run: (seed: number, options: RunOptions): Promise<RunOutcome> =>
     runMount(seed, options, { ...standardMountRules, ...plantedSnapshotBugs[options.planted ?? ""] }, drawSnapshotsPlan),
+};
+
+export const trashFamily: Family = {
+  name: "trash",
+  about: "as snapshots, while deleted files are restored from a trash",
+  planted: Object.keys(plantedTrashBugs),
+  run: (seed: number, options: RunOptions): Promise<RunOutcome> =>
+    runMount(seed, options, { ...standardMountRules, ...plantedTrashBugs[options.planted ?? ""] }, drawTrashPlan),
 };

@@ -29,6 +29,8 @@ export interface SnapshotPlan {
   readonly thinkMeanUs: number;
   /** The mounts that tell stories answer no flush, as those of older releases. */
   readonly areStoriesDeaf: boolean;
+  /** The whole tree gets a trash, and stories restore from it. */
+  readonly hasTrash?: boolean;
 }
 
 export interface MountPlan {
@@ -196,4 +198,9 @@ export function drawSnapshotsPlan(random: SimRandom): MountPlan {
   const snapshots = own.chance(0.3) ? deaf : usual;
   const meanUsBetween = new Map([...plan.meanUsBetween].map(([kind, meanUs]) => [kind, 2 * meanUs]));
   return { ...plan, snapshots, meanUsBetween, mountCount: 2, thinkMeanUs: 400_000, longOutageUs: 0, sessionKeepMs: undefined };
+}
+
+export function drawTrashPlan(random: SimRandom): MountPlan {
+  const plan = drawSnapshotsPlan(random);
+  return { ...plan, snapshots: { ...(plan.snapshots as SnapshotPlan), areStoriesDeaf: false, hasTrash: true } };
 }

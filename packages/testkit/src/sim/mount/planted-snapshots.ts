@@ -1,4 +1,4 @@
-/** Bugs to plant in snapshots: proof that the simulator notices them. */
+/** Bugs to plant in snapshots and the trash: proof that the simulator notices them. */
 import { parseRegionKey, setRegionVersion } from "@cfs/namespace";
 import type { KvState } from "@cfs/namespace";
 import { decodeEntry } from "@cfs/replication";
@@ -39,6 +39,24 @@ export const plantedSnapshotBugs: Readonly<Record<string, Partial<MountRules>>> 
   /** Nobody asks the mounts for what they have. */
   cutWithoutFlush: { engine: ({ sessions }) => void (sessions.whileFlushed = (cut) => cut().then(() => [])) },
 };
+
+export const plantedTrashBugs: Readonly<Record<string, Partial<MountRules>>> = {
+  /** `purge` trusts the list of its sender, although a restore has come in between. */
+  purgeAfterRestore: { machine: (machine) => aroundApply(machine, (type) => type === "changeTrash", hideRestores) },
+  /** `reap` destroys an inode that the trash holds. */
+  reapIgnoresTrash: { shard: ({ state }) => void (state.trash.countHeld = () => false) },
+};
+
+function hideRestores(state: KvState): () => void {
+  const { trash } = state;
+  const entry = trash.entry.bind(trash);
+  trash.entry = (id) => {
+    const [found, inode] = [entry(id), state.inode(id.ino)];
+    if (found === null && inode !== null && trash.hold(id.ino) === null) state.removeInode(inode);
+    return found;
+  };
+  return () => Reflect.deleteProperty(trash, "entry");
+}
 
 /** `spoil` changes the state for a batch that has only such commands, and returns the undo. */
 function aroundApply(machine: NamespaceMachine, isSpoiled: (type: string) => boolean, spoil: (state: KvState) => () => void): void {

@@ -7,12 +7,13 @@
  *                        its calls, and no older one than when the command began
  *   causes come first    it has no change of a mount without what that mount had seen
  *   nothing is left      without snapshots, no shard keeps a cut or a version
+ *   the trash keeps      a deleted file comes back with its bytes, and a late purge leaves it alone
  */
 import { isDeepStrictEqual } from "node:util";
 import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Engine } from "@cfs/engine";
-import { listVersions } from "@cfs/namespace";
+import { listVersions, shardOf } from "@cfs/namespace";
 import type { SessionClient, ViewQueries } from "@cfs/session/client";
 
 import type { SimRandom } from "../engine/sim-random.ts";
@@ -22,7 +23,7 @@ import type { Mounted } from "./mount-node.ts";
 import type { SnapshotPlan } from "./mount-plan.ts";
 import type { ServerGroup } from "./server-group.ts";
 import { effectWithoutCause, Story } from "./story.ts";
-import type { Tree } from "./story.ts";
+import type { StoryTrash, Tree } from "./story.ts";
 
 export interface SnapshotWatchParts {
   readonly sim: Simulation;
@@ -53,6 +54,7 @@ export class SnapshotWatch {
   readonly #random: SimRandom;
   readonly #stories: Story[] = [];
   readonly #wanted: Wanted[] = [];
+  readonly #trash: StoryTrash = { isSet: false, restored: [] };
   /** The engine that has a command of the operator. A crash leaves it without an answer. */
   #busy: Engine | null = null;
   #isStopped = false;
@@ -66,7 +68,8 @@ export class SnapshotWatch {
   tell(mount: Mounted): void {
     const { sim, plan } = this.#parts;
     const random = sim.random.fork(`story ${mount.node.process.id} ${mount.life}`);
-    const story = new Story({ random, all: this.#stories, thinkMeanUs: plan.thinkMeanUs, hasTransactions: !plan.areStoriesDeaf }, mount);
+    const shared = { all: this.#stories, trash: this.#trash };
+    const story = new Story({ ...shared, random, thinkMeanUs: plan.thinkMeanUs, hasTransactions: !plan.areStoriesDeaf }, mount);
     if (plan.areStoriesDeaf) mount.session.onFlush = () => new Promise(() => undefined);
     this.#stories.push(story);
     if (this.#isStopped) story.stop();
@@ -100,6 +103,7 @@ export class SnapshotWatch {
     const made = this.#wanted.filter(({ state }) => state === "made");
     this.#busy = engine;
     try {
+      if (this.#parts.plan.hasTrash === true) await this.#runTrash(engine);
       if (this.#random.below(keptMax) + 1 < made.length) await this.#remove(engine, this.#random.pick(made));
       else await this.#create(engine);
     } catch (reason) {
@@ -111,6 +115,16 @@ export class SnapshotWatch {
     const reader = this.#stories.findLast(({ isAlive }) => isAlive);
     const unread = this.#wanted.find(({ state, firstRead }) => state === "made" && firstRead === null);
     if (reader !== undefined && unread !== undefined && !this.#isStopped) await this.#read(reader.mount.session, unread);
+  }
+
+  /** Sets the trash. Later it purges what was restored, as a worker with an old list does. */
+  async #runTrash({ trash, shards }: Engine): Promise<void> {
+    if (!this.#trash.isSet) await trash.change(() => [{ root: rootInode, path: "/", keepMs: 86_400_000 }]);
+    this.#trash.isSet = true;
+    for (const id of this.#trash.restored.splice(0)) {
+      const own = shards.list.find((shard) => shard.id - 1 === shardOf(id.ino, shards.count));
+      await own?.commit({ type: "changeTrash", change: { kind: "purge", ids: [id] } }, "a late purge failed");
+    }
   }
 
   async #create(engine: Engine): Promise<void> {

@@ -8,12 +8,21 @@
 import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 
+import type { TrashId } from "@cfs/namespace";
 import type { SimRandom } from "../engine/sim-random.ts";
+import { SafetyViolation } from "../violation.ts";
 import type { Mounted } from "./mount-node.ts";
+import { superuser } from "./mount-user.ts";
 import { PathShell } from "./path-shell.ts";
 
 /** The content of each file by its path. A directory has a slash at its end, and no content. */
 export type Tree = Readonly<Record<string, string>>;
+
+export interface StoryTrash {
+  /** It has all that is deleted from now on. */
+  isSet: boolean;
+  readonly restored: TrashId[];
+}
 
 export interface StoryParts {
   readonly random: SimRandom;
@@ -22,6 +31,7 @@ export interface StoryParts {
   readonly thinkMeanUs: number;
   /** A transaction waits for the whole cut, and so does all that comes behind it. */
   readonly hasTransactions: boolean;
+  readonly trash: StoryTrash;
 }
 
 /** The names of hard links share it. */
@@ -52,6 +62,8 @@ export class Story {
   readonly #shell: PathShell;
   readonly #directories = new Set<string>();
   readonly #files = new Map<string, File>();
+  /** The file that each path has lost last, while the trash must have it. */
+  readonly #deleted = new Map<string, { readonly file: File; readonly ino: InodeNumber }>();
   #isStopped = false;
 
   constructor(parts: StoryParts, mount: Mounted) {
@@ -111,6 +123,8 @@ export class Story {
     const [path, other, shell] = [drawPath(), drawPath(), this.#shell];
     const file = this.#files.get(path);
     const kind = random.pick(this.#parts.hasTransactions ? allSteps : lightSteps);
+    const lost = [...this.#deleted].find(([name]) => !this.#files.has(name));
+    if (lost !== undefined && random.chance(0.2)) return this.#restore(lost[0], lost[1].file, lost[1].ino);
     if (kind === "count") return this.#write(`${this.name}/c/count`, 0, String(this.trees.length).padStart(digits));
     if (kind === "follow") return this.#follow();
     if (kind === "write" || file === undefined) {
@@ -122,12 +136,40 @@ export class Story {
       return this.#call(() => shell.change(path, { sizeBytes: file.text.length }));
     }
     if (kind === "unlink" || this.#files.get(other) === file || (kind === "link" && this.#files.has(other))) {
+      await this.#noteLoss(path);
       this.#files.delete(path);
       return this.#call(() => shell.remove(path));
     }
+    await this.#noteLoss(other);
     this.#files.set(other, file);
     if (kind === "rename") this.#files.delete(path);
     return this.#call(() => shell[kind](path, other));
+  }
+
+  async #noteLoss(path: string): Promise<void> {
+    const file = this.#files.get(path);
+    if (file === undefined || !this.#parts.trash.isSet) return;
+    this.mount.session.checkLeases();
+    this.#deleted.set(path, { file, ino: (await this.#shell.stat(path)).ino });
+  }
+
+  async #restore(path: string, file: File, ino: InodeNumber): Promise<void> {
+    const { vfs, session } = this.mount;
+    session.checkLeases();
+    const [parent, name] = await this.#shell.place(path);
+    await vfs.whenDurable();
+    const { entries } = await session.askTrash({ action: "list", path: "", parent, caller: superuser, after: null });
+    const entry = entries.find((one) => one.ino === ino && one.name === name);
+    if (entry === undefined) throw new SafetyViolation("the trash keeps", `${path} is not in the trash`);
+    const id = { parent, name, ino, timeUs: entry.timeUs };
+    this.#deleted.delete(path);
+    this.#files.set(path, file);
+    await this.#call(() => vfs.restore(id, parent, name, superuser));
+    await vfs.whenDurable();
+    this.#parts.trash.restored.push(id);
+    session.checkLeases();
+    const { [path]: text } = await this.#shell.tree(path);
+    if (text !== file.text.replaceAll("\0", ".")) throw new SafetyViolation("the trash keeps", `${path} has come back with other bytes`);
   }
 
   async #write(path: string, offsetBytes: number, text: string): Promise<void> {
