@@ -1,6 +1,7 @@
 #!/bin/bash
 # cfs from this checkout, or from $CFS. NODES=6: six servers with a drive each, and TLS on every
 # connection. NODES=1: one server with six drives. Both store 4+2.
+# SNAPSHOTS=N: N snapshots at the start, and one more at each remount, so that files have versions.
 . "$(dirname "$0")/common.sh"
 cfs=${CFS:-$(cd "$(dirname "$0")/../../.." && pwd)}/cfs
 NODES=${NODES:-6}
@@ -11,6 +12,7 @@ admin() { inside "$cfs" admin "$@" --server "$address"; }
 serve() { local log=$1; shift; inside setsid "$cfs" server "$@" >"$DIR/$log.log" 2>&1 </dev/null & }
 wait_for() { for _ in $(seq 240); do admin status 2>/dev/null | grep -q "$1" && return; sleep 0.5; done; echo "cfs: no '$1'" >&2; exit 1; }
 mount_it() { inside "$cfs" mount --server "$address" "$MNT" >/dev/null; }
+snapshot() { admin snapshot create / --name "$1" >/dev/null || exit 1; }
 case $1 in
 start)
   mkdir -p "$DIR"/d{1..6}
@@ -24,8 +26,9 @@ start)
     done
     wait_for 'may fail now.*2 servers'; sleep 5
   fi
+  for n in $(seq "${SNAPSHOTS:-0}"); do snapshot "s$n"; done
   mount_it ;;
 mount) mount_it ;;
-remount) inside "$cfs" umount "$MNT" >/dev/null; mount_it ;;
+remount) inside "$cfs" umount "$MNT" >/dev/null; [ -z "${SNAPSHOTS:-}" ] || snapshot "at$(date +%s%N)"; mount_it ;;
 stop) stop_all ;;
 esac

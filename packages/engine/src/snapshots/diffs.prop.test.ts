@@ -110,9 +110,9 @@ function compared(from: ReadonlyMap<string, Entry>, to: ReadonlyMap<string, Entr
       const [old, now] = [from.get(key), to.get(key)];
       if (old !== undefined && old.inode.ino === now?.inode.ino) return old.content === now.content ? [] : [`modified  ${now.path}`];
       const [isGone, moved] = [old !== undefined && source(old) === undefined, source(now)];
-      if (isGone && moved === undefined && old.inode.kind === now?.inode.kind && now.inode.kind !== "directory")
+      if (isGone && moved === undefined && now !== undefined && old?.inode.kind === now.inode.kind && now.inode.kind !== "directory")
         return [`modified  ${now.path}`];
-      const lines = isGone ? [`removed  ${old.path}`] : [];
+      const lines = isGone && old !== undefined ? [`removed  ${old.path}`] : [];
       if (now !== undefined) lines.push(moved === undefined ? `added  ${now.path}` : `renamed ${moved.path} ${now.path}`);
       if (now !== undefined && moved !== undefined && moved.content !== now.content) lines.push(`modified  ${now.path}`);
       return lines;

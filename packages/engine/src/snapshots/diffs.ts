@@ -65,7 +65,8 @@ export class Diffs {
     let readCount = 0;
     const onRead = async (count: number): Promise<void> => {
       readCount += count;
-      await pause(clock, 0);
+      // A timer takes a millisecond, and most shards have no change.
+      if (count > 0) await pause(clock, 0);
       signal.throwIfAborted();
     };
     const diff = new TreeDiff({
