@@ -57,7 +57,8 @@ test.skipIf(!isLong || isSkipped())("a cluster is upgraded node by node under lo
     await site.growTo(3);
     const [one, other] = [await site.mount(), await site.mount()];
     const resting = join(one.path, "resting");
-    await site.must("cp", "-a", join(import.meta.dirname, "../../docs"), resting);
+    const docs = join(import.meta.dirname, "../../docs");
+    await site.must("cp", "-a", docs, resting);
     const before = await manifestOf(site, resting);
     const loads = [new Load(site, one, ["small", "large"]), new Load(site, other, ["small", "reread", "clone"])] as const;
     const sharing = share(site, [one, other]);
@@ -70,6 +71,12 @@ test.skipIf(!isLong || isSkipped())("a cluster is upgraded node by node under lo
 
     const first = site.followers[0] as Server;
     await step("in the first upgrade", first, thisProgram);
+    const early = ["snapshot create / --name early", "trash set / --keep 1d"].map((words) => [
+      ...thisProgram,
+      "admin",
+      ...words.split(" "),
+    ]);
+    for (const words of early) await expect(first.host.must(words, first.environment)).rejects.toThrow(/NOT_SUPPORTED/);
     await step("on the way back", first, release);
     // The coordinator goes first, so the service moves most often.
     for (let left = oldServers(); left.length > 0; left = oldServers())
@@ -80,6 +87,14 @@ test.skipIf(!isLong || isSkipped())("a cluster is upgraded node by node under lo
     const present = await site.mount();
     const presentLoad = new Load(site, present, ["small"]);
     for (const load of [...loads, presentLoad]) await load.goesOn();
+    // A mount of the release deletes, and knows nothing of both.
+    await site.admin("admin", "snapshot", "create", "/resting", "--name", "s");
+    await site.admin("admin", "trash", "set", "/resting", "--keep", "1d");
+    await site.must("sh", "-ec", 'rm -r "$0/adr"; diff -r "$1" "$2"', resting, docs, join(present.path, "resting/.snapshots/s"));
+    await site.must("sync", resting);
+    await present.cfs("trash", "restore", join(present.path, "resting/adr"));
+    await site.must("diff", "-r", docs, resting);
+    await site.admin("admin", "snapshot", "restore", "s", "--yes");
     writeFileSync(join(site.base, "stop"), "");
     const shared = await sharing;
     expect(shared).toMatchObject({ code: 0, stderr: "" });

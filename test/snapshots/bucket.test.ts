@@ -1,6 +1,6 @@
 /** Needs root and FUSE. An old snapshot lives in the bucket only, and survives all drives. */
 import { randomBytes } from "node:crypto";
-import { appendFile, rm, writeFile } from "node:fs/promises";
+import { appendFile, readFile, rm, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import type { SnapshotListReply, WorkerListReply } from "@cfs/api";
 import { connectGateway } from "@cfs/client";
@@ -94,4 +94,46 @@ test.skipIf(why !== null)("an old snapshot leaves the drives, and is read before
     await bed.fsck();
     await bed.must("admin", "drill");
   }),
+);
+
+test.skipIf(why !== null)(
+  "a deleted tree comes back from a snapshot and from the trash after all drives are gone",
+  { timeout: 400_000 },
+  () =>
+    withTierBed({ drives: 1 }, async (bed) => {
+      const { cluster, mnt } = bed;
+      const at = (path: string): string => join(mnt, path);
+      const [early, late] = [randomBytes(6 * mebi), randomBytes(2 * mebi)];
+      await bed.setTier();
+      await bed.must("admin", "trash", "set", "/", "--keep", "7d");
+      await bed.write("data/a/early", early);
+      await bed.write("data/a/small", randomBytes(100));
+      await bed.must("admin", "snapshot", "create", "/data", "--name", "s");
+      await bed.write("data/b/late", late);
+      await cluster.cfsMust(["clone", at("data/b"), at("clone")]);
+      for (const path of ["clone", "data"]) await rm(at(path), { recursive: true });
+      await bed.write("last", randomBytes(1));
+      await bed.flush();
+      await bed.loseEverything();
+      expect(await bed.repair()).toEqual({});
+
+      const restored = await bed.must("admin", "snapshot", "restore", "s", "--yes", "--from-s3", "--json");
+      const { fetchedBytes, ...result } = JSON.parse(restored) as { fetchedBytes: number };
+      expect(result).toMatchObject({ path: "/data", problemCount: 0, findings: [] });
+      expect(fetchedBytes).toBeGreaterThanOrEqual(6 * mebi);
+      bed.proxy.faultOf = (method) => (method === "GET" ? "hold" : null);
+      expect((await readFile(at("data/a/early"))).equals(early)).toBe(true);
+      bed.proxy.release();
+
+      // The trash has the same paths, and a clone shares the data of one file.
+      await cluster.cfsMust(["trash", "restore", at("data/b")]);
+      await cluster.cfsMust(["trash", "restore", at("data"), "--to", at("deleted")]);
+      await cluster.cfsMust(["trash", "empty", mnt]);
+      await bed.must("admin", "snapshot", "delete", "s");
+      await bed.flush();
+      await bed.remount();
+      expect((await readFile(at("deleted/a/early"))).equals(early)).toBe(true);
+      expect(await bed.unreadable()).toEqual([]);
+      await bed.fsck();
+    }),
 );

@@ -67,6 +67,9 @@ describe.skipIf(whySkipped("clones") !== null)("clones and restores", () => {
     expect([statSync(at("home/mine/link")).uid, existsSync(at("home/mine/closed"))]).toEqual([4711, false]);
     expect((await asUser("clone", at("data/closed/x"), at("home/x"))).stderr).toContain("may not enter /data/closed");
 
+    const { path: readOnly } = await cluster.mount({ name: "read-only", flags: ["--ro"] });
+    expect((await cluster.cfs(["clone", join(readOnly, "data"), join(readOnly, "new")])).stderr).toContain("this mount is read-only");
+
     await sh(mount.path, "rm -r data home");
     expect((await snapshot("delete", "s")).code).toBe(0);
     await mount.umount();

@@ -58,7 +58,7 @@ describe.skipIf(whySkipped("snapshot commands") !== null)("snapshot commands", (
     expect((await admin("snapshot", "diff", "a")).stderr).toContain("there is no snapshot a");
   });
 
-  test("a file system of e887cd6e gets snapshots in place, which hold nothing outside their directory", async () => {
+  test("a file system of e887cd6e gets snapshots and a trash in place", async () => {
     await using cluster = await Cluster.start({ drives: 1 });
     const { admin, diff, list } = commandsOf(cluster);
     await cluster.stopServer();
@@ -76,6 +76,14 @@ describe.skipIf(whySkipped("snapshot commands") !== null)("snapshot commands", (
     await appendFile(join(top, "large"), "more");
     expect(await diff("a")).toEqual(["modified  b/link", "modified  lines-9", "removed  lines-9000"]);
     await expect.poll(async () => (await list()).heldBytes, rarely).toBe(inside.length + "1\n".length * 9);
+
+    const large = await readFile(join(top, "large"));
+    await admin("trash", "set", "/", "--keep", "1d");
+    for (const path of ["a", "large"]) await rm(join(top, path), { recursive: true });
+    await cluster.cfsMust(["trash", "restore", top]);
+    expect((await readFile(join(top, "large"))).equals(large)).toBe(true);
+    expect((await admin("snapshot", "restore", "a", "--yes")).code).toBe(0);
+    expect((await readFile(join(top, "a/lines-9000"))).equals(inside)).toBe(true);
     expect(await cluster.cfs(["fsck", "--server", cluster.address])).toMatchObject({ code: 0 });
   });
 });

@@ -1,0 +1,37 @@
+/** Needs root and FUSE. Snapshots on drives that are full. */
+import { mkdir, rm } from "node:fs/promises";
+import { join } from "node:path";
+import type { SnapshotListReply } from "@cfs/api";
+import { withCluster } from "@cfs/testkit";
+import { expect, test } from "vitest";
+import { expectCleanFsck } from "../crash/workload.ts";
+import { availableBytes, expectFiles, fileBytes, fill, untilFreed } from "../full/fill.ts";
+import { whySkipped } from "../settings.ts";
+
+test.skipIf(whySkipped("snapshots on full drives") !== null)(
+  "deleting a snapshot gives full drives their space back",
+  { timeout: 240_000 },
+  () =>
+    withCluster({ drives: 1, driveKind: "tmpfs", driveBytes: 300 << 20 }, async (cluster) => {
+      const mount = await cluster.mount();
+      const admin = async (...words: string[]) => (await cluster.cfsMust(["admin", ...words, "--server", cluster.address])).stdout;
+      const data = join(mount.path, "data");
+      await mkdir(data);
+      const { files, error } = await fill(data, 0);
+      expect(error).toBe("ENOSPC");
+      await admin("snapshot", "create", "/data", "--name", "s");
+      // The trash gives its files up at once, and the snapshot must keep them.
+      await admin("trash", "set", "/", "--keep", "7d");
+      for (const path of files.keys()) await rm(path);
+      const heldBytes = async () => (JSON.parse(await admin("snapshot", "list", "--json")) as SnapshotListReply).heldBytes;
+      await expect.poll(heldBytes, { interval: 500 }).toBeGreaterThan(4 * fileBytes);
+      await cluster.cfsMust(["trash", "empty", mount.path]);
+      await expectFiles(new Map([...files].map(([path, seed]) => [path.replace(data, join(data, ".snapshots/s")), seed])));
+
+      const before = await availableBytes(mount);
+      expect(before).toBeLessThan(4 * fileBytes);
+      await admin("snapshot", "delete", "s");
+      await untilFreed(mount, before, 0.8 * files.size * fileBytes);
+      await expectCleanFsck(cluster);
+    }),
+);
