@@ -16,7 +16,7 @@ import { isComplete, untilStatus } from "./quickstart/health.ts";
 import { mountAt, mountHealth } from "./quickstart/mounts.ts";
 import { Problem } from "./quickstart/problem.ts";
 import { listenerName } from "./quickstart/processes.ts";
-import { isListening, partsOf, runCfs, spawnServer, stopServer, waitUntilReady } from "./quickstart/server.ts";
+import { dashboardLines, isListening, partsOf, runCfs, spawnServer, stopServer, waitUntilReady } from "./quickstart/server.ts";
 import { defaultPort, isRunning, type ServerProcess, type State, StateFile } from "./quickstart/state.ts";
 
 const root = realpathSync(fileURLToPath(new URL("../", import.meta.url)));
@@ -65,7 +65,7 @@ async function startServer(before: State, index: number, count: number): Promise
     );
   }
   console.log(`starting ${count === 1 ? "cfs" : `server ${index + 1} of ${count}`} on 127.0.0.1:${port} over drives in ${shown(folder)}`);
-  const server = spawnServer(parts);
+  const server = await spawnServer(parts);
   const state = withServer(before, index, server);
   stateFile.write(state);
   try {
@@ -182,9 +182,11 @@ async function start(order: Start): Promise<State> {
 
 async function show({ mountPoint }: Start, { port, servers }: State): Promise<void> {
   const server = port === defaultPort ? [] : ["--server", `127.0.0.1:${port}`];
+  const link = dashboardLines(root, server);
   await runCfs(root, ["status", ...server]);
   if (servers.length > 1) await runCfs(root, ["admin", "node", "list", ...server]);
   console.log(next(mountPoint, port));
+  process.stdout.write(await link);
 }
 
 async function unmount(mountPoint: string): Promise<void> {

@@ -13,6 +13,7 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { existsSync } from "node:fs";
 import { join } from "node:path";
+import { buildDashboard } from "./setup/dashboard.mjs";
 import { installPackages } from "./setup/packages.mjs";
 import { installMoto } from "./setup/moto.mjs";
 import { buildNative } from "./setup/native.mjs";
@@ -38,7 +39,7 @@ async function setUp() {
     await installPackages();
     await generateTypes();
     // pip waits for the network while cargo compiles. The lock stays until both have ended.
-    const steps = [buildNative(), ...(isTest ? [installMoto()] : [])];
+    const steps = [buildNative(), buildDashboard(), ...(isTest ? [installMoto()] : [])];
     await Promise.allSettled(steps);
     await Promise.all(steps);
   } finally {

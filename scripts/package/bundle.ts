@@ -8,6 +8,7 @@
 import { dirname, join, relative } from "node:path";
 import { rolldown } from "rolldown";
 import type { OutputChunk, Plugin } from "rolldown";
+import { buildDashboard } from "./dashboard.ts";
 import { PackageProblem, root } from "./tools.ts";
 
 export interface Bundle {
@@ -15,6 +16,8 @@ export interface Bundle {
   /** The chunk of each entry point. All paths are relative to the checkout. */
   readonly entries: Readonly<Record<string, string>>;
   readonly files: readonly string[];
+  /** All that the chunks and the dashboard were made of. */
+  readonly moduleIds: readonly string[];
 }
 
 const main = "packages/cli/src/main.ts";
@@ -86,5 +89,11 @@ export async function bundle(): Promise<Bundle> {
     if (chunk === undefined) throw new PackageProblem(`the bundler made no chunk for ${path}`);
     return chunk.fileName;
   };
-  return { chunks, entries: Object.fromEntries([...entries].toSorted().map((path) => [path, chunkOf(path)])), files: [...files] };
+  const moduleIds = [...chunks.flatMap((chunk) => chunk.moduleIds), ...(await buildDashboard())];
+  return {
+    chunks,
+    moduleIds,
+    entries: Object.fromEntries([...entries].toSorted().map((path) => [path, chunkOf(path)])),
+    files: [...files],
+  };
 }

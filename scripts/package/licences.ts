@@ -17,9 +17,8 @@ function licenceFilesIn(folder: string): string[] {
   return entries.filter((each) => each.isFile() && /^(licen[cs]e|copying|notice)/i.test(each.name)).map(({ name }) => join(folder, name));
 }
 
-function npmParts({ chunks }: Bundle): Part[] {
-  const ids = chunks.flatMap(({ moduleIds }) => moduleIds);
-  const folders = new Set(ids.flatMap((id) => /^\/.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id) ?? []));
+function npmParts({ moduleIds }: Bundle): Part[] {
+  const folders = new Set(moduleIds.flatMap((id) => /^\/.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id) ?? []));
   return [...folders].map((folder) => {
     const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Record<string, string>;
     return { name: `npm ${name} ${version}`, license, files: licenceFilesIn(folder) };

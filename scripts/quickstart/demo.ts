@@ -11,7 +11,7 @@ import { dirname, join } from "node:path";
 import { setTimeout as delay } from "node:timers/promises";
 import { addressesOf, isComplete, type Status, untilStatus } from "./health.ts";
 import { Problem } from "./problem.ts";
-import { askCfs, partsOf, rebuildAfterSeconds, runCfs, spawnServer } from "./server.ts";
+import { askCfs, dashboardLines, partsOf, rebuildAfterSeconds, runCfs, spawnServer } from "./server.ts";
 import { isRunning, type State, StateFile } from "./state.ts";
 
 export interface DemoParts {
@@ -111,6 +111,7 @@ export async function runDemo(parts: DemoParts, state: State): Promise<void> {
   if (count < 3) throw new Problem("a server can only be lost where there are three", "Use: npm run quickstart -- demo --nodes 3");
   const demo = new Demo(parts, state, await mkdtemp(join(mountPoint, "demo-")));
   const isSafe = (status: Status): boolean => isComplete(status) && status.details.protection.nodes > 0;
+  process.stdout.write(await dashboardLines(root, ["--server", addressesOf(state)]));
   console.log(`\n1. ${count} servers are one file system. The demo copies the sources of cfs and a large file into it.`);
   await demo.copySources();
   const before = await demo.until(isSafe);
@@ -131,7 +132,7 @@ export async function runDemo(parts: DemoParts, state: State): Promise<void> {
   console.log(`   All data has its fragments again. Of the ${count - 1} that are left, ${mayFail(rebuilt)} may fail.`);
 
   console.log(`\n5. Server ${serving.number} starts again and is used as before.`);
-  const server = spawnServer(partsOf(root, folder, state.port, index, count));
+  const server = await spawnServer(partsOf(root, folder, state.port, index, count));
   new StateFile(root).write({ ...state, servers: state.servers.with(index, server) });
   await demo.until((status) => isSafe(status) && !status.warnings.some((warning) => warning.includes(" is down")));
   await demo.compare();

@@ -14,6 +14,10 @@ const driveCount = 6;
 const readyTimeoutMs = 60_000;
 /** Short, so that people can watch a rebuild. */
 export const rebuildAfterSeconds = 20;
+/**
+ * From the port of a server to that of its dashboard. The ports between are those of other servers.
+ */
+const httpOffset = 50;
 const stopTimeoutMs = 30_000;
 const logBytesMax = 16 * 1024 * 1024;
 
@@ -66,8 +70,10 @@ function orderOf({ seedPort }: ServerParts, drives: readonly string[]): string[]
 }
 
 /** Starts the server in a session of its own. It is up when `waitUntilReady` returns. */
-export function spawnServer(parts: ServerParts): ServerProcess {
+export async function spawnServer(parts: ServerParts): Promise<ServerProcess> {
   const { root, folder, port } = parts;
+  // With port 0 the kernel finds a free one.
+  const httpPort = port + httpOffset > 65_535 || (await isListening(port + httpOffset)) ? 0 : port + httpOffset;
   mkdirSync(folder, { recursive: true });
   const logPath = join(folder, "server.log");
   if (existsSync(logPath) && statSync(logPath).size > logBytesMax) renameSync(logPath, `${logPath}.1`);
@@ -76,7 +82,7 @@ export function spawnServer(parts: ServerParts): ServerProcess {
   const log = openSync(logPath, "a");
   try {
     const args = [...orderOf(parts, drives), ...drives.flatMap((drive) => ["--data", drive]), "--listen", `127.0.0.1:${port}`];
-    args.push("--rebuild-after", `${rebuildAfterSeconds}s`);
+    args.push("--rebuild-after", `${rebuildAfterSeconds}s`, "--http", `127.0.0.1:${httpPort}`);
     const child = spawn(join(root, "cfs"), args, { cwd: folder, detached: true, stdio: ["ignore", log, log] });
     const startTicks = child.pid === undefined ? null : processStart(child.pid);
     if (child.pid === undefined || startTicks === null) throw new Problem("the server process could not be started", `See ${logPath}`);
@@ -132,4 +138,11 @@ export function askCfs<T>(root: string, args: readonly string[]): Promise<T | nu
       resolve(error === null || error.code === 3 ? (JSON.parse(stdout) as T) : null),
     );
   });
+}
+
+/** Empty if the server has no dashboard. `flags` name the server. */
+export async function dashboardLines(root: string, flags: readonly string[]): Promise<string> {
+  const words = ["admin", "dashboard", ...flags];
+  const link = await askCfs<{ readonly url: string }>(root, words);
+  return link === null ? "" : `\nSee it in your browser (for a new link: ./cfs ${words.join(" ")}):\n  ${link.url}\n`;
 }

@@ -71,6 +71,7 @@ const needs = [
   { apt: "nftables", for: "test", found: () => onPath("nft") },
   { apt: "systemd", for: "test", found: () => onPath("systemctl") },
   { apt: "libfaketime", for: "test", found: () => hasLibrary("faketime/libfaketimeMT.so.1") },
+  { apt: "chromium", for: "test", found: () => onPath("chromium") },
   { apt: "strace", for: "test", found: () => onPath("strace") },
   { apt: "user-mode-linux", for: "test", found: () => process.arch !== "x64" || onPath("linux.uml") },
   { apt: "nfs-common", for: "test", found: () => onPath("mount.nfs") },

@@ -48,6 +48,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   volumes: ["core", "metrics", "native", "object-store", "trust", "namespace", "storage", "rpc", "api", "vfs", "client"],
   nfs: ["core", "metrics", "native", "object-store", "namespace", "storage", "rpc", "vfs", "session", "client"],
   mount: ["core", "metrics", "native", "rpc", "api", "vfs", "session", "fuse", "client"],
+  dashboard: ["core", "api", "server"],
   cli: ["core", "native", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "mount"],
 };
 

@@ -78,7 +78,7 @@ export function linkRule(project: Project): readonly Finding[] {
 export function citationRule(project: Project): readonly Finding[] {
   const documents = project.paths.filter((path) => path.endsWith(".md"));
   return project
-    .matching(/\.(ts|mjs|rs|c|h)$/)
+    .matching(/\.(tsx?|mjs|rs|c|h)$/)
     .flatMap(({ path, text }) =>
       text
         .split("\n")

@@ -13,7 +13,7 @@ interface Pattern {
   readonly message: string;
 }
 
-const code = /\.(ts|mjs|rs|toml|yaml|yml|sh)$/;
+const code = /\.(tsx?|mjs|rs|toml|yaml|yml|sh)$/;
 const everywhere = /^(?!.*(?:pnpm-lock\.yaml|Cargo\.lock)$)/;
 const word = (...parts: readonly string[]): string => parts.join("");
 
@@ -76,10 +76,10 @@ function skippedTests(project: Project): Finding[] {
 
 /** Sources that nothing names: no import, no worker URL, no script of package.json. */
 function deadFiles(project: Project): Finding[] {
-  const sources = project.matching(/^(packages\/[^/]+|native)\/src\/.*\.ts$/).filter(({ path }) => !isTestFile(path));
-  const texts = project.matching(/\.(ts|mjs|json)$/);
+  const sources = project.matching(/^(packages\/[^/]+|native)\/src\/.*\.tsx?$/).filter(({ path }) => !isTestFile(path));
+  const texts = project.matching(/\.(tsx?|mjs|json)$/);
   return sources
-    .filter(({ path }) => !/\/(index|main)\.ts$/.test(path))
+    .filter(({ path }) => !/\/(index|main)\.tsx?$/.test(path))
     .filter(({ path }) => !texts.some((other) => other.path !== path && other.text.includes(`/${basename(path)}"`)))
     .map(({ path }) => ({ path, line: null, message: "nothing imports this file" }));
 }

@@ -37,7 +37,7 @@ interface Parsed {
 }
 
 const skippedFolders = new Set(["node_modules", "dist", "generated", "target", ".git", ".toolchain", ".cfs-quickstart", "mnt", "coverage"]);
-const textEndings = /\.(ts|mjs|rs|c|h|json|toml|yaml|yml|md|sh)$|\/run$|\/cfs$/;
+const textEndings = /\.(tsx?|mjs|rs|c|h|json|toml|yaml|yml|md|sh)$|\/run$|\/cfs$/;
 
 export class Project {
   readonly #texts: ReadonlyMap<string, string>;
@@ -84,7 +84,7 @@ export class Project {
 
   /** TypeScript sources with a syntax tree. */
   get scripts(): readonly Source[] {
-    return this.matching(/\.(ts|mjs)$/);
+    return this.matching(/\.(tsx?|mjs)$/);
   }
 
   parse(path: string): Parsed {

@@ -72,7 +72,7 @@ function rustFunctions({ path, text }: Source): Oversize[] {
  * long; their files may not.
  */
 export function oversizes(project: Project): readonly Oversize[] {
-  const files = project.matching(/\.(ts|mjs|rs)$/);
+  const files = project.matching(/\.(tsx?|mjs|rs)$/);
   return files.flatMap((source) => {
     const lines = lineCount(source.text);
     const file = lines > fileLinesMax ? [{ key: source.path, path: source.path, line: null, lines, linesMax: fileLinesMax }] : [];

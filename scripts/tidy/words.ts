@@ -66,7 +66,7 @@ export function plainWordRule(older: readonly string[]): (project: Project) => r
       .filter(({ path }) => !older.includes(path))
       .flatMap(inDocument),
     ...project
-      .matching(/^(packages|native)\/.*\.ts$/)
+      .matching(/^(packages|native)\/.*\.tsx?$/)
       .filter(({ path }) => !isTestFile(path) && !path.startsWith("packages/testkit/"))
       .flatMap((source) => inMessages(project, source)),
   ];

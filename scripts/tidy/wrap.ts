@@ -65,7 +65,7 @@ export function wideLines(path: string, text: string): readonly number[] {
 }
 
 function wideSources(project: Project): readonly Source[] {
-  return project.matching(/\.(md|ts|mjs|rs|c|h)$/);
+  return project.matching(/\.(md|tsx?|mjs|rs|c|h)$/);
 }
 
 /** `older` lists files that were written before the rule. */

@@ -59,7 +59,15 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
     expect((await must("sha256sum", "--check", "SHA256SUMS")).match(/: OK$/gm)).toHaveLength(4);
     const licences = readFileSync(join(out, archive, "share/doc/cfs/licences.txt"), "utf8");
     // The second mention stands above the text.
-    for (const name of ["Node", "conda-forge rocksdb", "conda-forge isa-l", "conda-forge libstdcxx", "npm commander", "crate rustls"])
+    for (const name of [
+      "Node",
+      "conda-forge rocksdb",
+      "conda-forge isa-l",
+      "conda-forge libstdcxx",
+      "npm commander",
+      "npm uplot",
+      "crate rustls",
+    ])
       expect(licences.match(new RegExp(`^${name} \\d`, "gm"))?.length, name).toBeGreaterThan(1);
   });
 

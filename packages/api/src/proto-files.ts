@@ -9,6 +9,7 @@ const folder = new URL("../proto/", import.meta.url);
 const protoFiles: readonly string[] = [
   "session.proto",
   "admin.proto",
+  "dashboard.proto",
   "snapshots.proto",
   "file-info.proto",
   "trash.proto",

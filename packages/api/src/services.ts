@@ -1,6 +1,6 @@
 /** The services of the .proto files as tables of methods, for servers and clients. */
 import type protobuf from "protobufjs";
-import type { AdminService, MaintenanceService, TrustService } from "./generated/messages.ts";
+import type { AdminService, DashboardService, MaintenanceService, TrustService } from "./generated/messages.ts";
 import { messageCodec, requestCodec } from "./message-codec.ts";
 import { keyOf, loadProtoFiles } from "./proto-files.ts";
 
@@ -20,5 +20,6 @@ function tableOf<Service>(name: string): Service {
 }
 
 export const adminService: AdminService = tableOf("Admin");
+export const dashboardService: DashboardService = tableOf("Dashboard");
 export const maintenanceService: MaintenanceService = tableOf("Maintenance");
 export const trustService: TrustService = tableOf("Trust");

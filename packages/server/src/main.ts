@@ -12,19 +12,19 @@ import type { DrivePresence, OpenDrives } from "@cfs/drives";
 import { shardCountMax } from "@cfs/namespace";
 import { fileTime, trimMemory } from "@cfs/native";
 import { RpcServer, serveUnary, TransportChoice } from "@cfs/rpc";
-import type { Address, TransportOptions } from "@cfs/rpc";
+import type { Address, Route, TransportOptions } from "@cfs/rpc";
 import { AbandonableIo, lacksSpace, MirroredKv, RingIo } from "@cfs/storage";
 import type { StartTier } from "@cfs/tier";
 import { belongToCluster, isLoopback } from "@cfs/trust";
 import { noteCluster } from "./cluster-note.ts";
 import { checkAddress } from "./http/check-address.ts";
-import { HttpServer } from "./http/http-server.ts";
 import { LoopWatch } from "./loop-watch.ts";
 import { MemoryTrim } from "./memory-trim.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions, NodeParts } from "./node.ts";
 import { openOrJoin } from "./open-or-join.ts";
 import { connectionsOfThisProcess } from "./process-limits.ts";
+import { serveHttp } from "./serve-http.ts";
 import { StartTimes } from "./start-times.ts";
 import { endAtDefects, openWorkerGuard } from "./stopped-workers.ts";
 import { NodeTrust, serveAlone } from "./trust/node-trust.ts";
@@ -40,7 +40,7 @@ export interface ServerOptions
   /** One directory per drive. New and empty ones make a new cluster, when all of them are. */
   readonly data: readonly string[];
   readonly listen: Address;
-  /** Where /metrics and /healthz are served; null for nowhere. */
+  /** Where the dashboard, /metrics and /healthz are served; null for nowhere. */
   readonly http: Address | null;
   readonly logLevel: LogLevel;
   /** Start without the drives that cannot be used. */
@@ -133,9 +133,9 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const hasNewTier = options.tier !== undefined && (await node.startTier(options.tier));
   trust = await openTrust(node, parts, options);
   atStop("the audit log", () => trust?.close() ?? Promise.resolve());
-  const http = options.http === null ? null : stack.adopt(await serveFigures(node, logger, options.http), (server) => server.close());
+  const http = stack.adopt(await serveHttp(node, parts, options), (service) => service.close());
   let onShutdown = (): void => undefined;
-  const rpc = await listen(node, parts, { ...options, connectionsMax, onShutdown: () => onShutdown() });
+  const rpc = await listen(node, parts, { ...options, connectionsMax, routes: http.routes, onShutdown: () => onShutdown() });
   atStop("connections", () => rpc.close());
   node.start(rpc.address, ownAddress(rpc.address, options.advertise));
   const tokens = trust === null ? serveAlone(rpc, options.home, logger) : await trust.serve(rpc);
@@ -153,7 +153,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
     Promise.allSettled([close(error)]).then(() => ended.reject(error), ended.reject);
   };
   onShutdown = () => void close().then(ended.resolve, ended.reject);
-  const addresses = { address: rpc.address, httpAddress: http?.address ?? null };
+  const addresses = { address: rpc.address, httpAddress: http.address };
   const stopped = (): Promise<void> => close().then(ended.resolve);
   return { ...addresses, node: number, drives: node.drives, tokens, hasNewTier, ended: ended.promise, close: stopped };
 }
@@ -174,24 +174,22 @@ async function openTrust(
 interface ListenOptions {
   readonly listen: Address;
   readonly connectionsMax: number;
+  readonly routes: readonly Route[];
   readonly onShutdown: () => void;
 }
 
 /** The port for mounts, commands and other nodes. */
-async function listen(node: Node, parts: NodeParts, { listen: address, connectionsMax, onShutdown }: ListenOptions): Promise<RpcServer> {
+async function listen(node: Node, parts: NodeParts, options: ListenOptions): Promise<RpcServer> {
+  const { listen: address, connectionsMax, routes, onShutdown } = options;
   await node.mustBeMember();
   const { clock, io, choice } = parts;
   const trust = parts.trust();
   const trusting = trust === null ? [] : serveUnary({ clock }, trustService, trustHandlers({ trust, mounts: () => node.clients }));
   return RpcServer.listen({ clock, choice, pool: payloadPool(io.pool), security: trust?.check ?? null }, address, {
     onConnection: (connection, service) => node.accept(connection, service),
-    routes: [...node.routes(onShutdown), ...trusting],
+    routes: [...node.routes(onShutdown), ...trusting, ...routes],
     connectionsMax,
   });
-}
-
-function serveFigures(node: Node, logger: Logger, address: Address): Promise<HttpServer> {
-  return HttpServer.listen({ metrics: node.metrics, health: () => node.health, logger }, address);
 }
 
 function hasCertificates({ data, isInit, join }: ServerOptions): boolean {

@@ -310,11 +310,19 @@ export class Node {
     return callsOfNode(this.#callsParts, ownCalls({ ...this.#view, replicas: this.#replicas, clock, logger, onShutdown }));
   }
 
-  /** The services Admin and Maintenance. `onShutdown`: somebody asks the node to stop. */
-  routes(onShutdown: () => void): readonly Route[] {
+  /**
+   * The service Admin, for callers whose access is checked. `onShutdown`: one asks the node to
+   * stop.
+   */
+  adminCalls(onShutdown: () => void): Handlers<AdminService> {
     const [calls, trust] = [withVisibleWaits(this.#calls(onShutdown)), this.#parts.trust()];
+    return trust === null ? calls : auditedCalls(calls, trust.audit);
+  }
+
+  /** The services Admin and Maintenance. */
+  routes(onShutdown: () => void): readonly Route[] {
     return [
-      ...serveUnary(this.#parts, adminService, trust === null ? calls : auditedCalls(calls, trust.audit)),
+      ...serveUnary(this.#parts, adminService, this.adminCalls(onShutdown)),
       ...serveUnary(this.#parts, maintenanceService, this.#upkeep.handlers),
     ];
   }

@@ -25,6 +25,7 @@ const ofClients = [
   "Admin/TierStatus",
 ];
 const ofAdministrators = [
+  "Dashboard/Link",
   ..."Set Show".split(" ").map((name) => `Admin/Trash${name}`),
   ..."Create List Delete Diff".split(" ").map((name) => `Admin/Snapshot${name}`),
   ..."Set List Remove".split(" ").map((name) => `Admin/Schedule${name}`),

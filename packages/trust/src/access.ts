@@ -60,6 +60,7 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Admin/WorkerList": "admin",
   "/cfs.v1.Admin/WorkerStart": "admin",
   "/cfs.v1.Admin/Shutdown": "admin",
+  "/cfs.v1.Dashboard/Link": "admin",
   "/cfs.v1.Maintenance/Report": "node",
   "/cfs.v1.Maintenance/OpenDrive": "node",
   "/cfs.v1.Maintenance/Rebuild": "node",

@@ -5,13 +5,14 @@
  * Invariant: the connection is closed when `withAdmin` returns, and an interrupted command cancels
  * its call at the server.
  */
-import { adminService, trustService } from "@cfs/api";
+import { adminService, dashboardService, trustService } from "@cfs/api";
 import type {
   AuditReply,
   AuthorityListReply,
   AuthorityRotateRequest,
   ClientEvictReply,
   ClientListReply,
+  DashboardLinkReply,
   DriveListReply,
   DriveReply,
   EnrolmentRecord,
@@ -215,6 +216,10 @@ export class AdminClient {
 
   shutdown(graceMs: number): Promise<ShutdownReply> {
     return this.#call(adminService.shutdown, { graceMs }, callTimeoutMs + graceMs);
+  }
+
+  dashboardLink(): Promise<DashboardLinkReply> {
+    return this.#call(dashboardService.link, { visitor: null }, callTimeoutMs);
   }
 
   tokenCreate(request: TokenCreateRequest): Promise<TokenCreateReply> {

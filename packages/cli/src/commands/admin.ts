@@ -10,6 +10,7 @@ import { untilServerEnded } from "../server/server-end.ts";
 import { adminAuditCommand } from "./admin-audit.ts";
 import { adminAuthorityCommand } from "./admin-authority.ts";
 import { adminClientCommand } from "./admin-client.ts";
+import { adminDashboardCommand } from "./admin-dashboard.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
@@ -92,6 +93,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     ],
   })
     .addCommand(adminStatusCommand(ui, ended))
+    .addCommand(adminDashboardCommand(ui))
     .addCommand(adminNodeCommand(ui, ended))
     .addCommand(adminDriveCommand(ui, ended))
     .addCommand(adminRebalanceCommand(ui, ended))

@@ -248,7 +248,7 @@ export function withServerFlags(command: Command): Command {
       flag(parsePath),
     )
     .option("--strict-audit", "refuse admin commands and certificates while no drive takes the audit log")
-    .option("--http <address>", "the address for /metrics and /healthz, without encryption (default: off)", flag(parseAddress))
+    .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: off)", flag(parseAddress))
     .option("--config <file>", "a YAML file with these options as keys, such as data, listen, labels and rebuildAfter", flag(parsePath))
     .option("--log <level>", `how much to log: ${logLevels.join(", ")} (default: info)`, flag(parseLogLevel))
     .option(
@@ -344,7 +344,7 @@ function startCommand(ui: Ui): Command {
     examples: [
       ["cfs server start --data /srv/d1 --data /srv/d2", "two drives; for mounts from other machines see: cfs server init --help"],
       ["cfs server start --config /etc/cfs.yaml", "options from a file; the command line overrides them"],
-      ["cfs server start --data /srv/d1 --http 127.0.0.1:9401", "also serves /metrics and /healthz"],
+      ["cfs server start --data /srv/d1 --http 127.0.0.1:9401", "also serves the dashboard and metrics"],
     ],
   });
   return withTier(withShards(withServerFlags(command)))

@@ -54,7 +54,7 @@ function withSetupFlags(command: Command): Command {
     .option("--advertise <address>", "where other machines reach this server (default: its addresses)", repeatedFlag(parseAdvertised))
     .option("--listen <address>", "the address of the server, HOST:PORT (default: 0.0.0.0:9400)", flag(parseAddress))
     .option("--label <name=value>", "where the server stands, such as rack=r7", repeatedFlag(parseLabel))
-    .option("--http <address>", "the address for /metrics and /healthz, without encryption (default: off)", flag(parseAddress))
+    .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: 127.0.0.1:9401)", flag(parseAddress))
     .option("--force", `replace values that ${serverConfigPath} has already`);
 }
 

@@ -58,6 +58,12 @@ function settingsOf({ data, listen, advertise, label, http, shards }: ServerSetu
   };
 }
 
+/** A new server gets the next port, on loopback: /metrics is open to all who reach its address. */
+function withDashboard(flags: ServerSetupFlags, listenPort: number): ServerSetupFlags {
+  const port = listenPort + 1;
+  return flags.http !== undefined || port > 65_535 || isTaken("tcp", port) ? flags : { ...flags, http: { host: "127.0.0.1", port } };
+}
+
 /** Null for drives that belong to no cluster. */
 function clusterOf(data: readonly string[]): { readonly clusterId: string; readonly authorities: readonly string[] } | null {
   const drive = data.find((path) => belongToCluster([path]));
@@ -143,7 +149,7 @@ async function reportServing(options: ServerOptions, ui: Ui): Promise<void> {
   const serverCount = details.nodes.length;
   ui.result({ config: serverConfigPath, unit: serverUnit, clusterId, serverCount, ...tokens }, () => {
     ui.print(`this server runs, and starts at boot; the cluster has ${serverCount} server${serverCount === 1 ? "" : "s"}`);
-    ui.printLines(["", ...invitationLines(tokens, options)]);
+    ui.printLines(["", ...invitationLines(tokens, options), "for a link to the dashboard: cfs admin dashboard"]);
   });
 }
 
@@ -153,7 +159,7 @@ export async function setUpServer(entry: Entry, flags: ServerSetupFlags, ui: Ui)
   const options = await serverOptions(oldText === "" ? flags : { ...flags, config: serverConfigPath }, "join");
   const { data, listen } = options;
   if (listen.port === 0) throw new UsageError("a server of a cluster needs a fixed port; 0 is none");
-  const text = await withSettings(oldText, settingsOf(flags), flags.force === true);
+  const text = await withSettings(oldText, settingsOf(oldText === "" ? withDashboard(flags, listen.port) : flags), flags.force === true);
   const isMember = belongToCluster(data);
   const isRunning = isMember && isTaken("tcp", listen.port);
   const machine = [await diskAccessFinding(), memoryFinding(), ...(await ntpFindings(signal))];

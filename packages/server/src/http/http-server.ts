@@ -1,6 +1,6 @@
 /**
- * Plain HTTP beside the rpc port: /metrics for Prometheus, /healthz for load balancers and
- * supervisors.
+ * HTTP beside the rpc port: /metrics for Prometheus, /healthz for load balancers and supervisors,
+ * and the dashboard. A server with a certificate also speaks TLS on this port.
  *
  * /healthz answers 200 while the node serves (its body names the level and the warnings), 503 when
  * it cannot go on. Reads only; nothing here changes anything.
@@ -9,24 +9,30 @@ import { addressError, CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Address } from "@cfs/rpc";
 import type { IncomingMessage, Server, ServerResponse } from "node:http";
+import type { KeyedCertificate } from "@cfs/trust";
 import type { Health } from "../admin/health.ts";
+import type { DashboardSite } from "../dashboard/site.ts";
 import type { NodeMetrics } from "./node-metrics.ts";
+import { acceptTlsToo } from "./optional-tls.ts";
 
 export interface HttpServerParts {
   readonly metrics: Pick<NodeMetrics, "text" | "contentType">;
   readonly health: () => Health & { readonly fatal: string | null };
   readonly logger: Logger;
+  readonly site?: Pick<DashboardSite, "owns" | "answer">;
+  readonly certificate?: (() => KeyedCertificate) | undefined;
 }
 
 // An import would also load the HTTP client of Node, which takes 40 ms.
 const { createServer } = process.getBuiltinModule("node:http");
 const requestTimeoutMs = 10_000;
-/** Scrapers and probes are few. */
+/** Scrapers and probes are few, and a browser opens six at most. */
 const connectionsMax = 64;
 
 export class HttpServer {
   readonly #parts: HttpServerParts;
   readonly #server: Server;
+  readonly #endSockets: (() => void) | null;
   #address: Address = { host: "", port: 0 };
   #closed: Promise<void> | null = null;
 
@@ -43,6 +49,7 @@ export class HttpServer {
       },
     );
     this.#server.maxConnections = connectionsMax;
+    this.#endSockets = parts.certificate === undefined ? null : acceptTlsToo(this.#server, parts.certificate, requestTimeoutMs);
   }
 
   static async listen(parts: HttpServerParts, address: Address): Promise<HttpServer> {
@@ -64,14 +71,16 @@ export class HttpServer {
   }
 
   async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+    const [path = "/"] = (request.url ?? "/").split("?");
+    const { site } = this.#parts;
+    if (site?.owns(path) === true) return site.answer(request, response, path, "encrypted" in request.socket);
     if (request.method !== "GET" && request.method !== "HEAD") {
       response.writeHead(405, { allow: "GET, HEAD" }).end();
       return;
     }
-    const path = (request.url ?? "/").split("?")[0];
     if (path === "/metrics") send(response, 200, this.#parts.metrics.contentType, await this.#parts.metrics.text());
     else if (path === "/healthz") this.#sendHealth(response);
-    else send(response, 404, "text/plain; charset=utf-8", "cfs serves /metrics and /healthz here\n");
+    else send(response, 404, "text/plain; charset=utf-8", "cfs serves /dashboard/, /metrics and /healthz here\n");
   }
 
   #sendHealth(response: ServerResponse): void {
@@ -84,6 +93,7 @@ export class HttpServer {
     this.#closed ??= new Promise((resolve) => {
       this.#server.close(() => resolve());
       this.#server.closeAllConnections();
+      this.#endSockets?.();
     });
     return this.#closed;
   }

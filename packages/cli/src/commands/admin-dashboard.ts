@@ -1,0 +1,36 @@
+/** `cfs admin dashboard`: a link that signs a browser in. */
+import type { DashboardLinkReply } from "@cfs/api";
+import { formatCount, shownText } from "@cfs/core";
+import type { Command } from "commander";
+import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import type { Ui } from "../output/output.ts";
+import { newCommand } from "./command.ts";
+
+function hints({ url, validMs, fingerprint, isLocal }: DashboardLinkReply): string[] {
+  const { host = "", port = "" } = URL.parse(url) ?? {};
+  return [
+    `open it in a browser; it works once, within ${formatCount(validMs / 60_000)} minutes`,
+    ...(isLocal
+      ? [`if the browser is not on the server's machine, first run there: ssh -N -L ${port}:${host} SERVER`]
+      : ["the browser warns, because it does not know your cluster; go on if the certificate has this SHA-256:", `  ${fingerprint}`]),
+  ];
+}
+
+export function adminDashboardCommand(ui: Ui): Command {
+  return newCommand({
+    name: "dashboard",
+    description: "print a link that signs your browser in to the dashboard of a server",
+    examples: [
+      ["cfs admin dashboard", "the server needs --http; if it is down, another one answers"],
+      ["cfs admin dashboard --server n2:9400", "the dashboard of that server"],
+    ],
+  })
+    .addOption(serverOption())
+    .action(async ({ server }: ServerFlags) => {
+      const link = await withAdmin(server, ui, (admin) => admin.dashboardLink(), { mayAskAny: true });
+      ui.result(link, () => {
+        ui.printLines([shownText(link.url)]);
+        for (const line of hints(link)) ui.note(shownText(line));
+      });
+    });
+}

@@ -1,0 +1,86 @@
+/** Calls of the server that has served this page, with the types of the .proto files. */
+import type { AdminService } from "@cfs/api";
+import type { NodeDetails, Refusal } from "@cfs/server";
+import { keepPreviousData, useQuery } from "@tanstack/preact-query";
+import type { UseQueryResult } from "@tanstack/preact-query";
+
+type Name = keyof AdminService;
+/** What is left out has the default of protobuf. */
+export type RequestOf<N extends Name> = Partial<ReturnType<AdminService[N]["request"]["decode"]>>;
+type MessageOf<N extends Name> = ReturnType<AdminService[N]["reply"]["decode"]>;
+export type ReplyOf<N extends Name> = AdminService[N]["kind"] extends "unary" ? MessageOf<N> : readonly MessageOf<N>[];
+export type Answer<Reply> = UseQueryResult<Reply, CallError>;
+
+export class CallError extends Error {
+  /** That of HTTP; 0 when the server has not answered. */
+  readonly status: number;
+  readonly code: string;
+  readonly next: string;
+
+  constructor(status: number, { code, message, next }: Refusal) {
+    super(message);
+    this.status = status;
+    this.code = code;
+    this.next = next;
+  }
+}
+
+export const base = "/dashboard/";
+/** The second secret of a sign-in. Unlike a cookie, the storage belongs to this port alone. */
+export const proofKey = "cfs-proof";
+
+interface CallOptions {
+  readonly signal?: AbortSignal;
+  readonly timeoutMs?: number | undefined;
+}
+
+export async function post<Reply>(name: string, request: object, { signal, timeoutMs = 20_000 }: CallOptions = {}): Promise<Reply> {
+  let response: Response;
+  let body: unknown;
+  try {
+    response = await fetch(`${base}api/${name}`, {
+      method: "POST",
+      headers: { "content-type": "application/json", "x-cfs-proof": localStorage.getItem(proofKey) ?? "" },
+      body: JSON.stringify(request),
+      // With "no-referrer", some browsers hide the origin, which the server checks.
+      referrerPolicy: "strict-origin",
+      signal: AbortSignal.any([AbortSignal.timeout(timeoutMs), ...(signal === undefined ? [] : [signal])]),
+    });
+    body = await response.json();
+  } catch {
+    throw new CallError(0, { code: "UNREACHABLE", message: "this server does not answer", next: "" });
+  }
+  if (!response.ok) throw new CallError(response.status, body as Refusal);
+  return body as Reply;
+}
+
+export interface PollOptions<Reply> {
+  /** Calls again after so long, while the page is visible. */
+  readonly everyMs?: number | ((reply: Reply | undefined) => number);
+  readonly timeoutMs?: number;
+}
+
+/** Panels that make the same call share it. After a failure, `data` keeps the last reply. */
+export function useCall<N extends Name>(name: N, request: RequestOf<N>, options: PollOptions<ReplyOf<N>> = {}): Answer<ReplyOf<N>> {
+  const { everyMs = 3_000, timeoutMs } = options;
+  return useQuery<ReplyOf<N>, CallError>({
+    queryKey: [name, request],
+    queryFn: ({ signal }) => post(name, request, { signal, timeoutMs }),
+    refetchInterval: ({ state }) => (typeof everyMs === "number" ? everyMs : everyMs(state.data)),
+    placeholderData: keepPreviousData,
+  });
+}
+
+/** Each server answers this at once and by itself, so it also tells whether the server is there. */
+export function useNodes(): Answer<ReplyOf<"nodeList">> {
+  return useCall("nodeList", {}, { everyMs: 2_000, timeoutMs: 8_000 });
+}
+
+export function useStatus(): Answer<ReplyOf<"status">> {
+  return useCall("status", {}, { everyMs: 4_000 });
+}
+
+/** During an upgrade the coordinator can be older than this page, and lack a part. */
+export function detailsOf({ details }: ReplyOf<"status">): Partial<NodeDetails> {
+  return details;
+}

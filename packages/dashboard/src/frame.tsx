@@ -1,0 +1,97 @@
+/**
+ * What all pages share: the menu, the health in one word, and the way from one page to the next.
+ */
+import type { JSX } from "preact";
+import { useLocation } from "preact-iso/router";
+import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
+import { base, detailsOf, useNodes, useStatus } from "./api.ts";
+import { pages } from "./pages.ts";
+import type { Page } from "./pages.ts";
+import { Badge } from "./parts/badge.tsx";
+import type { Tone } from "./parts/badge.tsx";
+import { Icon } from "./parts/icon.tsx";
+import { Empty } from "./parts/panel.tsx";
+import { SilenceNotice } from "./silence-notice.tsx";
+import { shown } from "./text.ts";
+import { ThemeButton } from "./theme.tsx";
+
+/** An old verdict must never pass for the present one. */
+function useHealthWord(): readonly [Tone, string] {
+  const [health, nodes] = [useStatus(), useNodes()];
+  if (nodes.isError || health.isError) return ["plain", "Health unknown"];
+  if (health.data === undefined) return ["plain", "Loading"];
+  const level = detailsOf(health.data).health?.level;
+  const down = nodes.data?.nodes.filter(({ state }) => state === "NODE_DOWN") ?? [];
+  const words = down.length === 1 ? `Server ${down[0]?.number} is down` : down.length > 1 ? `${down.length} servers are down` : null;
+  if (level === "critical") return [level, words ?? "Critical"];
+  return level === "ok" && words === null ? ["ok", "Healthy"] : ["warning", words ?? "Needs attention"];
+}
+
+/** A defect in one panel leaves the others alone. */
+function Guarded({ Panel }: { readonly Panel: Page["panels"][number] }): JSX.Element {
+  const [defect] = useErrorBoundary(reportError) as [unknown, unknown];
+  if (defect === undefined) return <Panel />;
+  return (
+    <div class="panel">
+      <Empty title="This panel has a defect">{String(defect)}</Empty>
+    </div>
+  );
+}
+
+export function Frame({ onSignOut }: { readonly onSignOut: () => void }): JSX.Element {
+  const { path } = useLocation();
+  const page = pages.find((each) => `${base}${each.path}`.replace(/\/$/, "") === path);
+  const title = page?.title ?? "No such page";
+  const [tone, word] = useHealthWord();
+  const { data } = useNodes();
+  const self = data?.nodes.find(({ isSelf }) => isSelf);
+  const [heading, shownPath] = [useRef<HTMLHeadingElement>(null), useRef(path)];
+  useEffect(() => void (document.title = `${title} · ${word} · cfs`), [title, word]);
+  useEffect(() => {
+    if (shownPath.current === path) return;
+    shownPath.current = path;
+    // As after the load of a page: a screen reader names it, and Tab goes on in its content.
+    heading.current?.focus();
+    scrollTo(0, 0);
+  }, [path]);
+  return (
+    <div class="frame">
+      <header class="side">
+        <button type="button" class="skip" onClick={() => heading.current?.focus()}>
+          Skip to the content
+        </button>
+        <div class="brand">
+          <img src={`${base}icon.svg`} alt="" width="28" height="28" /> cfs
+        </div>
+        <nav aria-label="Pages">
+          {pages.map((each) => (
+            <a key={each.path} href={base + each.path} aria-current={each === page ? "page" : undefined}>
+              <Icon name={each.icon} /> {each.title}
+            </a>
+          ))}
+        </nav>
+        <div class="tools">
+          <ThemeButton />
+          <button type="button" class="quiet" onClick={onSignOut}>
+            <Icon name="leave" /> <span class="label">Sign out</span>
+          </button>
+          <small>{self === undefined ? "" : `From server ${self.number} · cfs ${shown(data?.version ?? "")}`}</small>
+        </div>
+      </header>
+      <main>
+        <div class="top">
+          <h1 ref={heading} tabIndex={-1}>
+            {title}
+          </h1>
+          <a href={base} class="health" aria-live="polite">
+            <Badge tone={tone}>{word}</Badge>
+          </a>
+        </div>
+        <SilenceNotice />
+        <div class="panels" key={path}>
+          {page === undefined ? <p class="panel">Choose a page from the menu.</p> : page.panels.map((Panel) => <Guarded Panel={Panel} />)}
+        </div>
+      </main>
+    </div>
+  );
+}

@@ -1,0 +1,73 @@
+/** Signs in with the secret of the link, and then shows the pages or says why it cannot. */
+import type { SignInReply } from "@cfs/server";
+import { QueryCache, QueryClient, QueryClientProvider } from "@tanstack/preact-query";
+import { render } from "preact";
+import type { ComponentChildren } from "preact";
+import { LocationProvider } from "preact-iso/router";
+import { base, CallError, post, proofKey } from "./api.ts";
+import { Frame } from "./frame.tsx";
+import { Gate } from "./gate.tsx";
+import type { GateKind } from "./gate.tsx";
+import { applyTheme } from "./theme.tsx";
+
+const show = (page: ComponentChildren): void => render(page, document.getElementById("app") ?? document.body);
+
+function lock(kind: GateKind): void {
+  show(<Gate kind={kind} />);
+  client.clear();
+}
+
+const isLockedOut = (error: unknown): error is CallError => error instanceof CallError && error.status === 401;
+
+const client = new QueryClient({
+  // The next poll is the next attempt. A laptop without a network still reaches its own loopback.
+  defaultOptions: { queries: { retry: false, networkMode: "always", staleTime: 1_000 }, mutations: { networkMode: "always" } },
+  queryCache: new QueryCache({
+    onError(error) {
+      if (isLockedOut(error)) lock(error.code === "KEY_REVOKED" ? "revoked" : "ended");
+    },
+  }),
+});
+
+async function signOut(): Promise<void> {
+  // Without the proof this browser has no access, also if the server does not hear of it.
+  const telling = post("sign-out", {}).catch(() => undefined);
+  localStorage.removeItem(proofKey);
+  await telling;
+  lock("left");
+}
+
+/** Null if the pages may be shown. */
+async function enter(secret: string): Promise<GateKind | null> {
+  if (secret === "") return localStorage.getItem(proofKey) === null ? "new" : null;
+  try {
+    localStorage.setItem(proofKey, (await post<SignInReply>("sign-in", { secret })).proof);
+    return null;
+  } catch (error) {
+    if (!isLockedOut(error)) return "silent";
+    // Who opens his link a second time is still signed in.
+    return post("nodeList", {}).then(
+      () => null,
+      () => (error.code === "KEY_REVOKED" ? "revoked" : "expired"),
+    );
+  }
+}
+
+async function start(): Promise<void> {
+  const secret = location.hash.slice(1);
+  history.replaceState(null, "", location.pathname + location.search);
+  const kind = await enter(secret);
+  if (kind !== null) return lock(kind);
+  show(
+    <QueryClientProvider client={client}>
+      <LocationProvider scope={base}>
+        <Frame onSignOut={() => void signOut().catch(reportError)} />
+      </LocationProvider>
+    </QueryClientProvider>,
+  );
+}
+
+applyTheme();
+// A link that is pasted into an open tab changes only the fragment.
+addEventListener("hashchange", () => void start().catch(reportError));
+start().catch(reportError);

@@ -1,0 +1,62 @@
+/** What keeps old data by itself: schedules of snapshots, and the trash. */
+import type { ScheduleInfo } from "@cfs/api";
+import { formatBytes } from "@cfs/core/format";
+import type { JSX } from "preact";
+import { useCall } from "../api.ts";
+import { Command } from "../parts/command.tsx";
+import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Table } from "../parts/table.tsx";
+import type { Column } from "../parts/table.tsx";
+import { counted, duration, moment, sentence, shown } from "../text.ts";
+
+const columns: readonly Column<ScheduleInfo>[] = [
+  { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },
+  { title: "Every", cell: ({ everyMs }) => duration(everyMs) },
+  {
+    title: "Newest",
+    kind: "name",
+    cell: ({ lastMs, failure }) =>
+      failure !== "" ? <span class="stale">{sentence(failure)}</span> : lastMs === 0 ? "none" : moment(lastMs),
+  },
+];
+
+export function SchedulesPanel(): JSX.Element {
+  return (
+    <Panel title="Schedules" width="half">
+      <Loaded answer={useCall("scheduleList", {}, { everyMs: 30_000 })}>
+        {({ schedules }) =>
+          schedules.length === 0 ? (
+            <Empty title="No snapshots are scheduled">
+              <Command text="cfs admin snapshot schedule --help" />
+            </Empty>
+          ) : (
+            <Table label="Directories with a schedule" columns={columns} rows={schedules} rowsAtFirst={10} />
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}
+
+export function TrashPanel(): JSX.Element {
+  return (
+    <Panel title="Trash" width="half">
+      <Loaded answer={useCall("trashShow", {}, { everyMs: 30_000 })}>
+        {({ directories, entryCount, heldBytes }) =>
+          directories.length === 0 && entryCount === 0 ? (
+            <Empty title="No directory keeps its deleted files">
+              <Command text="cfs admin trash set --help" />
+            </Empty>
+          ) : (
+            <>
+              <p class="figure">
+                <strong>{formatBytes(heldBytes)}</strong> in {counted(entryCount, "deleted name")}
+              </p>
+              <small>{counted(directories.length, "directory has", "directories have")} a trash.</small>
+            </>
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}

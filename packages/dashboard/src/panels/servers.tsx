@@ -1,0 +1,141 @@
+/** Each server with its drives, by rack. The servers need no majority; their drives do. */
+import type { Drive, DriveState, Node, NodeRole } from "@cfs/api";
+import { formatBytes } from "@cfs/core/format";
+import type { JSX } from "preact";
+import { useState } from "preact/hooks";
+import { detailsOf, useNodes, useStatus } from "../api.ts";
+import { Badge } from "../parts/badge.tsx";
+import type { Tone } from "../parts/badge.tsx";
+import { Meter, toneOfFullness } from "../parts/meter.tsx";
+import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { counted, percent, sentence, shown } from "../text.ts";
+
+const driveStates: Readonly<Record<DriveState, readonly [Tone, string]>> = {
+  DRIVE_UNKNOWN: ["plain", "unknown"],
+  DRIVE_ONLINE: ["ok", "ok"],
+  DRIVE_DRAINING: ["warning", "draining"],
+  DRIVE_FAILED: ["critical", "failed"],
+  DRIVE_MISSING: ["critical", "missing"],
+  DRIVE_REBUILDING: ["warning", "rebuilding"],
+  DRIVE_SUSPECT: ["warning", "suspect"],
+  DRIVE_AWAY: ["critical", "away"],
+};
+const roles: Readonly<Record<NodeRole, string>> = {
+  ROLE_UNKNOWN: "",
+  ROLE_COORDINATES: "coordinates",
+  ROLE_VOTES: "votes",
+  ROLE_LEARNS: "stores data",
+};
+/** Above this, healthy servers fold their drives away, and there is a search field. */
+const fewServers = 12;
+
+function DriveRow({ drive }: { readonly drive: Drive }): JSX.Element {
+  const { path, usedBytes, capacityBytes, fragmentBytes, reason } = drive;
+  const [tone, word] = driveStates[drive.state] ?? driveStates.DRIVE_UNKNOWN;
+  const errorCount = drive.readErrors + drive.writeErrors + drive.checksumErrors;
+  const facts = [
+    `${formatBytes(fragmentBytes)} of data`,
+    // A drive that is not there cannot be measured, which is not the same as empty.
+    ...(capacityBytes === 0 ? [] : [`disk ${percent(usedBytes, capacityBytes)} full of ${formatBytes(capacityBytes)}`]),
+    ...(errorCount === 0 ? [] : [counted(errorCount, "error")]),
+  ];
+  return (
+    <li>
+      <div class="head">
+        <span class="path" title={`${shown(path)} (${drive.driveId.slice(0, 8)})`}>
+          <bdi>{shown(path) || drive.driveId.slice(0, 8)}</bdi>
+        </span>
+        <Badge tone={tone}>{word}</Badge>
+      </div>
+      <Meter part={usedBytes} whole={capacityBytes} tone={tone === "critical" ? "plain" : toneOfFullness(usedBytes, capacityBytes)} />
+      <small>{facts.join(" · ")}</small>
+      {reason !== "" && drive.state !== "DRIVE_AWAY" && <small>{sentence(reason)}</small>}
+    </li>
+  );
+}
+
+const isWell = (node: Node, drives: readonly Drive[]): boolean =>
+  node.state === "NODE_UP" && drives.every(({ state }) => state === "DRIVE_ONLINE");
+
+function ServerCard({
+  node,
+  drives,
+  isOpen,
+}: {
+  readonly node: Node;
+  readonly drives: readonly Drive[];
+  readonly isOpen: boolean;
+}): JSX.Element {
+  const isUp = node.state === "NODE_UP";
+  const duties = isUp ? [roles[node.role], `serves ${counted(node.leads, "shard")}`] : [];
+  return (
+    <article class={`server ${isUp ? "" : "critical"}`} aria-label={`Server ${node.number}`}>
+      <div class="head">
+        <h3>Server {node.number}</h3>
+        {node.isDraining && <Badge tone="warning">drains</Badge>}
+        <Badge tone={isUp ? "ok" : "critical"}>{isUp ? "up" : "down"}</Badge>
+      </div>
+      <small>{shown([node.address, ...duties, ...node.labels].filter(Boolean).join(" · "))}</small>
+      {drives.length === 0 ? (
+        <p class="unknown">{counted(node.drives, "drive")}; their state is not known now.</p>
+      ) : (
+        <details open={isOpen}>
+          <summary>{counted(drives.length, "drive")}</summary>
+          <ul class="drives">
+            {drives.map((drive) => (
+              <DriveRow key={drive.driveId} drive={drive} />
+            ))}
+          </ul>
+        </details>
+      )}
+    </article>
+  );
+}
+
+export function ServersPanel(): JSX.Element {
+  const [answer, status] = [useNodes(), useStatus()];
+  const [search, setSearch] = useState("");
+  if (answer.data === undefined) return <Panel title="All servers">{<Loaded answer={answer}>{() => null}</Loaded>}</Panel>;
+  const { nodes } = answer.data;
+  const drivesByNode = Map.groupBy(status.isError ? [] : (status.data?.drives ?? []), ({ node }) => node);
+  const drivesOf = ({ number }: Node): readonly Drive[] => drivesByNode.get(number) ?? [];
+  const label = (status.data === undefined ? null : detailsOf(status.data).protection?.domainLabel) ?? "rack";
+  const rackOf = ({ labels }: Node): string => labels.find((each) => each.startsWith(`${label}=`))?.replace("=", " ") ?? "";
+  const isMany = nodes.length > fewServers;
+  const found = nodes
+    .filter((node) => `server ${node.number} ${node.address} ${node.labels.join(" ")}`.toLowerCase().includes(search.toLowerCase()))
+    .toSorted((one, other) => rackOf(one).localeCompare(rackOf(other), "en", { numeric: true }))
+    // Among many, those in trouble come first, with their racks.
+    .toSorted((one, other) => (isMany ? Number(isWell(one, drivesOf(one))) - Number(isWell(other, drivesOf(other))) : 0));
+  const racks = [...Map.groupBy(found, rackOf)];
+  return (
+    <>
+      {isMany && (
+        <input
+          type="search"
+          aria-label="Find a server"
+          placeholder="Find a server"
+          onInput={(event) => setSearch(event.currentTarget.value)}
+        />
+      )}
+      {racks.length === 0 && <Empty title="No server fits this search" />}
+      {racks.map(([rack, members]) => (
+        <Panel
+          key={rack}
+          title={rack === "" ? (racks.length === 1 ? "All servers" : `Without a ${label}`) : sentence(rack).slice(0, -1)}
+          aside={<small>{`${members.filter(({ state }) => state === "NODE_UP").length} of ${members.length} up`}</small>}
+        >
+          <Loaded answer={answer}>
+            {() => (
+              <div class="servers">
+                {members.map((node) => (
+                  <ServerCard key={node.number} node={node} drives={drivesOf(node)} isOpen={!isMany || !isWell(node, drivesOf(node))} />
+                ))}
+              </div>
+            )}
+          </Loaded>
+        </Panel>
+      ))}
+    </>
+  );
+}

@@ -1,0 +1,57 @@
+/** The snapshots, with the space that each one holds. */
+import type { SnapshotInfo } from "@cfs/api";
+import { formatBytes } from "@cfs/core/format";
+import type { JSX } from "preact";
+import { useCall } from "../api.ts";
+import { Badge } from "../parts/badge.tsx";
+import { Command } from "../parts/command.tsx";
+import { Meter } from "../parts/meter.tsx";
+import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Table } from "../parts/table.tsx";
+import type { Column } from "../parts/table.tsx";
+import { counted, moment, shown } from "../text.ts";
+
+function columnsOf(heldBytes: number): Column<SnapshotInfo>[] {
+  return [
+    {
+      title: "Name",
+      kind: "name",
+      cell: ({ name, isScheduled }) => (
+        <>
+          {shown(name)} {isScheduled && <Badge tone="plain">scheduled</Badge>}
+        </>
+      ),
+      by: ({ name }) => name,
+    },
+    { title: "Directory", kind: "name", cell: ({ path }) => shown(path), by: ({ path }) => path },
+    { title: "Made", isMinor: true, cell: ({ timeMs }) => moment(timeMs), by: ({ timeMs }) => timeMs },
+    { title: "Deleting frees", kind: "number", cell: ({ ownBytes }) => formatBytes(ownBytes), by: ({ ownBytes }) => ownBytes },
+    { title: "Share", kind: "bar", isMinor: true, cell: ({ ownBytes }) => <Meter part={ownBytes} whole={heldBytes} /> },
+  ];
+}
+
+export function SnapshotsPanel(): JSX.Element {
+  // Each call can start a count of the bytes, which reads much of the state.
+  const answer = useCall("snapshotList", { waitMs: 2_000 }, { everyMs: 30_000 });
+  return (
+    <Panel title="All snapshots" aside={answer.data?.isCurrent === false && <small>Files have changed since the last count</small>}>
+      <Loaded answer={answer}>
+        {({ snapshots, heldBytes }) =>
+          snapshots.length === 0 ? (
+            <Empty title="There are no snapshots">
+              A snapshot keeps a directory as it is now, and costs space only when files change.
+              <Command text="cfs admin snapshot create --help" />
+            </Empty>
+          ) : (
+            <>
+              <p class="figure">
+                <strong>{formatBytes(heldBytes)}</strong> only in {counted(snapshots.length, "snapshot")}, before compression and parity
+              </p>
+              <Table label="Snapshots" columns={columnsOf(heldBytes)} rows={snapshots.toReversed()} />
+            </>
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}

@@ -1,0 +1,104 @@
+/** The four figures of the overview. Each leads to the page that explains it. */
+import { formatBytes, formatCount } from "@cfs/core/format";
+import type { ComponentChildren, JSX } from "preact";
+import { base, detailsOf, useNodes, useStatus } from "../api.ts";
+import { Meter, toneOfFullness } from "../parts/meter.tsx";
+import { Loaded, Panel } from "../parts/panel.tsx";
+import { counted } from "../text.ts";
+
+const marksMax = 48;
+
+function Figure({ value, children }: { readonly value: string; readonly children: ComponentChildren }): JSX.Element {
+  return (
+    <p class="figure">
+      <strong>{value}</strong> {children}
+    </p>
+  );
+}
+
+/** One mark for each, or a bar where they are too many. */
+function Marks({ areUp }: { readonly areUp: readonly boolean[] }): JSX.Element {
+  if (areUp.length > marksMax) return <Meter part={areUp.filter(Boolean).length} whole={areUp.length} tone="ok" />;
+  return (
+    <div class="marks" aria-hidden="true">
+      {areUp.map((isUp) => (
+        <span class={isUp ? "ok" : "critical"} />
+      ))}
+    </div>
+  );
+}
+
+export function ServersTile(): JSX.Element {
+  return (
+    <Panel title="Servers" width="quarter">
+      <Loaded answer={useNodes()}>
+        {({ nodes }) => {
+          const down = nodes.filter(({ state }) => state !== "NODE_UP").map(({ number }) => number);
+          const which = down.length === 1 ? `Server ${down[0]} is down` : `${down.length} are down`;
+          return (
+            <>
+              <Figure value={formatCount(nodes.length - down.length)}>of {formatCount(nodes.length)} up</Figure>
+              <Marks areUp={nodes.map(({ state }) => state === "NODE_UP")} />
+              <a href={`${base}servers`}>{down.length === 0 ? "See each server" : which}</a>
+            </>
+          );
+        }}
+      </Loaded>
+    </Panel>
+  );
+}
+
+export function DrivesTile(): JSX.Element {
+  return (
+    <Panel title="Drives" width="quarter">
+      <Loaded answer={useStatus()}>
+        {({ drives }) => {
+          const areUp = drives.map(({ state }) => state === "DRIVE_ONLINE");
+          return (
+            <>
+              <Figure value={formatCount(areUp.filter(Boolean).length)}>of {formatCount(drives.length)} ok</Figure>
+              <Marks areUp={areUp} />
+              <a href={`${base}servers`}>See each drive</a>
+            </>
+          );
+        }}
+      </Loaded>
+    </Panel>
+  );
+}
+
+export function SpaceTile(): JSX.Element {
+  return (
+    <Panel title="Space" width="quarter">
+      <Loaded answer={useStatus()}>
+        {({ usedBytes, availableBytes }) => (
+          <>
+            <Figure value={formatBytes(usedBytes)}>
+              used, <span class="whole">{formatBytes(availableBytes)} free</span>
+            </Figure>
+            <Meter part={usedBytes} whole={usedBytes + availableBytes} tone={toneOfFullness(usedBytes, usedBytes + availableBytes)} />
+            <a href={`${base}usage`}>Who has filled it?</a>
+          </>
+        )}
+      </Loaded>
+    </Panel>
+  );
+}
+
+export function MountsTile(): JSX.Element {
+  return (
+    <Panel title="Mounts" width="quarter">
+      <Loaded answer={useStatus()}>
+        {(status) => (
+          <>
+            <Figure value={formatCount(status.connections)}>connected</Figure>
+            <Marks areUp={(detailsOf(status).sessions ?? []).map(({ isConnected }) => isConnected)} />
+            <a href={`${base}mounts`}>
+              {status.waits.length === 0 ? "Who causes load?" : counted(status.waits.length, "request waits", "requests wait")}
+            </a>
+          </>
+        )}
+      </Loaded>
+    </Panel>
+  );
+}

@@ -1,0 +1,44 @@
+/** Line drawings on a grid of 20. They only decorate: a word always stands beside them. */
+import type { JSX } from "preact";
+
+const ring = "M10 2.5a7.5 7.5 0 1 0 0 15a7.5 7.5 0 0 0 0-15";
+export type IconName =
+  | "overview"
+  | "servers"
+  | "space"
+  | "usage"
+  | "mounts"
+  | "snapshots"
+  | "events"
+  | "theme"
+  | "leave"
+  | "copy"
+  | "ok"
+  | "warning"
+  | "critical"
+  | "note";
+
+const paths: Readonly<Record<IconName, string>> = {
+  overview: "M2 10h3.5l2.5-6l4 12l2.5-6h3.5",
+  servers: "M3 3.5h14v5h-14zM3 11.5h14v5h-14zM6 6h.01M6 14h.01",
+  space: `${ring}M10 2.5v7.5l6.2 4.2`,
+  usage: "M3 3h14v14h-14zM11 3v14M11 11h6M3 13h8",
+  mounts: "M3 4h14v9h-14zM7 17h6M10 13v4",
+  snapshots: "M10 3l7.5 4l-7.5 4l-7.5-4zM2.5 10.5l7.5 4l7.5-4M2.5 14l7.5 4l7.5-4",
+  events: "M7 5h10M7 10h10M7 15h10M3 5h.01M3 10h.01M3 15h.01",
+  theme: "M16.5 12a7 7 0 1 1-8.5-8.5a6.5 6.5 0 0 0 8.5 8.5z",
+  leave: "M8 3h-4v14h4M8 10h9M14 7l3 3l-3 3",
+  copy: "M7 7h10v10h-10zM13 7v-4h-10v10h4",
+  ok: `${ring}M6.8 10.2l2.2 2.3l4.2-4.8`,
+  warning: "M10 3l8 14h-16zM10 8.5v3.5M10 14.5h.01",
+  critical: `${ring}M7.5 7.5l5 5M12.5 7.5l-5 5`,
+  note: `${ring}M10 9.5v4M10 6.5h.01`,
+};
+
+export function Icon({ name }: { readonly name: IconName }): JSX.Element {
+  return (
+    <svg class="icon" viewBox="0 0 20 20" aria-hidden="true">
+      <path d={paths[name]} />
+    </svg>
+  );
+}

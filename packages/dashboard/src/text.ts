@@ -1,0 +1,44 @@
+/** Words for people. Sizes and durations are those of the command line, from @cfs/core. */
+import { formatCount, formatDuration } from "@cfs/core/format";
+import { shownText } from "@cfs/core/shown-text";
+
+/** Text of users. Marks that turn the direction of writing would let one name look like another. */
+export function shown(text: string): string {
+  return shownText(text).replaceAll(/\p{Bidi_Control}/gu, (mark) => `\\u${mark.charCodeAt(0).toString(16).padStart(4, "0")}`);
+}
+
+/** The servers' messages begin in lower case, and have no full stop. */
+export function sentence(text: string): string {
+  return text === "" ? "" : shown(text.charAt(0).toUpperCase() + text.slice(1)).replace(/(?<![.?!:])$/, ".");
+}
+
+export function counted(count: number, word: string, several = `${word}s`): string {
+  return `${formatCount(count)} ${count === 1 ? word : several}`;
+}
+
+export function percent(part: number, whole: number): string {
+  const share = whole > 0 ? (100 * part) / whole : 0;
+  return share > 0 && share < 1 ? "< 1 %" : `${Math.round(share)} %`;
+}
+
+export function duration(ms: number): string {
+  return formatDuration(ms / 1000);
+}
+
+/** 0.5, 12, 1,234. */
+export function rate(perSecond: number): string {
+  return perSecond < 10 ? String(Number(perSecond.toFixed(1))) : formatCount(perSecond);
+}
+
+/** In the time zone of the browser. */
+export function moment(ms: number): string {
+  return new Date(ms).toLocaleString("en-GB", { dateStyle: "medium", timeStyle: "medium" });
+}
+
+export function clockTime(ms: number): string {
+  return new Date(ms).toLocaleTimeString("en-GB");
+}
+
+export function mountName({ host, mountpoint }: { readonly host: string; readonly mountpoint: string }): string {
+  return shown(`${host}:${mountpoint}`);
+}

@@ -1,0 +1,35 @@
+/**
+ * What the dashboard's page and its server say to each other, as JSON in POST requests below
+ * /dashboard/api/. The page of a server comes from that server, so this may change in any release.
+ */
+import type { AdminService } from "@cfs/api";
+
+/** The admin calls that a browser may make. None of them may change files or settings. */
+export const readMethods: readonly (keyof AdminService)[] = [
+  "status",
+  "nodeList",
+  "clientList",
+  "workerList",
+  "snapshotList",
+  "scheduleList",
+  "trashShow",
+  "tierStatus",
+];
+
+export interface SignInReply {
+  /** The page sends it in the header x-cfs-proof of each call. */
+  readonly proof: string;
+}
+
+/** A link to the dashboard of another server, for the time when this one is gone. */
+export interface SpareLink {
+  readonly node: number;
+  readonly url: string;
+}
+
+/** The body of each answer whose status is not 200. With 401, the browser is not signed in. */
+export interface Refusal {
+  readonly code: string;
+  readonly message: string;
+  readonly next: string;
+}

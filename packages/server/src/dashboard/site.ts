@@ -1,0 +1,182 @@
+/**
+ * Everything below /dashboard/: the files of the page, sign-in, and the calls of the page.
+ *
+ * Invariants: only the files, which say nothing about the cluster, need no sign-in. Without TLS,
+ * the peer and the Host header must be loopback, so a name that somebody has pointed at 127.0.0.1
+ * gets nothing. Calls are POST requests from the page's own origin.
+ */
+import type { IncomingMessage, ServerResponse } from "node:http";
+import type { AdminService } from "@cfs/api";
+import { CfsError } from "@cfs/core";
+import { addressText } from "@cfs/rpc";
+import type { CallContext, Handlers } from "@cfs/rpc";
+import { peerName } from "../trust/cluster-trust.ts";
+import type { Refusal, SignInReply } from "./contract.ts";
+import { jsonCall, jsonText, readJson } from "./json-call.ts";
+import { lostAccess, spareLinks } from "./links.ts";
+import type { LinkParts } from "./links.ts";
+import type { PageFile } from "./page-files.ts";
+import type { SignInSecrets, Visitor } from "./sign-ins.ts";
+import { userNames } from "./user-names.ts";
+
+export interface SiteParts extends LinkParts {
+  readonly calls: Handlers<AdminService>;
+  readonly files: ReadonlyMap<string, PageFile>;
+  /** Servers on one host need different cookies, because cookies know no ports. */
+  readonly nodeId: string;
+}
+
+interface Visit {
+  readonly request: IncomingMessage;
+  readonly response: ServerResponse;
+  readonly isSecure: boolean;
+  readonly peer: string;
+}
+
+const base = "/dashboard/";
+const api = `${base}api/`;
+/** Longer than the time limit of a query. */
+const callTimeoutMs = 120_000;
+const guardHeaders: Readonly<Record<string, string>> = {
+  "content-security-policy":
+    "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; " +
+    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'; require-trusted-types-for 'script'; trusted-types 'none'",
+  "referrer-policy": "no-referrer",
+  "x-content-type-options": "nosniff",
+  "cross-origin-opener-policy": "same-origin",
+  "cross-origin-resource-policy": "same-origin",
+  "cache-control": "no-store",
+};
+const hostPattern = /^([a-z0-9._-]{1,253}|\[[0-9a-f:.]{2,45}\])(:\d{1,5})?$/i;
+const loopbackPattern = /^(localhost|\[?::1\]?|(::ffff:)?127(\.\d{1,3}){3})$/i;
+const statusByCode: Readonly<Record<string, number>> = {
+  INVALID: 400,
+  KEY_REJECTED: 401,
+  KEY_EXPIRED: 401,
+  KEY_REVOKED: 401,
+  NOT_PERMITTED: 403,
+  NOT_FOUND: 404,
+};
+
+export class DashboardSite {
+  readonly #parts: SiteParts;
+
+  constructor(parts: SiteParts) {
+    this.#parts = parts;
+  }
+
+  owns(path: string): boolean {
+    return path === "/" || `${path}/`.startsWith(base);
+  }
+
+  async answer(request: IncomingMessage, response: ServerResponse, path: string, isSecure: boolean): Promise<void> {
+    for (const [name, value] of Object.entries(guardHeaders)) response.setHeader(name, value);
+    const { remoteAddress = "", remotePort = 0 } = request.socket;
+    const [host, name = ""] = hostPattern.exec(request.headers.host ?? "") ?? [];
+    if (host === undefined) return sendText(response, 400, "the Host header names no host");
+    if (!isSecure && !(loopbackPattern.test(remoteAddress) && loopbackPattern.test(name))) {
+      if (this.#parts.trust !== null) return void response.writeHead(302, { location: `https://${host}${base}` }).end();
+      return sendText(response, 403, "this server has no certificates, so its dashboard is only at 127.0.0.1; see: cfs admin dashboard");
+    }
+    if (!path.startsWith(base)) return void response.writeHead(302, { location: base }).end();
+    const visit = { request, response, isSecure, peer: addressText({ host: remoteAddress, port: remotePort }) };
+    if (!path.startsWith(api)) return this.#sendFile(visit, path.slice(base.length));
+    if (request.method !== "POST") return void response.writeHead(405, { allow: "POST" }).end();
+    try {
+      if (request.headers.origin !== `${isSecure ? "https" : "http"}://${host}`)
+        throw new CfsError("NOT_PERMITTED", "this request does not come from the dashboard's own page");
+      sendJson(response, 200, await this.#call(visit, path.slice(api.length)));
+    } catch (reason) {
+      const { code, text: message, details } = CfsError.from(reason);
+      sendJson(response, statusByCode[code] ?? 503, { code, message, next: String(details["next"] ?? "") } satisfies Refusal);
+    }
+  }
+
+  #sendFile({ request, response }: Visit, name: string): void {
+    if (request.method !== "GET" && request.method !== "HEAD") return void response.writeHead(405, { allow: "GET, HEAD" }).end();
+    const { files } = this.#parts;
+    if (files.size === 0) return sendText(response, 503, "the dashboard is not built; run `pnpm dashboard`, and start the server again");
+    // The page itself knows which pages there are.
+    const file = files.get(name.includes(".") ? name : "index.html");
+    if (file === undefined) return sendText(response, 404, "the dashboard has no such file");
+    const headers = { "content-type": file.type, etag: file.tag, "cache-control": "no-cache" };
+    if (request.headers["if-none-match"] === file.tag) response.writeHead(304, headers).end();
+    else response.writeHead(200, { ...headers, "content-length": file.bytes.length }).end(file.bytes);
+  }
+
+  async #call(visit: Visit, name: string): Promise<unknown> {
+    const { signIns, calls } = this.#parts;
+    if (name === "sign-in") return this.#signIn(visit, (await readJson(visit.request))["secret"]);
+    const secrets = this.#secretsOf(visit);
+    const visitor = this.#admitted(signIns.visitorOf(secrets), "this browser is not signed in");
+    const json = await readJson(visit.request);
+    if (name === "sign-out") {
+      signIns.end(secrets);
+      this.#setCookie(visit, "; Max-Age=0");
+      return {};
+    }
+    const gone = new AbortController();
+    visit.response.once("close", () => gone.abort(new CfsError("INTERRUPTED", "the browser is gone")));
+    const cancel = this.#parts.clock.after(callTimeoutMs, () => gone.abort(new CfsError("TIMED_OUT", "the call took too long")));
+    const context: CallContext = { signal: gone.signal, peer: visit.peer, isForwarded: false, identity: visitor.identity };
+    try {
+      if (name === "spare-links") return await spareLinks(this.#parts, visitor, (await calls.nodeList({}, context)).nodes);
+      if (name === "user-names") return await userNames(json["uids"], gone.signal);
+      return await jsonCall(calls, name, json, context);
+    } catch (reason) {
+      // Another server has rejected this one. The page must not take that for its own sign-out.
+      const error = CfsError.from(reason);
+      throw statusByCode[error.code] === 401 ? new CfsError("UNREACHABLE", error.text, { details: error.details }) : error;
+    } finally {
+      cancel();
+    }
+  }
+
+  #admitted(visitor: Visitor | null, whyNone: string): Visitor {
+    if (visitor === null) throw new CfsError("KEY_REJECTED", whyNone);
+    const loss = lostAccess(this.#parts, visitor);
+    if (loss !== null) throw loss;
+    return visitor;
+  }
+
+  async #signIn(visit: Visit, secret: unknown): Promise<SignInReply> {
+    const { signIns, trust, clock } = this.#parts;
+    const fact = { did: "sign in", object: "dashboard" };
+    let visitor: Visitor;
+    try {
+      visitor = this.#admitted(typeof secret === "string" ? signIns.useLink(secret) : null, "the link has expired, or was used before");
+    } catch (reason) {
+      trust?.check.reject(CfsError.from(reason), { ...fact, who: visit.peer });
+      throw reason;
+    }
+    if (visitor.identity !== null)
+      await trust?.audit.write({ ...fact, who: `${peerName(visitor.identity)} at ${visit.peer}`, result: "ok" });
+    const { cookie, proof } = signIns.begin(visitor);
+    this.#setCookie(visit, `${cookie}; Max-Age=${Math.ceil((visitor.untilMs - clock.monotonicMs()) / 1000)}`);
+    return { proof };
+  }
+
+  #cookieName({ isSecure }: Visit): string {
+    return `${isSecure ? "__Secure-" : ""}cfs-${this.#parts.nodeId.slice(0, 8)}`;
+  }
+
+  #setCookie(visit: Visit, value: string): void {
+    const secure = visit.isSecure ? "; Secure" : "";
+    visit.response.setHeader("set-cookie", `${this.#cookieName(visit)}=${value}; Path=${api}; HttpOnly; SameSite=Strict${secure}`);
+  }
+
+  #secretsOf(visit: Visit): SignInSecrets {
+    const { cookie = "", "x-cfs-proof": proof = "" } = visit.request.headers;
+    const start = `${this.#cookieName(visit)}=`;
+    const own = cookie.split("; ").find((pair) => pair.startsWith(start)) ?? "";
+    return { cookie: own.slice(start.length), proof: String(proof) };
+  }
+}
+
+function sendText(response: ServerResponse, status: number, text: string): void {
+  response.writeHead(status, { "content-type": "text/plain; charset=utf-8" }).end(`${text}\n`);
+}
+
+function sendJson(response: ServerResponse, status: number, value: unknown): void {
+  response.writeHead(status, { "content-type": "application/json" }).end(jsonText(value));
+}

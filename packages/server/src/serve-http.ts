@@ -1,0 +1,37 @@
+/** What a node offers at the address of --http, and the gRPC service that leads there. */
+import { dashboardService } from "@cfs/api";
+import { serveUnary } from "@cfs/rpc";
+import type { Address, Route } from "@cfs/rpc";
+import { linkHandlers } from "./dashboard/links.ts";
+import { readPageFiles } from "./dashboard/page-files.ts";
+import { SignIns } from "./dashboard/sign-ins.ts";
+import { DashboardSite } from "./dashboard/site.ts";
+import { HttpServer } from "./http/http-server.ts";
+import type { Node, NodeParts } from "./node.ts";
+
+export interface HttpService {
+  /** Null without --http. */
+  readonly address: Address | null;
+  readonly routes: readonly Route[];
+  close(): Promise<void>;
+}
+
+export async function serveHttp(
+  node: Node,
+  { clock, machineClock, logger, drives, trust: trustNow }: NodeParts,
+  { http, advertise }: { readonly http: Address | null; readonly advertise: readonly Address[] },
+): Promise<HttpService> {
+  const trust = trustNow();
+  // A link also grows old while this process is stopped.
+  const parts = { clock: machineClock, logger, trust, signIns: new SignIns(machineClock) };
+  const listen = (address: Address): Promise<HttpServer> => {
+    const calls = node.adminCalls(() => undefined);
+    const site = new DashboardSite({ ...parts, calls, files: readPageFiles(), nodeId: drives.nodeId });
+    const certificate = trust === null ? undefined : () => trust.cluster.secrets;
+    return HttpServer.listen({ metrics: node.metrics, health: () => node.health, logger, site, certificate }, address);
+  };
+  const server = http === null ? null : await listen(http);
+  const address = server?.address ?? null;
+  const routes = serveUnary({ clock }, dashboardService, linkHandlers(parts, { http: address, advertise }));
+  return { address, routes, close: async () => server?.close() };
+}

@@ -1,0 +1,15 @@
+/** The files that a server gives to a browser. */
+import { existsSync } from "node:fs";
+import { join } from "node:path";
+import { contentStamp, filesBelow, isStamped, pinnedNode, root, run, writeStamp } from "./step.mjs";
+
+export async function buildDashboard() {
+  const folder = join(root, "packages", "dashboard");
+  const others = ["pnpm-lock.yaml", "packages/core/src/format.ts", "packages/core/src/shown-text.ts", "scripts/package/dashboard.ts"].map(
+    (path) => join(root, path),
+  );
+  const stamp = contentStamp([...filesBelow(join(folder, "src"), () => true), ...others]);
+  if (isStamped("dashboard", stamp) && existsSync(join(folder, "dist", "page", "index.html"))) return;
+  await run(pinnedNode, [join(root, "scripts", "build-dashboard.ts")], { cure: "The message above names a file of packages/dashboard." });
+  writeStamp("dashboard", stamp);
+}
