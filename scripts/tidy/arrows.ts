@@ -12,6 +12,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   native: ["core"],
   "raft-ts": ["core"],
   "object-store": ["core"],
+  traces: ["core"],
   trust: ["core"],
   metrics: ["core"],
   membership: ["core"],
@@ -41,15 +42,16 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "session",
     "drives",
     "engine",
+    "traces",
     "tier",
     "cluster",
   ],
   pool: ["core", "metrics", "native", "namespace", "vfs", "session", "fuse"],
   volumes: ["core", "metrics", "native", "object-store", "trust", "namespace", "storage", "rpc", "api", "vfs", "client"],
   nfs: ["core", "metrics", "native", "object-store", "namespace", "storage", "rpc", "vfs", "session", "client"],
-  mount: ["core", "metrics", "native", "rpc", "api", "vfs", "session", "fuse", "client"],
+  mount: ["core", "metrics", "native", "traces", "rpc", "api", "vfs", "session", "fuse", "client"],
   dashboard: ["core", "api", "server"],
-  cli: ["core", "native", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "mount"],
+  cli: ["core", "native", "traces", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "mount"],
 };
 
 /** The testkit joins any parts, and only tests import it. */

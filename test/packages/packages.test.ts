@@ -6,7 +6,9 @@ import { ownVersion } from "@cfs/core";
 import { S3Server } from "@cfs/object-store/testing";
 import { freePort, programArguments, run, scriptArguments } from "@cfs/testkit";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from "vitest";
+import { Collector } from "../insight/collector.ts";
 import { newSite, whyNoMachines } from "../install/machines.ts";
+import { RawClient } from "../nfs/raw-client.ts";
 import { patiently, Site } from "../nfs/site.ts";
 import { isLong, whySkipped } from "../settings.ts";
 
@@ -126,6 +128,17 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
     // Only now does the server load the code of the tier.
     await site.must(cfs, "admin", "tier", "set", "--s3", `s3://${s3.bucket}/cfs`, "--s3-endpoint", s3.endpoint);
     expect(await site.must(cfs, "admin", "tier", "status")).toContain(`s3://${s3.bucket}/cfs`);
+  });
+
+  test("the program has the libraries for traces", async () => {
+    using collector = await Collector.start();
+    await using site = new Site();
+    const [port, config] = [await freePort(), join(site.base, "nfs.yaml")];
+    writeFileSync(config, `{ listen: ${port}, stores: { ram: { type: memory, size: 64M } }, shares: [{ name: /ram, metadata: ram }] }`);
+    await site.service([cfs, "gateway", "nfs", "--config", config, "--trace-endpoint", collector.url, "--trace-ratio", "1"], port);
+    using client = await RawClient.connect({ port });
+    await client.write(await client.create(await client.mount("/ram"), "file"), 0, "text");
+    await expect.poll(() => collector.texts).toContain("nfs: write");
   });
 
   test("npm installs a clone", async () => {

@@ -23,6 +23,8 @@ export interface TierBedOptions {
    * Each drive is a tmpfs of this size. Default: 1024, so that the machine's disk does not count.
    */
   readonly driveMiB?: number | null;
+  /** Runs before the first start of each node. */
+  readonly prepareNode?: (node: TestNode) => Promise<void>;
 }
 
 interface RepairReport {
@@ -187,7 +189,7 @@ export class TierBed {
 }
 
 export async function withTierBed(
-  { store = "s3rver", nodes = 1, drives = 3, shards = 4, driveMiB = 1024 }: TierBedOptions,
+  { store = "s3rver", nodes = 1, drives = 3, shards = 4, driveMiB = 1024, prepareNode }: TierBedOptions,
   body: (bed: TierBed) => Promise<void>,
 ): Promise<void> {
   await using server = store === "moto" ? await MotoServer.start() : store === "s3rver" ? await S3Server.start() : null;
@@ -196,8 +198,9 @@ export async function withTierBed(
   using proxy = await FaultyProxy.start(endpoint);
   const direct = await S3Store.open({ url, endpoint });
   onTestFinished(() => direct.close());
-  const prepare = async ({ data }: TestNode): Promise<void> => {
-    for (const path of driveMiB === null ? [] : data)
+  const prepare = async (node: TestNode): Promise<void> => {
+    await prepareNode?.(node);
+    for (const path of driveMiB === null ? [] : node.data)
       await run("mount", ["--mkdir", "-t", "tmpfs", "-o", `size=${driveMiB}m,mode=700`, "cfs-test", path], { timeoutMs: 60_000 });
   };
   await withNodes({ nodes, drives, prepare, serverFlags: ["--shards", String(shards)] }, async (cluster) => {

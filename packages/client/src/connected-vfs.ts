@@ -115,7 +115,7 @@ export async function connectVfs(
     await certificate?.close();
     throw reason;
   });
-  const reader = new DirectReads({ remote, memory, clock, logger, connect: ways.blocks });
+  const reader = new DirectReads({ remote, memory, clock, logger, connect: ways.blocks, nodesTakeTraces: () => remote.nodesTakeTraces });
   const packMemory = new PackMemory();
   const writer = new DirectWrites({ remote, memory, packMemory, clock, logger, connect: ways.blocks });
   if (options.hasDirectWrites !== false) remote.sender = writer;

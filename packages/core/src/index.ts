@@ -60,3 +60,6 @@ export { FrameLog } from "./frame-log.ts";
 export { ownVersion, packagedCommit } from "./own-version.ts";
 export { nameByTime, snapshotName } from "./snapshot-names.ts";
 export { RecentMap } from "./recent-map.ts";
+export { traceContextBytes, traceIdBytes, traceOf, withoutTrace, withTrace } from "./trace-format.ts";
+export { currentSpan, endWith, spanning, tracing, withinSpan } from "./tracing.ts";
+export type { Span, SpanCounts, SpanFields, Tracer } from "./tracing.ts";

@@ -3,7 +3,7 @@
  *
  * Source: the text format of Prometheus. Buckets are cumulative and end with +Inf.
  */
-import { latencyBounds, shownText } from "@cfs/core";
+import { latencyBounds, shownText, tracing } from "@cfs/core";
 import type { LatencyFigures } from "@cfs/core";
 import { collectDefaultMetrics, Registry } from "prom-client";
 
@@ -49,11 +49,16 @@ export class MetricSet {
   }
 
   /**
-   * The usual `process_…` and `nodejs_…` metrics. They keep a timer, so a process adds them once.
+   * The usual `process_…` and `nodejs_…` metrics, and those of traces. They keep a timer, so a
+   * process adds them once.
    */
   addProcess(without: RegExp | null = null): void {
     collectDefaultMetrics({ register: this.#registry });
     for (const { name } of this.#registry.getMetricsAsArray()) if (without?.test(name) === true) this.#registry.removeSingleMetric(name);
+    this.counter("cfs_trace_spans_exported_total", "Spans that the collector has taken", () => tracing.tracer?.counts.exported ?? null);
+    this.counter("cfs_trace_spans_dropped_total", "Spans that are lost, by cause", () =>
+      Object.entries(tracing.tracer?.counts.dropped ?? {}).map(([cause, count]) => [{ cause }, count]),
+    );
   }
 
   get contentType(): string {

@@ -17,6 +17,7 @@ import type { Address, LogLevel, MountEntry } from "@cfs/core";
 import { fuseMount, fuseUnmount } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
+import type { TraceOptions } from "@cfs/traces";
 import { holdMount, queryMount, serveControl, startingStatus } from "./control-socket.ts";
 import type { HeldMount, LastStatus } from "./control-socket.ts";
 import { localDrivesOf } from "./server-drives.ts";
@@ -31,7 +32,7 @@ export const cacheModes = ["writethrough", "writeback", "none"] as const;
  */
 export type CacheMode = (typeof cacheModes)[number];
 
-export interface MountOptions extends TransportOptions {
+export interface MountOptions extends TransportOptions, TraceOptions {
   /** Any server of the cluster; the mount finds the coordinator. */
   readonly server: ServerAddress;
   /** Of the user who mounts: has the certificates of this machine. */
@@ -279,6 +280,9 @@ async function whenServing(worker: ChildProcess, options: MountOptions, signal: 
     transport,
     isNetworkPrivate,
     http: options.http,
+    traceEndpoint: options.traceEndpoint,
+    traceRatio: options.traceRatio,
+    traceLimit: options.traceLimit,
     fuseFd: 3,
   };
   using clock = new SteadyClock(systemClock());

@@ -11,7 +11,9 @@ import type { SessionOptions } from "@cfs/fuse";
 import { fileTime, FuseDevice } from "@cfs/native";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
-import { BrowsingVfs, SnapshotFiles } from "@cfs/vfs";
+import { startTraces } from "@cfs/traces";
+import type { TraceOptions } from "@cfs/traces";
+import { BrowsingVfs, SnapshotFiles, tracedVfs } from "@cfs/vfs";
 import type { CachedVfsSettings } from "@cfs/vfs";
 import { startAbortGuard } from "./abort-guard.ts";
 import { serveMountCalls } from "./calls/mount-methods.ts";
@@ -22,7 +24,7 @@ import type { MountFlag } from "./mount-flags.ts";
 import type { CacheMode } from "./mount.ts";
 
 /** What the mounting process tells its worker. */
-export interface WorkerConfig extends TransportOptions {
+export interface WorkerConfig extends TransportOptions, TraceOptions {
   readonly server: ServerAddress;
   /** Has the certificates of this machine. */
   readonly home: string;
@@ -71,6 +73,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   let status = (): MountStatus => startingStatus(starting);
   const control = await serveControl(config.mountpoint, "serving", () => status());
   const metrics = config.http && (await (await import("./mount-metrics.ts")).serveMountMetrics(config.mountpoint, config.http, logger));
+  const traces = await startTraces(logger, { ...config, service: "cfs-mount", fields: { mountpoint: config.mountpoint } });
   const mayMapDirect = (): boolean => session.negotiated?.flags.includes("directIoAllowMmap") === true;
   const connected = await connectVfs(
     { clock, machineClock, logger },
@@ -80,7 +83,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
   const session = new FuseSession(
     {
-      vfs: new BrowsingVfs(vfs, new SnapshotFiles(remote, clock)),
+      vfs: tracedVfs(new BrowsingVfs(vfs, new SnapshotFiles(remote, clock))),
       device: metrics?.measure(device, connected, clock) ?? device,
       clock,
       logger,
@@ -105,6 +108,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     metrics?.close();
     logger.info("unmounted", { mountpoint: config.mountpoint });
     try {
+      await using _traces = traces;
       await Promise.all([calls?.close(), connected.close()]);
     } catch (reason) {
       control.close({ ...status(), failure: CfsError.from(reason).text });

@@ -13,7 +13,7 @@ export type * from "./commands.ts";
 export { decodeRegion, decodeSegment, encodeSegment, readList, readSource, writeSource } from "./format/content-format.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";
 export { firstNameCookie, hashAfterCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
-export { mustKnowRules, rulesVersionMax, rulesWithSeries, rulesWithSuspension, rulesWithTier } from "./rules-version.ts";
+export { mustKnowRules, rulesVersionMax, rulesWithSeries, rulesWithSuspension, rulesWithTier, rulesWithTraces } from "./rules-version.ts";
 export {
   appliedKey,
   keyAfter,

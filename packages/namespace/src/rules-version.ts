@@ -21,6 +21,8 @@ export const rulesWithSuspension: number = 5;
 
 /** The first version with snapshots, and with the homes of inodes. */
 export const rulesWithSnapshots: number = 6;
+/** The first version in which all nodes take the context of a trace. */
+export const rulesWithTraces: number = 6;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

@@ -10,7 +10,7 @@ import type { Readable } from "node:stream";
 import { finished } from "node:stream/promises";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type * as Sdk from "@aws-sdk/client-s3";
-import { CfsError, systemClock } from "@cfs/core";
+import { CfsError, currentSpan, spanning, systemClock } from "@cfs/core";
 import { httpsAgentOf } from "./https-agent.ts";
 import { checkKey } from "./object-store.ts";
 import type { ByteRange, ListedObject, ObjectStore } from "./object-store.ts";
@@ -114,7 +114,16 @@ export class S3Store implements ObjectStore {
     return new S3Store(requestHandler, newClient, bucket, prefix === "" ? "" : `${checkKey(prefix)}/`, options);
   }
 
-  async get(key: string, range?: ByteRange): Promise<Uint8Array | null> {
+  get(key: string, range?: ByteRange): Promise<Uint8Array | null> {
+    const span = currentSpan()?.child("s3 get", { bucket: this.#bucket, ...(range && { bytes: range.lengthBytes }) }, true);
+    return spanning(span, this.#get(key, range));
+  }
+
+  put(key: string, bytes: Uint8Array): Promise<void> {
+    return spanning(currentSpan()?.child("s3 put", { bucket: this.#bucket, bytes: bytes.length }, true), this.#put(key, bytes));
+  }
+
+  async #get(key: string, range?: ByteRange): Promise<Uint8Array | null> {
     const request = { ...this.#place(key), Range: range && `bytes=${range.offsetBytes}-${range.offsetBytes + range.lengthBytes - 1}` };
     try {
       const { Body, ContentLength, ContentRange } = await this.#send((client) => client.getObject(request));
@@ -127,7 +136,7 @@ export class S3Store implements ObjectStore {
     }
   }
 
-  async put(key: string, bytes: Uint8Array): Promise<void> {
+  async #put(key: string, bytes: Uint8Array): Promise<void> {
     const md5 = await md5Of(bytes);
     const request = { ...this.#place(key), Body: bytes, ContentMD5: md5.toString("base64") };
     const { ETag = "", ServerSideEncryption = "" } = await this.#send((client) => client.putObject(request)).catch(this.#fail);

@@ -12,6 +12,7 @@ import { assert, CfsError, SteadyClock } from "@cfs/core";
 import { defaultOptions, isSound, Raft } from "raft-ts";
 import type { Configuration, ConfigurationChange, HeartbeatMessage, LogPosition, Message } from "raft-ts";
 import { AppendUrgency } from "./append-urgency.ts";
+import { EntryTraces } from "./entry-traces.ts";
 import { encodeEnvelope } from "./envelope-format.ts";
 import { compactLongest } from "./compact-longest.ts";
 import { standardRules } from "./driver-rules.ts";
@@ -36,6 +37,7 @@ export class MultiRaft<Result> {
   readonly #replicaParts: ReplicaParts<Result>;
   readonly #outbox: Outbox;
   readonly #urgency: AppendUrgency = new AppendUrgency();
+  readonly #traces: EntryTraces = new EntryTraces();
   readonly #turns: Turns<Result>;
   readonly #groups: Map<GroupId, GroupReplica<Result>> = new Map();
   /** Asked for and not open yet. */
@@ -60,6 +62,7 @@ export class MultiRaft<Result> {
       log: parts.log,
       clock: parts.clock,
       outbox: this.#outbox,
+      traces: this.#traces,
       schedule: parts.schedule ?? queueMicrotask,
       turnBytesMax: options.turnBytesMax,
       onWritten: (groupCount, durationMs) => listener.onWritten?.(groupCount, durationMs),
@@ -184,7 +187,7 @@ export class MultiRaft<Result> {
       const head = payload === null ? null : { sizeBytes, crc: this.#parts.crc32c(payload) };
       const result = taken(group, replica.raft.propose(encodeEnvelope({ command, payload: head })));
       if (payload !== null) replica.desk.propose({ index: result.index, term: result.term, bytes: payload });
-      return this.#proposed(replica, result);
+      return this.#proposed(replica, result, command.length + sizeBytes);
     });
   }
 
@@ -207,8 +210,9 @@ export class MultiRaft<Result> {
     });
   }
 
-  #proposed(replica: GroupReplica<Result>, { index, term }: { index: number; term: number }): Promise<Applied<Result>> {
+  #proposed(replica: GroupReplica<Result>, { index, term }: { index: number; term: number }, sizeBytes = 0): Promise<Applied<Result>> {
     const applied = replica.waiters.proposed(index, term);
+    this.#traces.proposed(replica.group, index, sizeBytes, applied);
     replica.touched();
     this.#wake(replica);
     return applied;
@@ -326,8 +330,10 @@ export class MultiRaft<Result> {
       case "held":
         if (this.#isFromOwnTerm(replica, item.term)) desk.heldBy(item.replica, item.index);
         break;
+      case "trace":
+        return item.index > raft.status().lastIndex ? this.#traces.announced(item) : undefined;
       case "want":
-        this.#turns.runAside(this.#answer(replica, from, item.entries));
+        this.#turns.runAside(this.#turns.sendPayloads(replica, from, item.entries));
         return;
     }
     this.#wake(replica);
@@ -342,21 +348,12 @@ export class MultiRaft<Result> {
     return replica.role === "leader" && replica.term === term;
   }
 
-  async #answer(
-    replica: GroupReplica<Result>,
-    to: PeerId,
-    wanted: readonly { readonly index: number; readonly term: number }[],
-  ): Promise<void> {
-    for await (const payload of replica.desk.find(wanted)) {
-      this.#outbox.put(to, { type: "payloads", group: replica.group, payloads: [payload] });
-      this.#turns.schedule();
-    }
-  }
-
   #send(group: GroupId, replica: number, item: PeerItem): void {
     const peer = this.#parts.placement.peerOf(group, replica);
     const facts = { voters: this.#groups.get(group)?.desk.voters ?? [], isWakeful: group === this.#options.wakefulGroup };
-    if (peer !== null) this.#outbox.put(peer, item, this.#urgency.mayWait(item, facts));
+    if (peer === null) return;
+    if (!this.#traces.isEmpty) for (const trace of this.#traces.before(item)) this.#outbox.put(peer, trace, true);
+    this.#outbox.put(peer, item, this.#urgency.mayWait(item, facts));
   }
 
   #group(group: GroupId): GroupReplica<Result> {

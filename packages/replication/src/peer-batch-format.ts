@@ -6,18 +6,19 @@
  *   2 payloads  | group | count | each: index, term, lengthBytes, bytes |
  *   3 held      | group | replica | term | index |
  *   4 want      | group | count | each: index, term |
+ *   5 trace     | group | index | trace id 16 | span id 8 |
  *
  * Invariants: a malformed input is CORRUPT, never another exception; what is decoded needs memory in proportion to the input. Bytes of payloads and
  * of snapshot chunks are views of the input, which must not change afterwards; data of entries, which live long, are copied out.
  */
-import { assert, ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import { assert, ByteReader, ByteWriter, CfsError, traceContextBytes } from "@cfs/core";
 import { readMessage, writeMessage } from "./group-types.ts";
 import type { Message } from "./group-types.ts";
 import type { PeerItem } from "./peers.ts";
 
 export const peerBatchVersion = 1;
 
-const kinds = { raft: 1, payloads: 2, held: 3, want: 4 } as const satisfies Readonly<Record<PeerItem["type"], number>>;
+const kinds = { raft: 1, payloads: 2, held: 3, want: 4, trace: 5 } as const satisfies Readonly<Record<PeerItem["type"], number>>;
 
 export function encodePeerBatch(batch: readonly PeerItem[]): Uint8Array {
   const writer = new ByteWriter(256).u8(peerBatchVersion);
@@ -35,6 +36,9 @@ export function encodePeerBatch(batch: readonly PeerItem[]): Uint8Array {
         break;
       case "held":
         writer.varint(item.replica).varint(item.term).varint(item.index);
+        break;
+      case "trace":
+        writer.varint(item.index).raw(item.context);
         break;
       case "want":
         writer.varint(item.entries.length);
@@ -71,6 +75,8 @@ function decodeItem(reader: ByteReader): PeerItem {
       };
     case kinds.held:
       return { type: "held", group, replica: reader.varint(), term: reader.varint(), index: reader.varint() };
+    case kinds.trace:
+      return { type: "trace", group, index: reader.varint(), context: reader.raw(traceContextBytes) };
     case kinds.want:
       return { type: "want", group, entries: list(reader, () => ({ index: reader.varint(), term: reader.varint() })) };
     default:

@@ -25,6 +25,8 @@ export type PeerItem =
   | { readonly type: "payloads"; readonly group: GroupId; readonly payloads: readonly Payload[] }
   /** The sender's log matches that of the leader of `term` up to `index` at least, and it has the payloads up to there. */
   | { readonly type: "held"; readonly group: GroupId; readonly replica: number; readonly term: number; readonly index: number }
+  /** Before the append that has a sampled entry. Only with rules version 6. */
+  | { readonly type: "trace"; readonly group: GroupId; readonly index: number; readonly context: Uint8Array }
   /** Asks for payloads of entries that the sender has without them. */
   | { readonly type: "want"; readonly group: GroupId; readonly entries: readonly { readonly index: number; readonly term: number }[] };
 

@@ -7,15 +7,18 @@
  * What takes long (staging and activating snapshots) runs aside and joins a later turn, so that it
  * holds up nobody else.
  */
+import { tracing } from "@cfs/core";
 import type { Clock } from "@cfs/core";
+import type { EntryTraces } from "./entry-traces.ts";
 import type { GroupLog, GroupUpdate } from "./group-log.ts";
 import type { GroupReplica, Work } from "./group-replica.ts";
-import type { Outbox } from "./peers.ts";
+import type { Outbox, PeerId } from "./peers.ts";
 
 export interface TurnParts<Result> {
   readonly log: GroupLog;
   readonly clock: Clock;
   readonly outbox: Outbox;
+  readonly traces: Pick<EntryTraces, "writing">;
   /** Runs a turn soon, once. */
   readonly schedule: (run: () => void) => void;
   readonly turnBytesMax: number;
@@ -76,7 +79,23 @@ export class Turns<Result> {
 
   /** Writes for a group that has no part in turns. */
   writeAside(update: GroupUpdate): Promise<void> {
-    return this.#parts.log.append([update], { signal: this.#patience.signal });
+    return this.#store([update]);
+  }
+
+  #store(updates: readonly GroupUpdate[]): Promise<void> {
+    return this.#parts.log.append(updates, { signal: this.#patience.signal });
+  }
+
+  /** Answers a peer that wants payloads. */
+  async sendPayloads(
+    replica: GroupReplica<Result>,
+    to: PeerId,
+    wanted: readonly { readonly index: number; readonly term: number }[],
+  ): Promise<void> {
+    for await (const payload of replica.desk.find(wanted)) {
+      this.#parts.outbox.put(to, { type: "payloads", group: replica.group, payloads: [payload] });
+      this.schedule();
+    }
   }
 
   /** No turn begins any more. */
@@ -141,7 +160,7 @@ export class Turns<Result> {
 
   async #append(updates: readonly GroupUpdate[], works: readonly Work<Result>[]): Promise<void> {
     const beginMs = this.#parts.clock.monotonicMs();
-    await this.#parts.log.append(updates, { signal: this.#patience.signal });
+    await (tracing.tracer === null ? this.#store(updates) : this.#parts.traces.writing(updates, this.#store.bind(this, updates)));
     this.#parts.onWritten(updates.length, this.#parts.clock.monotonicMs() - beginMs);
     // Also when it was stopped meanwhile: who waits for what is durable now hears of it. After a failure nobody does.
     this.#complete(works);

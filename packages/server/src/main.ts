@@ -15,6 +15,8 @@ import { RpcServer, serveUnary, TransportChoice } from "@cfs/rpc";
 import type { Address, Route, TransportOptions } from "@cfs/rpc";
 import { AbandonableIo, lacksSpace, MirroredKv, RingIo } from "@cfs/storage";
 import type { StartTier } from "@cfs/tier";
+import { startTraces } from "@cfs/traces";
+import type { TraceOptions } from "@cfs/traces";
 import { belongToCluster, isLoopback } from "@cfs/trust";
 import { noteCluster } from "./cluster-note.ts";
 import { checkAddress } from "./http/check-address.ts";
@@ -35,6 +37,7 @@ import { trustHandlers } from "./trust/trust-handlers.ts";
 export interface ServerOptions
   extends
     TransportOptions,
+    TraceOptions,
     Omit<NodeTrustOptions, "clusterId" | "nodeId">,
     Pick<NodeOptions, "acceptsOldDrives" | "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond"> {
   /** One directory per drive. New and empty ones make a new cluster, when all of them are. */
@@ -113,6 +116,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   logger.info("disk access", { by: io.description });
   const { drives, shardCount } = await openOrJoin({ io, random, clock, logger }, options);
   stack.defer(() => drives.close());
+  stack.use(await startTraces(logger, { ...options, service: "cfs-server", fields: { node: drives.node } }));
   if (ownsProcess === true) endAtDefects(drives.list);
   const guard = await openWorkerGuard(drives.list, logger);
   times.done("drivesMs");

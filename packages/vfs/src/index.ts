@@ -45,3 +45,4 @@ export { restore } from "./applier/restore.ts";
 export { inodeIn, resolvePath } from "./applier/tree-paths.ts";
 export { viewSource } from "./applier/view-source.ts";
 export type { ApplyOptions, ApplyProgress, ApplyResult } from "./applier/walk.ts";
+export { tracedVfs } from "./traced-vfs.ts";

@@ -2,17 +2,20 @@
 import { once } from "node:events";
 import { resolve } from "node:path";
 import { jsonLogger, type LogLevel, logLevels } from "@cfs/core";
+import { startTraces } from "@cfs/traces";
+import type { TraceOptions } from "@cfs/traces";
 import { isLoopback } from "@cfs/trust";
 import type { Endpoint } from "@cfs/volumes/gateway";
 import { type Command, Option } from "commander";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { flag, parsePath, parseSize, repeatedFlag, UsageError } from "../input/parse.ts";
+import { withTraceFlags } from "../input/trace-flags.ts";
 import type { Ui } from "../output/output.ts";
 import { apiPort, chosenStore, endpointParser, nbdPort, storeFlags, withStack, withStoreOptions } from "../volumes/volume-store.ts";
 import { newCommand } from "./command.ts";
 
-interface NbdFlags extends ServerFlags, HttpFlags {
+interface NbdFlags extends ServerFlags, HttpFlags, TraceOptions {
   readonly listen?: readonly Endpoint[];
   readonly memory?: number;
   readonly tlsNode?: string;
@@ -56,6 +59,7 @@ async function runNbdGateway(command: Command, ui: Ui): Promise<void> {
   const logger = jsonLogger((line) => ui.stderr.write(line), flags.logLevel);
   const { signal } = ui;
   await withStack(async (stack) => {
+    stack.use(await startTraces(logger, { ...flags, service: "cfs-nbd" }));
     const store = memory === undefined ? await chosenStore(command, ui, true) : { memoryBytes: memory };
     const { server } = "server" in store ? store : flags;
     const security = tlsNode !== undefined ? await clusterTls(tlsNode, server) : tlsDir !== undefined ? await directoryTls(tlsDir) : null;
@@ -83,7 +87,7 @@ export function nbdGatewayCommand(ui: Ui): Command {
       ["cfs gateway nbd --memory 4G", "in memory"],
     ],
   });
-  return withStoreOptions(command)
+  return withTraceFlags(withStoreOptions(command))
     .addOption(
       new Option("--memory <size>", "keep the volumes in so much memory; they end with the gateway")
         .argParser(flag(parseSize))

@@ -6,6 +6,7 @@ import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { httpOption } from "../input/http-option.ts";
 import { flag, parsePath, repeatedFlag, UsageError } from "../input/parse.ts";
 import { parseLogLevel } from "../input/server-values.ts";
+import { withTraceFlags } from "../input/trace-flags.ts";
 import type * as Actions from "../nfs/actions.ts";
 import {
   durabilityLevels,
@@ -79,7 +80,7 @@ export function nfsCommand(ui: Ui): Command {
     .option("--state <directory>", "what the gateway keeps over a restart (default: ~/.local/state/cfs/nfs)", flag(parsePath))
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info");
   for (const child of subcommands(() => command.opts<Actions.NfsFlags>(), ui)) command.addCommand(child);
-  return command.action(async (given: string | undefined, flags: Actions.NfsFlags) => {
+  return withTraceFlags(command).action(async (given: string | undefined, flags: Actions.NfsFlags) => {
     const { config, contentPath: directory = given } = flags;
     if (given !== undefined && flags.contentPath !== undefined) throw new UsageError("name a directory or --content-path, not both");
     const excluded = config !== undefined ? [...serverFlags, ...shareFlags] : directory !== undefined ? serverFlags : [];

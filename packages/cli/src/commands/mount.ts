@@ -4,6 +4,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { listCfsMounts, logLevels, type LogLevel, shownText } from "@cfs/core";
 import { type CacheMode, cacheModes, mountCfs, type Mounted, type MountFlag, type MountOptions } from "@cfs/mount";
 import { serverText } from "@cfs/rpc";
+import type { TraceOptions } from "@cfs/traces";
 import { type Command, Option } from "commander";
 import { serverOption } from "../admin/admin-client.ts";
 import { certificateHome } from "../admin/certificate-home.ts";
@@ -12,6 +13,7 @@ import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { countBetween, flag, parsePath, type ServerAddress } from "../input/parse.ts";
 import { parseLogLevel } from "../input/server-values.ts";
+import { withTraceFlags } from "../input/trace-flags.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
 import { parseFlagList } from "../mount/mount-flag-words.ts";
 import type { Ui } from "../output/output.ts";
@@ -21,7 +23,7 @@ import { newCommand } from "./command.ts";
 /** uid_t without the one that means "unchanged". */
 const idMax = 4_294_967_294;
 
-export interface MountFlags extends TransportFlags, HttpFlags {
+export interface MountFlags extends TransportFlags, HttpFlags, TraceOptions {
   readonly server: ServerAddress;
   /** Lets this machine into the cluster, once. */
   readonly token?: string;
@@ -59,6 +61,9 @@ export async function mountOptions(mountpoint: string, flags: Omit<MountFlags, "
     http: flags.http ?? null,
     transport: flags.transport,
     isNetworkPrivate: flags.privateNetwork,
+    traceEndpoint: flags.traceEndpoint,
+    traceRatio: flags.traceRatio,
+    traceLimit: flags.traceLimit,
   };
 }
 
@@ -135,7 +140,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info")
     .addOption(httpOption().env("CFS_MOUNT_HTTP"))
     .option("--foreground", "stay in the foreground; Ctrl-C unmounts");
-  return withTransportFlags(command).action(async (mountpoint: string, flags: MountFlags) => {
+  return withTraceFlags(withTransportFlags(command)).action(async (mountpoint: string, flags: MountFlags) => {
     const server = await chosenServer(command, ui);
     const options = await mountOptions(mountpoint, { ...flags, server, dev: flags.dev && isRoot, suid: flags.suid && isRoot });
     const code = await runMount(options, flags.foreground ?? false, ui);

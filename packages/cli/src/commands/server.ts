@@ -11,6 +11,7 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { CfsError, type ErrorCode, type LogLevel, logLevels, mustNotAbandon, parseAdvertised, parseLabel } from "@cfs/core";
 import type { RunningServer, ServerOptions } from "@cfs/server";
+import type { TraceOptions } from "@cfs/traces";
 import { belongToCluster, holdFileSystem, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
 import {
@@ -27,6 +28,7 @@ import {
 } from "../input/parse.ts";
 import { parseEvictAfter, parseGrace, parseLogLevel, parseRebuildRate, parseShards } from "../input/server-values.ts";
 import { tokenText } from "../input/token-input.ts";
+import { withServerTraceFlags } from "../input/trace-flags.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
 import type { Ui } from "../output/output.ts";
 import { notifyReady } from "../server/service-manager.ts";
@@ -57,7 +59,7 @@ function testShards(): number | null {
   return text === undefined ? null : parseShards(text);
 }
 
-export interface ServerStartFlags extends BucketFlags, TransportFlags {
+export interface ServerStartFlags extends BucketFlags, TransportFlags, TraceOptions {
   readonly s3?: string;
   readonly data?: readonly string[];
   readonly listen?: Address;
@@ -134,6 +136,8 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
     rebuildBytesPerSecond: flags.rebuildRate ?? file.rebuildRate,
     transport: flags.transport ?? file.transport,
     isNetworkPrivate: flags.privateNetwork ?? file.privateNetwork,
+    traceEndpoint: flags.traceEndpoint ?? file.traceEndpoint,
+    traceLimit: flags.traceLimit ?? file.traceLimit,
     join: null,
   };
 }
@@ -267,7 +271,7 @@ export function withServerFlags(command: Command): Command {
       "where the server stands, such as rack=r7; data is spread over the values of zone, rack or host",
       repeatedFlag(parseLabel),
     );
-  return withTransportFlags(command);
+  return withServerTraceFlags(withTransportFlags(command));
 }
 
 function withShards(command: Command): Command {

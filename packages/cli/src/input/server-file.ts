@@ -1,6 +1,7 @@
 /** The file of `cfs server start --config FILE`. Its keys are the long flags. */
 import { type LogLevel, parseAdvertised, parseLabel, parseSwitch } from "@cfs/core";
 import type { TransportMode } from "@cfs/rpc";
+import { parseTraceEndpoint, parseTraceLimit } from "@cfs/traces";
 import type { z } from "zod";
 import { checked, configText, keys, listOf, parsed, parseYaml } from "./config-file.ts";
 import { type Address, parseAddress, parsePath } from "./parse.ts";
@@ -23,6 +24,8 @@ export interface ServerFile {
   readonly rebuildRate?: number | undefined;
   readonly transport?: TransportMode | undefined;
   readonly privateNetwork?: boolean | undefined;
+  readonly traceEndpoint?: string | undefined;
+  readonly traceLimit?: number | undefined;
 }
 
 const schema: z.ZodType<ServerFile> = keys({
@@ -41,6 +44,8 @@ const schema: z.ZodType<ServerFile> = keys({
   rebuildRate: parsed(parseRebuildRate),
   transport: parsed(parseTransport),
   privateNetwork: parsed(parseSwitch),
+  traceEndpoint: parsed(parseTraceEndpoint),
+  traceLimit: parsed(parseTraceLimit),
 }).partial();
 
 export function readServerFile(file: string): ServerFile {

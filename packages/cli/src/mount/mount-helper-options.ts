@@ -8,6 +8,8 @@
  */
 import type { Address, LogLevel } from "@cfs/core";
 import { type CacheMode, cacheModes } from "@cfs/mount";
+import { parseTraceEndpoint, parseTraceLimit, parseTraceRatio } from "@cfs/traces";
+import type { TraceOptions } from "@cfs/traces";
 import type { HttpFlags } from "../input/http-option.ts";
 import { countBetween, parsePath, parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
 import { parseLogLevel } from "../input/server-values.ts";
@@ -15,7 +17,7 @@ import { parseTransport, type TransportFlags } from "../input/transport-flags.ts
 import { parseMetrics } from "../nfs/values.ts";
 import { FlagWords } from "./mount-flag-words.ts";
 
-export interface HelperRequest extends TransportFlags, HttpFlags {
+export interface HelperRequest extends TransportFlags, HttpFlags, TraceOptions {
   readonly server: ServerAddress;
   readonly mountpoint: string;
   readonly isRemount: boolean;
@@ -64,6 +66,9 @@ interface Draft {
   transport?: TransportFlags["transport"];
   privateNetwork?: true;
   http?: Address;
+  traceEndpoint?: string;
+  traceRatio?: number;
+  traceLimit?: number;
   readonly flags: FlagWords;
 }
 
@@ -96,6 +101,9 @@ const valueEffects: Readonly<Record<string, (draft: Draft, value: string) => voi
   log: (draft, value) => void (draft.log = parsePath(value)),
   transport: (draft, value) => void (draft.transport = parseTransport(value)),
   http: (draft, value) => void (draft.http = parseMetrics(value)),
+  trace_endpoint: (draft, value) => void (draft.traceEndpoint = parseTraceEndpoint(value)),
+  trace_ratio: (draft, value) => void (draft.traceRatio = parseTraceRatio(value)),
+  trace_limit: (draft, value) => void (draft.traceLimit = parseTraceLimit(value)),
   log_level: (draft, value) => void (draft.logLevel = parseLogLevel(value)),
 };
 

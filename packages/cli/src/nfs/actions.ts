@@ -5,7 +5,8 @@ import { resolve } from "node:path";
 import { CfsError, formatBytes, formatCount, jsonLogger, shownText } from "@cfs/core";
 import type { LogLevel } from "@cfs/core";
 import { askGateway, checkPlaces, exitAfter, startNfsGateway } from "@cfs/nfs/gateway";
-import type { GatewayConfig, GatewayReport, ShareConfig } from "@cfs/nfs/gateway";
+import type { GatewayReport, ShareConfig } from "@cfs/nfs/gateway";
+import { startTraces } from "@cfs/traces";
 import { configText } from "../input/config-file.ts";
 import { formatServers, UsageError } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
@@ -15,7 +16,7 @@ import type { Ui } from "../output/output.ts";
 import { jsonSchema } from "./config-schema.ts";
 import { greeting, sourceText } from "./greeting.ts";
 import { configOf, configOfText } from "./read-config.ts";
-import type { Overrides } from "./read-config.ts";
+import type { NfsConfig, Overrides } from "./read-config.ts";
 import { defaultStateDirectory, nfsPort, ownMachine } from "./values.ts";
 
 export interface NfsFlags extends Overrides {
@@ -34,11 +35,11 @@ function named(reason: unknown): never {
   throw fromNodeError(reason, (reason as NodeJS.ErrnoException).path ?? "the gateway cannot start");
 }
 
-export function configOfFile(file: string, flags: Overrides): GatewayConfig {
+export function configOfFile(file: string, flags: Overrides): NfsConfig {
   return configOfText(configText(file), file, flags);
 }
 
-export function configOfFlags(source: string | ServerAddress, flags: NfsFlags): GatewayConfig {
+export function configOfFlags(source: string | ServerAddress, flags: NfsFlags): NfsConfig {
   const { name, path, squash, durability, allow = [] } = flags;
   const rules = { squash, durability, "read-only": flags.ro, allow: [...new Set([...allow, ...ownMachine])] };
   const file =
@@ -58,11 +59,12 @@ export function configOfFlags(source: string | ServerAddress, flags: NfsFlags): 
   });
 }
 
-export async function serve(config: GatewayConfig, flags: NfsFlags, ui: Ui): Promise<void> {
+export async function serve(config: NfsConfig, flags: NfsFlags, ui: Ui): Promise<void> {
   const stopMs = config.stopTimeoutMs;
   const logger = jsonLogger((line) => ui.stderr.write(line), flags.logLevel);
   // The timers of the gateway do not keep the process alive while it waits for a server.
   using _alive = setInterval(() => undefined, stopMs);
+  await using _traces = await startTraces(logger, { ...config, service: "cfs-nfs" });
   const gateway = await startNfsGateway(config, logger, homedir()).catch((reason: unknown) => {
     if (flags.config !== undefined || config.stores.size === 0 || CfsError.from(reason).code !== "UNREACHABLE") named(reason);
     const next = "start the server, or name it with --server; to share an ordinary directory: cfs gateway nfs DIRECTORY";

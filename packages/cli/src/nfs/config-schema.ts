@@ -1,5 +1,6 @@
 /** The keys of the configuration file. The checks and the JSON schema both come from here. */
 import type { StoreConfig } from "@cfs/nfs/gateway";
+import { parseTraceEndpoint, parseTraceLimit, parseTraceRatio } from "@cfs/traces";
 import { z } from "zod";
 import { keys, listOf, parsed, yesOrNo } from "../input/config-file.ts";
 import { parseDuration, parseServers, parseSize } from "../input/parse.ts";
@@ -39,6 +40,9 @@ export interface ConfigFile {
   readonly state?: string | undefined;
   readonly "max-connections": number;
   readonly "stop-timeout": number;
+  readonly "trace-endpoint"?: string | undefined;
+  readonly "trace-ratio"?: number | undefined;
+  readonly "trace-limit"?: number | undefined;
   readonly lease: number;
   readonly stores: Readonly<Record<string, StoreEntry>>;
   readonly shares: readonly ShareEntry[];
@@ -111,6 +115,9 @@ export const configSchema: z.ZodType<ConfigFile> = keys({
   state: parsed(uncheckedPath).optional().describe("What the gateway keeps over a restart. Default: ~/.local/state/cfs/nfs."),
   "max-connections": parsed(parseConnectionsMax).prefault(16_384),
   "stop-timeout": parsed(parseStopTimeout).prefault("30s").describe("How long a stop waits for the stores."),
+  "trace-endpoint": parsed(parseTraceEndpoint).optional().describe("The URL of an OpenTelemetry collector. Default: no traces."),
+  "trace-ratio": parsed(parseTraceRatio).optional().describe("The share of calls that get a trace."),
+  "trace-limit": parsed(parseTraceLimit).optional().describe("Spans in a second at most."),
   lease: parsed(parseDuration)
     .refine((ms) => ms >= 5000 && ms <= 3_600_000, "expected 5s to 1h")
     .prefault("60s")

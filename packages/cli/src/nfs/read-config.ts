@@ -4,6 +4,7 @@
 import { resolve } from "node:path";
 import { typedPath } from "@cfs/core";
 import type { GatewayConfig, ShareConfig, StoreConfig } from "@cfs/nfs/gateway";
+import type { TraceOptions } from "@cfs/traces";
 import { isScalar, visit } from "yaml";
 import { checked, type Complain, parseYaml } from "../input/config-file.ts";
 import { configSchema } from "./config-schema.ts";
@@ -11,14 +12,16 @@ import type { ConfigFile, ShareEntry, StoreEntry } from "./config-schema.ts";
 import { fromDittoFs } from "./dittofs.ts";
 import { defaultStateDirectory, nfsPort, ownMachine } from "./values.ts";
 
+export type NfsConfig = GatewayConfig & TraceOptions;
+
 /** Flags that go before the file. */
-export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state"> {
+export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state">, TraceOptions {
   readonly maxConnections?: number;
   readonly stopTimeout?: number;
 }
 
 /** Relative paths begin at the directory of the file. */
-export function configOfText(text: string, file: string, overrides: Overrides): GatewayConfig {
+export function configOfText(text: string, file: string, overrides: Overrides): NfsConfig {
   const { document, value, errorAt, complain } = parseYaml(text, file, "see the example in: cfs gateway nfs check --help");
   visit(document, {
     Pair(_, { key, value: node }) {
@@ -34,7 +37,7 @@ export function configOfText(text: string, file: string, overrides: Overrides): 
   return configOf(fromDittoFs(value, complain), resolve(file, ".."), overrides, complain);
 }
 
-export function configOf(value: unknown, base: string, overrides: Overrides, complain: Complain): GatewayConfig {
+export function configOf(value: unknown, base: string, overrides: Overrides, complain: Complain): NfsConfig {
   const file = checked(configSchema, value, complain);
   const stores = new Map(Object.entries(file.stores).map(([name, store]) => [name, storeOf(store, base)]));
   for (const name of stores.keys())
@@ -56,6 +59,9 @@ export function configOf(value: unknown, base: string, overrides: Overrides, com
     stateDirectory: overrides.state === undefined ? pathAt(base, file.state ?? defaultStateDirectory()) : resolve(overrides.state),
     connectionsMax: overrides.maxConnections ?? file["max-connections"],
     stopTimeoutMs: overrides.stopTimeout ?? file["stop-timeout"],
+    traceEndpoint: overrides.traceEndpoint ?? file["trace-endpoint"],
+    traceRatio: overrides.traceRatio ?? file["trace-ratio"],
+    traceLimit: overrides.traceLimit ?? file["trace-limit"],
     leaseSeconds: Math.ceil(file.lease / 1000),
     stores,
     shares,

@@ -4,7 +4,7 @@
  * Invariant: a read ends within seconds, with bytes or with an error. After a failure reads fail at
  * once, until a connection has succeeded again in the background.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, currentSpan, spanning, withTrace } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Connection, Frame, ReceivedFrame } from "@cfs/rpc";
 import { blockRequestsMax, decodeBlocksReply, encodeBlocksRequest, encodePushedName } from "@cfs/session";
@@ -15,6 +15,8 @@ export interface BlockLinkParts {
   readonly connect: (address: string, signal: AbortSignal) => Promise<Connection>;
   /** Takes back the memory of a received payload. */
   readonly give: (payload: Uint8Array) => void;
+  /** All nodes take the context of a trace. Default: false. */
+  readonly nodesTakeTraces?: () => boolean;
   readonly logger: Logger;
 }
 
@@ -71,12 +73,15 @@ export class BlockLink {
     this.#usedTick = this.#tick;
     if (this.#failure !== null) return Promise.reject(this.#failure);
     if (this.#pending.size >= blockRequestsMax) return Promise.reject(new CfsError("AGAIN", `too many reads wait for ${this.#address}`));
-    return new Promise((resolve, reject) => {
+    const span = currentSpan()?.child("direct read", { peer: this.#address, bytes: lengthBytes }, true);
+    const context = span && this.#parts.nodesTakeTraces?.() === true ? span.context : null;
+    const reading = new Promise<Uint8Array>((resolve, reject) => {
       const id = this.#nextId++;
-      const head = encodeBlocksRequest({ id, ticket, offsetBytes, lengthBytes });
+      const head = withTrace(encodeBlocksRequest({ id, ticket, offsetBytes, lengthBytes }), context);
       this.#connection?.send({ head, payload: [] });
       this.#pending.set(id, { head, lengthBytes, tick: this.#tick, resolve, reject });
     });
+    return spanning(span, reading);
   }
 
   /** Borrows the fragment until `onSent`. The serving node reports whether it has arrived. */

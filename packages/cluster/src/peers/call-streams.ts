@@ -4,8 +4,10 @@
  *
  *     frame     | version u8 | is the last piece u8 | a piece of a message |
  *     message   a call [id, cluster, epoch, name, arguments] or a reply [id, errno, result or text]
+ *
+ * A sampled call has the context of its trace behind the arguments.
  */
-import { CfsError, Serial } from "@cfs/core";
+import { CfsError, currentSpan, Serial, spanning, traceContextBytes, tracing, withinSpan } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
 import { decodeValue, encodeValue } from "./call-format.ts";
 
@@ -16,7 +18,7 @@ export interface CallStreamsParts {
   readonly answer: (epoch: number, name: string, args: readonly unknown[]) => Promise<unknown>;
 }
 
-type Call = readonly [id: number, clusterId: string, epoch: number, name: string, args: readonly unknown[]];
+type Call = readonly [id: number, clusterId: string, epoch: number, name: string, args: readonly unknown[], context?: unknown];
 type Reply = readonly [id: number, errno: number, result: unknown];
 
 const version = 1;
@@ -100,8 +102,10 @@ export class CallStreams {
     if (this.#outgoing.get(node) !== opening) throw new CfsError("AGAIN", `the stream to server ${node} has ended`);
     const reply = Promise.withResolvers<unknown>();
     waiting.set(++this.#lastId, reply);
-    stream.send([this.#lastId, this.#parts.clusterId, epoch, name, args]);
-    return reply.promise;
+    const span = currentSpan()?.child(`shards ${name}`, { peer_node: node }, true);
+    const [call, context] = [[this.#lastId, this.#parts.clusterId, epoch, name, args] as const, span?.context ?? null];
+    stream.send(context === null ? call : [...call, context]);
+    return spanning(span, reply.promise);
   }
 
   async #open(node: number): Promise<Outgoing> {
@@ -134,10 +138,12 @@ export class CallStreams {
 
   accept(connection: Connection): void {
     const stream: Stream = new Stream(connection, (message) => {
-      const [id, clusterId, ...call] = message as Call;
+      const [id, clusterId, epoch, name, args, context] = message as Call;
       if (clusterId !== this.#parts.clusterId) return stream.close();
-      this.#parts
-        .answer(...call)
+      const isTraced = context instanceof Uint8Array && context.length === traceContextBytes;
+      const span = isTraced ? (tracing.tracer?.follow(context, `shards ${name}`, {}) ?? null) : null;
+      const answer = withinSpan(span, () => this.#parts.answer(epoch, name, args));
+      spanning(span, answer)
         .then((result) => stream.send([id, 0, result]))
         .catch((reason: unknown) => {
           const { errno, text } = CfsError.from(reason);

@@ -5,7 +5,7 @@
  * second time. Bulk on its way stays within a budget; what goes beyond it waits here. Memory that
  * the connection still sends from, after the request was given up, is pinned until it is free.
  */
-import { CfsError, Fifo, Periodic } from "@cfs/core";
+import { CfsError, currentSpan, Fifo, Periodic, spanning, withTrace } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import type { BufferPool } from "@cfs/storage";
@@ -56,6 +56,8 @@ interface Pending {
   readonly request: DriveRequest;
   readonly payload: Uint8Array | null;
   readonly costBytes: number;
+  /** Of the trace of a sampled request. */
+  readonly context: Uint8Array | null;
   readonly take: (answer: NodeAnswer) => void;
   readonly reject: (error: CfsError) => void;
   ticksLeft: number;
@@ -178,7 +180,8 @@ export class NodeLink {
    */
   request<T>(request: DriveRequest, payload: Uint8Array | null, costBytes: number, take: (answer: NodeAnswer) => T): Promise<T> {
     if (!this.#isOpen) return Promise.reject(this.#unreachable("does not answer"));
-    return new Promise((resolve, reject) => {
+    const span = currentSpan()?.child(`remote ${request.kind}`, { peer_node: this.#options.node, bytes: costBytes }, true);
+    const answered = new Promise<T>((resolve, reject) => {
       const takeAnswer = (answer: NodeAnswer): void => {
         try {
           if (answer.reply.kind === "failed") reject(errorOf(answer.reply));
@@ -187,14 +190,34 @@ export class NodeLink {
           reject(CfsError.from(reason));
         }
       };
-      this.#begin(request, payload, costBytes, takeAnswer, reject);
+      this.#begin(request, payload, costBytes, takeAnswer, reject, span?.context);
     });
+    return spanning(span, answered);
   }
 
-  #begin(request: DriveRequest, payload: Uint8Array | null, costBytes: number, take: Pending["take"], reject: Pending["reject"]): void {
+  #begin(
+    request: DriveRequest,
+    payload: Uint8Array | null,
+    costBytes: number,
+    take: Pending["take"],
+    reject: Pending["reject"],
+    context: Uint8Array | null = null,
+  ): void {
     const { requestTicks: ticksLeft } = this.#options;
     const id = this.#nextId++;
-    const pending = { id, request, payload, costBytes, take, reject, ticksLeft, isSent: false, isGoingOut: false, isPinned: false };
+    const pending = {
+      id,
+      request,
+      payload,
+      costBytes,
+      context,
+      take,
+      reject,
+      ticksLeft,
+      isSent: false,
+      isGoingOut: false,
+      isPinned: false,
+    };
     this.#pending.set(id, pending);
     this.#unsent.push(pending);
     this.#send();
@@ -225,7 +248,7 @@ export class NodeLink {
 
   #transmit(pending: Pending): void {
     const { id, request, payload, costBytes } = pending;
-    const head = encodeRequest(id, request, this.#parts.crc32c);
+    const head = withTrace(encodeRequest(id, request, this.#parts.crc32c), pending.context);
     this.#bytesUnderWay += costBytes;
     pending.isSent = true;
     pending.isGoingOut = true;

@@ -5,7 +5,7 @@
  * Invariants: no byte outside the place of a valid ticket leaves. Replies hold a bounded part of
  * the pool, so mounts that do not read them cannot stop the writes of this node.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, spanning, traceOf, tracing, withinSpan } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Connection } from "@cfs/rpc";
 import { blockRequestsMax, decodeBlocksRequest, decodePushedName, encodeBlocksReply } from "@cfs/session";
@@ -76,13 +76,21 @@ export class BlockService {
     const request = decodeBlocksRequest(head);
     if (++mount.openCount > 2 * blockRequestsMax) throw new CfsError("AGAIN", "the mount has too many requests without a reply");
     try {
-      await this.#read(mount, request);
+      await (tracing.tracer === null ? this.#read(mount, request) : this.#readTraced(mount, request, traceOf(head)));
     } catch (reason) {
       const { errno, text } = CfsError.from(reason);
       await send(mount, encodeBlocksReply({ id: request.id, errno, text }), []);
     } finally {
       mount.openCount--;
     }
+  }
+
+  #readTraced(mount: Mount, request: BlocksRequest, context: Uint8Array | null): Promise<void> {
+    const span = (context && tracing.tracer?.follow(context, "direct read", { bytes: request.lengthBytes })) ?? null;
+    return spanning(
+      span,
+      withinSpan(span, async () => this.#read(mount, request)),
+    );
   }
 
   #read(mount: Mount, { id, ticket, offsetBytes, lengthBytes }: BlocksRequest): Promise<void> {

@@ -1,5 +1,6 @@
 /** One connection of a serving node to the service "Drives": carries out its requests. */
-import { CfsError, Fifo } from "@cfs/core";
+import { CfsError, Fifo, spanning, traceOf, tracing, withinSpan } from "@cfs/core";
+import type { Span } from "@cfs/core";
 import { limits } from "@cfs/rpc";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import { fragmentBlockBytes as blockBytes } from "@cfs/storage";
@@ -27,6 +28,7 @@ interface Task {
   readonly request: QueuedRequest;
   readonly payload: Uint8Array;
   readonly costBytes: number;
+  readonly span: Span | null;
 }
 
 interface Answer {
@@ -71,13 +73,15 @@ export class DriveServiceLink {
         if (this.#isEnded) throw new CfsError("UNREACHABLE", "the connection has ended");
         const { id, request } = decodeRequest(head, this.#parts.crc32c);
         if (this.term === null && request.kind !== "hello") throw new CfsError("INVALID", "the first request is not a hello");
+        const context = traceOf(head);
+        const span = (context && tracing.tracer?.follow(context, `remote ${request.kind}`, {})) ?? null;
         if (request.kind === "storePushed") {
           this.#release(payload);
-          this.#storePushed(id, request);
+          this.#storePushed(id, request, span);
           continue;
         }
         this.#heldBytes += payload.length;
-        this.#waiting.push({ id, request, payload, costBytes: requestBytes + payload.length + replyBytesOf(request) });
+        this.#waiting.push({ id, request, payload, span, costBytes: requestBytes + payload.length + replyBytesOf(request) });
       } catch (reason) {
         this.#release(payload);
         if (!this.#isEnded) this.drop(CfsError.from(reason));
@@ -107,7 +111,7 @@ export class DriveServiceLink {
   async #run(task: Task): Promise<void> {
     let answer: Answer;
     try {
-      answer = await this.#answer(task.request, task.payload);
+      answer = await (tracing.tracer === null ? this.#answer(task.request, task.payload) : this.#answerTraced(task));
     } catch (reason) {
       answer = failed(reason);
     } finally {
@@ -135,6 +139,13 @@ export class DriveServiceLink {
       sent();
       this.drop(CfsError.from(reason));
     }
+  }
+
+  #answerTraced({ request, payload, span }: Task): Promise<Answer> {
+    return spanning(
+      span,
+      withinSpan(span, () => this.#answer(request, payload)),
+    );
   }
 
   async #answer(request: QueuedRequest, payload: Uint8Array): Promise<Answer> {
@@ -217,14 +228,13 @@ export class DriveServiceLink {
   }
 
   /** It waits for a mount, so it must not hold up the other requests. The inbox bounds these. */
-  #storePushed(id: number, order: DriveRequest & { readonly kind: "storePushed" }): void {
+  #storePushed(id: number, order: DriveRequest & { readonly kind: "storePushed" }, span: Span | null): void {
     const send = (answer: Answer): void => this.#send(id, answer, () => undefined);
-    this.#parts.inbox
-      .store(order, (fragment) => this.#write(order.driveId, fragment))
-      .then(
-        ({ place, digest }) => send({ reply: { kind: "receipt", ...place, digest } }),
-        (reason: unknown) => send(failed(reason)),
-      );
+    const storing = this.#parts.inbox.store(order, (fragment) => withinSpan(span, () => this.#write(order.driveId, fragment)));
+    spanning(span, storing).then(
+      ({ place, digest }) => send({ reply: { kind: "receipt", ...place, digest } }),
+      (reason: unknown) => send(failed(reason)),
+    );
   }
 
   async #write(driveId: string, fragment: Uint8Array): Promise<StoredPlace> {

@@ -33,10 +33,15 @@ const replies: fc.Arbitrary<DriveReply> = fc.oneof(
 
 test("requests and replies", () => {
   fc.assert(
-    fc.property(count, requests, replies, (id, request, reply) => {
-      expect(decodeRequest(encodeRequest(id, request, crc32c), crc32c)).toEqual({ id, request });
-      expect(decodeReply(encodeReply(id, reply, crc32c), crc32c)).toEqual({ id, reply });
-    }),
+    fc.property(
+      count.map((id) => Math.max(1, id)),
+      requests,
+      replies,
+      (id, request, reply) => {
+        expect(decodeRequest(encodeRequest(id, request, crc32c), crc32c)).toEqual({ id, request });
+        expect(decodeReply(encodeReply(id, reply, crc32c), crc32c)).toEqual({ id, reply });
+      },
+    ),
     { numRuns: 1_000 },
   );
 });

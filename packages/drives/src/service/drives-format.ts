@@ -7,8 +7,9 @@
  * Bulk travels as the payload of the frame. A fragment has checksums of its own, which its reader
  * verifies; a fragment that is to be stored, and a payload of the log, come with their CRC32C here.
  * The first request is `hello`. A reply has the id of its request; replies come in any order.
+ * Ids begin at 1, because a sampled request has its trace in front (core: trace-format.ts).
  */
-import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import { ByteReader, ByteWriter, CfsError, withoutTrace } from "@cfs/core";
 import type { Receipt, StoreOrder } from "./fragment-inbox.ts";
 
 export const drivesVersion = 4;
@@ -149,7 +150,7 @@ export function encodeRequest(id: number, request: DriveRequest, checksum: Check
 }
 
 export function decodeRequest(head: Uint8Array, checksum: Checksum): { readonly id: number; readonly request: DriveRequest } {
-  const { id, kind, reader } = open(head, requestKinds, checksum);
+  const { id, kind, reader } = open(withoutTrace(head), requestKinds, checksum);
   const request = readRequest(kind, reader);
   reader.end();
   return { id, request };

@@ -14,7 +14,7 @@ import { CfsError, rootInode } from "@cfs/core";
 import type { Clock, Logger, Name } from "@cfs/core";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
-import { CachedVfs, SnapshotFiles } from "@cfs/vfs";
+import { CachedVfs, SnapshotFiles, tracedVfs } from "@cfs/vfs";
 import type { Remote, RemoteListener, Vfs } from "@cfs/vfs";
 import { DirectoryTree } from "../directory/directory-tree.ts";
 import { DiskThread } from "../directory/disk-thread.ts";
@@ -204,7 +204,7 @@ export class StoreRegistry {
   }
 
   #treeOf(vfs: CachedVfs, remote: Remote, hooks: ConstructorParameters<typeof VfsTree>[1]): VfsTree {
-    const tree = new VfsTree(vfs, hooks);
+    const tree = new VfsTree(tracedVfs(vfs), hooks);
     this.#vfsList.push(vfs);
     hearLosses(remote, tree);
     return tree;

@@ -6,7 +6,7 @@
  * overtake each other, except those of the order "none", and requests that need no order. With one
  * lane nothing waits.
  */
-import { Fifo, shardKeyCount } from "@cfs/core";
+import { currentSpan, Fifo, shardKeyCount, withTrace } from "@cfs/core";
 import type { FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
 import type { Claim } from "@cfs/vfs";
 import type { Connection, Frame } from "@cfs/rpc";
@@ -20,6 +20,7 @@ import type { OutgoingFramesParts } from "./outgoing-frames.ts";
 import { PackedWrites } from "./packed-writes.ts";
 import type { Packable } from "./packed-writes.ts";
 import { PassingReleases } from "./passing-releases.ts";
+import { tracedFrame } from "./unsettled-commands.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
 
 /** Which earlier commands of other lanes a frame waits for. */
@@ -131,13 +132,13 @@ export class Lanes {
     const [lane, message] = [this.ofRequest(request), { type: "request", id, request } as const];
     // The orders for a batch of segments leave together and behind its fragments. Then each node
     // stores its fragments with one write.
-    if (request.kind === "allot" || request.kind === "store") lane.frames.send({ head: encodeClientMessage(message), payload: [] }, true);
+    if (request.kind === "allot" || request.kind === "store") lane.frames.send(frameOf(message), true);
     else this.send(lane, message, orderOf(request));
   }
 
   /** For a request that no earlier command can affect. */
   requestAhead(id: number, request: Request): void {
-    this.ofRequest(request).frames.sendAhead({ head: encodeClientMessage({ type: "request", id, request }), payload: [] });
+    this.ofRequest(request).frames.sendAhead(frameOf({ type: "request", id, request }));
   }
 
   /** Tells each server what the mount has there. Others get the rest, and must see all changes. */
@@ -211,15 +212,16 @@ export class Lanes {
   }
 
   #send(lane: Lane, message: ClientMessage, order: Order): void {
-    const frame = { head: encodeClientMessage(message), payload: [] };
+    const frame = frameOf(message);
     if (order === "none") lane.frames.send(frame);
     else if (this.#held.length === 0 && this.#mayGo(lane, order)) lane.writes.pass(frame, false);
     else this.#hold({ lane, frame, order, seq: 0, packable: null });
   }
 
-  command({ seq, frame, slot, isCrossing }: UnsettledCommand, packable: Packable | null = null): void {
+  command({ seq, frame: plain, slot, isCrossing, span }: UnsettledCommand, packable: Packable | null = null): void {
     const lane = this.of(slot);
     if (seq <= lane.durableSeq) return;
+    const frame = span === undefined ? plain : tracedFrame(plain, span);
     const order = isCrossing ? "all" : "crossing";
     if (this.#held.length === 0 && this.#mayGo(lane, order)) this.#sendCommand({ lane, frame, order, seq, packable });
     else this.#hold({ lane, frame, order, seq, packable });
@@ -262,6 +264,10 @@ export class Lanes {
       frames.hurry();
     }
   }
+}
+
+function frameOf(message: ClientMessage): Frame {
+  return { head: withTrace(encodeClientMessage(message), message.type === "request" ? currentSpan()?.context : null), payload: [] };
 }
 
 /** The vfs knows that no command on its way has changed what it asks for. */

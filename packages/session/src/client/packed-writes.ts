@@ -4,7 +4,8 @@
  * A group leaves as one frame without payload when its segment is stored. If that fails, its writes
  * leave as they are. Invariant: all frames leave in the order in which they came.
  */
-import { CfsError, Fifo } from "@cfs/core";
+import { CfsError, Fifo, withinSpan } from "@cfs/core";
+import type { Span } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
 import type { Write } from "@cfs/namespace";
 import type { Frame } from "@cfs/rpc";
@@ -14,6 +15,8 @@ import type { NumberedWrite } from "../format/allotment-format.ts";
 import type { SegmentPiece } from "../server/ports.ts";
 import { lazyMs } from "./outgoing-frames.ts";
 import type { OutgoingFrames, OutgoingFramesParts } from "./outgoing-frames.ts";
+import { tracedFrame } from "./unsettled-commands.ts";
+import type { TracedFrame } from "./unsettled-commands.ts";
 
 /** Packs segments and brings their fragments to the nodes. */
 export interface SegmentSender {
@@ -31,7 +34,7 @@ export interface SegmentSender {
 interface Group {
   readonly sender: SegmentSender;
   readonly shard: number;
-  readonly writes: (NumberedWrite & { readonly frame: Frame })[];
+  readonly writes: (NumberedWrite & { readonly frame: TracedFrame })[];
   bytes: number;
   /** What leaves for the group; null until that is known. */
   frames: readonly Frame[] | null;
@@ -135,11 +138,12 @@ export class PackedWrites {
 
   async #store(batch: readonly Group[]): Promise<void> {
     this.#runningCount++;
-    const tokens = await (batch[0] as Group).sender.send(batch.map(piecesOf), this.#stop.signal);
+    const tokens = await withinSpan(batch.map(spanOf).find(Boolean) ?? null, () =>
+      (batch[0] as Group).sender.send(batch.map(piecesOf), this.#stop.signal),
+    );
     for (const [at, group] of batch.entries()) {
-      const [{ writes }, token] = [group, tokens[at] ?? null];
-      group.frames =
-        token === null ? writes.map(({ frame }) => frame) : [{ head: encodeClientMessage({ type: "packed", token, writes }), payload: [] }];
+      const token = tokens[at] ?? null;
+      group.frames = token === null ? group.writes.map(({ frame }) => frame) : [packedFrame(group, token)];
     }
     this.#runningCount--;
     this.#advance(false);
@@ -150,6 +154,16 @@ export class PackedWrites {
     this.#cancelWait?.();
     this.#stop.abort();
   }
+}
+
+/** A batch and a group are traced for the first of their sampled writes. */
+function spanOf({ writes }: Group): Span | undefined {
+  return writes.find(({ frame }) => frame.span !== undefined)?.frame.span;
+}
+
+function packedFrame(group: Group, token: string): Frame {
+  const [frame, span] = [{ head: encodeClientMessage({ type: "packed", token, writes: group.writes }), payload: [] }, spanOf(group)];
+  return span === undefined ? frame : tracedFrame(frame, span);
 }
 
 function piecesOf({ writes }: Group): SegmentPiece[] {

@@ -14,7 +14,7 @@
  */
 import { CfsError, Periodic, shardKeyCount, waitAtMost } from "@cfs/core";
 import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
-import { homeShardOf } from "@cfs/namespace";
+import { homeShardOf, rulesWithTraces } from "@cfs/namespace";
 import { encodeBasis } from "./kept-basis.ts";
 import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
@@ -56,6 +56,7 @@ export class SessionClient extends SessionQueries implements Remote {
   sender: SegmentSender | null = null;
   /** As the server says when it welcomes this client. */
   placement: Placement = { shardCount: 1, isScattered: false };
+  nodesTakeTraces = false;
   openWrite: GrowingWrite | null = null;
   readonly #parts: SessionClientParts;
   readonly #options: SessionClientOptions;
@@ -234,10 +235,10 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   /** The claim comes behind the commands: others get what it does not name, and must see them. */
-  #welcome(lanes: Lanes, { clusterId, availableBytes, placement, isSuspended }: Welcome): void {
+  #welcome(lanes: Lanes, { clusterId, availableBytes, placement, isSuspended, rulesVersion = 0 }: Welcome): void {
     this.openWrite?.end();
     this.#clusterId = clusterId;
-    this.placement = placement;
+    [this.placement, this.nodesTakeTraces] = [placement, rulesVersion >= rulesWithTraces];
     const wasHere = this.#isReturning;
     this.checkLeases();
     if (isSuspended) this.#withdrawUnapplied(lanes);

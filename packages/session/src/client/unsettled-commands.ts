@@ -6,8 +6,8 @@
  * Invariant: a late command stays here until the vfs has redone all of them, and no command behind
  * it settles before that. So no fsync returns early, and a killed mount leaves the rest behind.
  */
-import { Fifo } from "@cfs/core";
-import type { InodeNumber } from "@cfs/core";
+import { CfsError, currentSpan, Fifo, withTrace } from "@cfs/core";
+import type { InodeNumber, Span } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Frame } from "@cfs/rpc";
 import type { Basis, LateChange } from "@cfs/vfs";
@@ -35,6 +35,16 @@ export interface UnsettledCommand {
   readonly basis: Basis | null;
   /** As in its kept record (kept-changes.ts). Only a plain command is sent. */
   fate: number;
+  /** Of a sampled command, until it is durable. */
+  span?: Span;
+}
+
+export interface TracedFrame extends Frame {
+  readonly span?: Span;
+}
+
+export function tracedFrame({ head, payload }: Frame, span: Span): TracedFrame {
+  return { head: withTrace(head, span.context), payload, span };
 }
 
 export function commandFrame(seq: number, command: ClientCommand, payload: readonly Uint8Array[]): Frame {
@@ -68,6 +78,8 @@ export class UnsettledCommands {
   add(unsettled: UnsettledCommand, command: ClientCommand): void {
     this.#commands.push(unsettled);
     this.#changes.add(unsettled.seq, command);
+    const span = currentSpan()?.child(`session ${command.type}`, {}, true) ?? null;
+    if (span !== null) unsettled.span = span;
   }
 
   /** Takes over what a killed mount has left. It reads nothing, so it needs no `change`. */
@@ -129,6 +141,7 @@ export class UnsettledCommands {
       // Before its memory is used again.
       this.#kept?.release(first.kept);
       first.release?.();
+      first.span?.end();
       this.#commands.shift();
       seq = first.seq;
     }
@@ -138,7 +151,10 @@ export class UnsettledCommands {
 
   /** None of them will ever be durable. */
   drop(): void {
-    for (const { release } of this.#commands.takeAll()) release?.();
+    for (const { release, span } of this.#commands.takeAll()) {
+      release?.();
+      span?.end(new CfsError("STALE_HANDLE", "the session has ended"));
+    }
     this.#changes = new UnappliedWrites();
     this.late.takeAll();
     this.hasLate = false;

@@ -1,5 +1,6 @@
 /** The requests of a mount that have no answer yet. Each can be sent again on a new connection. */
-import { CfsError, ChurnMap } from "@cfs/core";
+import { CfsError, ChurnMap, currentSpan, spanning, tracing, withinSpan } from "@cfs/core";
+import type { Span } from "@cfs/core";
 import type { VfsWait } from "@cfs/vfs";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { Request } from "../format/session-format.ts";
@@ -8,6 +9,7 @@ import type { Answer } from "./session-queries.ts";
 interface Waiting {
   readonly request: Request;
   readonly wait: VfsWait | undefined;
+  readonly span: Span | null;
   /** It has left on the present connections. */
   isSent: boolean;
   resolve(answer: Answer): void;
@@ -41,9 +43,10 @@ export class WaitingRequests {
   /** See `SessionQueries.ask`. */
   ask(request: Request, wait: VfsWait | undefined, isServers: boolean): Promise<Answer> {
     if (wait?.isInterrupted === true) return Promise.reject(interrupted());
-    return new Promise((resolve, reject) => {
+    const span = currentSpan()?.child(`session ${request.kind}`, {}, true) ?? null;
+    const answer = new Promise<Answer>((resolve, reject) => {
       const id = this.nextId();
-      const waiting = { request, wait, isSent: false, resolve, reject };
+      const waiting = { request, wait, span, isSent: false, resolve, reject };
       this.#waiting.set(id, waiting);
       if (wait !== undefined) {
         wait.onInterrupt = () => {
@@ -52,12 +55,22 @@ export class WaitingRequests {
           else if (this.#waiting.delete(id)) reject(interrupted());
         };
       }
-      waiting.isSent = this.#parts.send(id, request);
+      waiting.isSent = this.#send(id, waiting);
     });
+    return spanning(span, answer);
+  }
+
+  /** The frame gets the context of the current span. */
+  #send(id: number, waiting: Waiting): boolean {
+    return tracing.tracer === null ? this.#parts.send(id, waiting.request) : this.#sendTraced(id, waiting);
+  }
+
+  #sendTraced(id: number, { request, span }: Waiting): boolean {
+    return withinSpan(span, () => this.#parts.send(id, request));
   }
 
   sendRest(): void {
-    for (const [id, waiting] of this.#waiting.entries()) waiting.isSent ||= this.#parts.send(id, waiting.request);
+    for (const [id, waiting] of this.#waiting.entries()) waiting.isSent ||= this.#send(id, waiting);
   }
 
   /** `onKnown` runs before the answer is handed out, and not for a reply that nobody waits for. */

@@ -6,8 +6,9 @@
  *   push      | token | index 1 |              a fragment is the payload; there is no reply
  *
  * Replies come in any order. The mount verifies the bytes with the header of the fragment.
+ * Ids begin at 1, because a sampled request has its trace in front (core: trace-format.ts).
  */
-import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
+import { ByteReader, ByteWriter, CfsError, withoutTrace } from "@cfs/core";
 
 /** Requests of a mount that have no reply yet. A node closes the stream at twice as many. */
 export const blockRequestsMax = 1024;
@@ -41,7 +42,7 @@ export function encodeBlocksRequest({ id, ticket, offsetBytes, lengthBytes }: Bl
 
 /** The ticket is a view of the head. */
 export function decodeBlocksRequest(head: Uint8Array): BlocksRequest {
-  const reader = new ByteReader(head, "request for blocks");
+  const reader = new ByteReader(withoutTrace(head), "request for blocks");
   const request = { id: reader.varint(), ticket: reader.bytes(), offsetBytes: reader.varint(), lengthBytes: reader.varint() };
   reader.end();
   return request;

@@ -31,6 +31,8 @@ export type ServerMessage =
        * The last command in each shard of this server, if the client has not seen it acknowledged.
        */
       readonly applied: readonly { readonly shard: number; readonly seq: number }[];
+      /** Every node knows these rules. Servers before version 14 do not say it. */
+      readonly rulesVersion?: number;
     }
   /** The answer to `resume`: the session is not suspended any more, also after a crash. */
   | { readonly type: "resumed" }
@@ -86,6 +88,7 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
         .u8(message.isSuspended ? 1 : 0)
         .varint(message.applied.length);
       for (const { shard, seq } of message.applied) writer.varint(shard).varint(seq);
+      if (message.rulesVersion !== undefined) writer.varint(message.rulesVersion);
       return writer.take();
     case "resumed":
       return writer.u8(11).take();
@@ -137,6 +140,7 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
         map: readMap(reader),
         isSuspended: reader.u8() === 1,
         applied: readList(reader, reader.varint(), () => ({ shard: reader.varint(), seq: reader.varint() })),
+        ...(reader.remaining > 0 && { rulesVersion: reader.varint() }),
       };
     case 11:
       reader.end();

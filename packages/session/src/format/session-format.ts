@@ -6,11 +6,12 @@
  * Server to client:  server-format.ts
  * Leases and locks have formats of their own (lease-format.ts); docs/internals/leases.md says what
  * they are for. A command's payload (the bytes of a write) and the bytes of a read travel as the
- * payload of the same frame.
+ * payload of the same frame. A sampled command or request has its trace in front (core:
+ * trace-format.ts).
  * Invariant: a decoder takes only what it fully understands; anything else is CORRUPT and ends the
  * connection.
  */
-import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
+import { ByteReader, ByteWriter, CfsError, unreachable, withoutTrace } from "@cfs/core";
 import type { ClientId, GrantedLease, InodeNumber, Lease, Name, NamesMark, RecordLease, ReleaseDetails, WantedLease } from "@cfs/core";
 import { decodeCommand, readCut, readList, writeCommand } from "@cfs/namespace";
 import type { Command, WatchQuery } from "@cfs/namespace";
@@ -331,7 +332,7 @@ function encodeRequest(writer: ByteWriter, request: Request): void {
 }
 
 export function decodeClientMessage(head: Uint8Array): ClientMessage {
-  const reader = new ByteReader(head, "client message");
+  const reader = new ByteReader(withoutTrace(head), "client message");
   const type = reader.u8();
   switch (type) {
     case 1: {

@@ -9,8 +9,8 @@
  * Invariants: the sequence numbers that reach the logs have no gap, so a command that is rejected
  * here leaves an entry that says so; payload memory is given back exactly once.
  */
-import { CfsError, errnoByCode, Fifo } from "@cfs/core";
-import type { ClientId } from "@cfs/core";
+import { CfsError, errnoByCode, Fifo, withinSpan } from "@cfs/core";
+import type { ClientId, Span } from "@cfs/core";
 import { homeShardOf, isAtimeUpdate, isHeavy, mayJoinSeries, mayNameDirectory, mayNeedOthers, seriesCountMax } from "@cfs/namespace";
 import type { ClientCommand, Command, Write } from "@cfs/namespace";
 import type { PayloadPool } from "@cfs/rpc";
@@ -43,6 +43,8 @@ export interface CommandQueueEvents {
   onRejected(seq: number, command: ClientCommand, error: CfsError): void;
   /** The queue cannot go on: the session ends. */
   onFailed(error: CfsError): void;
+  /** The span of a sampled command among these numbers. */
+  readonly spanOf?: (firstSeq: number, lastSeq: number) => Span | null;
 }
 
 /** An entry on its way. */
@@ -102,7 +104,7 @@ export class CommandQueue {
     this.#clientId = clientId;
     this.#events = events;
     this.#space = new WriteSpace(parts);
-    this.#groups = new WriteGroups({ writer: parts.writer, space: this.#space });
+    this.#groups = new WriteGroups({ writer: parts.writer, space: this.#space, spanOf: events.spanOf });
   }
 
   /** The memory of what waits here, roughly. */
@@ -305,7 +307,8 @@ export class CommandQueue {
       this.#items.shift();
     }
     const sendings = series.map((item) => this.#sending(log, item, null, (errno) => this.#failed(item.seq, item.command, errno)));
-    const ends = log.proposeCrossing(sendings.map(({ proposal }) => proposal));
+    const proposals = sendings.map(({ proposal }) => proposal);
+    const ends = withinSpan(this.#events.spanOf?.(first.seq, series.at(-1)?.seq ?? 0) ?? null, log.proposeCrossing.bind(log, proposals));
     for (const [index, { settled, lost }] of sendings.entries()) ends[index]?.then(settled, lost);
   }
 
@@ -347,7 +350,7 @@ export class CommandQueue {
     }));
     const { seq, command } = writes.at(-1) as NumberedWrite;
     const log = this.#homeOf(command);
-    this.#send(log, { seq, command: { type: "writeSegment", segment, writes: placed } }, null, (errno) => {
+    this.#send(log, { seq, firstSeq: writes[0]?.seq, command: { type: "writeSegment", segment, writes: placed } }, null, (errno) => {
       const error = CfsError.fromErrno(errno, `the state rejected segment ${segment.id}`);
       if (log.state.segment(segment.id) === null) onRejected?.();
       for (const write of writes) this.#events.onRejected(write.seq, write.command, error);
@@ -378,13 +381,14 @@ export class CommandQueue {
   /** Proposes, and hears how it ended: with an errno, or applied as the entry of that index. */
   #send(
     log: ShardLog,
-    numbered: { readonly seq: number; readonly command: Command },
+    numbered: { readonly seq: number; readonly firstSeq?: number | undefined; readonly command: Command },
     payload: Uint8Array | null,
     onErrno: (errno: number) => void,
     onDone?: (entryIndex: number) => void,
   ): void {
+    const span = this.#events.spanOf?.(numbered.firstSeq ?? numbered.seq, numbered.seq) ?? null;
     const { proposal, settled, lost } = this.#sending(log, numbered, payload, onErrno, onDone);
-    log.propose(proposal).then(settled, lost);
+    (span === null ? log.propose(proposal) : withinSpan(span, log.propose.bind(log, proposal))).then(settled, lost);
   }
 
   #sending(

@@ -5,7 +5,7 @@
  * is durable. A release of a lease counts when everything that the client sent before it has been
  * applied, unless it says that it is ahead.
  */
-import { CfsError, errnoByCode, Periodic } from "@cfs/core";
+import { CfsError, errnoByCode, Periodic, tracing } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
@@ -23,12 +23,14 @@ import { CommandQueue } from "./command-queue.ts";
 import type { CommandQueueParts } from "./command-queue.ts";
 import { Flushes } from "./flushes.ts";
 import type { Hello, LinkOwner, Rejected } from "./link-owner.ts";
+import { LinkTraces } from "./link-traces.ts";
 import { Pongs } from "./pongs.ts";
 import type { MountSegments, OtherServers, SessionFigures, TrashPort, Watch } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
 import { RootSquash, squashedTo } from "./root-squash.ts";
-import { appliedAfter, logAt } from "./shard-logs.ts";
+import { logAt } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
+import { welcomeOf } from "./welcome.ts";
 
 /** The connection is paused while more payload than this waits. */
 const queuedBytesMax = 24 << 20;
@@ -56,6 +58,7 @@ export class SessionLink {
   /** Null for a client that may act as root. */
   readonly #squash: RootSquash | null;
   readonly #allotments: Allotments;
+  readonly #traces: LinkTraces;
   readonly #lists: ListsAhead = new ListsAhead();
   readonly #pongs: Pongs = new Pongs((sentMs) => this.#send({ type: "pong", sentMs }));
   readonly flushes: Flushes = new Flushes((message) => this.recall(message));
@@ -95,6 +98,7 @@ export class SessionLink {
     this.#connection = connection;
     this.#owner = owner;
     this.#allotments = new Allotments(parts, connection.peer);
+    this.#traces = new LinkTraces(parts.shards);
     const ids = squashedTo(connection.identity);
     this.#squash = ids === null ? null : new RootSquash(parts.shards, parts.others, ids, parts.trash);
     this.#heardMs = parts.clock.monotonicMs();
@@ -135,6 +139,7 @@ export class SessionLink {
       const payload = frame.payload.length > 0 ? frame.payload : null;
       try {
         if (this.isEnded) throw new CfsError("INVALID", "the session has ended");
+        this.#traces.takes(frame.head);
         this.#take(decodeClientMessage(frame.head), payload);
       } catch (reason) {
         if (payload) this.#parts.pool.release(payload);
@@ -168,6 +173,7 @@ export class SessionLink {
       case "packed":
         return this.#packed(message);
       case "request":
+        this.#traces.request(message.id, message.request);
         if (message.request.kind === "allot" || message.request.kind === "store") return this.#allotment(message.id, message.request);
         if (this.#parts.handler.needsNoOrder(message.request, clientId)) return this.#answer(message, clientId);
         if (message.request.kind === "read" || message.request.kind === "plan")
@@ -248,7 +254,12 @@ export class SessionLink {
     return [this.#queue, this.#clientId];
   }
 
-  #answer({ id, request }: ClientMessage & { readonly type: "request" }, clientId: ClientId): void {
+  #answer(message: ClientMessage & { readonly type: "request" }, clientId: ClientId): void {
+    if (tracing.tracer === null) this.#answerNow(message, clientId);
+    else this.#traces.answering(message.id, this.#answerNow.bind(this, message, clientId));
+  }
+
+  #answerNow({ id, request }: ClientMessage & { readonly type: "request" }, clientId: ClientId): void {
     // Nobody would hear of a lease or a lock; the client asks again on its next connection.
     if (this.isEnded) return;
     let isAnswered = false;
@@ -274,7 +285,7 @@ export class SessionLink {
   }
 
   async #hello(message: Hello): Promise<void> {
-    const { space, shards } = this.#parts;
+    const { space } = this.#parts;
     this.#clientId = message.clientId;
     this.#isBack = message.isReturning;
     this.#maySkip = message.isReturning;
@@ -282,23 +293,11 @@ export class SessionLink {
     if (this.isEnded) return;
     this.#lastSeq = seq;
     this.#queue = this.#openQueue(message.clientId);
-    const { placement, list } = shards;
-    const clusterId = list[0]?.state.superblock()?.clusterId ?? "";
     // The welcome acknowledges too. It cannot wait, so it leaves out what has to wait.
     const isHeld = seq > message.durableSeq && (space.whenAcknowledgeable?.() ?? null) !== null;
     // Before the welcome, which says that everything up to `seq` is settled.
     for (const rejected of rejections) this.#send(rejected);
-    this.#send({
-      type: "welcome",
-      version: message.version,
-      clusterId,
-      seq: isHeld ? message.durableSeq : seq,
-      availableBytes: space.windowBytes ?? space.availableBytes,
-      placement,
-      map: this.#parts.others.map,
-      isSuspended,
-      applied: appliedAfter(shards, message.clientId, message.durableSeq),
-    });
+    this.#send(welcomeOf(this.#parts, message, { seq: isHeld ? message.durableSeq : seq, isSuspended }));
     if (isHeld) this.#durable(seq);
     if (servers.length > 1) this.tellServers(servers, coordinator);
   }
@@ -308,6 +307,7 @@ export class SessionLink {
       onDurable: (seq) => this.#durable(seq),
       onRejected: (seq, command, error) => this.#rejected(seq, command, error),
       onFailed: (error) => this.drop(error),
+      spanOf: (firstSeq, lastSeq) => this.#traces.spanOf(firstSeq, lastSeq),
     });
     queue.onRoom = () => {
       if (!this.#isPaused || queue.queuedBytes >= queuedBytesMax / 2) return;
@@ -338,6 +338,7 @@ export class SessionLink {
     mustFitPayload(seq, command, payload);
     this.#lastSeq = seq;
     this.#count(seq, command.type, payload?.length ?? 0);
+    this.#traces.command(seq, command, payload?.length ?? 0);
     queue.command(seq, command, payload, this.#squash?.refusalOf(command, clientId) ?? null);
   }
 
@@ -351,8 +352,12 @@ export class SessionLink {
 
   /** The replies for a batch of segments share one message, because the mount waits for all. */
   #allotment(id: number, request: AllotmentRequest): void {
-    this.#allotments.answer(request).then(
-      (body) => this.#send({ type: "reply", id, errno: 0, leases: [], body }),
+    const answer = this.#traces.answering(id, () => this.#allotments.answer(request));
+    answer.then(
+      (body) => {
+        this.#traces.answered(id, 0);
+        this.#send({ type: "reply", id, errno: 0, leases: [], body });
+      },
       (reason: unknown) => {
         const { errno, text } = CfsError.from(reason);
         this.#reply(id, { errno, body: Buffer.from(text) }, [], null);
@@ -369,6 +374,7 @@ export class SessionLink {
       this.#lastSeq = seq;
       this.#count(seq, command.type, command.lengthBytes);
     }
+    this.#traces.packed(writes);
     queue.packed(writes, () => this.#allotments.take(token, writes));
   }
 
@@ -398,6 +404,7 @@ export class SessionLink {
   #acknowledge(seq: number): void {
     if (seq < this.#acknowledgedSeq) return;
     this.#acknowledgedSeq = seq;
+    this.#traces.acknowledged(seq);
     const { space } = this.#parts;
     this.#send({ type: "progress", durableSeq: seq, availableBytes: space.windowBytes ?? space.availableBytes });
   }
@@ -417,6 +424,7 @@ export class SessionLink {
       release?.();
       return;
     }
+    this.#traces.answered(id, errno);
     const valid = leases.length === 0 ? leases : leases.filter(({ number }) => number > this.#voidNumber);
     this.#transmit(encodeServerMessage({ type: "reply", id, errno, leases: valid, body }), parts, release);
     if (++this.#replyCount % repliesPerMessage === 0) this.#connection.flush();
@@ -456,6 +464,7 @@ export class SessionLink {
     this.isEnded = true;
     this.#settled.resolve();
     this.flushes.end();
+    this.#traces.end();
     this.#drained = this.#finish(isGoodbye);
     this.#closed = this.#drained.then(() => this.#connection.close()).then(() => this.#owner.onClosed());
   }

@@ -19,7 +19,7 @@ import type { FilePlanner, FileReader, FindPath, FindSnapshots } from "./ports.t
 import { RequestHandler } from "./request-handler.ts";
 import { SessionLink } from "./session-link.ts";
 import type { SessionLinkParts } from "./session-link.ts";
-import { logAt, openSessionIn } from "./shard-logs.ts";
+import { logAt, openSessionIn, rulesVersionOf } from "./shard-logs.ts";
 import { keepMsDefault, Suspensions } from "./suspensions.ts";
 import { UnlinkedFiles } from "./unlinked-files.ts";
 
@@ -386,8 +386,7 @@ export class SessionServer {
   }
 
   #maySuspend(clientId: ClientId): boolean {
-    const rulesVersion = this.#parts.shards.list.find((log) => log !== null)?.state.superblock()?.rulesVersion ?? 1;
-    return rulesVersion >= rulesWithSuspension && this.#active.get(clientId)?.hello.version !== sessionVersionMin;
+    return rulesVersionOf(this.#parts.shards) >= rulesWithSuspension && this.#active.get(clientId)?.hello.version !== sessionVersionMin;
   }
 
   /**

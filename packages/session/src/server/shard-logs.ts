@@ -51,3 +51,8 @@ export function whenFilesExist(shards: ShardLogs, commands: readonly { readonly 
   }
   return null;
 }
+
+/** Every node of the cluster knows these rules. */
+export function rulesVersionOf({ list }: ShardLogs): number {
+  return list.find((log) => log !== null)?.state.superblock()?.rulesVersion ?? 1;
+}

@@ -6,7 +6,8 @@
  * before it is still being worked on; only its entry in the log waits for its turn. So a stream of
  * writes keeps the drives busy, and nothing is logged that is not already on the drives.
  */
-import { CfsError, Fifo } from "@cfs/core";
+import { CfsError, Fifo, withinSpan } from "@cfs/core";
+import type { Span } from "@cfs/core";
 import type { Write } from "@cfs/namespace";
 import type { SegmentWriter, StoredSegment } from "./ports.ts";
 import { fullError } from "./write-space.ts";
@@ -42,6 +43,7 @@ export interface PlacedWrites {
 export interface WriteGroupsParts {
   readonly writer: SegmentWriter;
   readonly space: Pick<WriteSpace, "tryTake">;
+  readonly spanOf?: ((firstSeq: number, lastSeq: number) => Span | null) | undefined;
 }
 
 export class WriteGroups {
@@ -117,16 +119,15 @@ export class WriteGroups {
 
   /** Rejected without a trace on the drives when they are full up to the reserve. */
   async #store({ writes }: Pick<WriteGroup, "writes">): Promise<StoredSegment> {
-    const { space, writer } = this.#parts;
+    const { space, writer, spanOf } = this.#parts;
     if (!space.tryTake(writes.map(({ command }) => command))) throw fullError();
-    return writer.write(
-      writes.map(({ command, payload }) => ({
-        views: [payload],
-        lengthBytes: payload.length,
-        ino: command.ino,
-        offsetBytes: command.offsetBytes,
-      })),
-    );
+    const pieces = writes.map(({ command: { ino, offsetBytes }, payload }) => ({
+      views: [payload],
+      lengthBytes: payload.length,
+      ino,
+      offsetBytes,
+    }));
+    return withinSpan(spanOf?.(writes[0]?.seq ?? 0, writes.at(-1)?.seq ?? 0) ?? null, () => writer.write(pieces));
   }
 }
 

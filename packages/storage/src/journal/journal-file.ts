@@ -4,7 +4,7 @@
  * Invariant: a record is handed out only after header, head and payload were verified; a copy that is found wrong while another is right
  * is rewritten in place. Frames begin at block borders, so a repair of a finished frame never meets a write of a newer one.
  */
-import { assert, CfsError } from "@cfs/core";
+import { assert, CfsError, currentSpan, spanning } from "@cfs/core";
 
 import type { Io, IoFile } from "../device/io.ts";
 import type { DriveState } from "./journal-drives.ts";
@@ -89,6 +89,11 @@ export async function readFully(io: Io, file: IoFile, target: Uint8Array, offset
   if (got < target.length) target.fill(0, got);
 }
 
+function readPages(io: Io, { file, state }: FileCopy, pages: Uint8Array, offsetBytes: number): Promise<void> {
+  const span = currentSpan()?.child("journal read", { drive: state.drive.path, bytes: pages.length });
+  return spanning(span, readFully(io, file, pages, offsetBytes));
+}
+
 /** Lends whole blocks of the pool, at least `sizeBytes`. */
 export async function withPages<T>(io: Io, sizeBytes: number, use: (pages: Buffer) => Promise<T>): Promise<T> {
   const pages = await io.pool.takeOrWait(roundUp(sizeBytes, blockBytes));
@@ -127,7 +132,7 @@ export async function readCopy(
   let size = Math.min(rest, roundUp(at + recordHeaderBytes + expectedBytes, blockBytes));
   for (let attempt = 0; attempt < 3; attempt++) {
     const got = await withPages(parts.io, size, async (pages) => {
-      await readFully(parts.io, copy.file, pages, begin);
+      await readPages(parts.io, copy, pages, begin);
       return judge(pages, at, file, offsetBytes, parts.crc32c);
     });
     if (typeof got !== "number") return got;
@@ -165,7 +170,7 @@ export async function readRun(
     if (typeof got === "number") {
       begin = Math.floor(offsetBytes / blockBytes) * blockBytes;
       window = pages.subarray(0, windowBytes(wanted, at, begin, Math.min(pages.length, file.header.sizeBytes - begin)));
-      await readFully(parts.io, copy.file, window, begin);
+      await readPages(parts.io, copy, window, begin);
       got = judge(window, offsetBytes - begin, file, offsetBytes, parts.crc32c);
     }
     found.push(typeof got === "number" ? null : got.payload);
@@ -192,7 +197,7 @@ export async function repairCopy(parts: FileParts, file: LogFile, copy: FileCopy
   const at = info.offsetBytes - begin;
   const span = recordSpanBytes(info.headBytes, info.payloadBytes);
   await withPages(parts.io, at + span, async (pages) => {
-    await readFully(parts.io, copy.file, pages, begin).catch((reason: unknown) => {
+    await readPages(parts.io, copy, pages, begin).catch((reason: unknown) => {
       // A sector that cannot be read is written anew; what else lay in its blocks is lost in this copy only, and found by later reads.
       if (CfsError.from(reason).code !== "IO") throw reason;
       pages.fill(0);

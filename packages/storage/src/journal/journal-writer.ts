@@ -6,8 +6,9 @@
  * it was never acknowledged, and recovery voids it. A drive that fails, or lags `stallMs` behind another, is dropped; the frames in
  * flight go on with the copies that are left, and the next record goes to a new file on healthy drives.
  */
-import { assert, CfsError } from "@cfs/core";
+import { assert, CfsError, currentSpan, endWith } from "@cfs/core";
 
+import type { Span } from "@cfs/core";
 import type { DriveState, JournalDrive } from "./journal-drives.ts";
 import type { FileCopy, LogFile } from "./journal-file.ts";
 import { JournalFiles } from "./journal-files.ts";
@@ -34,6 +35,8 @@ interface Frame {
   /** Copies that are still being written; null before the frame is submitted. */
   outstanding: Set<FileCopy> | null;
   doneCount: number;
+  /** Of the sampled calls that wait for it. */
+  spans: Set<Span> | null;
 }
 
 export interface WriterCounts {
@@ -155,6 +158,8 @@ export class JournalWriter {
     encodeRecord(chunk.bytes, frame.chunkBegin + frame.sizeBytes, file.header, record, this.#parts.crc32c);
     frame.sizeBytes += span;
     frame.lastIndex = index;
+    const waiting = currentSpan();
+    if (waiting !== null) (frame.spans ??= new Set()).add(waiting);
     chunk.usedBytes += span;
     this.#pendingBytes += span;
     this.#lastIndex = index;
@@ -199,6 +204,7 @@ export class JournalWriter {
       submittedMs: 0,
       outstanding: null,
       doneCount: 0,
+      spans: null,
     };
     this.#frame = frame;
     return frame;
@@ -250,7 +256,11 @@ export class JournalWriter {
 
   /** `again`: what this does once more, for it had no space before. */
   #write(frame: Frame, copy: FileCopy, views: readonly Uint8Array[], again: (() => void) | null = null): void {
-    this.#parts.io.write(copy.file, views, frame.offsetBytes).then(
+    const writing = this.#parts.io.write(copy.file, views, frame.offsetBytes);
+    if (frame.spans !== null)
+      for (const span of frame.spans)
+        endWith(span.child("journal write", { drive: copy.state.drive.path, bytes: frame.sizeBytes }), writing);
+    writing.then(
       () => {
         if (again !== null) this.#fullWrites.delete(again);
         this.#written(frame, copy, null);

@@ -14,7 +14,8 @@
  * later term ends the earlier ones: when `beginTerm` resolves, nothing of an earlier term is under
  * way, and all that it stored lies in containers below `firstOfTerm`.
  */
-import { assert, CfsError, ChurnMap } from "@cfs/core";
+import { dirname } from "node:path";
+import { assert, CfsError, ChurnMap, currentSpan, spanning } from "@cfs/core";
 import type { FragmentPlace } from "@cfs/namespace";
 import type { Io, IoFile } from "../device/io.ts";
 import { lacksSpace } from "../device/lack-of-space.ts";
@@ -169,7 +170,8 @@ export class Containers {
 
   /** Writes a fragment to the next free place. It is on stable storage when this resolves. */
   store(fragment: Uint8Array, term: number): Promise<ContainerPlace> {
-    return this.#change(term, () => {
+    const span = currentSpan()?.child("drive write", { drive: dirname(this.#directory), bytes: fragment.length });
+    const storing = this.#change(term, () => {
       const gathering = this.#gathering;
       this.#unplacedBytes += fragment.length;
       const fits = gathering !== null && gathering.sizeBytes + fragment.length <= runBytesMax && this.#unplacedBytes <= this.unusedBytes;
@@ -179,6 +181,7 @@ export class Containers {
       run.sizeBytes += fragment.length;
       return run.stored.then(({ container, offsetBytes }) => ({ container, offsetBytes: offsetBytes + atBytes }));
     });
+    return spanning(span, storing);
   }
 
   /** A run grows until the run before it is written. */
@@ -281,7 +284,9 @@ export class Containers {
    * Reads `target.length` bytes at `offsetBytes` of the fragment's place; a short read is CORRUPT.
    */
   async read(place: ContainerPlace, offsetBytes: number, target: Uint8Array): Promise<void> {
-    const count = await this.#use(place.container, (file) => this.#io.read(file, target, place.offsetBytes + offsetBytes));
+    const span = currentSpan()?.child("drive read", { drive: dirname(this.#directory), bytes: target.length });
+    const reading = this.#use(place.container, (file) => this.#io.read(file, target, place.offsetBytes + offsetBytes));
+    const count = await spanning(span, reading);
     if (count < target.length) {
       throw new CfsError(
         "CORRUPT",

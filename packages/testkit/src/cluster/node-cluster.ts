@@ -48,6 +48,8 @@ export class TestNode {
   readonly data: readonly string[];
   /** More flags for every start. */
   flags: readonly string[] = [];
+  /** The arguments for Node that run cfs. Another release may take its place. */
+  program: readonly string[] = programArguments([]);
   /** What the process has printed. */
   output = "";
   #child: ChildProcess | null = null;
@@ -76,7 +78,7 @@ export class TestNode {
   async run(command: readonly string[], environment: NodeJS.ProcessEnv): Promise<void> {
     for (const path of this.data) await mkdir(path, { recursive: true });
     const data = this.data.flatMap((path) => ["--data", path]);
-    const child = startLogged(programArguments([...command, ...this.flags, ...data, "--listen", this.address]), environment, this.logPath);
+    const child = startLogged([...this.program, ...command, ...this.flags, ...data, "--listen", this.address], environment, this.logPath);
     this.#child = child;
     const { stdout } = child;
     if (stdout === null) throw new Error("a server has no standard output");

@@ -7,6 +7,7 @@ import { S3Store } from "@cfs/object-store";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
 import { lockDrive, RingIo } from "@cfs/storage/device";
+import { tracedVfs } from "@cfs/vfs";
 import type { Backend } from "../backend.ts";
 import { ClusterBackend } from "../cluster/cluster-backend.ts";
 import { FileChunks } from "../local/file-chunks.ts";
@@ -50,7 +51,13 @@ async function openCluster(stack: AsyncDisposableStack, logger: Logger, choice: 
   const { vfs, remote } = connected;
   // Each `cfs volume list` takes the claims of a silent gateway. That is no error: it renews them.
   delete remote.listener?.onLockTaken;
-  const parts = { vfs, logger, placement: remote.placement, checkLeases: () => remote.checkLeases(), random: systemRandom() };
+  const parts = {
+    vfs: tracedVfs(vfs),
+    logger,
+    placement: remote.placement,
+    checkLeases: () => remote.checkLeases(),
+    random: systemRandom(),
+  };
   return ClusterBackend.open(parts, `the cluster at ${serverText(choice.server)}`);
 }
 

@@ -1,0 +1,24 @@
+/** What a server tells a client that it has admitted. */
+import type { ServerMessage } from "../format/server-format.ts";
+import type { Hello } from "./link-owner.ts";
+import type { OtherServers, ShardLogs, Space } from "./ports.ts";
+import { appliedAfter, rulesVersionOf } from "./shard-logs.ts";
+
+export function welcomeOf(
+  { shards, space, others }: { readonly shards: ShardLogs; readonly space: Space; readonly others: Pick<OtherServers, "map"> },
+  { version, clientId, durableSeq }: Hello,
+  { seq, isSuspended }: { readonly seq: number; readonly isSuspended: boolean },
+): ServerMessage {
+  return {
+    type: "welcome",
+    version,
+    clusterId: shards.list[0]?.state.superblock()?.clusterId ?? "",
+    seq,
+    availableBytes: space.windowBytes ?? space.availableBytes,
+    placement: shards.placement,
+    map: others.map,
+    isSuspended,
+    applied: appliedAfter(shards, clientId, durableSeq),
+    rulesVersion: rulesVersionOf(shards),
+  };
+}
