@@ -117,6 +117,7 @@ ${textOf("deploy/package/removing.sh")}
 /usr/sbin/mount.fuse.cfs
 /usr/lib/cfs
 /usr/lib/systemd/system/*
+/usr/share/cfs
 /usr/share/doc/cfs
 /usr/share/man/man1/*
 /usr/share/bash-completion/completions/cfs

@@ -36,6 +36,7 @@ export async function makeTree(tree: string, release: Release): Promise<void> {
   addDocuments(join(tree, "share"), release);
   for (const unit of readdirSync(join(root, "deploy")).filter((name) => name.endsWith(".service")))
     put(join(tree, "lib/systemd/system", unit), textOf(`deploy/${unit}`));
+  for (const name of ["prometheus", "grafana"]) cpSync(join(root, "deploy", name), join(tree, "share/cfs", name), { recursive: true });
   put(join(tree, "sbin/mount.fuse.cfs"), textOf("deploy/mount.fuse.cfs"), 0o755);
   mkdirSync(join(tree, "bin"));
   symlinkSync("../lib/cfs/cfs", join(tree, "bin/cfs"));

@@ -64,6 +64,7 @@ const needs = [
   { apt: "libnbd-bin", for: "test", found: () => onPath("nbdinfo") },
   { apt: "nbd-client", for: "test", found: () => onPath("nbd-client") },
   { apt: "nats-server", for: "test", isService: true, found: () => onPath("nats-server") },
+  { apt: "prometheus", for: "test", isService: true, found: () => onPath("prometheus") && onPath("promtool") },
   { apt: "e2fsprogs", for: "test", found: () => onPath("e2fsck") },
   { apt: "xfsprogs", for: "test", found: () => onPath("mkfs.xfs") },
   { apt: "fio", for: "test", found: () => onPath("fio") },
@@ -196,7 +197,7 @@ export async function checkSystem(level) {
     await install(missing);
     // Debian starts a server when it is installed. The tests start their own.
     const services = unmet.filter((need) => need.isService && missing.includes(need.apt)).map((need) => need.apt);
-    if (services.length > 0 && existsSync("/run/systemd/system")) probe("systemctl", ["disable", "--now", ...services]);
+    if (services.length > 0) probe("systemctl", ["disable", ...(existsSync("/run/systemd/system") ? ["--now"] : []), ...services]);
   }
   await ensureRust(level);
 }

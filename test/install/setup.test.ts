@@ -33,7 +33,9 @@ test.skipIf(isSkipped)("one command on each of three hosts and a client makes a 
   // A server that has joined lets others in, so it has the secret of the authority.
   const third = await n3.must(`${lineFor("join", second)} --data /home/disk --label rack=c`);
   expect(third).toContain("the cluster has 3 servers");
-  await client.must(`${lineFor("mount", third)} /mnt/my-data`);
+  await client.must(`${lineFor("mount", third)} /mnt/my-data --http 127.0.0.1:9402`);
+  const scrape = String.raw`bash -c 'exec 3<>/dev/tcp/127.0.0.1/9402; printf "GET /metrics HTTP/1.0\r\n\r\n" >&3; cat <&3'`;
+  expect(await client.must(scrape)).toContain('cfs_frontend_info{kind="mount",name="/mnt/my-data"');
   expect(await client.must("echo kept >/mnt/my-data/file && sync /mnt/my-data/file && stat -c %U /mnt/my-data")).toBe("root\n");
   expect(await client.must("systemctl is-enabled 'cfs-mount@mnt-my\\x2ddata'")).toBe("enabled\n");
   expect(await n3.must("systemctl is-enabled cfs-server; stat -c '%U %a' /home/disk /var/lib/cfs/.cfs/*/authority.secret")).toBe(

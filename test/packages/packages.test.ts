@@ -57,6 +57,12 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
   }, timeout);
   afterAll(() => rmSync(out, { recursive: true, force: true }));
 
+  test("have the files for Prometheus and Grafana, and the manual that the alerts lead to", async () => {
+    const folders = { "cfs/prometheus": "deploy/prometheus", "cfs/grafana": "deploy/grafana", "doc/cfs/operating": "docs/operating" };
+    for (const [own, source] of Object.entries(folders))
+      expect(await must("diff", "-r", join(out, archive, "share", own), join(root, source))).toBe("");
+  });
+
   test("have checksums and licences", async () => {
     expect((await must("sha256sum", "--check", "SHA256SUMS")).match(/: OK$/gm)).toHaveLength(4);
     const licences = readFileSync(join(out, archive, "share/doc/cfs/licences.txt"), "utf8");

@@ -125,6 +125,11 @@ export class Node {
     const tunnelsMax = Math.min(limits.tunnelsMax, (options.connectionsMax ?? limits.connectionsMax) / 2);
     this.#relay = new Relay({ clock, pool: payloadPool(parts.io.pool), nodeAt: (address) => this.#nodeAt(address) }, { tunnelsMax });
     this.metrics = new NodeMetrics({
+      identity: parts.drives,
+      isAvailable: () => this.health.fatal === null,
+      isCoordinating: () => (this.#serving.current?.admin ?? null) !== null,
+      silentMs: () => upkeep.driveSet.silentMs,
+      secrets: () => parts.trust()?.cluster.secrets ?? null,
       isServing: () => this.isServing,
       rebuiltBytes: () => upkeep.rebuilder.rebuiltBytes,
       rejections: () => parts.trust()?.check.rejections ?? {},

@@ -1,7 +1,14 @@
 import { expect, test } from "vitest";
-import { drivesDropIn, mountpointOf, mountUnitOf, unitWord } from "./systemd.ts";
+import { drivesDropIn, httpDropIn, mountpointOf, mountUnitOf, unitWord } from "./systemd.ts";
 
 // The names are what systemd-escape --path prints.
+test("each mount gets the address of its metrics in a drop-in of its own", () => {
+  expect(httpDropIn(mountUnitOf("/mnt/cfs"), "[fe80::1%eth0]:9402")).toEqual({
+    path: "/etc/systemd/system/cfs-mount@mnt-cfs.service.d/http.conf",
+    text: '[Service]\nEnvironment="CFS_MOUNT_HTTP=[fe80::1%%eth0]:9402"\n',
+  });
+});
+
 test.each([
   ["/mnt/data", "mnt-data"],
   ["/.a/my-b/.c", "\\x2ea-my\\x2db-.c"],

@@ -173,6 +173,16 @@ export class NodeStatus {
     };
   }
 
+  /** Servers that answer and can issue certificates; all of them where none are needed. */
+  get issuerCount(): number {
+    return this.#parts.reports.issuers.length;
+  }
+
+  /** The servers that were drained, and may be off. */
+  get drained(): readonly number[] {
+    return this.#parts.nodes.drains.filter(({ isSafe }) => isSafe).map(({ node }) => node);
+  }
+
   get tier(): TierStatus | null {
     return this.#parts.tier.lead?.status ?? null;
   }

@@ -5,7 +5,7 @@
  * Invariant: names end in their unit, counters in `_total`; each is described in
  * docs/operating/metrics.md.
  */
-import type { TierStatus } from "@cfs/api";
+import type { Drive, TierStatus } from "@cfs/api";
 import type { ClusterDrives } from "@cfs/cluster";
 import type { Engine } from "@cfs/engine";
 import { MetricSet } from "@cfs/metrics";
@@ -19,6 +19,8 @@ export interface ClusterParts {
 }
 
 type Read = () => number;
+
+const labelsOf = ({ node, driveId, path }: Drive): Record<string, string | number> => ({ node, drive: driveId, path });
 
 export class Metrics {
   readonly #set: MetricSet = new MetricSet();
@@ -140,6 +142,9 @@ export class Metrics {
     this.#set.gauge("cfs_repair_queue_fragments", "Fragments that wait for repair", () => repairer.progress.queued);
     this.#set.gauge("cfs_repair_problems_fragments", "Fragments that could not be repaired", () => repairer.progress.problems.length);
     this.#set.gauge("cfs_unplaced_fragments", "Lost fragments that no drive has space for", () => healer.census.unplacedFragments);
+    this.#set.gauge("cfs_state_contradictions", "Records that were found to contradict others", () =>
+      this.#engine.shards.list.reduce((sum, { state }) => sum + state.damage.size, 0),
+    );
     this.#set.counter("cfs_hedged_reads_total", "Reads that went around a slow drive", () => segments.hedgedReads);
     this.#set.counter("cfs_degraded_reads_total", "Reads that had to rebuild data", () => segments.counts.degradedReads);
     this.#set.counter("cfs_checksum_errors_total", "Wrong checksums found by reads", () => segments.counts.checksumErrors);
@@ -147,10 +152,19 @@ export class Metrics {
 
   #addDrives({ drives }: ClusterParts): void {
     const labelled = (name: string, help: string, read: (drive: ClusterDrives["members"][number]) => number): void => {
-      this.#set.gauge(name, help, () =>
-        drives.members.map((drive) => [{ node: drive.node, drive: drive.driveId, path: drive.path }, read(drive)]),
-      );
+      this.#set.gauge(name, help, () => drives.members.map((drive) => [labelsOf(drive), read(drive)]));
     };
+    this.#set.gauge("cfs_drive_state", "Always 1; the label has the state of the drive", () =>
+      drives.members.map((drive) => [{ ...labelsOf(drive), state: drive.state.replace("DRIVE_", "").toLowerCase() }, 1]),
+    );
+    // A server that is away reports no errors, and its counts would seem to begin again.
+    this.#set.counter("cfs_drive_errors_total", "Errors since the drive's server started", () =>
+      drives.members
+        .filter(({ state }) => state !== "DRIVE_AWAY")
+        .flatMap((drive) =>
+          (["read", "write", "checksum"] as const).map((kind) => [{ ...labelsOf(drive), kind }, drive[`${kind}Errors`]] as const),
+        ),
+    );
     labelled("cfs_drive_up", "1 if the drive is in service", ({ state }) => Number(state === "DRIVE_ONLINE" || state === "DRIVE_SUSPECT"));
     labelled("cfs_drive_suspect", "1 if the drive has many errors or is slow", ({ state }) => Number(state === "DRIVE_SUSPECT"));
     labelled("cfs_drive_fragment_bytes", "Fragments on the drive", ({ fragmentBytes }) => fragmentBytes);
@@ -168,6 +182,11 @@ export class Metrics {
       status.nodes.map(({ number, address, state }) => [{ node: number, address }, Number(state === "NODE_UP")]),
     );
     const { overview } = this.#engine;
+    this.#set.gauge("cfs_node_drained", "1 if the server was drained, and may be off", () => {
+      const { drained } = status;
+      return status.nodes.map(({ number, address }) => [{ node: number, address }, Number(drained.includes(number))]);
+    });
+    this.#set.gauge("cfs_certificate_issuers", "Servers that answer and can issue certificates", () => status.issuerCount);
     this.#set.gauge("cfs_spare_nodes_count", "Servers that can be lost now while everything goes on", () => status.protection.nodes);
     this.#set.gauge(
       "cfs_spare_drives_count",
@@ -184,6 +203,10 @@ export class Metrics {
       (name: keyof TierStatus, scale = 1): Read =>
       () =>
         Number(status.tier?.[name] ?? 0) / scale;
+    this.#set.gauge("cfs_tier_state", "Always 1, and absent without a tier; the label has its state", () => {
+      const { tier } = status;
+      return tier && [[{ state: tier.state }, 1]];
+    });
     this.#set.gauge("cfs_tier_up", "1 if there is an S3 tier and its store works", of("isStoreUp"));
     this.#set.gauge("cfs_tier_lag_seconds", "How far the bucket is behind: the loss window", of("lagMs", 1000));
     this.#set.gauge("cfs_tier_at_risk_bytes", "File data that the bucket does not have yet", of("atRiskBytes"));

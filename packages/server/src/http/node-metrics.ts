@@ -1,8 +1,19 @@
 /** The metrics that every node has, whether it serves or not. */
+import { datesOf } from "@cfs/api";
+import { ownVersion } from "@cfs/core";
 import { MetricSet } from "@cfs/metrics";
 import type { Relay } from "@cfs/rpc";
+import type { NodeSecrets } from "@cfs/trust";
 
 export interface NodeMetricsParts {
+  readonly identity: { readonly node: number; readonly clusterId: string };
+  /** As /healthz judges it. */
+  readonly isAvailable: () => boolean;
+  readonly isCoordinating: () => boolean;
+  /** For how long no drive has answered; null while one does. */
+  readonly silentMs: () => number | null;
+  /** Null without certificates. */
+  readonly secrets: () => Pick<NodeSecrets, "certificate" | "authorities"> | null;
   readonly isServing: () => boolean;
   readonly rebuiltBytes: () => number;
   /** Connections and calls from other machines, by reason; empty without certificates. */
@@ -20,6 +31,7 @@ export class NodeMetrics {
     const [set, { relay }] = [this.#set, parts];
     this.#parts = parts;
     set.addProcess();
+    this.#addState();
     set.gauge("cfs_serving", "1 if this server serves shards", () => Number(parts.isServing()));
     set.counter(
       "cfs_rebuilt_here_bytes_total",
@@ -35,6 +47,20 @@ export class NodeMetrics {
       () => relay.reports.reduce((sum, report) => sum + report.tunnels, 0),
     );
     set.counter("cfs_relayed_bytes_total", "Bytes that this server has passed between mounts and other servers", () => relay.relayedBytes);
+  }
+
+  #addState(): void {
+    const [set, parts] = [this.#set, this.#parts];
+    const labels = { node: parts.identity.node, cluster_id: parts.identity.clusterId, version: ownVersion() };
+    set.gauge("cfs_server_info", "Always 1; the labels say which server this is", () => [[labels, 1]]);
+    set.gauge("cfs_server_available", "1 if programs can work through this server", () => Number(parts.isAvailable()));
+    set.gauge("cfs_coordinating", "1 if this server is the coordinator", () => Number(parts.isCoordinating()));
+    set.gauge("cfs_drives_silent_seconds", "For how long no drive of this server has answered", () => (parts.silentMs() ?? 0) / 1000);
+    set.gauge("cfs_certificate_expiry_timestamp_seconds", "When the certificates of this server and of its authority end", () => {
+      const secrets = parts.secrets();
+      const certificates = secrets === null ? [] : Object.entries({ server: secrets.certificate, authority: secrets.authorities[0] });
+      return certificates.flatMap(([kind, text]) => (text === undefined ? [] : [[{ kind }, datesOf(text).untilSec] as const]));
+    });
   }
 
   get contentType(): string {

@@ -1,0 +1,281 @@
+# Alerts for cfs. Each runbook_url leads to the cure, in the manual that the packages install.
+#
+# Only the coordinator has the figures of the whole cluster, and any server can become it. So rules
+# on those figures drop the label "instance", and a fail-over neither ends nor repeats an alert.
+groups:
+  - name: cfs-cluster
+    rules:
+      - alert: CfsUnavailable
+        expr: |
+          max by (cluster) (up{job="cfs-servers"}) == 0
+          or max by (cluster) (cfs_server_available) == 0
+          or max by (cluster) (cfs_serving) == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "No server of {{ $labels.cluster }} serves, so programs wait."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#no-server-serves
+      - alert: CfsTargetDown
+        expr: up{job=~"cfs-servers|cfs-frontends"} == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Prometheus gets no metrics from {{ $labels.instance }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#a-target-does-not-answer
+      - alert: CfsServerDown
+        expr: |
+          max by (cluster, node, address) (cfs_node_up) == 0
+          unless on (cluster, node) cfs_node_drained == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "Server {{ $labels.node }} ({{ $labels.address }}) is down."
+          runbook_url: file:///usr/share/doc/cfs/operating/servers.md#a-server-is-down
+      - alert: CfsNoSpareServer
+        expr: |
+          max by (cluster) (cfs_spare_nodes_count) == 0
+          and count by (cluster) (group by (cluster, node) (cfs_node_up)) >= 3
+        for: 30m
+        labels: { severity: critical }
+        annotations:
+          summary: "The loss of one more server of {{ $labels.cluster }} would stop programs or lose data."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#no-server-may-fail
+      - alert: CfsWorkerStopped
+        expr: cfs_worker_stopped == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A defect has stopped the worker {{ $labels.worker }} on {{ $labels.instance }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/workers.md#after-a-defect
+      - alert: CfsHealthCritical
+        expr: max by (cluster) (cfs_health_level) == 2
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The health of {{ $labels.cluster }} is critical."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#the-health-is-not-ok
+      - alert: CfsHealthWarning
+        expr: max by (cluster) (cfs_health_level) == 1
+        for: 1h
+        labels: { severity: info }
+        annotations:
+          summary: "{{ $labels.cluster }} has had a warning for an hour."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#the-health-is-not-ok
+
+  - name: cfs-data
+    rules:
+      - alert: CfsDataUnreadable
+        expr: max by (cluster) (cfs_unreadable_bytes) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value | humanize1024 }}B of file data cannot be read."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#data-cannot-be-read
+      - alert: CfsRebuildStuck
+        expr: |
+          max by (cluster) (cfs_degraded_bytes) > 0
+          unless max by (cluster) (cfs_degraded_bytes) < max by (cluster) (cfs_degraded_bytes offset 15m)
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value | humanize1024 }}B of file data lack fragments, and no rebuild reduces that."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#a-rebuild-does-not-go-on
+      - alert: CfsRepairFailed
+        expr: sum by (cluster) (cfs_repair_problems_fragments) > 0
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $value }} fragments could not be repaired."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#data-cannot-be-read
+      - alert: CfsStateDamaged
+        expr: sum by (cluster) (cfs_state_contradictions) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "Records of the state contradict each other. Run cfs fsck --repair."
+          runbook_url: file:///usr/share/doc/cfs/operating/drives.md#check-the-data
+      - alert: CfsSpaceFull
+        expr: max by (cluster) (cfs_available_bytes) == 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "The drives of {{ $labels.cluster }} are full, and writes wait or fail."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#space-runs-out
+      - alert: CfsSpaceLow
+        expr: max by (cluster) (cfs_available_bytes / cfs_capacity_bytes) < 0.1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Only {{ $value | humanizePercentage }} of the space of {{ $labels.cluster }} is free."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#space-runs-out
+      - alert: CfsSpaceRunningOut
+        expr: |
+          predict_linear(max by (cluster) (cfs_available_bytes)[6h:5m], 86400) < 0
+          and max by (cluster) (cfs_available_bytes / cfs_capacity_bytes) < 0.3
+          unless on (cluster) cfs_tier_up == 1
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "At this rate the drives of {{ $labels.cluster }} are full within a day."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#space-runs-out
+      - alert: CfsScheduleFails
+        expr: max by (cluster) (cfs_snapshot_schedules_failing_count) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} schedules of {{ $labels.cluster }} make no snapshots."
+          runbook_url: file:///usr/share/doc/cfs/operating/snapshots.md#schedules
+
+  - name: cfs-drives
+    rules:
+      - alert: CfsDriveFailed
+        expr: max by (cluster, node, drive, path) (cfs_drive_state{state=~"failed|missing"}) == 1
+        for: 2m
+        labels: { severity: warning }
+        annotations:
+          summary: "The drive {{ $labels.path }} of server {{ $labels.node }} is out of service."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#a-drive-is-bad
+      - alert: CfsDriveSuspect
+        expr: max by (cluster, node, drive, path) (cfs_drive_suspect) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The drive {{ $labels.path }} of server {{ $labels.node }} is slow or has many errors."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#a-drive-is-bad
+      - alert: CfsDriveCorrupts
+        expr: max by (cluster, node, drive, path) (increase(cfs_drive_errors_total{kind="checksum"}[1h])) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "The drive {{ $labels.path }} of server {{ $labels.node }} has returned wrong bytes."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#a-drive-is-bad
+      - alert: CfsDrivesHang
+        expr: cfs_drives_silent_seconds > 30
+        labels: { severity: critical }
+        annotations:
+          summary: "No drive of {{ $labels.instance }} has answered for {{ $value | humanizeDuration }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/drives.md#when-a-drive-fails
+      - alert: CfsJournalSlow
+        expr: histogram_quantile(0.99, rate(cfs_journal_sync_seconds_bucket[5m])) > 0.25
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "One in 100 journal writes of {{ $labels.instance }} takes {{ $value | humanizeDuration }} or more."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#the-journal-is-slow
+
+  - name: cfs-trust
+    rules:
+      - alert: CfsCertificateExpires
+        expr: cfs_certificate_expiry_timestamp_seconds{kind="server"} - time() < 7 * 86400
+        for: 10m
+        labels: { severity: critical }
+        annotations:
+          summary: "{{ $labels.instance }} has not renewed its certificate, which ends in {{ $value | humanizeDuration }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#certificates-are-not-renewed
+      - alert: CfsAuthorityExpires
+        expr: min by (cluster) (cfs_certificate_expiry_timestamp_seconds{kind="authority"}) - time() < 90 * 86400
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "The authority of {{ $labels.cluster }} ends in {{ $value | humanizeDuration }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/security.md#replace-the-authority
+      - alert: CfsNoIssuer
+        expr: max by (cluster) (cfs_certificate_issuers) == 0
+        for: 15m
+        labels: { severity: critical }
+        annotations:
+          summary: "No server of {{ $labels.cluster }} issues certificates, so mounts lose their access within a day."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#certificates-are-not-renewed
+      - alert: CfsRejections
+        expr: sum by (cluster, reason) (rate(cfs_rejections_total[5m])) > 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.cluster }} rejects {{ $value | humanize }} calls per second ({{ $labels.reason }})."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#calls-are-rejected
+
+  - name: cfs-tier
+    rules:
+      - alert: CfsTierDown
+        expr: |
+          max by (cluster) (cfs_tier_up) == 0
+          and on (cluster) cfs_tier_state{state="active"}
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The store of the S3 tier of {{ $labels.cluster }} does not work."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#the-bucket-is-behind
+      - alert: CfsTierBehind
+        expr: |
+          max by (cluster) (cfs_tier_lag_seconds) > 900
+          unless on (cluster) cfs_tier_state{state="reading"}
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The loss of all drives would cost the changes of the last {{ $value | humanizeDuration }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#the-bucket-is-behind
+      - alert: CfsTierLostData
+        expr: max by (cluster) (cfs_tier_lost_bytes) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The bucket has lost {{ $value | humanize1024 }}B that the drives do not have."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#the-bucket-has-lost-data
+      - alert: CfsTierDrillFailed
+        expr: max by (cluster) (cfs_tier_drill_problems_count) > 0
+        labels: { severity: critical }
+        annotations:
+          summary: "The last drill has found {{ $value }} problems, so a restore may fail."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#the-bucket-has-lost-data
+
+  - name: cfs-frontends
+    rules:
+      - alert: CfsClientDisconnected
+        expr: cfs_client_waiting_seconds > 60
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has not reached its cluster for {{ $value | humanizeDuration }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#a-mount-waits
+      - alert: CfsMountStuck
+        expr: cfs_mount_longest_wait_seconds > 120 and cfs_client_connected == 1
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "A call on the mount {{ $labels.instance }} has waited for {{ $value | humanizeDuration }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#a-mount-waits
+      - alert: CfsClientConflicts
+        expr: increase(cfs_client_conflicts_total[1h]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Late changes of {{ $labels.instance }} have conflicted. Look into lost+found."
+          runbook_url: file:///usr/share/doc/cfs/operating/outages.md#conflicts
+      - alert: CfsClientDetour
+        expr: cfs_client_detours > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} reaches {{ $value }} servers only through another one."
+          runbook_url: file:///usr/share/doc/cfs/operating/servers.md#a-mount-does-not-reach-one-server
+      - alert: CfsProgramsGetErrors
+        expr: increase(cfs_frontend_errors_total{error=~"EIO|ENOSPC"}[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Programs on {{ $labels.instance }} get {{ $labels.error }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#programs-get-errors
+      - alert: CfsPoolDriveMissing
+        expr: cfs_pool_drive_up == 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The drive {{ $labels.drive }} of the pool {{ $labels.instance }} is missing."
+          runbook_url: file:///usr/share/doc/cfs/operating/pool.md#when-something-fails
+      - alert: CfsPoolReadOnly
+        expr: cfs_pool_writable == 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "The pool {{ $labels.instance }} accepts no changes."
+          runbook_url: file:///usr/share/doc/cfs/operating/pool.md#when-something-fails
+      - alert: CfsPoolDamaged
+        expr: cfs_pool_damaged_files > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} files of the pool {{ $labels.instance }} are damaged on their drives."
+          runbook_url: file:///usr/share/doc/cfs/operating/pool.md#when-something-fails
