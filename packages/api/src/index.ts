@@ -5,3 +5,4 @@ export type * from "./generated/messages.ts";
 // @cfs/namespace and @cfs/trust have types with the names of these two.
 export type { Enrolment as EnrolmentRecord, Role as WireRole } from "./generated/messages.ts";
 export { adminService, dashboardService, maintenanceService, trustService } from "./services.ts";
+export { mayFailOf, verdictOf } from "./verdict.ts";

@@ -14,6 +14,7 @@ const protoFiles: readonly string[] = [
   "file-info.proto",
   "trash.proto",
   "tier.proto",
+  "insight.proto",
   "trust.proto",
   "maintenance.proto",
 ];

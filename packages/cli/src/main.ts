@@ -27,6 +27,9 @@ function terminal(stream: WriteStream, write = (text: string): void => void stre
     get columns() {
       return stream.isTTY ? stream.columns : 80;
     },
+    get rows() {
+      return stream.isTTY ? stream.rows : undefined;
+    },
   };
 }
 

@@ -21,6 +21,7 @@ import { repairCommand } from "./commands/repair.ts";
 import { serverCommand } from "./commands/server.ts";
 import { setupCommand } from "./commands/setup.ts";
 import { statusCommand } from "./commands/status.ts";
+import { topCommand } from "./commands/top.ts";
 import { trashCommand } from "./commands/trash.ts";
 import { umountCommand } from "./commands/umount.ts";
 import { upgradeCommand } from "./commands/upgrade.ts";
@@ -48,6 +49,7 @@ const commands: readonly CommandFactory[] = [
   gatewayCommand,
   statusCommand,
   infoCommand,
+  topCommand,
   adminCommand,
   cloneCommand,
   volumeCommand,

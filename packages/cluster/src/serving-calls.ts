@@ -14,7 +14,7 @@ import type { NodeCard } from "./node-book.ts";
 import type { PeerLinks } from "./peers/peer-links.ts";
 
 /** What each node answers for itself. */
-export type OwnCalls = Pick<Handlers<AdminService>, "nodeList" | "shutdown">;
+export type OwnCalls = Pick<Handlers<AdminService>, "events" | "figures" | "nodeList" | "shutdown">;
 /** What the coordinator answers for all. */
 export type ServingCalls = Omit<Handlers<AdminService>, keyof OwnCalls>;
 
@@ -43,6 +43,8 @@ const patienceMs = 3_000;
 const lookMs = 100;
 /** These calls begin again when the end of an epoch interrupts them. */
 const repeatable: ReadonlySet<string> = new Set(["fsck", "scrub", "rebalance", "nodeJoin", "nodeDrain"]);
+/** Dashboards repeat these all the time, so they must not hold up a new epoch. */
+const watching: ReadonlySet<string> = new Set(["status", "health", "space", "top"]);
 const attemptsMax = 3;
 
 type AnyCall = (request: unknown, context: CallContext) => Promise<unknown> | AsyncIterable<unknown>;
@@ -138,7 +140,7 @@ export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<A
         for (let attempt = 1; ; attempt++) {
           const target = await targetOf(parts, context);
           if ("client" in target) return yield* passOn(target.client, method, request, context);
-          const change = name === "status" ? 0 : 1;
+          const change = watching.has(name) ? 0 : 1;
           parts.onBusy(change);
           try {
             const answer = (target.own as unknown as Readonly<Record<string, AnyCall>>)[name]?.(request, context);

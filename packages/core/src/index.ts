@@ -23,6 +23,8 @@ export type { Clock, LogFields, Logger, Random } from "./ports.ts";
 export { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "./format.ts";
 export { allButRoot, idsOfGrants, mayActAs, nobodyId, parseIdsGrant } from "./id-range.ts";
 export type { IdRange } from "./id-range.ts";
+export { loadRowsMax, noLoad, weightOfLoad } from "./load-report.ts";
+export type { LoadCounts, LoadReport, LoadRow } from "./load-report.ts";
 export { Fifo } from "./fifo.ts";
 export { Periodic } from "./periodic.ts";
 export type { PeriodicWork } from "./periodic.ts";

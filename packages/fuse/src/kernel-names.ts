@@ -111,6 +111,15 @@ export class KernelNames {
     });
   }
 
+  /** A directory in which the kernel knows a name of the inode. */
+  directoryOf(ino: InodeNumber): InodeNumber | undefined {
+    const table = this.#tracked?.table;
+    return table
+      ?.ownedBy(ino)
+      .map((record) => table.directoryOf(record))
+      .find((directory) => directory !== ino);
+  }
+
   removed(directory: InodeNumber, name: Name): void {
     this.#tracked?.table.drop(this.#tracked.table.find(directory, name));
   }

@@ -12,6 +12,7 @@
 import { CfsError, ChurnMap, type Clock, type InodeNumber, type Logger } from "@cfs/core";
 import type { Awaitable, Invalidation, Vfs } from "@cfs/vfs";
 import { waitOfChange } from "./awaited-change.ts";
+import { idsOf } from "./callers.ts";
 import type { Context, Operation, ReplyWith, Undo, Wait } from "./context.ts";
 import type { Device } from "./device.ts";
 import { DirectWrites } from "./direct-writes.ts";
@@ -224,6 +225,14 @@ export class FuseSession {
   invalidate(what: Invalidation): Promise<void> {
     if (what.kind === "names") return this.#context.names.expire("all");
     return what.kind === "namesOf" ? this.#context.names.expire(what.ino) : this.#invalidator.invalidate(what);
+  }
+
+  directoryOf(ino: InodeNumber): InodeNumber | undefined {
+    return this.#context.names.directoryOf(ino);
+  }
+
+  userOf(threadId: number): number | undefined {
+    return idsOf(threadId)?.uid;
   }
 
   statistics(): SessionStatistics {

@@ -95,6 +95,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
       beforeRequests: () => remote.checkLeases(),
     },
   );
+  vfs.load.hints = session;
   const guard = startAbortGuard(config.mountpoint, logger);
   session.start();
   await session.ready;

@@ -29,11 +29,13 @@ import type { Address, Connection, Handlers, Route, StreamService, TransportChoi
 import type { AbandonableIo, MirroredKv } from "@cfs/storage";
 import { decodeSettings, loadTierEarly, mustBeRestored } from "@cfs/tier";
 import type { StartTier } from "@cfs/tier";
-import { driveWarnings, workerWarnings } from "./admin/health.ts";
 import type { Health } from "./admin/health.ts";
-import { ownCalls } from "./admin/own-calls.ts";
+import { nodesOf, ownCalls } from "./admin/own-calls.ts";
+import { ownHealth, withOwnVerdict } from "./admin/own-health.ts";
+import type { OwnFacts } from "./admin/own-health.ts";
 import { withVisibleWaits } from "./admin/waits.ts";
 import { NodeMetrics } from "./http/node-metrics.ts";
+import { NodeInsight } from "./insight/node-insight.ts";
 import { openService } from "./service.ts";
 import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
 import { auditedCalls } from "./trust/audited-calls.ts";
@@ -100,6 +102,7 @@ export class Node {
   readonly #serving: Serving<Service>;
   readonly #neighbours: Neighbours;
   readonly #upkeep: Upkeep;
+  readonly #insight: NodeInsight;
   readonly metrics: NodeMetrics;
   /** HOST:PORT, where others reach this node; empty before it listens. */
   #address = "";
@@ -137,10 +140,12 @@ export class Node {
       clusterText: async () => this.#serving.current?.metrics.text() ?? "",
     });
     this.#tickets = new Tickets({ clock, secret: () => parts.trust()?.gossipKeys[0] ?? null });
-    this.#blocks = new BlockService({ containers: own.containers, inbox: own.inbox, tickets: this.#tickets, pool: parts.io.pool, logger });
     this.#transport = transport;
     this.#links = links;
     this.#replicas = replicas;
+    this.#insight = this.#openInsight();
+    const blockParts = { containers: own.containers, inbox: own.inbox, tickets: this.#tickets, meter: this.#insight.blockMeter };
+    this.#blocks = new BlockService({ ...blockParts, pool: parts.io.pool, logger });
     this.#serving = new Serving({
       ...this.#view,
       replicas,
@@ -233,6 +238,7 @@ export class Node {
     for (const [driveId, reason] of failures) onDriveFailed(driveId, reason);
     ownAddress = () => node.#address;
     relayed = () => node.#relay.reports;
+    stack.defer(() => node.#insight.close());
     // Who needs nobody else serves before anybody can ask.
     if (replicas.isOnlyVoter) await node.#serving.begin();
     stack.move();
@@ -249,6 +255,19 @@ export class Node {
     };
   }
 
+  #openInsight(): NodeInsight {
+    return new NodeInsight({
+      ...this.#parts,
+      ...this.#callsParts,
+      replicas: this.#replicas,
+      figures: this.#log.figures,
+      paths: () => this.#parts.drives.list.map(({ path }) => path),
+      lostMajority: () => this.#lostMajority,
+      coordinator: () => this.#serving.current?.admin?.status ?? null,
+      sessions: () => this.#serving.current?.engine.sessions ?? null,
+    });
+  }
+
   #openService(shards: Shards, clientIds: readonly ClientId[], keeper: ReplicaOverview | null): Promise<Service> {
     const connectDrives = (node: number, signal: AbortSignal): Promise<Connection> => this.#connect(node, signal, "Drives");
     const parts = {
@@ -256,6 +275,7 @@ export class Node {
       log: this.#log,
       own: this.#own,
       upkeep: this.#upkeep,
+      insight: this.#insight,
       ...this.#view,
       shards,
       keeper,
@@ -311,8 +331,8 @@ export class Node {
 
   #calls(onShutdown: () => void): Handlers<AdminService> {
     const { clock, logger } = this.#parts;
-
-    return callsOfNode(this.#callsParts, ownCalls({ ...this.#view, replicas: this.#replicas, clock, logger, onShutdown }));
+    const own = ownCalls({ ...this.#view, replicas: this.#replicas, clock, logger, onShutdown });
+    return withOwnVerdict(callsOfNode(this.#callsParts, { ...own, ...this.#insight.ownCalls }), () => this.#ownFacts);
   }
 
   /**
@@ -321,14 +341,14 @@ export class Node {
    */
   adminCalls(onShutdown: () => void): Handlers<AdminService> {
     const [calls, trust] = [withVisibleWaits(this.#calls(onShutdown)), this.#parts.trust()];
-    return trust === null ? calls : auditedCalls(calls, trust.audit);
+    return auditedCalls(calls, { audit: trust?.audit ?? null, onAction: (action) => this.#insight.onAction(action) });
   }
 
   /** The services Admin and Maintenance. */
   routes(onShutdown: () => void): readonly Route[] {
     return [
       ...serveUnary(this.#parts, adminService, this.adminCalls(onShutdown)),
-      ...serveUnary(this.#parts, maintenanceService, this.#upkeep.handlers),
+      ...serveUnary(this.#parts, maintenanceService, { ...this.#upkeep.handlers, ...this.#insight.maintenance }),
     ];
   }
 
@@ -413,17 +433,21 @@ export class Node {
     this.#serving.start();
   }
 
+  get #lostMajority(): string | null {
+    return lostMajority(this.#replicas.voters, (node) => this.#neighbours.isUp(node)) ?? this.#serving.lostMajority;
+  }
+
+  get #ownFacts(): OwnFacts {
+    const [replicas, { fatal }] = [this.#replicas, this];
+    const own = { drives: this.#upkeep.driveSet.list(), stoppedWorkers: [...this.#parts.guard.stopped.keys()], fatal };
+    const nodes: OwnFacts["nodes"] = () => nodesOf({ ...this.#view, replicas });
+    return { ...own, self: replicas.self, lostMajority: this.#lostMajority, hasCoordinator: replicas.leader !== 0, nodes };
+  }
+
   /** `fatal`: why no program can work through this node now; null while one can. */
   get health(): Health & { readonly fatal: string | null } {
-    const { fatal } = this;
-    const lost = lostMajority(this.#replicas.voters, (node) => this.#neighbours.isUp(node)) ?? this.#serving.lostMajority;
-    const admin = this.#serving.current?.admin ?? null;
-    if (admin !== null && lost === null) return { ...admin.status.health(), fatal };
-    const stopped = [...this.#parts.guard.stopped.keys()].map((name) => ({ node: this.#replicas.self, name }));
-    const warnings = [...driveWarnings(this.#upkeep.driveSet.list()), ...workerWarnings(stopped)];
-    if (lost !== null) return { level: "critical", warnings: [`no server serves: ${lost}`, ...warnings], notes: [], fatal: fatal ?? lost };
-    if (this.#replicas.leader === 0) warnings.unshift("this server knows of no server that serves; see: cfs admin node list");
-    return { level: fatal === null ? (warnings.length === 0 ? "ok" : "warning") : "critical", warnings, notes: [], fatal };
+    const [lost, admin] = [this.#lostMajority, this.#serving.current?.admin ?? null];
+    return { ...(admin !== null && lost === null ? admin.status.health() : ownHealth(this.#ownFacts)), fatal: this.fatal ?? lost };
   }
 
   get isServing(): boolean {
@@ -446,6 +470,7 @@ export class Node {
   async close(): Promise<void> {
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
       ["the service", () => this.#serving.close()],
+      ["the history", () => this.#insight.close()],
       ["the table of nodes", () => this.#neighbours.close()],
       ["streams to other nodes", () => this.#links.close()],
       ["work on drives", () => this.#upkeep.close()],

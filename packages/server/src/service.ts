@@ -11,6 +11,7 @@ import type { NodeCallsParts, OpenDrives, OwnDrives } from "@cfs/drives";
 import { NodeCalls } from "@cfs/drives";
 import { Engine, FileLayouts } from "@cfs/engine";
 import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions, WorkerGuard } from "@cfs/engine";
+import type { ConflictReport } from "@cfs/session/server";
 import type { AbandonableIo } from "@cfs/storage";
 import { TierHost } from "@cfs/tier";
 import { serviceHome } from "@cfs/trust";
@@ -18,12 +19,15 @@ import { adminHandlers } from "./admin/admin-service.ts";
 import { NodeStatus } from "./admin/node-status.ts";
 import { Waits } from "./admin/waits.ts";
 import { Metrics } from "./http/metrics.ts";
+import { openEpochInsight } from "./insight/epoch-insight.ts";
+import type { NodeInsight } from "./insight/node-insight.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import type { Upkeep } from "./upkeep.ts";
 
 export interface ServiceParts {
   readonly io: AbandonableIo;
   readonly upkeep: Upkeep;
+  readonly insight: NodeInsight;
   readonly drives: OpenDrives;
   readonly log: NodeLog;
   readonly replicas: Replicas;
@@ -79,10 +83,8 @@ export async function openService(
   const nodeCalls = new NodeCalls({ ...parts, security: () => parts.trust()?.security ?? null });
   const rebuildAt: EngineParts["rebuildAt"] = (node, request) =>
     node === self ? upkeep.rebuilder.rebuild(request) : nodeCalls.call(node, maintenanceService.rebuild, request, rebuildTimeoutMs);
-  const onConflict: EngineParts["onConflict"] = ({ certificate, host, path, result }) =>
-    parts.trust()?.audit.reject({ who: `client ${certificate.slice(0, 8)} on ${host}`, did: "late change", object: path, result });
   const engine = await Engine.open(
-    { ...parts, drives: open, rebuildAt, onConflict },
+    { ...parts, drives: open, rebuildAt, onConflict: (conflict) => noteConflict(parts, conflict) },
     { ...options, clusterId, ...ownerOfRoot(options.home) },
   );
   atStop("the engine", () => engine.close());
@@ -121,8 +123,17 @@ export async function openService(
     { ...parts, engine, tier, drives, nodes, reports, keeper, open },
     { clusterId, nodeId, version: ownVersion(), startedMs },
   );
-  const calls = adminHandlers({ ...parts, layouts, reports, keeper, engine, tier, drives, nodes, status, waits, book, clock, logger });
+  const insight = openEpochInsight({ ...parts, engine, status, calls: nodeCalls });
+  atStop("the watch over the load", () => insight.close());
+  const cluster = { drives, nodes, book, reports, keeper };
+  const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   return built({ status, calls }, new Metrics(engine, { drives, status }));
+}
+
+function noteConflict({ trust, insight }: ServiceParts, { clientId: subject, certificate, host, path, result }: ConflictReport): void {
+  trust()?.audit.reject({ who: `client ${certificate.slice(0, 8)} on ${host}`, did: "late change", object: path, result });
+  const text = `a late change of a mount on ${host} conflicts with the work of another one: ${path}: ${result}`;
+  insight.chronicle.record({ kind: "conflict", level: "warning", subject, text });
 }
 
 /**

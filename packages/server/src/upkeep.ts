@@ -19,7 +19,7 @@ export interface Upkeep {
   readonly driveSet: DriveSet;
   readonly ownReport: OwnReport;
   readonly rebuilder: Rebuilder;
-  readonly handlers: Handlers<MaintenanceService>;
+  readonly handlers: Pick<Handlers<MaintenanceService>, "report" | "openDrive" | "rebuild">;
   close(): Promise<void>;
 }
 

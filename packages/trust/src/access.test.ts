@@ -20,12 +20,14 @@ const ofClients = [
   "Trust/Renew",
   "Trust/Keyring",
   "Admin/Status",
+  "Admin/Health",
   "Admin/DriveList",
   "Admin/NodeList",
   "Admin/TierStatus",
 ];
 const ofAdministrators = [
   "Dashboard/Link",
+  ..."Events Figures Space Top".split(" ").map((name) => `Admin/${name}`),
   ..."Set Show".split(" ").map((name) => `Admin/Trash${name}`),
   ..."Create List Delete Diff".split(" ").map((name) => `Admin/Snapshot${name}`),
   ..."Set List Remove".split(" ").map((name) => `Admin/Schedule${name}`),

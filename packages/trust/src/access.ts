@@ -27,6 +27,11 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Trust/EnrolmentRevoke": "admin",
   "/cfs.v1.Trust/Audit": "admin",
   "/cfs.v1.Admin/Status": "enrolled",
+  "/cfs.v1.Admin/Health": "enrolled",
+  "/cfs.v1.Admin/Events": "admin",
+  "/cfs.v1.Admin/Figures": "admin",
+  "/cfs.v1.Admin/Space": "admin",
+  "/cfs.v1.Admin/Top": "admin",
   "/cfs.v1.Admin/DriveList": "enrolled",
   "/cfs.v1.Admin/DriveAdd": "admin",
   "/cfs.v1.Admin/DriveRemove": "admin",
@@ -64,6 +69,9 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Maintenance/Report": "node",
   "/cfs.v1.Maintenance/OpenDrive": "node",
   "/cfs.v1.Maintenance/Rebuild": "node",
+  "/cfs.v1.Maintenance/History": "node",
+  "/cfs.v1.Maintenance/Traffic": "node",
+  "/cfs.v1.Maintenance/MountTraffic": "node",
 };
 
 export function accessOf(path: string): Access | null {

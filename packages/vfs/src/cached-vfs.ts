@@ -10,7 +10,7 @@
  * thrown.
  */
 import { CfsError } from "@cfs/core";
-import type { Clock, IdRange, InodeNumber, Logger, Name } from "@cfs/core";
+import type { InodeNumber, Logger, Name } from "@cfs/core";
 import { setGid, setUid } from "@cfs/namespace";
 import type { TrashId } from "@cfs/namespace";
 import { LiveTree } from "./applier/live-tree.ts";
@@ -19,18 +19,20 @@ import { LazyAtimes } from "./cache/lazy-atimes.ts";
 import { PartialState } from "./cache/partial-state.ts";
 import { DirectoryPrefetch } from "./cache/prefetch.ts";
 import { WalkAhead } from "./cache/walk-ahead.ts";
+import type { CachedVfsHoldings, CachedVfsParts } from "./cached-vfs-parts.ts";
 import { Attempts } from "./commands/attempts.ts";
 import { CommandRunner } from "./commands/command-runner.ts";
 import { Durability } from "./commands/durability.ts";
 import { InodeNumbers } from "./commands/inode-numbers.ts";
 import { SendWindow } from "./commands/send-window.ts";
 import { SpaceGate } from "./commands/space-gate.ts";
-import { type Slabs, WriteMemory } from "./commands/write-memory.ts";
+import { WriteMemory } from "./commands/write-memory.ts";
 import { WriteRuns } from "./commands/write-runs.ts";
 import { Leases } from "./leases/leases.ts";
 import { Seals } from "./leases/seals.ts";
 import { forgetLease, givingBack } from "./leases/slot-forgetting.ts";
 import type { SlotForgettingParts } from "./leases/slot-forgetting.ts";
+import { LoadMeter } from "./load-meter.ts";
 import { DirectoryListing } from "./operations/directory-listing.ts";
 import { Entries } from "./operations/entries.ts";
 import { FileContent } from "./operations/file-content.ts";
@@ -65,40 +67,13 @@ import type {
   WriteOptions,
 } from "./vfs.ts";
 
-export interface CachedVfsParts {
-  readonly remote: Remote;
-  /** Reads the data of files. Default: the remote. */
-  readonly reader?: DataReader;
-  readonly clock: Clock;
-  readonly logger: Logger;
-  /** Memory for the bytes of writes that are on their way. Default: ordinary memory. */
-  readonly slabs?: Slabs | undefined;
-  /** The users and groups that the server lets this machine act as. Default: all. */
-  readonly ids?: IdRange | null;
-  /** Other mounts may wait for this one, so its backlog is limited in time too. Default false. */
-  readonly isShared?: boolean;
-  /** The remote has commands of a mount that was killed, up to `lastSeq`. */
-  readonly inherited?: { readonly durableSeq: number; readonly lastSeq: number };
-}
-
-/** What a mount holds in memory, for metrics. */
-export interface CachedVfsHoldings {
-  readonly inodes: number;
-  readonly names: number;
-  readonly inlineBytes: number;
-  readonly xattrBytes: number;
-  readonly lookedUpInodes: number;
-  readonly openFiles: number;
-  readonly undurableBytes: number;
-  readonly poolBytes: number;
-}
-
 export class CachedVfs implements GuardedVfs {
   onInvalidate: ((what: Invalidation, done?: () => void) => void) | null = null;
   /** Late changes of this mount that were not applied as they were made. */
   readonly conflicts: Conflicts;
   /** For clones and restores. */
   readonly liveTree: LiveTree;
+  readonly load: LoadMeter;
   readonly #remote: Remote;
   readonly #late: LateChanges;
   readonly #options: CachedVfsOptions;
@@ -178,7 +153,6 @@ export class CachedVfs implements GuardedVfs {
     this.#listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk });
     fetcher.namePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, namePrefetchOptions(options));
     fetcher.inlinePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, inlinePrefetchOptions(options));
-    durability.onWait = () => remote.hurry();
     this.#listenToParts(seals, logger);
     const { errors } = this.#open;
     const conflicts = (this.conflicts = new Conflicts({ remote, state, errors, clock, logger }));
@@ -187,10 +161,12 @@ export class CachedVfs implements GuardedVfs {
     this.liveTree = new LiveTree({ ...this.#forgetting, fetcher, attempts, commands, tree, content, errors, ranges: this.#ranges });
     if (parts.inherited !== undefined) durability.inherit(parts.inherited);
     const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
-    remote.listener = sessionEvents({ forgetting: this.#forgetting, numbers, locks, errors, late, conflicts, logger, invalidate });
+    const load = (this.load = new LoadMeter(clock));
+    remote.listener = sessionEvents({ forgetting: this.#forgetting, numbers, locks, errors, late, conflicts, logger, invalidate, load });
   }
 
   #listenToParts(seals: Seals, logger: Logger): void {
+    this.#durability.onWait = () => this.#remote.hurry();
     this.#lazyAtimes.onDue = () => {
       this.#content
         .sendAtimes()
@@ -214,7 +190,8 @@ export class CachedVfs implements GuardedVfs {
   }
 
   lookup(parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
-    return this.#tree.lookup(parent, name, caller);
+    const result = this.#tree.lookup(parent, name, caller);
+    return this.load.counting?.naming(caller, parent, result) ?? result;
   }
 
   forget(ino: InodeNumber, count: number): void {
@@ -230,6 +207,7 @@ export class CachedVfs implements GuardedVfs {
   }
 
   setAttributes(ino: InodeNumber, change: AttributeChange, caller: Caller): Awaitable<Entry> {
+    this.load.counting?.onFile(caller, ino);
     return this.#tree.setAttributes(ino, change, caller);
   }
 
@@ -242,10 +220,12 @@ export class CachedVfs implements GuardedVfs {
   }
 
   makeNode(parent: InodeNumber, name: Name, node: NewNode, caller: Caller): Awaitable<Entry> {
-    return this.#tree.makeNode(parent, name, node, caller);
+    const result = this.#tree.makeNode(parent, name, node, caller);
+    return this.load.counting?.naming(caller, parent, result) ?? result;
   }
 
   link(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
+    this.load.counting?.inDirectory(caller, parent);
     return this.#tree.link(ino, parent, name, caller);
   }
 
@@ -255,14 +235,17 @@ export class CachedVfs implements GuardedVfs {
   }
 
   unlink(parent: InodeNumber, name: Name, caller: Caller): Awaitable<void> {
+    this.load.counting?.inDirectory(caller, parent);
     return this.#tree.unlink(parent, name, false, caller);
   }
 
   removeDirectory(parent: InodeNumber, name: Name, caller: Caller): Awaitable<void> {
+    this.load.counting?.inDirectory(caller, parent);
     return this.#tree.unlink(parent, name, true, caller);
   }
 
   rename(parent: InodeNumber, name: Name, newParent: InodeNumber, newName: Name, flags: number, caller: Caller): Awaitable<void> {
+    this.load.counting?.inDirectory(caller, parent);
     return this.#tree.rename(parent, name, newParent, newName, flags, caller);
   }
 
@@ -271,29 +254,33 @@ export class CachedVfs implements GuardedVfs {
   }
 
   create(parent: InodeNumber, name: Name, node: NewNode, flags: number, caller: Caller): Awaitable<Created> {
-    return this.#open.create(parent, name, node, flags, caller);
+    const result = this.#open.create(parent, name, node, flags, caller);
+    return this.load.counting?.naming(caller, parent, result) ?? result;
   }
 
   createUnnamed(parent: InodeNumber, node: NewNode, flags: number, caller: Caller): Awaitable<Created> {
     return this.#open.createUnnamed(parent, node, flags, caller);
   }
 
-  read(handle: number, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult> {
+  read(handle: number, offsetBytes: number, lengthBytes: number, wait?: VfsWait, caller?: Caller): Awaitable<ReadResult> {
     const { suspensionCount } = this.#late;
     const file = this.#open.files.get(handle);
     this.#locks.refuseIfLost(file);
     const result = this.#content.read(file, offsetBytes, lengthBytes, wait);
+    this.load.counting?.reading(caller ?? file.caller, file.ino, result);
     if (!(result instanceof Promise)) return result;
     return result.then((read) => {
       if (suspensionCount === this.#late.suspensionCount && !this.#locks.isLost(file)) return read;
       // It has the new bytes, but ends at the size from before the suspension, or lacks its lock.
       read.release();
-      return this.read(handle, offsetBytes, lengthBytes, wait);
+      return this.read(handle, offsetBytes, lengthBytes, wait, caller);
     });
   }
 
   write(handle: number, offsetBytes: number, data: Uint8Array, options: WriteOptions): Awaitable<number> {
-    return this.#content.write(this.#open.files.get(handle), offsetBytes, data, options);
+    const file = this.#open.files.get(handle);
+    this.load.counting?.onFile(options.caller ?? file.caller, file.ino, data.length);
+    return this.#content.write(file, offsetBytes, data, options);
   }
 
   guardChanges(handle: number, guard: ChangeGuard): void {
@@ -327,7 +314,9 @@ export class CachedVfs implements GuardedVfs {
   }
 
   sync(handle: number, _dataOnly: boolean): Awaitable<void> {
-    return this.#open.sync(this.#open.files.get(handle));
+    const file = this.#open.files.get(handle);
+    this.load.counting?.onFile(file.caller, file.ino);
+    return this.#open.sync(file);
   }
 
   release(handle: number): Awaitable<void> {
@@ -385,6 +374,7 @@ export class CachedVfs implements GuardedVfs {
   }
 
   openDirectory(ino: InodeNumber, _flags: number, caller: Caller): Awaitable<OpenFile> {
+    this.load.counting?.inDirectory(caller, ino);
     return this.#open.openDirectory(ino, caller);
   }
 
@@ -425,6 +415,7 @@ export class CachedVfs implements GuardedVfs {
   }
 
   setXattr(ino: InodeNumber, name: string, value: Uint8Array, flags: number, killSetGid: boolean, caller: Caller): Awaitable<void> {
+    this.load.counting?.onFile(caller, ino);
     return this.#tree.setXattr(ino, name, value, flags, killSetGid, caller);
   }
 

@@ -11,6 +11,7 @@ import type {
   GrantedLease,
   InodeNumber,
   Lease,
+  LoadReport,
   Name,
   NamesMark,
   NewNamesAnswer,
@@ -99,6 +100,8 @@ export interface RemoteListener {
    */
   onLockTaken?(file: Pick<FileLock, "ino" | "kind">, wasHeld: boolean): void;
   claim(): Claim;
+  /** What programs have done since the last call. */
+  takeLoad?(): LoadReport;
   onProgress(progress: Progress): void;
   onRejected(rejection: Rejection): void;
   /**

@@ -215,7 +215,8 @@ export interface Vfs {
   create(parent: InodeNumber, name: Name, node: NewNode, flags: number, caller: Caller): Awaitable<{ entry: Entry; file: OpenFile }>;
   /** O_TMPFILE: an open file without a name. */
   createUnnamed(parent: InodeNumber, node: NewNode, flags: number, caller: Caller): Awaitable<{ entry: Entry; file: OpenFile }>;
-  read(handle: number, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Awaitable<ReadResult>;
+  /** `caller`: who reads, for the report of the load. Default: who opened the file. */
+  read(handle: number, offsetBytes: number, lengthBytes: number, wait?: VfsWait, caller?: Caller): Awaitable<ReadResult>;
   /** `data` is borrowed until the call returns (not until its promise settles). */
   write(handle: number, offsetBytes: number, data: Uint8Array, options: WriteOptions): Awaitable<number>;
   /** At close(2) of one descriptor: ends the fcntl(2) locks of `lockOwner` on the file, and reports errors of earlier writes, once. */

@@ -53,6 +53,8 @@ export const status: StatusReply = {
   drives: [drive],
   warnings: ["data is not redundant: one drive"],
   waits: [wait],
+  verdict: null,
+  trend: null,
   details: { journal: { entries: 5, isFull: false, note: null, sizes: [1, "two", { three: 3 }] } },
 };
 
@@ -127,6 +129,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     ...snapshotHandlers,
     ...trashHandlers,
     fileInfo: () => Promise.reject(new CfsError("NOT_FOUND", "the file system has no files")),
+    ...insightHandlers,
     nodeDrain: async () => ({}),
     workerList: async () => ({ workers: [], silentNodes: [] }),
     workerStart: async () => ({ nodes: [] }),
@@ -171,6 +174,16 @@ const client: Client = {
 async function* tierWork(): AsyncGenerator<TierProgress> {
   yield { phase: "", doneBytes: 0, totalBytes: 0, fileCount: 0, findings: [] };
 }
+
+const idle = { operations: 0, readBytes: 0, writtenBytes: 0 };
+const trend = { state: "unknown", bytesPerDay: 0, fullMs: 0, basisMs: 0, text: "" } as const;
+const insightHandlers: Pick<Handlers<AdminService>, "health" | "events" | "figures" | "space" | "top"> = {
+  health: async () => ({ verdict: { level: "ok", isServing: true, reasons: [], mayFail: null } }),
+  events: async () => ({ events: [], position: "", omittedCount: 0 }),
+  figures: async () => ({ stepMs: 2_000, steps: [], silentNodes: [] }),
+  space: async () => ({ totalBytes: 0, parts: [], bucketBytes: 0, bucketOnlyBytes: 0, samples: [], trend }),
+  top: async () => ({ windowMs: 2_000, total: idle, mounts: [], users: [], directories: [], files: [], mountCount: 0 }),
+};
 
 const trash = { directories: [], entryCount: 0, heldBytes: 0 };
 const trashHandlers = { trashSet: async () => trash, trashShow: async () => trash };

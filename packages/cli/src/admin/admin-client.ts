@@ -16,6 +16,9 @@ import type {
   DriveListReply,
   DriveReply,
   EnrolmentRecord,
+  EventsReply,
+  EventsRequest,
+  FiguresReply,
   FileInfoReply,
   FileInfoRequest,
   FsckProgress,
@@ -32,6 +35,7 @@ import type {
   SnapshotDiffRequest,
   SnapshotInfo,
   SnapshotListReply,
+  SpaceReply,
   StatusReply,
   TierProgress,
   TierReply,
@@ -39,8 +43,11 @@ import type {
   Token,
   TokenCreateReply,
   TokenCreateRequest,
+  TopReply,
+  TopRequest,
   TrashReply,
   TrashSetRequest,
+  Verdict,
   WorkerListReply,
 } from "@cfs/api";
 import { isOfOtherCluster, noCertificateFits, OwnCertificate } from "@cfs/client";
@@ -90,6 +97,26 @@ export class AdminClient {
 
   status(): Promise<StatusReply> {
     return this.#call(adminService.status, {}, callTimeoutMs);
+  }
+
+  async verdict(): Promise<Verdict> {
+    return (await this.#call(adminService.health, {}, callTimeoutMs)).verdict;
+  }
+
+  events(request: EventsRequest): Promise<EventsReply> {
+    return this.#call(adminService.events, request, callTimeoutMs + request.waitMs);
+  }
+
+  figures(sinceMs: number): Promise<FiguresReply> {
+    return this.#call(adminService.figures, { sinceMs }, callTimeoutMs);
+  }
+
+  space(): Promise<SpaceReply> {
+    return this.#call(adminService.space, {}, callTimeoutMs);
+  }
+
+  top(request: TopRequest): Promise<TopReply> {
+    return this.#call(adminService.top, request, callTimeoutMs + request.windowMs);
   }
 
   driveList(): Promise<DriveListReply> {

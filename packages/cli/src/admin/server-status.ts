@@ -1,7 +1,8 @@
 /**
  * How the state of a server is shown to people: one line for `cfs status`, every figure for
- * `cfs admin status`.
+ * `cfs admin status --long`.
  */
+import { mayFailOf } from "@cfs/api";
 import type { Client, Drive, DriveState, Node, NodeRole, StatusReply } from "@cfs/api";
 import { formatBytes, formatCount, formatDuration, shownText } from "@cfs/core";
 import type { HealthLevel, NodeDetails } from "@cfs/server";
@@ -36,7 +37,7 @@ export function detailsOf(status: StatusReply): NodeDetails {
   };
 }
 
-const styleByLevel: Readonly<Record<HealthLevel, Style>> = { ok: "green", warning: "yellow", critical: "red" };
+export const styleByLevel: Readonly<Record<HealthLevel, Style>> = { ok: "green", warning: "yellow", critical: "red" };
 
 const wordByState: Readonly<Record<DriveState, string>> = {
   DRIVE_UNKNOWN: "unknown",
@@ -136,14 +137,7 @@ export function printNodes(nodes: readonly Node[], ui: Ui): void {
 
 /** "2 drives, or 1 server, or 1 rack". */
 export function spareText({ protection, nodes }: NodeDetails): string {
-  const counted = (count: number, word: string): string => `${count === 0 ? "no" : count} ${word}${count > 1 ? "s" : ""}`;
-  const { domainLabel: label } = protection;
-  const larger = [
-    ...(nodes.length > 1 ? [[protection.nodes, "server"] as const] : []),
-    ...(label === null ? [] : [[protection.domains, label] as const]),
-  ];
-  const joint = (count: number): string => (count > 0 ? ", or " : ", and ");
-  return counted(protection.drives, "drive") + larger.map(([count, word]) => joint(count) + counted(count, word)).join("");
+  return mayFailOf(protection, nodes.length).text;
 }
 
 export function printWarnings(status: StatusReply, ui: Ui): void {

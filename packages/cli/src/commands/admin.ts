@@ -1,8 +1,6 @@
 /** `cfs admin`: what an operator asks of a server: status, drives, scrub, shutdown. */
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
-import { detailsOf, printConnections, printStatus } from "../admin/server-status.ts";
-import { exitCodes } from "../exit.ts";
 import { flag, formatAddress, parseDuration, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -12,43 +10,18 @@ import { adminAuthorityCommand } from "./admin-authority.ts";
 import { adminClientCommand } from "./admin-client.ts";
 import { adminDashboardCommand } from "./admin-dashboard.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
+import { adminEventsCommand } from "./admin-events.ts";
+import { adminFiguresCommand, adminSpaceCommand } from "./admin-figures.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminSnapshotCommand } from "./admin-snapshot.ts";
+import { adminStatusCommand } from "./admin-status.ts";
 import { adminDrillCommand, adminTierCommand } from "./admin-tier.ts";
 import { adminTokenCommand } from "./admin-token.ts";
 import { adminTrashCommand } from "./admin-trash.ts";
 import { adminWorkersCommand } from "./admin-workers.ts";
 import { newCommand } from "./command.ts";
-
-interface StatusFlags extends ServerFlags {
-  readonly connections?: true;
-}
-
-/** True when the server is healthy. */
-export async function runAdminStatus({ server, connections }: StatusFlags, ui: Ui): Promise<boolean> {
-  const status = await withAdmin(server, ui, (admin) => admin.status());
-  ui.result(status, () => (connections ? printConnections(status, ui) : printStatus(formatAddress(server), status, ui)));
-  return detailsOf(status).health.level === "ok";
-}
-
-function adminStatusCommand(ui: Ui, ended: Ended): Command {
-  return newCommand({
-    name: "status",
-    description: "show the health with reasons, the drives, and where every byte is",
-    examples: [
-      ["cfs admin status", "the exit code is 3 if something is not healthy"],
-      ["cfs admin status --json | jq .details.space", "the exact capacity, for scripts"],
-      ["cfs admin status --connections", "which connections use RDMA, and why the others do not"],
-    ],
-  })
-    .addOption(serverOption())
-    .option("--connections", "list each connection with its transport instead")
-    .action(async (flags: StatusFlags) => {
-      if (!(await runAdminStatus(flags, ui))) ended.exitCode = exitCodes.unhealthy;
-    });
-}
 
 interface ShutdownFlags extends ServerFlags {
   readonly grace: number;
@@ -94,6 +67,9 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
   })
     .addCommand(adminStatusCommand(ui, ended))
     .addCommand(adminDashboardCommand(ui))
+    .addCommand(adminEventsCommand(ui))
+    .addCommand(adminSpaceCommand(ui))
+    .addCommand(adminFiguresCommand(ui))
     .addCommand(adminNodeCommand(ui, ended))
     .addCommand(adminDriveCommand(ui, ended))
     .addCommand(adminRebalanceCommand(ui, ended))

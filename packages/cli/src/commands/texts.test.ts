@@ -28,6 +28,8 @@ const leaves = [
   ["admin", "token", "revoke"],
   ["admin", "client", "revoke"],
   ["admin", "status"],
+  ...["events", "space", "figures"].map((word) => ["admin", word]),
+  ["top"],
   ["admin", "shutdown"],
   ["admin", "scrub"],
   ...["create", "list", "delete", "diff", "schedule"].map((word) => ["admin", "snapshot", word]),

@@ -15,6 +15,8 @@ export interface Terminal {
   readonly isTerminal: boolean;
   /** Width in characters; 80 where it is not a terminal. */
   readonly columns: number;
+  /** Height in lines; absent where it is not a terminal. */
+  readonly rows?: number | undefined;
 }
 
 export type Style = "bold" | "dim" | "red" | "green" | "yellow";
@@ -81,6 +83,11 @@ export class Ui {
 
   printLines(lines: readonly string[]): void {
     for (const line of lines) this.print(line);
+  }
+
+  /** Replaces what a terminal shows, in one write so that it does not flicker. */
+  drawScreen(lines: readonly string[]): void {
+    this.stdout.write(`\u001B[H${lines.map((line) => `\u001B[K${shownLine(line).slice(0, -1)}`).join("\r\n")}\u001B[J`);
   }
 
   /** A remark that is not part of the result: stderr, with and without `--json`. */

@@ -16,7 +16,14 @@ import type { FragmentInbox } from "./fragment-inbox.ts";
 import { payloadPool } from "./payload-pool.ts";
 import type { Tickets } from "./tickets.ts";
 
+/** Hears of each read that was answered. */
+export interface BlockMeter {
+  nowMs(): number;
+  onRead(bytes: number, beganMs: number): void;
+}
+
 export interface BlockServiceParts {
+  readonly meter?: BlockMeter;
   readonly containers: Pick<NodeContainers, "get">;
   readonly tickets: Pick<Tickets, "check">;
   readonly inbox: Pick<FragmentInbox, "put">;
@@ -75,8 +82,10 @@ export class BlockService {
   async #answer(mount: Mount, head: Uint8Array): Promise<void> {
     const request = decodeBlocksRequest(head);
     if (++mount.openCount > 2 * blockRequestsMax) throw new CfsError("AGAIN", "the mount has too many requests without a reply");
+    const beganMs = this.#parts.meter?.nowMs() ?? 0;
     try {
       await (tracing.tracer === null ? this.#read(mount, request) : this.#readTraced(mount, request, traceOf(head)));
+      this.#parts.meter?.onRead(request.lengthBytes, beganMs);
     } catch (reason) {
       const { errno, text } = CfsError.from(reason);
       await send(mount, encodeBlocksReply({ id: request.id, errno, text }), []);

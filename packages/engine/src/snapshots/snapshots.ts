@@ -55,6 +55,7 @@ export class Snapshots {
   readonly #reads = new Serial();
   /** Shards may keep a cut that no snapshot names. */
   #hasVoidCuts = true;
+  onChange: (change: "made" | "deleted", snapshot: Snapshot) => void = () => undefined;
 
   constructor(parts: SnapshotsParts) {
     const { shards } = parts;
@@ -154,6 +155,7 @@ export class Snapshots {
       await changeSnapshotsIn(shards.first, { kind: "add", snapshot });
       this.#known = [...(await this.#list()), snapshot];
       this.#hasVoidCuts = hadVoidCuts;
+      this.onChange("made", snapshot);
       return { snapshot, unflushed };
     });
   }
@@ -205,6 +207,7 @@ export class Snapshots {
       // So no recovery point and no check has the name in one shard, and lacks the cut in another.
       await inspection.whileQuiet(() => changeSnapshotsIn(shards.first, { kind: "remove", name }));
       this.#known = (await this.#list()).filter((one) => one.name !== name);
+      this.onChange("deleted", snapshot);
       await this.#dropVoidCuts();
       return snapshot;
     });

@@ -78,8 +78,8 @@ export class BrowsingTree implements FileTree {
     return isLive(id) ? this.#live.readLink(id) : this.#files.readLink(placeOf(id));
   }
 
-  read(id: FileId, offsetBytes: number, lengthBytes: number): Awaitable<ReadResult> {
-    return isLive(id) ? this.#live.read(id, offsetBytes, lengthBytes) : this.#files.read(placeOf(id), offsetBytes, lengthBytes);
+  read(id: FileId, offsetBytes: number, lengthBytes: number, caller?: Caller): Awaitable<ReadResult> {
+    return isLive(id) ? this.#live.read(id, offsetBytes, lengthBytes, caller) : this.#files.read(placeOf(id), offsetBytes, lengthBytes);
   }
 
   list(directory: FileId, from: bigint, withStatus: boolean, take: (entry: Listed) => boolean): Awaitable<void> {

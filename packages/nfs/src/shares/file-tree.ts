@@ -84,7 +84,8 @@ export interface FileTree {
   rename(directory: FileId, name: Name, newDirectory: FileId, newName: Name, caller: Caller): Awaitable<void>;
 
   // These check no permissions.
-  read(id: FileId, offsetBytes: number, lengthBytes: number): Awaitable<ReadResult>;
+  /** `caller` is only for the report of the load. */
+  read(id: FileId, offsetBytes: number, lengthBytes: number, caller?: Caller): Awaitable<ReadResult>;
   /** `data` is borrowed until the write has ended. */
   write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Awaitable<number>;
   /** Offers the entries after the cookie, with "." and "..", until `take` returns false. */

@@ -141,7 +141,7 @@ export class SharedFile {
   read(offsetBytes: number, wantedBytes: number): Awaitable<{ readonly data: ReadResult; readonly isEnd: boolean }> {
     const leftBytes = Math.min(this.status.sizeBytes, fileBytesMax) - offsetBytes;
     const lengthBytes = Math.min(wantedBytes, transferBytesMax, leftBytes);
-    return andThen(lengthBytes > 0 ? this.#tree.read(this.id, offsetBytes, lengthBytes) : noData, (data) => {
+    return andThen(lengthBytes > 0 ? this.#tree.read(this.id, offsetBytes, lengthBytes, this.caller) : noData, (data) => {
       if (this.share.calls !== undefined) this.share.calls.readBytes += data.lengthBytes;
       return { data, isEnd: data.lengthBytes >= leftBytes || (data.lengthBytes === 0 && lengthBytes > 0) };
     });

@@ -136,8 +136,8 @@ export class VfsTree implements FileTree {
     return this.#vfs.rename(inoOf(directory), name, inoOf(newDirectory), newName, 0, caller);
   }
 
-  read(id: FileId, offsetBytes: number, lengthBytes: number): Awaitable<ReadResult> {
-    return this.#whileOpen(id, readOnly, (handle) => this.#vfs.read(handle, offsetBytes, lengthBytes));
+  read(id: FileId, offsetBytes: number, lengthBytes: number, caller?: Caller): Awaitable<ReadResult> {
+    return this.#whileOpen(id, readOnly, (handle) => this.#vfs.read(handle, offsetBytes, lengthBytes, undefined, caller));
   }
 
   write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Awaitable<number> {

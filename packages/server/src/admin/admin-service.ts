@@ -5,7 +5,7 @@
  * Control calls answer from memory and never wait for the data path. At most one scrub and one fsck
  * run at a time.
  */
-import type { FsckProgress, ScrubProgress } from "@cfs/api";
+import type { FsckProgress, ScrubProgress, SpaceTrend } from "@cfs/api";
 import type { NodeBook, ServingCalls } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
@@ -23,6 +23,7 @@ import type { Waits } from "./waits.ts";
 
 export interface AdminParts extends FileInfoParts {
   readonly waits: Waits;
+  readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top">; trend(): SpaceTrend };
   readonly tier: TierHost;
   readonly book: NodeBook;
   readonly clock: Clock;
@@ -35,11 +36,12 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
   const checks = new Exclusive("a check of the file system");
   return {
     ...tierHandlers(parts.tier),
+    ...parts.insight.calls,
     ...trashCalls(engine),
     ...snapshotCalls(engine, parts.tier),
     status: async () => {
       const [report, waits] = await Promise.all([status.report(), parts.waits.report()]);
-      return { ...report, waits };
+      return { ...report, waits, trend: parts.insight.trend() };
     },
     driveList: async () => {
       await status.askNodes();

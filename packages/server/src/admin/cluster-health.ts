@@ -1,11 +1,13 @@
 /**
  * The part of the health that concerns several servers, and data on the move: what is degraded,
- * why, what the cluster does about it, and how long that takes. Pure: facts in, sentences out.
+ * why, what the cluster does about it, and how long that takes. Pure: facts in, reasons out.
  */
+import type { Reason } from "@cfs/api";
 import type { DrainDetails } from "@cfs/cluster";
 import { formatBytes, formatDuration } from "@cfs/core";
 import type { RelayReport } from "@cfs/rpc";
 import type { NodeDetails } from "./details.ts";
+import { reason } from "./reasons.ts";
 
 export interface ServerFacts {
   readonly number: number;
@@ -42,81 +44,115 @@ function isDrained({ drains }: Pick<ClusterFacts, "drains">, number: number): bo
   return drains.some(({ node, isSafe }) => node === number && isSafe);
 }
 
-function downLine({ number, address, graceLeftMs, isGivenUp }: ServerFacts, servers: readonly ServerFacts[]): string {
+function downReason({ number: subject, address, graceLeftMs, isGivenUp }: ServerFacts, servers: readonly ServerFacts[]): Reason {
   const heir = servers.find((other) => other.isUp && other.address === address);
-  if (heir !== undefined)
-    return `server ${number} is down, and server ${heir.number} has its address now; give the old one up: cfs admin node remove ${number}`;
-  const when = graceLeftMs === null ? "" : `; in ${formatDuration(graceLeftMs / 1000)} the others begin to rebuild its data`;
-  const plan = isGivenUp ? " for so long that the others take over its data" : when;
+  const command = `cfs admin node remove ${subject}`;
+  if (heir !== undefined) {
+    const text = `server ${subject} is down, and server ${heir.number} has its address now`;
+    return reason("server-down", text, { subject, command, advice: `give the old one up: ${command}` });
+  }
+  const when = graceLeftMs === null || isGivenUp ? "" : `in ${formatDuration(graceLeftMs / 1000)} the others begin to rebuild its data; `;
+  const text = `server ${subject} (${address}) is down${isGivenUp ? " for so long that the others take over its data" : ""}`;
   // Nothing tells a replacement at another address from a server that has joined for more space.
-  const next = `if it has lost its drives or was replaced, give it up: cfs admin node remove ${number}; else start it again`;
-  return `server ${number} (${address}) is down${plan}; ${next}`;
+  const advice = `${when}if it has lost its drives or was replaced, give it up: ${command}; else start it again`;
+  return reason("server-down", text, { subject, advice });
 }
 
-function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts): string[] {
+function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts): Reason[] {
   const { nodeRiskBytes, domainRiskBytes, domainLabel, exposedLogBytes } = protection;
-  const found: string[] = [];
+  const found: Reason[] = [];
+  const atRisk = (subject: string, bytes: number): Reason =>
+    reason("data-at-risk", `losing one ${subject} would lose data: ${formatBytes(bytes)} of file data have too few fragments elsewhere`, {
+      subject,
+    });
   if (voters.length === 1) {
     const next =
       servers.length < 3
-        ? "add a third server: cfs setup join --help, or cfs server join --help"
-        : "this ends when two other servers have their copies";
-    found.push(`losing server ${voters[0]} would lose the file system, because no other one can take over; ${next}`);
+        ? { advice: "add a third server: cfs setup join --help, or cfs server join --help", command: "cfs setup join --help" }
+        : { advice: "this ends when two other servers have their copies" };
+    found.push(
+      reason("no-spare-server", `losing server ${voters[0]} would lose the file system, because no other one can take over`, next),
+    );
   } else if (spareVoters.nodes === 0)
-    found.push("files can be read and written, but if another server is lost, everything may have to wait");
-  if (nodeRiskBytes > 0)
-    found.push(`losing one server would lose data: ${formatBytes(nodeRiskBytes)} of file data have too few fragments elsewhere`);
-  if (exposedLogBytes > 0 && voters.length > 1)
-    found.push(`losing one server could lose data: up to ${formatBytes(exposedLogBytes)} in the journal lack copies, and are being packed`);
-  if (domainLabel !== null && domainRiskBytes > nodeRiskBytes)
-    found.push(`losing one ${domainLabel} would lose data: ${formatBytes(domainRiskBytes)} of file data have too few fragments elsewhere`);
+    found.push(reason("no-spare-server", "files can be read and written, but if another server is lost, everything may have to wait"));
+  if (nodeRiskBytes > 0) found.push(atRisk("server", nodeRiskBytes));
+  if (exposedLogBytes > 0 && voters.length > 1) {
+    const text = `losing one server could lose data: up to ${formatBytes(exposedLogBytes)} in the journal lack copies, and are being packed`;
+    found.push(reason("data-at-risk", text, { subject: "server" }));
+  }
+  if (domainLabel !== null && domainRiskBytes > nodeRiskBytes) found.push(atRisk(domainLabel, domainRiskBytes));
   return found;
 }
 
-export function clusterWarnings(facts: ClusterFacts): string[] {
+export function clusterWarnings(facts: ClusterFacts): Reason[] {
   const { servers, protection } = facts;
-  const found = servers.filter(({ isUp, number }) => !isUp && !isDrained(facts, number)).map((server) => downLine(server, servers));
-  found.push(...facts.lagging.map((node) => `server ${node} is behind with the journal and cannot take over; if this lasts, see its log`));
-  if (protection.degradedBytes > 0)
-    found.push(`${formatBytes(protection.degradedBytes)} of file data lack fragments; reads rebuild them from parity`);
-  if (facts.issuerCount === 0)
-    found.push("no server can issue certificates, so mounts lose their access within a day; start one that has authority.secret");
+  const found = servers.filter(({ isUp, number }) => !isUp && !isDrained(facts, number)).map((server) => downReason(server, servers));
+  for (const subject of facts.lagging) {
+    const text = `server ${subject} is behind with the journal and cannot take over`;
+    found.push(reason("server-behind", text, { subject, advice: "if this lasts, see its log" }));
+  }
+  if (protection.degradedBytes > 0) {
+    const text = `${formatBytes(protection.degradedBytes)} of file data lack fragments`;
+    found.push(reason("data-degraded", text, { advice: "reads rebuild them from parity" }));
+  }
+  if (facts.issuerCount === 0) {
+    const text = "no server can issue certificates, so mounts lose their access within a day";
+    found.push(reason("no-issuer", text, { advice: "start one that has authority.secret" }));
+  }
   if (servers.length < 2) return found;
-  if (!protection.isCurrent) found.push("the drives have changed, and the server has not checked yet which losses the data survives");
+  if (!protection.isCurrent)
+    found.push(reason("not-checked", "the drives have changed, and the server has not checked yet which losses the data survives"));
   return [...found, ...lossWarnings(facts)];
 }
 
-function drainLine({ node, remainingBytes, hasVotes, isSafe }: DrainDetails): string {
-  if (isSafe) return `server ${node} is drained, and you can switch it off; to forget it: cfs admin node remove ${node}`;
+function drainReason({ node: subject, remainingBytes, hasVotes, isSafe }: DrainDetails): Reason {
+  const command = `cfs admin node remove ${subject}`;
+  if (isSafe)
+    return reason("server-drained", `server ${subject} is drained, and you can switch it off`, {
+      subject,
+      command,
+      advice: `to forget it: ${command}`,
+    });
   const left = remainingBytes > 0 ? `has ${formatBytes(remainingBytes)} of fragments` : hasVotes ? "votes" : "may have the last writes";
-  return `server ${node} is being drained: it still ${left}`;
+  return reason("server-draining", `server ${subject} is being drained: it still ${left}`, { subject });
 }
 
 /** A line names so many machines. */
 const namedMachinesMax = 3;
 
-/** One line for each server. The cluster itself is healthy, so these are no warnings. */
-function detourLines({ servers, detours }: ClusterFacts): string[] {
+/** One for each server. The cluster itself is healthy, so these are no warnings. */
+function detourReasons({ servers, detours }: ClusterFacts): Reason[] {
   return servers.flatMap(({ number, address }) => {
     const all = [...new Set(detours.filter(({ toNode }) => toNode === number).map(({ from }) => from))];
     const more = all.length > namedMachinesMax ? ` and ${all.length - namedMachinesMax} more` : "";
-    const who = `mounts on ${all.slice(0, namedMachinesMax).join(", ")}${more}`;
-    const next = "check the routes and firewalls between them";
-    return all.length === 0 ? [] : [`${who} reach server ${number} (${address}) only through another server; ${next}`];
+    const text = `mounts on ${all.slice(0, namedMachinesMax).join(", ")}${more} reach server ${number} (${address}) only through another server`;
+    return all.length === 0
+      ? []
+      : [reason("mount-detour", text, { subject: number, advice: "check the routes and firewalls between them" })];
   });
 }
 
-export function clusterNotes(facts: ClusterFacts): string[] {
+export function clusterNotes(facts: ClusterFacts): Reason[] {
   const { healing, drains, protection, spareVoters, isShortOfSpace } = facts;
-  const found = [...drains.map(drainLine), ...detourLines(facts)];
+  const found = [...drains.map(drainReason), ...detourReasons(facts)];
   if (healing !== null) {
     const { doneBytes, remainingBytes, bytesPerSecond, remainingMs } = healing;
     const pace = remainingMs === null ? "" : ` at ${formatBytes(bytesPerSecond)}/s, about ${formatDuration(remainingMs / 1000)} left`;
     const what = protection.degradedBytes > 0 ? "rebuilt on" : "moved to";
-    found.push(`data is being ${what} other drives: ${formatBytes(doneBytes)} of ${formatBytes(doneBytes + remainingBytes)}${pace}`);
+    found.push(
+      reason(
+        "healing",
+        `data is being ${what} other drives: ${formatBytes(doneBytes)} of ${formatBytes(doneBytes + remainingBytes)}${pace}`,
+      ),
+    );
   }
-  if (isShortOfSpace) found.push("re-encoding waits for free space; delete files or add a drive: cfs admin drive add DIR");
-  if (protection.domainLabel !== null && spareVoters.domains === 0 && spareVoters.nodes > 0)
-    found.push(`one ${protection.domainLabel} has too many of the votes: if it is lost, everything waits until it is back`);
+  if (isShortOfSpace)
+    found.push(
+      reason("reencoding-waits", "re-encoding waits for free space", { advice: "delete files or add a drive: cfs admin drive add DIR" }),
+    );
+  if (protection.domainLabel !== null && spareVoters.domains === 0 && spareVoters.nodes > 0) {
+    const text = `one ${protection.domainLabel} has too many of the votes: if it is lost, everything waits until it is back`;
+    found.push(reason("votes-in-one-domain", text));
+  }
   return found;
 }

@@ -37,7 +37,7 @@ const well: HealthFacts = {
 };
 
 test("a node where all is well says nothing", () => {
-  expect(judgeHealth(well)).toEqual({ level: "ok", warnings: [], notes: [] });
+  expect(judgeHealth(well)).toEqual({ level: "ok", reasons: [], warnings: [], notes: [] });
 });
 
 test("segments that are coded again are a note: nothing has to be done", () => {

@@ -1,15 +1,18 @@
 /**
- * Health: what is wrong, worst first, each with the next step. Pure: facts in, sentences out.
+ * The verdict on health: what is wrong, worst first, each with the next step. Pure: facts in,
+ * reasons out. reasons.ts has the level of each kind.
  *
  * critical: data is at risk or cannot be written. warning: less redundancy or room than there
  * should be, or something waits for an operator. Notes say what is by design and still worth
  * knowing; they do not make a node unhealthy.
  */
-import type { Drive } from "@cfs/api";
+import type { Client, Drive, Reason } from "@cfs/api";
 import { formatBytes } from "@cfs/core";
 import { driveName } from "@cfs/drives";
 import { clusterNotes, clusterWarnings } from "./cluster-health.ts";
 import type { ClusterFacts } from "./cluster-health.ts";
+import { lineOf, reason, reasonOfLine } from "./reasons.ts";
+import type { ReasonCode } from "./reasons.ts";
 
 export interface HealthFacts extends ClusterFacts {
   /** Drives of the cluster's table that hold data or should. */
@@ -29,6 +32,7 @@ export interface HealthFacts extends ClusterFacts {
   readonly scheduleWarnings?: readonly string[];
   /** File data that only snapshots hold. */
   readonly heldBytes?: number;
+  readonly silentMounts?: readonly Pick<Client, "clientId" | "host" | "mountpoint">[];
   readonly tierWarnings?: readonly string[];
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   readonly repairQueued: number;
@@ -67,7 +71,8 @@ export type HealthLevel = "ok" | "warning" | "critical";
 
 export interface Health {
   readonly level: HealthLevel;
-  /** Critical ones first. */
+  readonly reasons: readonly Reason[];
+  /** The same as sentences. Critical ones come first. */
   readonly warnings: readonly string[];
   readonly notes: readonly string[];
 }
@@ -76,118 +81,139 @@ export interface Health {
 const nearFullShare = 0.85;
 /** Problems of one kind that are shown; the rest is counted. */
 const problemsShown = 5;
+/** `cfs admin client list` has all of them. */
+const silentMountsMax = 20;
+const addDrive = "add a drive: cfs admin drive add DIR";
 
 /** Deleting files frees nothing that a snapshot has, so people must hear of them. */
-function snapshotHint({ heldBytes = 0 }: HealthFacts): string {
-  return heldBytes === 0 ? "" : `; only snapshots hold ${formatBytes(heldBytes)}, see: cfs admin snapshot list`;
+function snapshotHints({ heldBytes = 0 }: HealthFacts): string[] {
+  return heldBytes === 0 ? [] : [`only snapshots hold ${formatBytes(heldBytes)}, see: cfs admin snapshot list`];
 }
 
-function criticalOf(facts: HealthFacts): string[] {
-  const found: string[] = [];
-  if (facts.fatal !== null) found.push(`this server has stopped: ${facts.fatal}`);
+function criticalOf(facts: HealthFacts): Reason[] {
+  const found: Reason[] = [];
+  if (facts.fatal !== null) found.push(reason("server-stopped", `this server has stopped: ${facts.fatal}`));
   if (facts.silentMs !== null) {
-    found.push(
-      `no drive has answered for ${Math.round(facts.silentMs / 1000)} s: everything waits and goes on when they do; as all are silent at once, look at what they share (controller, cable, host, a frozen file system) and into the kernel log`,
-    );
+    const text = `no drive has answered for ${Math.round(facts.silentMs / 1000)} s: everything waits and goes on when they do`;
+    const advice =
+      "as all are silent at once, look at what they share (controller, cable, host, a frozen file system) and into the kernel log";
+    found.push(reason("drives-silent", text, { advice }));
   }
   const { unreadableBytes } = facts.protection;
-  if (unreadableBytes > 0)
-    found.push(
-      `${formatBytes(unreadableBytes)} of file data cannot be read, because too many drives are missing; bring back drives or servers`,
-    );
-  if (!facts.layout) found.push("no drive is healthy, so nothing can be written; see: cfs admin drive list");
+  if (unreadableBytes > 0) {
+    const text = `${formatBytes(unreadableBytes)} of file data cannot be read, because too many drives are missing`;
+    found.push(reason("data-unreadable", text, { advice: "bring back drives or servers" }));
+  }
+  if (!facts.layout) found.push(reasonOfLine("no-drive", "no drive is healthy, so nothing can be written; see: cfs admin drive list"));
   if (facts.layout && facts.availableBytes <= 0) {
-    found.push(`the drives are full, and writes return ENOSPC; delete files or add a drive: cfs admin drive add DIR${snapshotHint(facts)}`);
+    const advice = [`delete files or ${addDrive}`, ...snapshotHints(facts)].join("; ");
+    found.push(reason("space-full", "the drives are full, and writes return ENOSPC", { advice }));
   }
   for (const { path, freeBytes, reserveBytes, hasBallast } of facts.rooms) {
     // Writes of cfs end where the reserve begins: this is the work of others, as a rule.
     if (hasBallast || freeBytes >= reserveBytes) continue;
     const [left, wanted] = [freeBytes, reserveBytes].map((bytes) => `${Math.floor(bytes / (1 << 20))} MiB`);
-    found.push(
-      `${path} has ${left} free, and cfs needs ${wanted} there for its journal and for deletes; remove files of other programs, or delete files on the mount`,
-    );
+    const text = `${path} has ${left} free, and cfs needs ${wanted} there for its journal and for deletes`;
+    found.push(reason("reserve-used", text, { subject: path, advice: "remove files of other programs, or delete files on the mount" }));
   }
-  found.push(...shortened(facts.repairProblems, "more fragments could not be repaired"));
+  found.push(...ofLines("repair-failed", facts.repairProblems, "more fragments could not be repaired"));
   if (facts.damage.length > 0) {
-    found.push(
-      "records of the state contradict each other, so the server keeps all data that may be in use; repair them: cfs fsck --repair",
-    );
-    found.push(...shortened(facts.damage, "more contradictions"));
+    const text = "records of the state contradict each other, so the server keeps all data that may be in use";
+    found.push(reason("state-damaged", text, { advice: "repair them: cfs fsck --repair" }));
+    found.push(...ofLines("state-damaged", facts.damage, "more contradictions"));
   }
   return found;
 }
 
-function shortened(lines: readonly string[], rest: string): string[] {
+function ofLines(code: ReasonCode, lines: readonly string[], rest: string): Reason[] {
   const more = lines.length - problemsShown;
-  return more > 0 ? [...lines.slice(0, problemsShown), `${more} ${rest}`] : [...lines];
+  return (more > 0 ? [...lines.slice(0, problemsShown), `${more} ${rest}`] : lines).map((line) => reasonOfLine(code, line));
 }
 
 /** Also for a node that does not serve, which knows only its own drives. */
-export function driveWarnings(drives: HealthFacts["drives"]): string[] {
+export function driveReasons(drives: HealthFacts["drives"]): Reason[] {
   return drives.flatMap((drive) => {
-    const { driveId, path, state, reason } = drive;
-    const is = (word: string): string => `${driveName(drive, drives)} is ${word}${reason === "" ? "" : `: ${reason}`}`;
-    const replace = `replace it: cfs admin drive replace ${driveId.slice(0, 8)} NEWDIR`;
-    if (state === "DRIVE_SUSPECT") return [`${is("suspect")}; new data avoids it; if this lasts, ${replace}`];
+    const { driveId: subject, path, state, reason: why } = drive;
+    const is = (word: string): string => `${driveName(drive, drives)} is ${word}${why === "" ? "" : `: ${why}`}`;
+    const command = `cfs admin drive replace ${subject.slice(0, 8)} NEWDIR`;
+    const replace = `replace it: ${command}`;
+    if (state === "DRIVE_SUSPECT")
+      return [reason("drive-suspect", is("suspect"), { subject, command, advice: `new data avoids it; if this lasts, ${replace}` })];
     if (state !== "DRIVE_FAILED" && state !== "DRIVE_MISSING") return [];
     const back = path === "" ? "bring it back: cfs admin drive add DIR, or" : "it is used again when it is back and right; if it is lost,";
-    return [`${is(state === "DRIVE_FAILED" ? "failed" : "missing")}; ${back} ${replace}`];
+    return [reason("drive-lost", is(state === "DRIVE_FAILED" ? "failed" : "missing"), { subject, command, advice: `${back} ${replace}` })];
   });
 }
 
-export function workerWarnings(stopped: NonNullable<HealthFacts["stoppedWorkers"]>): string[] {
-  return stopped.map(({ node, name }) => `the worker ${name} of server ${node} is stopped after a defect of cfs; see: cfs admin workers`);
+export function workerReasons(stopped: NonNullable<HealthFacts["stoppedWorkers"]>): Reason[] {
+  return stopped.map(({ node, name }) => {
+    const subject = `${name} of server ${node}`;
+    return reason("worker-stopped", `the worker ${subject} is stopped after a defect of cfs`, {
+      subject,
+      advice: "see: cfs admin workers",
+    });
+  });
 }
 
-function warningsOf(facts: HealthFacts): string[] {
-  const found = [...driveWarnings(facts.drives), ...workerWarnings(facts.stoppedWorkers ?? []), ...clusterWarnings(facts)];
-  for (const { node, silentMs, stateCopies, stateCopiesWanted } of facts.reports) {
-    if (silentMs > 0) found.push(`no drive of server ${node} has answered for ${Math.round(silentMs / 1000)} s; look into its kernel log`);
-    if (stateCopies < stateCopiesWanted) found.push(`the state of server ${node} has ${stateCopies} of ${stateCopiesWanted} copies`);
+function warningsOf(facts: HealthFacts): Reason[] {
+  const found = [...driveReasons(facts.drives), ...workerReasons(facts.stoppedWorkers ?? []), ...clusterWarnings(facts)];
+  for (const { node: subject, silentMs, stateCopies, stateCopiesWanted } of facts.reports) {
+    const silent = `no drive of server ${subject} has answered for ${Math.round(silentMs / 1000)} s`;
+    if (silentMs > 0) found.push(reason("server-silent", silent, { subject, advice: "look into its kernel log" }));
+    if (stateCopies < stateCopiesWanted)
+      found.push(reason("state-copies", `the state of server ${subject} has ${stateCopies} of ${stateCopiesWanted} copies`, { subject }));
   }
   const full = facts.availableBytes > 0 ? facts.drives.filter(({ isFull }) => isFull === true) : [];
-  found.push(
-    ...shortened(
-      full.map((drive) => `${driveName(drive, facts.drives)} is full, and new data goes to other drives`),
-      "more drives are full",
-    ),
-  );
-  if (facts.layout?.m === 0) found.push("one drive holds all data, without redundancy; add a second one: cfs admin drive add DIR");
-  if (facts.repairQueued > 0) found.push(`${facts.repairQueued} fragments wait for repair`);
-  if (facts.unplacedFragments > 0) {
+  const fullLines = full.map((drive) => `${driveName(drive, facts.drives)} is full, and new data goes to other drives`);
+  found.push(...ofLines("drive-full", fullLines, "more drives are full"));
+  if (facts.layout?.m === 0)
     found.push(
-      `${facts.unplacedFragments} fragments are lost or have to move, and no drive can take them; replace what is lost, or add a drive: cfs admin drive add DIR`,
+      reason("no-redundancy", "one drive holds all data, without redundancy", { advice: "add a second one: cfs admin drive add DIR" }),
     );
+  if (facts.repairQueued > 0) found.push(reason("repair-waits", `${facts.repairQueued} fragments wait for repair`));
+  if (facts.unplacedFragments > 0) {
+    const text = `${facts.unplacedFragments} fragments are lost or have to move, and no drive can take them`;
+    found.push(reason("no-place", text, { advice: `replace what is lost, or ${addDrive}` }));
   }
-  if (facts.stateCopies < facts.stateCopiesWanted) found.push(`the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`);
+  if (facts.stateCopies < facts.stateCopiesWanted)
+    found.push(reason("state-copies", `the state has ${facts.stateCopies} of ${facts.stateCopiesWanted} copies`));
   const usedShare = facts.rawTotalBytes > 0 ? 1 - facts.rawFreeBytes / facts.rawTotalBytes : 0;
   if (facts.availableBytes > 0 && usedShare > nearFullShare)
-    found.push(`the drives are ${Math.floor(usedShare * 100)} % full${snapshotHint(facts)}`);
-  found.push(...shortened(facts.scheduleWarnings ?? [], "more schedules fail"));
+    found.push(reason("space-low", `the drives are ${Math.floor(usedShare * 100)} % full`, { advice: snapshotHints(facts).join() }));
+  found.push(...ofLines("schedule", facts.scheduleWarnings ?? [], "more schedules fail"));
+  return [...found, ...(facts.tierWarnings ?? []).map((line) => reasonOfLine("tier", line))];
+}
+
+function notesOf(facts: HealthFacts): Reason[] {
+  const found = clusterNotes(facts);
+  if (facts.layout?.m === 1) {
+    const text = `new data is stored ${facts.layout.k}+1: it survives the loss of one drive`;
+    found.push(reason("one-parity", text, { advice: "with six drives it would survive the loss of two" }));
+  }
+  for (const drive of facts.drives) {
+    const subject = drive.driveId;
+    if (drive.isSlow === true && drive.state === "DRIVE_ONLINE")
+      found.push(reason("drive-slow", `${driveName(drive, facts.drives)} has held up writes, so new data avoids it`, { subject }));
+    if (drive.state !== "DRIVE_DRAINING" || facts.drains.some(({ node }) => node === drive.node)) continue;
+    found.push(reason("drive-draining", `${driveName(drive, facts.drives)} gives its data to the others`, { subject }));
+  }
+  for (const { clientId: subject, host, mountpoint } of (facts.silentMounts ?? []).slice(0, silentMountsMax)) {
+    const advice = `if it will not come back: cfs admin client evict ${subject.slice(0, 8)}`;
+    found.push(reason("mount-silent", `the mount ${host}:${mountpoint} is silent, and the others go on without it`, { subject, advice }));
+  }
+  if (facts.reencodeWaiting > 0)
+    found.push(reason("reencoding", `${facts.reencodeWaiting} segments wait to be re-encoded to full redundancy`));
+  if (facts.ioKind === "threads")
+    found.push(reason("slow-io", `the server uses threads for disk access, which is slower: ${facts.ioDescription}`));
   return found;
 }
 
-function notesOf(facts: HealthFacts): string[] {
-  const found = clusterNotes(facts);
-  if (facts.layout?.m === 1) {
-    found.push(
-      `new data is stored ${facts.layout.k}+1: it survives the loss of one drive; with six drives it would survive the loss of two`,
-    );
-  }
-  for (const drive of facts.drives) {
-    if (drive.isSlow === true && drive.state === "DRIVE_ONLINE")
-      found.push(`${driveName(drive, facts.drives)} has held up writes, so new data avoids it`);
-    if (drive.state !== "DRIVE_DRAINING" || facts.drains.some(({ node }) => node === drive.node)) continue;
-    found.push(`${driveName(drive, facts.drives)} gives its data to the others`);
-  }
-  if (facts.reencodeWaiting > 0) found.push(`${facts.reencodeWaiting} segments wait to be re-encoded to full redundancy`);
-  if (facts.ioKind === "threads") found.push(`the server uses threads for disk access, which is slower: ${facts.ioDescription}`);
-  return found;
+export function healthOf(all: readonly Reason[]): Health {
+  const { critical = [], warning = [], note = [] } = Object.groupBy(all, (one) => one.level);
+  const level = critical.length > 0 ? "critical" : warning.length > 0 ? "warning" : "ok";
+  return { level, reasons: [...critical, ...warning, ...note], warnings: [...critical, ...warning].map(lineOf), notes: note.map(lineOf) };
 }
 
 export function judgeHealth(facts: HealthFacts): Health {
-  const critical = criticalOf(facts);
-  const warnings = [...warningsOf(facts), ...(facts.tierWarnings ?? [])];
-  const level = critical.length > 0 ? "critical" : warnings.length > 0 ? "warning" : "ok";
-  return { level, warnings: [...critical, ...warnings], notes: notesOf(facts) };
+  return healthOf([...criticalOf(facts), ...warningsOf(facts), ...notesOf(facts)]);
 }

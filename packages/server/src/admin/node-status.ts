@@ -2,12 +2,13 @@
  * The status of the cluster, gathered from every part when somebody asks. It waits a moment for new
  * figures of drives and nodes, and otherwise answers with the last ones.
  */
-import type { Client, StatusReply, TierStatus } from "@cfs/api";
+import { mayFailOf } from "@cfs/api";
+import type { Client, SpaceSample, StatusReply, TierStatus, Verdict } from "@cfs/api";
 import type { Beat, ClusterDrives, ClusterNodes, NodeReports, ReplicaOverview } from "@cfs/cluster";
 import type { Clock } from "@cfs/core";
 import { waitAtMost } from "@cfs/core";
 import { explainSpace } from "@cfs/drives";
-import type { DriveSet, MeasuredSpace, OwnReport } from "@cfs/drives";
+import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
 import type { Engine, Replicas } from "@cfs/engine";
 import type { JsonObject } from "@cfs/rpc";
 import type { Drive, Io } from "@cfs/storage";
@@ -18,6 +19,7 @@ import { judgeHealth } from "./health.ts";
 import type { Health } from "./health.ts";
 import { withOldFields } from "./old-fields.ts";
 import { nodesOf } from "./own-calls.ts";
+import type { Sight } from "./reasons.ts";
 
 export interface NodeStatusParts {
   readonly engine: Engine;
@@ -61,27 +63,59 @@ export class NodeStatus {
     return Math.floor(this.#parts.clock.monotonicMs() - this.#options.startedMs);
   }
 
-  async report(): Promise<Omit<StatusReply, "waits">> {
+  async report(): Promise<Omit<StatusReply, "waits" | "trend">> {
     await this.refresh();
     const { engine, drives } = this.#parts;
     const { report } = engine.capacity;
     const usage = engine.overview.usage;
     const health = this.health();
-    const usedBytes = usage.segmentLiveBytes + usage.journalLiveBytes + usage.reservedBytes;
     return {
       clusterId: this.#options.clusterId,
       nodeId: this.#options.nodeId,
       version: this.#options.version,
       uptimeMs: this.uptimeMs,
       capacityBytes: usage.segmentLiveBytes + usage.journalLiveBytes + report.freeBytes,
-      usedBytes,
-      availableBytes: engine.capacity.availableBytes,
+      ...this.fileSpace,
       atRiskBytes: usage.journalLiveBytes,
       connections: engine.sessions.sessions.filter(({ isConnected }) => isConnected).length,
       drives: drives.members,
       warnings: health.warnings,
+      verdict: this.#verdict(health),
       details: withOldFields(this.details(health)) as JsonObject,
     };
+  }
+
+  get fileSpace(): Omit<SpaceSample, "timeMs"> {
+    const { overview, capacity } = this.#parts.engine;
+    const { segmentLiveBytes, journalLiveBytes, reservedBytes } = overview.usage;
+    return {
+      usedBytes: segmentLiveBytes + journalLiveBytes + reservedBytes,
+      availableBytes: Math.max(0, Math.floor(capacity.availableBytes)),
+    };
+  }
+
+  async currentSpace(): Promise<SpaceReport> {
+    await this.refresh();
+    const { overview, capacity } = this.#parts.engine;
+    return explainSpace(overview.usage, capacity.report, this.#measured);
+  }
+
+  /** It measures nothing, so a dashboard may ask every second. */
+  async currentVerdict(): Promise<Verdict> {
+    const { engine, clock } = this.#parts;
+    if (!engine.overview.isCurrent) await waitAtMost(clock, measureWaitMs, Promise.allSettled([engine.overview.current()]));
+    return this.#verdict(this.health());
+  }
+
+  #verdict({ level, reasons }: Health): Verdict {
+    return { level, isServing: true, reasons, mayFail: mayFailOf(this.protection, this.nodes.length) };
+  }
+
+  /** For the history. */
+  sight(): Sight {
+    const { engine, drives, nodes } = this.#parts;
+    const scene = { servers: this.#servers, drives: drives.members, drains: nodes.drains, mounts: engine.sessions.sessions };
+    return { reasons: this.health().reasons, scene, isCurrent: engine.overview.isCurrent, space: this.fileSpace };
   }
 
   health(): Health {
@@ -107,6 +141,7 @@ export class NodeStatus {
       layout: engine.segments.layout,
       scheduleWarnings: engine.schedules.warnings,
       heldBytes: this.snapshots.heldBytes,
+      silentMounts: engine.sessions.sessions.filter(({ isSuspended }) => isSuspended),
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
       repairQueued: counts.repairQueued,
@@ -135,15 +170,20 @@ export class NodeStatus {
     });
   }
 
+  get #servers(): ClusterFacts["servers"] {
+    const { engine, isUp } = this.#parts;
+    const present = engine.table.nodes.filter(({ state }) => state !== "removed");
+    return present.map(({ number, address }) => {
+      const { graceLeftMs = null, isGivenUp = false } = engine.table.others.list.find(({ node }) => node === number) ?? {};
+      return { number, address, isUp: isUp(number) && graceLeftMs === null && !isGivenUp, graceLeftMs, isGivenUp };
+    });
+  }
+
   #clusterFacts(): ClusterFacts {
-    const { engine, nodes, replicas, isUp } = this.#parts;
-    const { table, overview } = engine;
-    const present = table.nodes.filter(({ state }) => state !== "removed");
+    const { engine, nodes, replicas } = this.#parts;
+    const { overview } = engine;
     return {
-      servers: present.map(({ number, address }) => {
-        const { graceLeftMs = null, isGivenUp = false } = table.others.list.find(({ node }) => node === number) ?? {};
-        return { number, address, isUp: isUp(number) && graceLeftMs === null && !isGivenUp, graceLeftMs, isGivenUp };
-      }),
+      servers: this.#servers,
       voters: replicas.voters,
       issuerCount: this.#parts.reports.issuers.length,
       lagging: nodes.lagging,

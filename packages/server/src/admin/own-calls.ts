@@ -47,7 +47,7 @@ export function nodesOf({ replicas, isUp, shares }: Pick<OwnCallsParts, "replica
     }));
 }
 
-export function ownCalls(parts: OwnCallsParts): OwnCalls {
+export function ownCalls(parts: OwnCallsParts): Omit<OwnCalls, "events" | "figures"> {
   const { clock, logger, onShutdown } = parts;
   return {
     nodeList: async () => ({ nodes: nodesOf(parts), version: ownVersion(), nowMs: Date.now() }),

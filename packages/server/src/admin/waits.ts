@@ -5,12 +5,12 @@
  * Invariant: a report comes within about two seconds, and one search for paths runs at a time.
  */
 import type { AdminService, Wait } from "@cfs/api";
-import { CfsError, shardKeyCount, waitAtMost } from "@cfs/core";
-import type { Clock, InodeNumber, Logger } from "@cfs/core";
-import type { Called, FoundPath, PathSearch, Shards } from "@cfs/engine";
-import { pathEntriesMax } from "@cfs/engine";
+import { shardKeyCount, waitAtMost } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import type { Called, PathSearch, Shards } from "@cfs/engine";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import type { Sharing, SharingWait } from "@cfs/session/server";
+import { KeptPaths } from "./kept-paths.ts";
 
 export interface WaitsParts {
   readonly paths: PathSearch;
@@ -29,11 +29,8 @@ const waitedMsMin = 250;
 /** A report has the longest ones. */
 const waitsMax = 100;
 const holdersMax = 8;
-/** For the answers of the nodes, and again for the paths. */
+/** For the answers of the nodes. */
 const patienceMs = 1_000;
-const pathKeptMs = 10_000;
-/** Directory entries that the search reads for all paths of a report. */
-const reportEntriesMax = 500_000;
 
 function longest(waits: readonly SharingWait[]): SharingWait[] {
   return waits
@@ -46,12 +43,11 @@ function longest(waits: readonly SharingWait[]): SharingWait[] {
 export class Waits {
   readonly #parts: WaitsParts;
   readonly #callsOf: (node: number) => Called<WaitsCalls>;
-  /** By the key of a wait. Each search removes the old ones. */
-  readonly #paths = new Map<number, { readonly found: FoundPath | null; readonly atMs: number }>();
-  #searching: Promise<void> | null = null;
+  readonly #paths: KeptPaths;
 
   constructor(parts: WaitsParts) {
     this.#parts = parts;
+    this.#paths = new KeptPaths(parts);
     // A node of an older release never answers it.
     this.#callsOf = parts.shards.team.offer<WaitsCalls>(
       { waits: () => longest(parts.sharing.waits(parts.clock.monotonicMs(), waitsMax)) },
@@ -66,29 +62,11 @@ export class Waits {
     const ask = async (node: number): Promise<unknown> => all.push(...(await this.#callsOf(node).waits()));
     await waitAtMost(clock, patienceMs, Promise.allSettled(shards.team.nodes.map(ask)));
     const waits = longest(all);
-    this.#searching ??= this.#findPaths(waits).finally(() => (this.#searching = null));
-    await waitAtMost(clock, patienceMs, this.#searching);
+    await this.#paths.find(waits.map(({ key }) => key));
     return waits.map(({ key, ...wait }) => {
-      const { path = "", isPublic = false } = this.#paths.get(key)?.found ?? {};
+      const { path = "", isPublic = false } = this.#paths.of(key) ?? {};
       return { ...wait, inode: key < shardKeyCount ? 0 : key, path, isPathPublic: isPublic };
     });
-  }
-
-  async #findPaths(waits: readonly SharingWait[]): Promise<void> {
-    const { clock, logger } = this.#parts;
-    for (const [key, { atMs }] of this.#paths) if (clock.monotonicMs() > atMs + pathKeptMs) this.#paths.delete(key);
-    let entriesLeft = reportEntriesMax;
-    for (const { key } of waits) {
-      if (this.#paths.has(key) || entriesLeft <= 0) continue;
-      const budget = { entries: pathEntriesMax };
-      const searching = key < shardKeyCount ? this.#parts.paths.ofSlot(key, budget) : this.#parts.paths.ofInode(key as InodeNumber, budget);
-      const found = await searching.catch((reason: unknown) => {
-        logger.debug("the path of a wait was not found", { key, reason: CfsError.from(reason).message });
-        return null;
-      });
-      entriesLeft -= pathEntriesMax - budget.entries;
-      this.#paths.set(key, { found, atMs: clock.monotonicMs() });
-    }
   }
 }
 

@@ -2,7 +2,8 @@
  * Writes each admin call that changes the cluster to the audit log: once before it begins, and once
  * with its result. So a call that ends the server has a line too.
  *
- * The node that was asked names the administrator. The coordinator names that node.
+ * The node that was asked names the administrator. The coordinator names that node. The
+ * history of events hears of the same calls, once each, when they have succeeded.
  */
 import type { AdminService } from "@cfs/api";
 import { CfsError } from "@cfs/core";
@@ -13,10 +14,27 @@ import { peerName } from "./cluster-trust.ts";
 const objectCharsMax = 500;
 const withoutKey = (name: string, value: unknown): unknown => (name === "key" ? "[redacted]" : value);
 
-export function auditedCalls(calls: Handlers<AdminService>, audit: Pick<AuditLog, "write">): Handlers<AdminService> {
-  const writerOf = (did: string, request: unknown, { identity, peer }: CallContext) => {
+export interface Action {
+  readonly who: string;
+  readonly did: string;
+  readonly request: unknown;
+  /** The last one of a stream. */
+  readonly reply: unknown;
+}
+
+export interface Witnesses {
+  /** Null without certificates. */
+  readonly audit: Pick<AuditLog, "write"> | null;
+  readonly onAction: (action: Action) => void;
+}
+
+export function auditedCalls(calls: Handlers<AdminService>, { audit, onAction }: Witnesses): Handlers<AdminService> {
+  const writerOf = (did: string, request: unknown, { identity, peer, isForwarded }: CallContext) => {
     const who = identity === null ? peer : `${peerName(identity)} at ${peer}`;
-    return (result: string) => audit.write({ who, did, object: JSON.stringify(request, withoutKey).slice(0, objectCharsMax), result });
+    return async (result: string, reply?: unknown): Promise<void> => {
+      if (!isForwarded && result === (did === "shut down" ? "begun" : "ok")) onAction({ who, did, request, reply });
+      await audit?.write({ who, did, object: JSON.stringify(request, withoutKey).slice(0, objectCharsMax), result });
+    };
   };
   const unary = <Request, Reply>(did: string, call: (request: Request, context: CallContext) => Promise<Reply>) =>
     async function (request: Request, context: CallContext): Promise<Reply> {
@@ -24,7 +42,7 @@ export function auditedCalls(calls: Handlers<AdminService>, audit: Pick<AuditLog
       await write("begun");
       try {
         const reply = await call(request, context);
-        await write("ok");
+        await write("ok", reply);
         return reply;
       } catch (reason) {
         await write(CfsError.from(reason).message);
@@ -35,12 +53,13 @@ export function auditedCalls(calls: Handlers<AdminService>, audit: Pick<AuditLog
     async function* (request: Request, context: CallContext): AsyncGenerator<Reply, void, void> {
       const write = writerOf(did, request, context);
       let result = "stopped";
+      let last: Reply | undefined;
       await write("begun");
       try {
-        yield* call(request, context);
+        for await (last of call(request, context)) yield last;
         result = "ok";
       } finally {
-        await write(result);
+        await write(result, last);
       }
     };
   return {

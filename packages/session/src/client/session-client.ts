@@ -12,7 +12,7 @@
  * When the server no longer knows the session, the listener is told, everything that waits fails
  * with STALE_HANDLE, and a new session under a new client id begins: what was not durable is gone.
  */
-import { CfsError, Periodic, shardKeyCount, waitAtMost } from "@cfs/core";
+import { CfsError, noLoad, Periodic, shardKeyCount, waitAtMost } from "@cfs/core";
 import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
 import { homeShardOf, rulesWithTraces } from "@cfs/namespace";
 import { encodeBasis } from "./kept-basis.ts";
@@ -211,6 +211,8 @@ export class SessionClient extends SessionQueries implements Remote {
         return void this.#lanes?.flush(message, () => this.#submitAll());
       case "goOn":
         return this.#lanes?.goOn();
+      case "askLoad":
+        return this.#lanes?.send(lane, { type: "load", report: this.listener?.takeLoad?.() ?? noLoad }, "none");
       case "servers":
         this.hasOthers = message.all.length > 1;
         this.#parts.onServers?.(message.serving, message.all);

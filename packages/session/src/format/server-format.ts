@@ -1,7 +1,7 @@
 /**
  * The messages that a server sends in a session. session-format.ts has those of the client.
  *
- *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation, resumed, flush, goOn
+ *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation, resumed, flush, goOn, askLoad
  *
  * A client of version 12 ignores the fields that version 13 has added at the end of a message.
  */
@@ -60,6 +60,8 @@ export type ServerMessage =
   /** A snapshot is about to be made. With `holds` the mount sends no later change before `goOn`. */
   | { readonly type: "flush"; readonly id: number; readonly holds: boolean }
   | { readonly type: "goOn" }
+  /** Somebody watches the load. The mount answers with `load`. */
+  | { readonly type: "askLoad" }
   /**
    * Where the servers of the cluster are, HOST:PORT. From one that does not serve: `serving` is the
    * one that does, empty where nobody is known.
@@ -112,6 +114,8 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
       return writer.u8(12).varint(message.id).u8(Number(message.holds)).take();
     case "goOn":
       return writer.u8(13).take();
+    case "askLoad":
+      return writer.u8(30).take();
     case "leaving":
       return writer.u8(8).take();
     case "servers":
@@ -173,6 +177,9 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
     case 13:
       reader.end();
       return { type: "goOn" };
+    case 30:
+      reader.end();
+      return { type: "askLoad" };
     case 9:
       return { type: "servers", serving: reader.utf8(), all: readList(reader, reader.varint(), () => reader.utf8()) };
     case 10:

@@ -2,7 +2,7 @@
  * The messages of a client session: what stands in the head of each frame of the hot stream.
  *
  * Client to server:  | type u8 | … |   hello, command, request, goodbye, claim, release, closed, cancel, ping, settled, packed, lists,
- *                                      resume, conflict, redone, keep, flushed
+ *                                      resume, conflict, redone, keep, flushed, load
  * Server to client:  server-format.ts
  * Leases and locks have formats of their own (lease-format.ts); docs/internals/leases.md says what
  * they are for. A command's payload (the bytes of a write) and the bytes of a read travel as the
@@ -12,7 +12,18 @@
  * connection.
  */
 import { ByteReader, ByteWriter, CfsError, unreachable, withoutTrace } from "@cfs/core";
-import type { ClientId, GrantedLease, InodeNumber, Lease, Name, NamesMark, RecordLease, ReleaseDetails, WantedLease } from "@cfs/core";
+import type {
+  ClientId,
+  GrantedLease,
+  InodeNumber,
+  Lease,
+  LoadReport,
+  Name,
+  NamesMark,
+  RecordLease,
+  ReleaseDetails,
+  WantedLease,
+} from "@cfs/core";
 import { decodeCommand, readCut, readList, writeCommand } from "@cfs/namespace";
 import type { Command, WatchQuery } from "@cfs/namespace";
 import { readPacked, writePacked } from "./allotment-format.ts";
@@ -31,6 +42,7 @@ import {
   writeReleaseDetails,
 } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
+import { readLoad, writeLoad } from "./load-format.ts";
 import { readTrashQuery, writeTrashQuery } from "./trash-format.ts";
 import type { TrashQuery } from "./trash-format.ts";
 import { readWatchQuery, writeWatchQuery } from "./watch-format.ts";
@@ -164,6 +176,7 @@ export type ClientMessage =
   | { readonly type: "ping"; readonly sentMs: number }
   /** The answer to `flush`, behind all that the mount had. */
   | { readonly type: "flushed"; readonly id: number }
+  | { readonly type: "load"; readonly report: LoadReport }
   /** The answer to `leaving`: everything that this client had has been sent. */
   | { readonly type: "settled" };
 
@@ -243,6 +256,8 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       return writer.u8(9).varint(message.sentMs).take();
     case "flushed":
       return writer.u8(21).varint(message.id).take();
+    case "load":
+      return writeLoad(writer.u8(30), message.report).take();
     case "settled":
       return writer.u8(10).take();
     case "packed":
@@ -404,6 +419,8 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       return { type: "cancel", id: reader.varint() };
     case 21:
       return { type: "flushed", id: reader.varint() };
+    case 30:
+      return { type: "load", report: readLoad(reader) };
     case 11:
       return readPacked(reader);
     case 10:

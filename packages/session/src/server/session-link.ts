@@ -22,6 +22,7 @@ import { mustBeOfClient, mustFitPayload, mustFitRules } from "./client-commands.
 import { CommandQueue } from "./command-queue.ts";
 import type { CommandQueueParts } from "./command-queue.ts";
 import { Flushes } from "./flushes.ts";
+import { LinkLoad } from "./link-load.ts";
 import type { Hello, LinkOwner, Rejected } from "./link-owner.ts";
 import { LinkTraces } from "./link-traces.ts";
 import { Pongs } from "./pongs.ts";
@@ -62,6 +63,7 @@ export class SessionLink {
   readonly #lists: ListsAhead = new ListsAhead();
   readonly #pongs: Pongs = new Pongs((sentMs) => this.#send({ type: "pong", sentMs }));
   readonly flushes: Flushes = new Flushes((message) => this.recall(message));
+  readonly load: LinkLoad = new LinkLoad((message) => this.#send(message));
   readonly #whilePaused: Periodic;
   /** The last claim has ended the leases up to this number. A slow reply can still have one. */
   #voidNumber = 0;
@@ -215,6 +217,8 @@ export class SessionLink {
         });
       case "flushed":
         return queue.request(() => this.flushes.answered(message.id));
+      case "load":
+        return this.load.answered(message.report);
       case "settled":
         return queue.request(() => this.#settled.resolve());
       default:
@@ -263,6 +267,7 @@ export class SessionLink {
     // Nobody would hear of a lease or a lock; the client asks again on its next connection.
     if (this.isEnded) return;
     let isAnswered = false;
+    this.load.count(request.kind === "read" ? request.lengthBytes : 0, 0);
     const allowed = this.#allowed(request);
     if (allowed instanceof CfsError) return this.#reply(id, { errno: allowed.errno, body: Buffer.from(allowed.text) }, [], null);
     const cancel = this.#parts.handler.answer(allowed, clientId, (reply, parts, release) => {
@@ -287,6 +292,7 @@ export class SessionLink {
   async #hello(message: Hello): Promise<void> {
     const { space } = this.#parts;
     this.#clientId = message.clientId;
+    this.load.version = message.version;
     this.#isBack = message.isReturning;
     this.#maySkip = message.isReturning;
     const { seq, rejections, isSuspended, servers, coordinator } = await this.#owner.admit(message);
@@ -383,6 +389,7 @@ export class SessionLink {
     const { figures, clock } = this.#parts;
     figures.countOperation(kind);
     figures.bytesWritten += payloadBytes;
+    this.load.count(0, payloadBytes);
     if (this.#timedSeq !== 0) return;
     this.#timedSeq = seq;
     this.#timedMs = clock.monotonicMs();

@@ -14,9 +14,11 @@ import type { Connection } from "@cfs/rpc";
 import { mustKnowVersion, sessionVersion, sessionVersionMin, sessionVersionWithSnapshots } from "../format/session-format.ts";
 import { notBackYet, whileFlushed } from "./flushes.ts";
 import type { Flushable, NamedMount } from "./flushes.ts";
+import type { WatchedMount } from "./link-load.ts";
 import type { Admission, Hello, Rejected } from "./link-owner.ts";
 import type { FilePlanner, FileReader, FindPath, FindSnapshots } from "./ports.ts";
 import { RequestHandler } from "./request-handler.ts";
+import type { ConflictReport, Eviction, SessionInfo } from "./session-info.ts";
 import { SessionLink } from "./session-link.ts";
 import type { SessionLinkParts } from "./session-link.ts";
 import { logAt, openSessionIn, rulesVersionOf } from "./shard-logs.ts";
@@ -54,27 +56,6 @@ export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "
   /** For so long a suspended session waits for its mount. Default: 24 hours. */
   readonly sessionKeepMs?: number | undefined;
   readonly onConflict?: ((report: ConflictReport) => void) | undefined;
-}
-
-/** What a mount says about a late change that it could not apply. */
-export interface ConflictReport extends Pick<SessionInfo, "clientId" | "host" | "certificate"> {
-  readonly path: string;
-  readonly result: string;
-}
-
-export interface SessionInfo {
-  readonly clientId: ClientId;
-  readonly host: string;
-  readonly mountpoint: string;
-  readonly peer: string;
-  /** The id of its certificate; empty without one, or while it is away. */
-  readonly certificate: string;
-  readonly isConnected: boolean;
-  /** It has been silent, and nobody waits for it. Its unsent changes count when it comes back. */
-  readonly isSuspended: boolean;
-  readonly sinceMs: number;
-  /** Slots that it may use. */
-  readonly leases: number;
 }
 
 interface ActiveSession {
@@ -125,6 +106,7 @@ export class SessionServer {
   #coordinator = "";
   #hasAdmitted = false;
   #isClosed = false;
+  onEvicted: (eviction: Eviction) => void = () => undefined;
 
   constructor(parts: SessionServerParts) {
     this.#parts = parts;
@@ -158,6 +140,13 @@ export class SessionServer {
       sinceMs,
       leases: this.#parts.sharing.leases.countOf(clientId),
     }));
+  }
+
+  /** The mounts that are connected. */
+  get watched(): WatchedMount[] {
+    return [...this.#active.values()].flatMap(({ clientId, hello: { host, mountpoint }, link }) =>
+      link === null ? [] : [{ clientId, host, mountpoint, load: link.load }],
+    );
   }
 
   /** Only on the coordinator. Returns the mounts that may have had unsent changes at the cut. */
@@ -438,6 +427,7 @@ export class SessionServer {
   #evict(clientId: ClientId, why: string): void {
     const { host, mountpoint = "" } = this.#active.get(clientId)?.hello ?? {};
     if (host !== undefined) this.#parts.logger.warn("the session of a client was ended", { clientId, host, mountpoint, why });
+    if (host !== undefined && !this.#ending.has(clientId)) this.onEvicted({ clientId, host, mountpoint, why });
     this.#end(clientId, why);
   }
 

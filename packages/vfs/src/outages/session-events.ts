@@ -5,6 +5,7 @@ import type { InodeNumbers } from "../commands/inode-numbers.ts";
 import type { LatchedErrors } from "../commands/latched-errors.ts";
 import { forgetAllSlots } from "../leases/slot-forgetting.ts";
 import type { SlotForgettingParts } from "../leases/slot-forgetting.ts";
+import type { LoadMeter } from "../load-meter.ts";
 import type { FileLocks } from "../operations/file-locks.ts";
 import type { Rejection, RemoteListener } from "../remote.ts";
 import type { Invalidation } from "../vfs.ts";
@@ -18,6 +19,7 @@ export interface SessionEventsParts {
   readonly errors: LatchedErrors;
   readonly late: LateChanges;
   readonly conflicts: Conflicts;
+  readonly load: LoadMeter;
   readonly logger: Logger;
   readonly invalidate: (what: Invalidation) => void;
 }
@@ -52,6 +54,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
       durability.progress(progress);
       if (durability.isAllDurable) parts.conflicts.forgetPlaces();
     },
+    takeLoad: () => parts.load.take(),
     onRejected: (rejection) => rejected(parts, rejection),
     onSessionLost: (message) => sessionLost(parts, message),
   };

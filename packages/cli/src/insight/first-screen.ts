@@ -1,0 +1,96 @@
+/**
+ * The first screen of `cfs admin status`: the verdict, and one line for each thing that people ask.
+ *
+ * Invariant: for a healthy cluster of any size it fits into 24 lines of 80 columns.
+ */
+import { verdictOf } from "@cfs/api";
+import type { Reason, StatusReply, Verdict } from "@cfs/api";
+import { formatBytes, formatCount, formatDuration } from "@cfs/core";
+import { detailsOf, driveWord, styleByLevel } from "../admin/server-status.ts";
+import type { Ui } from "../output/output.ts";
+import { lagText } from "../tier/tier-status.ts";
+
+const perKindMax = 3;
+const notesMax = 3;
+const noteCharsMax = 158;
+
+function counted(count: number, word: string): string {
+  return `${formatCount(count)} ${word}${count === 1 ? "" : "s"}`;
+}
+
+function sentenceOf({ text, advice }: Reason): string {
+  return advice === "" ? text : `${text}; ${advice}`;
+}
+
+function printProblems(reasons: readonly Reason[], ui: Ui): void {
+  for (const [code, kind] of Map.groupBy(reasons, (one) => one.code)) {
+    // An older server does not name the kinds.
+    const shown = code === "unknown" ? kind : kind.slice(0, perKindMax);
+    for (const one of shown) ui.print(`  ${ui.paint(one.level === "critical" ? "red" : "yellow", "!")} ${sentenceOf(one)}`);
+    if (kind.length > shown.length) ui.print(`    and ${formatCount(kind.length - shown.length)} more of this kind`);
+    const { command = "", manual = "" } = kind[0] ?? {};
+    if (command !== "") ui.print(`    next: ${ui.paint("bold", command)}`);
+    if (manual !== "") ui.print(ui.paint("dim", `    manual: ${manual}`));
+  }
+}
+
+function printNotes(notes: readonly Reason[], ui: Ui): void {
+  // Each kind gets its line before one gets a second.
+  const firsts = [...Map.groupBy(notes, ({ code }) => code).values()].flatMap((kind) => kind.slice(0, 1));
+  const shown = [...new Set([...firsts, ...notes])].slice(0, notesMax);
+  for (const note of shown) {
+    const line = sentenceOf(note).length <= noteCharsMax ? sentenceOf(note) : note.text;
+    ui.print(`  ${line.length <= noteCharsMax ? line : `${line.slice(0, noteCharsMax - 1)}…`}`);
+  }
+  if (notes.length > shown.length) ui.print(`  and ${counted(notes.length - shown.length, "more note")}`);
+}
+
+export function printVerdict(address: string, { level, reasons }: Verdict, ui: Ui): void {
+  const { note = [], warning = [], critical = [] } = Object.groupBy(reasons, (one) => one.level);
+  ui.print(`server ${address}  ${ui.paint(styleByLevel[level], level)}`);
+  printProblems([...critical, ...warning], ui);
+  printNotes(note, ui);
+}
+
+/** Such as "5 ok, 1 failed". */
+function tally(words: readonly string[]): string {
+  return [...Map.groupBy(words, (word) => word)].map(([word, all]) => `${formatCount(all.length)} ${word}`).join(", ");
+}
+
+function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, string] | false)[] {
+  const { nodes, layout, inodes, sessions, tier, snapshots, trash } = detailsOf(status);
+  const { usedBytes, availableBytes, waits, trend } = status;
+  const share = Math.floor((100 * usedBytes) / Math.max(1, usedBytes + availableBytes));
+  const away = sessions.length - status.connections;
+  const waiting = waits.length === 0 ? "" : `; ${counted(waits.length, "request")} held up by others, see: cfs admin client list`;
+  const held = [
+    ...(snapshots?.count ? [`${formatBytes(snapshots.heldBytes)} by ${counted(snapshots.count, "snapshot")}`] : []),
+    ...(trash?.entryCount ? [`${formatBytes(trash.heldBytes)} by the trash`] : []),
+  ];
+  const servers = nodes.length === 0 ? "1 up" : tally(nodes.map(({ state }) => (state === "NODE_UP" ? "up" : "down")));
+  return [
+    mayFail !== null && ["may fail now", mayFail.text],
+    ["servers", `${servers}; cfs ${status.version}, up ${formatDuration(status.uptimeMs / 1000)}`],
+    [
+      "drives",
+      tally(status.drives.map(({ state }) => driveWord(state))) + (layout === null ? "" : `; new data is stored ${layout.k}+${layout.m}`),
+    ],
+    ["space", `${formatBytes(usedBytes)} used (${share} %), ${formatBytes(availableBytes)} free; ${counted(inodes, "inode")}`],
+    trend !== null && trend.state !== "unknown" && ["trend", trend.text],
+    held.length > 0 && ["held", held.join(", ")],
+    ["mounts", `${formatCount(status.connections)} connected${away > 0 ? `, ${formatCount(away)} away` : ""}${waiting}`],
+    tier !== undefined && ["S3 tier", lagText(tier)],
+  ];
+}
+
+export function printFirstScreen(address: string, status: StatusReply, ui: Ui): void {
+  const verdict = verdictOf(status);
+  printVerdict(address, verdict, ui);
+  ui.print();
+  ui.table(
+    [{ title: "" }, { title: "" }],
+    rowsOf(status, verdict).filter((row) => row !== false),
+  );
+  ui.print();
+  ui.print(ui.paint("dim", "more: cfs admin status --long, cfs admin events, cfs admin space, cfs top"));
+}

@@ -1,0 +1,78 @@
+/**
+ * The verdict as any node gives it: that of the coordinator, or what the node sees by itself when
+ * no server serves.
+ *
+ * Invariant: `Health` answers within a few seconds, also without a majority.
+ */
+import { verdictOf } from "@cfs/api";
+import type { AdminService, Node, Reason, Verdict } from "@cfs/api";
+import { CfsError, isDefect } from "@cfs/core";
+import type { CallContext, Handlers } from "@cfs/rpc";
+import { driveReasons, healthOf, workerReasons } from "./health.ts";
+import type { Health, HealthFacts } from "./health.ts";
+import { reason } from "./reasons.ts";
+
+export interface OwnFacts {
+  readonly self: number;
+  /** Says who is missing; null while there is a majority. */
+  readonly lostMajority: string | null;
+  readonly hasCoordinator: boolean;
+  readonly nodes: () => readonly Pick<Node, "number" | "address" | "state">[];
+  readonly drives: HealthFacts["drives"];
+  readonly stoppedWorkers: readonly string[];
+  /** Why the node cannot go on, or null. */
+  readonly fatal: string | null;
+}
+
+const forwardMs = 5_000;
+const namedServersMax = 10;
+
+export function noMajority(lost: string): Reason {
+  return reason("no-majority", `no server serves: ${lost}`, { advice: "start them, or repair the network" });
+}
+
+/** For a node that does not coordinate, or has lost its majority. */
+export function ownHealth({ self, lostMajority, hasCoordinator, nodes, drives, stoppedWorkers, fatal }: OwnFacts): Health {
+  const own = [...driveReasons(drives), ...workerReasons(stoppedWorkers.map((name) => ({ node: self, name })))];
+  if (fatal !== null) own.unshift(reason("server-stopped", `this server has stopped: ${fatal}`));
+  if (lostMajority === null && hasCoordinator) return healthOf(own);
+  const down = nodes()
+    .filter(({ state }) => state === "NODE_DOWN")
+    .slice(0, namedServersMax)
+    .map(({ number, address }) =>
+      reason("server-down", `server ${number} (${address}) does not answer server ${self}`, { subject: number }),
+    );
+  const advice = "see: cfs admin node list";
+  const first =
+    lostMajority === null ? reason("no-coordinator", "this server knows of no server that serves", { advice }) : noMajority(lostMajority);
+  return healthOf([first, ...down, ...own]);
+}
+
+type Calls = Pick<Handlers<AdminService>, "health" | "status">;
+
+async function ofCoordinator(calls: Calls, context: CallContext): Promise<Verdict> {
+  try {
+    return (await calls.health({}, context)).verdict;
+  } catch (failure) {
+    // The coordinator is of an older release.
+    if (!["NOT_IMPLEMENTED", "NOT_SUPPORTED"].includes(CfsError.from(failure).code)) throw failure;
+    return verdictOf(await calls.status({}, context));
+  }
+}
+
+export function withOwnVerdict<All extends Calls>(calls: All, facts: () => OwnFacts): All {
+  const own = (): Verdict => {
+    const { level, reasons } = ownHealth({ ...facts(), hasCoordinator: false });
+    return { level, reasons, isServing: false, mayFail: null };
+  };
+  const health: Calls["health"] = async (_, context) => {
+    if (facts().lostMajority !== null) return { verdict: own() };
+    const signal = AbortSignal.any([context.signal, AbortSignal.timeout(forwardMs)]);
+    const verdict = await ofCoordinator(calls, { ...context, signal }).catch((failure: unknown) => {
+      if (isDefect(failure)) throw failure;
+      return own();
+    });
+    return { verdict };
+  };
+  return { ...calls, health };
+}

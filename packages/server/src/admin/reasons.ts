@@ -1,0 +1,157 @@
+/**
+ * Each kind of reason that the verdict can have: how bad it is, what to run next, the page with its
+ * cure, and what the history says when it is over. docs/operating/health.md has the same list.
+ */
+import type { Client, Drive, Reason, SpaceSample } from "@cfs/api";
+import type { DrainDetails } from "@cfs/cluster";
+import { driveName } from "@cfs/drives";
+
+/** What the end of a state is told from. */
+export interface Scene {
+  readonly servers: readonly { readonly number: number; readonly isUp: boolean }[];
+  readonly drives: readonly Pick<Drive, "driveId" | "node" | "path" | "state">[];
+  readonly drains: readonly DrainDetails[];
+  readonly mounts: readonly Pick<Client, "clientId" | "host" | "mountpoint" | "isSuspended">[];
+}
+
+/** What the coordinator sees. */
+export interface Sight {
+  readonly reasons: readonly Reason[];
+  readonly scene: Scene;
+  /** The census knows the drives as they are. */
+  readonly isCurrent: boolean;
+  readonly space: Omit<SpaceSample, "timeMs">;
+}
+
+// prettier-ignore
+export type ReasonCode =
+  | "no-majority" | "server-stopped" | "drives-silent" | "data-unreadable" | "no-drive" | "space-full" | "reserve-used"
+  | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
+  | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
+  | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
+  | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
+  | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io";
+
+interface Story {
+  /** The history waits for so long before it believes a change. */
+  readonly holdMs: number;
+  /** Null while the reason is only hidden by another one. */
+  readonly end: (subject: string, scene: Scene) => string | null;
+}
+
+interface Kind {
+  readonly level: Reason["level"];
+  readonly page: string;
+  readonly command: string;
+  /** Absent where the history would only repeat another event. */
+  readonly story?: Story;
+}
+
+const lasting = (text: string): Story => ({ holdMs: 10_000, end: (subject) => text.replace("%", () => subject) });
+const sudden = (end: Story["end"] | string): Story => ({ holdMs: 0, end: typeof end === "string" ? lasting(end).end : end });
+
+function serverEnd(subject: string, { servers }: Scene): string | null {
+  const server = servers.find(({ number }) => String(number) === subject);
+  if (server === undefined) return `server ${subject} was given up`;
+  return server.isUp ? `server ${subject} is back` : null;
+}
+
+function driveEnd(what: string, ...states: readonly Drive["state"][]): Story["end"] {
+  return (subject, { drives }) => {
+    const drive = drives.find(({ driveId }) => driveId === subject);
+    if (drive === undefined) return `drive ${subject.slice(0, 8)} has left the cluster`;
+    return ["DRIVE_ONLINE", ...states].includes(drive.state) ? `${driveName(drive, drives)} ${what}` : null;
+  };
+}
+
+function drainEnd(subject: string, { drains }: Scene): string {
+  const isSafe = drains.some((drain) => String(drain.node) === subject && drain.isSafe);
+  return isSafe ? `server ${subject} is drained` : `the drain of server ${subject} has ended`;
+}
+
+function mountEnd(subject: string, { mounts }: Scene): string | null {
+  const mount = mounts.find(({ clientId }) => clientId === subject);
+  if (mount === undefined) return `the silent mount ${subject.slice(0, 8)} is gone`;
+  return mount.isSuspended ? null : `the mount ${mount.host}:${mount.mountpoint} is back`;
+}
+
+const [nodes, drives, add, scrub] = ["cfs admin node list", "cfs admin drive list", "cfs admin drive add DIR", "cfs admin scrub"];
+const [down, mayFail, out] = ["servers.md#a-server-is-down", "servers.md#what-may-fail", "servers.md#take-a-server-out"];
+const [fails, full, check] = ["drives.md#when-a-drive-fails", "drives.md#full-drives", "drives.md#check-the-data"];
+const redundancy = "drives.md#redundancy";
+
+const kinds: Readonly<Record<ReasonCode, Kind>> = {
+  "no-majority": { level: "critical", page: down, command: nodes, story: { ...lasting("server % reaches a majority again"), holdMs: 2_000 } },
+  "server-stopped": { level: "critical", page: down, command: "cfs doctor" },
+  "drives-silent": { level: "critical", page: fails, command: "dmesg", story: sudden("the drives answer again") },
+  "data-unreadable": { level: "critical", page: fails, command: drives, story: { ...lasting("all file data can be read again"), holdMs: 2_000 } },
+  "no-drive": { level: "critical", page: fails, command: drives, story: lasting("drives take new data again") },
+  "space-full": { level: "critical", page: full, command: add, story: { ...lasting("the drives have space again"), holdMs: 2_000 } },
+  "reserve-used": { level: "critical", page: full, command: drives, story: lasting("% has its reserve again") },
+  "repair-failed": { level: "critical", page: check, command: scrub, story: lasting("no repair fails any more") },
+  "state-damaged": { level: "critical", page: check, command: "cfs fsck --repair", story: lasting("no contradiction in the state is known any more") },
+  "no-coordinator": { level: "warning", page: down, command: nodes },
+  "server-down": { level: "warning", page: down, command: nodes, story: sudden(serverEnd) },
+  "server-behind": { level: "warning", page: down, command: nodes },
+  "server-silent": { level: "warning", page: fails, command: "dmesg", story: lasting("the drives of server % do not hang any more") },
+  "drive-lost": { level: "warning", page: fails, command: drives, story: sudden(driveEnd("works again", "DRIVE_SUSPECT")) },
+  "drive-suspect": { level: "warning", page: fails, command: drives, story: sudden(driveEnd("is not suspect any more")) },
+  "drive-full": { level: "warning", page: "servers.md#full-servers", command: "cfs admin rebalance" },
+  "space-low": { level: "warning", page: full, command: add, story: lasting("the drives are not nearly full any more") },
+  "data-degraded": { level: "warning", page: fails, command: drives, story: lasting("no file data lacks fragments any more") },
+  "data-at-risk": { level: "warning", page: mayFail, command: nodes, story: lasting("the loss of one % would lose no data any more") },
+  "no-spare-server": { level: "warning", page: mayFail, command: nodes },
+  "no-redundancy": { level: "warning", page: redundancy, command: add },
+  "not-checked": { level: "warning", page: mayFail, command: "cfs admin status" },
+  "repair-waits": { level: "warning", page: check, command: "cfs admin workers" },
+  "no-place": { level: "warning", page: fails, command: add, story: lasting("all fragments have a place again") },
+  "state-copies": { level: "warning", page: fails, command: drives },
+  "no-issuer": { level: "warning", page: "security.md#back-up-the-authority", command: nodes, story: lasting("a server can issue certificates again") },
+  "worker-stopped": { level: "warning", page: "workers.md#after-a-defect", command: "cfs admin workers", story: sudden("the worker % is not stopped any more") },
+  "tier": { level: "warning", page: "tier.md#when-something-fails", command: "cfs admin tier status", story: { ...lasting("the S3 tier has no trouble any more"), holdMs: 3_000 } },
+  "schedule": { level: "warning", page: "snapshots.md#schedules", command: "cfs admin snapshot schedule --list", story: lasting("no schedule of snapshots fails any more") },
+  "healing": { level: "note", page: fails, command: "cfs admin workers", story: sudden("no data is being rebuilt or moved any more") },
+  "server-draining": { level: "note", page: out, command: "", story: sudden(drainEnd) },
+  "server-drained": { level: "note", page: out, command: "" },
+  "drive-draining": { level: "note", page: "drives.md#commands", command: "", story: sudden(driveEnd("takes data again")) },
+  "drive-slow": { level: "note", page: fails, command: drives },
+  "mount-detour": { level: "note", page: "servers.md#a-mount-does-not-reach-one-server", command: "cfs admin client list", story: lasting("all mounts reach server % directly again") },
+  "mount-silent": { level: "note", page: "outages.md#a-machine-that-will-not-come-back", command: "cfs admin client list", story: sudden(mountEnd) },
+  "one-parity": { level: "note", page: redundancy, command: "" },
+  "reencoding": { level: "note", page: redundancy, command: "" },
+  "reencoding-waits": { level: "note", page: full, command: add, story: lasting("re-encoding does not wait for space any more") },
+  "votes-in-one-domain": { level: "note", page: "servers.md#racks-and-zones", command: nodes },
+  "slow-io": { level: "note", page: "doctor.md", command: "cfs doctor" },
+}; // prettier-ignore
+
+export const reasonCodes: readonly string[] = Object.keys(kinds);
+
+/** Undefined for a kind of a later release. */
+export function kindOf(code: string): Kind | undefined {
+  return Object.hasOwn(kinds, code) ? kinds[code as ReasonCode] : undefined;
+}
+
+export interface Particulars {
+  readonly subject?: string | number;
+  readonly advice?: string;
+  /** Default: that of the kind. */
+  readonly command?: string;
+}
+
+export function reason(code: ReasonCode, text: string, { subject = "", advice = "", command }: Particulars = {}): Reason {
+  const kind = kinds[code];
+  const manual = `docs/operating/${kind.page}`;
+  return { code, level: kind.level, subject: String(subject), text, advice, command: command ?? kind.command, manual };
+}
+
+/** For parts that report whole sentences of the form "what; what to do". */
+export function reasonOfLine(code: ReasonCode, line: string): Reason {
+  const [text = "", ...rest] = line.split("; ");
+  const command = /: (cfs [a-z -]+)$/.exec(line)?.[1];
+  return reason(code, text, { advice: rest.join("; "), ...(command !== undefined && { command }) });
+}
+
+/** As `warnings` and `notes` of the status have it. */
+export function lineOf({ text, advice }: Reason): string {
+  return advice === "" ? text : `${text}; ${advice}`;
+}

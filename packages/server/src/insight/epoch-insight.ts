@@ -1,0 +1,92 @@
+/** What the coordinator adds in one epoch: the calls Health, Space and Top, and its own events. */
+import { maintenanceService } from "@cfs/api";
+import type { SpaceReply, SpaceTrend } from "@cfs/api";
+import type { ServingCalls } from "@cfs/cluster";
+import { ownVersion } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import type { NodeCalls } from "@cfs/drives";
+import { shownName } from "@cfs/engine";
+import type { Engine } from "@cfs/engine";
+import { KeptPaths } from "../admin/kept-paths.ts";
+import type { NodeStatus } from "../admin/node-status.ts";
+import type { Chronicle } from "./chronicle.ts";
+import { LoadWatch } from "./load-watch.ts";
+import type { NodeInsight } from "./node-insight.ts";
+import { spaceParts } from "./space-parts.ts";
+import { spaceTrend } from "./space-trend.ts";
+
+export interface EpochInsightParts {
+  readonly engine: Engine;
+  readonly status: NodeStatus;
+  readonly insight: NodeInsight;
+  readonly calls: NodeCalls;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+export interface EpochInsight {
+  readonly calls: Pick<ServingCalls, "health" | "space" | "top">;
+  trend(): SpaceTrend;
+  close(): Promise<void>;
+}
+
+const callTimeoutMs = 2_000;
+const namedServersMax = 8;
+
+function epochText({ shards: { team }, table }: Engine): string {
+  const version = `cfs ${ownVersion()}`;
+  if (table.nodes.length <= 1) return `server ${team.self} serves, with ${version}`;
+  const nodes = team.nodes.toSorted((one, other) => one - other);
+  const serving = nodes.length > namedServersMax ? `${nodes.length} servers serve` : `servers ${nodes.join(", ")} serve`;
+  return `a new epoch begins: server ${team.self} (${version}) coordinates, and ${nodes.length > 1 ? serving : "serves"} the shards`;
+}
+
+async function space(status: NodeStatus, chronicle: Chronicle): Promise<SpaceReply> {
+  const report = await status.currentSpace();
+  const now = { timeMs: Date.now(), ...status.fileSpace };
+  const older = chronicle.samples.filter(({ timeMs }) => timeMs < now.timeMs);
+  const { bucketBytes = 0, bucketOnlyBytes = 0 } = status.tier ?? {};
+  return {
+    totalBytes: report.rawTotalBytes,
+    parts: spaceParts(report, { snapshots: status.snapshots.heldBytes, trash: status.trash.heldBytes }),
+    bucketBytes,
+    bucketOnlyBytes,
+    samples: [...older, now],
+    trend: spaceTrend(older, now),
+  };
+}
+
+export function openEpochInsight({ engine, status, insight, calls, clock, logger }: EpochInsightParts): EpochInsight {
+  const { chronicle } = insight;
+  const { team } = engine.shards;
+  chronicle.record({ kind: "epoch", level: "note", subject: String(team.epoch), text: epochText(engine) });
+  engine.snapshots.onChange = (change, { name, path, isScheduled }) => {
+    const text = `the ${isScheduled ? "scheduled " : ""}snapshot ${shownName(name)} of ${shownName(path)} was ${change}`;
+    chronicle.record({ kind: "snapshot", level: "note", text });
+  };
+  engine.sessions.onEvicted = ({ clientId: subject, host, mountpoint, why }) =>
+    chronicle.record({
+      kind: "mount-evicted",
+      level: "warning",
+      subject,
+      text: `the mount ${host}:${mountpoint} has lost its session: ${why}`,
+    });
+  const loads = new LoadWatch({
+    mounts: () => engine.sessions.watched,
+    nodes: team.nodes,
+    fetch: async (node) =>
+      (await (node === team.self ? insight.mountTraffic() : calls.call(node, maintenanceService.mountTraffic, {}, callTimeoutMs))).mounts,
+    paths: new KeptPaths({ paths: engine.paths, clock, logger }),
+    clock,
+    logger,
+  });
+  return {
+    calls: {
+      health: async () => ({ verdict: await status.currentVerdict() }),
+      space: () => space(status, chronicle),
+      top: (request) => loads.top(request),
+    },
+    trend: () => spaceTrend(chronicle.samples, { timeMs: Date.now(), ...status.fileSpace }),
+    close: () => loads.close(),
+  };
+}

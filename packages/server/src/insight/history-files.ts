@@ -1,0 +1,114 @@
+/**
+ * Keeps the history of this node in `history.log` on up to three of its drives.
+ *
+ * Invariant: nobody waits for a drive here, except the start and the stop for a moment. A drive
+ * that has missed a record gets the whole file again with the next one.
+ */
+import { access, constants, open, readFile, stat } from "node:fs/promises";
+import { CfsError, waitAtMost } from "@cfs/core";
+import type { Clock, Logger } from "@cfs/core";
+import { writePrivate } from "@cfs/drives";
+import { decodeHistory, encodeHistory } from "./history-format.ts";
+import type { History } from "./history.ts";
+
+export interface HistoryFilesParts {
+  readonly history: History;
+  /** Of the drives that are in service now. */
+  readonly paths: () => readonly string[];
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+interface Copy {
+  /** How far the file has the history. Null: it must be written anew. */
+  position: string | null;
+  appendedCount: number;
+  writing: Promise<void> | null;
+}
+
+const fileName = "history.log";
+const copiesMax = 3;
+const waitMs = 1_000;
+/** Then the file is written anew, without the records that the history has dropped. */
+const appendedMax = 2_000;
+/** Beyond any file that a server writes. */
+const fileBytesMax = 64 << 20;
+
+export class HistoryFiles {
+  readonly #parts: HistoryFilesParts;
+  readonly #copies = new Map<string, Copy>();
+  readonly #reading: Promise<unknown>;
+  #isRead = false;
+  #isClosed = false;
+
+  /** Begins to read. */
+  constructor(parts: HistoryFilesParts) {
+    this.#parts = parts;
+    const reads = parts.paths().map((path) => this.#read(`${path}/${fileName}`));
+    // One drive that hangs must not keep the others from being written.
+    this.#reading = Promise.race(reads)
+      .then(() => waitAtMost(parts.clock, 10 * waitMs, Promise.all(reads)))
+      .then(() => {
+        this.#isRead = true;
+        this.save();
+      });
+  }
+
+  async #read(file: string): Promise<void> {
+    try {
+      if ((await stat(file)).size <= fileBytesMax) this.#parts.history.add(decodeHistory(await readFile(file, "utf8")));
+    } catch (reason) {
+      const { code, message } = CfsError.from(reason);
+      if (code !== "NOT_FOUND") this.#parts.logger.debug("a copy of the history was not read", { file, reason: message });
+    }
+  }
+
+  /** Resolves when the drives are read, or have had their time. */
+  whenRead(): Promise<void> {
+    return waitAtMost(this.#parts.clock, waitMs, this.#reading);
+  }
+
+  save(): void {
+    if (!this.#isRead || this.#isClosed) return;
+    const paths = this.#parts.paths().slice(0, copiesMax);
+    for (const path of this.#copies.keys()) if (!paths.includes(path)) this.#copies.delete(path);
+    for (const path of paths) {
+      const copy = this.#copies.get(path) ?? { position: null, appendedCount: 0, writing: null };
+      this.#copies.set(path, copy);
+      copy.writing ??= this.#write(path, copy).finally(() => (copy.writing = null));
+    }
+  }
+
+  async #write(path: string, copy: Copy): Promise<void> {
+    const { history, logger } = this.#parts;
+    try {
+      while (copy.position !== history.position) {
+        // A drive that was unmounted leaves a directory that is not ours.
+        await access(`${path}/identity.json`);
+        const from = copy.appendedCount < appendedMax ? copy.position : null;
+        const { records, position } = history.page(from ?? "", Number.POSITIVE_INFINITY);
+        await (from === null ? writePrivate : append)(`${path}/${fileName}`, encodeHistory(records));
+        copy.appendedCount = from === null ? 0 : copy.appendedCount + records.length;
+        copy.position = position;
+      }
+    } catch (reason) {
+      copy.position = null;
+      logger.debug("a copy of the history was not written", { path, reason: CfsError.from(reason).message });
+    }
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return waitAtMost(this.#parts.clock, waitMs, Promise.all([...this.#copies.values()].flatMap(({ writing }) => writing ?? [])));
+  }
+}
+
+async function append(path: string, text: string): Promise<void> {
+  const file = await open(path, constants.O_WRONLY | constants.O_APPEND | constants.O_NOFOLLOW);
+  try {
+    await file.writeFile(text);
+    await file.datasync();
+  } finally {
+    await file.close();
+  }
+}

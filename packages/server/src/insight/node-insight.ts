@@ -1,0 +1,142 @@
+/**
+ * What every node keeps so that people can see what is going on: the history, and the traffic of
+ * the last minutes. It outlives the epochs, and answers without a majority.
+ */
+import { maintenanceService } from "@cfs/api";
+import type { AdminService, MaintenanceService, MountTrafficReply, Reason } from "@cfs/api";
+import { LatencyFigures } from "@cfs/core";
+import type { Clock, Logger, Random } from "@cfs/core";
+import { NodeCalls } from "@cfs/drives";
+import type { BlockMeter, NodeCallsParts } from "@cfs/drives";
+import type { Engine, Replicas } from "@cfs/engine";
+import type { Handlers } from "@cfs/rpc";
+import { noMajority } from "../admin/own-health.ts";
+import type { Action } from "../trust/audited-calls.ts";
+import { actionEvent } from "./action-events.ts";
+import { Chronicle } from "./chronicle.ts";
+import type { ChronicleParts } from "./chronicle.ts";
+import { Traffic } from "./traffic.ts";
+import type { TrafficSums } from "./traffic.ts";
+
+export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "paths" | "coordinator"> {
+  readonly replicas: Pick<Replicas, "self" | "voters" | "map">;
+  readonly isUp: (node: number) => boolean;
+  readonly lostMajority: () => string | null;
+  readonly figures: Engine["figures"];
+  /** Null while this node does not serve. */
+  readonly sessions: () => Engine["sessions"] | null;
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+}
+
+export type InsightMaintenance = Pick<Handlers<MaintenanceService>, "history" | "traffic" | "mountTraffic">;
+
+const keepersMax = 5;
+const callTimeoutMs = 5_000;
+
+export class NodeInsight {
+  readonly #parts: NodeInsightParts;
+  readonly #calls: NodeCalls;
+  readonly #traffic: Traffic;
+  readonly chronicle: Chronicle;
+  /** Mounts that read fragments of this node by themselves. */
+  readonly #direct = { read: new LatencyFigures(), bytes: 0 };
+
+  constructor(parts: NodeInsightParts) {
+    const { replicas, isUp } = parts;
+    const { self } = replicas;
+    const calls = (this.#calls = new NodeCalls(parts));
+    this.#parts = parts;
+    this.chronicle = new Chronicle({
+      ...parts,
+      self,
+      nowMs: Date.now,
+      keepers: () => this.#keepers.filter((node) => node !== self && isUp(node)),
+      call: (node, request) => calls.call(node, maintenanceService.history, request, callTimeoutMs),
+      nodes: () => replicas.map?.nodes ?? [],
+      isFirstKeeper: () => this.#keepers.find(isUp) === self,
+      lostMajority: () => this.#lostMajority(),
+    });
+    this.#traffic = new Traffic({
+      clock: parts.clock,
+      nowMs: Date.now,
+      sums: () => this.#sums(),
+      others: () => this.#nodes.filter((node) => node !== self).map((number) => ({ number, isUp: isUp(number) })),
+      fetch: async (node, afterMs) => (await calls.call(node, maintenanceService.traffic, { afterMs }, callTimeoutMs)).steps,
+    });
+  }
+
+  get #nodes(): number[] {
+    return (this.#parts.replicas.map?.nodes ?? []).filter(({ state }) => state !== "removed").map(({ number }) => number);
+  }
+
+  get #keepers(): number[] {
+    return [...new Set([...this.#parts.replicas.voters, ...this.#nodes])].slice(0, keepersMax);
+  }
+
+  #lostMajority(): Reason | null {
+    const { lostMajority, replicas } = this.#parts;
+    const lost = lostMajority();
+    if (lost === null) return null;
+    return { ...noMajority(lost), subject: String(replicas.self), text: `server ${replicas.self} cannot serve: ${lost}` };
+  }
+
+  #sums(): TrafficSums {
+    const { operations, bytesRead, bytesWritten, read, commit } = this.#parts.figures;
+    const direct = this.#direct;
+    return {
+      operations: [...operations.values()].reduce((sum, count) => sum + count, direct.read.count),
+      readBytes: bytesRead + direct.bytes,
+      writtenBytes: bytesWritten,
+      readSeconds: read.sumSeconds + direct.read.sumSeconds,
+      commitSeconds: commit.sumSeconds,
+      readCounts: read.counts.map((count, at) => count + (direct.read.counts[at] ?? 0)),
+      commitCounts: [...commit.counts],
+    };
+  }
+
+  get blockMeter(): BlockMeter {
+    const [{ clock }, direct] = [this.#parts, this.#direct];
+    return {
+      nowMs: () => clock.monotonicMs(),
+      onRead(bytes, beganMs) {
+        direct.bytes += bytes;
+        direct.read.observeMs(clock.monotonicMs() - beganMs);
+      },
+    };
+  }
+
+  onAction(action: Action): void {
+    const event = actionEvent(action, this.#parts.replicas.self);
+    if (event !== null) this.chronicle.record(event);
+  }
+
+  get ownCalls(): Pick<Handlers<AdminService>, "events" | "figures"> {
+    return {
+      events: (request, { signal }) => this.chronicle.events(request, signal),
+      figures: ({ sinceMs }) => this.#traffic.figures(sinceMs),
+    };
+  }
+
+  /** Only of mounts that cannot report their load themselves. */
+  async mountTraffic(): Promise<MountTrafficReply> {
+    const old = (this.#parts.sessions()?.watched ?? []).filter(({ load }) => !load.isDetailed);
+    return {
+      mounts: old.map(({ clientId, load: { operations, readBytes, writtenBytes } }) => ({ clientId, operations, readBytes, writtenBytes })),
+    };
+  }
+
+  get maintenance(): InsightMaintenance {
+    return {
+      history: (request) => this.chronicle.exchange(request),
+      traffic: async ({ afterMs }) => ({ steps: this.#traffic.stepsAfter(afterMs) }),
+      mountTraffic: () => this.mountTraffic(),
+    };
+  }
+
+  async close(): Promise<void> {
+    this.#traffic.close();
+    await Promise.all([this.#calls.close(), this.chronicle.close()]);
+  }
+}

@@ -1,0 +1,28 @@
+/** What the sessions of a server tell its other parts about mounts. */
+import type { ClientId } from "@cfs/core";
+
+/** What a mount says about a late change that it could not apply. */
+export interface ConflictReport extends Pick<SessionInfo, "clientId" | "host" | "certificate"> {
+  readonly path: string;
+  readonly result: string;
+}
+
+export interface SessionInfo {
+  readonly clientId: ClientId;
+  readonly host: string;
+  readonly mountpoint: string;
+  readonly peer: string;
+  /** The id of its certificate; empty without one, or while it is away. */
+  readonly certificate: string;
+  readonly isConnected: boolean;
+  /** It has been silent, and nobody waits for it. Its unsent changes count when it comes back. */
+  readonly isSuspended: boolean;
+  readonly sinceMs: number;
+  /** Slots that it may use. */
+  readonly leases: number;
+}
+
+/** The server has ended a session against the will of its mount. */
+export interface Eviction extends Pick<SessionInfo, "clientId" | "host" | "mountpoint"> {
+  readonly why: string;
+}
