@@ -65,3 +65,4 @@ export { RecentMap } from "./recent-map.ts";
 export { traceContextBytes, traceIdBytes, traceOf, withoutTrace, withTrace } from "./trace-format.ts";
 export { currentSpan, endWith, spanning, tracing, withinSpan } from "./tracing.ts";
 export type { Span, SpanCounts, SpanFields, Tracer } from "./tracing.ts";
+export { gatewayFolders } from "./gateway-folders.ts";

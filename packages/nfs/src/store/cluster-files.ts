@@ -3,7 +3,7 @@
  * them. A share that has only its content or only its metadata in the cluster keeps it there.
  */
 import { constants } from "node:fs";
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, gatewayFolders, rootInode } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
 import { namesIn } from "@cfs/vfs";
 import type { Awaitable, GuardedVfs } from "@cfs/vfs";
@@ -15,7 +15,7 @@ export interface ClusterFile extends AsyncDisposable {
   readonly handle: number;
 }
 
-const topName = ".nfs-stores";
+const topName = gatewayFolders.nfsStores;
 const transferBytes = 1 << 20;
 const plainWrite = { killSetId: false, fromPageCache: false } as const;
 

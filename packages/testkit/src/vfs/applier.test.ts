@@ -1,5 +1,5 @@
 /** Clones and restores on a memory server: permissions, refusals, lost changes and odd shapes. */
-import { errnoByCode } from "@cfs/core";
+import { errnoByCode, rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { inodeFlag } from "@cfs/namespace";
 import { unfinishedMark } from "@cfs/vfs";
@@ -118,4 +118,18 @@ test("a restore touches only what differs, and brings a deleted directory back w
   await bed.restore(cut, top);
   for (const path of ["a/b/c", "moved/c"]) expect(textsOf(await bed.describe(path))).toEqual(textsOf(then));
   expect((await bed.mounted.attributes(await bed.ino("a/b"))).mode).toBe(0o750);
+});
+
+test("a restore of the whole file system leaves the folders of gateways as they are", async () => {
+  const { bed } = await withFiles(1);
+  for (const path of [".volumes", "a/.volumes"]) await bed.directory(path);
+  const files = [await bed.file(".volumes/disk", large), await bed.file("a/.volumes/file", large)];
+  const [cut, old] = [await bed.cut(), textsOf(await bed.describe("a"))];
+  for (const ino of files) await bed.write(ino, 0, "newer");
+  await bed.directory(".nfs-stores");
+  await bed.file(".nfs-stores/share", "small");
+  const ofGateways = async () => [textsOf(await bed.describe(".volumes")), textsOf(await bed.describe(".nfs-stores"))];
+  const present = await ofGateways();
+  await bed.restore(cut, rootInode);
+  expect([await ofGateways(), textsOf(await bed.describe("a"))]).toEqual([present, old]);
 });

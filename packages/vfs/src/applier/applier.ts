@@ -9,7 +9,7 @@
 import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
-import { Clearing, linkedFilesMax } from "./clearing.ts";
+import { Clearing, isSpared, linkedFilesMax } from "./clearing.ts";
 import type { Tops } from "./clearing.ts";
 import { InodeCopies, isUntouched } from "./inode-copies.ts";
 import type { EntryName } from "./live-tree.ts";
@@ -92,7 +92,7 @@ export class Applier {
         for (const entry of entries) {
           const { name, inode } = entry;
           await this.#walk.step();
-          if (this.#isTarget(inode)) continue;
+          if (this.#isTarget(inode) || isSpared(this.#tops, { parent: to.ino, name })) continue;
           const [path, at, there] = [{ above, name }, { parent: to.ino, name }, await names.find(entry)];
           if (inode.kind === "directory") await branch(() => this.#walk.entry(path, () => this.#directory(inode, at, there, path)));
           else await this.#walk.entry(path, () => this.#file(inode, at, there, path));

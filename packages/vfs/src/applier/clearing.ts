@@ -23,6 +23,12 @@ export interface Tops {
   readonly to: InodeNumber;
   /** The source is an earlier state of the target. */
   readonly isRestore: boolean;
+  /** These names in the top directory stay as they are. */
+  readonly spared?: readonly Name[];
+}
+
+export function isSpared({ to, spared }: Tops, { parent, name }: EntryName): boolean {
+  return parent === to && spared?.includes(name) === true;
 }
 
 export class Clearing {
@@ -89,6 +95,7 @@ export class Clearing {
         for (const entry of entries) {
           const { name, inode } = entry;
           await this.#walk.step();
+          if (isSpared(this.#tops, { parent: directory.ino, name })) continue;
           if (directory.ino === this.#tops.to && inode.ino === (await this.#stash)?.ino) continue;
           const [path, there] = [{ above, name }, (await names?.find(entry)) ?? null];
           const visit = (): Promise<void> => this.#walk.entry(path, () => this.#visit(inode, { parent: directory.ino, name }, there, path));

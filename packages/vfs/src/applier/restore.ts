@@ -1,5 +1,5 @@
 /** Makes a directory again what a snapshot has, at the path that it had then. */
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, gatewayFolders, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
 import { Applier } from "./applier.ts";
@@ -37,6 +37,10 @@ export function restore(
     }
     await walk.settle();
     await keepPresent(to, path);
-    await new Applier(walk, { from, to, isRestore: true }).run(null);
+    // A gateway may be running, and a disk must not go back in time under its user.
+    const spared: Name[] = [];
+    for (const name of to === rootInode ? (Object.values(gatewayFolders) as Name[]) : [])
+      if ((await tree.child(to, name)) !== null) spared.push(name);
+    await new Applier(walk, { from, to, isRestore: true, spared }).run(null);
   });
 }

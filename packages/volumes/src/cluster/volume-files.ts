@@ -3,7 +3,7 @@
  * them.
  */
 import { constants } from "node:fs";
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, gatewayFolders, rootInode } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
 import { seekData, seekHole } from "@cfs/namespace";
 import { namesIn } from "@cfs/vfs";
@@ -13,7 +13,7 @@ export const root: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
 export const plainWrite = { killSetId: false, fromPageCache: false } as const;
 /** FALLOC_FL_PUNCH_HOLE with FALLOC_FL_KEEP_SIZE. */
 export const punchHole = 3;
-const topName = ".volumes";
+const topName = gatewayFolders.volumes;
 
 export interface VolumeFile extends AsyncDisposable {
   readonly ino: InodeNumber;
