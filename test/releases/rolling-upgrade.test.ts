@@ -71,12 +71,13 @@ test.skipIf(!isLong || isSkipped())("a cluster is upgraded node by node under lo
 
     const first = site.followers[0] as Server;
     await step("in the first upgrade", first, thisProgram);
+    const { host, environment } = site.servers[0] as Server;
     const early = ["snapshot create / --name early", "trash set / --keep 1d"].map((words) => [
       ...thisProgram,
       "admin",
       ...words.split(" "),
     ]);
-    for (const words of early) await expect(first.host.must(words, first.environment)).rejects.toThrow(/NOT_SUPPORTED/);
+    for (const words of early) await expect(host.must(words, environment)).rejects.toThrow(/NOT_SUPPORTED/);
     await step("on the way back", first, release);
     // The coordinator goes first, so the service moves most often.
     for (let left = oldServers(); left.length > 0; left = oldServers())

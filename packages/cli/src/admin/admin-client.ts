@@ -311,8 +311,17 @@ export async function withAdmin<T>(
     return await work(new AdminClient(client, ui.signal));
   } catch (reason) {
     if (isOfOtherCluster(reason)) throw noCertificateFits(certificateHomes("admin"), server);
-    throw certificate === null ? withUserHint(reason) : reason;
+    throw certificate === null ? withUserHint(reason) : withReleaseHint(reason);
   }
+}
+
+/** A server refuses a method that it does not know. If only a grant is missing, it says that. */
+function withReleaseHint(reason: unknown): unknown {
+  if (!(reason instanceof CfsError) || reason.code !== "NOT_PERMITTED" || reason.details["next"] !== undefined) return reason;
+  const method = /may not call (\S+)$/.exec(reason.text)?.[1];
+  if (method === undefined) return reason;
+  const details = { next: "it runs an earlier release; upgrade all servers first" };
+  return new CfsError("NOT_SUPPORTED", `the server does not know ${method}`, { cause: reason, details });
 }
 
 /** A server of a cluster gives a certificate only to the user who runs it. */
