@@ -9,6 +9,7 @@ import { dirname, join, relative } from "node:path";
 import { rolldown } from "rolldown";
 import type { OutputChunk, Plugin } from "rolldown";
 import { buildDashboard } from "./dashboard.ts";
+import { duckdbPlugin } from "./duckdb.ts";
 import { PackageProblem, root } from "./tools.ts";
 
 export interface Bundle {
@@ -68,7 +69,7 @@ export async function bundle(): Promise<Bundle> {
     platform: "node",
     tsconfig: false,
     resolve: { conditionNames: ["cfs-source", "node", "default"] },
-    plugins: [ownFilesPlugin(entries, files)],
+    plugins: [duckdbPlugin(), ownFilesPlugin(entries, files)],
     onLog(_, { code, message }) {
       if (code === "UNRESOLVED_IMPORT" || code === "EMPTY_IMPORT_META") throw new PackageProblem(message);
     },

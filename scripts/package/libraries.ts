@@ -7,7 +7,7 @@
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
-import { addonPath } from "./program.ts";
+import { binaryPaths } from "./program.ts";
 import { glibcLibraries, needsOf } from "./symbols.ts";
 import { PackageProblem, put, root, tool } from "./tools.ts";
 
@@ -87,16 +87,19 @@ export function addLibraries(folder: string): CondaPackage[] {
   const patchelf = (...args: string[]): string => tool(join(prefix, "bin/patchelf"), args);
   const lib = join(folder, "lib");
   mkdirSync(lib);
-  const files = new Set([join(folder, "node"), join(folder, addonPath)]);
+  const files = new Set(binaryPaths.map((path) => join(folder, path)));
   for (const file of files) {
-    for (const needed of needsOf(file).libraries.filter((name) => !glibcLibraries.test(name))) {
+    const isBeside = (name: string): boolean => binaryPaths.includes(relative(folder, join(file, "..", name)));
+    const { libraries } = needsOf(file);
+    for (const needed of libraries.filter((name) => !glibcLibraries.test(name) && !isBeside(name))) {
       const name = bundledName(needed);
       if (name !== needed) patchelf("--replace-needed", needed, name, file);
       if (!files.has(join(lib, name))) tool("strip", ["-o", join(lib, name), join(prefix, "lib", name)]);
       files.add(join(lib, name));
     }
     // As RPATH, so that LD_LIBRARY_PATH cannot put another RocksDB in its place.
-    patchelf("--force-rpath", "--set-rpath", `$ORIGIN/${relative(join(file, ".."), lib)}`.replace(/\/$/, ""), file);
+    const rpath = `$ORIGIN/${relative(join(file, ".."), lib)}`.replace(/\/$/, "");
+    patchelf("--force-rpath", "--set-rpath", libraries.some(isBeside) ? `${rpath}:$ORIGIN` : rpath, file);
   }
   return installed().filter((each) => each.files.some((path) => files.has(join(folder, path))));
 }

@@ -2,6 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Bundle } from "./bundle.ts";
+import { duckdbFolder } from "./duckdb.ts";
 import { licenceFilesOf } from "./libraries.ts";
 import type { CondaPackage } from "./libraries.ts";
 import { PackageProblem, root, tool } from "./tools.ts";
@@ -19,7 +20,7 @@ function licenceFilesIn(folder: string): string[] {
 
 function npmParts({ moduleIds }: Bundle): Part[] {
   const folders = new Set(moduleIds.flatMap((id) => /^\/.*\/node_modules\/(?:@[^/]+\/)?[^/]+/.exec(id) ?? []));
-  return [...folders].map((folder) => {
+  return [...folders, duckdbFolder()].map((folder) => {
     const { name, version, license } = JSON.parse(readFileSync(join(folder, "package.json"), "utf8")) as Record<string, string>;
     return { name: `npm ${name} ${version}`, license, files: licenceFilesIn(folder) };
   });

@@ -4,14 +4,17 @@
  * libraries.ts has given it its own.
  */
 import { copyFileSync, cpSync, mkdirSync } from "node:fs";
-import { dirname, join, relative } from "node:path";
+import { basename, dirname, join, relative } from "node:path";
 import { bundle, starterOf } from "./bundle.ts";
 import type { Bundle } from "./bundle.ts";
+import { duckdbFolder, duckdbPaths } from "./duckdb.ts";
 import { writePack } from "./pack-file.ts";
 import { PackageProblem, put, root, textOf, tool } from "./tools.ts";
 import type { Release } from "./tools.ts";
 
 export const addonPath = "native/cfs.node";
+/** The machine code of a program, without its libraries. */
+export const binaryPaths: readonly string[] = ["node", addonPath, ...duckdbPaths];
 /** The code names these, but they are not copied as they are. */
 const notCopied = new Set([".git", "package.json", addonPath]);
 
@@ -33,5 +36,6 @@ export async function makeProgram(folder: string, { version, commit }: Release):
   put(join(folder, "cfs"), textOf("cfs"), 0o755);
   tool("strip", ["-o", join(folder, "node"), process.execPath]);
   tool("strip", ["-o", join(folder, addonPath), join(root, addonPath)]);
+  for (const path of duckdbPaths) tool("strip", ["-o", join(folder, path), join(duckdbFolder(), basename(path))]);
   return bundled;
 }

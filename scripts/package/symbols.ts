@@ -4,7 +4,7 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { addonPath } from "./program.ts";
+import { binaryPaths } from "./program.ts";
 import { PackageProblem, tool } from "./tools.ts";
 
 export const glibcVersion = "2.34";
@@ -28,12 +28,13 @@ export function unmetNeeds(file: string, lib: string): string[] {
   const { libraries, glibc } = needsOf(file);
   // Letters sort behind digits, so GLIBC_PRIVATE and GLIBC_ABI_DT_RELR count as too new.
   const tooNew = glibc.filter((name) => name.localeCompare(`GLIBC_${glibcVersion}`, "en", { numeric: true }) > 0);
-  return [...tooNew, ...libraries.filter((name) => !glibcLibraries.test(name) && !existsSync(join(lib, name)))];
+  const isShipped = (name: string): boolean => existsSync(join(lib, name)) || binaryPaths.includes(`native/${name}`);
+  return [...tooNew, ...libraries.filter((name) => !glibcLibraries.test(name) && !isShipped(name))];
 }
 
 export function checkSymbols(folder: string): void {
   const lib = join(folder, "lib");
-  for (const file of ["node", addonPath, ...readdirSync(lib).map((name) => `lib/${name}`)]) {
+  for (const file of [...binaryPaths, ...readdirSync(lib).map((name) => `lib/${name}`)]) {
     const unmet = unmetNeeds(join(folder, file), lib);
     if (unmet.length === 0) continue;
     const cure = "Build on a system with an older glibc, such as Debian 12.";
@@ -41,5 +42,6 @@ export function checkSymbols(folder: string): void {
   }
   // Fails if a bundled library lacks a function that the addon calls.
   const bindNow = 'process.dlopen({ exports: {} }, process.argv[1], require("node:os").constants.dlopen.RTLD_NOW)';
-  tool(join(folder, "node"), ["-e", bindNow, join(folder, addonPath)]);
+  for (const addon of binaryPaths.filter((path) => path.endsWith(".node")))
+    tool(join(folder, "node"), ["-e", bindNow, join(folder, addon)]);
 }

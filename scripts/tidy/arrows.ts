@@ -28,6 +28,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   drives: ["core", "native", "namespace", "storage", "replication", "rpc", "api", "session"],
   engine: ["core", "native", "namespace", "storage", "replication", "rpc", "api", "session", "drives"],
   tier: ["core", "native", "object-store", "namespace", "storage", "replication", "rpc", "api", "drives", "engine"],
+  catalog: ["core", "namespace", "rpc", "api", "engine"],
   cluster: ["core", "trust", "membership", "namespace", "storage", "replication", "rpc", "api", "session", "drives", "engine"],
   server: [
     "core",
@@ -44,6 +45,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
     "engine",
     "traces",
     "tier",
+    "catalog",
     "cluster",
   ],
   pool: ["core", "metrics", "native", "namespace", "vfs", "session", "fuse"],

@@ -30,8 +30,10 @@ mount -t fuse.cfs 127.0.0.1:9400 /mnt
 head -c 5M /dev/urandom >data
 cp data /mnt/before
 sync /mnt/before
+[ "$(cfs admin query "SELECT size FROM files WHERE path = '/before'" --format csv)" = $'size\n5242880' ]
+indexer=$(cfs admin index status --json | grep -o '"pid": [0-9]*' | cut -d' ' -f2)
 # All libraries but those of glibc are the package's own.
-foreign=$(grep -o '/.*\.so.*' /proc/$server/maps | grep -Ev '^/usr/lib/cfs/|/(ld-linux.*|lib(c|m|dl|rt|pthread))\.so' || true)
+foreign=$(grep -oh '/.*\.so.*' /proc/{$server,$indexer}/maps | grep -Ev '^/usr/lib/cfs/|/(ld-linux.*|lib(c|m|dl|rt|pthread))\.so' || true)
 [ -z "$foreign" ]
 
 # The server and the mount go on as they are.

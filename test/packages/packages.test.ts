@@ -73,6 +73,7 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
       "conda-forge isa-l",
       "conda-forge libstdcxx",
       "npm commander",
+      `npm @duckdb/node-bindings-linux-${process.arch}`,
       "npm uplot",
       "crate rustls",
     ])

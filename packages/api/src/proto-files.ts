@@ -10,6 +10,7 @@ const protoFiles: readonly string[] = [
   "session.proto",
   "admin.proto",
   "dashboard.proto",
+  "catalog.proto",
   "snapshots.proto",
   "file-info.proto",
   "trash.proto",

@@ -11,6 +11,7 @@ import { adminCommand } from "./commands/admin.ts";
 import { benchCommand } from "./commands/bench.ts";
 import { cloneCommand } from "./commands/clone.ts";
 import { doctorCommand } from "./commands/doctor.ts";
+import { duCommand } from "./commands/du.ts";
 import { fsckCommand } from "./commands/fsck.ts";
 import { gatewayCommand } from "./commands/gateway.ts";
 import { infoCommand } from "./commands/info.ts";
@@ -50,6 +51,7 @@ const commands: readonly CommandFactory[] = [
   statusCommand,
   infoCommand,
   topCommand,
+  duCommand,
   adminCommand,
   cloneCommand,
   volumeCommand,

@@ -1,8 +1,8 @@
 /** How a client finds the servers of its cluster, and on which way it connects to each. */
 import { systemRandom } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { addressOf, NetworkTransport, Routes } from "@cfs/rpc";
-import type { Address, Connection, Detour, PayloadPool, ServerAddress, TransportChoice } from "@cfs/rpc";
+import { addressOf, NetworkTransport, Routes, UnaryClient } from "@cfs/rpc";
+import type { Address, Connection, Detour, PayloadPool, ServerAddress, TransportChoice, UnaryMethod } from "@cfs/rpc";
 import { ServerAddresses } from "@cfs/session/client";
 import type { OwnCertificate } from "./own-certificate.ts";
 
@@ -16,13 +16,16 @@ export interface ClusterWaysParts {
 }
 
 const timeoutMs = 5_000;
+const headStartMs = 300;
 
 export class ClusterWays {
+  readonly #clock: Clock;
   readonly #routes: Routes;
   readonly #certificate: OwnCertificate | null;
   readonly servers: ServerAddresses;
 
   constructor({ certificate, ...parts }: ClusterWaysParts, server: ServerAddress) {
+    this.#clock = parts.clock;
     this.#certificate = certificate;
     const transport = new NetworkTransport({ ...parts, security: () => certificate?.security ?? null });
     this.servers = new ServerAddresses([server, ...(server.others ?? [])], parts.clock, certificate?.cluster.others);
@@ -43,6 +46,19 @@ export class ClusterWays {
 
   readonly blocks = async (address: string, signal: AbortSignal): Promise<Connection> =>
     this.#routes.connect(addressOf(address), { timeoutMs, signal, service: "Blocks" });
+
+  /** A call of the API, to the first server that answers. */
+  async call<Request, Reply>(
+    method: UnaryMethod<Request, Reply>,
+    request: Request,
+    options: { timeoutMs: number; signal: AbortSignal },
+  ): Promise<Reply> {
+    const [first = "", ...others] = this.servers.all;
+    const parts = { clock: this.#clock, security: this.#certificate?.security ?? null };
+    const servers = { ...addressOf(first), others: others.map(addressOf) };
+    await using client = await UnaryClient.openAny(parts, servers, { timeoutMs, headStartMs, signal: options.signal });
+    return await client.call(method, request, options);
+  }
 
   /** The connections belong to their owners. */
   close(): Promise<void> {

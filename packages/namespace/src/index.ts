@@ -52,6 +52,7 @@ export type { Piece, Sought } from "./state/queries.ts";
 export { mendItemsMax, nameOfLost } from "./operations/mend.ts";
 export type { Mend, MendItem } from "./operations/mend.ts";
 export {
+  decodeDirent,
   decodeInode,
   encodeInode,
   readClientId,
@@ -76,6 +77,7 @@ export {
   listTruncations,
   listZombies,
 } from "./state/state-scans.ts";
+export { listAllRecords } from "./state/all-records.ts";
 export { directoriesOf, nameIn } from "./names/name-search.ts";
 export type { SearchBudget } from "./names/name-search.ts";
 export type { ListedRegion } from "./state/state-scans.ts";

@@ -4,6 +4,8 @@
  * service.ts.
  */
 import { trustService } from "@cfs/api";
+import { Catalog } from "@cfs/catalog";
+import type { IndexOptions } from "@cfs/catalog";
 import type { JoinOptions } from "@cfs/cluster";
 import { CfsError, jsonLogger, SteadyClock, stopStep, systemClock, systemRandom, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, LogLevel } from "@cfs/core";
@@ -59,6 +61,8 @@ export interface ServerOptions
   /** New drives join this cluster; null: they make a new one. */
   readonly join: JoinOptions | null;
   readonly tier?: StartTier;
+  /** Without it, the index of all files is off. */
+  readonly index?: IndexOptions | undefined;
 }
 
 export interface RunningServer {
@@ -127,7 +131,8 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   times.done("stateMs");
   let onFailed = (reason: CfsError): void => failedEarly.abort(reason);
   let trust: NodeTrust | null = null;
-  const parts = { io, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
+  const catalog = stack.use(new Catalog({ clock, logger }, drives, options.index ?? null));
+  const parts = { catalog, io, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
   const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
   onStateFailed = (directory) =>

@@ -4,6 +4,8 @@
  */
 import { adminService, maintenanceService } from "@cfs/api";
 import type { AdminService, Client } from "@cfs/api";
+import { withCheckedCallers } from "@cfs/catalog";
+import type { Catalog } from "@cfs/catalog";
 import {
   callsOfNode,
   enterBy,
@@ -57,6 +59,7 @@ export interface NodeParts {
   readonly logger: Logger;
   readonly choice: TransportChoice;
   readonly guard: WorkerGuard;
+  readonly catalog: Catalog;
   /** Null without certificates, and before they are opened. */
   readonly trust: () => NodeTrust | null;
 }
@@ -137,6 +140,7 @@ export class Node {
       rebuiltBytes: () => upkeep.rebuilder.rebuiltBytes,
       rejections: () => parts.trust()?.check.rejections ?? {},
       relay: this.#relay,
+      index: () => parts.catalog.state,
       clusterText: async () => this.#serving.current?.metrics.text() ?? "",
     });
     this.#tickets = new Tickets({ clock, secret: () => parts.trust()?.gossipKeys[0] ?? null });
@@ -340,7 +344,7 @@ export class Node {
    * stop.
    */
   adminCalls(onShutdown: () => void): Handlers<AdminService> {
-    const [calls, trust] = [withVisibleWaits(this.#calls(onShutdown)), this.#parts.trust()];
+    const [calls, trust] = [withCheckedCallers(withVisibleWaits(this.#calls(onShutdown))), this.#parts.trust()];
     return auditedCalls(calls, { audit: trust?.audit ?? null, onAction: (action) => this.#insight.onAction(action) });
   }
 

@@ -3,6 +3,8 @@
  * work on drives, and the status. Reads like a parts list, in start order; stop is the reverse.
  */
 import { maintenanceService } from "@cfs/api";
+import { FileScan } from "@cfs/catalog";
+import type { Catalog } from "@cfs/catalog";
 import type { Beat, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
 import { ClusterDrives, ClusterNodes, NodeBook, NodeReports } from "@cfs/cluster";
 import { CfsError, ownVersion, Serial, stopStep } from "@cfs/core";
@@ -28,6 +30,7 @@ export interface ServiceParts {
   readonly io: AbandonableIo;
   readonly upkeep: Upkeep;
   readonly insight: NodeInsight;
+  readonly catalog: Catalog;
   readonly drives: OpenDrives;
   readonly log: NodeLog;
   readonly replicas: Replicas;
@@ -108,6 +111,7 @@ export async function openService(
       close: () => rest.disposeAsync(),
     };
   };
+  stack.defer(serveIndex(engine, parts));
   if (keeper === null) return built(null, new Metrics(engine, null));
 
   const book = new NodeBook(engine.shards.first);
@@ -128,6 +132,12 @@ export async function openService(
   const cluster = { drives, nodes, book, reports, keeper };
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   return built({ status, calls }, new Metrics(engine, { drives, status }));
+}
+
+/** Each node answers for its shards, and the coordinator has the indexer. The result ends that. */
+function serveIndex(engine: Engine, { catalog, keeper, clock }: ServiceParts): () => void {
+  const scan = new FileScan(engine, clock);
+  return keeper === null ? () => undefined : catalog.attach(scan);
 }
 
 function noteConflict({ trust, insight }: ServiceParts, { clientId: subject, certificate, host, path, result }: ConflictReport): void {

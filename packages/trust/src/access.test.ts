@@ -24,9 +24,11 @@ const ofClients = [
   "Admin/DriveList",
   "Admin/NodeList",
   "Admin/TierStatus",
+  "Admin/IndexUsage",
 ];
 const ofAdministrators = [
   "Dashboard/Link",
+  ..."Status Reset Query Users Ages".split(" ").map((name) => `Admin/Index${name}`),
   ..."Events Figures Space Top".split(" ").map((name) => `Admin/${name}`),
   ..."Set Show".split(" ").map((name) => `Admin/Trash${name}`),
   ..."Create List Delete Diff".split(" ").map((name) => `Admin/Snapshot${name}`),

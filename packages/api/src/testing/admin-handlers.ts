@@ -126,6 +126,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
       return {};
     },
     ...tierHandlers,
+    ...indexHandlers,
     ...snapshotHandlers,
     ...trashHandlers,
     fileInfo: () => Promise.reject(new CfsError("NOT_FOUND", "the file system has no files")),
@@ -209,6 +210,18 @@ const snapshotHandlers = {
   snapshotCreate: async () => ({ snapshot, unflushed: [] }),
   snapshotList: async () => ({ snapshots: [], heldBytes: 0, isCurrent: true }),
   snapshotDelete: async () => ({ snapshot }),
+};
+
+const noIndex = (): never => {
+  throw new CfsError("NOT_SUPPORTED", "the index is off");
+};
+const indexHandlers = {
+  indexStatus: noIndex,
+  indexReset: noIndex,
+  indexQuery: noIndex,
+  indexUsers: noIndex,
+  indexUsage: noIndex,
+  indexAges: noIndex,
 };
 
 const noTier = async (): Promise<TierReply> => ({ tier: null });

@@ -23,6 +23,13 @@ import type {
   FileInfoRequest,
   FsckProgress,
   FsckRequest,
+  IndexQueryReply,
+  IndexQueryRequest,
+  IndexStatusReply,
+  IndexUsageReply,
+  IndexUsageRequest,
+  IndexUsersReply,
+  IndexUsersRequest,
   NodeListReply,
   ScheduleInfo,
   ScheduleSetRequest,
@@ -239,6 +246,26 @@ export class AdminClient {
 
   async scheduleRemove(path: string): Promise<ScheduleInfo> {
     return (await this.#call(adminService.scheduleRemove, { path }, driveTimeoutMs)).schedule;
+  }
+
+  indexStatus(): Promise<IndexStatusReply> {
+    return this.#call(adminService.indexStatus, {}, callTimeoutMs);
+  }
+
+  indexReset(rebuild: boolean): Promise<IndexStatusReply> {
+    return this.#call(adminService.indexReset, { rebuild }, driveTimeoutMs);
+  }
+
+  indexQuery(request: IndexQueryRequest): AsyncGenerator<IndexQueryReply, void, void> {
+    return this.#stream(adminService.indexQuery, request);
+  }
+
+  indexUsers(request: IndexUsersRequest): Promise<IndexUsersReply> {
+    return this.#call(adminService.indexUsers, request, callTimeoutMs + driveTimeoutMs);
+  }
+
+  indexUsage(request: IndexUsageRequest): Promise<IndexUsageReply> {
+    return this.#call(adminService.indexUsage, request, callTimeoutMs + driveTimeoutMs);
   }
 
   shutdown(graceMs: number): Promise<ShutdownReply> {

@@ -12,7 +12,9 @@ import { adminDashboardCommand } from "./admin-dashboard.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
 import { adminEventsCommand } from "./admin-events.ts";
 import { adminFiguresCommand, adminSpaceCommand } from "./admin-figures.ts";
+import { adminIndexCommand } from "./admin-index.ts";
 import { adminNodeCommand } from "./admin-node.ts";
+import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminSnapshotCommand } from "./admin-snapshot.ts";
@@ -22,6 +24,7 @@ import { adminTokenCommand } from "./admin-token.ts";
 import { adminTrashCommand } from "./admin-trash.ts";
 import { adminWorkersCommand } from "./admin-workers.ts";
 import { newCommand } from "./command.ts";
+import { adminTopDirsCommand, adminTopUsersCommand } from "./du.ts";
 
 interface ShutdownFlags extends ServerFlags {
   readonly grace: number;
@@ -77,6 +80,12 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminScrubCommand(ui, ended))
     .addCommand(adminSnapshotCommand(ui, ended))
     .addCommand(adminTrashCommand(ui))
+    .addCommand(adminTopUsersCommand(ui))
+    .addCommand(adminTopDirsCommand(ui))
+    .addCommand(adminFindCommand(ui))
+    .addCommand(adminStaleCommand(ui))
+    .addCommand(adminQueryCommand(ui))
+    .addCommand(adminIndexCommand(ui, ended))
     .addCommand(adminTierCommand(ui, ended))
     .addCommand(adminDrillCommand(ui, ended))
     .addCommand(adminClientCommand(ui))

@@ -14,6 +14,7 @@ import type { RunningServer, ServerOptions } from "@cfs/server";
 import type { TraceOptions } from "@cfs/traces";
 import { belongToCluster, holdFileSystem, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
+import { indexOptions, type ServerIndexFlags, withServerIndexFlags } from "../input/index-flags.ts";
 import {
   type Address,
   defaultPort,
@@ -59,7 +60,7 @@ function testShards(): number | null {
   return text === undefined ? null : parseShards(text);
 }
 
-export interface ServerStartFlags extends BucketFlags, TransportFlags, TraceOptions {
+export interface ServerStartFlags extends BucketFlags, ServerIndexFlags, TransportFlags, TraceOptions {
   readonly s3?: string;
   readonly data?: readonly string[];
   readonly listen?: Address;
@@ -138,6 +139,7 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
     isNetworkPrivate: flags.privateNetwork ?? file.privateNetwork,
     traceEndpoint: flags.traceEndpoint ?? file.traceEndpoint,
     traceLimit: flags.traceLimit ?? file.traceLimit,
+    index: indexOptions(flags, file, inFile),
     join: null,
   };
 }
@@ -271,7 +273,7 @@ export function withServerFlags(command: Command): Command {
       "where the server stands, such as rack=r7; data is spread over the values of zone, rack or host",
       repeatedFlag(parseLabel),
     );
-  return withServerTraceFlags(withTransportFlags(command));
+  return withServerTraceFlags(withTransportFlags(withServerIndexFlags(command)));
 }
 
 function withShards(command: Command): Command {

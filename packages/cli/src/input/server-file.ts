@@ -4,11 +4,12 @@ import type { TransportMode } from "@cfs/rpc";
 import { parseTraceEndpoint, parseTraceLimit } from "@cfs/traces";
 import type { z } from "zod";
 import { checked, configText, keys, listOf, parsed, parseYaml } from "./config-file.ts";
+import { parseIndexMemory, type ServerIndexFlags } from "./index-flags.ts";
 import { type Address, parseAddress, parsePath } from "./parse.ts";
 import { parseEvictAfter, parseGrace, parseLogLevel, parseRebuildRate, parseShards } from "./server-values.ts";
 import { parseTransport } from "./transport-flags.ts";
 
-export interface ServerFile {
+export interface ServerFile extends ServerIndexFlags {
   readonly data?: readonly string[] | undefined;
   readonly listen?: Address | undefined;
   readonly http?: Address | undefined;
@@ -42,6 +43,9 @@ const schema: z.ZodType<ServerFile> = keys({
   rebuildAfter: parsed(parseGrace),
   evictAfter: parsed(parseEvictAfter),
   rebuildRate: parsed(parseRebuildRate),
+  index: parsed(parseSwitch),
+  indexDir: parsed(parsePath),
+  indexMemory: parsed(parseIndexMemory),
   transport: parsed(parseTransport),
   privateNetwork: parsed(parseSwitch),
   traceEndpoint: parsed(parseTraceEndpoint),

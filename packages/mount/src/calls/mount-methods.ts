@@ -9,10 +9,12 @@ import type { CallAccess } from "./call-access.ts";
 import { serveCalls } from "./call-server.ts";
 import type { CallServer } from "./call-server.ts";
 import type { CallMethods } from "./mount-call.ts";
+import { usageMethod } from "./usage-method.ts";
 
 function mountMethods(connected: ConnectedVfs, isReadOnly: boolean): CallMethods {
   return {
     ...trashMethods(connected, isReadOnly),
+    usage: usageMethod(connected),
     caller: ({ caller }) => Promise.resolve(caller),
     async clone({ args, caller, signal, progress }) {
       if (isReadOnly) throw new CfsError("READ_ONLY", "this mount is read-only");

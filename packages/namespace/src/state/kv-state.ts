@@ -97,7 +97,9 @@ export class KvState implements State, ContentState {
   }
 
   /** What a scan of one kind of record needs (kv-scan.ts, state-scans.ts). */
-  scanParts(kind: "orphans" | "zombies" | "truncations" | "regions" | "segments" | "candidates" | "logRuns" | "sessions"): KindScanParts {
+  scanParts(
+    kind: "inodes" | "orphans" | "zombies" | "truncations" | "regions" | "segments" | "candidates" | "logRuns" | "sessions",
+  ): KindScanParts {
     const cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween" | "emptiness"> = this.#records[kind];
     return {
       kv: this.#kv,

@@ -6,6 +6,8 @@
  * run at a time.
  */
 import type { FsckProgress, ScrubProgress, SpaceTrend } from "@cfs/api";
+import { indexCalls } from "@cfs/catalog";
+import type { Catalog } from "@cfs/catalog";
 import type { NodeBook, ServingCalls } from "@cfs/cluster";
 import { CfsError } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
@@ -25,6 +27,7 @@ export interface AdminParts extends FileInfoParts {
   readonly waits: Waits;
   readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top">; trend(): SpaceTrend };
   readonly tier: TierHost;
+  readonly catalog: Catalog;
   readonly book: NodeBook;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -37,6 +40,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
   return {
     ...tierHandlers(parts.tier),
     ...parts.insight.calls,
+    ...indexCalls(parts.catalog),
     ...trashCalls(engine),
     ...snapshotCalls(engine, parts.tier),
     status: async () => {

@@ -1,5 +1,6 @@
 /** The metrics that every node has, whether it serves or not. */
 import { datesOf } from "@cfs/api";
+import type { IndexState } from "@cfs/api";
 import { ownVersion } from "@cfs/core";
 import { MetricSet } from "@cfs/metrics";
 import type { Relay } from "@cfs/rpc";
@@ -19,6 +20,7 @@ export interface NodeMetricsParts {
   /** Connections and calls from other machines, by reason; empty without certificates. */
   readonly rejections: () => Readonly<Record<string, number>>;
   readonly relay: Pick<Relay, "reports" | "relayedBytes">;
+  readonly index: () => IndexState;
   /** The metrics of the engine; empty while this node does not serve. */
   readonly clusterText: () => Promise<string>;
 }
@@ -47,6 +49,11 @@ export class NodeMetrics {
       () => relay.reports.reduce((sum, report) => sum + report.tunnels, 0),
     );
     set.counter("cfs_relayed_bytes_total", "Bytes that this server has passed between mounts and other servers", () => relay.relayedBytes);
+    set.gauge("cfs_index_age_seconds", "How old the index of all files is; 0 unless it is ready here", () => parts.index().ageMs / 1000);
+    set.gauge("cfs_index_problem", "1 while the index has failed or does not follow", () => Number(parts.index().problem !== ""));
+    set.gauge("cfs_index_memory_bytes", "Memory of the indexer", () => parts.index().memoryBytes);
+    set.gauge("cfs_index_disk_bytes", "Size of the files of the index", () => parts.index().diskBytes);
+    set.counter("cfs_index_failures_total", "Times that the indexer has ended by itself", () => parts.index().failures);
   }
 
   #addState(): void {

@@ -79,6 +79,7 @@ export function auditedCalls(calls: Handlers<AdminService>, { audit, onAction }:
     snapshotDelete: unary("delete snapshot", calls.snapshotDelete),
     scheduleSet: unary("set schedule", calls.scheduleSet),
     scheduleRemove: unary("remove schedule", calls.scheduleRemove),
+    indexReset: unary("reset index", calls.indexReset),
     tierSet: unary("set tier", calls.tierSet),
     tierRemove: stream("remove tier", calls.tierRemove),
     scrub: stream("scrub", calls.scrub),

@@ -161,7 +161,7 @@ export class Cluster implements AsyncDisposable {
   /** For every process that belongs to this testbed: the janitor knows them by it. */
   get environment(): NodeJS.ProcessEnv {
     const shards = this.#shards === undefined ? {} : { CFS_TEST_SHARDS: String(this.#shards) };
-    return { ...process.env, ...shards, [testbedVariable]: this.base };
+    return { ...process.env, ...shards, XDG_CACHE_HOME: this.base, [testbedVariable]: this.base };
   }
 
   get serverPid(): number {

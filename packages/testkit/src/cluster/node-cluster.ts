@@ -143,7 +143,7 @@ export class NodeCluster implements AsyncDisposable {
 
   /** For every process that belongs to this testbed: the janitor knows them by it. */
   get environment(): NodeJS.ProcessEnv {
-    return { ...process.env, [testbedVariable]: this.base };
+    return { ...process.env, XDG_CACHE_HOME: this.base, [testbedVariable]: this.base };
   }
 
   /** All nodes, as the first one sees them that answers; empty when none does. */

@@ -1,0 +1,206 @@
+/**
+ * The tables of the index, and how names and inodes get into them.
+ *
+ * `entries` has a row for each name, with the attributes of its inode. So sums need no join.
+ * `directories` has the path of each directory. So a rename changes no row of a file.
+ * Invariant: the rows and the position in the feed are committed together.
+ */
+import { renameSync, rmSync } from "node:fs";
+import { join } from "node:path";
+import { rootInode, shardKeyCount } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
+import { fileKinds } from "@cfs/namespace";
+import type { DuckDBAppender, DuckDBConnection } from "@duckdb/node-api";
+import { factNames, resultsFolder, tiers } from "../protocol.ts";
+import type { Facts, Names } from "../protocol.ts";
+import { quoted } from "./database.ts";
+import type { Database } from "./database.ts";
+import { nameText } from "./name-text.ts";
+
+/** An index with other tables is built again. */
+const tablesVersion = 1;
+/** PATH_MAX. Without a limit, the paths of a deep tree would take the square of its depth. */
+const pathBytesMax = 4_096;
+export const parquetName = "files.parquet";
+
+const attributes = [...factNames.slice(1), "acl"];
+const each = (text: (name: string) => string): string => attributes.map(text).join(", ");
+const wordOf = (column: string, words: readonly (string | null)[]): string =>
+  `CASE ${column} ${words.flatMap((word, at) => (word === null ? [] : [`WHEN ${at} THEN '${word}'`])).join(" ")} END AS ${column}`;
+export const directoryType: number = fileKinds.indexOf("directory");
+
+/** Readers see only the views: the tables are in a schema that is not searched. */
+const views = `
+  CREATE VIEW files AS SELECT
+    directories.path || '/' || name AS path, name, ${wordOf("type", fileKinds)}, entries.ino // ${shardKeyCount} AS inode,
+    size, allocated, stored, uid, gid, mode::INTEGER AS mode, links,
+    make_timestamptz(atime) AS atime, make_timestamptz(mtime) AS mtime, make_timestamptz(ctime) AS ctime, ${wordOf("tier", tiers)},
+    CASE WHEN entries.parent = 0 THEN NULL WHEN directories.path = '' THEN '/' ELSE directories.path END AS directory
+  FROM own.entries LEFT JOIN own.directories ON directories.ino = CASE entries.parent WHEN 0 THEN ${rootInode} ELSE entries.parent END;
+  CREATE VIEW inodes AS
+    FROM files WHERE links = 1 OR type = 'directory'
+    UNION ALL (SELECT DISTINCT ON (inode) * FROM files WHERE links > 1 AND type <> 'directory' ORDER BY inode, path)`;
+
+/** `ino` 0: the name is gone. */
+const staging = (kind: string): string => `
+  CREATE ${kind} new_names (parent BIGINT, name VARCHAR, ino BIGINT);
+  CREATE ${kind} new_facts (${factNames.map((name) => `${name} BIGINT`).join(", ")}, acl VARCHAR)`;
+
+const newEntries = `SELECT parent, name, ino, ${each((name) => name)} FROM new_names JOIN new_facts USING (ino)`;
+
+/** Each directory is taken with one name, so a loop cannot be reached from the root. */
+const placeDirectories = `
+  INSERT INTO own.directories WITH RECURSIVE
+    loose AS MATERIALIZED (
+      SELECT DISTINCT ON (ino) ino, parent, name FROM own.entries ANTI JOIN own.directories USING (ino) WHERE type = ${directoryType}),
+    placed (ino, parent, path) AS (
+      SELECT loose.ino, loose.parent, path || '/' || name FROM loose JOIN own.directories above ON above.ino = loose.parent
+      WHERE strlen(path) < ${pathBytesMax}
+      UNION ALL SELECT loose.ino, loose.parent, path || '/' || name FROM loose JOIN placed ON placed.ino = loose.parent
+      WHERE strlen(path) < ${pathBytesMax})
+  FROM placed`;
+
+const dropMovedDirectories = `
+  DELETE FROM own.directories WHERE ino IN (
+    WITH RECURSIVE moved (ino) AS (
+      SELECT ino FROM own.entries SEMI JOIN new_names USING (parent, name) WHERE type = ${directoryType}
+      UNION SELECT below.ino FROM own.directories below JOIN moved ON below.parent = moved.ino)
+    FROM moved)`;
+
+export interface Mark {
+  readonly position: string;
+  readonly completeUntilMs: number;
+}
+
+/** Takes rows into the staging tables. Each call returns how many. */
+export class Loader {
+  readonly #names: DuckDBAppender;
+  readonly #facts: DuckDBAppender;
+
+  constructor(names: DuckDBAppender, facts: DuckDBAppender) {
+    this.#names = names;
+    this.#facts = facts;
+  }
+
+  addNames({ parents, names, inos }: Names): number {
+    const appender = this.#names;
+    for (const [at, name] of names.entries()) {
+      appender.appendDouble(parents[at] ?? 0);
+      appender.appendVarchar(nameText(name));
+      appender.appendDouble(inos[at] ?? 0);
+      appender.endRow();
+    }
+    return names.length;
+  }
+
+  addFacts({ numbers, acls }: Facts): number {
+    const [appender, aclOf] = [this.#facts, new Map(acls)];
+    for (let at = 0; at < numbers.length; at += factNames.length) {
+      for (let column = 0; column < factNames.length; column++) appender.appendDouble(numbers[at + column] ?? 0);
+      appender.appendVarchar(aclOf.get(numbers[at] ?? 0) ?? "");
+      appender.endRow();
+    }
+    return numbers.length / factNames.length;
+  }
+}
+
+type Fill = (loader: Loader) => Promise<void>;
+
+async function load(connection: DuckDBConnection, kind: "TABLE" | "TEMP TABLE", fill: Fill): Promise<void> {
+  await connection.run(staging(kind));
+  const catalog = kind === "TABLE" ? null : "temp";
+  const [names, facts] = [
+    await connection.createAppender("new_names", null, catalog),
+    await connection.createAppender("new_facts", null, catalog),
+  ];
+  try {
+    await fill(new Loader(names, facts));
+  } finally {
+    names.closeSync();
+    facts.closeSync();
+  }
+}
+
+export class Tables {
+  readonly #database: Database;
+
+  constructor(database: Database) {
+    this.#database = database;
+  }
+
+  /** Null if the index has to be built. */
+  mark(): Promise<Mark | null> {
+    return this.#database.with({}, async (connection) => {
+      const known = await connection.runAndReadAll("SELECT 1 FROM duckdb_tables() WHERE table_name = 'mark'");
+      const [row] = known.currentRowCount === 0 ? [] : (await connection.runAndReadAll("FROM own.mark")).getRows();
+      return row?.[0] === tablesVersion ? { position: String(row[1]), completeUntilMs: Number(row[2]) } : null;
+    });
+  }
+
+  /** `fill` gives all names and all inodes. Large tables go to the disk, compressed. */
+  build(position: string, fill: Fill): Promise<void> {
+    return this.#database.with({}, async (connection) => {
+      rmSync(join(this.#database.directory, parquetName), { force: true });
+      await connection.run(`
+        DROP VIEW IF EXISTS inodes; DROP VIEW IF EXISTS files; DROP SCHEMA IF EXISTS own CASCADE;
+        DROP TABLE IF EXISTS new_names; DROP TABLE IF EXISTS new_facts; CREATE SCHEMA own`);
+      await load(connection, "TABLE", fill);
+      await connection.run(`
+        INSERT INTO new_names VALUES (0, '', ${rootInode});
+        CREATE TABLE own.entries AS ${newEntries};
+        DROP TABLE new_names; DROP TABLE new_facts;
+        CREATE TABLE own.directories AS SELECT ${rootInode}::BIGINT AS ino, 0::BIGINT AS parent, '' AS path;
+        ${placeDirectories};
+        ${views};
+        CREATE TABLE own.mark AS SELECT ${tablesVersion} AS version, ${quoted(position)} AS position, 0::BIGINT AS complete_until_ms`);
+    });
+  }
+
+  /** `fill` gives each name and inode once. Returns whether a row has changed. */
+  change(mark: Mark, { hasNames, hasDirectories }: { hasNames: boolean; hasDirectories: boolean }, fill: Fill): Promise<boolean> {
+    return this.#database.with({}, async (connection) => {
+      await load(connection, "TEMP TABLE", fill);
+      await connection.run("BEGIN");
+      if (hasDirectories) await connection.run(dropMovedDirectories);
+      if (hasNames)
+        await connection.run("DELETE FROM own.entries old USING new_names new WHERE old.parent = new.parent AND old.name = new.name");
+      const { rowsChanged } = await connection.run(`
+        UPDATE own.entries old SET ${each((name) => `${name} = new.${name}`)} FROM new_facts new
+        WHERE old.ino = new.ino AND (${each((name) => `old.${name}`)}) <> (${each((name) => `new.${name}`)})`);
+      if (hasNames) await connection.run(`INSERT INTO own.entries ${newEntries}`);
+      if (hasDirectories) await connection.run(placeDirectories);
+      await connection.run("UPDATE own.mark SET position = $1, complete_until_ms = $2", [
+        mark.position,
+        BigInt(Math.floor(mark.completeUntilMs)),
+      ]);
+      await connection.run("COMMIT");
+      return hasNames || rowsChanged > 0;
+    });
+  }
+
+  /** Files whose `stored` and `tier` can change without an event, by rising number. */
+  withData(which: "unpacked" | "all", after: number, limit: number): Promise<InodeNumber[]> {
+    const condition = which === "all" ? "allocated > 0 AND tier > 0" : "is_packed = 0";
+    return this.#database.with({}, async (connection) => {
+      const found = await connection.runAndReadAll(
+        `SELECT ino FROM own.entries WHERE ${condition} AND ino > ${after} ORDER BY ino LIMIT ${limit}`,
+      );
+      return found.getRows().map(([ino]) => Number(ino) as InodeNumber);
+    });
+  }
+
+  /** Replaces the Parquet file in one step. */
+  async publish(completeUntilMs: number): Promise<void> {
+    const { directory } = this.#database;
+    const draft = join(directory, resultsFolder, parquetName);
+    const facts = `KV_METADATA {complete_until: '${new Date(completeUntilMs).toISOString()}'}`;
+    try {
+      await this.#database.with({}, (connection) =>
+        connection.run(`COPY files TO ${quoted(draft)} (FORMAT parquet, COMPRESSION zstd, ${facts})`),
+      );
+      renameSync(draft, join(directory, parquetName));
+    } finally {
+      rmSync(draft, { force: true });
+    }
+  }
+}

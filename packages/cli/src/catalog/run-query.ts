@@ -1,0 +1,163 @@
+/** Runs SQL on the index, and writes the result as a table, JSON, CSV or Parquet. */
+import { open } from "node:fs/promises";
+import { extname } from "node:path";
+import type { IndexQueryReply, IndexState } from "@cfs/api";
+import { CfsError, formatBytes, formatCount, shownText } from "@cfs/core";
+import { type Command, Option } from "commander";
+import { withAdmin } from "../admin/admin-client.ts";
+import { countBetween, flag, parseDuration, parsePath, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
+import { askIndex, noteAge, withIndexFlags } from "./ask-index.ts";
+import type { IndexFlags } from "./ask-index.ts";
+import { cellText, csvLine } from "./csv.ts";
+import type { Cell } from "./csv.ts";
+
+const formats = ["table", "json", "csv", "parquet"] as const;
+type Format = (typeof formats)[number];
+
+export interface QueryFlags extends IndexFlags {
+  readonly format?: Format;
+  readonly output?: string;
+  readonly limit?: number;
+  readonly timeout?: number;
+}
+
+export interface Query {
+  readonly sql: string;
+  readonly parameters: readonly string[];
+  /** A table shows these columns with a unit. */
+  readonly byteColumns?: readonly string[];
+  /** Default: 1,000. */
+  readonly tableRows?: number;
+}
+
+export type Head = Pick<IndexQueryReply, "columns" | "rowCount" | "isCut"> & { readonly index: IndexState };
+type Pieces = AsyncIterable<IndexQueryReply>;
+
+const rowsMax = 10_000_000_000;
+const tableRowsMax = 50_000;
+const numberTypes = /^(?:U?(?:TINY|SMALL|BIG|HUGE)INT|U?INTEGER|FLOAT|DOUBLE|DECIMAL.*)$/;
+
+function parseTimeout(text: string): number {
+  const timeoutMs = parseDuration(text);
+  if (timeoutMs >= 1 && timeoutMs <= 3_600_000) return timeoutMs;
+  throw new UsageError(`"${text}" is not a time limit of a query; say 1ms to 1h`);
+}
+
+export function withQueryFlags(command: Command): Command {
+  return withIndexFlags(
+    command
+      .addOption(new Option("--format <format>", "the form of the result (default: by the name of --output, or a table)").choices(formats))
+      .option("--output <file>", "write JSON, CSV or Parquet to this file", flag(parsePath))
+      .option(
+        "--limit <rows>",
+        "at most so many rows (default: a table is short, and other forms have all)",
+        flag(countBetween(1, rowsMax)),
+      )
+      .option("--timeout <duration>", "the time limit, up to 1h (default: 60s)", flag(parseTimeout)),
+  );
+}
+
+function formatOf({ format, output, limit = 0 }: QueryFlags, ui: Ui): Format {
+  const named = output === undefined ? (ui.isJson ? "json" : "table") : formats.find((one) => extname(output).toLowerCase() === `.${one}`);
+  const chosen = format ?? named;
+  if (chosen === undefined || (output !== undefined && chosen === "table"))
+    throw new UsageError("--output needs a name that ends in .json, .csv or .parquet, or one of these as --format");
+  if (output === undefined && (chosen === "parquet" || (ui.isJson && chosen !== "json")))
+    throw new UsageError(`--format ${chosen} needs --output FILE${chosen === "parquet" ? "" : ", or no --json"}`);
+  if (chosen === "table" && limit > tableRowsMax) throw new UsageError(`a table has ${tableRowsMax} rows at most; use --format csv`);
+  return chosen;
+}
+
+const cellsOf = (row: string): Cell[] => JSON.parse(row) as Cell[];
+
+async function printTable({ columns }: Head, pieces: Pieces, { byteColumns = [] }: Query, ui: Ui): Promise<void> {
+  const textOf = (cell: Cell, at: number): string => {
+    const { name = "", type = "" } = columns[at] ?? {};
+    if (cell !== null && byteColumns.includes(name)) return formatBytes(Number(cell));
+    return type === "TIMESTAMP WITH TIME ZONE" ? cellText(cell).replace(/T(.{8}).*/, " $1") : cellText(cell);
+  };
+  const rows: string[][] = [];
+  for await (const piece of pieces) for (const row of piece.rows) rows.push(cellsOf(row).map(textOf));
+  ui.table(
+    columns.map(({ name, type }) => ({ title: name, align: numberTypes.test(type) ? "right" : "left" })),
+    rows,
+  );
+}
+
+async function* csvOf({ columns }: Head, pieces: Pieces, shown: (line: string) => string): AsyncGenerator<string> {
+  const linesOf = (rows: readonly Cell[][]): string => rows.map((cells) => `${shown(csvLine(cells))}\n`).join("");
+  yield linesOf([columns.map(({ name }) => name)]);
+  for await (const { rows } of pieces) yield linesOf(rows.map(cellsOf));
+}
+
+async function* jsonOf(head: Head, pieces: Pieces): AsyncGenerator<string> {
+  const objectOf = (cells: readonly Cell[]): object => Object.fromEntries(head.columns.map(({ name }, at) => [name, cells[at]]));
+  let comma = "";
+  yield `${JSON.stringify(head, null, 2).slice(0, -2)},\n  "rows": [`;
+  for await (const { rows } of pieces) {
+    if (rows.length === 0) continue;
+    yield comma + rows.map((row) => `\n    ${JSON.stringify(objectOf(cellsOf(row)))}`).join(",");
+    comma = ",";
+  }
+  yield "\n  ]\n}\n";
+}
+
+async function* parquetOf(pieces: Pieces): AsyncGenerator<Uint8Array> {
+  for await (const { parquet } of pieces) yield parquet;
+}
+
+/** After a failure the file is empty, so that nobody takes a part for the whole. */
+async function writeFile(path: string, parts: AsyncIterable<string | Uint8Array>): Promise<void> {
+  await using file = await open(path, "w", 0o600).catch((cause: unknown) => {
+    const { errno = 0, message } = cause as NodeJS.ErrnoException;
+    throw CfsError.fromErrno(-errno, `the result cannot be written: ${message}`, {
+      cause,
+      details: { next: "name another --output" },
+    });
+  });
+  try {
+    for await (const part of parts) await file.writeFile(part);
+  } catch (reason) {
+    if ((await file.stat()).isFile()) await file.truncate();
+    throw reason;
+  }
+}
+
+async function write(format: Format, [head, pieces]: readonly [Head, Pieces], { output }: QueryFlags, ui: Ui): Promise<void> {
+  const shown = output === undefined && ui.stdout.isTerminal ? shownText : (line: string): string => line;
+  const texts = format === "csv" ? csvOf(head, pieces, shown) : jsonOf(head, pieces);
+  if (output !== undefined) {
+    await writeFile(output, format === "parquet" ? parquetOf(pieces) : texts);
+    return ui.result({ ...head, output }, () => ui.print(`wrote ${formatCount(head.rowCount)} rows to ${output}`));
+  }
+  if (format === "csv") for await (const text of texts) ui.stdout.write(text);
+  else {
+    // A failure on the way must not leave half a JSON value.
+    const all: string[] = [];
+    for await (const text of texts) all.push(text);
+    for (const text of all) ui.stdout.write(text);
+  }
+}
+
+/** `printSum` adds a line to a table. */
+export async function runQuery(query: Query, flags: QueryFlags, ui: Ui, printSum?: () => Promise<void>): Promise<void> {
+  const format = formatOf(flags, ui);
+  const { sql, parameters, tableRows = 1_000 } = query;
+  const limits = { rowsMax: flags.limit ?? (format === "table" ? tableRows : rowsMax), timeoutMs: flags.timeout ?? 0 };
+  const request = { sql, parameters, asParquet: format === "parquet", fresh: flags.fresh === true, ...limits };
+  const { index, isCut, rowCount } = await withAdmin(flags.server, ui, async (admin) => {
+    const { pieces, ...head } = await askIndex(ui, async () => {
+      const replies = admin.indexQuery(request);
+      const first = (await replies.next()).value;
+      if (!first?.index) throw new CfsError("IO", "the server has sent no result");
+      if (first.index.state !== "ready") await replies.return();
+      return { index: first.index, columns: first.columns, rowCount: first.rowCount, isCut: first.isCut, pieces: replies };
+    });
+    await (format === "table" ? printTable(head, pieces, query, ui) : write(format, [head, pieces], flags, ui));
+    return head;
+  });
+  if (format === "table") await printSum?.();
+  if (isCut && !ui.isJson) ui.note(`these are the first ${formatCount(rowCount)} rows; for more, use --limit or --format csv`);
+  noteAge(index, ui);
+}

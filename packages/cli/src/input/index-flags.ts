@@ -1,0 +1,41 @@
+/** The flags of a server about its index of all files. */
+import { homedir } from "node:os";
+import { isAbsolute, join, resolve } from "node:path";
+import type { ServerOptions } from "@cfs/server";
+import type { Command } from "commander";
+import { flag, parsePath, parseSize, UsageError } from "./parse.ts";
+
+export interface ServerIndexFlags {
+  readonly index?: boolean | undefined;
+  readonly indexDir?: string | undefined;
+  readonly indexMemory?: number | undefined;
+}
+
+const memoryBytesMin = 512 << 20;
+
+export function parseIndexMemory(text: string): number {
+  const bytes = parseSize(text);
+  if (bytes >= memoryBytesMin) return bytes;
+  throw new UsageError(`"${text}" is too little memory for the indexer; say 512M or more`);
+}
+
+export function withServerIndexFlags(command: Command): Command {
+  return command
+    .option("--index-dir <dir>", "where the index of all files is kept (default: ~/.cache/cfs/index)", flag(parsePath))
+    .option("--index-memory <size>", "the memory limit of the indexer (default: 1G)", flag(parseIndexMemory))
+    .option("--no-index", "never start the indexer; cfs du and cfs admin query then fail");
+}
+
+/** systemd names the cache of a unit, and a desktop that of a user. */
+function cacheDirectory(): string {
+  const { CACHE_DIRECTORY: ofUnit = "", XDG_CACHE_HOME: ofUser = "" } = process.env;
+  if (isAbsolute(ofUnit)) return ofUnit.split(":")[0] ?? ofUnit;
+  return join(isAbsolute(ofUser) ? ofUser : join(homedir(), ".cache"), "cfs");
+}
+
+/** `inFile` resolves a path of the configuration file. */
+export function indexOptions(flags: ServerIndexFlags, file: ServerIndexFlags, inFile: (text: string) => string): ServerOptions["index"] {
+  if (flags.index === false || file.index === false) return undefined;
+  const directory = flags.indexDir ?? (file.indexDir === undefined ? join(cacheDirectory(), "index") : inFile(file.indexDir));
+  return { directory: resolve(directory), memoryBytes: flags.indexMemory ?? file.indexMemory ?? 2 ** 30 };
+}
