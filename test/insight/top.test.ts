@@ -45,7 +45,7 @@ test.skipIf(reason !== null)("users, directories, an NFS client and a volume are
   for (const directory of [cluster.base, ...["out", "shared"].map((name) => join(path, name))]) chmodSync(directory, 0o777);
   // The mount has looked this name up before anybody watches.
   writeFileSync(join(path, "in\nput/large"), Buffer.alloc(1 << 20, 1), { flush: true });
-  await site.volume("create", "disk", "--size", "8M");
+  const { id } = JSON.parse(await site.volume("create", "disk", "--size", "8M", "--json")) as { id: string };
   const [nfs] = await Promise.all([site.spawn(["gateway", "nfs", ...site.store, "--listen", `127.0.0.1:${port}`]), site.start()]);
   onTestFinished(() => void nfs.kill("SIGKILL"));
   using client = await RawClient.connect({ port }, remote);
@@ -66,7 +66,7 @@ test.skipIf(reason !== null)("users, directories, an NFS client and a volume are
     ];
   };
   const paths = [`/out ${writer} w`, `/in\\x0aput ${reader} r`, `/in\\x0aput/large ${reader} r`, `/shared ${remote} r`];
-  const all = [...paths, `${writer} w`, `${reader} r`, `${remote} r`, expect.stringMatching(/^\/\.volumes\/\w+\/image 0 r?w$/)];
+  const all = [...paths, `${writer} w`, `${reader} r`, `${remote} r`, expect.stringMatching(`^/.volumes/${id} 0 r?w$`)];
   await expect.poll(seen, patiently).toEqual(expect.arrayContaining(all));
 
   const shown = await onTerminal(site, `/out  ${writer}`);
@@ -75,5 +75,4 @@ test.skipIf(reason !== null)("users, directories, an NFS client and a volume are
   expect(new Set(lines.map(({ length }) => length))).toEqual(new Set([20]));
   expect(Math.max(...lines.flat().map(({ length }) => length))).toBeLessThanOrEqual(60);
   expect(shown.endsWith("\u001B[?25h\u001B[?1049l")).toBe(true);
-  console.log(lines.at(-1)?.join("\n"), await site.must("cfs", "top", ...site.store));
 });

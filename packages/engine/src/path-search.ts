@@ -2,13 +2,14 @@
  * Finds the path of an inode for a report, on all nodes of an epoch. It takes no lease and no
  * snapshot, so a path can lack what a mount has not sent yet.
  *
- * A file has the slot of the directory in which it was created, so that is where the search begins.
+ * Most inodes know one of their names, which needs only to be confirmed. Others are searched for. A
+ * file has the slot of the directory in which it was created, so that is where the search begins.
  * Invariant: a search reads about `budget.entries` directory entries at most.
  */
 import { rootInode, shardKeyOf } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { accessAclName, directoriesOf, nameIn, shardOf } from "@cfs/namespace";
-import type { FoundLink, KvState, SearchBudget } from "@cfs/namespace";
+import type { FoundLink, Inode, KvState, SearchBudget } from "@cfs/namespace";
 import { shownName } from "./check/paths.ts";
 import type { Shards } from "./shards/shards.ts";
 import type { Called } from "./shards/team.ts";
@@ -27,9 +28,16 @@ interface Link {
   readonly entriesLeft: number;
 }
 
+interface Facts extends Pick<Inode, "home"> {
+  /** 0 unless it is a directory. */
+  readonly parent: InodeNumber | 0;
+  readonly isPublic: boolean;
+}
+
 interface PathCalls {
-  /** Null for an inode that has no name. `parent` is 0 unless it is a directory. */
-  pathFacts(ino: InodeNumber): { readonly parent: InodeNumber | 0; readonly isPublic: boolean } | null;
+  /** Null for an inode that has no name. */
+  pathFacts(ino: InodeNumber): Facts | null;
+  pathLeadsTo(parent: InodeNumber, name: Name): number;
   /** "slot": in the directories of its slot. "all": in all shards of the node. */
   pathLink(ino: InodeNumber, where: InodeNumber | "slot" | "all", entries: number): Promise<Link>;
   pathOfSlot(slot: number, entries: number): Promise<Link>;
@@ -50,11 +58,12 @@ export class PathSearch {
     this.#shards = shards;
     const calls: PathCalls = {
       pathFacts: (ino) => this.#facts(ino),
+      pathLeadsTo: (parent, name) => this.#stateOf(parent).dirent(parent, name)?.ino ?? 0,
       pathLink: (ino, where, entries) => this.#link(ino, where, { entries }),
       pathOfSlot: (slot, entries) => this.#directoryOf(slot, { entries }),
     };
     // A node of an older release never answers them.
-    this.#callsOf = shards.team.offer(calls, ["pathFacts", "pathLink", "pathOfSlot"]);
+    this.#callsOf = shards.team.offer(calls, ["pathFacts", "pathLeadsTo", "pathLink", "pathOfSlot"]);
   }
 
   /** Null if the inode has no name, or the budget is spent. */
@@ -66,7 +75,9 @@ export class PathSearch {
       if (facts === null) return null;
       isPublic &&= at === ino || facts.isPublic;
       if (at === rootInode) return { path: `/${names.join("/")}`, isPublic };
-      const { parent, name } = await this.#findLink(at, facts.parent, budget);
+      const { home } = facts;
+      const isHome = home !== undefined && (await this.#owner(home.parent).pathLeadsTo(home.parent, home.name)) === at;
+      const { parent, name } = isHome ? home : await this.#findLink(at, facts.parent, budget);
       if (parent === 0) return null;
       names.unshift(shownName(name));
       at = parent;
@@ -105,10 +116,11 @@ export class PathSearch {
     return this.#shards.ofInode(key as InodeNumber).state;
   }
 
-  #facts(ino: InodeNumber): ReturnType<PathCalls["pathFacts"]> {
+  #facts(ino: InodeNumber): Facts | null {
     const inode = this.#stateOf(ino).inode(ino);
     if (inode === null || inode.nlink === 0) return null;
-    return { parent: inode.parent, isPublic: (inode.mode & 0o555) === 0o555 && !inode.xattrNames.includes(accessAclName) };
+    const isPublic = (inode.mode & 0o555) === 0o555 && !inode.xattrNames.includes(accessAclName);
+    return { parent: inode.parent, isPublic, ...(inode.home !== undefined && { home: inode.home }) };
   }
 
   async #link(ino: InodeNumber, where: InodeNumber | "slot" | "all", budget: SearchBudget): Promise<Link> {

@@ -5,6 +5,7 @@ import { configurationFormatVersion, messageFormatVersion, peerBatchVersion } fr
 import { fabricVersion } from "@cfs/rpc";
 import { keptChangesFormat, sessionVersion } from "@cfs/session";
 import { chunkTableFormat, driveFormat, fragmentFormat, journalFormat, stateFormat } from "@cfs/storage";
+import { historyVersion } from "./insight/history-format.ts";
 
 export async function serverFormats(): Promise<Record<string, number>> {
   // A server without a tier never loads this.
@@ -26,5 +27,6 @@ export async function serverFormats(): Promise<Record<string, number>> {
     raftConfiguration: configurationFormatVersion,
     fabric: fabricVersion,
     gossip: gossipFormat,
+    history: historyVersion,
   };
 }

@@ -265,7 +265,7 @@ export class Node {
       ...this.#callsParts,
       replicas: this.#replicas,
       figures: this.#log.figures,
-      paths: () => this.#parts.drives.list.map(({ path }) => path),
+      drives: () => this.#parts.drives.list,
       lostMajority: () => this.#lostMajority,
       coordinator: () => this.#serving.current?.admin?.status ?? null,
       sessions: () => this.#serving.current?.engine.sessions ?? null,
@@ -435,6 +435,7 @@ export class Node {
     this.#address = address;
     this.#neighbours.start();
     this.#serving.start();
+    this.#insight.chronicle.start();
   }
 
   get #lostMajority(): string | null {

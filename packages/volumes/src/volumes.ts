@@ -32,6 +32,8 @@ export interface AttachmentInfo {
 }
 
 export interface VolumeInfo extends Pick<VolumeRecord, "name" | "sizeBytes" | "createdAt" | "source" | "epoch"> {
+  /** In a cluster, the path of its data below /.volumes. */
+  readonly id: string;
   readonly state: "creating" | "importing" | "available" | "in-use" | "deleting";
   /** Includes the data that it shares with snapshots and clones. */
   readonly allocatedBytes: number;
@@ -235,6 +237,7 @@ export class Volumes {
     const attachments = await this.catalog.attachments(record);
     return {
       name,
+      id: record.image,
       state: phase !== "ready" ? phase : attachments.length > 0 ? "in-use" : "available",
       sizeBytes,
       allocatedBytes: await this.#backend.allocatedBytes(record.image),

@@ -63,7 +63,7 @@ async function runLive(flags: TopFlags, ui: Ui): Promise<void> {
     // A terminal that does not know its size says 0.
     const [columns, rows] = [ui.stdout.columns || 80, Math.max(2, ui.stdout.rows || 24)];
     const lines = state.top === null ? ["measuring…"] : topLines(state.top, { columns, rows: rows - 1, paint: ui.paint, userName });
-    const keys = `sorted by ${state.sort}; keys: a all, o operations, r read, w written, q quit`;
+    const keys = `q quits; sorted by ${state.sort}: a all, o operations, r read, w written`;
     const last = ui.paint(state.trouble === "" ? "dim" : "red", (state.trouble || keys).slice(0, columns - 1));
     ui.drawScreen([...lines, ...Array.from({ length: rows - 1 - lines.length }, () => ""), last]);
   };

@@ -23,6 +23,7 @@ function printVolume(volume: VolumeInfo, ui: Ui): void {
   ui.print(`volume ${volume.name}  ${volume.state}`);
   line("size", `${formatBytes(volume.sizeBytes)}, of which ${formatBytes(volume.allocatedBytes)} hold data`);
   line("created", volume.createdAt + (volume.source === null ? "" : ` from ${shownText(volume.source)}`));
+  line("id", volume.id);
   line("epoch", String(volume.epoch));
   for (const { client, isReadOnly, exportName } of volume.attachments) {
     line(

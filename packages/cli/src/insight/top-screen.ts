@@ -74,7 +74,7 @@ export function topLines(top: TopReply, view: TopView): string[] {
   const { columns, rows, paint } = view;
   const [operations, read, written] = figuresOf(top.total);
   const mounts = `${formatCount(top.mountCount)} mount${top.mountCount === 1 ? "" : "s"}`;
-  const lines = [paint("bold", `${mounts}: ${operations} operations/s, ${read}/s read, ${written}/s written`.slice(0, columns))];
+  const lines = [paint("bold", `${mounts}: ${operations} ops/s, ${read}/s read, ${written}/s written`.slice(0, columns))];
   const sections = sectionsOf(top, view).filter(([, list]) => list.length > 0);
   const shares = sharesOf(
     sections.map(([, list]) => list.length),

@@ -234,6 +234,12 @@ export class Metrics {
   #addHealth({ status }: ClusterParts): void {
     const valueByLevel = { ok: 0, warning: 1, critical: 2 } as const;
     this.#set.gauge("cfs_health_level", "0 ok, 1 warning, 2 critical", () => valueByLevel[status.health().level]);
+    this.#set.gauge("cfs_health_reasons", "Reasons of the verdict, by their kind", () =>
+      [...Map.groupBy(status.health().reasons, ({ code }) => code)].map(([code, all]) => [
+        { code, level: all[0]?.level ?? "" },
+        all.length,
+      ]),
+    );
     this.#set.gauge("cfs_uptime_seconds", "Time since the server started", () => status.uptimeMs / 1000);
     this.#set.gauge("cfs_state_dirty_records_count", "Records of the state that are not stored yet", () =>
       this.#engine.shards.list.reduce((sum, { state }) => sum + state.dirtyCount, 0),

@@ -11,14 +11,14 @@ import type { Scene, Sight } from "../admin/reasons.ts";
 import { HistoryExchange } from "./history-exchange.ts";
 import type { HistoryExchangeParts } from "./history-exchange.ts";
 import { HistoryFiles } from "./history-files.ts";
+import type { HistoryFilesParts } from "./history-files.ts";
 import type { HistoryRecord } from "./history-format.ts";
 import { History, sampleMs } from "./history.ts";
 import { StateWatch } from "./state-watch.ts";
 import type { NewEvent } from "./state-watch.ts";
 
-export interface ChronicleParts extends Pick<HistoryExchangeParts, "keepers" | "call"> {
+export interface ChronicleParts extends Pick<HistoryExchangeParts, "keepers" | "call">, Pick<HistoryFilesParts, "drives"> {
   readonly self: number;
-  readonly paths: () => readonly string[];
   /** All of the cluster. */
   readonly nodes: () => readonly { readonly number: number; readonly address: string }[];
   /** One object for each epoch; null unless this node coordinates. */
@@ -41,6 +41,8 @@ const restTimes = 200;
 const restMsMax = 30_000;
 /** A new coordinator has not heard from all nodes yet, so it takes no missing reason for an end. */
 const settleMs = 3_000;
+/** A node that has just started has not met the others yet. */
+const meetingMs = 5_000;
 const perKindAndMinuteMax = 30;
 const textCharsMax = 500;
 const subjectCharsMax = 64;
@@ -66,6 +68,7 @@ export class Chronicle {
   /** Of this minute, by kind. */
   readonly #counts = new Map<string, number>();
   #term: { readonly of: object; readonly sinceMs: number; readonly watch: StateWatch } | null = null;
+  #startedMs = 0;
   #minute = 0;
   #eventCount = 0;
   #restUntilMs = 0;
@@ -85,6 +88,11 @@ export class Chronicle {
       for (const wake of this.#readers) wake();
     };
     this.#looks = new Periodic(parts, { intervalMs: lookMs, failure: "looking for events failed" }, () => this.#look());
+  }
+
+  /** The node takes part in its cluster now. */
+  start(): void {
+    this.#startedMs = this.#parts.clock.monotonicMs();
     this.#looks.start();
   }
 
@@ -119,14 +127,13 @@ export class Chronicle {
   }
 
   async #look(): Promise<void> {
-    const { coordinator, lostMajority, self, clock, nowMs } = this.#parts;
+    const { coordinator, lostMajority, clock } = this.#parts;
     this.#noteJoins();
     const lost = lostMajority();
-    const sees = ({ kind, subject }: NewEvent): boolean => lost === null && kind === "no-majority" && subject === String(self);
-    const reasons = lost !== null && this.#parts.isFirstKeeper() ? [lost] : [];
-    this.#add(this.#majority.look({ nowMs: nowMs(), reasons, scene: noScene, sees }, this.#history.states));
+    if (clock.monotonicMs() - this.#startedMs >= meetingMs) this.#noteMajority(lost);
     const of = lost === null ? coordinator() : null;
     if (of !== null && this.#term?.of !== of) {
+      // It must know which states have begun.
       await this.#files.whenRead();
       await this.#exchange.join();
       this.#term = { of, sinceMs: clock.monotonicMs(), watch: new StateWatch() };
@@ -137,6 +144,13 @@ export class Chronicle {
     const sight = of.sight();
     this.#restUntilMs = beganMs + Math.min(restMsMax, restTimes * (clock.monotonicMs() - beganMs));
     this.#note(sight, this.#term.watch, beganMs - this.#term.sinceMs >= settleMs);
+  }
+
+  #noteMajority(lost: Reason | null): void {
+    const { self, isFirstKeeper, nowMs } = this.#parts;
+    const sees = ({ kind, subject }: NewEvent): boolean => lost === null && kind === "no-majority" && subject === String(self);
+    const reasons = lost !== null && isFirstKeeper() ? [lost] : [];
+    this.#add(this.#majority.look({ nowMs: nowMs(), reasons, scene: noScene, sees }, this.#history.states));
   }
 
   /** The id is the same wherever a join is seen, so the history has it once. */

@@ -4,7 +4,7 @@
  * Invariant: nobody waits for a drive here, except the start and the stop for a moment. A drive
  * that has missed a record gets the whole file again with the next one.
  */
-import { access, constants, open, readFile, stat } from "node:fs/promises";
+import { constants, open, readFile, stat } from "node:fs/promises";
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
@@ -13,8 +13,8 @@ import type { History } from "./history.ts";
 
 export interface HistoryFilesParts {
   readonly history: History;
-  /** Of the drives that are in service now. */
-  readonly paths: () => readonly string[];
+  /** Those that are in service now. */
+  readonly drives: () => readonly { readonly path: string; readonly driveId: string }[];
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -36,6 +36,7 @@ const fileBytesMax = 64 << 20;
 
 export class HistoryFiles {
   readonly #parts: HistoryFilesParts;
+  /** By drive. */
   readonly #copies = new Map<string, Copy>();
   readonly #reading: Promise<unknown>;
   #isRead = false;
@@ -44,7 +45,7 @@ export class HistoryFiles {
   /** Begins to read. */
   constructor(parts: HistoryFilesParts) {
     this.#parts = parts;
-    const reads = parts.paths().map((path) => this.#read(`${path}/${fileName}`));
+    const reads = parts.drives().map(({ path }) => this.#read(`${path}/${fileName}`));
     // One drive that hangs must not keep the others from being written.
     this.#reading = Promise.race(reads)
       .then(() => waitAtMost(parts.clock, 10 * waitMs, Promise.all(reads)))
@@ -70,21 +71,21 @@ export class HistoryFiles {
 
   save(): void {
     if (!this.#isRead || this.#isClosed) return;
-    const paths = this.#parts.paths().slice(0, copiesMax);
-    for (const path of this.#copies.keys()) if (!paths.includes(path)) this.#copies.delete(path);
-    for (const path of paths) {
-      const copy = this.#copies.get(path) ?? { position: null, appendedCount: 0, writing: null };
-      this.#copies.set(path, copy);
-      copy.writing ??= this.#write(path, copy).finally(() => (copy.writing = null));
+    const drives = this.#parts.drives().slice(0, copiesMax);
+    for (const id of this.#copies.keys()) if (!drives.some(({ driveId }) => driveId === id)) this.#copies.delete(id);
+    for (const { path, driveId } of drives) {
+      const copy = this.#copies.get(driveId) ?? { position: null, appendedCount: 0, writing: null };
+      this.#copies.set(driveId, copy);
+      copy.writing ??= this.#write(path, driveId, copy).finally(() => (copy.writing = null));
     }
   }
 
-  async #write(path: string, copy: Copy): Promise<void> {
+  async #write(path: string, driveId: string, copy: Copy): Promise<void> {
     const { history, logger } = this.#parts;
     try {
       while (copy.position !== history.position) {
-        // A drive that was unmounted leaves a directory that is not ours.
-        await access(`${path}/identity.json`);
+        // The drive may have been unmounted, or another one mounted in its place.
+        if (!(await readFile(`${path}/identity.json`, "utf8")).includes(driveId)) throw new CfsError("NO_DEVICE", "it is another drive");
         const from = copy.appendedCount < appendedMax ? copy.position : null;
         const { records, position } = history.page(from ?? "", Number.POSITIVE_INFINITY);
         await (from === null ? writePrivate : append)(`${path}/${fileName}`, encodeHistory(records));

@@ -18,7 +18,7 @@ import type { ChronicleParts } from "./chronicle.ts";
 import { Traffic } from "./traffic.ts";
 import type { TrafficSums } from "./traffic.ts";
 
-export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "paths" | "coordinator"> {
+export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "drives" | "coordinator"> {
   readonly replicas: Pick<Replicas, "self" | "voters" | "map">;
   readonly isUp: (node: number) => boolean;
   readonly lostMajority: () => string | null;
