@@ -113,6 +113,9 @@ importers:
       rolldown:
         specifier: 1.2.19
         version: 1.2.19
+      standardwebhooks:
+        specifier: 1.4.2
+        version: 1.4.2
       typescript:
         specifier: 7.0.2
         version: 7.0.2
@@ -180,6 +183,9 @@ importers:
       '@cfs/mount':
         specifier: workspace:*
         version: link:../mount
+      '@cfs/namespace':
+        specifier: workspace:*
+        version: link:../namespace
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
@@ -2406,6 +2412,9 @@ packages:
   stack-trace@0.0.10:
     resolution: {integrity: sha512-KGzahc7puUKkzyMt+IqAep+TVNbKP+k2Lmwhub39m1AsTSkaDutx56aDCo+HLDzf/D26BIHTJWNiTG1KAJiQCg==}
 
+  standardwebhooks@1.4.2:
+    resolution: {integrity: sha512-o+vfJtMhDfyEYh9d8qdPcr4OWN7uhru7CARM+sGaGtvc4c8+Sc/tCCFIsixuZK+lGFexM1TRXY4rAKUe7QUHbA==}
+
   statuses@1.5.0:
     resolution: {integrity: sha512-OpZ3zP+jT1PI7I8nemJX4AKmAX070ZkYPVWV/AaKTJl+tXCTGyVdC1a4SL8RUQYEwk/f34ZX8UTykN68FwrqAA==}
     engines: {node: '>= 0.6'}
@@ -4102,6 +4111,8 @@ snapshots:
   source-map-js@1.2.3: {}
 
   stack-trace@0.0.10: {}
+
+  standardwebhooks@1.4.2: {}
 
   statuses@1.5.0: {}
 

@@ -14,6 +14,7 @@ const protoFiles: readonly string[] = [
   "snapshots.proto",
   "file-info.proto",
   "trash.proto",
+  "feed.proto",
   "tier.proto",
   "insight.proto",
   "trust.proto",

@@ -29,6 +29,7 @@ import { upgradeCommand } from "./commands/upgrade.ts";
 import { versionCommand } from "./commands/version.ts";
 import { volumeCommand } from "./commands/volume.ts";
 import { warmupCommand } from "./commands/warmup.ts";
+import { watchCommand } from "./commands/watch.ts";
 import { describeFailure, exitCodes, type ExitCode, type Failure } from "./exit.ts";
 import { flag, UsageError } from "./input/parse.ts";
 import { Ui, type UiParts } from "./output/output.ts";
@@ -58,6 +59,7 @@ const commands: readonly CommandFactory[] = [
   poolCommand,
   fsckCommand,
   trashCommand,
+  watchCommand,
   warmupCommand,
   repairCommand,
   upgradeCommand,

@@ -20,6 +20,7 @@ import { serviceHome } from "@cfs/trust";
 import { adminHandlers } from "./admin/admin-service.ts";
 import { NodeStatus } from "./admin/node-status.ts";
 import { Waits } from "./admin/waits.ts";
+import { Webhooks } from "./feed/webhooks.ts";
 import { Metrics } from "./http/metrics.ts";
 import { openEpochInsight } from "./insight/epoch-insight.ts";
 import type { NodeInsight } from "./insight/node-insight.ts";
@@ -129,9 +130,11 @@ export async function openService(
   );
   const insight = openEpochInsight({ ...parts, engine, status, calls: nodeCalls });
   atStop("the watch over the load", () => insight.close());
-  const cluster = { drives, nodes, book, reports, keeper };
+  const webhooks = new Webhooks({ engine, clock, logger });
+  atStop("webhooks", () => webhooks.close());
+  const cluster = { webhooks, drives, nodes, book, reports, keeper };
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
-  return built({ status, calls }, new Metrics(engine, { drives, status }));
+  return built({ status, calls }, new Metrics(engine, { webhooks, drives, status }));
 }
 
 /** Each node answers for its shards, and the coordinator has the indexer. The result ends that. */

@@ -129,6 +129,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     ...indexHandlers,
     ...snapshotHandlers,
     ...trashHandlers,
+    ...feedHandlers,
     fileInfo: () => Promise.reject(new CfsError("NOT_FOUND", "the file system has no files")),
     ...insightHandlers,
     nodeDrain: async () => ({}),
@@ -184,6 +185,15 @@ const insightHandlers: Pick<Handlers<AdminService>, "health" | "events" | "figur
   figures: async () => ({ stepMs: 2_000, steps: [], silentNodes: [] }),
   space: async () => ({ totalBytes: 0, parts: [], bucketBytes: 0, bucketOnlyBytes: 0, samples: [], trend }),
   top: async () => ({ windowMs: 2_000, total: idle, mounts: [], users: [], directories: [], files: [], mountCount: 0 }),
+};
+
+const feed = { isOn: false, keepMs: 0, eventsMax: 0, eventCount: 0, oldestMs: 0, webhooks: [] };
+const feedHandlers = {
+  feedRead: async () => ({ events: [], next: "", isGap: false, completeUntilMs: 0 }),
+  feedShow: async () => feed,
+  feedSet: async () => feed,
+  webhookAdd: async () => ({ webhook: null, secret: "" }),
+  webhookRemove: async () => feed,
 };
 
 const trash = { directories: [], entryCount: 0, heldBytes: 0 };

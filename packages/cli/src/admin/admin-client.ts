@@ -19,6 +19,10 @@ import type {
   EventsReply,
   EventsRequest,
   FiguresReply,
+  FeedReadReply,
+  FeedReadRequest,
+  FeedReply,
+  FeedSetRequest,
   FileInfoReply,
   FileInfoRequest,
   FsckProgress,
@@ -55,6 +59,8 @@ import type {
   TrashReply,
   TrashSetRequest,
   Verdict,
+  WebhookAddReply,
+  WebhookAddRequest,
   WorkerListReply,
 } from "@cfs/api";
 import { isOfOtherCluster, noCertificateFits, OwnCertificate } from "@cfs/client";
@@ -210,6 +216,26 @@ export class AdminClient {
 
   drill(sampleCount: number): AsyncIterable<TierProgress> {
     return this.#stream(adminService.drill, { sampleCount });
+  }
+
+  feedRead(request: FeedReadRequest): Promise<FeedReadReply> {
+    return this.#call(adminService.feedRead, request, driveTimeoutMs);
+  }
+
+  feedShow(): Promise<FeedReply> {
+    return this.#call(adminService.feedShow, {}, callTimeoutMs);
+  }
+
+  feedSet(request: FeedSetRequest): Promise<FeedReply> {
+    return this.#call(adminService.feedSet, request, driveTimeoutMs);
+  }
+
+  webhookAdd(request: WebhookAddRequest): Promise<WebhookAddReply> {
+    return this.#call(adminService.webhookAdd, request, driveTimeoutMs);
+  }
+
+  webhookRemove(name: string): Promise<FeedReply> {
+    return this.#call(adminService.webhookRemove, { name }, driveTimeoutMs);
   }
 
   trashSet(request: TrashSetRequest): Promise<TrashReply> {

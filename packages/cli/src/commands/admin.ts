@@ -13,6 +13,7 @@ import { adminDriveCommand } from "./admin-drive.ts";
 import { adminEventsCommand } from "./admin-events.ts";
 import { adminFiguresCommand, adminSpaceCommand } from "./admin-figures.ts";
 import { adminIndexCommand } from "./admin-index.ts";
+import { adminFeedCommand, adminWebhookCommand } from "./admin-feed.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
@@ -86,6 +87,8 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminStaleCommand(ui))
     .addCommand(adminQueryCommand(ui))
     .addCommand(adminIndexCommand(ui, ended))
+    .addCommand(adminFeedCommand(ui))
+    .addCommand(adminWebhookCommand(ui))
     .addCommand(adminTierCommand(ui, ended))
     .addCommand(adminDrillCommand(ui, ended))
     .addCommand(adminClientCommand(ui))

@@ -38,12 +38,16 @@ export interface FeedReport extends Pick<FeedSettings, "keepMs" | "eventsMax"> {
 const calmMs = 2_000;
 /** Transactions wait during a cut, and so lose at most this share of their time. */
 const cutShare = 1 / 50;
+/** For each shard that has changed: it may have to log a seal. */
+const sealGapMs = 10;
 const cutGapMs = { min: 250, max: 5_000 };
 const batchesMax = 64;
 /** Readers need a moment to come back in a new epoch. */
 const graceMs = 60_000;
 
 const sumOf = ({ counts }: FeedBatch): number => counts.reduce((sum, count) => sum + count, 0);
+/** For the limit, a batch counts too: as many events as would take its space. */
+const weightOf = (batch: FeedBatch): number => sumOf(batch) + (batch.number * batch.counts.length) / 16;
 
 export class FeedKeeper {
   readonly #parts: FeedKeeperParts;
@@ -61,6 +65,8 @@ export class FeedKeeper {
   #oldestId = 0;
   /** Whether pages may be left that no batch needs. */
   #hasLeftovers = true;
+  /** As of the last round. */
+  eventCount = 0;
 
   constructor(parts: FeedKeeperParts) {
     this.#parts = parts;
@@ -140,6 +146,7 @@ export class FeedKeeper {
 
   async #turnOff(): Promise<void> {
     if (this.#feed.isOn) await changeFeedIn(this.#parts.shards.first, { kind: "off" });
+    this.eventCount = 0;
     this.#hasLeftovers = true;
   }
 
@@ -178,10 +185,12 @@ export class FeedKeeper {
         await inspection.whileQuiet(async () => {
           counts = await all.counts();
         });
-        gapMs = Math.min(Math.max((this.#nowMs - timeMs) / cutShare, cutGapMs.min), cutGapMs.max);
-        await all.seal(newest?.counts ?? []);
-        const previousId = newest?.id ?? 0;
-        await changeFeedIn(shards.first, { kind: "batch", batch: { id: Math.max(this.#nowMs, previousId + 1), previousId, counts } });
+        const changedCount = counts.filter((count, shard) => count !== (newest?.counts[shard] ?? count)).length;
+        gapMs = Math.min(Math.max((this.#nowMs - timeMs) / cutShare, changedCount * sealGapMs, cutGapMs.min), cutGapMs.max);
+        await all.seal();
+        const { id: previousId = 0, number = -1 } = newest ?? {};
+        const batch = { id: Math.max(this.#nowMs, previousId + 1), previousId, number: number + 1, counts };
+        await changeFeedIn(shards.first, { kind: "batch", batch });
       }
       this.#completeUntilMs = timeMs;
       const earliest = clock.monotonicMs() + gapMs;
@@ -208,10 +217,12 @@ export class FeedKeeper {
   /** A batch is the beginning of the next one, and stays as long as the events of that. */
   async #dropOld(): Promise<void> {
     const { settings, newestBatch } = this.#feed;
-    const [oldMs, oldSum] = [this.#nowMs - settings.keepMs, (newestBatch === null ? 0 : sumOf(newestBatch)) - settings.eventsMax];
-    await this.#dropBatches((next) => next !== undefined && (next.id < oldMs || sumOf(next) < oldSum));
-    const [oldest] = this.#hasLeftovers ? await this.#feed.batches(this.#oldestId, 1) : [];
-    if (oldest !== undefined) this.#hasLeftovers = !(await this.#parts.all.drop(oldest.counts));
+    const [oldMs, oldSum] = [this.#nowMs - settings.keepMs, (newestBatch === null ? 0 : weightOf(newestBatch)) - settings.eventsMax];
+    await this.#dropBatches((next) => next !== undefined && (next.id < oldMs || weightOf(next) < oldSum));
+    const [oldest] = await this.#feed.batches(this.#oldestId, 1);
+    if (oldest === undefined || newestBatch === null) return;
+    this.eventCount = sumOf(newestBatch) - sumOf(oldest);
+    if (this.#hasLeftovers) this.#hasLeftovers = !(await this.#parts.all.drop(oldest.counts));
   }
 
   async #clear(): Promise<void> {

@@ -14,8 +14,7 @@ import type { Called } from "../shards/team.ts";
 interface FeedShardCalls {
   feedCounts(): [shard: number, count: number][];
   feedTurn(isOn: boolean): Promise<void>;
-  /** Those whose count is no longer this one. */
-  feedSeal(counts: readonly number[]): Promise<void>;
+  feedSeal(): Promise<void>;
   /** True when nothing is left before the counts. A shard without a count drops all. */
   feedDrop(counts: readonly number[]): Promise<boolean>;
   feedPage(shard: number, number: number): Uint8Array | null;
@@ -52,7 +51,7 @@ export class FeedShards implements PlaceSource {
     this.#callsOf = shards.team.offer<FeedShardCalls>({
       feedCounts: () => shards.list.map(({ id, state }) => [id - 1, state.feed.count]),
       feedTurn: (isOn) => changeWhere(({ id, state }) => id > 1 && state.feed.isOn !== isOn, { kind: isOn ? "on" : "off" }),
-      feedSeal: (counts) => changeWhere(({ id, state }) => state.feed.count !== counts[id - 1], { kind: "seal" }),
+      feedSeal: () => changeWhere(({ state }) => state.feed.needsSeal, { kind: "seal" }),
       feedDrop: async (counts) => {
         const drops = shards.list.map((shard) => dropIn(shard, counts[shard.id - 1] ?? Number.MAX_SAFE_INTEGER));
         return (await Promise.all(drops)).every(Boolean);
@@ -80,8 +79,8 @@ export class FeedShards implements PlaceSource {
     await this.#everywhere((calls) => calls.feedTurn(isOn));
   }
 
-  async seal(counts: readonly number[]): Promise<void> {
-    await this.#everywhere((calls) => calls.feedSeal(counts));
+  async seal(): Promise<void> {
+    await this.#everywhere((calls) => calls.feedSeal());
   }
 
   async drop(counts: readonly number[]): Promise<boolean> {

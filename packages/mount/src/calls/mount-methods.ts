@@ -5,6 +5,7 @@ import { CfsError, mountAt } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { ownCallSocket } from "../control-socket.ts";
 import { trashMethods } from "../trash/trash-methods.ts";
+import { pathOf } from "../trash/user-trash.ts";
 import type { CallAccess } from "./call-access.ts";
 import { serveCalls } from "./call-server.ts";
 import type { CallServer } from "./call-server.ts";
@@ -15,6 +16,12 @@ function mountMethods(connected: ConnectedVfs, isReadOnly: boolean): CallMethods
   return {
     ...trashMethods(connected, isReadOnly),
     usage: usageMethod(connected),
+    async watch({ args, caller }) {
+      const since = args.text("since");
+      // The present includes what this mount has not sent yet.
+      if (since === "") await connected.vfs.whenDurable();
+      return connected.remote.watch({ caller, path: pathOf(args.path("path")), since });
+    },
     caller: ({ caller }) => Promise.resolve(caller),
     async clone({ args, caller, signal, progress }) {
       if (isReadOnly) throw new CfsError("READ_ONLY", "this mount is read-only");

@@ -44,6 +44,9 @@ export class BatchReader {
   readonly #transactions = new Map<string, Transaction>();
   /** The shard that is giving the events of a transaction. */
   #deciding: { readonly cursor: Cursor; readonly transaction: Transaction } | null = null;
+  /** The shard of the last event goes on up to the time of the next best one, without a search. */
+  #ahead: { readonly cursor: Cursor; readonly untilMs: number } | null = null;
+  #hasEmpty = true;
 
   constructor(source: PageSource, begin: readonly number[], end: readonly number[]) {
     this.#source = source;
@@ -64,12 +67,13 @@ export class BatchReader {
   /** Null at the end. Throws FeedGap. */
   async next(): Promise<FeedEvent | null> {
     for (;;) {
-      if (this.#open.some(({ items }) => items.length === 0)) await this.#load();
+      if (this.#hasEmpty) await this.#load();
       const cursor = this.#deciding?.cursor ?? this.#choose();
       const item = cursor?.items.pop();
       if (cursor === undefined || (item === undefined && this.#deciding === null)) return null;
       if (item === undefined) throw new FeedGap();
       cursor.at++;
+      this.#hasEmpty = cursor.items.length === 0;
       if (!isFeedEvent(item)) {
         this.#pass(cursor, item);
         continue;
@@ -89,6 +93,7 @@ export class BatchReader {
       if (cursor.items.length === 0) throw new FeedGap();
     };
     await Promise.all(this.#open.filter(({ items }) => items.length === 0).map(load));
+    this.#hasEmpty = false;
   }
 
   #transactionOf({ id }: FeedMark): Transaction {
@@ -117,18 +122,23 @@ export class BatchReader {
   }
 
   #choose(): Cursor | undefined {
+    const next = this.#ahead?.cursor.items.at(-1);
+    if (this.#ahead !== null && next !== undefined && isFeedEvent(next) && next.timeMs <= this.#ahead.untilMs) return this.#ahead.cursor;
+    this.#ahead = null;
     let earliest: Cursor | undefined;
-    let earliestMs = Infinity;
+    let [earliestMs, untilMs] = [Infinity, Infinity];
     let possible: Cursor | undefined;
     for (const cursor of this.#open) {
       const item = cursor.items.at(-1) as FeedItem;
       if (isFeedEvent(item)) {
+        untilMs = Math.min(untilMs, Math.max(item.timeMs, earliestMs));
         if (item.timeMs < earliestMs) [earliest, earliestMs] = [cursor, item.timeMs];
       } else if (item.kind === "deciding") {
         if (this.#isAwaited(item)) return cursor;
         if (this.#transactionOf(item).preparedCount >= item.participants.length) possible ??= cursor;
       } else if (item.kind !== "finished" || this.#transactionOf(item).isDecided) return cursor;
     }
+    if (earliest !== undefined) this.#ahead = { cursor: earliest, untilMs };
     // Only damage leaves neither of the two.
     return earliest ?? possible ?? this.#open[0];
   }

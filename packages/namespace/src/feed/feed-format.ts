@@ -9,7 +9,7 @@
  *     others    | 20 | count v | inos v |     | 21 | repaired
  *     head      | isOn 1 | first v | count v | sealed v |
  *     past      | number v | parent v | name | mode v | uid v | gid v | flags 1 | acl | transaction | step v |
- *     batch     | id v | previousId v | count v | counts v |
+ *     batch     | id v | previousId v | number v | count v | counts v |
  *     settings  | keepMs v | eventsMax v | readMs v |
  *     webhooks  | count v | name, url, path, secret, position | … |
  *
@@ -115,12 +115,12 @@ export const pastDirectoryCodec: RecordCodec<PastDirectory> = recordCodec<PastDi
   },
 );
 
-function writeBatch(writer: ByteWriter, { id, previousId, counts }: FeedBatch): void {
-  writeNumbers(writer.varint(id).varint(previousId), counts);
+function writeBatch(writer: ByteWriter, { id, previousId, number, counts }: FeedBatch): void {
+  writeNumbers(writer.varint(id).varint(previousId).varint(number), counts);
 }
 
 function readBatch(reader: ByteReader): FeedBatch {
-  return { id: reader.varint(), previousId: reader.varint(), counts: readNumbers(reader, shardCountMax) };
+  return { id: reader.varint(), previousId: reader.varint(), number: reader.varint(), counts: readNumbers(reader, shardCountMax) };
 }
 
 function writeSettings(writer: ByteWriter, { keepMs, eventsMax, readMs }: FeedSettings): void {

@@ -80,6 +80,8 @@ export interface FeedBatch {
   readonly id: number;
   /** 0 for the first one after the feed was turned on. */
   readonly previousId: number;
+  /** Batches before it, since the feed was turned on. */
+  readonly number: number;
   readonly counts: readonly number[];
 }
 

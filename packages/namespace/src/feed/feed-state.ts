@@ -142,6 +142,11 @@ export class FeedState {
     this.#endPage();
   }
 
+  /** Whether an item would stand for a later change. */
+  get needsSeal(): boolean {
+    return this.#repeats.size > 0;
+  }
+
   seal(): void {
     this.#sealed = this.count;
     this.#repeats.clear();

@@ -38,7 +38,7 @@ export interface WatchEvent {
 }
 
 export interface FeedPage<Event> {
-  readonly events: Event[];
+  readonly events: readonly Event[];
   /** Where to go on. */
   readonly next: string;
   /** Events before `next` are lost. Such a page has none. */

@@ -31,7 +31,7 @@ export const pastDirectories: Arbitrary<object> = fc.record({
   cause: fc.option(fc.record({ step: safe, id })),
 });
 
-export const batches: Arbitrary<object> = fc.record({ id: safe, previousId: safe, counts: fc.array(safe) });
+export const batches: Arbitrary<object> = fc.record({ id: safe, previousId: safe, number: safe, counts: fc.array(safe) });
 export const settings: Arbitrary<object> = fc.record({ keepMs: safe, eventsMax: safe, readMs: safe });
 export const webhooks: Arbitrary<object> = fc.record({ name: names, url: names, path: names, secret: fc.uint8Array(), position: names });
 

@@ -16,6 +16,8 @@ import { fsck, scrub } from "@cfs/engine";
 import { decodeCommand } from "@cfs/namespace";
 import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
+import { feedCalls } from "../feed/feed-calls.ts";
+import type { Webhooks } from "../feed/webhooks.ts";
 import { clientNamed } from "./client-named.ts";
 import { fileInfo } from "./file-info.ts";
 import type { FileInfoParts } from "./file-info.ts";
@@ -29,6 +31,7 @@ export interface AdminParts extends FileInfoParts {
   readonly tier: TierHost;
   readonly catalog: Catalog;
   readonly book: NodeBook;
+  readonly webhooks: Webhooks;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -42,6 +45,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
     ...parts.insight.calls,
     ...indexCalls(parts.catalog),
     ...trashCalls(engine),
+    ...feedCalls(engine, parts.webhooks),
     ...snapshotCalls(engine, parts.tier),
     status: async () => {
       const [report, waits] = await Promise.all([status.report(), parts.waits.report()]);

@@ -5,17 +5,19 @@
  * Invariant: names end in their unit, counters in `_total`; each is described in
  * docs/operating/metrics.md.
  */
-import type { Drive, TierStatus } from "@cfs/api";
+import type { Drive, TierStatus, WebhookInfo } from "@cfs/api";
 import type { ClusterDrives } from "@cfs/cluster";
 import type { Engine } from "@cfs/engine";
 import { MetricSet } from "@cfs/metrics";
 import type { Usage } from "@cfs/namespace";
 import type { JournalStatistics } from "@cfs/storage";
 import type { NodeStatus } from "../admin/node-status.ts";
+import type { Webhooks } from "../feed/webhooks.ts";
 
 export interface ClusterParts {
   readonly drives: ClusterDrives;
   readonly status: NodeStatus;
+  readonly webhooks: Webhooks;
 }
 
 type Read = () => number;
@@ -38,6 +40,7 @@ export class Metrics {
     this.#addSpace();
     this.#addDrives(cluster);
     this.#addTrash(cluster);
+    this.#addFeed(cluster);
     this.#addHealth(cluster);
     this.#addCluster(cluster);
     this.#addTier(cluster);
@@ -72,6 +75,27 @@ export class Metrics {
     this.#set.gauge("cfs_trash_entries", "Deleted names in the trash", () => status.trash.entryCount);
     this.#set.gauge("cfs_trash_held_bytes", "File data that only the trash holds", () => status.trash.heldBytes);
     this.#set.counter("cfs_trash_purged_early_bytes_total", "Purged before their time, for lack of space", () => status.trash.earlyBytes);
+  }
+
+  #addFeed({ webhooks }: ClusterParts): void {
+    const each = (read: (hook: WebhookInfo) => number) => (): [{ webhook: string }, number][] =>
+      webhooks.list.map((hook) => [{ webhook: hook.name }, read(hook)]);
+    this.#set.gauge("cfs_feed_events", "Events that the feed of changes keeps", () => this.#engine.feed.keeper.eventCount);
+    this.#set.gauge(
+      "cfs_webhook_waiting_seconds",
+      "Age of the oldest event that is on its way",
+      each((hook) => hook.waitingMs / 1000),
+    );
+    this.#set.counter(
+      "cfs_webhook_events_total",
+      "Events that the receiver has accepted",
+      each((hook) => hook.deliveredCount),
+    );
+    this.#set.counter(
+      "cfs_webhook_failures_total",
+      "Requests that have failed",
+      each((hook) => hook.failureCount),
+    );
   }
 
   #addTraffic(): void {

@@ -74,6 +74,9 @@ export function auditedCalls(calls: Handlers<AdminService>, { audit, onAction }:
     rebalance: unary("rebalance", calls.rebalance),
     // The server stops a moment after this call, so nothing may delay its answer.
     shutdown: (request, context) => writerOf("shut down", request, context)("begun").then(() => calls.shutdown(request, context)),
+    feedSet: unary("set feed", calls.feedSet),
+    webhookAdd: unary("add webhook", calls.webhookAdd),
+    webhookRemove: unary("remove webhook", calls.webhookRemove),
     trashSet: unary("set trash", calls.trashSet),
     snapshotCreate: unary("create snapshot", calls.snapshotCreate),
     snapshotDelete: unary("delete snapshot", calls.snapshotDelete),

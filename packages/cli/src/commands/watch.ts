@@ -1,0 +1,126 @@
+/** `cfs watch`: the feed of changes, through a mount as its user, or from a server as root. */
+import { lstat } from "node:fs/promises";
+import { join, resolve } from "node:path";
+import { CfsError } from "@cfs/core";
+import { callMount } from "@cfs/mount";
+import { linesOfPage } from "@cfs/namespace";
+import type { FeedLine, FeedPage, WatchEvent } from "@cfs/namespace";
+import type { Command } from "commander";
+import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import type { ServerFlags } from "../admin/admin-client.ts";
+import { clusterPath, pathInMount } from "../input/cluster-path.ts";
+import { flag, parseDuration, parsePath, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
+import type { Ended } from "../program.ts";
+import { newCommand } from "./command.ts";
+
+interface WatchFlags extends ServerFlags {
+  readonly since?: string;
+  readonly follow: boolean;
+}
+
+type Page = FeedPage<WatchEvent>;
+
+interface Source {
+  /** From a path of the file system to what this machine calls it. */
+  readonly shown: (path: string) => string;
+  /** Gives pages until `take` returns false. */
+  readonly read: (since: string, take: (page: Page) => boolean) => Promise<void>;
+}
+
+const retryMs = 500;
+
+function parseSince(text: string): string {
+  const word = text.trim();
+  if (/^\d{1,15}-\d{1,10}$/.test(word) && !/^\d{4}-\d\d$/.test(word)) return word;
+  const timeMs = /^\d{4}-\d\d-\d\d/.test(word)
+    ? Date.parse(word)
+    : /^[\d.]+ ?[a-z]/i.test(word)
+      ? Date.now() - parseDuration(word)
+      : Number.NaN;
+  if (Number.isNaN(timeMs)) throw new UsageError(`"${text}" is no position, duration (2h) or time (2026-01-31T12:00Z)`);
+  return `t${Math.max(0, Math.floor(timeMs))}`;
+}
+
+async function sourceOf(text: string, flags: WatchFlags, ui: Ui): Promise<Source> {
+  const local = resolve(parsePath(text));
+  const place = await pathInMount(local);
+  if (place === null) {
+    const { server, path } = await clusterPath(text, flags.server);
+    const read: Source["read"] = (first, take) =>
+      withAdmin(server, ui, async (admin) => {
+        // The server checks that the path exists, but one with --since may have been deleted.
+        const firstPath = first === "" && flags.since !== undefined ? "/" : path;
+        for (let page = await admin.feedRead({ path: firstPath, since: first }); take(page);)
+          page = await admin.feedRead({ path, since: page.next });
+      });
+    return { shown: (name) => name, read };
+  }
+  // A mistyped path would be silent for ever. With --since it may be one that was deleted.
+  if (flags.since === undefined) await lstat(local).catch((reason: unknown) => Promise.reject(CfsError.from(reason)));
+  const next = (since: string): Promise<Page> => callMount(place.mount, { method: "watch", args: { path: place.path, since } }, ui);
+  const read: Source["read"] = async (first, take) => {
+    for (let page = await next(first); take(page);) page = await next(page.next);
+  };
+  return { shown: (path) => join(place.mount.mountpoint, path), read };
+}
+
+function show(line: FeedLine, source: Source, ui: Ui): void {
+  const { kind, path, from, type, timeMs = 0 } = line;
+  if (ui.isJson) return ui.stdout.write(`${JSON.stringify(line)}\n`);
+  if (kind === "gap") return ui.print(ui.paint("yellow", "gap: changes before this line are missing; the feed does not reach back so far"));
+  const nameOf = (name: string): string => join(source.shown(name), type === "directory" ? "/" : "");
+  const names = path === undefined ? `inode ${line.inode ?? 0}` : `${from === undefined ? "" : `${nameOf(from)} -> `}${nameOf(path)}`;
+  const time = new Date(timeMs).toJSON()?.slice(0, 19).replace("T", " ") ?? "";
+  ui.print(`${ui.paint("dim", time)}  ${kind.padEnd(10)}  ${names}`);
+}
+
+async function runWatch(text: string, flags: WatchFlags, ui: Ui, ended: Ended): Promise<void> {
+  if (!flags.follow && flags.since === undefined) throw new UsageError("--no-follow needs --since");
+  const source = await sourceOf(text, flags, ui);
+  let position = flags.since ?? "";
+  const state = { isConnected: false, hasBegun: false };
+  const take = (page: Page): boolean => {
+    if (!state.hasBegun && flags.follow) ui.note(`watching ${text} from position ${flags.since === undefined ? page.next : position}`);
+    [state.isConnected, state.hasBegun, position] = [true, true, page.next];
+    for (const line of linesOfPage(page)) show(line, source, ui);
+    if (page.isGap) ended.exitCode = 1;
+    return flags.follow || page.completeUntilMs === 0;
+  };
+  while (!ui.signal.aborted) {
+    try {
+      // Asking for the present makes the feed catch up with it.
+      if (!flags.follow) await source.read("", () => false);
+      await source.read(position, take);
+      break;
+    } catch (reason) {
+      const { code, text: why } = CfsError.from(reason);
+      if (ui.signal.aborted) break;
+      if (!["AGAIN", "TIMED_OUT", "UNREACHABLE"].includes(code) || (!state.hasBegun && code === "UNREACHABLE")) {
+        if (state.hasBegun) ui.note(`to go on: --since ${position}`);
+        throw reason;
+      }
+      if (state.isConnected) ui.note(`waiting for the servers: ${why}`);
+      state.isConnected = false;
+      await new Promise((done) => void setTimeout(done, retryMs));
+    }
+  }
+  if (state.hasBegun) ui.note(`to go on: --since ${position}`);
+}
+
+export function watchCommand(ui: Ui, ended: Ended): Command {
+  return newCommand({
+    name: "watch",
+    description: "print what any mount creates, changes, renames and deletes below a path",
+    examples: [
+      ["cfs watch /mnt/cfs/inbox", "until Ctrl-C; you see what you may list"],
+      ["cfs watch /mnt/cfs --json --since 1798345600123-0", "a line of JSON for each change behind this position"],
+      ["cfs watch /mnt/cfs/project --since 2h --no-follow", "what has happened, if the feed was on"],
+    ],
+  })
+    .argument("<path>", "a path in a cfs mount; administrators may also name one from the root of the file system")
+    .option("--since <position>", "begin behind this position, or at a time such as 2h or 2026-01-31T12:00Z", flag(parseSince))
+    .option("--no-follow", "end at the present")
+    .addOption(serverOption())
+    .action((path: string, flags: WatchFlags) => runWatch(path, flags, ui, ended));
+}
