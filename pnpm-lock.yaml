@@ -183,9 +183,6 @@ importers:
       '@cfs/mount':
         specifier: workspace:*
         version: link:../mount
-      '@cfs/namespace':
-        specifier: workspace:*
-        version: link:../namespace
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native

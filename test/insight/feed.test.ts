@@ -1,4 +1,6 @@
-/** Needs root and FUSE. `cfs watch` and webhooks, with real mounts, users and a server that dies. */
+/**
+ * Needs root and FUSE. `cfs watch` and webhooks, with real mounts, users and a server that dies.
+ */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { chmod, mkdir } from "node:fs/promises";
@@ -93,14 +95,15 @@ test.skipIf(reason !== null)("users watch what another mount does, and see no pr
 async function startReceiver() {
   const seen = { secret: "", requestCount: 0, isDown: true, lines: [] as FeedLine[] };
   const server = createServer((request, response) => {
-    void text(request).then((body) => {
+    const answer = (body: string) => {
       const { events } = new Webhook(seen.secret).verify(body, request.headers as Record<string, string>) as { events: FeedLine[] };
       if (!seen.isDown) seen.lines.push(...events);
       response.writeHead(seen.isDown ? 302 : ++seen.requestCount % 3 === 1 ? 500 : 204, { location: "/elsewhere" }).end();
-    });
+    };
+    text(request).then(answer, () => response.destroy());
   });
   await once(server.listen(0, "127.0.0.1"), "listening");
-  const url = `http://127.0.0.1:${(server.address() as AddressInfo).port}/hook`;
+  const url = `http://localhost:${(server.address() as AddressInfo).port}/hook`;
   return { seen, url, [Symbol.dispose]: () => (server.close(), server.closeAllConnections()) };
 }
 

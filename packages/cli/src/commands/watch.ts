@@ -2,9 +2,8 @@
 import { lstat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { CfsError } from "@cfs/core";
-import { callMount } from "@cfs/mount";
-import { linesOfPage } from "@cfs/namespace";
-import type { FeedLine, FeedPage, WatchEvent } from "@cfs/namespace";
+import { callMount, linesOfPage } from "@cfs/mount";
+import type { FeedLine, FeedPage, WatchEvent } from "@cfs/mount";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";

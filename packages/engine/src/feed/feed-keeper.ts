@@ -108,8 +108,9 @@ export class FeedKeeper {
     await this.#mustBeOn();
     this.#isWatched ||= isUrgent;
     if (waitMs > 0 && id === this.#feed.newestBatch?.id) await waitAtMost(this.#parts.clock, waitMs, this.#endOfCut);
-    const completeUntilMs = this.#completeUntilMs;
     const newest = this.#feed.newestBatch;
+    // Before the first cut of an epoch, a reader must not think that more is waiting.
+    const completeUntilMs = this.#completeUntilMs || (newest?.id ?? 0);
     if (id === newest?.id) return { batches: [newest], completeUntilMs };
     const batches = await this.#feed.batches(Math.max(id, this.#oldestId), batchesMax);
     if (batches[0]?.id !== id) return { batches: await this.#feed.batches(this.#oldestId, 1), completeUntilMs: 0 };

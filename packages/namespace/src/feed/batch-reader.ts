@@ -5,7 +5,7 @@
  * Invariant: the order of each shard stays, and the events of a transaction come behind its
  * `prepared` and before its `finished` in every other shard. Beyond that, the times decide.
  */
-import { feedPageCodec } from "./feed-format.ts";
+import { feedPageCodec, noName } from "./feed-format.ts";
 import { transactionText } from "../transaction/transactions.ts";
 import { feedPageItems, isFeedEvent } from "./feed-records.ts";
 import type { FeedEvent, FeedItem, FeedMark, PastDirectory } from "./feed-records.ts";
@@ -24,15 +24,25 @@ interface Cursor {
   at: number;
   /** The rest of the page, the next item last. */
   items: FeedItem[];
+  /** Transactions that were given, and that this shard has not finished yet. */
+  readonly early: Set<Transaction>;
 }
 
 type Deciding = FeedMark & { readonly kind: "deciding" };
 
 interface Transaction {
   preparedCount: number;
-  /** Of its events, those that were given. */
-  stepCount: number;
+  /** Those that were given. */
+  readonly events: FeedEvent[];
   isDecided: boolean;
+}
+
+/** A write that comes behind a transaction, although its shard had it before. */
+function withNameAfter(write: FeedEvent, { kind, directory, name, fromDirectory, fromName, isExchange }: FeedEvent): FeedEvent {
+  if (write.kind !== "written" || (kind !== "renamed" && kind !== "deleted")) return write;
+  if (kind === "renamed" && write.directory === fromDirectory && write.name === fromName) return { ...write, directory, name };
+  if (write.directory !== directory || write.name !== name) return write;
+  return isExchange ? { ...write, directory: fromDirectory, name: fromName } : { ...write, directory: 0, name: noName };
 }
 
 export class BatchReader {
@@ -50,7 +60,7 @@ export class BatchReader {
 
   constructor(source: PageSource, begin: readonly number[], end: readonly number[]) {
     this.#source = source;
-    this.#cursors = begin.map((at, shard) => ({ shard, at, end: end[shard] ?? at, items: [] }));
+    this.#cursors = begin.map((at, shard) => ({ shard, at, end: end[shard] ?? at, items: [], early: new Set<Transaction>() }));
     this.#open = [...this.#cursors];
   }
 
@@ -61,7 +71,7 @@ export class BatchReader {
 
   /** Whether the event that ended this state of a directory was given, by another shard. */
   hasGiven({ cause }: PastDirectory): boolean {
-    return cause !== null && (this.#transactions.get(transactionText(cause.id))?.stepCount ?? 0) > cause.step;
+    return cause !== null && (this.#transactions.get(transactionText(cause.id))?.events.length ?? 0) > cause.step;
   }
 
   /** Null at the end. Throws FeedGap. */
@@ -78,9 +88,9 @@ export class BatchReader {
         this.#pass(cursor, item);
         continue;
       }
-      if (this.#deciding !== null) this.#deciding.transaction.stepCount++;
       this.offset++;
-      return item;
+      this.#deciding?.transaction.events.push(item);
+      return cursor.early.size === 0 ? item : [...cursor.early].flatMap(({ events }) => events).reduce(withNameAfter, item);
     }
   }
 
@@ -98,7 +108,7 @@ export class BatchReader {
 
   #transactionOf({ id }: FeedMark): Transaction {
     const key = transactionText(id);
-    const transaction = this.#transactions.get(key) ?? { preparedCount: 0, stepCount: 0, isDecided: false };
+    const transaction = this.#transactions.get(key) ?? { preparedCount: 0, events: [], isDecided: false };
     this.#transactions.set(key, transaction);
     return transaction;
   }
@@ -106,8 +116,12 @@ export class BatchReader {
   #pass(cursor: Cursor, item: Exclude<FeedItem, FeedEvent>): void {
     if (item.kind === "repaired") throw new FeedGap();
     if (item.kind === "prepared") this.#transactionOf(item).preparedCount++;
-    else if (item.kind === "deciding") this.#deciding = { cursor, transaction: this.#transactionOf(item) };
+    else if (item.kind === "finished") cursor.early.delete(this.#transactionOf(item));
     else if (item.kind === "decided") [this.#transactionOf(item).isDecided, this.#deciding] = [true, null];
+    else if (item.kind === "deciding") {
+      this.#deciding = { cursor, transaction: this.#transactionOf(item) };
+      for (const shard of item.participants) this.#cursors[shard]?.early.add(this.#deciding.transaction);
+    }
   }
 
   /**

@@ -43,9 +43,14 @@ export interface DirectoryPlace {
 export interface NamePlace {
   readonly directory: DirectoryPlace | null;
   readonly path: string;
+  /** A search of the live tree has found the name. So path and rights are the present ones. */
+  readonly isSearched?: true;
 }
 
-export const feedPathBytesMax = 32_768;
+type Moment = Pick<BatchReader, "numberIn" | "hasGiven">;
+
+const present: Moment = { numberIn: () => Number.MAX_SAFE_INTEGER, hasGiven: () => false };
+const feedPathBytesMax = 32_768;
 const keptMax = 4_096;
 
 export async function findDirectory(state: KvState, ino: InodeNumber, number: number): Promise<FoundDirectory> {
@@ -70,7 +75,7 @@ export function maySee(caller: Caller, { directory }: NamePlace): boolean {
 export class EventPlaces {
   readonly #source: PlaceSource;
   readonly #facts = new RecentMap<InodeNumber, DirectoryFacts>(keptMax);
-  readonly #links = new RecentMap<InodeNumber, Link | null>(keptMax);
+  #links = new RecentMap<InodeNumber, NamePlace | null>(keptMax);
   #places = new RecentMap<InodeNumber, DirectoryPlace>(keptMax);
 
   constructor(source: PlaceSource) {
@@ -81,24 +86,27 @@ export class EventPlaces {
   pass(event: FeedEvent): void {
     const changed = pastDirectoriesOf(event);
     for (const ino of changed) this.#facts.delete(ino);
-    if (changed.length > 0) this.#places = new RecentMap(keptMax);
+    if (changed.length > 0) [this.#places, this.#links] = [new RecentMap(keptMax), new RecentMap(keptMax)];
     if (event.directory !== 0) this.#links.delete(event.ino);
   }
 
   /** Null if the path cannot be found, or is too long. Throws FeedGap. */
-  async ofName(reader: BatchReader, parent: InodeNumber | 0, name: Name, ino: InodeNumber): Promise<NamePlace | null> {
+  async ofName(reader: Moment, parent: InodeNumber | 0, name: Name, ino: InodeNumber): Promise<NamePlace | null> {
     if (ino === rootInode) return { directory: null, path: "" };
-    const link = parent === 0 ? await this.#linkOf(ino) : { parent, name };
-    const directory = link && (this.#places.get(link.parent) ?? (await this.#placeOf(reader, link.parent)));
-    return link && directory && { directory, path: `${directory.path}/${link.name}` };
+    if (parent === 0) return this.#search(ino);
+    const directory = this.#places.get(parent) ?? (await this.#placeOf(reader, parent));
+    return directory && { directory, path: `${directory.path}/${name}` };
   }
 
-  async #linkOf(ino: InodeNumber): Promise<Link | null> {
+  async #search(ino: InodeNumber): Promise<NamePlace | null> {
     const known = this.#links.get(ino);
-    return known === undefined ? this.#links.set(ino, await this.#source.findLink(ino, 0)) : known;
+    if (known !== undefined) return known;
+    const link = await this.#source.findLink(ino, 0);
+    const place = link && (await new EventPlaces(this.#source).ofName(present, link.parent, link.name, ino));
+    return this.#links.set(ino, place && { ...place, isSearched: true });
   }
 
-  async #placeOf(reader: BatchReader, directory: InodeNumber): Promise<DirectoryPlace | null> {
+  async #placeOf(reader: Moment, directory: InodeNumber): Promise<DirectoryPlace | null> {
     const way: [InodeNumber, DirectoryFacts][] = [];
     let place: DirectoryPlace | null = null;
     for (let at = directory; (place = this.#places.get(at) ?? null) === null;) {
@@ -116,7 +124,7 @@ export class EventPlaces {
     return place;
   }
 
-  async #fetch(reader: BatchReader, ino: InodeNumber): Promise<DirectoryFacts | null> {
+  async #fetch(reader: Moment, ino: InodeNumber): Promise<DirectoryFacts | null> {
     let facts: DirectoryFacts | null = null;
     for (let number = reader.numberIn(shardOf(ino, this.#source.shardCount)); ;) {
       const found = await this.#source.directory(ino, number);

@@ -6,7 +6,8 @@ export type FeedLine = Pick<WatchEvent, "kind" | "position"> & Partial<WatchEven
 
 /** A gap is a line of the kind "gap". */
 export function linesOfPage({ events, isGap, next }: Pick<FeedPage<WatchEvent>, "events" | "isGap" | "next">): FeedLine[] {
-  const applies = ([name, value]: [string, unknown]): boolean => value !== "" && !(name === "uid" && value === unknownUid);
+  const applies = ([name, value]: [string, unknown]): boolean =>
+    value !== "" && value !== false && !(name === "uid" && value === unknownUid);
   const lines = events.map((event) => Object.fromEntries(Object.entries(event).filter(applies)) as FeedLine);
   return isGap ? [...lines, { kind: "gap", position: next }] : lines;
 }

@@ -9,6 +9,7 @@ import { rulesVersionMax } from "../rules-version.ts";
 import type { KvState } from "../state/kv-state.ts";
 import { listDirectory } from "../state/state-scans.ts";
 import { bob, root } from "../testing/callers.ts";
+import { ReplayedTree } from "../testing/replayed-tree.ts";
 import { runShardedChaos } from "../testing/sharded-chaos.ts";
 import type { ShardedWorld } from "../testing/sharded-world.ts";
 import { BatchReader } from "./batch-reader.ts";
@@ -47,34 +48,10 @@ async function eventsOf(world: ShardedWorld, batches: readonly number[][], calle
   return found;
 }
 
-const textOf = (text: string, base64: string) => Buffer.from(base64 || text, base64 ? "base64" : "utf8").toString("latin1");
-
 async function treeOf(world: ShardedWorld, ino: InodeNumber = rootInode, path = ""): Promise<[string, number][]> {
   const entries = await listDirectory(world.shardOf(ino).state, ino, 0, 1000);
   const below = await Promise.all(entries.map((one) => treeOf(world, one.ino, `${path}/${one.name}`)));
   return [[path, shownInode(ino)], ...below.flat()];
-}
-
-/** Throws at an event that does not fit the tree so far. */
-function replay(events: readonly WatchEvent[]): Map<string, number> {
-  let tree = new Map([["", shownInode(rootInode)]]);
-  for (const event of events) {
-    const [path, from] = [textOf(event.path, event.pathBase64).replace(/^\/$/, ""), textOf(event.from, event.fromBase64)];
-    const must = (isTrue: boolean) => isTrue || expect.unreachable(`this does not fit: ${JSON.stringify(event)}`);
-    const moved = (name: string, old: string, to: string) => (`${name}/`.startsWith(`${old}/`) ? to + name.slice(old.length) : null);
-    if (event.kind === "created" || event.kind === "linked") {
-      must(!tree.has(path) && tree.has(path.slice(0, path.lastIndexOf("/"))));
-      tree.set(path, event.inode);
-    } else if (from !== "") {
-      must(tree.get(from) === event.inode && tree.has(path.slice(0, path.lastIndexOf("/"))));
-      if (event.kind === "renamed") tree.delete(path);
-      tree = new Map([...tree].map(([name, ino]) => [moved(name, from, path) ?? moved(name, path, from) ?? name, ino]));
-    } else if (event.path !== "") {
-      must(tree.get(path) === event.inode);
-      if (event.kind === "deleted") tree.delete(path);
-    } else must(event.type !== "directory" && ["written", "attributes"].includes(event.kind));
-  }
-  return tree;
 }
 
 function writeSomething(world: ShardedWorld, draw: number): void {
@@ -92,7 +69,7 @@ test("the events of all shards lead to the tree, each with the path of its momen
     let stepCount = 0;
     const step = (world: ShardedWorld) => {
       if (stepCount++ === 0) turnOn(world);
-      if (stepCount % 7 === 0) writeSomething(world, stepCount);
+      if (stepCount % 2 === 0) writeSomething(world, stepCount);
       if (stepCount % (5 * seed) !== 1 || !isQuiet(world)) return;
       batches.push(countsOf(world));
       change(world, { kind: "seal" });
@@ -100,7 +77,12 @@ test("the events of all shards lead to the tree, each with the path of its momen
     const judge = async (world: ShardedWorld) => {
       const events = await eventsOf(world, [...batches, countsOf(world)], root);
       for (const { kind } of events) kinds.add(kind);
-      expect(replay(events), `seed ${seed}`).toEqual(new Map(await treeOf(world)));
+      const tree = new ReplayedTree();
+      expect(
+        events.find((event) => !tree.follow(event)),
+        `seed ${seed}`,
+      ).toBeUndefined();
+      expect(tree.inodes, `seed ${seed}`).toEqual(new Map(await treeOf(world)));
       change(world, { kind: "off" });
       change(world, { kind: "dropPages", before: Number.MAX_SAFE_INTEGER });
       await world.records();

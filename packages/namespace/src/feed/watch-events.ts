@@ -30,6 +30,8 @@ export interface WatchEvent {
   readonly path: string;
   /** The exact bytes of a path that is not UTF-8. */
   readonly pathBase64: string;
+  /** The name of that moment is not known, and the path is one that the file has now. */
+  readonly isPathLater: boolean;
   readonly from: string;
   readonly fromBase64: string;
   readonly inode: number;
@@ -89,6 +91,7 @@ export async function watchEventOf(
     type: isOther ? "" : event.type,
     path,
     pathBase64,
+    isPathLater: to?.isSearched === true,
     from: fromText,
     fromBase64,
     inode: shownInode(isOther && event.replacedIno !== 0 ? event.replacedIno : event.ino),

@@ -4,3 +4,4 @@ export { DrawnCommands } from "./drawn-commands.ts";
 export type { Draw, DrawnCommand } from "./drawn-commands.ts";
 export { OneState } from "./one-state.ts";
 export { firstDifference, treeRecords } from "./tree-records.ts";
+export { ReplayedTree } from "./replayed-tree.ts";

@@ -1,6 +1,6 @@
 /** One signed request to a webhook, in the form of Standard Webhooks (standardwebhooks.com). */
 import { createHmac } from "node:crypto";
-import { lookup } from "node:dns/promises";
+import { lookup } from "node:dns";
 import { request as httpRequest } from "node:http";
 import { request as httpsRequest } from "node:https";
 import { BlockList, isIP } from "node:net";
@@ -20,9 +20,9 @@ metadataAddresses.addSubnet("169.254.0.0", 16);
 metadataAddresses.addSubnet("fe80::", 10, "ipv6");
 metadataAddresses.addAddress("fd00:ec2::254", "ipv6");
 
-function mustBeAllowed(address: string): void {
-  if (isIP(address) === 0 || !metadataAddresses.check(address, isIP(address) === 6 ? "ipv6" : "ipv4")) return;
-  throw new CfsError("INVALID", `a webhook may not have the link-local address ${address}`, { details: { next: "use another address" } });
+function refusalOf(address: string): CfsError | null {
+  if (isIP(address) === 0 || !metadataAddresses.check(address, isIP(address) === 6 ? "ipv6" : "ipv4")) return null;
+  return new CfsError("INVALID", `a webhook may not have the link-local address ${address}`, { details: { next: "use another address" } });
 }
 
 /** Returns the normal form, which is ASCII. Throws INVALID. */
@@ -36,20 +36,16 @@ export function webhookUrl(text: string): string {
     throw new CfsError("INVALID", "the URL of a webhook may have no password", {
       details: { next: "let the receiver check the signature" },
     });
-  mustBeAllowed(url.hostname.replace(/^\[|\]$/g, ""));
+  const refusal = refusalOf(url.hostname.replace(/^\[|\]$/g, ""));
+  if (refusal !== null) throw refusal;
   return url.href;
 }
 
-const allowedLookup: LookupFunction = (host, options, done) => {
-  const allowed = lookup(host, { ...options, all: true }).then((found) => {
-    for (const { address } of found) mustBeAllowed(address);
-    return found;
+const allowedLookup: LookupFunction = (host, options, done) =>
+  lookup(host, options, (error, found, family) => {
+    const addresses = error !== null ? [] : typeof found === "string" ? [found] : found.map(({ address }) => address);
+    done(error ?? addresses.map(refusalOf).find((refusal) => refusal !== null) ?? null, found, family);
   });
-  allowed.then(
-    (found) => (options.all === true ? done(null, found) : done(null, found[0]?.address ?? "", found[0]?.family)),
-    (reason: unknown) => done(CfsError.from(reason), ""),
-  );
-};
 
 export const shownSecret = (secret: Uint8Array): string => `whsec_${Buffer.from(secret).toString("base64")}`;
 

@@ -2,7 +2,7 @@
 import { assert } from "@cfs/core";
 
 import type { Family } from "./family.ts";
-import { clusterFamily, mountFamily, shardedFamily, snapshotsFamily, trashFamily } from "./mount/mount-family.ts";
+import { clusterFamily, feedFamily, mountFamily, shardedFamily, snapshotsFamily, trashFamily } from "./mount/mount-family.ts";
 import { raftFamily } from "./raft/raft-family.ts";
 import { shardFamily } from "./shard/shard-family.ts";
 import { swimFamily } from "./swim/swim-family.ts";
@@ -18,6 +18,7 @@ export const families: readonly Family[] = [
   clusterFamily,
   snapshotsFamily,
   trashFamily,
+  feedFamily,
 ];
 
 export function familyOf(name: string): Family {

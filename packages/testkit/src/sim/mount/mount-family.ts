@@ -4,9 +4,10 @@
  */
 import type { Family, RunOptions, RunOutcome } from "../family.ts";
 import { standardMountRules } from "./mount-rules.ts";
-import { drawClusterPlan, drawShardedPlan, drawSnapshotsPlan, drawTrashPlan } from "./mount-plan.ts";
+import { drawClusterPlan, drawFeedPlan, drawShardedPlan, drawSnapshotsPlan, drawTrashPlan } from "./mount-plan.ts";
 import { runMount } from "./mount-run.ts";
 import { plantedClusterBugs } from "./planted-cluster.ts";
+import { plantedFeedBugs } from "./planted-feed.ts";
 import { mountRulesWithBug, plantedMountBugs } from "./planted-mounts.ts";
 import { plantedSnapshotBugs, plantedTrashBugs } from "./planted-snapshots.ts";
 
@@ -47,4 +48,12 @@ export const trashFamily: Family = {
   planted: Object.keys(plantedTrashBugs),
   run: (seed: number, options: RunOptions): Promise<RunOutcome> =>
     runMount(seed, options, { ...standardMountRules, ...plantedTrashBugs[options.planted ?? ""] }, drawTrashPlan),
+};
+
+export const feedFamily: Family = {
+  name: "feed",
+  about: "as trash, while somebody reads the feed of changes",
+  planted: Object.keys(plantedFeedBugs),
+  run: (seed: number, options: RunOptions): Promise<RunOutcome> =>
+    runMount(seed, options, { ...standardMountRules, ...plantedFeedBugs[options.planted ?? ""] }, drawFeedPlan),
 };

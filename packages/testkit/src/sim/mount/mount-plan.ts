@@ -36,6 +36,8 @@ export interface SnapshotPlan {
 export interface MountPlan {
   /** With it, two more mounts tell stories (story.ts), and an operator makes snapshots. */
   readonly snapshots?: SnapshotPlan;
+  /** With it, somebody reads the feed from before the first mount. */
+  readonly hasFeed?: boolean;
   /** How the file system is divided. */
   readonly placement: Placement;
   readonly serverCount: number;
@@ -203,4 +205,8 @@ export function drawSnapshotsPlan(random: SimRandom): MountPlan {
 export function drawTrashPlan(random: SimRandom): MountPlan {
   const plan = drawSnapshotsPlan(random);
   return { ...plan, snapshots: { ...(plan.snapshots as SnapshotPlan), areStoriesDeaf: false, hasTrash: true } };
+}
+
+export function drawFeedPlan(random: SimRandom): MountPlan {
+  return { ...drawTrashPlan(random), hasFeed: true, lateCount: 0 };
 }

@@ -16,6 +16,7 @@ import type { RunOptions, RunOutcome } from "../family.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
 import { SafetyViolation } from "../violation.ts";
+import { FeedWatch } from "./feed-watch.ts";
 import { LateWatch } from "./late-watch.ts";
 import { LockUser } from "./lock-user.ts";
 import { LockWatch } from "./lock-watch.ts";
@@ -82,6 +83,7 @@ class MountRun {
   readonly #locks: LockWatch;
   readonly #late: LateWatch;
   readonly #snapshots: SnapshotWatch | null;
+  readonly #feed: FeedWatch | null;
   /** The mounts whose network is away. */
   readonly #cutOff: Set<number> = new Set();
   #areApart: (one: number, other: number) => boolean = () => false;
@@ -106,6 +108,7 @@ class MountRun {
       observe: (shards, sharing) => this.#observe(shards, sharing),
     });
     const snapshots = (this.#snapshots = plan.snapshots ? new SnapshotWatch({ sim, plan: plan.snapshots, servers: this.#servers }) : null);
+    this.#feed = plan.hasFeed === true ? new FeedWatch(sim, this.#servers) : null;
     const add = (own: Pick<MountNodeParts, "history" | "late" | "onMounted">): void => {
       const id = plan.serverCount + this.#mounts.length + 1;
       this.#mounts.push(new MountNode({ ...parts, random: sim.random.fork(`mount ${id}`), ...own }, id));
@@ -148,7 +151,13 @@ class MountRun {
   }
 
   get checkCount(): number {
-    return this.history.checkCount + this.#locks.checkCount + this.#late.checkCount + (this.#snapshots?.checkCount ?? 0);
+    return (
+      this.history.checkCount +
+      this.#locks.checkCount +
+      this.#late.checkCount +
+      (this.#snapshots?.checkCount ?? 0) +
+      (this.#feed?.checkCount ?? 0)
+    );
   }
 
   #logger(who: number): Logger {
@@ -163,6 +172,7 @@ class MountRun {
     const { list } = this.#servers;
     for (const server of list.slice(0, serverCount - lateCount)) server.start();
     if (lateCount === 0) await this.#until(beginMaxUs, () => this.#servers.unsettled);
+    if (this.#feed !== null) await this.#within(beginMaxUs, "the feed is to start", this.#feed.start());
     first.start();
     await this.#until(beginMaxUs, () => (this.#places === null ? "the files are not there" : null));
     this.#phase = "trouble";
@@ -177,6 +187,7 @@ class MountRun {
     await this.#lookAgain();
     await this.#until(calmUs, () => this.#servers.unsettled);
     await this.#within(calmUs, "the state is to be checked", this.#servers.check());
+    if (this.#feed !== null) await this.#within(calmUs, "the feed is to be read", this.#feed.judge(this.#servers.engine as Engine));
     if (this.#snapshots !== null) await this.#judgeSnapshots(this.#snapshots, first);
     this.history.judge();
   }
