@@ -4,7 +4,7 @@
  * Nodes of older releases answer none of these calls, so callers first see that a trash was set.
  */
 import type { InodeNumber, Name } from "@cfs/core";
-import { mayAccess, mayExecute, shardOf, trashEntryKey } from "@cfs/namespace";
+import { mayAccess, mayExecute, shardOf, transactionText, trashEntryKey } from "@cfs/namespace";
 import type { Caller, Inode, KvState, TrashChange, TrashId, TrashSettings, TrashSums } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { ListedTrash } from "@cfs/session/server";
@@ -59,7 +59,15 @@ function listed(state: KvState, id: TrashId): ListedTrash | null {
   };
 }
 
-async function scan(state: KvState, parent: InodeNumber | 0, after: TrashId | null, limit: number): Promise<Scanned> {
+/** A removal over two shards is answered before the shard of its inode has the entry. */
+async function whenFinished(shard: Shard): Promise<void> {
+  const openIds = (): string[] => shard.state.transactions().prepared.map(({ id }) => transactionText(id));
+  for (const earlier = new Set(openIds()); openIds().some((id) => earlier.has(id));) await shard.whenReleased();
+}
+
+async function scan(shard: Shard, parent: InodeNumber | 0, after: TrashId | null, limit: number): Promise<Scanned> {
+  await whenFinished(shard);
+  const { state } = shard;
   const ids = await state.trash.list(parent, after, limit);
   return { entries: ids.flatMap((id) => listed(state, id) ?? []), last: ids[limit - 1] ?? null };
 }
@@ -85,8 +93,8 @@ export class TrashShards {
   constructor(shards: Shards, judge: () => Promise<void>) {
     this.#shards = shards;
     this.#callsOf = shards.team.offer<TrashCalls>({
-      trashOfShard: (shard, after, limit) => scan(shards.at(shard).state, 0, after, limit),
-      trashOfDirectory: (parent, after, limit) => Promise.all(shards.list.map(({ state }) => scan(state, parent, after, limit))),
+      trashOfShard: (shard, after, limit) => scan(shards.at(shard), 0, after, limit),
+      trashOfDirectory: (parent, after, limit) => Promise.all(shards.list.map((shard) => scan(shard, parent, after, limit))),
       trashEntry: (id) => listed(shards.ofInode(id.ino).state, id),
       trashDirectory: (ino, caller) => factsOf(shards.ofInode(ino).state, ino, caller),
       trashPurge: async (shard, ids) => {
