@@ -91,8 +91,12 @@ tests:
       - { series: 'cfs_capacity_bytes{cluster="fine-with-much-space"}', values: 1000x70 }
       - { series: 'cfs_available_bytes{cluster="fine-without-growth"}', values: 200x70 }
       - { series: 'cfs_capacity_bytes{cluster="fine-without-growth"}', values: 1000x70 }
-      - { series: 'cfs_snapshot_schedules_failing_count{cluster="CfsScheduleFails"}', values: 1x70 }
-      - { series: 'cfs_snapshot_schedules_failing_count{cluster="fine-CfsScheduleFails"}', values: 0x69 1 }
+      - { series: 'cfs_snapshot_schedules_failing{cluster="CfsScheduleFails"}', values: 1x70 }
+      - { series: 'cfs_snapshot_schedules_failing{cluster="fine-CfsScheduleFails"}', values: 0x69 1 }
+      - { series: 'cfs_webhook_waiting_seconds{cluster="CfsWebhookFails"}', values: 0+60x70 }
+      - { series: 'cfs_webhook_waiting_seconds{cluster="fine-CfsWebhookFails"}', values: 5x70 }
+      - { series: 'cfs_index_problem{cluster="CfsIndexFails"}', values: 1x70 }
+      - { series: 'cfs_index_problem{cluster="fine-CfsIndexFails"}', values: 0x69 1 }
     promql_expr_test:
       - expr: group by (alertname, cluster) (ALERTS{alertstate="firing"})
         eval_time: 70m
@@ -105,6 +109,8 @@ tests:
           - { labels: '{alertname="CfsSpaceLow",cluster="CfsSpaceLow"}', value: 1 }
           - { labels: '{alertname="CfsSpaceRunningOut",cluster="CfsSpaceRunningOut"}', value: 1 }
           - { labels: '{alertname="CfsScheduleFails",cluster="CfsScheduleFails"}', value: 1 }
+          - { labels: '{alertname="CfsWebhookFails",cluster="CfsWebhookFails"}', value: 1 }
+          - { labels: '{alertname="CfsIndexFails",cluster="CfsIndexFails"}', value: 1 }
 
   - name: cfs-drives
     interval: 1m

@@ -118,12 +118,26 @@ groups:
           summary: "At this rate the drives of {{ $labels.cluster }} are full within a day."
           runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#space-runs-out
       - alert: CfsScheduleFails
-        expr: max by (cluster) (cfs_snapshot_schedules_failing_count) > 0
+        expr: max by (cluster) (cfs_snapshot_schedules_failing) > 0
         for: 15m
         labels: { severity: warning }
         annotations:
           summary: "{{ $value }} schedules of {{ $labels.cluster }} make no snapshots."
           runbook_url: file:///usr/share/doc/cfs/operating/snapshots.md#schedules
+      - alert: CfsWebhookFails
+        expr: max by (cluster, webhook) (cfs_webhook_waiting_seconds) > 600
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The webhook {{ $labels.webhook }} of {{ $labels.cluster }} takes no events."
+          runbook_url: file:///usr/share/doc/cfs/operating/feed.md#webhooks
+      - alert: CfsIndexFails
+        expr: max by (cluster) (cfs_index_problem) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The index of {{ $labels.cluster }} does not follow the changes."
+          runbook_url: file:///usr/share/doc/cfs/operating/index.md#the-indexer
 
   - name: cfs-drives
     rules:

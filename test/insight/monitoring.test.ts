@@ -35,7 +35,7 @@ const scrape = async (address: string): Promise<string> => (await fetch(`http://
 /** Programs use these names, so they stay. No new name may join them. */
 const unconventional: readonly string[] = [
   ..."sessions sessions_suspended inodes segments drive_errors spare_nodes spare_drives state_dirty_records".split(" "),
-  ..."tier_drill_problems snapshots snapshot_schedules snapshot_schedules_failing".split(" "),
+  ..."tier_drill_problems".split(" "),
 ]
   .map((name) => `cfs_${name}_count`)
   .concat(["handles", "requests", "resources"].map((name) => `nodejs_active_${name}_total`));
@@ -140,6 +140,8 @@ test.skipIf(reason !== null)("all panels have data, all rules have their metrics
     const taken = await bed.cfs("mount", "--http", http.mount, site.directory("other"));
     expect([taken.code, taken.stderr]).toEqual([1, expect.stringContaining(`another program listens on ${http.mount}`)]);
 
+    // Nobody listens there. It only has to exist for its metrics.
+    expect(await bed.cfs("admin", "webhook", "add", "idle", `http://${await newAddress()}/`)).toMatchObject({ code: 0 });
     await expect.poll(async () => (await prometheus.query("up == 1")).length, patiently).toBe(7);
     const dashboards = globSync(join(deployFolder, "grafana/dashboards/*.json"));
     expect(dashboards).toHaveLength(4);

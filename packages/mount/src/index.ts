@@ -10,5 +10,3 @@ export type { MountFlag } from "./mount-flags.ts";
 export type { CacheMode, Mounted, MountOptions } from "./mount.ts";
 export type { Restored, TrashProgress } from "./trash/restore.ts";
 export type { TrashItem, TrashTotals } from "./trash/trash-methods.ts";
-export { linesOfPage } from "@cfs/namespace";
-export type { FeedLine, FeedPage, WatchEvent } from "@cfs/namespace";

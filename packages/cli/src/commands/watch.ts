@@ -1,9 +1,10 @@
 /** `cfs watch`: the feed of changes, through a mount as its user, or from a server as root. */
 import { lstat } from "node:fs/promises";
 import { join, resolve } from "node:path";
+import { linesOfPage } from "@cfs/client";
+import type { FeedLine, FeedPage, WatchEvent } from "@cfs/client";
 import { CfsError } from "@cfs/core";
-import { callMount, linesOfPage } from "@cfs/mount";
-import type { FeedLine, FeedPage, WatchEvent } from "@cfs/mount";
+import { callMount } from "@cfs/mount";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";

@@ -245,11 +245,11 @@ export class Metrics {
   }
 
   #addSnapshots({ status }: ClusterParts): void {
-    this.#set.gauge("cfs_snapshots_count", "Snapshots of directories", () => status.snapshots.count);
+    this.#set.gauge("cfs_snapshots", "Snapshots of directories", () => status.snapshots.count);
     this.#set.gauge("cfs_snapshot_held_bytes", "File data that only snapshots hold", () => status.snapshots.heldBytes);
-    this.#set.gauge("cfs_snapshot_schedules_count", "Schedules of snapshots", () => status.snapshots.scheduleCount);
+    this.#set.gauge("cfs_snapshot_schedules", "Schedules of snapshots", () => status.snapshots.scheduleCount);
     this.#set.gauge(
-      "cfs_snapshot_schedules_failing_count",
+      "cfs_snapshot_schedules_failing",
       "Schedules whose last attempt has failed",
       () => status.snapshots.failingScheduleCount,
     );
