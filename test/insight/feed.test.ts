@@ -10,7 +10,7 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { text } from "node:stream/consumers";
 import type { FeedReply, WebhookAddReply } from "@cfs/api";
-import type { FeedLine } from "@cfs/namespace";
+import type { FeedLine } from "@cfs/session";
 import { programArguments, run, withCluster, withNodes } from "@cfs/testkit";
 import { Webhook } from "standardwebhooks";
 import { expect, test } from "vitest";

@@ -10,5 +10,5 @@ export { troublesOf } from "./session-troubles.ts";
 export { clonePath, restoreSnapshot } from "./tree-copies.ts";
 export type { ApplyProgress, ApplyResult } from "@cfs/vfs";
 export { addSessionMetrics } from "./session-metrics.ts";
-export { linesOfPage } from "@cfs/namespace";
-export type { FeedLine, FeedPage, WatchEvent } from "@cfs/namespace";
+export { linesOfPage } from "@cfs/session";
+export type { FeedLine, FeedPage, WatchEvent } from "@cfs/session";

@@ -138,7 +138,5 @@ export { EventPlaces, findDirectory, maySee } from "./feed/event-places.ts";
 export type { FoundDirectory, Link as FoundLink, NamePlace, PlaceSource } from "./feed/event-places.ts";
 export { feedDropBatchesMax, feedEventKinds, webhooksMax } from "./feed/feed-records.ts";
 export type { FeedBatch, FeedChange, FeedEvent, FeedEventKind, FeedSettings, Webhook } from "./feed/feed-records.ts";
-export { watchEventOf } from "./feed/watch-events.ts";
+export { unknownUid, watchEventOf } from "./feed/watch-events.ts";
 export type { FeedPage, WatchEvent, WatchQuery } from "./feed/watch-events.ts";
-export { linesOfPage } from "./feed/feed-lines.ts";
-export type { FeedLine } from "./feed/feed-lines.ts";

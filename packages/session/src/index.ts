@@ -17,3 +17,6 @@ export type { PackedPiece, PlannedPlace, PlannedSegment, PlanPiece, StoredPiece 
 export type { ShardMap } from "./format/map-format.ts";
 export type { Allotment } from "./format/allotment-format.ts";
 export { version as keptChangesFormat } from "./client/kept-changes.ts";
+export { linesOfPage } from "./format/feed-lines.ts";
+export type { FeedLine } from "./format/feed-lines.ts";
+export type { FeedPage, WatchEvent } from "@cfs/namespace";

@@ -10,8 +10,9 @@ import { BackOff, CfsError, Serial, shownText } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { changeFeedIn } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
-import { linesOfPage, webhooksMax } from "@cfs/namespace";
+import { webhooksMax } from "@cfs/namespace";
 import type { Webhook } from "@cfs/namespace";
+import { linesOfPage } from "@cfs/session";
 import { deliver, shownSecret, webhookUrl } from "./webhook-request.ts";
 import type { Delivery } from "./webhook-request.ts";
 

@@ -1,6 +1,6 @@
 /** The JSON of the feed, as `cfs watch` and webhooks give it: without fields that do not apply. */
-import { unknownUid } from "./watch-events.ts";
-import type { FeedPage, WatchEvent } from "./watch-events.ts";
+import { unknownUid } from "@cfs/namespace";
+import type { FeedPage, WatchEvent } from "@cfs/namespace";
 
 export type FeedLine = Pick<WatchEvent, "kind" | "position"> & Partial<WatchEvent>;
 
