@@ -43,6 +43,7 @@ test.skipIf(isSkipped)("one command on each of three hosts and a client makes a 
   );
 
   expect(await n2.must("cfs admin audit")).toContain("get authority secret");
+  expect(await n2.must("cfs admin dashboard")).toContain("http://127.0.0.1:9401/dashboard/#");
   expect(await n2.must("find /var/lib/cfs -user root")).toBe("");
   const { code, lines } = await doctor(client);
   expect(lines).toEqual(expect.arrayContaining([n1, n2, n3].map(({ address }) => `ok server: ${address}:9400 answers`)));

@@ -130,8 +130,11 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
     await site.must("npm", "install", "--global", "--offline", "--prefix", prefix, fileOf(".tgz"));
     const address = `127.0.0.1:${await freePort()}`;
     Object.assign(site.env, s3.env, { AWS_EC2_METADATA_DISABLED: "true", CFS_SERVER: address });
-    await site.service([join(prefix, "bin/cfs"), "server", "start", "--data", site.directory("drive"), "--listen", address], 0);
+    const flags = ["--data", site.directory("drive"), "--listen", address, "--http", "127.0.0.1:0"];
+    await site.service([join(prefix, "bin/cfs"), "server", "start", ...flags], 0);
     rmSync(prefix, { recursive: true });
+    const { url } = JSON.parse(await site.must(cfs, "admin", "dashboard", "--json")) as { url: string };
+    expect(await (await fetch(new URL("app.js", url))).text()).toContain("Who has filled it");
     // Only now does the server load the code of the tier.
     await site.must(cfs, "admin", "tier", "set", "--s3", `s3://${s3.bucket}/cfs`, "--s3-endpoint", s3.endpoint);
     expect(await site.must(cfs, "admin", "tier", "status")).toContain(`s3://${s3.bucket}/cfs`);

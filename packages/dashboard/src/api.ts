@@ -80,6 +80,10 @@ export function useStatus(): Answer<ReplyOf<"status">> {
   return useCall("status", {}, { everyMs: 4_000 });
 }
 
+export function useHealth(): Answer<ReplyOf<"health">> {
+  return useCall("health", {}, { everyMs: 2_000 });
+}
+
 /** During an upgrade the coordinator can be older than this page, and lack a part. */
 export function detailsOf({ details }: ReplyOf<"status">): Partial<NodeDetails> {
   return details;

@@ -4,7 +4,7 @@
 import type { JSX } from "preact";
 import { useLocation } from "preact-iso/router";
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
-import { base, detailsOf, useNodes, useStatus } from "./api.ts";
+import { base, useHealth, useNodes } from "./api.ts";
 import { pages } from "./pages.ts";
 import type { Page } from "./pages.ts";
 import { Badge } from "./parts/badge.tsx";
@@ -17,10 +17,10 @@ import { ThemeButton } from "./theme.tsx";
 
 /** An old verdict must never pass for the present one. */
 function useHealthWord(): readonly [Tone, string] {
-  const [health, nodes] = [useStatus(), useNodes()];
+  const [health, nodes] = [useHealth(), useNodes()];
   if (nodes.isError || health.isError) return ["plain", "Health unknown"];
   if (health.data === undefined) return ["plain", "Loading"];
-  const level = detailsOf(health.data).health?.level;
+  const { level } = health.data.verdict;
   const down = nodes.data?.nodes.filter(({ state }) => state === "NODE_DOWN") ?? [];
   const words = down.length === 1 ? `Server ${down[0]?.number} is down` : down.length > 1 ? `${down.length} servers are down` : null;
   if (level === "critical") return [level, words ?? "Critical"];

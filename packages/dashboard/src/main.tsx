@@ -45,7 +45,7 @@ async function enter(secret: string): Promise<GateKind | null> {
     return null;
   } catch (error) {
     if (!isLockedOut(error)) return "silent";
-    // Who opens his link a second time is still signed in.
+    // A browser that opens its link a second time is still signed in.
     return post("nodeList", {}).then(
       () => null,
       () => (error.code === "KEY_REVOKED" ? "revoked" : "expired"),
@@ -68,6 +68,6 @@ async function start(): Promise<void> {
 }
 
 applyTheme();
-// A link that is pasted into an open tab changes only the fragment.
-addEventListener("hashchange", () => void start().catch(reportError));
+// A link that is pasted into an open tab changes only the fragment. The server may be newer by now.
+addEventListener("hashchange", () => location.reload());
 start().catch(reportError);

@@ -1,11 +1,19 @@
 /** The pages with their panels. A new panel is a file in panels/, and its name in this list. */
 import type { FunctionComponent } from "preact";
+import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
+import { LoadPanel } from "./panels/load.tsx";
 import { MountsPanel, WaitsPanel } from "./panels/mounts.tsx";
+import { AgesPanel, UsersPanel } from "./panels/owners.tsx";
 import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
 import { ServersPanel } from "./panels/servers.tsx";
 import { SnapshotsPanel } from "./panels/snapshots.tsx";
+import { SpacePartsPanel, TrendPanel } from "./panels/space.tsx";
+import { SqlPanel } from "./panels/sql.tsx";
 import { TierPanel } from "./panels/tier.tsx";
 import { DrivesTile, MountsTile, ServersTile, SpaceTile } from "./panels/tiles.tsx";
+import { LatencyPanel, OperationsPanel, ThroughputPanel } from "./panels/traffic.tsx";
+import { PathPanel, TreeMapPanel } from "./panels/tree-map.tsx";
+import { VerdictPanel } from "./panels/verdict.tsx";
 import { MovesPanel, WorkersPanel } from "./panels/work.tsx";
 import type { IconName } from "./parts/icon.tsx";
 
@@ -22,10 +30,22 @@ export const pages: readonly Page[] = [
     path: "",
     title: "Overview",
     icon: "overview",
-    panels: [ServersTile, DrivesTile, SpaceTile, MountsTile],
+    panels: [
+      VerdictPanel,
+      ServersTile,
+      DrivesTile,
+      SpaceTile,
+      MountsTile,
+      ThroughputPanel,
+      OperationsPanel,
+      LatencyPanel,
+      RecentEventsPanel,
+    ],
   },
   { path: "servers", title: "Servers", icon: "servers", panels: [MovesPanel, ServersPanel, WorkersPanel] },
-  { path: "space", title: "Space", icon: "space", panels: [TierPanel] },
-  { path: "mounts", title: "Mounts", icon: "mounts", panels: [MountsPanel, WaitsPanel] },
+  { path: "space", title: "Space", icon: "space", panels: [TrendPanel, SpacePartsPanel, TierPanel] },
+  { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
+  { path: "mounts", title: "Mounts", icon: "mounts", panels: [LoadPanel, MountsPanel, WaitsPanel] },
   { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel] },
+  { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },
 ];

@@ -42,3 +42,11 @@ export function clockTime(ms: number): string {
 export function mountName({ host, mountpoint }: { readonly host: string; readonly mountpoint: string }): string {
   return shown(`${host}:${mountpoint}`);
 }
+
+const unknownUid = 2 ** 32 - 1;
+
+/** Files have only numbers. `name` is the one that the server's machine has for it. */
+export function userName(uid: number, name: string = uid === 0 ? "root" : ""): string {
+  if (uid === unknownUid) return "unknown";
+  return name === "" ? `uid ${uid}` : `${shown(name)} (${uid})`;
+}

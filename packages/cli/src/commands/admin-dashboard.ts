@@ -1,17 +1,17 @@
 /** `cfs admin dashboard`: a link that signs a browser in. */
 import type { DashboardLinkReply } from "@cfs/api";
-import { formatCount, shownText } from "@cfs/core";
+import { formatCount, shellWord, shownText } from "@cfs/core";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
 
-function hints({ url, validMs, fingerprint, isLocal }: DashboardLinkReply): string[] {
-  const { host = "", port = "" } = URL.parse(url) ?? {};
+function hints({ url, validMs, fingerprint, isLocal, host }: DashboardLinkReply): string[] {
+  const { host: address = "", port = "" } = URL.parse(url) ?? {};
   return [
     `open it in a browser; it works once, within ${formatCount(validMs / 60_000)} minutes`,
     ...(isLocal
-      ? [`if the browser is not on the server's machine, first run there: ssh -N -L ${port}:${host} SERVER`]
+      ? [`if the browser is not on ${host}, first run on its machine: ssh -N -L ${port}:${address} ${shellWord(host)}`]
       : ["the browser warns, because it does not know your cluster; go on if the certificate has this SHA-256:", `  ${fingerprint}`]),
   ];
 }

@@ -14,6 +14,15 @@ export const readMethods: readonly (keyof AdminService)[] = [
   "scheduleList",
   "trashShow",
   "tierStatus",
+  "health",
+  "events",
+  "figures",
+  "space",
+  "top",
+  "indexUsers",
+  "indexUsage",
+  "indexAges",
+  "indexQuery",
 ];
 
 export interface SignInReply {

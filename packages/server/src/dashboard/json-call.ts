@@ -51,12 +51,3 @@ export async function jsonCall(calls: Handlers<AdminService>, asked: string, jso
   }
   return messages;
 }
-
-/** Bytes become base64. */
-export function jsonText(value: unknown): string {
-  // The replacer gets a Buffer only after its toJSON, so it looks at the holder.
-  return JSON.stringify(value, function (this: Readonly<Record<string, unknown>>, key: string, plain: unknown) {
-    const own = this[key];
-    return own instanceof Uint8Array ? Buffer.from(own).toString("base64") : plain;
-  });
-}

@@ -5,6 +5,7 @@
  * the page knows where to go when this one dies.
  * Invariant: a chain of such links never outlasts the first sign-in.
  */
+import { hostname } from "node:os";
 import { dashboardService } from "@cfs/api";
 import type { DashboardLinkReply, DashboardLinkRequest, DashboardService, Node } from "@cfs/api";
 import { CfsError } from "@cfs/core";
@@ -71,12 +72,13 @@ export function linkHandlers(parts: LinkParts, { http, advertise }: LinkPlaces):
         validMs: linkMs,
         fingerprint: isLocal || trust === null ? "" : fingerprintOf(trust.cluster.secrets.certificate),
         isLocal,
+        host: hostname(),
       };
     },
   };
 }
 
-/** Why this visitor has no access any more; null while he has. */
+/** Why this visitor has no access any more; null while there is access. */
 export function lostAccess({ trust }: LinkParts, { identity, keyring }: Visitor): CfsError | null {
   if (trust === null) return null;
   if (identity === null || keyring !== trust.cluster.label) return new CfsError("KEY_EXPIRED", "the authority of the cluster has changed");

@@ -66,7 +66,7 @@ async function serve({ hasTrust = true } = {}) {
 
 test("without a sign-in, only the page, health and metrics are served", async () => {
   const { ask, status, handler } = await serve();
-  for (const name of [...readMethods, "spare-links", "user-names", "sign-out"]) expect(await status({}, name), name).toBe(401);
+  for (const name of [...readMethods, "spare-links", "sign-out"]) expect(await status({}, name), name).toBe(401);
   expect(handler).not.toHaveBeenCalled();
   const page = await ask("/dashboard/servers");
   expect(page).toMatchObject({ status: 200, text: "page", headers: { "referrer-policy": "no-referrer" } });
@@ -138,14 +138,14 @@ test("any request gets an answer, and none is a defect", async () => {
   const [both, before, onDefect] = [await signIn(), defects.onDefect, vi.fn<() => void>()];
   defects.onDefect = onDefect;
   onTestFinished(() => void (defects.onDefect = before));
-  const fields = fc.dictionary(fc.constantFrom("waitMs", "secret", "uids", "path", "caller", "__proto__"), fc.jsonValue());
+  const fields = fc.dictionary(fc.constantFrom("waitMs", "secret", "parameters", "path", "caller", "__proto__"), fc.jsonValue());
   const bodies = fc.oneof(
     fc.string(),
     fc.json(),
     fields.map((value) => JSON.stringify(value)),
   );
   await fc.assert(
-    fc.asyncProperty(fc.constantFrom(...readMethods, "sign-in", "user-names"), bodies, async (name, body) => {
+    fc.asyncProperty(fc.constantFrom(...readMethods, "sign-in"), bodies, async (name, body) => {
       expect(await status(both, name, body)).toBeOneOf([200, 400, 401]);
     }),
     { numRuns: 200 },
@@ -155,7 +155,7 @@ test("any request gets an answer, and none is a defect", async () => {
   // No byte, half a handshake, and a broken one.
   for (const bytes of [[], [22], [22, 3, 1, 0, 4, 9, 9, 9, 9]])
     await once(connect(server.address).end(Buffer.from(bytes)).resume(), "close");
-  expect((await ask("/dashboard/api/user-names", both, '{"uids":[0,4000000123]}')).text).toBe('{"0":"root"}');
+  expect((await ask("/healthz")).status).toBe(200);
   expect(onDefect).not.toHaveBeenCalled();
 });
 

@@ -12,12 +12,11 @@ import { addressText } from "@cfs/rpc";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import { peerName } from "../trust/cluster-trust.ts";
 import type { Refusal, SignInReply } from "./contract.ts";
-import { jsonCall, jsonText, readJson } from "./json-call.ts";
+import { jsonCall, readJson } from "./json-call.ts";
 import { lostAccess, spareLinks } from "./links.ts";
 import type { LinkParts } from "./links.ts";
 import type { PageFile } from "./page-files.ts";
 import type { SignInSecrets, Visitor } from "./sign-ins.ts";
-import { userNames } from "./user-names.ts";
 
 export interface SiteParts extends LinkParts {
   readonly calls: Handlers<AdminService>;
@@ -121,7 +120,6 @@ export class DashboardSite {
     const context: CallContext = { signal: gone.signal, peer: visit.peer, isForwarded: false, identity: visitor.identity };
     try {
       if (name === "spare-links") return await spareLinks(this.#parts, visitor, (await calls.nodeList({}, context)).nodes);
-      if (name === "user-names") return await userNames(json["uids"], gone.signal);
       return await jsonCall(calls, name, json, context);
     } catch (reason) {
       // Another server has rejected this one. The page must not take that for its own sign-out.
@@ -178,5 +176,5 @@ function sendText(response: ServerResponse, status: number, text: string): void 
 }
 
 function sendJson(response: ServerResponse, status: number, value: unknown): void {
-  response.writeHead(status, { "content-type": "application/json" }).end(jsonText(value));
+  response.writeHead(status, { "content-type": "application/json" }).end(JSON.stringify(value));
 }

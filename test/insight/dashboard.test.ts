@@ -1,0 +1,118 @@
+/** The dashboard of real servers, in Chromium. Needs root and /dev/fuse. */
+import { chown, mkdir, readFile, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { freePort, programArguments, run, TestNode, withNodes } from "@cfs/testkit";
+import type { Page } from "playwright-core";
+import { beforeAll, describe, expect, test } from "vitest";
+import { buildDashboard } from "../../scripts/package/dashboard.ts";
+import { Operator } from "../cluster/operator.ts";
+import { whySkipped } from "../settings.ts";
+import { expectAccessible, expectText, openBrowser, openTab } from "./browser.ts";
+
+const hostile = `<img src=x onerror=alert(1)>"'&?#%\u202e\n`;
+const hostileShown = String.raw`<img src=x onerror=alert(1)>"'&?#%\u202e\n`;
+
+const urlOf = (json: string): string => (JSON.parse(json) as { url: string }).url;
+const open = (page: Page, name: string): Promise<void> => page.getByRole("navigation").getByRole("link", { name, exact: true }).click();
+const expectHeading = (page: Page, name: string): Promise<void> => page.getByRole("heading", { name, exact: true }).waitFor();
+
+async function visitUsage(page: Page): Promise<void> {
+  await page.getByRole("link", { name: "Who has filled it?" }).click();
+  await expectText(page, "Who has filled it", /uid 54321\s+1\s+8.00 MiB[^]*root \(0\)/);
+  await expectText(page, "Age of the data", /Up to 1 day\s+3\s/);
+  await page.getByLabel("SQL", { exact: true }).fill("SELECT name, '<b>é' AS \"<i>\" FROM files WHERE uid = 54321");
+  await page.keyboard.press("Control+Enter");
+  await expectText(page, "Ask in SQL", `${hostileShown}\t<b>é`);
+  await expectAccessible(page);
+  await page.getByRole("link", { name: hostileShown }).press("Enter");
+  await expectText(page, "Directories", /8.00 MiB\s+in 1 file/);
+  await page.getByLabel("SQL", { exact: true }).fill("SELECT nothing_here FROM files");
+  await page.getByRole("button", { name: "Run" }).click();
+  await expect(page.getByRole("alert").innerText()).resolves.toContain("nothing_here");
+}
+
+describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
+  beforeAll(async () => void (await buildDashboard()));
+
+  test("shows who has filled the cluster and which server is down, also when its own one dies", async () => {
+    const prepare = (node: TestNode): void => void (node.flags = ["--label", `rack=<b>${node.number}`]);
+    await Operator.with({ drives: 1, prepare }, async (operator) => {
+      const path = join(operator.mount.path, hostile, hostile);
+      await operator.write("small", 1);
+      await mkdir(join(path, ".."));
+      await writeFile(path, Buffer.alloc(8 << 20, "data"));
+      await chown(path, 54_321, 0);
+      await operator.must("admin snapshot create /small --name monday");
+      const url = urlOf(await operator.must("admin dashboard --json", operator.node(1)));
+      const browser = await openBrowser();
+      const { page, troubles } = await openTab(browser, url);
+      await expectText(page, "Health", /All is well[^]*1 server/);
+      await expectText(page, "Throughput", /Written\s+\d/);
+      expect(page.url()).not.toContain("#");
+      await expectAccessible(page);
+      await visitUsage(page);
+
+      // The keyboard alone: past the link that skips the menu, to the second page.
+      await page.reload();
+      await expectHeading(page, "Usage");
+      for (const key of ["Tab", "Tab", "Tab", "Enter"]) await page.keyboard.press(key);
+      await expect.poll(() => page.locator("h1:focus").allInnerTexts()).toEqual(["Servers"]);
+      for (const [name, panel, text] of [
+        ["Servers", "Rack <b>2", /Server 2\s+up[^]*n2d1\s+ok/],
+        ["Space", "Where each byte is", /parity\s+\d/],
+        ["Mounts", "Who is connected", `:${operator.mount.path}`],
+        ["Snapshots", "All snapshots", /monday\s+\/small/],
+        ["Events", "History", /monday/],
+      ] as const) {
+        await open(page, name);
+        await expectText(page, panel, text);
+        await expectAccessible(page);
+      }
+
+      const second = await openTab(browser, url);
+      await expectHeading(second.page, "The link has expired");
+      await expectAccessible(second.page);
+      await second.page.close();
+
+      await operator.node(1).end("SIGKILL");
+      await expectHeading(page, "This server does not answer");
+      await expect(page.title()).resolves.toContain("Health unknown");
+      await page.getByRole("link", { name: "Go on at server 2" }).click();
+      await expectText(page, "Servers", "Server 1 is down");
+      await expectText(page, "Health", /needs attention[^]*Server 1/);
+      await expectAccessible(page);
+
+      // Without a majority, even a new visitor gets in.
+      await operator.node(3).end("SIGKILL");
+      await page.getByRole("button", { name: "Sign out" }).click();
+      await expectHeading(page, "You are signed out");
+      await page.goto(urlOf(await operator.must("admin dashboard --json", operator.node(2))));
+      await expectText(page, "Health", "No server serves");
+      await open(page, "Servers");
+      await expectText(page, "Rack <b>3", /Server 3\s+down/);
+      expect([...troubles, ...second.troubles]).toEqual([]);
+      expect(await readFile(operator.node(1).logPath, "utf8")).not.toContain(new URL(url).hash.slice(1));
+      // Lets the mount end.
+      await operator.cluster.restart(operator.node(3));
+    });
+  });
+
+  test("speaks TLS with the certificate of its server, and locks a revoked administrator out", async () => {
+    await withNodes({ nodes: 0 }, async (cluster) => {
+      const env = { ...cluster.environment, HOME: cluster.base };
+      const node = new TestNode(cluster.base, 1, await freePort(), 1);
+      const admin = async (line: string): Promise<string> => {
+        const words = ["admin", ...line.split(" "), "--server", node.address];
+        return (await run(process.execPath, programArguments(words), { env, timeoutMs: 60_000 })).stdout;
+      };
+      cluster.nodes.push(node);
+      await node.start(["init", "--shards", "1", "--http", "127.0.0.1:0"], env);
+      const { page, troubles } = await openTab(await openBrowser(), urlOf(await admin("dashboard --json")).replace("http:", "https:"));
+      await expectText(page, "Servers", /1\s+of 1 up/);
+      const [, id] = /client (\w{8}) at \S+ +sign in +dashboard +ok/.exec(await admin("audit")) ?? [];
+      await admin(`client revoke ${id}`);
+      await expectHeading(page, "Your access was revoked");
+      expect(troubles).toEqual([]);
+    });
+  });
+});
