@@ -1,6 +1,10 @@
 /** The verdict and the history of a cluster whose servers are killed. Needs root and /dev/fuse. */
 import { spawn } from "node:child_process";
-import type { ClusterEvent, EventsReply, FiguresReply, SpaceReply, StatusReply, Verdict } from "@cfs/api";
+import { adminService } from "@cfs/api";
+import type { ClusterEvent, EventsReply, SpaceReply, Verdict } from "@cfs/api";
+import { systemClock } from "@cfs/core";
+import { addressOf, callUnary } from "@cfs/rpc";
+import type { UnaryMethod } from "@cfs/rpc";
 import { programArguments } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { expect, onTestFinished, test } from "vitest";
@@ -8,10 +12,15 @@ import { Operator } from "../cluster/operator.ts";
 import { whySkipped } from "../settings.ts";
 
 const reason = whySkipped("the verdict and the events");
-const patiently = { timeout: 60_000, interval: 1_000 };
+const patiently = { timeout: 60_000, interval: 250 };
 
 async function json<Reply>(operator: Operator, line: string, by?: TestNode): Promise<Reply> {
   return JSON.parse((await operator.cfs(`${line} --json`, by)).stdout) as Reply;
+}
+
+/** Cheaper than a command. */
+function call<Request, Reply>({ address }: TestNode, method: UnaryMethod<Request, Reply>, request: Request): Promise<Reply> {
+  return callUnary({ clock: systemClock() }, addressOf(address), method, request, { timeoutMs: 20_000 });
 }
 
 /** The result gives what `cfs admin events --follow` has printed so far. */
@@ -34,12 +43,16 @@ async function checkFigures(operator: Operator): Promise<void> {
   await operator.settled();
   await operator.compare();
   const moved = async (): Promise<number> => {
-    const { steps, stepMs } = await json<FiguresReply>(operator, "admin figures --since 15m");
+    const { steps, stepMs } = await call(operator.node(2), adminService.figures, { sinceMs: 0 });
     const sum = (name: "readBytes" | "writtenBytes"): number => steps.reduce((bytes, step) => bytes + (step[name] * stepMs) / 1000, 0);
     return Math.min(sum("readBytes"), sum("writtenBytes"));
   };
   await expect.poll(moved, patiently).toBeGreaterThanOrEqual(16 << 20);
-  const { parts, totalBytes, trend } = await json<SpaceReply>(operator, "admin space");
+  const [{ parts, totalBytes, trend }, table] = await Promise.all([
+    json<SpaceReply>(operator, "admin space"),
+    operator.must("admin figures --since 15m"),
+  ]);
+  expect(table).toMatch(/UTC +\d+ .*MiB/);
   expect([parts.reduce((sum, { bytes }) => sum + bytes, 0), trend.state]).toEqual([totalBytes, "unknown"]);
   expect(parts.find(({ name }) => name === "files")?.bytes).toBeGreaterThanOrEqual(16 << 20);
 }
@@ -60,10 +73,10 @@ test.skipIf(reason !== null)("each loss has its verdict and one event, also with
     await operator.node(first).end("SIGKILL");
     await expect.poll(() => phasesOf(followed(), "server-down", first), patiently).toEqual(["begin"]);
     await operator.until(/is down/);
-    const { verdict } = await json<StatusReply>(operator, "admin status");
+    const { verdict } = await call(operator.node(last), adminService.health, {});
     expect(verdict).toMatchObject({ level: "warning", isServing: true, mayFail: { servers: 0 } });
     const manual = "docs/operating/servers.md#a-server-is-down";
-    expect(verdict?.reasons).toContainEqual(expect.objectContaining({ code: "server-down", subject: String(first), manual }));
+    expect(verdict.reasons).toContainEqual(expect.objectContaining({ code: "server-down", subject: String(first), manual }));
 
     await operator.node(second).end("SIGKILL");
     await expect.poll(() => phasesOf(followed(), "no-majority", last), patiently).toEqual(["begin"]);

@@ -128,7 +128,7 @@ export async function openService(
     { ...parts, engine, tier, drives, nodes, reports, keeper, open },
     { clusterId, nodeId, version: ownVersion(), startedMs },
   );
-  const insight = openEpochInsight({ ...parts, engine, status, calls: nodeCalls });
+  const insight = openEpochInsight({ ...parts, engine, status });
   atStop("the watch over the load", () => insight.close());
   const webhooks = new Webhooks({ engine, clock, logger });
   atStop("webhooks", () => webhooks.close());

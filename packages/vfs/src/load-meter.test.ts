@@ -13,8 +13,14 @@ test("it counts only between a question and a few seconds of silence", () => {
   const meter = new LoadMeter(clock);
   expect([meter.counting, meter.take().elapsedMs]).toEqual([null, 0]);
   meter.counting?.onFile(user(1), inode(5), 100);
+  meter.counting?.inDirectory(user(1), inode(-1));
   clock.advance(1_000);
-  expect(meter.take()).toMatchObject({ elapsedMs: 1_000, total: { operations: 1, writtenBytes: 100 }, strays: [{ uid: 1, ino: 5 }] });
+  expect(meter.take()).toMatchObject({
+    elapsedMs: 1_000,
+    total: { operations: 2, writtenBytes: 100 },
+    directories: [],
+    strays: [{ uid: 1, ino: 5 }],
+  });
   clock.advance(6_000);
   expect(meter.counting).toBeNull();
 });

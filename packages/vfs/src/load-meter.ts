@@ -55,7 +55,8 @@ class HeavyRows {
   }
 
   take(): LoadRow[] {
-    const rows = this.#heaviest(loadRowsMax).map(([, row]) => row);
+    // A call is counted before it is judged, so its inode can be any number.
+    const rows = this.#heaviest(loadRowsMax).flatMap(([, row]) => (Number.isSafeInteger(row.ino) && row.ino >= 0 ? [row] : []));
     this.#rows.clear();
     this.#last = null;
     return rows;

@@ -6,7 +6,8 @@
  */
 import { verdictOf } from "@cfs/api";
 import type { AdminService, Node, Reason, Verdict } from "@cfs/api";
-import { CfsError, isDefect } from "@cfs/core";
+import { isDefect } from "@cfs/core";
+import { rulesWithSnapshots } from "@cfs/namespace";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import { driveReasons, healthOf, workerReasons } from "./health.ts";
 import type { Health, HealthFacts } from "./health.ts";
@@ -17,6 +18,7 @@ export interface OwnFacts {
   /** Says who is missing; null while there is a majority. */
   readonly lostMajority: string | null;
   readonly hasCoordinator: boolean;
+  readonly isCoordinatorOld: boolean;
   readonly nodes: () => readonly Pick<Node, "number" | "address" | "state">[];
   readonly drives: HealthFacts["drives"];
   readonly stoppedWorkers: readonly string[];
@@ -26,6 +28,11 @@ export interface OwnFacts {
 
 const forwardMs = 5_000;
 const namedServersMax = 10;
+
+/** It has neither `Health` nor a history. The version is 0 while a node is not connected. */
+export function isOlderRelease(rulesVersion: number): boolean {
+  return rulesVersion > 0 && rulesVersion < rulesWithSnapshots;
+}
 
 export function noMajority(lost: string): Reason {
   return reason("no-majority", `no server serves: ${lost}`, { advice: "start them, or repair the network" });
@@ -50,14 +57,8 @@ export function ownHealth({ self, lostMajority, hasCoordinator, nodes, drives, s
 
 type Calls = Pick<Handlers<AdminService>, "health" | "status">;
 
-async function ofCoordinator(calls: Calls, context: CallContext): Promise<Verdict> {
-  try {
-    return (await calls.health({}, context)).verdict;
-  } catch (failure) {
-    // The coordinator is of an older release.
-    if (!["NOT_IMPLEMENTED", "NOT_SUPPORTED"].includes(CfsError.from(failure).code)) throw failure;
-    return verdictOf(await calls.status({}, context));
-  }
+async function ofCoordinator(calls: Calls, isOld: boolean, context: CallContext): Promise<Verdict> {
+  return isOld ? verdictOf(await calls.status({}, context)) : (await calls.health({}, context)).verdict;
 }
 
 export function withOwnVerdict<All extends Calls>(calls: All, facts: () => OwnFacts): All {
@@ -66,9 +67,10 @@ export function withOwnVerdict<All extends Calls>(calls: All, facts: () => OwnFa
     return { level, reasons, isServing: false, mayFail: null };
   };
   const health: Calls["health"] = async (_, context) => {
-    if (facts().lostMajority !== null) return { verdict: own() };
+    const { lostMajority, isCoordinatorOld } = facts();
+    if (lostMajority !== null) return { verdict: own() };
     const signal = AbortSignal.any([context.signal, AbortSignal.timeout(forwardMs)]);
-    const verdict = await ofCoordinator(calls, { ...context, signal }).catch((failure: unknown) => {
+    const verdict = await ofCoordinator(calls, isCoordinatorOld, { ...context, signal }).catch((failure: unknown) => {
       if (isDefect(failure)) throw failure;
       return own();
     });

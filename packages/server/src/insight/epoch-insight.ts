@@ -1,10 +1,8 @@
 /** What the coordinator adds in one epoch: the calls Health, Space and Top, and its own events. */
-import { maintenanceService } from "@cfs/api";
 import type { SpaceReply, SpaceTrend } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
 import { ownVersion } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import type { NodeCalls } from "@cfs/drives";
 import { shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import { KeptPaths } from "../admin/kept-paths.ts";
@@ -19,7 +17,6 @@ export interface EpochInsightParts {
   readonly engine: Engine;
   readonly status: NodeStatus;
   readonly insight: NodeInsight;
-  readonly calls: NodeCalls;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -30,7 +27,6 @@ export interface EpochInsight {
   close(): Promise<void>;
 }
 
-const callTimeoutMs = 2_000;
 const namedServersMax = 8;
 
 function epochText({ shards: { team }, table }: Engine): string {
@@ -56,7 +52,7 @@ async function space(status: NodeStatus, chronicle: Chronicle): Promise<SpaceRep
   };
 }
 
-export function openEpochInsight({ engine, status, insight, calls, clock, logger }: EpochInsightParts): EpochInsight {
+export function openEpochInsight({ engine, status, insight, clock, logger }: EpochInsightParts): EpochInsight {
   const { chronicle } = insight;
   const { team } = engine.shards;
   chronicle.record({ kind: "epoch", level: "note", subject: String(team.epoch), text: epochText(engine) });
@@ -74,8 +70,7 @@ export function openEpochInsight({ engine, status, insight, calls, clock, logger
   const loads = new LoadWatch({
     mounts: () => engine.sessions.watched,
     nodes: team.nodes,
-    fetch: async (node) =>
-      (await (node === team.self ? insight.mountTraffic() : calls.call(node, maintenanceService.mountTraffic, {}, callTimeoutMs))).mounts,
+    fetch: async (node) => (await insight.mountTraffic(node)).mounts,
     paths: new KeptPaths({ paths: engine.paths, clock, logger }),
     clock,
     logger,

@@ -4,12 +4,12 @@
  */
 import { maintenanceService } from "@cfs/api";
 import type { AdminService, MaintenanceService, MountTrafficReply, Reason } from "@cfs/api";
-import { LatencyFigures } from "@cfs/core";
+import { CfsError, LatencyFigures } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { NodeCalls } from "@cfs/drives";
 import type { BlockMeter, NodeCallsParts } from "@cfs/drives";
 import type { Engine, Replicas } from "@cfs/engine";
-import type { Handlers } from "@cfs/rpc";
+import type { Handlers, UnaryMethod } from "@cfs/rpc";
 import { noMajority } from "../admin/own-health.ts";
 import type { Action } from "../trust/audited-calls.ts";
 import { actionEvent } from "./action-events.ts";
@@ -21,6 +21,8 @@ import type { TrafficSums } from "./traffic.ts";
 export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "drives" | "coordinator"> {
   readonly replicas: Pick<Replicas, "self" | "voters" | "map">;
   readonly isUp: (node: number) => boolean;
+  /** It is known to run an older release. */
+  readonly isOld: (node: number) => boolean;
   readonly lostMajority: () => string | null;
   readonly figures: Engine["figures"];
   /** Null while this node does not serve. */
@@ -46,14 +48,14 @@ export class NodeInsight {
   constructor(parts: NodeInsightParts) {
     const { replicas, isUp } = parts;
     const { self } = replicas;
-    const calls = (this.#calls = new NodeCalls(parts));
+    this.#calls = new NodeCalls(parts);
     this.#parts = parts;
     this.chronicle = new Chronicle({
       ...parts,
       self,
       nowMs: Date.now,
       keepers: () => this.#keepers.filter((node) => node !== self && isUp(node)),
-      call: (node, request) => calls.call(node, maintenanceService.history, request, callTimeoutMs),
+      call: (node, request) => this.#call(node, maintenanceService.history, request),
       nodes: () => replicas.map?.nodes ?? [],
       isFirstKeeper: () => this.#keepers.find(isUp) === self,
       lostMajority: () => this.#lostMajority(),
@@ -63,8 +65,14 @@ export class NodeInsight {
       nowMs: Date.now,
       sums: () => this.#sums(),
       others: () => this.#nodes.filter((node) => node !== self).map((number) => ({ number, isUp: isUp(number) })),
-      fetch: async (node, afterMs) => (await calls.call(node, maintenanceService.traffic, { afterMs }, callTimeoutMs)).steps,
+      fetch: async (node, afterMs) => (await this.#call(node, maintenanceService.traffic, { afterMs })).steps,
     });
+  }
+
+  /** An older release would write the unknown method to its audit log, as a rejection. */
+  async #call<Request, Reply>(node: number, method: UnaryMethod<Request, Reply>, request: Request): Promise<Reply> {
+    if (this.#parts.isOld(node)) throw new CfsError("NOT_SUPPORTED", `server ${node} runs an older release`);
+    return await this.#calls.call(node, method, request, callTimeoutMs);
   }
 
   get #nodes(): number[] {
@@ -120,7 +128,8 @@ export class NodeInsight {
   }
 
   /** Only of mounts that cannot report their load themselves. */
-  async mountTraffic(): Promise<MountTrafficReply> {
+  async mountTraffic(node: number = this.#parts.replicas.self): Promise<MountTrafficReply> {
+    if (node !== this.#parts.replicas.self) return await this.#call(node, maintenanceService.mountTraffic, {});
     const old = (this.#parts.sessions()?.watched ?? []).filter(({ load }) => !load.isDetailed);
     return {
       mounts: old.map(({ clientId, load: { operations, readBytes, writtenBytes } }) => ({ clientId, operations, readBytes, writtenBytes })),
