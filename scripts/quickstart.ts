@@ -12,7 +12,7 @@ import { join, relative } from "node:path";
 import { fileURLToPath } from "node:url";
 import { runDemo } from "./quickstart/demo.ts";
 import { type Order, parseOrder, usage } from "./quickstart/arguments.ts";
-import { isComplete, untilStatus } from "./quickstart/health.ts";
+import { addressesOf, isComplete, untilStatus } from "./quickstart/health.ts";
 import { mountAt, mountHealth } from "./quickstart/mounts.ts";
 import { Problem } from "./quickstart/problem.ts";
 import { listenerName } from "./quickstart/processes.ts";
@@ -180,9 +180,10 @@ async function start(order: Start): Promise<State> {
   return state;
 }
 
-async function show({ mountPoint }: Start, { port, servers }: State): Promise<void> {
+async function show({ mountPoint }: Start, state: State): Promise<void> {
+  const { port, servers } = state;
   const server = port === defaultPort ? [] : ["--server", `127.0.0.1:${port}`];
-  const link = dashboardLines(root, server);
+  const link = dashboardLines(root, servers.length > 1 ? ["--server", addressesOf(state)] : server);
   await runCfs(root, ["status", ...server]);
   if (servers.length > 1) await runCfs(root, ["admin", "node", "list", ...server]);
   console.log(next(mountPoint, port));

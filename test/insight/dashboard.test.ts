@@ -97,7 +97,7 @@ describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
     });
   });
 
-  test("speaks TLS with the certificate of its server, and locks a revoked administrator out", async () => {
+  test("speaks TLS with the certificate of its server, and locks a revoked administrator out of all servers", async () => {
     await withNodes({ nodes: 0 }, async (cluster) => {
       const env = { ...cluster.environment, HOME: cluster.base };
       const node = new TestNode(cluster.base, 1, await freePort(), 1);
@@ -105,13 +105,21 @@ describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
         const words = ["admin", ...line.split(" "), "--server", node.address];
         return (await run(process.execPath, programArguments(words), { env, timeoutMs: 60_000 })).stdout;
       };
-      cluster.nodes.push(node);
+      const other = new TestNode(cluster.base, 2, await freePort(), 1);
+      cluster.nodes.push(node, other);
       await node.start(["init", "--shards", "1", "--http", "127.0.0.1:0"], env);
-      const { page, troubles } = await openTab(await openBrowser(), urlOf(await admin("dashboard --json")).replace("http:", "https:"));
-      await expectText(page, "Servers", /1\s+of 1 up/);
+      const { token } = JSON.parse(await admin("token create --node --json")) as { token: string };
+      await other.start(["join", "--token", token, "--http", "127.0.0.1:0"], { ...env, HOME: join(cluster.base, "other") });
+      const browser = await openBrowser();
+      const { page, troubles } = await openTab(browser, urlOf(await admin("dashboard --json")).replace("http:", "https:"));
+      await expectText(page, "Servers", /2\s+of 2 up/);
+      const [spares] = await Promise.all([page.waitForResponse("**/spare-links"), page.reload()]);
+      const [spare] = (await spares.json()) as { url: string }[];
+      const second = await openTab(browser, spare?.url ?? "");
+      await second.page.getByText("From server 2").waitFor();
       const [, id] = /client (\w{8}) at \S+ +sign in +dashboard +ok/.exec(await admin("audit")) ?? [];
       await admin(`client revoke ${id}`);
-      await expectHeading(page, "Your access was revoked");
+      for (const each of [page, second.page]) await expectHeading(each, "Your access was revoked");
       expect(troubles).toEqual([]);
     });
   });

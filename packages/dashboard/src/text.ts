@@ -7,9 +7,13 @@ export function shown(text: string): string {
   return shownText(text).replaceAll(/\p{Bidi_Control}/gu, (mark) => `\\u${mark.charCodeAt(0).toString(16).padStart(4, "0")}`);
 }
 
-/** The servers' messages begin in lower case, and have no full stop. */
+/**
+ * The servers' messages begin in lower case, and have no full stop. Paths and hosts keep their
+ * case.
+ */
 export function sentence(text: string): string {
-  return text === "" ? "" : shown(text.charAt(0).toUpperCase() + text.slice(1)).replace(/(?<![.?!:])$/, ".");
+  const capital = text.replace(/^(?!cfs\b)[a-z](?=[a-z]*[ ,])/, (letter) => letter.toUpperCase());
+  return text === "" ? "" : shown(capital).replace(/(?<![.?!:])$/, ".");
 }
 
 export function counted(count: number, word: string, several = `${word}s`): string {

@@ -21,7 +21,7 @@ export function adminDashboardCommand(ui: Ui): Command {
     name: "dashboard",
     description: "print a link that signs your browser in to the dashboard of a server",
     examples: [
-      ["cfs admin dashboard", "the server needs --http; if it is down, another one answers"],
+      ["cfs admin dashboard", "the server needs --http; if it is down, another one of its cluster answers"],
       ["cfs admin dashboard --server n2:9400", "the dashboard of that server"],
     ],
   })

@@ -67,7 +67,8 @@ function ServerCard({
   readonly isOpen: boolean;
 }): JSX.Element {
   const isUp = node.state === "NODE_UP";
-  const duties = isUp ? [roles[node.role], `serves ${counted(node.leads, "shard")}`] : [];
+  // Without a coordinator the drives are not known, and nobody serves.
+  const duties = isUp && drives.length > 0 ? [roles[node.role], `serves ${counted(node.leads, "shard")}`] : [];
   return (
     <article class={`server ${isUp ? "" : "critical"}`} aria-label={`Server ${node.number}`}>
       <div class="head">
@@ -122,7 +123,9 @@ export function ServersPanel(): JSX.Element {
       {racks.map(([rack, members]) => (
         <Panel
           key={rack}
-          title={rack === "" ? (racks.length === 1 ? "All servers" : `Without a ${label}`) : sentence(rack).slice(0, -1)}
+          title={
+            rack === "" ? (racks.length === 1 ? "All servers" : `Without a ${label}`) : shown(rack.charAt(0).toUpperCase() + rack.slice(1))
+          }
           aside={<small>{`${members.filter(({ state }) => state === "NODE_UP").length} of ${members.length} up`}</small>}
         >
           <Loaded answer={answer}>

@@ -44,7 +44,7 @@ function Rows({ result: { index, columns, rows, isCut } }: { readonly result: Re
   const shownColumns = columns.map(({ name, type }, at) => ({
     title: shown(name),
     cell: (row: Row) => cellOf(row[at]),
-    ...(/INT|DOUBLE|FLOAT|DECIMAL/.test(type) ? { kind: "number" as const } : type === "VARCHAR" ? { kind: "name" as const } : {}),
+    ...(/INT|DOUBLE|FLOAT|DECIMAL/.test(type) ? { kind: "number" as const } : {}),
   }));
   return (
     <>

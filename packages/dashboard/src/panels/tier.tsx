@@ -11,7 +11,7 @@ import { duration, moment, sentence, shown } from "../text.ts";
 function factsOf(tier: TierStatus): Readonly<Record<string, string>> {
   return {
     Lag: tier.safeMs === 0 ? "no copy yet" : tier.lagMs === 0 ? "none" : duration(tier.lagMs),
-    "Lost with all drives": formatBytes(tier.atRiskBytes),
+    "Not yet safe in the bucket": formatBytes(tier.atRiskBytes),
     "Only on drives": formatBytes(tier.drivesOnlyBytes),
     "On both": formatBytes(tier.bothBytes),
     "Only in the bucket": formatBytes(tier.bucketOnlyBytes),

@@ -74,7 +74,7 @@ export function SpaceTile(): JSX.Element {
         {({ usedBytes, availableBytes }) => (
           <>
             <Figure value={formatBytes(usedBytes)}>
-              used, <span class="whole">{formatBytes(availableBytes)} free</span>
+              <span class="whole">of {formatBytes(usedBytes + availableBytes)}</span>
             </Figure>
             <Meter part={usedBytes} whole={usedBytes + availableBytes} tone={toneOfFullness(usedBytes, usedBytes + availableBytes)} />
             <a href={`${base}usage`}>Who has filled it?</a>

@@ -5,7 +5,7 @@ import type { ComponentChildren, JSX } from "preact";
 import { useLocation } from "preact-iso/router";
 import { base } from "../api.ts";
 import type { Answer, PollOptions } from "../api.ts";
-import { duration, sentence } from "../text.ts";
+import { moment, sentence } from "../text.ts";
 import { Meter } from "./meter.tsx";
 import { Empty, Loaded } from "./panel.tsx";
 
@@ -31,8 +31,8 @@ export function directoryLink(path: string): string {
 export function IndexAge({ index }: { readonly index: IndexState | null | undefined }): JSX.Element | null {
   if (index?.state !== "ready") return null;
   return (
-    <small>
-      {index.problem === "" ? `As it was ${duration(index.ageMs)} ago` : `${duration(index.ageMs)} old. ${sentence(index.problem)}`}
+    <small class={index.problem === "" ? "" : "stale"}>
+      With all changes until {moment(index.completeUntilMs)}. {sentence(index.problem)}
     </small>
   );
 }

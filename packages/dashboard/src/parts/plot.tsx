@@ -46,12 +46,18 @@ function optionsOf(now: () => PlotProps, onCursor: (index: number | null) => voi
   return {
     width: 300,
     height,
-    padding: [8, 12, 0, 0],
+    padding: [8, 22, 0, 0],
     legend: { show: false },
     cursor: { y: false, drag: { x: false, y: false } },
     scales: { x: { range: timeRange }, y: { range: (_, __, top) => [0, Math.max(now().topMin, 1.1 * top)] } },
     axes: [
-      { ...axis, size: 26, space: 84, grid: { show: false }, values: (_, ticks, __, ___, step) => ticks.map((at) => timeLabel(at, step)) },
+      {
+        ...axis,
+        size: 26,
+        space: (_, __, first, last) => (last - first > 86_400 ? 96 : 54),
+        grid: { show: false },
+        values: (_, ticks, __, ___, step) => ticks.map((at) => timeLabel(at, step)),
+      },
       {
         ...axis,
         size: (_, labels) => 14 + 6.2 * Math.max(3, ...(labels ?? []).map(({ length }) => length)),
@@ -103,7 +109,7 @@ export function Plot(props: PlotProps): JSX.Element {
   }, []);
   useEffect(
     () => plot.current?.setData([timesMs.map((ms) => ms / 1000), ...lines.map(({ values }) => [...values])]),
-    [timesMs.length, timesMs.at(-1), lines[0]?.name],
+    [timesMs.length, timesMs.at(-1), timesMs[0], lines[0]?.name],
   );
   const at = cursor ?? timesMs.length - 1;
   return (
