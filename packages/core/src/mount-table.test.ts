@@ -37,6 +37,7 @@ test("a path is followed through links up to a cfs mount, and not into it", () =
   expect(placeOf(`${base}/into/d1/../d2`, mounts)).toEqual({ path: `${base}/mnt/d2`, mount: mounts[0] });
   expect(placeOf(`${base}/mnt`, mounts)).toEqual({ path: `${base}/mnt`, mount: mounts[0] });
   expect(placeOf(`${base}/mnt2`, mounts)).toEqual({ path: `${base}/mnt2`, mount: null });
+  expect(placeOf("x/y/", mounts).path).toBe(`${process.cwd()}/x/y`);
   expect(() => placeOf(`${base}/loop`, mounts)).toThrow(/SYMLINK_LOOP/);
 });
 

@@ -7,7 +7,7 @@
  * waits for ever.
  */
 import { readFileSync, readlinkSync } from "node:fs";
-import { dirname, join } from "node:path";
+import { dirname, join, resolve } from "node:path";
 import { CfsError } from "./errors.ts";
 
 export interface MountEntry {
@@ -55,10 +55,10 @@ const linksMax = 40;
 /** The kernel looks up no longer path. This bounds the cost of each name. */
 const pathLengthMax = 4096;
 
-/** Where an absolute path leads. Names that do not exist are kept as they are. */
+/** Where a path leads, also a relative one. Names that do not exist are kept as they are. */
 export function placeOf(path: string, mounts: readonly MountEntry[] = listMounts()): Place {
   // The next name is the last one.
-  const names = namesOf(path).reverse();
+  const names = namesOf(path.startsWith("/") ? path : `${resolve()}/${path}`).reverse();
   let at = "/";
   let links = 0;
   for (let name = names.pop(); name !== undefined; name = names.pop()) {

@@ -26,7 +26,7 @@ function rootOf({ mountpoint }: MountEntry): string {
   return lines.map((line) => line.split(" ").map(unescaped)).findLast((fields) => fields[4] === mountpoint)?.[3] ?? "/";
 }
 
-/** Null if the absolute path is in no cfs mount. Its symbolic links are followed if it exists. */
+/** Null if the path is in no cfs mount. Its symbolic links are followed if it exists. */
 export async function pathInMount(local: string): Promise<(ClusterPath & { readonly mount: MountEntry }) | null> {
   const named = placeOf(local);
   if (named.mount === null) return null;
