@@ -2,6 +2,7 @@
 # cfs from this checkout, or from $CFS. NODES=6: six servers with a drive each, and TLS on every
 # connection. NODES=1: one server with six drives. Both store 4+2.
 # SNAPSHOTS=N: N snapshots at the start, and one more at each remount, so that files have versions.
+# FEED=1: the feed is on, and a watcher of an unused path has the servers read all of it.
 . "$(dirname "$0")/common.sh"
 cfs=${CFS:-$(cd "$(dirname "$0")/../../.." && pwd)}/cfs
 NODES=${NODES:-6}
@@ -27,6 +28,7 @@ start)
     wait_for 'may fail now.*2 servers'; sleep 5
   fi
   for n in $(seq "${SNAPSHOTS:-0}"); do snapshot "s$n"; done
+  [ -z "${FEED:-}" ] || inside setsid "$cfs" watch /unused --since 1s --server "$address" >"$DIR/watch.log" 2>&1 </dev/null &
   mount_it ;;
 mount) mount_it ;;
 remount) inside "$cfs" umount "$MNT" >/dev/null; [ -z "${SNAPSHOTS:-}" ] || snapshot "at$(date +%s%N)"; mount_it ;;
