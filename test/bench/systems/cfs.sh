@@ -20,7 +20,7 @@ start)
   if [ "$NODES" = 1 ]; then
     serve 1 start $(printf -- "--data $DIR/d%s " 1 2 3 4 5 6) --listen "$address"; wait_for '4+2'
   else
-    serve 1 init --data "$DIR/d1" --listen "$address" --advertise "$address"; wait_for '^servers'
+    serve 1 init --data "$DIR/d1" --listen "$address" --advertise "$address"; wait_for '^cluster'
     for n in $(seq 2 "$NODES"); do
       token=$(admin token create --node | grep -o 'cfs-node-[A-Za-z0-9_-]*' | head -1)
       serve "$n" join --token "$token" --data "$DIR/d$n" --listen "10.77.0.$n:9400" --advertise "10.77.0.$n:9400"

@@ -69,6 +69,7 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
   ];
   const servers = nodes.length === 0 ? "1 up" : tally(nodes.map(({ state }) => (state === "NODE_UP" ? "up" : "down")));
   return [
+    ["cluster", status.clusterId],
     mayFail !== null && ["may fail now", mayFail.text],
     ["servers", `${servers}; cfs ${status.version}, up ${formatDuration(status.uptimeMs / 1000)}`],
     [
