@@ -39,7 +39,7 @@ const calmMs = 2_000;
 /** Transactions wait during a cut, and so lose at most this share of their time. */
 const cutShare = 1 / 50;
 /** For each shard that has changed: it may have to log a seal. */
-const sealGapMs = 10;
+const sealGapMs = 50;
 const cutGapMs = { min: 250, max: 5_000 };
 const batchesMax = 64;
 /** Readers need a moment to come back in a new epoch. */
