@@ -30,6 +30,12 @@ export interface CatalogParts {
   readonly logger: Logger;
 }
 
+export interface CatalogNode {
+  readonly clusterId: string;
+  readonly node: number;
+  readonly nodeId: string;
+}
+
 /** A new epoch usually has the same coordinator. The indexer waits so long for it. */
 const epochWaitMs = 30_000;
 const epochLookMs = 100;
@@ -47,6 +53,7 @@ export class Catalog {
   readonly #clock: Clock;
   readonly #logger: Logger;
   readonly #node: number;
+  readonly #nodeId: string;
   readonly #index: IndexOptions | null;
   readonly #pauses = new BackOff(restartMs, restartMaxMs);
   readonly #resets = new Serial();
@@ -61,10 +68,11 @@ export class Catalog {
   #isClosed = false;
 
   /** `index` null: it is off. */
-  constructor({ clock, logger }: CatalogParts, { clusterId, node }: { clusterId: string; node: number }, index: IndexOptions | null) {
+  constructor({ clock, logger }: CatalogParts, { clusterId, node, nodeId }: CatalogNode, index: IndexOptions | null) {
     this.#clock = clock;
     this.#logger = logger;
     this.#node = node;
+    this.#nodeId = nodeId;
     this.#index = index;
     this.directory = index === null ? "" : join(index.directory, `${clusterId}-${node}`);
   }
@@ -122,7 +130,7 @@ export class Catalog {
       if (placeOf(directory).mount !== null) throw new CfsError("INVALID", `${directory} is inside a cfs mount`);
       mkdirSync(directory, { recursive: true, mode: 0o700 });
       const answer = (name: string, args: readonly unknown[]): Promise<unknown> => this.#answer(started, name, args);
-      const settings = { protocolVersion, directory, memoryBytes: index.memoryBytes };
+      const settings = { protocolVersion, nodeId: this.#nodeId, directory, memoryBytes: index.memoryBytes };
       const started: IndexerProcess = new IndexerProcess({ clock: this.#clock, logger: this.#logger, answer }, settings);
       this.#process = started;
       this.#setReport(firstReport);

@@ -6,13 +6,15 @@
  */
 import { accessAclName, fileKinds, regionBytes } from "@cfs/namespace";
 import type { Extent, Inode, KvState } from "@cfs/namespace";
-import { tiers } from "./protocol.ts";
+import { longAcl, tiers } from "./protocol.ts";
 import type { Facts } from "./protocol.ts";
 
 type Content = Pick<KvState, "findRegions" | "region" | "segment" | "xattr">;
 type Tier = (typeof tiers)[number];
 
-export const samplesMax = 16;
+const samplesMax = 16;
+/** 32 entries. A page of such directories still fits into a call between nodes. */
+const aclBytesMax = 260;
 /** The years 1 and 9999, which every reader of Parquet can show. */
 const [firstSec, lastSec] = [-62_135_596_800, 253_402_300_799];
 
@@ -62,6 +64,6 @@ export function addFacts({ numbers, acls }: Facts, state: Content, inode: Inode)
   numbers.push(microseconds(inode.atimeSec, inode.atimeNsec), microseconds(inode.mtimeSec, inode.mtimeNsec));
   numbers.push(microseconds(inode.ctimeSec, inode.ctimeNsec), tiers.indexOf(tier), Number(isPacked));
   const acl = kind === "directory" && inode.xattrNames.includes(accessAclName) ? state.xattr(ino, accessAclName) : null;
-  if (acl !== null) acls.push([ino, Buffer.from(acl).toString("hex")]);
+  if (acl !== null) acls.push([ino, acl.length > aclBytesMax ? longAcl : Buffer.from(acl).toString("hex")]);
   return work;
 }

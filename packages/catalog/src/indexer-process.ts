@@ -117,7 +117,8 @@ export class IndexerProcess {
       child.once("close", (code, signal) => resolve(signal ?? `exit code ${code}`));
     });
     const text = `the indexer has ended: ${lastWords.trim() || how}`;
-    this.#reason ??= new CfsError("AGAIN", text, { details: { next: "try again; see: cfs admin index status" } });
+    // A command repeats its question after AGAIN, and that may be what the indexer has ended for.
+    this.#reason ??= new CfsError(lastWords === "" ? "AGAIN" : "IO", text, { details: { next: "try again; see: cfs admin index status" } });
     this.#cancelLook();
     this.#channel.end(this.#reason);
     return { reason: this.#reason, isDamaged: lastWords.includes(damagedMark) };

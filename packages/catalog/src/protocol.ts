@@ -19,6 +19,8 @@ export const damagedMark = "the index is damaged, and is built again: ";
 
 export interface IndexerSettings {
   readonly protocolVersion: number;
+  /** A cluster that is restored has other nodes, and an index of the old ones is wrong for it. */
+  readonly nodeId: string;
   readonly directory: string;
   /** For the whole process. */
   readonly memoryBytes: number;
@@ -45,11 +47,14 @@ export const factNames = [
   "is_packed",
 ] as const;
 
+/** Stands for an ACL that is too long to keep. It lets only the owner in. */
+export const longAcl = "long";
+
 /** Of inodes that have a name. */
 export interface Facts {
   /** For each inode, a number for each of `factNames`. */
   readonly numbers: number[];
-  /** The access ACLs of directories, as hex digits. */
+  /** The access ACLs of directories, as hex digits or `longAcl`. */
   readonly acls: [ino: number, acl: string][];
 }
 

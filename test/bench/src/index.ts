@@ -9,6 +9,7 @@ import type { IndexStatusReply, IndexUsageReply } from "@cfs/api";
 import { Cluster } from "@cfs/testkit";
 
 const filesPerDirectory = 100;
+const stepFiles = 100 * filesPerDirectory;
 const timeoutMs = 3_600_000;
 const program = join(import.meta.dirname, "../../../cfs");
 
@@ -48,7 +49,13 @@ async function measure(fileCount: number): Promise<void> {
     [0, tenth],
     [tenth, fileCount],
   ] as const) {
-    addFiles(mount.path, from, to);
+    // The second time, the index follows these changes.
+    const ages: number[] = [];
+    for (let at = from; at < to; at += stepFiles) {
+      addFiles(mount.path, at, Math.min(at + stepFiles, to));
+      ages.push((JSON.parse(await cfs("admin", "index", "status")) as IndexStatusReply).index.ageMs);
+    }
+    if (from > 0) report(`the index was at most ${(Math.max(...ages) / 1000).toFixed(1)} s old while files were made`);
     await mount.umount();
     const [seconds, text] = await timed(() => cfs("admin", "index", "rebuild"));
     const { pid, failures, diskBytes } = (JSON.parse(text) as IndexStatusReply).index;
@@ -57,7 +64,6 @@ async function measure(fileCount: number): Promise<void> {
       `build for ${to} files: ${seconds.toFixed(2)} s, ${peakKiB >> 10} MiB of memory, ${diskBytes >> 20} MiB of disk, ${failures} failures`,
     );
     buildSeconds.push(seconds);
-    if (to < fileCount) await cfs("admin", "index", "stop");
     mount = await cluster.mount();
   }
   report(`ten times the files take ${((buildSeconds[1] ?? 0) / (buildSeconds[0] ?? 0)).toFixed(1)} times as long`);

@@ -38,6 +38,7 @@ const lookMs = 100;
 /** Some functions of DuckDB do not look for an interruption. */
 const stopWaitMs = 10_000;
 const reserveBytesMax = 10 * 2 ** 30;
+const lastBytes = 64 << 20;
 const damage =
   /^(?:IO|Serialization|Data Corruption|FATAL) Error:.*(?:corrupt|checksum|deserialize|not a valid DuckDB|read (?:enough|all) bytes)/is;
 
@@ -59,7 +60,10 @@ export class Database {
     this.#instance = instance;
   }
 
-  static async open(parts: DatabaseParts, { directory, memoryBytes }: Omit<IndexerSettings, "protocolVersion">): Promise<Database> {
+  static async open(
+    parts: DatabaseParts,
+    { directory, memoryBytes }: Pick<IndexerSettings, "directory" | "memoryBytes">,
+  ): Promise<Database> {
     const [results, spilled] = [join(directory, resultsFolder), join(directory, "spilled")];
     for (const folder of [results, spilled]) rmSync(folder, { recursive: true, force: true });
     mkdirSync(results);
@@ -90,11 +94,14 @@ export class Database {
     return names.reduce((sum, name) => sum + (statSync(join(this.directory, name), { throwIfNoEntry: false })?.size ?? 0), 0);
   }
 
-  /** The disk may be a drive of cfs, or that of the system. A twentieth of it stays free. */
+  /**
+   * The disk may be a drive of cfs, or that of the system. A twentieth of it stays free. Only a
+   * small index goes on there, because people ask what has filled a disk when it is full.
+   */
   mustHaveSpace(): void {
     const { totalBytes, freeBytes } = this.#parts.space?.() ?? spaceOf(this.directory);
     const reserveBytes = Math.min(totalBytes / 20, reserveBytesMax);
-    if (freeBytes >= reserveBytes) return;
+    if (freeBytes >= reserveBytes || freeBytes >= Math.max(lastBytes, 10 * this.diskBytes)) return;
     const text = `the index leaves ${formatBytes(reserveBytes)} of its disk free, and ${this.directory} has ${formatBytes(freeBytes)}`;
     throw new CfsError("NO_SPACE", text, { details: { next: "free some space there, or start the server with another --index-dir" } });
   }
@@ -149,7 +156,8 @@ export class Database {
       return new CfsError("NO_MEMORY", message, {
         details: { next: "ask for less at once, or start the server with a larger --index-memory" },
       });
-    if (/^(?:IO|FATAL|INTERNAL) Error/.test(text)) return new CfsError("IO", message, { details: { next: "see: cfs admin index status" } });
+    if (/^(?:IO|FATAL|INTERNAL) Error/.test(text) || damage.test(text))
+      return new CfsError("IO", message, { details: { next: "see: cfs admin index status" } });
     return new CfsError("INVALID", message, { details: { next: 'the columns are in: cfs admin query "DESCRIBE files"' } });
   }
 

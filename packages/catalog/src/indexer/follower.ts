@@ -18,6 +18,7 @@ import type { Mark } from "./tables.ts";
 export interface FollowerParts {
   readonly database: Database;
   readonly source: Source;
+  readonly nodeId: string;
   readonly clock: Clock;
   readonly onReport: (report: Report) => void;
 }
@@ -96,22 +97,28 @@ export class Follower {
 
   constructor(parts: FollowerParts) {
     this.#parts = parts;
-    this.#tables = new Tables(parts.database);
+    this.#tables = new Tables(parts.database, parts.nodeId);
     this.#revisits.all.dueMs = parts.clock.monotonicMs() + revisitRestMs.all;
+  }
+
+  get #isUrgent(): boolean {
+    return this.#hurryCount > 0 || this.#report.state !== "ready";
   }
 
   /** Never ends. */
   async run(): Promise<void> {
     const { clock } = this.#parts;
     for (const pauses = new BackOff(retryMs, retryMaxMs); ;) {
+      const beganMs = clock.monotonicMs();
       let pauseMs = 0;
       try {
-        if (await this.round()) pauseMs = this.#hurryCount > 0 || this.#report.state !== "ready" ? hurriedRestMs : restMs;
+        if (await this.round(this.#isUrgent)) pauseMs = this.#isUrgent ? hurriedRestMs : restMs;
         pauses.reset();
         this.#publishIfDue();
       } catch (reason) {
         this.#complain(reason);
-        pauseMs = pauses.next();
+        // Builds that fail at their end must not keep the servers reading.
+        pauseMs = Math.max(pauses.next(), this.#mark === null ? clock.monotonicMs() - beganMs : 0);
       }
       this.#hurried = Promise.withResolvers();
       this.#roundEnded.resolve();
@@ -131,14 +138,14 @@ export class Follower {
   }
 
   /** Builds the index if there is none, and applies some events. True if it has caught up. */
-  async round(): Promise<boolean> {
+  async round(isUrgent: boolean): Promise<boolean> {
     const { source, database } = this.#parts;
     database.mustHaveSpace();
     let mark = (this.#mark ??= (await this.#tables.mark()) ?? (await this.#build()));
     const round = new Round();
-    let [isUrgent, hasCaughtUp] = [this.#hurryCount > 0 || this.#report.state !== "ready", false];
-    for (; !hasCaughtUp && round.eventCount < roundEventsMax; isUrgent = false) {
-      const { events, next, isGap, completeUntilMs } = await source.changes(mark.position, isUrgent);
+    let hasCaughtUp = false;
+    for (let isFirst = true; !hasCaughtUp && round.eventCount < roundEventsMax; isFirst = false) {
+      const { events, next, isGap, completeUntilMs } = await source.changes(mark.position, isUrgent && isFirst);
       if (isGap) {
         this.#mark = null;
         this.#mark = await this.#build();

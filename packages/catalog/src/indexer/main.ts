@@ -34,13 +34,13 @@ async function main(): Promise<void> {
   const database = await Database.open({ clock, onFatal: fail }, settings).catch((reason: unknown) => {
     const { text } = CfsError.from(reason);
     // The indexer of a server that was killed can hold the lock for a moment.
-    fail(text, !text.includes("lock"));
+    fail(text, !text.includes("set lock on file"));
     throw reason;
   });
   const send = (message: Message): void => void process.send?.(message, undefined, undefined, (error) => error !== null && endAtOnce());
   const channel = new Channel<ServerCalls>(send, (name, args) => callOn(calls, name, args));
   const onReport = (report: Report): void => void channel.calls.report(report).catch(endAtOnce);
-  const follower = new Follower({ database, source: channel.calls, clock, onReport });
+  const follower = new Follower({ database, source: channel.calls, nodeId: settings.nodeId, clock, onReport });
   const calls: IndexerCalls = { ...questionsTo(database), catchUp: (untilMs, waitMs) => follower.catchUp(untilMs, waitMs) };
   process.on("message", (message) => channel.receive(message as Message));
   await follower.run();

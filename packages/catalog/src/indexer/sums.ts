@@ -20,11 +20,13 @@ import { CfsError, rootInode } from "@cfs/core";
 import { accessAclName, fileKinds, mayAccess, mayExecute, mayRead } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { DuckDBConnection, DuckDBValue } from "@duckdb/node-api";
+import { longAcl } from "../protocol.ts";
 import type { Answer } from "../protocol.ts";
 import { quoted } from "./database.ts";
 import { directoryType } from "./tables.ts";
 
 const limitDefault = 20;
+const rightsMax = 50_000;
 const ageDays = [0, 1, 7, 30, 90, 180, 365, 1095];
 const noSums: FileSums = { files: 0, directories: 0, sizeBytes: 0, allocatedBytes: 0, storedBytes: 0 };
 /** All that decides who may enter a directory. Few directories differ in it. */
@@ -40,6 +42,7 @@ async function rowsOf(connection: DuckDBConnection, sql: string, values: Values 
 
 function allows(text: string, caller: IndexCaller, mask: number): boolean {
   const [uid, gid, mode, acl = ""] = text.split(":");
+  if (acl === longAcl && caller.uid !== Number(uid)) return false;
   const inode = {
     kind: "directory",
     uid: Number(uid),
@@ -150,13 +153,23 @@ export async function sumsByAge(connection: DuckDBConnection, request: IndexAges
 /**
  * Defines `closed`, the directories that the caller may not list, and `hidden` with all below them.
  */
-async function hiddenFrom(connection: DuckDBConnection, caller: IndexCaller | null): Promise<string> {
-  const all = caller === null ? [] : await rowsOf(connection, `SELECT DISTINCT ${rights} FROM own.entries WHERE type = ${directoryType}`);
-  const refusing = all.map(String).filter((text) => caller !== null && !allows(text, caller, mayRead | mayExecute));
+async function hiddenFrom(connection: DuckDBConnection, path: string, caller: IndexCaller | null): Promise<string> {
+  const refusing =
+    caller === null ? [] : (await rightsBelow(connection, path)).filter((text) => !allows(text, caller, mayRead | mayExecute));
   const condition = refusing.length === 0 ? "false" : `type = ${directoryType} AND ${rights} IN (${refusing.map(quoted).join()})`;
   return `
     closed AS (SELECT ino, parent FROM inside SEMI JOIN (FROM own.entries WHERE ${condition}) USING (ino)),
     hidden (ino) AS (SELECT ino FROM closed UNION SELECT inside.ino FROM inside JOIN hidden ON inside.parent = hidden.ino)`;
+}
+
+async function rightsBelow(connection: DuckDBConnection, path: string): Promise<string[]> {
+  const sql = `SELECT DISTINCT ${rights} FROM ${entriesBelow(path)} WHERE type = ${directoryType} LIMIT ${rightsMax + 1}`;
+  const all = await rowsOf(connection, sql, { path });
+  if (all.length <= rightsMax) return all.map(String);
+  const next = "name a directory further down, or ask as root";
+  throw new CfsError("TOO_BIG", `the directories there have more than ${rightsMax} different owners, modes and ACLs`, {
+    details: { next },
+  });
 }
 
 export async function sumsByDirectory(connection: DuckDBConnection, request: IndexUsageRequest): Promise<Answer<IndexUsageReply>> {
@@ -166,7 +179,7 @@ export async function sumsByDirectory(connection: DuckDBConnection, request: Ind
   const top = `$path || regexp_extract(substr(seen.path, length($path) + 1), '^(/[^/]+){${request.depth || 1}}')`;
   const rows = await rowsOf(
     connection,
-    `WITH RECURSIVE inside AS MATERIALIZED (FROM own.directories WHERE ${below}), ${await hiddenFrom(connection, caller)},
+    `WITH RECURSIVE inside AS MATERIALIZED (FROM own.directories WHERE ${below}), ${await hiddenFrom(connection, path, caller)},
        seen AS MATERIALIZED (FROM inside ANTI JOIN hidden ON inside.parent = hidden.ino),
        keyed AS MATERIALIZED (SELECT seen.ino, top.ino AS key, top.path FROM seen JOIN seen top ON top.path = ${top}),
        found AS NOT MATERIALIZED (

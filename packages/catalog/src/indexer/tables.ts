@@ -29,7 +29,7 @@ const wordOf = (column: string, words: readonly (string | null)[]): string =>
   `CASE ${column} ${words.flatMap((word, at) => (word === null ? [] : [`WHEN ${at} THEN '${word}'`])).join(" ")} END AS ${column}`;
 export const directoryType: number = fileKinds.indexOf("directory");
 
-/** Readers see only the views: the tables are in a schema that is not searched. */
+/** SHOW TABLES lists only these, because the tables are in a schema of their own. */
 const views = `
   CREATE VIEW files AS SELECT
     directories.path || '/' || name AS path, name, ${wordOf("type", fileKinds)}, entries.ino // ${shardKeyCount} AS inode,
@@ -123,9 +123,11 @@ async function load(connection: DuckDBConnection, kind: "TABLE" | "TEMP TABLE", 
 
 export class Tables {
   readonly #database: Database;
+  readonly #version: string;
 
-  constructor(database: Database) {
+  constructor(database: Database, nodeId: string) {
     this.#database = database;
+    this.#version = `${tablesVersion} ${nodeId}`;
   }
 
   /** Null if the index has to be built. */
@@ -133,7 +135,7 @@ export class Tables {
     return this.#database.with({}, async (connection) => {
       const known = await connection.runAndReadAll("SELECT 1 FROM duckdb_tables() WHERE table_name = 'mark'");
       const [row] = known.currentRowCount === 0 ? [] : (await connection.runAndReadAll("FROM own.mark")).getRows();
-      return row?.[0] === tablesVersion ? { position: String(row[1]), completeUntilMs: Number(row[2]) } : null;
+      return row?.[0] === this.#version ? { position: String(row[1]), completeUntilMs: Number(row[2]) } : null;
     });
   }
 
@@ -152,7 +154,8 @@ export class Tables {
         CREATE TABLE own.directories AS SELECT ${rootInode}::BIGINT AS ino, 0::BIGINT AS parent, '' AS path;
         ${placeDirectories};
         ${views};
-        CREATE TABLE own.mark AS SELECT ${tablesVersion} AS version, ${quoted(position)} AS position, 0::BIGINT AS complete_until_ms`);
+        CREATE TABLE own.mark AS
+          SELECT ${quoted(this.#version)} AS version, ${quoted(position)} AS position, 0::BIGINT AS complete_until_ms`);
     });
   }
 

@@ -75,7 +75,7 @@ async function printTable({ columns }: Head, pieces: Pieces, { byteColumns = [] 
   const textOf = (cell: Cell, at: number): string => {
     const { name = "", type = "" } = columns[at] ?? {};
     if (cell !== null && byteColumns.includes(name)) return formatBytes(Number(cell));
-    return type === "TIMESTAMP WITH TIME ZONE" ? cellText(cell).replace(/T(.{8}).*/, " $1") : cellText(cell);
+    return type === "TIMESTAMP WITH TIME ZONE" ? cellText(cell).replace(/T(.{8}).*/, " $1") : shownText(cellText(cell));
   };
   const rows: string[][] = [];
   for await (const piece of pieces) for (const row of piece.rows) rows.push(cellsOf(row).map(textOf));

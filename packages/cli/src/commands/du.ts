@@ -1,7 +1,7 @@
 /** `cfs du`, `cfs admin top-dirs` and `top-users`: sums from the index. */
 import { resolve } from "node:path";
 import type { FileSums, IndexUsageReply } from "@cfs/api";
-import { formatBytes, formatCount } from "@cfs/core";
+import { formatBytes, formatCount, shownText } from "@cfs/core";
 import { callMount } from "@cfs/mount";
 import type { Command } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
@@ -36,7 +36,7 @@ function printUsage(reply: IndexUsageReply, { path, shown }: { readonly path: st
     ui.table(
       [...sumColumns, { title: "directory" }],
       [
-        ...directories.map((one) => [...cellsOf(one.sums, total), shownPrefix + one.path.slice(prefix.length)]),
+        ...directories.map((one) => [...cellsOf(one.sums, total), shownText(shownPrefix + one.path.slice(prefix.length))]),
         ...(above.files > 0 && directoryCount > 0
           ? [[...cellsOf(above, total), ui.paint("dim", "(files outside these directories)")]]
           : []),
