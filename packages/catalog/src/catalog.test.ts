@@ -19,9 +19,9 @@ function newDirectory(): string {
   return directory;
 }
 
-function catalogIn(directory: string | null): Catalog {
+function catalogIn(directory: string | null, clock = systemClock()): Catalog {
   const index = directory === null ? null : { directory, memoryBytes: 512 << 20 };
-  return new Catalog({ clock: systemClock(), logger: silentLogger }, { clusterId: "cluster", node: 1, nodeId: "first" }, index);
+  return new Catalog({ clock, logger: silentLogger }, { clusterId: "cluster", node: 1, nodeId: "first" }, index);
 }
 
 const fileCount = async (catalog: Catalog): Promise<number> => (await indexCalls(catalog).indexUsers(everything, context)).total.files;
@@ -57,6 +57,17 @@ test("it starts at the first question, outlasts an epoch, and comes back after e
   expect([await fileCount(next), builds.mock.calls.length]).toEqual([2, 2]);
   await next.reset(false);
   expect([next.state.state, next.state.pid, existsSync(next.directory)]).toEqual(["stopped", 0, false]);
+});
+
+test("an indexer that hangs is replaced", async () => {
+  const real = systemClock();
+  let skippedMs = 0;
+  await using catalog = catalogIn(newDirectory(), { ...real, monotonicMs: () => real.monotonicMs() + skippedMs });
+  catalog.attach(madeUpSource(["a"]));
+  await expect.poll(() => fileCount(catalog)).toBe(1);
+  process.kill(catalog.state.pid, "SIGSTOP");
+  await expect.poll(() => ((skippedMs += 121_000), catalog.state.failures)).toBe(1);
+  await expect.poll(() => fileCount(catalog)).toBe(1);
 });
 
 test("it says why it does not run", async () => {

@@ -177,6 +177,7 @@ export class Catalog {
 
   /** A long build outlasts epochs, because each call is repeated in the next one. */
   async #answer(asker: IndexerProcess, name: string, args: readonly unknown[]): Promise<unknown> {
+    if (name === "beat") return undefined;
     if (name === "report") return this.#process === asker ? this.#setReport(args[0] as Report) : undefined;
     for (const untilMs = this.#clock.monotonicMs() + epochWaitMs; ; await pause(this.#clock, epochLookMs)) {
       try {

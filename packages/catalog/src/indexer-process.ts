@@ -2,7 +2,7 @@
  * One run of the indexer, as its server sees it.
  *
  * DuckDB counts only its large buffers against its own limit. So the server also watches the
- * memory of the whole process, and ends it when it has too much.
+ * memory of the whole process, and ends it when it has too much, or hangs.
  */
 import { fork } from "node:child_process";
 import type { ChildProcess } from "node:child_process";
@@ -35,6 +35,7 @@ const passedVariables = /^(?:PATH|NODE_COMPILE_CACHE|MALLOC_\w+)$/;
 /** On busy cores it gets a tenth of what the server gets, which is enough to follow. */
 const niceness = 10;
 const [busyLookMs, idleLookMs] = [20, 500];
+const silenceMsMax = 120_000;
 const lastWordsMax = 2_000;
 
 function residentBytesOf(pid: number): number {
@@ -54,6 +55,7 @@ export class IndexerProcess {
   readonly #child: ChildProcess;
   readonly #channel: Channel<IndexerCalls>;
   #reason: CfsError | null = null;
+  #heardMs: number;
   #cancelLook = (): void => undefined;
 
   constructor(parts: IndexerParts, settings: IndexerSettings) {
@@ -71,7 +73,11 @@ export class IndexerProcess {
     this.#child = child;
     // A message that cannot be sent is followed by the end of the process.
     this.#channel = new Channel((message) => void (child.connected && child.send(message, () => undefined)), parts.answer);
-    child.on("message", (message) => this.#channel.receive(message as Message));
+    this.#heardMs = parts.clock.monotonicMs();
+    child.on("message", (message) => {
+      this.#heardMs = parts.clock.monotonicMs();
+      this.#channel.receive(message as Message);
+    });
     this.ended = this.#untilEnd();
     if (child.pid !== undefined) this.#yieldToServer(child.pid);
     this.#look();
@@ -103,6 +109,8 @@ export class IndexerProcess {
     if (this.memoryBytes > limitBytes) {
       const next = "ask for less at once, or start the server with a larger --index-memory";
       this.kill(new CfsError("NO_MEMORY", `the indexer needed more than its ${formatBytes(limitBytes)} of memory`, { details: { next } }));
+    } else if (this.#parts.clock.monotonicMs() - this.#heardMs > silenceMsMax) {
+      this.kill(new CfsError("IO", "the indexer has hung for 2 minutes", { details: { next: "try again" } }));
     } else if (this.#reason === null) {
       this.#cancelLook = this.#parts.clock.after(this.#channel.isWaiting ? busyLookMs : idleLookMs, () => this.#look());
     }

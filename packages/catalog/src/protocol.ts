@@ -102,6 +102,8 @@ export const firstReport: Report = { state: "starting", completeUntilMs: 0, done
 
 export interface ServerCalls extends Source {
   report(report: Report): Promise<void>;
+  /** Every few seconds. The server ends an indexer that is silent. */
+  beat(): Promise<void>;
 }
 
 export interface QueryResult {

@@ -71,6 +71,8 @@ export class Database {
     const instance = await DuckDBInstance.create(join(directory, "index.duckdb"), {
       memory_limit: `${limitBytes}B`,
       threads: String(Math.max(1, Math.min(threadsMax, availableParallelism(), Math.floor(limitBytes / threadBytes)))),
+      // DuckDB 2.0.0 can deadlock with these threads when a Parquet file is given up.
+      async_threads: "0",
       temp_directory: spilled,
       allocator_flush_threshold: "16MiB",
       allocator_bulk_deallocation_flush_threshold: "16MiB",

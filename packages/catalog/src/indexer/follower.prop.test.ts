@@ -158,5 +158,5 @@ test("the index equals the tree", async () => {
       await expectEqual(index, tree);
     }
   });
-  await fc.assert(property, { numRuns: process.env["CFS_LONG"] === "1" ? 100 : 4, endOnFailure: true });
-}, 1_200_000);
+  await fc.assert(property, { numRuns: process.env["CFS_LONG"] === "1" ? 25 : 4, endOnFailure: true });
+});

@@ -13,6 +13,8 @@ import { Database } from "./database.ts";
 import { Follower } from "./follower.ts";
 import { questionsTo } from "./questions.ts";
 
+const beatMs = 5_000;
+
 /** An exit would wait for the threads of DuckDB. */
 function endAtOnce(): void {
   process.kill(process.pid, "SIGKILL");
@@ -43,6 +45,11 @@ async function main(): Promise<void> {
   const follower = new Follower({ database, source: channel.calls, nodeId: settings.nodeId, clock, onReport });
   const calls: IndexerCalls = { ...questionsTo(database), catchUp: (untilMs, waitMs) => follower.catchUp(untilMs, waitMs) };
   process.on("message", (message) => channel.receive(message as Message));
+  const beat = (): void => {
+    channel.calls.beat().catch(endAtOnce);
+    clock.after(beatMs, beat);
+  };
+  beat();
   await follower.run();
 }
 
