@@ -32,13 +32,13 @@ function segmentFiles({ drives }: Cluster): string[] {
 }
 
 /** Starts `cfs`, and calls `stop` as soon as the path exists. */
-async function stopAt(cluster: Cluster, words: string[], path: string, stop: (pid: number) => unknown): Promise<void> {
+async function stopAt(cluster: Cluster, words: string[], path: string, stop: (pid: number) => unknown): Promise<unknown> {
   const child = spawn(process.execPath, programArguments(words), { env: cluster.environment, stdio: "ignore", timeout: 60_000 });
   const ended = once(child, "exit");
   const isRunning = (): boolean => child.exitCode === null && child.signalCode === null;
   while (isRunning() && !existsSync(path)) await setImmediate();
   if (isRunning()) await stop(child.pid ?? expect.unreachable());
-  await ended;
+  return (await ended)[0];
 }
 
 describe.skipIf(whySkipped("clones") !== null)("clones and restores", () => {
@@ -102,6 +102,13 @@ describe.skipIf(whySkipped("clones") !== null)("clones and restores", () => {
     await cluster.cfsMust(restore);
     expect((await snapshot("restore", "s", "--to", at("to"))).code).toBe(0);
     expect([await listing(at("data")), await listing(at("to"))]).toEqual([wanted, wanted]);
+
+    const restartServer = async (): Promise<void> => {
+      await cluster.kill9Server();
+      await cluster.startServer();
+    };
+    expect(await stopAt(cluster, [...restore, "--to", "/waited"], at("waited/many"), restartServer)).toBe(0);
+    expect(await listing(at("waited"))).toBe(wanted);
 
     await stopAt(cluster, ["clone", at("data"), at("copy")], at("copy/many"), () => mount.kill9());
     await mount.detach();

@@ -61,6 +61,20 @@ test.skipIf(why !== null)("users restore their trees and versions, and see no na
     await expect.poll(async () => (await admin(cluster, "show")).entryCount).toBe(463);
     const { entries } = await bob.json("list", path);
     expect(entries.map((entry) => entry.path)).toEqual(["/data/secret", "/data/secret"]);
+    expect(entries[0]).toMatchObject({ localPath: join(data, "secret") });
+    expect((await ada.trash("list")).stdout).toMatch(/^deleted .*\n.*\/tree\/ with 460 entries\n461 entries; --all/);
+    expect((await cluster.cfs(["trash", "empty", data])).stderr).toMatch(/462 of them of other users\n.*--yes/);
+    const atTerminal = "import pty, sys; pty.spawn(sys.argv[1:])";
+    const refused = await cluster.run("sh", [
+      "-c",
+      `echo n | python3 -c '${atTerminal}' "$@"`,
+      "sh",
+      process.execPath,
+      ...programArguments(["trash", "empty", data]),
+    ]);
+    expect(refused.stdout).toMatch(/Purge 463 entries.*nothing was changed/s);
+    await ada.sh("mkdir -m 700 ../scratch/closed");
+    expect((await bob.trash("restore", "../scratch/closed/dir")).stderr).toContain("you may not enter /scratch/closed");
     expect((await bob.trash("restore", "tree")).stderr).toContain("your trash has no /data/tree");
     expect(await ada.json("restore", "tree")).toMatchObject({ restoredCount: 461 });
     expect(await ada.sh(describeTree)).toBe(before);

@@ -30,6 +30,8 @@ export interface ConnectOptions extends TransportOptions {
   readonly hasDirectWrites?: boolean;
   /** Syncs that arrive in one turn of the event loop share a message. Default false. */
   readonly gathersSyncs?: boolean;
+  /** If the process dies, no later client sends its changes: its user repeats the command. */
+  readonly isRepeatable?: boolean;
   readonly settings?: CachedVfsSettings;
 }
 
@@ -64,18 +66,20 @@ const leaseWaitMs = 12_000;
 /** The server was there a moment ago: another one of its cluster may take over. */
 const failOverMs = 5_000;
 
-/** Connects with clocks of its own. */
+/** Connects with clocks of its own. The process stays alive until the session is closed. */
 export async function connectGateway(logger: Logger, options: ConnectOptions): Promise<ConnectedVfs> {
+  using stack = new DisposableStack();
   const machineClock = systemClock();
-  const clock = new SteadyClock(machineClock);
-  try {
-    const connected = await connectVfs({ clock, machineClock, logger }, options);
-    const { close } = connected;
-    return Object.assign(connected, { close: () => close().finally(() => clock.close()) });
-  } catch (reason) {
-    clock.close();
-    throw reason;
-  }
+  const clock = stack.use(new SteadyClock(machineClock));
+  // While the server is away there is no socket, and the timers of a Clock hold no process.
+  stack.use(setInterval(() => undefined, 3_600_000));
+  const connected = await connectVfs({ clock, machineClock, logger }, options);
+  const [{ close }, held] = [connected, stack.move()];
+  return Object.assign(connected, { close: () => close().finally(() => held.dispose()) });
+}
+
+function sessionOptionsOf({ server, name, isAlone = false, isRepeatable }: ConnectOptions): SessionClientOptions {
+  return { server: serverText(server), host: hostname(), mountpoint: name, retryMs, isAlone, isRepeatable };
 }
 
 export async function connectVfs(
@@ -102,13 +106,7 @@ export async function connectVfs(
       ids: certificate?.ids ?? null,
       onConflict: (conflict) => inherited.push(conflict),
     },
-    {
-      server: serverText(options.server),
-      host: hostname(),
-      mountpoint: options.name,
-      retryMs,
-      isAlone: options.isAlone ?? false,
-    },
+    sessionOptionsOf(options),
   ).catch(async (reason: unknown) => {
     keeping?.end();
     await ways.close();

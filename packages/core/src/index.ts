@@ -17,7 +17,7 @@ export type { ErrorCode, ErrorDetails } from "./errors.ts";
 export { hasEnded } from "./process-end.ts";
 export { listCfsMounts, listMounts, mountAt, placeOf } from "./mount-table.ts";
 export type { MountEntry, Place } from "./mount-table.ts";
-export { shellWord, shownText } from "./shown-text.ts";
+export { mountName, shellWord, shownText } from "./shown-text.ts";
 export { silentLogger } from "./ports.ts";
 export type { Clock, LogFields, Logger, Random } from "./ports.ts";
 export { formatBytes, formatCount, formatDuration, formatLatency, formatThroughput } from "./format.ts";

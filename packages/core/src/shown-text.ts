@@ -18,3 +18,8 @@ export function shellWord(text: string): string {
   // bash's own form for names that hold control characters.
   return `$'${shownText(text.replaceAll("\\", "\\\\").replaceAll("'", "\\'"))}'`;
 }
+
+/** To follow "the mount". A server has no name for a mount that has been away since its start. */
+export function mountName({ clientId, host, mountpoint }: Readonly<Record<"clientId" | "host" | "mountpoint", string>>): string {
+  return host === "" ? `with the session ${clientId.slice(0, 8)}` : `${host}:${mountpoint}`;
+}

@@ -44,7 +44,7 @@ export function clockTime(ms: number): string {
 }
 
 export function mountName({ host, mountpoint }: { readonly host: string; readonly mountpoint: string }): string {
-  return shown(`${host}:${mountpoint}`);
+  return host === "" ? "(not seen since the server's start)" : shown(`${host}:${mountpoint}`);
 }
 
 const unknownUid = 2 ** 32 - 1;

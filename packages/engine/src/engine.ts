@@ -50,6 +50,7 @@ import type { Shards } from "./shards/shards.ts";
 import { Diffs } from "./snapshots/diffs.ts";
 import { HeldSpace } from "./snapshots/held-space.ts";
 import { Schedules } from "./snapshots/schedules.ts";
+import { SnapshotFolders } from "./snapshots/snapshot-folders.ts";
 import { changeSnapshotsIn, Snapshots } from "./snapshots/snapshots.ts";
 import { VersionSweeper } from "./snapshots/version-sweeper.ts";
 import { Views } from "./snapshots/views.ts";
@@ -151,6 +152,7 @@ export class Engine {
   readonly paths: PathSearch;
   readonly views: Views;
   readonly snapshots: Snapshots;
+  readonly snapshotFolders: SnapshotFolders;
   readonly versionSweeper: VersionSweeper;
   readonly heldSpace: HeldSpace;
   readonly feed: Feed;
@@ -223,6 +225,7 @@ export class Engine {
     this.paths = new PathSearch(shards);
     const views = (this.views = new Views(shards));
     this.snapshots = new Snapshots({ shards, views, inspection: this.inspection, sessions: () => this.sessions, clock });
+    this.snapshotFolders = new SnapshotFolders({ views, snapshots: this.snapshots });
     this.versionSweeper = new VersionSweeper(shards);
     this.heldSpace = new HeldSpace({ shards, views, snapshots: this.snapshots, clock });
     this.trashPurger = new TrashPurger({ shards, views, capacity, hasTier: () => this.trash.hasTier(), clock, logger });
@@ -300,7 +303,8 @@ export class Engine {
       },
       endSession: (clientId) => this.reclaimer.endSession(clientId),
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
-      findSnapshots: (directory) => this.snapshots.showing(directory),
+      findSnapshots: (directory) => this.snapshotFolders.of(directory),
+      findStep: (cut, directory) => this.snapshotFolders.stepAt(cut, directory),
       trash: this.trash,
       watch: (query) => this.feed.watch(query, { waitMs: watchWaitMs }),
       sessionKeepMs,

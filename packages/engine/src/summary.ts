@@ -4,7 +4,7 @@ import type { TrashSums, Usage } from "@cfs/namespace";
 import type { Engine } from "./engine.ts";
 import type { CensusResult } from "./repair/census.ts";
 import type { RepairProblem } from "./repair/repairer.ts";
-import { sumOfTrash } from "./trash/trash-shards.ts";
+import { sumOfTrash, trashSumsOf } from "./trash/trash-shards.ts";
 
 export type SummaryParts = Pick<
   Engine,
@@ -90,7 +90,7 @@ export function summaryOf(parts: SummaryParts): Summary {
     healing: healer.progress,
     emptyDrives: drives.filter((drive) => !writable.has(drive) && healer.isEmpty(drive)),
     slowDrives: drives.filter((drive) => segments.slow.has(drive)),
-    trash: { ...sumOfTrash(shards.list.map(({ state }) => state.trash.sums)), earlyBytes: parts.trashPurger.earlyBytes },
+    trash: { ...sumOfTrash(shards.list.map(trashSumsOf)), earlyBytes: parts.trashPurger.earlyBytes },
     problems: repairer.progress.problems.slice(0, problemsMax),
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),
     stoppedWorkers: [...parts.workers.guard.stopped.keys()].map((name) => ({ node: shards.team.self, name })),

@@ -9,4 +9,4 @@ export type { MountAnswer, MountStatus } from "./control-socket.ts";
 export type { MountFlag } from "./mount-flags.ts";
 export type { CacheMode, Mounted, MountOptions } from "./mount.ts";
 export type { Restored, TrashProgress } from "./trash/restore.ts";
-export type { TrashItem, TrashTotals } from "./trash/trash-methods.ts";
+export type { TrashItem, TrashListed, TrashTotals } from "./trash/trash-methods.ts";

@@ -83,7 +83,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
   const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
   const session = new FuseSession(
     {
-      vfs: tracedVfs(new BrowsingVfs(vfs, new SnapshotFiles(remote, clock))),
+      vfs: tracedVfs(new BrowsingVfs(vfs, new SnapshotFiles(remote, clock, vfs))),
       device: metrics?.measure(device, connected, clock) ?? device,
       clock,
       logger,

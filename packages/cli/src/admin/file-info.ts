@@ -1,6 +1,6 @@
 /** The answer of `cfs info` for people: the verdict first, then the places that explain it. */
 import type { FileInfoReply, Losses } from "@cfs/api";
-import { formatBytes, formatCount } from "@cfs/core";
+import { formatBytes, formatCount, mountName } from "@cfs/core";
 import type { Ui } from "../output/output.ts";
 
 const counted = (count: number, word: string): string => `${formatCount(count)} ${word}${count === 1 ? "" : "s"}`;
@@ -64,7 +64,7 @@ function factsOf(info: FileInfoReply, ui: Ui): (readonly [title: string, lines: 
     ["stored", bytes.compressedBytes > 0 ? [stored] : []],
     ["shares", shared],
     [`shard ${info.shard}`, servers],
-    ["unsent", info.unflushed.map(({ host, mountpoint }) => `the mount ${host}:${mountpoint} is silent, and may have changes`)],
+    ["unsent", info.unflushed.map((mount) => `the mount ${mountName(mount)} is silent, and may have changes`)],
   ];
 }
 

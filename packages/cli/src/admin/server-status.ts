@@ -164,7 +164,7 @@ export function printServerLine(address: string, status: StatusReply, ui: Ui): v
 /** Where every byte of the drives is; the lines add up to the total. */
 function trashRows({ trash }: NodeDetails): string[][] {
   if (trash === undefined || trash.directoryCount + trash.entryCount === 0) return [];
-  return [["trash", `${formatCount(trash.entryCount)} deleted names; only it holds ${formatBytes(trash.heldBytes)} of file data`]];
+  return [["trash", `${formatCount(trash.entryCount)} deleted names; a purge frees at most ${formatBytes(trash.heldBytes)}`]];
 }
 
 function printSpace(details: NodeDetails, ui: Ui): void {

@@ -15,6 +15,7 @@ const styleByChange: Readonly<Record<PathChange["change"], Style>> = {
   added: "green",
   removed: "red",
   modified: "yellow",
+  replaced: "yellow",
   renamed: "bold",
 };
 
@@ -24,7 +25,7 @@ function lineOf({ change, kind, path, oldPath }: PathChange, ui: Ui): string {
 }
 
 async function runDiff(from: string, to: string, { server }: ServerFlags, ui: Ui): Promise<void> {
-  const counts = { added: 0, removed: 0, modified: 0, renamed: 0 };
+  const counts = { added: 0, removed: 0, modified: 0, replaced: 0, renamed: 0 };
   using progress = new Progress(ui, { label: "comparing", unit: "items", total: null });
   await withAdmin(server, ui, async (admin) => {
     for await (const { changes, readCount } of admin.snapshotDiff({ from, to })) {
@@ -39,6 +40,7 @@ async function runDiff(from: string, to: string, { server }: ServerFlags, ui: Ui
   progress.end();
   const parts = Object.entries(counts).flatMap(([word, count]) => (count === 0 ? [] : [`${formatCount(count)} ${word}`]));
   ui.result({ changes: [], counts }, () => ui.note(parts.length === 0 ? "nothing has changed" : parts.join(", ")));
+  if (counts.replaced > 0) ui.note("replaced: another file with the same size, time and attributes; its bytes were not compared");
 }
 
 export function snapshotDiffCommand(ui: Ui): Command {

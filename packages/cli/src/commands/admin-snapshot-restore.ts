@@ -3,11 +3,11 @@
  *
  * Invariant: nothing in the directory changes before a snapshot of its present state exists.
  */
-import { createInterface } from "node:readline/promises";
+import { addAbortListener } from "node:events";
 import type { SnapshotInfo } from "@cfs/api";
 import { connectGateway, restoreSnapshot } from "@cfs/client";
-import type { ApplyResult } from "@cfs/client";
-import { CfsError, formatBytes, formatCount, nameByTime, shellWord, shownText, silentLogger, snapshotName } from "@cfs/core";
+import type { ApplyProgress, ApplyResult } from "@cfs/client";
+import { CfsError, formatBytes, formatCount, mountName, nameByTime, shellWord, shownText, silentLogger, snapshotName } from "@cfs/core";
 import type { Logger, Name } from "@cfs/core";
 import type { Command } from "commander";
 import { defaultServer, serverOption, withAdmin } from "../admin/admin-client.ts";
@@ -16,6 +16,7 @@ import { certificateHome } from "../admin/certificate-home.ts";
 import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
+import { confirm } from "../input/confirm.ts";
 import { flag, formatAddress, UsageError } from "../input/parse.ts";
 import type { ServerAddress } from "../input/parse.ts";
 import { CopyBars, entriesText, reportProblems } from "../output/copy-report.ts";
@@ -36,15 +37,12 @@ interface Restored extends ApplyResult {
   readonly undoSnapshot: string | null;
 }
 
-async function confirm({ name, path, timeMs }: SnapshotInfo, ui: Ui): Promise<void> {
+async function ask({ name, path, timeMs }: SnapshotInfo, ui: Ui): Promise<void> {
   if (!process.stdin.isTTY)
     throw new UsageError(`a restore replaces what is in ${path} now`, "add --yes, or name a new directory with --to");
   ui.note(`${path} becomes what it was in the snapshot ${name} of ${new Date(timeMs).toUTCString()}.`);
   ui.note("Newer files and changes go away. A new snapshot keeps them, so that you can undo this.");
-  using terminal = createInterface({ input: process.stdin, output: process.stderr, terminal: false });
-  const closed = new Promise<string>((resolve) => void terminal.once("close", () => resolve("")));
-  const answer = await Promise.race([terminal.question("Restore it? [y/N] ", { signal: ui.signal }), closed]);
-  if (!/^y(es)?$/i.test(answer.trim())) throw new CfsError("INTERRUPTED", "nothing was changed");
+  await confirm("Restore it?", ui);
 }
 
 async function keepPresent(server: ServerAddress, path: string, inode: number, ui: Ui): Promise<string> {
@@ -52,8 +50,8 @@ async function keepPresent(server: ServerAddress, path: string, inode: number, u
   const name = nameByTime("before-restore-", Date.now(), snapshots);
   const { snapshot, unflushed } = await insist(() => withAdmin(server, ui, (admin) => admin.snapshotCreate({ path, name })));
   if (snapshot.inode !== inode) throw new CfsError("AGAIN", `another program has just replaced ${path}; nothing was restored`);
-  for (const { host, mountpoint } of unflushed)
-    ui.note(`the mount ${mountpoint} on ${host} did not answer; the snapshot ${name} lacks the changes that it had not sent`);
+  for (const mount of unflushed)
+    ui.note(`the mount ${mountName(mount)} did not answer; the snapshot ${name} lacks the changes that it had not sent`);
   const where = formatAddress(server) === formatAddress(defaultServer) ? "" : ` --server ${shellWord(formatAddress(server))}`;
   ui.note(`the snapshot ${name} keeps ${path} as it is now; to undo the restore: cfs admin snapshot restore ${name}${where}`);
   return name;
@@ -80,25 +78,36 @@ function loggerOf(ui: Ui): Logger {
 
 async function apply(server: ServerAddress, snapshot: SnapshotInfo, to: string | null, ui: Ui): Promise<Restored> {
   const options = { server, home: await certificateHome(server, "admin"), name: `restore of ${snapshot.name}` };
-  const connected = await connectGateway(loggerOf(ui), { ...options, settings: { atime: "noatime" } });
+  const connected = await connectGateway(loggerOf(ui), { ...options, isRepeatable: true, settings: { atime: "noatime" } });
   let [path, undoSnapshot]: [string, string | null] = [to ?? "", null];
   const keep = async (inode: number, names: readonly Name[]): Promise<void> => {
     path = textOf(names);
     undoSnapshot = await keepPresent(server, path, inode, ui);
   };
+  let hasBegun = false;
+  const sayHowToFinish = (): void => {
+    if (hasBegun || undoSnapshot !== null) ui.note("the restore is not complete; the same command completes it");
+  };
+  // At once: while the server is away, only a second signal ends the process.
+  using listener = addAbortListener(ui.signal, sayHowToFinish);
   let result: ApplyResult;
   try {
     if (!connected.mayBeRoot) throw new CfsError("ACCESS_DENIED", "your certificate lacks the grant root, which a restore needs");
     using bars = new CopyBars(ui);
     const place = to === null ? { keepPresent: keep } : { to: namesOf(to) };
-    result = await restoreSnapshot(connected, snapshot, place, { signal: ui.signal, onProgress: (step) => bars.update(step) });
+    const onProgress = (step: ApplyProgress): void => {
+      hasBegun = true;
+      bars.update(step);
+    };
+    result = await restoreSnapshot(connected, snapshot, place, { signal: ui.signal, onProgress });
   } catch (reason) {
-    if (undoSnapshot !== null || ui.signal.aborted) ui.note("the restore is not complete; the same command completes it");
+    if (!ui.signal.aborted) sayHowToFinish();
     // The first error explains the later ones, and would keep the session open.
     await Promise.allSettled([connected.vfs.syncAll()]);
     await Promise.allSettled([connected.close()]);
     throw reason;
   }
+  listener[Symbol.dispose]();
   await connected.close();
   return { path, undoSnapshot, ...result };
 }
@@ -112,6 +121,9 @@ async function fetchData(server: ServerAddress, path: string, ui: Ui): Promise<{
       fetched.fetchedBytes = step.doneBytes;
       fetched.findings.push(...step.findings);
     }
+  }).catch((reason: unknown) => {
+    ui.note(`${shownText(path)} is restored, but some data is still only in the bucket; to fetch it, run cfs warmup on a mount`);
+    throw reason;
   });
   return fetched;
 }
@@ -124,7 +136,7 @@ async function runRestore(name: string, flags: RestoreFlags, ui: Ui, ended: Ende
     throw new CfsError("NOT_FOUND", `there is no snapshot ${name}`, { details: { next: "see: cfs admin snapshot list" } });
   if (flags.fromS3 && (await withAdmin(server, ui, (admin) => admin.tierStatus())).tier === null)
     throw new UsageError("this file system has no S3 tier", "all its data is on the drives, so leave --from-s3 out");
-  if (to === null && !flags.yes) await confirm(snapshot, ui);
+  if (to === null && !flags.yes) await ask(snapshot, ui);
   const restored = await apply(server, snapshot, to, ui);
   const { fetchedBytes, findings } = flags.fromS3 ? await fetchData(server, restored.path, ui) : { fetchedBytes: 0, findings: [] };
   for (const finding of findings) ui.print(`${ui.paint("yellow", "!")} ${shownText(finding)}`);
@@ -134,6 +146,8 @@ async function runRestore(name: string, flags: RestoreFlags, ui: Ui, ended: Ende
     const { path, madeCount, changedCount, removedCount, unchangedCount } = restored;
     const counts = `${formatCount(changedCount)} changed, ${formatCount(removedCount)} removed, ${formatCount(unchangedCount)} unchanged`;
     ui.print(`restored ${path} from the snapshot ${name}: ${entriesText(madeCount)} brought back, ${counts}`);
+    if (madeCount > 0 && removedCount > 0)
+      ui.print("a file that was deleted and made again, also by a restore, counts as removed and brought back, whatever its content");
     if (flags.fromS3) ui.print(`fetched ${formatBytes(fetchedBytes)} from the bucket`);
   });
 }

@@ -1,6 +1,6 @@
 /** `cfs admin snapshot`: makes, lists and deletes the snapshots of directories. */
 import type { SnapshotCreateReply, SnapshotInfo, SnapshotListReply } from "@cfs/api";
-import { formatBytes, nameByTime, snapshotName } from "@cfs/core";
+import { formatBytes, mountName, nameByTime, snapshotName } from "@cfs/core";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
@@ -42,10 +42,8 @@ async function runCreate(text: string, flags: CreateFlags, ui: Ui): Promise<void
   const create = (): Promise<SnapshotCreateReply> => withAdmin(server, ui, (admin) => admin.snapshotCreate({ path, name }));
   const reply = await insist(create, { code: "EXISTS", result: madeUnheard });
   ui.result(reply, () => ui.print(`made the snapshot ${name} of ${reply.snapshot.path}; it is in .snapshots/${name} of that directory`));
-  for (const { clientId, host, mountpoint } of reply.unflushed) {
-    const mount = host === "" ? `with the session ${clientId}` : `${mountpoint} on ${host}`;
-    ui.note(`the mount ${mount} did not answer; the snapshot lacks the changes that it had not sent`);
-  }
+  for (const mount of reply.unflushed)
+    ui.note(`the mount ${mountName(mount)} did not answer; the snapshot lacks the changes that it had not sent`);
 }
 
 async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {

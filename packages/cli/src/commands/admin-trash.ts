@@ -27,7 +27,7 @@ function printTrash({ directories, entryCount, heldBytes }: TrashReply, ui: Ui):
   const rows = directories.map(({ path, keepMs }) => [formatDuration(keepMs / 1000), path]);
   if (rows.length === 0) ui.print("no directory has a trash; to set one: cfs admin trash set PATH --keep 7d");
   else ui.table([{ title: "keeps for" }, { title: "directory" }], rows);
-  ui.print(`entries: ${formatCount(entryCount)}; only the trash holds ${formatBytes(heldBytes)}`);
+  ui.print(`entries: ${formatCount(entryCount)}; a purge frees at most ${formatBytes(heldBytes)}`);
 }
 
 export function adminTrashCommand(ui: Ui): Command {

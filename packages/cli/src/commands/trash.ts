@@ -1,15 +1,18 @@
 /** `cfs trash`: a user's deleted files. The mount does the work, with the rights of that user. */
 import { basename, dirname, join, resolve } from "node:path";
-import { countBetween, formatBytes, formatCount, placeOf } from "@cfs/core";
+import { countBetween, formatBytes, formatCount, placeOf, shownText } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
 import { callMount } from "@cfs/mount";
-import type { Restored, TrashItem, TrashProgress, TrashTotals } from "@cfs/mount";
+import type { Restored, TrashItem, TrashListed, TrashProgress, TrashTotals } from "@cfs/mount";
 import { type Command, Option } from "commander";
-import { pathInMount } from "../input/cluster-path.ts";
+import { localPaths, pathInMount } from "../input/cluster-path.ts";
+import { confirm } from "../input/confirm.ts";
 import { flag, parseDuration, parsePath, UsageError } from "../input/parse.ts";
 import { shownMoment } from "../output/moment.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
+import { newestFirst, rowOf, treeRows } from "../output/trash-rows.ts";
+import type { TrashRow } from "../output/trash-rows.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
 
@@ -17,6 +20,11 @@ interface RestoreFlags {
   readonly to?: string;
   readonly id?: string;
   readonly since?: number;
+}
+
+interface ListFlags {
+  readonly limit: number;
+  readonly all?: true;
 }
 
 interface Place {
@@ -36,33 +44,51 @@ async function placeIn(text: string): Promise<Place> {
 
 const entriesText = (count: number): string => `${formatCount(count)} ${count === 1 ? "entry" : "entries"}`;
 
-async function runList(text: string, limit: number, ui: Ui): Promise<void> {
-  const { mount, path } = await placeIn(text);
-  let entries: TrashItem[] = [];
-  const keepNewest = (): TrashItem[] => (entries = entries.sort((one, other) => other.deletedMs - one.deletedMs).slice(0, limit));
+/** So many of the newest entries are gathered into trees. */
+const gatheredMax = 100_000;
+
+async function readTrash({ mount, path }: Place, ui: Ui, take: (item: TrashItem) => void): Promise<TrashListed> {
   using progress = new Progress(ui, { label: "reading the trash", unit: "items", total: null });
   let doneCount = 0;
   const onItem = (item: TrashItem): void => {
-    if (entries.push(item) > 2 * limit) keepNewest();
+    take(item);
     progress.update(++doneCount);
   };
-  const request = { method: "trashList", args: { path } };
-  const { count, heldBytes } = await callMount<TrashTotals, never, TrashItem>(mount, request, { signal: ui.signal, onItem });
-  progress.end();
-  const rowOf = (item: TrashItem): string[] => [
+  return await callMount<TrashListed, never, TrashItem>(mount, { method: "trashList", args: { path } }, { signal: ui.signal, onItem });
+}
+
+function printRows(rows: readonly TrashRow<TrashItem>[], localOf: (path: string) => string, ui: Ui): void {
+  const cellsOf = ({ item, insideCount, sizeBytes }: TrashRow<TrashItem>): string[] => [
     shownMoment(item.deletedMs),
     item.expiresMs === 0 ? "" : shownMoment(item.expiresMs).slice(0, 10),
     String(item.uid),
-    item.kind === "file" ? formatBytes(item.sizeBytes) : item.kind,
+    item.kind === "file" || insideCount > 0 ? formatBytes(sizeBytes) : item.kind,
     item.id,
-    item.path === null ? `?/${item.name}` : join(mount.mountpoint, item.path),
+    `${item.path === null ? `?/${item.name}` : localOf(item.path)}${insideCount > 0 ? `/ with ${entriesText(insideCount)}` : ""}`,
   ];
-  ui.result({ entries: keepNewest(), count, heldBytes }, () => {
-    if (count === 0) return ui.print(`your trash has nothing from ${join(mount.mountpoint, path)}`);
-    const columns = ["deleted", "kept until", "owner", "size", "id", "path"].map((title) => ({ title }));
-    ui.table(columns, entries.toReversed().map(rowOf));
-    if (count > limit) ui.print(`these are the newest ${formatCount(limit)}; for others, name a directory or use --limit`);
-    ui.print(`${entriesText(count)}; only the trash holds ${formatBytes(heldBytes)} of them`);
+  const columns = ["deleted", "kept until", "owner", "size", "id", "path"].map((title) => ({ title }));
+  ui.table(columns, rows.toReversed().map(cellsOf));
+}
+
+async function runList(text: string, { limit, all }: ListFlags, ui: Ui): Promise<void> {
+  const place = await placeIn(text);
+  const localOf = localPaths(place.mount);
+  const keptMax = all || ui.isJson ? limit : Math.max(limit, gatheredMax);
+  let items: TrashItem[] = [];
+  const keepNewest = (): TrashItem[] => (items = items.sort(newestFirst).slice(0, keptMax));
+  const { count, heldBytes, isUnset } = await readTrash(place, ui, (item) => items.push(item) > 2 * keptMax && keepNewest());
+  const entries = keepNewest()
+    .slice(0, limit)
+    .map((item) => ({ ...item, localPath: item.path === null ? null : localOf(item.path) }));
+  ui.result({ entries, count, heldBytes, isUnset }, () => {
+    const rows = all ? items.map(rowOf) : treeRows(items);
+    if (count > 0) printRows(rows.slice(0, limit), localOf, ui);
+    if (count > items.length || rows.length > limit) ui.print("these are only the newest; for others, name a directory or use --limit");
+    const hint = rows.length < items.length ? "; --all shows each one" : "";
+    if (count > 0) ui.print(`${entriesText(count)}${hint}; a purge frees at most ${formatBytes(heldBytes)}`);
+    if (isUnset)
+      ui.print(`no trash is set for ${localOf(place.path)}, so deletes there are final; an administrator can run: cfs admin trash set`);
+    else if (count === 0) ui.print(`your trash has nothing from ${localOf(place.path)}`);
   });
 }
 
@@ -81,7 +107,7 @@ async function runRestore(text: string, flags: RestoreFlags, ui: Ui, ended: Ende
   const result = await withProgress<Restored>(mount, { method: "trashRestore", args }, "restoring", ui);
   const { restoredCount, olderCount, takenCount, refusedCount } = result;
   ui.result(result, () => {
-    ui.print(`restored ${entriesText(restoredCount)} to ${join(mount.mountpoint, target?.path ?? path)}`);
+    ui.print(`restored ${entriesText(restoredCount)} to ${localPaths(mount)(target?.path ?? path)}`);
     if (olderCount > 0) ui.print(`left in the trash, deleted earlier: ${entriesText(olderCount)}; --since brings them too`);
     if (takenCount > 0) ui.print(`left in the trash, the name exists: ${entriesText(takenCount)}; restore one with --id and --to`);
     if (refusedCount > 0) ui.print(`not restored, you may not write their directory or they have expired: ${entriesText(refusedCount)}`);
@@ -89,11 +115,25 @@ async function runRestore(text: string, flags: RestoreFlags, ui: Ui, ended: Ende
   if (refusedCount > 0 || restoredCount === 0) ended.exitCode = 1;
 }
 
-async function runEmpty(text: string, ui: Ui): Promise<void> {
+/** Without a terminal, only root's purge of the files of others needs a yes. */
+async function askToEmpty(place: Place, ui: Ui): Promise<void> {
+  const uid = process.getuid?.();
+  if (!process.stdin.isTTY && uid !== 0) return;
+  let othersCount = 0;
+  const { count } = await readTrash(place, ui, (item) => (othersCount += Number(item.uid !== uid)));
+  const dueCount = uid === 0 ? count : count - othersCount;
+  const ofOthers = uid === 0 && othersCount > 0 ? `, ${formatCount(othersCount)} of them of other users` : "";
+  const what = `${entriesText(dueCount)} from ${shownText(localPaths(place.mount)(place.path))} for good${ofOthers}`;
+  if (process.stdin.isTTY && dueCount > 0) await confirm(`Purge ${what}?`, ui);
+  else if (ofOthers !== "") throw new UsageError(`this would purge ${what}`, "add --yes");
+}
+
+async function runEmpty(text: string, isAgreed: boolean, ui: Ui): Promise<void> {
   const { mount, path } = await placeIn(text);
+  if (!isAgreed) await askToEmpty({ mount, path }, ui);
   const totals = await withProgress<TrashTotals>(mount, { method: "trashEmpty", args: { path } }, "emptying", ui);
   ui.result(totals, () => {
-    ui.print(`purged ${entriesText(totals.count)}; ${formatBytes(totals.heldBytes)} come back in the background`);
+    ui.print(`purged ${entriesText(totals.count)}; at most ${formatBytes(totals.heldBytes)} come back in the background`);
     if (totals.leftCount > 0) ui.print(`left for their owners: ${entriesText(totals.leftCount)}`);
   });
 }
@@ -108,7 +148,8 @@ export function trashCommand(ui: Ui, ended: Ended): Command {
   })
     .argument("[path]", pathHelp, ".")
     .addOption(limit.default(1_000))
-    .action((path: string, flags: { readonly limit: number }) => runList(path, flags.limit, ui));
+    .option("--all", "show each entry of a deleted tree, as --json does")
+    .action((path: string, flags: ListFlags) => runList(path, flags, ui));
   const restore = newCommand({
     name: "restore",
     description: "bring a deleted file or tree back; this replaces nothing",
@@ -132,7 +173,8 @@ export function trashCommand(ui: Ui, ended: Ended): Command {
     examples: [["cfs trash empty /mnt/cfs", "also works on full drives"]],
   })
     .argument("[path]", pathHelp, ".")
-    .action((path: string) => runEmpty(path, ui));
+    .option("--yes", "do not ask; without a terminal, root needs it to purge files of other users")
+    .action((path: string, flags: { readonly yes?: true }) => runEmpty(path, flags.yes === true, ui));
   return newCommand({
     name: "trash",
     description: "list, restore or purge deleted files",

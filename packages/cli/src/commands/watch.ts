@@ -8,7 +8,7 @@ import { callMount } from "@cfs/mount";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
-import { clusterPath, pathInMount } from "../input/cluster-path.ts";
+import { clusterPath, localPaths, pathInMount } from "../input/cluster-path.ts";
 import { flag, parseDuration, parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -62,7 +62,7 @@ async function sourceOf(text: string, flags: WatchFlags, ui: Ui): Promise<Source
   const read: Source["read"] = async (first, take) => {
     for (let page = await next(first); take(page);) page = await next(page.next);
   };
-  return { shown: (path) => join(place.mount.mountpoint, path), read };
+  return { shown: localPaths(place.mount), read };
 }
 
 function show(line: FeedLine, source: Source, ui: Ui): void {

@@ -26,6 +26,12 @@ function rootOf({ mountpoint }: MountEntry): string {
   return lines.map((line) => line.split(" ").map(unescaped)).findLast((fields) => fields[4] === mountpoint)?.[3] ?? "/";
 }
 
+/** Gives a path from the root of the file system the form that it has on this machine. */
+export function localPaths(mount: MountEntry): (path: string) => string {
+  const root = rootOf(mount);
+  return (path) => join(mount.mountpoint, relative(root, path));
+}
+
 /** Null if the path is in no cfs mount. Its symbolic links are followed if it exists. */
 export async function pathInMount(local: string): Promise<(ClusterPath & { readonly mount: MountEntry }) | null> {
   const named = placeOf(local);

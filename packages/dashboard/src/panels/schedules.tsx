@@ -50,7 +50,7 @@ export function TrashPanel(): JSX.Element {
           ) : (
             <>
               <p class="figure">
-                <strong>{formatBytes(heldBytes)}</strong> in {counted(entryCount, "deleted name")}
+                at most <strong>{formatBytes(heldBytes)}</strong> in {counted(entryCount, "deleted name")}
               </p>
               <small>{counted(directories.length, "directory has", "directories have")} a trash.</small>
             </>

@@ -99,7 +99,22 @@ async function treeOf(state: KvState, cut: number, top: InodeNumber, writes: Rea
   return tree;
 }
 
-function compared(from: ReadonlyMap<string, Entry>, to: ReadonlyMap<string, Entry>): string[] {
+/** A new directory in the place of a deleted one gets the keys of that. */
+function paired(from: ReadonlyMap<string, Entry>, to: ReadonlyMap<string, Entry>): Map<string, Entry> {
+  const lacks = (tree: ReadonlyMap<string, Entry>, { inode }: Entry): boolean =>
+    ![...tree.values()].some((one) => one.inode.ino === inode.ino);
+  const olds = new Map<string, string>();
+  const pairs = [...to].map(([own, now]): [string, Entry] => {
+    const key = own.replace(/^\d+/, (parent) => olds.get(parent) ?? parent);
+    const old = from.get(key);
+    if (old?.inode.kind === "directory" && lacks(to, old) && lacks(from, now)) olds.set(`${now.inode.ino}`, `${old.inode.ino}`);
+    return [key, now];
+  });
+  return new Map(pairs);
+}
+
+function compared(from: ReadonlyMap<string, Entry>, second: ReadonlyMap<string, Entry>): string[] {
+  const to = paired(from, second);
   const only = (tree: ReadonlyMap<string, Entry>, ino: InodeNumber): Entry | undefined =>
     [...tree.values()].find(
       ({ inode }) => inode.ino === ino && (inode.kind === "directory" || (inode.nlink === 1 && inode.home !== undefined)),
@@ -110,8 +125,8 @@ function compared(from: ReadonlyMap<string, Entry>, to: ReadonlyMap<string, Entr
       const [old, now] = [from.get(key), to.get(key)];
       if (old !== undefined && old.inode.ino === now?.inode.ino) return old.content === now.content ? [] : [`modified  ${now.path}`];
       const [isGone, moved] = [old !== undefined && source(old) === undefined, source(now)];
-      if (isGone && moved === undefined && now !== undefined && old?.inode.kind === now.inode.kind && now.inode.kind !== "directory")
-        return [`modified  ${now.path}`];
+      if (isGone && moved === undefined && now !== undefined && old?.inode.kind === now.inode.kind)
+        return old.content === now.content ? [] : [`modified  ${now.path}`];
       const lines = isGone && old !== undefined ? [`removed  ${old.path}`] : [];
       if (now !== undefined) lines.push(moved === undefined ? `added  ${now.path}` : `renamed ${moved.path} ${now.path}`);
       if (now !== undefined && moved !== undefined && moved.content !== now.content) lines.push(`modified  ${now.path}`);

@@ -6,9 +6,11 @@ import type { ChangedPage, ChangedRecord, CutPair, Snapshot, VersionId } from "@
 import { shownName } from "../check/paths.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
+import { likenessOf, marksOf } from "./likeness.ts";
+import type { InodeMarks } from "./likeness.ts";
 import { TreeDiff } from "./tree-diff.ts";
 import type { PathChange } from "./tree-diff.ts";
-import { directoryAt } from "./view-paths.ts";
+import { directoryOrNull } from "./view-paths.ts";
 import { ViewTree } from "./view-tree.ts";
 import type { Views } from "./views.ts";
 
@@ -27,6 +29,7 @@ export interface DiffBatch {
 interface DiffCalls {
   changedRecords(shard: number, cuts: CutPair, after: VersionId | null): Promise<ChangedPage>;
   isModified(ino: InodeNumber, cuts: CutPair): Promise<boolean>;
+  inodeMarks(cut: number, ino: InodeNumber, offsetBytes: number): InodeMarks | null;
 }
 
 const versionsPerPage = 256;
@@ -45,6 +48,7 @@ export class Diffs {
     this.#callsOf = shards.team.offer<DiffCalls>({
       changedRecords: (shard, cuts, after) => listChangedRecords(shards.at(shard).state, cuts, after, versionsPerPage),
       isModified: (ino, cuts) => isModified(shards.ofInode(ino).state, ino, cuts),
+      inodeMarks: (cut, ino, offsetBytes) => marksOf(shards.ofInode(ino).state.at(cut), shardOf(ino, shards.count), ino, offsetBytes),
     });
   }
 
@@ -69,12 +73,19 @@ export class Diffs {
       if (count > 0) await pause(clock, 0);
       signal.throwIfAborted();
     };
+    const marksIn = ({ cut }: ViewTree, ino: InodeNumber, offsetBytes: number): Promise<InodeMarks | null> =>
+      this.#of(shardOf(ino, shards.count)).inodeMarks(cut, ino, offsetBytes);
     const diff = new TreeDiff({
       views,
       from,
       to,
       records: this.#records(cuts, isBackward, onRead),
       isModified: (ino) => this.#of(shardOf(ino, shards.count)).isModified(ino, cuts),
+      compare: (older, newer) =>
+        likenessOf(async (offsetBytes) => {
+          if (offsetBytes > 0) await onRead(1);
+          return Promise.all([marksIn(from, older, offsetBytes), marksIn(to, newer, offsetBytes)]);
+        }),
       onWalked: onRead,
     });
     let [changes, bytes, toldCount]: [PathChange[], number, number] = [[], 0, 0];
@@ -92,20 +103,11 @@ export class Diffs {
   async #rootIn(second: Snapshot | null, first: Snapshot): Promise<InodeNumber | null> {
     const { views } = this.#parts;
     const cut = second?.cut ?? live;
-    const root = ((await views.inode(cut, first.root))?.nlink ?? 0) > 0 ? first.root : await this.#directoryOrNull(cut, first.path);
+    const root = ((await views.inode(cut, first.root))?.nlink ?? 0) > 0 ? first.root : await directoryOrNull(views, cut, first.path);
     if (second === null || (root !== null && (await views.placeOf(root, [second])).inside.length > 0)) return root;
     if (root === null && `${first.path}/`.startsWith(second.path.replace(/\/?$/, "/"))) return null;
     const text = `the snapshot ${second.name} of ${shownName(second.path)} does not show ${shownName(first.path)}`;
     throw new CfsError("INVALID", text, { details: { next: "name the snapshot of the inner directory first, or choose another one" } });
-  }
-
-  async #directoryOrNull(cut: number, path: string): Promise<InodeNumber | null> {
-    try {
-      return (await directoryAt(this.#parts.views, cut, Buffer.from(path, "latin1"))).root;
-    } catch (reason) {
-      if (["NOT_FOUND", "NOT_DIRECTORY", "INVALID"].includes(CfsError.from(reason).code)) return null;
-      throw reason;
-    }
   }
 
   async *#records(cuts: CutPair, isBackward: boolean, onRead: (count: number) => Promise<void>): AsyncGenerator<ChangedRecord> {

@@ -3,7 +3,7 @@
  *
  * One pass reads the versions of content in a shard, so its work grows with the changes. Passes
  * take a twentieth of the time at most, unless somebody asks. The figures are bytes of files,
- * before compression and parity. Bytes that a clone shares count as held too.
+ * before compression and parity. Segments that clones share have a count of their own.
  */
 import { CfsError, pause, Serial, waitAtMost } from "@cfs/core";
 import type { Clock } from "@cfs/core";
@@ -12,6 +12,7 @@ import type { Extent, KvKey, KvState, Region, VersionId } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
+import { several, SharedChunks } from "./shared-chunks.ts";
 import { changeSnapshotsIn } from "./snapshots.ts";
 import type { Snapshots } from "./snapshots.ts";
 import { Trimmer } from "./trimmer.ts";
@@ -43,6 +44,8 @@ interface Count {
 interface Measured extends VersionId {
   readonly lostBytes: number;
   readonly ownBytes: number;
+  /** Its extents in shared segments, which those two leave out. */
+  readonly shared: readonly Extent[];
 }
 
 interface HeldCalls {
@@ -50,6 +53,7 @@ interface HeldCalls {
 }
 
 const keysPerPage = 64;
+const chunksPerTurn = 512;
 const idleTimes = 20;
 
 const bytesOf = (extents: readonly Extent[]): number => extents.reduce((sum, { lengthBytes }) => sum + lengthBytes, 0);
@@ -58,12 +62,15 @@ const bytesOf = (extents: readonly Extent[]): number => extents.reduce((sum, { l
 function measure(state: KvState, key: KvKey): Measured[] {
   const all = state.versions.marksOf(key).map(({ cut }) => ({ cut, version: state.versions.get({ cut, key }) }));
   const held = all.flatMap(({ cut, version }) => (typeof version === "string" ? [] : [{ cut, version }]));
-  if (key.startsWith("F")) return held.map(({ cut, version }) => ({ cut, key, lostBytes: version.length, ownBytes: version.length }));
+  if (key.startsWith("F"))
+    return held.map(({ cut, version }) => ({ cut, key, lostBytes: version.length, ownBytes: version.length, shared: [] }));
   const none: Region = { extents: [] };
   const regions = [...held.map(({ version }) => regionOf(version)), state.region(ownerOfKey(key), parseRegionKey(key).index) ?? none];
+  const isShared = ({ source }: Extent): boolean => source.kind === "chunk" && state.segment(source.segment)?.isShared === true;
   return held.map(({ cut }, at) => {
-    const lost = extentsNotIn((regions[at] ?? none).extents, regions[at + 1] ?? none);
-    return { cut, key, lostBytes: bytesOf(lost), ownBytes: bytesOf(extentsNotIn(lost, regions[at - 1] ?? none)) };
+    const { plain = [], shared = [] } = Object.groupBy((regions[at] ?? none).extents, (extent) => (isShared(extent) ? "shared" : "plain"));
+    const lost = extentsNotIn(plain, regions[at + 1] ?? none);
+    return { cut, key, lostBytes: bytesOf(lost), ownBytes: bytesOf(extentsNotIn(lost, regions[at - 1] ?? none)), shared };
   });
 }
 
@@ -135,6 +142,7 @@ export class HeldSpace {
     // A cut gets its name without an entry in this shard, and only then can it be trimmed.
     const appliedIndex = state.versions.cuts.kept.every((cut) => named.has(cut)) ? shard.appliedIndex : -1;
     const count: Count = { appliedIndex, totalBytes: 0, ownBytes: new Map() };
+    const chunks = new SharedChunks();
     for (let begin: KvKey | undefined = "E"; begin !== undefined && !this.#isClosed;) {
       const keys = await listVersionedKeys(state, begin, "G", keysPerPage);
       const unshown: VersionId[] = [];
@@ -143,7 +151,7 @@ export class HeldSpace {
         for (const one of measured) {
           const cuts = state.versions.cutsOf(one);
           if (cuts.length === 0) continue;
-          if (await trimmer.isShown(state, one)) add(count, one, cuts);
+          if (await trimmer.isShown(state, one)) add(count, chunks, one, cuts);
           else unshown.push(one);
         }
         if (measured.length > keysPerPage) await pause(this.#parts.clock, 0);
@@ -151,7 +159,19 @@ export class HeldSpace {
       while (unshown.length > 0) await changeSnapshotsIn(shard, { kind: "trim", versions: unshown.splice(0, changeItemsMax) });
       begin = keys.length < keysPerPage ? undefined : keyAfter(keys.at(-1) as KvKey);
     }
+    await this.#addShared(count, chunks, state);
     if (!this.#isClosed) this.#counts.set(shard, count);
+  }
+
+  async #addShared(count: Count, chunks: SharedChunks, state: KvState): Promise<void> {
+    let doneCount = 0;
+    if (this.#isClosed) return;
+    for (const { totalBytes, ownBytes } of chunks.freed(({ segment, chunkIndex }) => state.segment(segment)?.chunks[chunkIndex])) {
+      count.totalBytes += totalBytes;
+      for (const [cut, bytes] of ownBytes) count.ownBytes.set(cut, (count.ownBytes.get(cut) ?? 0) + bytes);
+      if (++doneCount % chunksPerTurn === 0) await pause(this.#parts.clock, 0);
+      if (this.#isClosed) return;
+    }
   }
 
   close(): Promise<void> {
@@ -160,7 +180,9 @@ export class HeldSpace {
   }
 }
 
-function add(count: Count, { lostBytes, ownBytes }: Measured, [cut = 0, ...others]: readonly number[]): void {
+function add(count: Count, chunks: SharedChunks, { lostBytes, ownBytes, shared }: Measured, [cut = 0, ...others]: readonly number[]): void {
+  for (const { source, lengthBytes } of shared)
+    if (source.kind === "chunk") chunks.add(source, lengthBytes, others.length === 0 ? cut : several);
   count.totalBytes += lostBytes;
   if (others.length === 0) count.ownBytes.set(cut, (count.ownBytes.get(cut) ?? 0) + ownBytes);
 }

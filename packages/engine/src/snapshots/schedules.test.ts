@@ -53,7 +53,10 @@ class Bed {
       views: {
         inode: async (_cut, ino) => (this.names.has(ino) ? ({ ino, nlink: 2, parent: rootInode } as Inode) : null),
         nameInHome: async (_cut, { ino }) => this.names.get(ino) as Name,
-        dirent: () => expect.unreachable(),
+        dirent: async (_cut, _parent, wanted) => {
+          const ino = [...this.names].find(([, name]) => name === wanted)?.[0];
+          return ino === undefined ? null : { ino, kind: "directory" };
+        },
         list: () => expect.unreachable(),
       },
       read: async () => [...this.records.values()],
@@ -146,6 +149,16 @@ test("a schedule follows a rename; without its directory it warns, and deletes n
   await bed.schedules.remove("/data/");
   expect(await bed.run(0)).toEqual(await bed.run(5));
   await expect(bed.schedules.remove("/data")).rejects.toMatchObject({ code: "NOT_FOUND" });
+});
+
+test("a schedule passes to a new directory with its path, and the old snapshots stay", async () => {
+  const bed = await scheduled();
+  const before = await bed.run(1);
+  bed.names.delete(data);
+  await bed.run(1);
+  bed.names.set(inodeNumber(6, 0), "data");
+  expect(await bed.run(6)).toEqual([...before, "01-01-033000", "01-01-060000", "01-01-070000", "01-01-080000"]);
+  expect([bed.schedules.warnings, [...bed.records.keys()]]).toEqual([[], [inodeNumber(6, 0)]]);
 });
 
 test("at the limit a schedule replaces its own snapshots, or else warns until there is room", async () => {

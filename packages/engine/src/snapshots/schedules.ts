@@ -1,5 +1,6 @@
 /**
- * Keeps and runs the schedules of snapshots, on the coordinator. A schedule follows its directory.
+ * Keeps and runs the schedules of snapshots, on the coordinator. A schedule follows its directory,
+ * and if that is deleted, passes to the next one with its path.
  */
 import { CfsError, formatCount, isDefect, nameByTime, rootInode, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
@@ -8,6 +9,7 @@ import type { Schedule, SnapshotChange } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
 import { dayMs, expiredOf, isDue, madeBy, replacedNext } from "./schedule-plan.ts";
 import type { Snapshots } from "./snapshots.ts";
+import { successorOf } from "./view-paths.ts";
 import { ViewTree } from "./view-tree.ts";
 import type { ViewReader } from "./view-tree.ts";
 
@@ -155,8 +157,25 @@ export class Schedules {
     const { snapshots, clock } = this.#parts;
     const nowMs = clock.wallTime().sec * 1000;
     const timesMs = madeBy(schedule, await snapshots.list()).map(({ timeMs }) => timeMs);
-    if (isDue(schedule, [...timesMs, this.#madeMs.get(schedule.root) ?? Number.NaN], nowMs)) await this.#make(schedule, nowMs);
+    if (isDue(schedule, [...timesMs, this.#madeMs.get(schedule.root) ?? Number.NaN], nowMs)) {
+      if (await this.#passOn(schedule)) return;
+      await this.#make(schedule, nowMs);
+    }
     for (const { name, cut } of expiredOf(schedule, await snapshots.list())) if (!this.#isClosed) await snapshots.remove(name, cut);
+  }
+
+  /** The snapshots of the deleted directory stay: they may be the only copy of its files. */
+  async #passOn(schedule: Schedule): Promise<boolean> {
+    const { snapshots, views, logger } = this.#parts;
+    const path = madeBy(schedule, await snapshots.list()).at(-1)?.path ?? schedule.path;
+    const root = await successorOf(views, { root: schedule.root, path });
+    if (root === null) return false;
+    if (!(await this.#all()).some((one) => one.root === root)) await this.#change(root, { ...schedule, root, path });
+    await this.#change(schedule.root, null);
+    logger.warn("a schedule goes on with a new directory; the snapshots of the deleted one stay until you delete them", {
+      path: shownName(path),
+    });
+    return true;
   }
 
   async #make(schedule: Schedule, nowMs: number): Promise<void> {
@@ -166,7 +185,7 @@ export class Schedules {
       const path = await this.#pathAt(cut, root);
       if (path !== null) return path;
       const next =
-        "its snapshots stay; set the schedule again for a new directory, or remove it: cfs admin snapshot schedule PATH --remove";
+        "its snapshots stay; restore one, make the directory again, or remove the schedule: cfs admin snapshot schedule PATH --remove";
       throw new CfsError("NOT_FOUND", "its directory has been deleted", { details: { next } });
     };
     const label = ((await pathAt(live)).split("/").at(-1) ?? "").replaceAll(/[^\w.-]/g, "").slice(0, labelChars);

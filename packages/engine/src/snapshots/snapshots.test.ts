@@ -53,6 +53,25 @@ test("the compactor moves what only a snapshot has, and deleting the snapshot fr
   expect(await bed.check()).toEqual([]);
 });
 
+test("what clones share counts once, and only where no live file uses it", async () => {
+  await using bed = await EngineBed.start();
+  const [first, second] = [await bed.create(), await bed.create()];
+  await bed.write({ ino: first, offsetBytes: 0, lengthBytes: mebi });
+  await bed.copy(first, 0, second, 0, mebi);
+  const held = async (cut: number) => {
+    const { totalBytes, ownBytes } = await bed.engine.heldSpace.everywhere(10_000);
+    return [totalBytes, new Map(ownBytes).get(cut)];
+  };
+  const { cut } = await snapshot(bed, "a");
+  await remove(bed, first);
+  expect(await held(cut)).toEqual([0, 0]);
+  await bed.punch(second, 0, 4096);
+  expect(await held(cut)).toEqual([4096, 4096]);
+  await snapshot(bed, "b");
+  await remove(bed, second);
+  expect(await held(cut)).toEqual([mebi, 4096]);
+});
+
 test("a segment stays for a snapshot although its counters say that nobody needs it", async () => {
   await using bed = await EngineBed.start();
   const ino = await bed.create();

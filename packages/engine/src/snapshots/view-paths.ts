@@ -5,6 +5,7 @@
  */
 import { CfsError, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import { live } from "@cfs/namespace";
 import type { Snapshot } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
 import type { Views } from "./views.ts";
@@ -38,4 +39,25 @@ export async function directoryAt(views: Pick<Views, "dirent">, cut: number, tex
     root = dirent.ino;
   }
   return { root, path: path || "/" };
+}
+
+/** `path` is bytes. Null if no directory has it. */
+export async function directoryOrNull(views: Pick<Views, "dirent">, cut: number, path: string): Promise<InodeNumber | null> {
+  try {
+    return (await directoryAt(views, cut, Buffer.from(path, "latin1"))).root;
+  } catch (reason) {
+    if (["NOT_FOUND", "NOT_DIRECTORY", "INVALID"].includes(CfsError.from(reason).code)) return null;
+    throw reason;
+  }
+}
+
+/** In the live tree. The trash may still have it. */
+export async function isDeleted(views: Pick<Views, "inode">, directory: InodeNumber): Promise<boolean> {
+  return ((await views.inode(live, directory))?.nlink ?? 0) === 0;
+}
+
+/** The directory that stands at the path of a deleted one. Null while the old one exists. */
+export async function successorOf(views: Pick<Views, "inode" | "dirent">, { root, path }: Directory): Promise<InodeNumber | null> {
+  const successor = (await isDeleted(views, root)) ? await directoryOrNull(views, live, path) : null;
+  return successor === root ? null : successor;
 }

@@ -4,10 +4,11 @@
  *
  * Nodes of older releases answer none of these calls, so callers first see that a cut is kept.
  */
+import { hash } from "node:crypto";
 import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { listDirectoryAt, shardOf } from "@cfs/namespace";
-import type { DirectoryPage, Dirent, Inode, KvState, Snapshot } from "@cfs/namespace";
+import { accessAclName, listDirectoryAt, live, shardOf } from "@cfs/namespace";
+import type { DirectoryPage, Dirent, Inode, KvState, ReadableState, Snapshot } from "@cfs/namespace";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 
@@ -17,6 +18,23 @@ interface ViewCalls {
   viewList(cut: number, parent: InodeNumber, cookie: number, limit: number): Promise<DirectoryPage>;
   /** For each cut the parent of the directory; 0 where it does not exist, or the cut is gone. */
   viewParents(cuts: readonly number[], directory: InodeNumber): (InodeNumber | 0)[];
+  viewSteps(cuts: readonly number[], directory: InodeNumber, name: Name): (Step | null)[];
+}
+
+/** From a directory to a subdirectory. */
+export interface Step {
+  readonly next: InodeNumber;
+  /** Directories with the same gate let the same users pass. Empty: they let all pass. */
+  readonly gate: string;
+}
+
+function stepOf(view: ReadableState, directory: InodeNumber, name: Name): Step | null {
+  const [inode, dirent] = [view.inode(directory), view.dirent(directory, name)];
+  if (inode === null || dirent?.kind !== "directory") return null;
+  const { uid, gid, mode, xattrNames } = inode;
+  const acl = xattrNames.includes(accessAclName) ? view.xattr(directory, accessAclName) : null;
+  const rights = acl === null ? mode & 0o111 : `${mode & 0o777} ${hash("sha256", acl, "base64")}`;
+  return { next: dirent.ino, gate: rights === 0o111 ? "" : `${uid} ${gid} ${rights}` };
 }
 
 /** Damage can close a circle of directories. */
@@ -38,6 +56,11 @@ export class Views {
         const kept = new Set(state.versions.cuts.kept);
         return cuts.map((cut) => (kept.has(cut) ? (state.at(cut).inode(directory)?.parent ?? 0) : 0));
       },
+      viewSteps: (cuts, directory, name) => {
+        const state = stateOf(directory);
+        const kept = new Set([live, ...state.versions.cuts.kept]);
+        return cuts.map((cut) => (kept.has(cut) ? stepOf(state.at(cut), directory, name) : null));
+      },
     });
   }
 
@@ -55,6 +78,11 @@ export class Views {
 
   list(cut: number, parent: InodeNumber, cookie: number, limit: number): Promise<DirectoryPage> {
     return this.#of(parent).viewList(cut, parent, cookie, limit);
+  }
+
+  /** For each cut; null where the name is no directory, or the cut is gone. */
+  steps(cuts: readonly number[], directory: InodeNumber, name: Name): Promise<(Step | null)[]> {
+    return this.#of(directory).viewSteps(cuts, directory, name);
   }
 
   /** The name that the inode has in its home at the cut; null if the home is unknown or wrong. */

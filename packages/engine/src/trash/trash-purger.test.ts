@@ -56,3 +56,17 @@ test("with a tier, full drives cost the trash nothing", async () => {
   vi.spyOn(bed.engine.shards.first.state, "tierSettings").mockReturnValue(Uint8Array.of(1));
   expect(await leftAfterRound(bed, files, 0)).toEqual([true, true, true, true]);
 });
+
+test("the figure of the trash does not grow with clones", async () => {
+  await using bed = await EngineBed.start();
+  const { trash, views, shards } = bed.engine;
+  await trash.change(() => [{ root: rootInode, path: "/", keepMs: 3_600_000 }]);
+  const [first, second] = [await bed.create(), await bed.create()];
+  await bed.write({ ino: first, offsetBytes: 0, lengthBytes: mebi });
+  await bed.copy(first, 0, second, 0, mebi);
+  for (const ino of [first, second]) {
+    const name = (await views.nameInHome(live, shards.first.state.inode(ino) ?? expect.unreachable())) as Name;
+    await bed.run({ type: "unlink", parent: rootInode, name, directory: false, caller, time: { sec: 1, nsec: 0 } });
+  }
+  await vi.waitFor(async () => expect((await trash.sums()).heldBytes / mebi).toBeCloseTo(1, 1));
+});

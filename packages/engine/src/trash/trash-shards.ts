@@ -4,7 +4,7 @@
  * Nodes of older releases answer none of these calls, so callers first see that a trash was set.
  */
 import type { InodeNumber, Name } from "@cfs/core";
-import { mayAccess, mayExecute, shardOf, transactionText, trashEntryKey } from "@cfs/namespace";
+import { inlineBytesMax, mayAccess, mayExecute, shardOf, transactionText, trashEntryKey } from "@cfs/namespace";
 import type { Caller, Inode, KvState, TrashChange, TrashId, TrashSettings, TrashSums } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { ListedTrash } from "@cfs/session/server";
@@ -80,6 +80,12 @@ function factsOf(state: KvState, ino: InodeNumber, caller: Caller): DirectoryFac
   return { parent, home, isLive: nlink > 0, lastName: state.trash.hold(ino)?.name ?? null, mayEnter };
 }
 
+/** Clones share their bytes, so the sum can exceed all that the shard stores. */
+export function trashSumsOf({ state }: Shard): TrashSums {
+  const [{ entryCount, heldBytes }, { segmentLiveBytes, journalLiveBytes, reservedBytes }] = [state.trash.sums, state.usage()];
+  return { entryCount, heldBytes: Math.min(heldBytes, segmentLiveBytes + journalLiveBytes + reservedBytes + entryCount * inlineBytesMax) };
+}
+
 export function sumOfTrash(all: readonly TrashSums[]): TrashSums {
   const sum = (name: keyof TrashSums): number => all.reduce((total, sums) => total + sums[name], 0);
   return { entryCount: sum("entryCount"), heldBytes: sum("heldBytes") };
@@ -107,7 +113,7 @@ export class TrashShards {
       },
       trashJudge: judge,
       trashHasTier: () => shards.first.state.tierSettings() !== null,
-      trashSums: () => sumOfTrash(shards.list.map(({ state }) => state.trash.sums)),
+      trashSums: () => sumOfTrash(shards.list.map(trashSumsOf)),
     });
   }
 

@@ -4,19 +4,21 @@
  *
  * Invariant: a reply has no name of an entry that its caller may not restore, not even as a cursor.
  */
-import { CfsError, mayActAs, Serial } from "@cfs/core";
-import type { IdRange, Name } from "@cfs/core";
-import { isEntryOf, nameBytesMax, trashRootsMax } from "@cfs/namespace";
+import { CfsError, mayActAs, rootInode, Serial } from "@cfs/core";
+import type { IdRange, InodeNumber, Name } from "@cfs/core";
+import { isEntryOf, live, nameBytesMax, trashRootsMax } from "@cfs/namespace";
 import type { TrashId, TrashRoot, TrashSettings, TrashSums } from "@cfs/namespace";
 import type { ListedTrash, TrashPage, TrashPort, TrashQuery } from "@cfs/session/server";
 import type { Shards } from "../shards/shards.ts";
+import { successorOf } from "../snapshots/view-paths.ts";
+import type { Views } from "../snapshots/views.ts";
 import { TrashPaths } from "./trash-paths.ts";
-import type { TrashPathsParts } from "./trash-paths.ts";
 import type { TrashPurger } from "./trash-purger.ts";
 import { changeTrashIn, TrashShards } from "./trash-shards.ts";
 import type { Scanned } from "./trash-shards.ts";
 
-export interface TrashParts extends Pick<TrashPathsParts, "views"> {
+export interface TrashParts {
+  readonly views: Views;
   readonly shards: Shards;
   readonly purger: Pick<TrashPurger, "round">;
 }
@@ -25,15 +27,19 @@ export interface TrashParts extends Pick<TrashPathsParts, "views"> {
 const pageEntries = 200;
 /** A request that finds nothing reads so many pages, and then lets the mount ask again. */
 const scansMax = 16;
+/** Entries without a time need the setting of their deleted directory, so it stays for so long. */
+const replacedRoundsMax = 240;
 const lastName = "\xff".repeat(nameBytesMax) as Name;
 
 export class Trash implements TrashPort {
   readonly #shards: Shards;
   readonly #all: TrashShards;
-  readonly #views: TrashPathsParts["views"];
+  readonly #views: Views;
   readonly #turns = new Serial();
   /** The settings that all shards are known to have. */
   #settledNumber = 0;
+  /** By deleted directory: for how many rounds it has had a successor. */
+  #replacedRounds = new Map<InodeNumber, number>();
 
   constructor({ shards, views, purger }: TrashParts) {
     this.#shards = shards;
@@ -88,6 +94,42 @@ export class Trash implements TrashPort {
     this.#settledNumber = Math.max(this.#settledNumber, settings.number);
   }
 
+  /** A round of the worker. A new directory with the path of a deleted one gets its setting. */
+  async followPaths(): Promise<void> {
+    const rounds = new Map<InodeNumber, number>();
+    for (const setting of this.roots.toReversed()) {
+      const root = await successorOf(this.#views, setting);
+      if (root === null) continue;
+      const count = (this.#replacedRounds.get(setting.root) ?? 0) + 1;
+      const isPassedOn = (all: readonly TrashRoot[]): boolean => all.some((one) => one.root === root);
+      const isSet = (all: readonly TrashRoot[]): boolean => all.some((one) => one.root === setting.root);
+      rounds.set(setting.root, count);
+      const isOver = count > replacedRoundsMax || (this.roots.length === trashRootsMax && !isPassedOn(this.roots));
+      if (isPassedOn(this.roots) && !isOver) continue;
+      await this.whenJudged();
+      await this.change((old) => [
+        ...old.filter((one) => !isOver || one.root !== setting.root),
+        ...(isSet(old) && !isPassedOn(old) ? [{ ...setting, root }] : []),
+      ]);
+    }
+    this.#replacedRounds = rounds;
+  }
+
+  /** Whether a trash is set on the path, above it or below it. */
+  async #isSetNear(path: string): Promise<boolean> {
+    const { roots } = this;
+    if (roots.some((one) => `${one.path}/`.startsWith(`${path}/`) || path.startsWith(`${one.path}/`))) return true;
+    // A directory may have been renamed since.
+    let at: InodeNumber | undefined = rootInode;
+    for (const name of [...path.split("/").slice(1), ""] as Name[]) {
+      const here: InodeNumber = at;
+      if (roots.some(({ root }) => root === here)) return true;
+      at = name === "" || name.length > nameBytesMax ? undefined : (await this.#views.dirent(live, here, name))?.ino;
+      if (at === undefined) break;
+    }
+    return false;
+  }
+
   async mayRestore(id: TrashId, ids: IdRange): Promise<boolean> {
     const entry = this.#wasEverSet ? await this.#all.entry(id) : null;
     return entry !== null && isEntryOf((uid) => mayActAs(ids, uid), entry);
@@ -95,13 +137,14 @@ export class Trash implements TrashPort {
 
   async answer(query: TrashQuery): Promise<TrashPage> {
     if (!this.#shards.team.isCoordinator) throw new CfsError("INVALID", "only the coordinator answers for the trash");
-    if (!this.#wasEverSet) return { entries: [], leftCount: 0, next: null };
+    if (!this.#wasEverSet) return { entries: [], leftCount: 0, next: null, isUnset: true };
     const page = await this.#list(query);
-    if (query.action === "list") return page;
+    if (query.action === "list")
+      return { ...page, isUnset: page.next === null && query.parent === 0 && !(await this.#isSetNear(query.path)) };
     const due: ListedTrash[] = [];
     for (const entry of page.entries) if (await this.#mayPurge(query.caller.uid, entry)) due.push(entry);
     const entries = await this.#all.purge(due);
-    return { entries, leftCount: page.entries.length - entries.length, next: page.next };
+    return { entries, leftCount: page.entries.length - entries.length, next: page.next, isUnset: false };
   }
 
   /** The entries in a directory need it for their path. */
@@ -110,7 +153,7 @@ export class Trash implements TrashPort {
     return entry.kind !== "directory" || (await this.#all.ofDirectory(entry.ino, null, 1)).entries.length === 0;
   }
 
-  async #list(query: TrashQuery): Promise<TrashPage> {
+  async #list(query: TrashQuery): Promise<Omit<TrashPage, "isUnset">> {
     const { caller, parent } = query;
     const isCallers = (entry: ListedTrash): boolean => isEntryOf((uid) => uid === caller.uid, entry);
     const paths = new TrashPaths({ all: this.#all, views: this.#views }, caller);

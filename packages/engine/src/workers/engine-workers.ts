@@ -25,6 +25,7 @@ function addHistoryWorkers(add: Add, engine: Engine): HistoryWorkers {
       step: async () => {
         if (engine.shards.team.isCoordinator) await engine.trash.settle();
         await engine.trashPurger.round();
+        if (engine.shards.team.isCoordinator) await engine.trash.followPaths();
       },
       close: async () => engine.trashPurger.close(),
     }),

@@ -8,7 +8,7 @@
 import { CfsError, shownText } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { ListedTrash } from "@cfs/session/client";
-import { idOf, pathOf } from "./user-trash.ts";
+import { idOf, pathOf, shownPath } from "./user-trash.ts";
 import type { Found, UserTrash } from "./user-trash.ts";
 
 export interface RestoreRequest {
@@ -37,7 +37,6 @@ export interface Restored {
 const pauseSecMax = 5;
 
 const secondOf = ({ timeUs }: ListedTrash): number => Math.floor(timeUs / 1e6);
-const shown = (names: readonly Name[]): string => shownText(Buffer.from(pathOf(names) || "/", "latin1").toString());
 
 /** How many entries were deleted in each second. */
 class Deletes {
@@ -95,7 +94,7 @@ export class Restore {
     }
     if (newest.inside !== null) return this.#fill(deletes, newest.inside);
     if (newest.version !== null) return this.#bringBack(newest.version);
-    throw new CfsError("NOT_FOUND", `your trash has no ${id === null ? shown(path) : `entry ${shownText(id)}`}`, {
+    throw new CfsError("NOT_FOUND", `your trash has no ${id === null ? shownPath(path) : `entry ${shownText(id)}`}`, {
       details: { next: "see what it has: cfs trash list; and which directories have a trash: cfs admin trash show" },
     });
   }
@@ -127,18 +126,18 @@ export class Restore {
     const target = to ?? path;
     const name = target.at(-1);
     if (name === undefined || (await this.#trash.find(target)) !== null)
-      throw new CfsError("EXISTS", `${shown(target)} exists`, { details: { next: "restore it under another name, with --to PATH" } });
+      throw new CfsError("EXISTS", `${shownPath(target)} exists`, { details: { next: "restore it under another name, with --to PATH" } });
     const deletes = new Deletes();
     await this.#count(version, deletes);
     this.#plan(deletes, version);
     try {
       const parent = await this.#trash.find(target.slice(0, -1), to === null ? (...place) => this.#makeAgain(...place) : undefined);
-      if (parent === null) throw new CfsError("NOT_FOUND", `the directory ${shown(target.slice(0, -1))} does not exist`);
+      if (parent === null) throw new CfsError("NOT_FOUND", `the directory ${shownPath(target.slice(0, -1))} does not exist`);
       await this.#linkOne(version, parent, name);
     } catch (cause) {
       if (CfsError.from(cause).code !== "ACCESS_DENIED") throw cause;
       const details = { next: "restore it into a directory of yours, with --to PATH" };
-      throw new CfsError("ACCESS_DENIED", `you may not write the directory of ${shown(target)}`, { cause, details });
+      throw new CfsError("ACCESS_DENIED", `you may not write the directory of ${shownPath(target)}`, { cause, details });
     }
     if (version.kind === "directory") await this.#restoreIn(version.ino);
     return this.#result;

@@ -21,6 +21,11 @@ export interface TrashTotals {
   leftCount: number;
 }
 
+export interface TrashListed extends TrashTotals {
+  /** No trash is set on the path, above it or below it. */
+  isUnset: boolean;
+}
+
 const textOf = (bytes: string): string => Buffer.from(bytes, "latin1").toString();
 
 function itemOf(entry: ListedTrash): TrashItem {
@@ -30,12 +35,15 @@ function itemOf(entry: ListedTrash): TrashItem {
   return { id: idOf(entry), ...place, kind, uid, removerUid, sizeBytes, heldBytes, deletedMs, expiresMs };
 }
 
-async function list(trash: UserTrash, { args, send }: MountCall): Promise<TrashTotals> {
-  const totals = { count: 0, heldBytes: 0, leftCount: 0 };
-  for await (const entry of trash.entries({ path: pathOf(args.path("path")) })) {
-    totals.count++;
-    totals.heldBytes += entry.heldBytes;
-    await send(itemOf(entry));
+async function list(trash: UserTrash, { args, send }: MountCall): Promise<TrashListed> {
+  const totals = { count: 0, heldBytes: 0, leftCount: 0, isUnset: false };
+  for await (const { entries, isUnset } of trash.pages({ path: pathOf(args.path("path")) })) {
+    totals.isUnset = isUnset;
+    for (const entry of entries) {
+      totals.count++;
+      totals.heldBytes += entry.heldBytes;
+      await send(itemOf(entry));
+    }
   }
   return totals;
 }

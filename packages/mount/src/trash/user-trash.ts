@@ -1,5 +1,5 @@
 /** The trash and the tree as one user has them, through the session and the vfs of a mount. */
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, rootInode, shownText } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { ListedTrash, SessionQueries, TrashPage, TrashQuery } from "@cfs/session/client";
 import type { Attributes, CachedVfs, Entry, Invalidation } from "@cfs/vfs";
@@ -15,6 +15,10 @@ export type Found = Pick<Attributes, "ino" | "kind">;
 /** As the server has paths: bytes, and empty for the root. */
 export function pathOf(names: readonly Name[]): string {
   return names.map((name) => `/${name}`).join("");
+}
+
+export function shownPath(names: readonly Name[]): string {
+  return shownText(Buffer.from(pathOf(names) || "/", "latin1").toString());
 }
 
 /** Tells the versions of one path apart. */
@@ -60,9 +64,14 @@ export class UserTrash {
   /** `whenMissing` may make what lacks. */
   async find(names: readonly Name[], whenMissing?: (parent: Found, name: Name) => Promise<Found>): Promise<Found | null> {
     let at: Found | null = { ino: rootInode, kind: "directory" };
-    for (const name of names) {
+    for (const [depth, name] of names.entries()) {
       if (at === null) break;
-      at = (await this.child(at, name)) ?? (await whenMissing?.(at, name)) ?? null;
+      const child: Found | null = await this.child(at, name).catch((cause: unknown) => {
+        if (CfsError.from(cause).code !== "ACCESS_DENIED") throw cause;
+        const details = { next: "its owner or root can restore what was deleted in it" };
+        throw new CfsError("ACCESS_DENIED", `you may not enter ${shownPath(names.slice(0, depth))}`, { cause, details });
+      });
+      at = child ?? (await whenMissing?.(at, name)) ?? null;
     }
     return at;
   }

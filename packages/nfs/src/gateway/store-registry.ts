@@ -192,7 +192,7 @@ export class StoreRegistry {
     const { clock, logger } = this.#parts;
     const { vfs, remote, mayBeRoot } = await this.#connect(store, server);
     const liveTree = this.#treeOf(vfs, remote, { beforeUse: () => remote.checkLeases() });
-    const tree = new BrowsingTree(liveTree, new SnapshotFiles(remote, clock));
+    const tree = new BrowsingTree(liveTree, new SnapshotFiles(remote, clock, vfs));
     const ownKey = join(this.#config.stateDirectory, `key-${remote.clusterId}`);
     let handleKey = existsSync(ownKey) ? null : ((await storedKey(vfs)) ?? (mayBeRoot ? await newKey(vfs) : null));
     if (handleKey === null) {

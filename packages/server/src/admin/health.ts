@@ -7,7 +7,7 @@
  * knowing; they do not make a node unhealthy.
  */
 import type { Client, Drive, Reason } from "@cfs/api";
-import { formatBytes } from "@cfs/core";
+import { formatBytes, mountName } from "@cfs/core";
 import { driveName } from "@cfs/drives";
 import { clusterNotes, clusterWarnings } from "./cluster-health.ts";
 import type { ClusterFacts } from "./cluster-health.ts";
@@ -197,9 +197,10 @@ function notesOf(facts: HealthFacts): Reason[] {
     if (drive.state !== "DRIVE_DRAINING" || facts.drains.some(({ node }) => node === drive.node)) continue;
     found.push(reason("drive-draining", `${driveName(drive, facts.drives)} gives its data to the others`, { subject }));
   }
-  for (const { clientId: subject, host, mountpoint } of (facts.silentMounts ?? []).slice(0, silentMountsMax)) {
+  for (const mount of (facts.silentMounts ?? []).slice(0, silentMountsMax)) {
+    const subject = mount.clientId;
     const advice = `if it will not come back: cfs admin client evict ${subject.slice(0, 8)}`;
-    found.push(reason("mount-silent", `the mount ${host}:${mountpoint} is silent, and the others go on without it`, { subject, advice }));
+    found.push(reason("mount-silent", `the mount ${mountName(mount)} is silent, and the others go on without it`, { subject, advice }));
   }
   if (facts.reencodeWaiting > 0)
     found.push(reason("reencoding", `${facts.reencodeWaiting} segments wait to be re-encoded to full redundancy`));

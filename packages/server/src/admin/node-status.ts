@@ -201,6 +201,11 @@ export class NodeStatus {
     return reports.nodes.flatMap((relayNode) => reports.of(relayNode)?.relayed.map((report) => ({ ...report, relayNode })) ?? []);
   }
 
+  /** The allocated bytes of the files outside the trash, or somewhat more. */
+  get fileBytes(): number {
+    return Math.max(0, this.#parts.engine.overview.usage.allocatedBytes - this.trash.heldBytes);
+  }
+
   get trash(): NonNullable<NodeDetails["trash"]> {
     const { trash, overview } = this.#parts.engine;
     const sum = (name: "entryCount" | "heldBytes" | "earlyBytes"): number =>

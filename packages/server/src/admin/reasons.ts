@@ -4,6 +4,7 @@
  */
 import type { Client, Drive, Reason, SpaceSample } from "@cfs/api";
 import type { DrainDetails } from "@cfs/cluster";
+import { mountName } from "@cfs/core";
 import { driveName } from "@cfs/drives";
 
 /** What the end of a state is told from. */
@@ -72,7 +73,7 @@ function drainEnd(subject: string, { drains }: Scene): string {
 function mountEnd(subject: string, { mounts }: Scene): string | null {
   const mount = mounts.find(({ clientId }) => clientId === subject);
   if (mount === undefined) return `the silent mount ${subject.slice(0, 8)} is gone`;
-  return mount.isSuspended ? null : `the mount ${mount.host}:${mount.mountpoint} is back`;
+  return mount.isSuspended ? null : `the mount ${mountName(mount)} is back`;
 }
 
 const [nodes, drives, add, scrub] = ["cfs admin node list", "cfs admin drive list", "cfs admin drive add DIR", "cfs admin scrub"];

@@ -32,7 +32,11 @@ async function turnOff({ snapshots, trash }: Engine, path: string): Promise<void
 
 export function trashCalls(engine: Engine): Pick<ServingCalls, "trashSet" | "trashShow"> {
   const show = async (): Promise<TrashReply> => ({
-    directories: engine.trash.roots.map(({ path, keepMs }) => ({ path: shownName(path), keepMs })),
+    // A deleted directory and its successor both have the setting for a while.
+    directories: [...new Map(engine.trash.roots.map((one) => [`${one.keepMs} ${one.path}`, one])).values()].map(({ path, keepMs }) => ({
+      path: shownName(path),
+      keepMs,
+    })),
     ...(await engine.trash.sums()),
   });
   return {

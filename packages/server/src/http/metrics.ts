@@ -73,7 +73,7 @@ export class Metrics {
 
   #addTrash({ status }: ClusterParts): void {
     this.#set.gauge("cfs_trash_entries", "Deleted names in the trash", () => status.trash.entryCount);
-    this.#set.gauge("cfs_trash_held_bytes", "File data that only the trash holds", () => status.trash.heldBytes);
+    this.#set.gauge("cfs_trash_held_bytes", "File data that a purge of the trash frees at most", () => status.trash.heldBytes);
     this.#set.counter("cfs_trash_purged_early_bytes_total", "Purged before their time, for lack of space", () => status.trash.earlyBytes);
   }
 

@@ -1,7 +1,7 @@
 /** What the coordinator adds in one epoch: the calls Health, Space and Top, and its own events. */
 import type { SpaceReply, SpaceTrend } from "@cfs/api";
 import type { ServingCalls } from "@cfs/cluster";
-import { ownVersion } from "@cfs/core";
+import { mountName, ownVersion } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
@@ -44,7 +44,7 @@ async function space(status: NodeStatus, chronicle: Chronicle): Promise<SpaceRep
   const { bucketBytes = 0, bucketOnlyBytes = 0 } = status.tier ?? {};
   return {
     totalBytes: report.rawTotalBytes,
-    parts: spaceParts(report, { snapshots: status.snapshots.heldBytes, trash: status.trash.heldBytes }),
+    parts: spaceParts(report, { snapshots: status.snapshots.heldBytes, trash: status.trash.heldBytes, files: status.fileBytes }),
     bucketBytes,
     bucketOnlyBytes,
     samples: [...older, now],
@@ -65,7 +65,7 @@ export function openEpochInsight({ engine, status, insight, clock, logger }: Epo
       kind: "mount-evicted",
       level: "warning",
       subject,
-      text: `the mount ${host}:${mountpoint} has lost its session: ${why}`,
+      text: `the mount ${mountName({ clientId: subject, host, mountpoint })} has lost its session: ${why}`,
     });
   const loads = new LoadWatch({
     mounts: () => engine.sessions.watched,

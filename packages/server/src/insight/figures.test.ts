@@ -74,3 +74,13 @@ test("the parts of the space add up, whatever was measured at different moments"
     }),
   );
 });
+
+test("files that share their data with the trash keep a part of it", () => {
+  const none = { deadBytes: 0, parityBytes: 0, absentBytes: 0, journalBytes: 0, stateBytes: 0, otherBytes: 0, reserveBytes: 0 };
+  const report = { ...none, rawTotalBytes: 1000, liveBytes: 100 } as Parameters<typeof spaceParts>[0];
+  expect(spaceParts(report, { snapshots: 0, trash: 100, files: 100 }).slice(0, 3)).toMatchObject([
+    { bytes: 50 },
+    { bytes: 0 },
+    { bytes: 50 },
+  ]);
+});

@@ -11,6 +11,8 @@ import type { SpaceReport } from "@cfs/drives";
 export interface HeldBytes {
   readonly snapshots: number;
   readonly trash: number;
+  /** The sizes of the files that exist. They may share their data with the trash. */
+  readonly files?: number;
 }
 
 export function spaceParts(space: SpaceReport, held: HeldBytes): SpacePart[] {
@@ -20,11 +22,12 @@ export function spaceParts(space: SpaceReport, held: HeldBytes): SpacePart[] {
   const data = Math.min(onDrives, space.liveBytes + space.deadBytes);
   const garbage = Math.min(data, space.deadBytes);
   const snapshots = Math.min(data - garbage, held.snapshots);
-  const trash = Math.min(data - garbage - snapshots, held.trash);
+  const share = held.trash / Math.max(1, held.trash + (held.files ?? 0));
+  const trash = Math.min(Math.round((data - garbage - snapshots) * share), held.trash);
   const parts: readonly (readonly [SpacePart["name"], number, string])[] = [
     ["files", data - garbage - snapshots - trash, "data of the files that exist, after compression"],
     ["snapshots", snapshots, "data that only snapshots hold"],
-    ["trash", trash, "data that only the trash holds"],
+    ["trash", trash, "the share of the files in the trash"],
     ["garbage", garbage, "deleted data that waits for compaction"],
     ["parity", onDrives - data, "parity and checksums"],
     ["journal", space.journalBytes, "all copies of the journal, with the newest small writes"],

@@ -62,7 +62,7 @@ export async function serveReadOnly(parts: PhaseParts, options: ServerOptions): 
     clusterId,
     placement,
     open,
-    findSnapshots: (directory) => snapshots.showing(directory),
+    findSnapshots: async (ino) => (await snapshots.showing(ino)).map((snapshot) => ({ ...snapshot, ino })),
   });
   const trusting = trust === null ? [] : serveUnary(machine, trustService, trustHandlers({ trust, mounts: () => [] }));
   const rpc = await RpcServer.listen({ ...machine, security: trust?.check ?? null }, options.listen, {

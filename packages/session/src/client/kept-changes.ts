@@ -29,6 +29,8 @@ export interface KeptBy {
   readonly mountpoint: string;
   /** Of the messages in the records. */
   readonly sessionVersion: number;
+  /** A command that its user repeats or undoes. Its changes must not arrive after that. */
+  readonly isRepeatable?: boolean | undefined;
 }
 
 export interface KeptChange {

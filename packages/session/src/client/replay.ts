@@ -35,7 +35,9 @@ export async function replayKept(path: string, region: KeptMemory, parts: Replay
     return true;
   }
   if (left === null) return true;
-  const { by, changes } = left;
+  const { by } = left;
+  // Then only its session is ended.
+  const changes = by.isRepeatable === true ? [] : left.changes;
   const fields = { server: by.server, mountpoint: by.mountpoint, changes: changes.length };
   if (by.server !== options.server) {
     if (changes.length === 0) return true;
@@ -47,7 +49,7 @@ export async function replayKept(path: string, region: KeptMemory, parts: Replay
   try {
     if (by.sessionVersion < sessionVersionMin || by.sessionVersion > sessionVersion)
       throw new CfsError("STALE_HANDLE", "they were made by another release of cfs");
-    await bring(by, changes, { ...parts, kept: KeptChanges.resume(region) }, options);
+    await bring(by, changes, { ...parts, kept: by.isRepeatable === true ? null : KeptChanges.resume(region) }, options);
     if (changes.length > 0) parts.logger.info("changes of a mount that was killed are on the server", fields);
   } catch (reason) {
     const error = CfsError.from(reason);

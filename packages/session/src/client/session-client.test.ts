@@ -21,7 +21,7 @@ const address = { host: "server", port: 1 };
 const placement = { shardCount: 1, isScattered: false };
 
 /** A server that welcomes everybody and notes what it hears; the test answers the rest. */
-async function connected(kept: KeptChanges | null = null) {
+async function connected(kept: KeptChanges | null = null, isRepeatable = false) {
   const transport = new MemoryTransport();
   const clock = new ManualClock();
   const heard: ClientMessage[] = [];
@@ -64,7 +64,7 @@ async function connected(kept: KeptChanges | null = null) {
     kept,
     ids: null,
   };
-  const options = { server: "server:1", host: "host", mountpoint: "/mnt", retryMs: 100, isAlone: false };
+  const options = { server: "server:1", host: "host", mountpoint: "/mnt", retryMs: 100, isAlone: false, isRepeatable };
   const client = await SessionClient.open(parts, options);
   client.listener = {
     onLeases: (leases) => leased.push(...leases),
@@ -203,6 +203,19 @@ test("a write that was growing when its mount was killed arrives with all that w
   say({ type: "progress", durableSeq: 1, availableBytes: 1 });
   await clock.run(2_000);
   await replayed;
+  await listener.close();
+});
+
+test("the changes of a killed command that its user repeats never arrive", async () => {
+  const region = { memory: new ArrayBuffer(keptMemoryBytes), reserve: () => true, release: () => undefined };
+  const kept = KeptChanges.over(region);
+  const { heard, client, listener, parts, options } = await connected(kept, true);
+  growWrite(client, kept?.allocate(64) as Uint8Array);
+  const clock = new ManualClock();
+  const replayed = replayKept("/dev/shm/left", region, { ...parts, clock }, options);
+  await clock.run(2_000);
+  expect(heard.map(({ type }) => type).filter((type) => type === "command" || type === "goodbye")).toEqual(["goodbye"]);
+  expect(await replayed).toBe(true);
   await listener.close();
 });
 

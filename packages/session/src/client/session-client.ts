@@ -138,8 +138,8 @@ export class SessionClient extends SessionQueries implements Remote {
 
   #newClient(): ClientId {
     const clientId = this.#parts.newClientId();
-    const { server, mountpoint } = this.#options;
-    this.#parts.kept?.begin({ clientId, server, mountpoint, sessionVersion });
+    const { server, mountpoint, isRepeatable } = this.#options;
+    this.#parts.kept?.begin({ clientId, server, mountpoint, sessionVersion, isRepeatable });
     return clientId;
   }
 

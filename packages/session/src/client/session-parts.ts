@@ -30,6 +30,8 @@ export interface SessionClientOptions {
   readonly server: string;
   readonly host: string;
   readonly mountpoint: string;
+  /** See `KeptBy`. */
+  readonly isRepeatable?: boolean | undefined;
   /** Pause between two attempts to reach the server, milliseconds. */
   readonly retryMs: number;
   /** The kernel has a write-back cache: no other mount may use the file system. */

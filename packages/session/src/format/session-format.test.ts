@@ -197,7 +197,7 @@ test("a view has the number of a cut, and no other view inside", () => {
 
 test("a list of snapshots comes back as it was, and not in part", () => {
   fc.assert(
-    fc.property(fc.array(fc.record({ name, cut, timeMs: count }), { maxLength: 4 }), fc.nat(), (snapshots, draw) => {
+    fc.property(fc.array(fc.record({ name, cut, timeMs: count, ino }), { maxLength: 4 }), fc.nat(), (snapshots, draw) => {
       const body = encodeSnapshotsReply(snapshots);
       expect(decodeSnapshotsReply(body)).toEqual(snapshots);
       expect(() => decodeSnapshotsReply(body.subarray(0, draw % body.length))).toThrow("CORRUPT");

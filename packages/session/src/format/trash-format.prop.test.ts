@@ -6,7 +6,12 @@ import { decodeTrashPage, encodeTrashPage, readTrashQuery, writeTrashQuery } fro
 
 const id = { parent: 65_536 as InodeNumber, timeUs: 2 ** 52, ino: 7 as InodeNumber, name: "\xff" as Name };
 const numbers = { uid: 1, removerUid: 2, sizeBytes: 3, heldBytes: 4, expiresMs: 5 };
-const page = { entries: [{ ...id, ...numbers, kind: "symlink", path: "/a/\xff", isParentLive: true }], leftCount: 6, next: id } as const;
+const page = {
+  entries: [{ ...id, ...numbers, kind: "symlink", path: "/a/\xff", isParentLive: true }],
+  leftCount: 6,
+  isUnset: true,
+  next: id,
+} as const;
 const query = { action: "empty", caller: { uid: 1, gid: 2, groups: [3] }, path: "/a", parent: 0, after: id } as const;
 const writer = new ByteWriter(64);
 writeTrashQuery(writer, query);

@@ -2,7 +2,7 @@
  * What a mount asks about the trash, from session version 14 on. No answer comes with a lease.
  *
  *     request  | action 1 | caller | path | parent v | has a cursor 1 | id |
- *     reply    | count v | entries | leftCount v | has a cursor 1 | id |
+ *     reply    | count v | entries | leftCount v | isUnset 1 | has a cursor 1 | id |
  *     entry    | id | kind 1 | flags 1 | uid v | removerUid v | size v | held v | expiresMs v | path |
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
@@ -43,6 +43,8 @@ export interface TrashPage {
   readonly entries: readonly ListedTrash[];
   /** Entries that the caller sees, and that "empty" has left. */
   readonly leftCount: number;
+  /** On the last page of a list by path: no trash is set there, above it or below it. */
+  readonly isUnset: boolean;
   readonly next: TrashId | null;
 }
 
@@ -65,7 +67,7 @@ export function readTrashQuery(reader: ByteReader): TrashQuery {
   return { action, caller: readCaller(reader), path: reader.latin1(), parent: reader.varint() as InodeNumber, after: readCursor(reader) };
 }
 
-export function encodeTrashPage({ entries, leftCount, next }: TrashPage): Uint8Array {
+export function encodeTrashPage({ entries, leftCount, isUnset, next }: TrashPage): Uint8Array {
   const writer = new ByteWriter(4096).varint(entries.length);
   for (const entry of entries) {
     writeKind(writeTrashId(writer, entry), entry.kind);
@@ -73,7 +75,7 @@ export function encodeTrashPage({ entries, leftCount, next }: TrashPage): Uint8A
     for (const number of [entry.uid, entry.removerUid, entry.sizeBytes, entry.heldBytes, entry.expiresMs]) writer.varint(number);
     writer.latin1(entry.path);
   }
-  return writeCursor(writer.varint(leftCount), next).take();
+  return writeCursor(writer.varint(leftCount).u8(Number(isUnset)), next).take();
 }
 
 export function decodeTrashPage(body: Uint8Array): TrashPage {
@@ -89,7 +91,7 @@ export function decodeTrashPage(body: Uint8Array): TrashPage {
     expiresMs: reader.varint(),
     path: reader.latin1(),
   }));
-  const page = { entries, leftCount: reader.varint(), next: readCursor(reader) };
+  const page = { entries, leftCount: reader.varint(), isUnset: reader.u8() !== 0, next: readCursor(reader) };
   reader.end();
   return page;
 }

@@ -3,10 +3,10 @@
  * because a snapshot never changes.
  *
  *     view       | cut v | a request |      answered as that request, from the state at the cut
- *     snapshots  | directory v |            reply: | count v | name, cut v, timeMs v | … |
+ *     snapshots  | directory v |            reply: | count v | name, cut v, timeMs v, ino v | … |
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
-import type { Name } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
 import { readCut, readList } from "@cfs/namespace";
 import type { Snapshot } from "@cfs/namespace";
 import type { Request } from "./session-format.ts";
@@ -14,7 +14,11 @@ import type { Request } from "./session-format.ts";
 const viewedKinds = ["inode", "dirent", "directory", "xattr", "read", "seek"] as const;
 
 export type ViewedRequest = Extract<Request, { readonly kind: (typeof viewedKinds)[number] }>;
-export type SnapshotEntry = Pick<Snapshot, "name" | "cut" | "timeMs">;
+
+export interface SnapshotEntry extends Pick<Snapshot, "name" | "cut" | "timeMs"> {
+  /** The directory of the snapshot that stands for the one that was asked about. */
+  readonly ino: InodeNumber;
+}
 
 export function isViewed(request: Request): request is ViewedRequest {
   return (viewedKinds as readonly string[]).includes(request.kind);
@@ -22,7 +26,7 @@ export function isViewed(request: Request): request is ViewedRequest {
 
 export function encodeSnapshotsReply(snapshots: readonly SnapshotEntry[]): Uint8Array {
   const writer = new ByteWriter(256).varint(snapshots.length);
-  for (const { name, cut, timeMs } of snapshots) writer.latin1(name).varint(cut).varint(timeMs);
+  for (const { name, cut, timeMs, ino } of snapshots) writer.latin1(name).varint(cut).varint(timeMs).varint(ino);
   return writer.take();
 }
 
@@ -32,6 +36,7 @@ export function decodeSnapshotsReply(body: Uint8Array): SnapshotEntry[] {
     name: reader.latin1() as Name,
     cut: readCut(reader),
     timeMs: reader.varint(),
+    ino: reader.varint() as InodeNumber,
   }));
   reader.end();
   return snapshots;

@@ -2,7 +2,7 @@
  * What the sessions of a server need from the rest of it: the log of a shard, the drives, and the
  * figures. The engine of a storage node implements all of it.
  */
-import type { ClientId, IdRange, InodeNumber } from "@cfs/core";
+import type { ClientId, IdRange, InodeNumber, Name } from "@cfs/core";
 import type {
   ClientCommand,
   Command,
@@ -185,6 +185,9 @@ export type FindPath = (ino: InodeNumber) => Promise<{ readonly path: string; re
 
 /** The snapshots that show a directory, the oldest first. */
 export type FindSnapshots = (directory: InodeNumber) => Promise<readonly SnapshotEntry[]>;
+
+/** For a directory above that of the snapshot: its only name that the snapshot shows. */
+export type FindStep = (cut: number, directory: InodeNumber) => Promise<Name | null>;
 
 /** The next page of the change feed. */
 export type Watch = (query: WatchQuery) => Promise<FeedPage<WatchEvent>>;

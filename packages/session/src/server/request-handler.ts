@@ -29,6 +29,7 @@ import type {
   FileReader,
   FindPath,
   FindSnapshots,
+  FindStep,
   OtherServers,
   SessionFigures,
   ShardLog,
@@ -68,6 +69,7 @@ export interface RequestHandlerParts {
   readonly planner?: FilePlanner;
   readonly findPath?: FindPath;
   readonly findSnapshots?: FindSnapshots;
+  readonly findStep?: FindStep;
   readonly trash?: TrashPort;
   readonly watch?: Watch;
   readonly space: Space;

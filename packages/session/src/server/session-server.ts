@@ -16,7 +16,7 @@ import { notBackYet, whileFlushed } from "./flushes.ts";
 import type { Flushable, NamedMount } from "./flushes.ts";
 import type { WatchedMount } from "./link-load.ts";
 import type { Admission, Hello, Rejected } from "./link-owner.ts";
-import type { FilePlanner, FileReader, FindPath, FindSnapshots } from "./ports.ts";
+import type { FilePlanner, FileReader, FindPath, FindSnapshots, FindStep } from "./ports.ts";
 import { RequestHandler } from "./request-handler.ts";
 import type { ConflictReport, Eviction, SessionInfo } from "./session-info.ts";
 import { SessionLink } from "./session-link.ts";
@@ -51,6 +51,7 @@ export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "
   readonly planner?: FilePlanner;
   readonly findPath?: FindPath;
   readonly findSnapshots?: FindSnapshots;
+  readonly findStep?: FindStep;
   /** Reaps what a session has left in the shards of this node, and ends it there. */
   readonly endSession: (clientId: ClientId) => Promise<void>;
   /** For so long a suspended session waits for its mount. Default: 24 hours. */

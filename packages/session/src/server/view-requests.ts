@@ -3,16 +3,17 @@
  * because no transaction is open at a cut, and nothing changes behind it.
  */
 import { CfsError, pause } from "@cfs/core";
-import type { Clock, InodeNumber } from "@cfs/core";
+import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { listDirectoryAt, nameCookie, seekAt } from "@cfs/namespace";
-import type { Inode, KvState, ReadableState } from "@cfs/namespace";
+import type { Inode, KvState, NamedDirent, ReadableState } from "@cfs/namespace";
 import { encodeDirectoryReply, encodeDirentReply, encodeInodeReply, encodeNumbersReply, encodeXattrReply } from "../format/reply-format.ts";
 import type { ViewedRequest } from "../format/view-format.ts";
-import type { ShardLogs } from "./ports.ts";
+import type { FindStep, ShardLogs } from "./ports.ts";
 import { findLog, logOf } from "./shard-logs.ts";
 
 export interface ViewRequestsParts {
   readonly shards: ShardLogs<{ readonly state: KvState }>;
+  readonly findStep?: FindStep;
   readonly clock: Clock;
 }
 
@@ -43,7 +44,13 @@ export async function answerInView(
   pageEntries: number,
 ): Promise<Uint8Array> {
   const { state } = logOf(parts.shards, "parent" in request ? request.parent : request.ino);
+  const step =
+    "parent" in request && state.versions.cuts.kept.includes(cut) ? ((await parts.findStep?.(cut, request.parent)) ?? null) : null;
   const view: ReadableState = state.at(cut);
+  const direntOf = (parent: InodeNumber, name: Name): NamedDirent | null => {
+    const found = step === null || step === name ? view.dirent(parent, name) : null;
+    return found && { ...found, name, cookie: nameCookie(name) };
+  };
   switch (request.kind) {
     case "inode":
       return encodeInodeReply(inodeAt(parts, cut, request.ino, request.withInline), request.withInline);
@@ -51,13 +58,16 @@ export async function answerInView(
       return encodeXattrReply(view.xattr(request.ino, request.name));
     case "dirent": {
       const { parent, name, withInline } = request;
-      const found = view.dirent(parent, name);
-      const dirent = found && { ...found, name, cookie: nameCookie(name) };
+      const dirent = direntOf(parent, name);
       return encodeDirentReply(dirent && { dirent, inode: inodeAt(parts, cut, dirent.ino, withInline) }, withInline);
     }
     case "directory": {
       const { parent, cookie, limit, withInline } = request;
-      const { entries, isEnd } = await listDirectoryAt(state, cut, parent, cookie, Math.min(limit, pageEntries));
+      const only = step === null ? null : direntOf(parent, step);
+      const { entries, isEnd } =
+        only === null
+          ? await listDirectoryAt(state, cut, parent, cookie, Math.min(limit, pageEntries))
+          : { entries: only.cookie > cookie ? [only] : [], isEnd: true };
       const listed = entries.map((dirent) => ({ dirent, inode: inodeAt(parts, cut, dirent.ino, withInline) }));
       return encodeDirectoryReply(listed, isEnd, withInline);
     }

@@ -12,7 +12,7 @@ import type { SnapshotViews } from "./view-source.ts";
 import { textOfNames } from "./walk.ts";
 
 export interface SnapshotFinder extends SnapshotViews {
-  fetchSnapshots(directory: InodeNumber): Promise<readonly { readonly name: Name; readonly cut: number }[]>;
+  fetchSnapshots(directory: InodeNumber): Promise<readonly { readonly name: Name; readonly cut: number; readonly ino: InodeNumber }[]>;
 }
 
 export function shownPath(names: readonly Name[]): string {
@@ -48,8 +48,9 @@ export async function resolvePath(
       if (snapshots === null) throw new CfsError("READ_ONLY", "nothing can be made in a snapshot", { details: { next: "" } });
       const name = names[++at];
       if (name === undefined) throw new CfsError("INVALID", `name one of the snapshots in ${shownPath(names)}`);
+      await tree.watchDurability()();
       const found = (await snapshots.fetchSnapshots(inode.ino)).find((snapshot) => snapshot.name === name);
-      if (found !== undefined) next = await (source = viewSource(tree, snapshots, found.cut)).inode(inode.ino);
+      if (found !== undefined) next = await (source = viewSource(tree, snapshots, found.cut)).inode(found.ino);
     }
     if (next === null) throw new CfsError("NOT_FOUND", `${shownPath(names.slice(0, at + 1))} does not exist in the file system`);
     inode = next;

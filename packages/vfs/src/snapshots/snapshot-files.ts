@@ -11,7 +11,7 @@ import type { Inode } from "@cfs/namespace";
 import { emptyResult, memoryResult } from "../cache/read-results.ts";
 import { quickError } from "../commands/quick-error.ts";
 import { attributesOf } from "../operations/attributes.ts";
-import type { Attributes, Caller, FileKind, ReadResult, VfsWait } from "../vfs.ts";
+import type { Attributes, Caller, FileKind, ReadResult, Vfs, VfsWait } from "../vfs.ts";
 import { SnapshotRecords } from "./snapshot-records.ts";
 import type { NamedCut, SnapshotRemote } from "./snapshot-records.ts";
 
@@ -49,8 +49,8 @@ export function shownNumberOf({ cut, ino }: Pick<SnapshotPlace, "cut" | "ino">):
 export class SnapshotFiles {
   readonly #records: SnapshotRecords;
 
-  constructor(remote: SnapshotRemote, clock: Clock) {
-    this.#records = new SnapshotRecords(remote, clock);
+  constructor(remote: SnapshotRemote, clock: Clock, liveVfs: Pick<Vfs, "whenDurable">) {
+    this.#records = new SnapshotRecords(remote, clock, () => liveVfs.whenDurable());
   }
 
   /** The folder `.snapshots` of a live directory. Its times may be old. */
@@ -95,11 +95,12 @@ export class SnapshotFiles {
       return name === ".." ? this.status(await this.#parentOf(place)) : fileOf(cut, top, await this.#records.child(cut, ino, name));
     const snapshot = (await this.#records.listAbout(ino, name)).find((one) => one.name === name);
     if (snapshot === undefined) throw quickError("NOT_FOUND", `no snapshot ${name} shows directory ${ino}`);
-    return this.status({ cut: snapshot.cut, ino, top });
+    return this.status({ cut: snapshot.cut, ino: snapshot.ino, top });
   }
 
   async #parentOf({ cut, ino, top }: SnapshotPlace): Promise<SnapshotPlace> {
-    return ino === top ? { cut: live, ino, top } : { cut, ino: (await this.#records.inode(cut, ino)).parent || ino, top };
+    const isFirst = ino === top || ino === (await this.#records.firstOf(cut, top as InodeNumber));
+    return isFirst ? { cut: live, ino: top as InodeNumber, top } : { cut, ino: (await this.#records.inode(cut, ino)).parent || ino, top };
   }
 
   /** Offers the entries after the cookie, with "." and "..", until `take` returns false. */
@@ -112,8 +113,7 @@ export class SnapshotFiles {
       if (!offer(".", 1, shownNumberOf(place)) || !offer("..", 2, above)) return;
     }
     if (cut !== live) return this.#listNames(place, cookie, take);
-    for (const one of await this.#records.list(ino))
-      if (!offer(one.name, firstNameCookie + one.cut, shownNumberOf({ cut: one.cut, ino }))) return;
+    for (const one of await this.#records.list(ino)) if (!offer(one.name, firstNameCookie + one.cut, shownNumberOf(one))) return;
   }
 
   async #listNames({ cut, ino: directory, top }: SnapshotPlace, from: number, take: (entry: SnapshotListed) => boolean): Promise<void> {

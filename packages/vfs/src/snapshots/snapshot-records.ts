@@ -10,7 +10,11 @@ import type { Inode, Snapshot } from "@cfs/namespace";
 import { quickError } from "../commands/quick-error.ts";
 import type { ListedEntry, Remote } from "../remote.ts";
 
-export type NamedCut = Pick<Snapshot, "name" | "cut" | "timeMs">;
+export interface NamedCut extends Pick<Snapshot, "name" | "cut" | "timeMs"> {
+  /** The directory that it shows: the same one, or the one that had the same path. */
+  readonly ino: InodeNumber;
+}
+
 export type ViewRemote = Pick<Remote, "fetchInode" | "fetchDirent" | "fetchDirectory" | "fetchXattr" | "read" | "seek">;
 
 export interface SnapshotRemote {
@@ -38,9 +42,12 @@ export class SnapshotRecords {
   readonly #xattrs = new RecentMap<string, Uint8Array>(256);
   /** The last page of each directory. */
   readonly #pages = new RecentMap<string, Page>(32);
-  readonly #lists = new RecentMap<InodeNumber, readonly NamedCut[]>(16);
+  readonly #lists = new RecentMap<InodeNumber, { readonly list: readonly NamedCut[]; readonly askedMs: number }>(16);
+  readonly #whenSent: () => unknown;
 
-  constructor(remote: SnapshotRemote, clock: Clock) {
+  /** `whenSent` resolves when the server has the changes of this client. */
+  constructor(remote: SnapshotRemote, clock: Clock, whenSent: () => unknown) {
+    this.#whenSent = whenSent;
     this.#remote = remote;
     this.#clock = clock;
   }
@@ -64,8 +71,11 @@ export class SnapshotRecords {
 
   /** The snapshots that show the directory now. */
   async list(directory: InodeNumber): Promise<readonly NamedCut[]> {
+    // The answer depends on the live tree.
+    await this.#whenSent();
+    const askedMs = this.#clock.monotonicMs();
     const list = await this.#remote.fetchSnapshots(directory);
-    if (list.length > 0) this.#lists.set(directory, list);
+    if (list.length > 0) this.#lists.set(directory, { list, askedMs });
     else this.#lists.delete(directory);
     return list;
   }
@@ -75,16 +85,23 @@ export class SnapshotRecords {
    * snapshot asks twice, and a new list costs the server a walk to the root for each snapshot.
    */
   async listAbout(directory: InodeNumber, name: Name | null): Promise<readonly NamedCut[]> {
-    const known = this.#lists.get(directory) ?? [];
+    const { list: known = [], askedMs = 0 } = this.#lists.get(directory) ?? {};
     const one = name === null ? known.at(-1) : known.find((snapshot) => snapshot.name === name);
-    if (one === undefined) return this.list(directory);
+    // What is found by a path changes with the live tree.
+    if (one === undefined || (one.ino !== directory && this.#clock.monotonicMs() - askedMs >= trustMs)) return this.list(directory);
     try {
-      await this.#fetchInode(one.cut, directory);
+      await this.#fetchInode(one.cut, one.ino);
       return known;
     } catch (reason) {
       if (!isStale(reason)) throw reason;
       return this.list(directory);
     }
+  }
+
+  /** The directory with which the snapshot begins in the folder of `top`. */
+  async firstOf(cut: number, top: InodeNumber): Promise<InodeNumber | undefined> {
+    const find = (list: readonly NamedCut[] = []): InodeNumber | undefined => list.find((one) => one.cut === cut)?.ino;
+    return find(this.#lists.get(top)?.list) ?? find(await this.list(top));
   }
 
   async inode(cut: number, ino: InodeNumber): Promise<Inode> {

@@ -51,7 +51,8 @@ export class SnapshotVfs {
   }
 
   async lookup(parent: SnapshotPlace, name: Name, caller: Caller): Promise<Entry> {
-    return this.#counted(await this.#files.lookup(parent, name, caller));
+    const entry = this.#counted(await this.#files.lookup(parent, name, caller));
+    return parent.cut === live ? { ...entry, validity: { ...entry.validity, entryMs: 0 } } : entry;
   }
 
   async getAttributes(node: InodeNumber): Promise<Entry> {
@@ -127,6 +128,6 @@ export class SnapshotVfs {
 function entryOf(node: InodeNumber, { place, attributes }: SnapshotFile): Entry {
   return {
     attributes: { ...attributes, ino: node, generation: generationOf(place) },
-    validity: { attributesMs: place.cut === live ? folderValidMs : validMs, entryMs: place.ino === place.top ? 0 : validMs },
+    validity: { attributesMs: place.cut === live ? folderValidMs : validMs, entryMs: place.cut === live ? 0 : validMs },
   };
 }
