@@ -1,14 +1,15 @@
-import { mkdtempSync, renameSync, rmSync } from "node:fs";
+import { execFileSync } from "node:child_process";
+import { cpSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import type { AddressInfo } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { parseOrder } from "./quickstart/arguments.ts";
+import { parseOrder, usage } from "./quickstart/arguments.ts";
 import { mountAt, mountHealth, parseMountinfo } from "./quickstart/mounts.ts";
 import { listenerInode, listenerName } from "./quickstart/processes.ts";
 import { isListening } from "./quickstart/server.ts";
-import { isRunning, processStart, StateFile } from "./quickstart/state.ts";
+import { defaultPort, isRunning, processStart, StateFile } from "./quickstart/state.ts";
 
 const order = (...words: string[]) => parseOrder(words, "/checkout", "/elsewhere");
 
@@ -96,4 +97,14 @@ test("listening sockets are told from others in the kernel's table", () => {
     "  sl  local_address rem_address   st\n   0: 0100007F:24B8 00000000:0000 01 0:0 0:0 0 0 0 11\n   1: 0100007F:24B8 00000000:0000 0A 0:0 0:0 0 0 0 22\n";
   expect(listenerInode(table, 9400)).toBe("22");
   expect(listenerInode(table, 9401)).toBeNull();
+});
+
+test("the help needs no set-up", () => {
+  const folder = temporaryFolder();
+  cpSync(new URL("./", import.meta.url), join(folder, "scripts"), { recursive: true });
+  cpSync(new URL("../package.json", import.meta.url), join(folder, "package.json"));
+  // Without programs, a set-up would fail at once.
+  const options = { cwd: folder, env: { PATH: folder }, encoding: "utf8", timeout: 20_000 } as const;
+  expect(execFileSync(process.execPath, ["scripts/setup.mjs", "quickstart", "--help"], options)).toBe(`${usage}\n`);
+  expect(usage).toContain(`(default ${defaultPort})`);
 });

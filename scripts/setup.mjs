@@ -11,7 +11,7 @@
  */
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync } from "node:fs";
+import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildDashboard } from "./setup/dashboard.mjs";
 import { installPackages } from "./setup/packages.mjs";
@@ -67,6 +67,10 @@ async function main() {
       `unknown task "${task}"`,
       "Use: npm run quickstart [-- MOUNTPOINT|stop|destroy], npm run package, npm test, or npm run test:system",
     );
+  }
+  if (task === "quickstart" && rest.some((word) => ["--help", "-h", "help"].includes(word))) {
+    process.stdout.write(readFileSync(new URL("quickstart/usage.txt", import.meta.url)));
+    return 0;
   }
   if (needsSetup()) await setUp();
   return task === "only" ? 0 : runTask(scriptByTask[task]);

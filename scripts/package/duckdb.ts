@@ -2,10 +2,10 @@
  * DuckDB in a package. Its JavaScript is bundled, and its two native files lie beside the addon.
  * Only the indexer loads them.
  */
-import { realpathSync } from "node:fs";
+import { readFileSync, realpathSync } from "node:fs";
 import { join } from "node:path";
 import type { Plugin } from "rolldown";
-import { root } from "./tools.ts";
+import { PackageProblem, root } from "./tools.ts";
 
 export const duckdbPaths: readonly string[] = ["native/duckdb.node", "native/libduckdb.so"];
 
@@ -13,6 +13,14 @@ export const duckdbPaths: readonly string[] = ["native/duckdb.node", "native/lib
 export function duckdbFolder(): string {
   const api = realpathSync(join(root, "packages/catalog/node_modules/@duckdb/node-api"));
   return realpathSync(join(realpathSync(join(api, "../node-bindings")), `../node-bindings-linux-${process.arch}`));
+}
+
+/** The file with the notices of the libraries in libduckdb.so, which its npm package lacks. */
+export function duckdbNotices(): string {
+  const path = join(root, "scripts/package/duckdb-notices.txt");
+  const { version } = JSON.parse(readFileSync(join(duckdbFolder(), "package.json"), "utf8")) as { version: string };
+  if (readFileSync(path, "utf8").includes(`DuckDB ${version.replace(/-.*/, "")},`)) return path;
+  throw new PackageProblem(`${path} is not for DuckDB ${version}; take the licences from its sources`);
 }
 
 /** Replaces the file that chooses among the npm packages of all systems. */

@@ -2,7 +2,7 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import type { Bundle } from "./bundle.ts";
-import { duckdbFolder } from "./duckdb.ts";
+import { duckdbFolder, duckdbNotices } from "./duckdb.ts";
 import { licenceFilesOf } from "./libraries.ts";
 import type { CondaPackage } from "./libraries.ts";
 import { PackageProblem, root, tool } from "./tools.ts";
@@ -49,6 +49,7 @@ export function licenceText(bundled: Bundle, libraries: readonly CondaPackage[])
     { name: "cfs", license: "MIT", files: [join(root, "LICENSE")] },
     { name: `Node ${process.versions.node}`, license: "MIT and others", files: licenceFilesIn(node) },
     { name: "the standard library of Rust", license: "MIT OR Apache-2.0", files: [] },
+    { name: "the libraries inside DuckDB", license: null, files: [duckdbNotices()] },
     ...libraries.map((each) => {
       const name = `conda-forge ${each.name} ${each.version} ${each.build} (sha256 ${each.sha256})`;
       return { name, license: each.license, files: licenceFilesOf(each) };

@@ -1,10 +1,11 @@
 /** The checks that stop a build. test/packages tries the packages themselves. */
 import { execFileSync } from "node:child_process";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
 import { bundle, withOwnFiles } from "./bundle.ts";
+import { duckdbNotices } from "./duckdb.ts";
 import { unmetNeeds } from "./symbols.ts";
 
 test("a file that needs a newer glibc, or a library that is not shipped, is found", () => {
@@ -27,4 +28,8 @@ test("the sources can be bundled, with their workers and files", async () => {
   const { entries, files } = await bundle();
   expect(Object.keys(entries)).toContain("packages/mount/src/worker-main.ts");
   expect(files).toContain("packages/api/proto/");
+});
+
+test("the notices of DuckDB's libraries are those of the version in use", () => {
+  expect(readFileSync(duckdbNotices(), "utf8")).toContain("third_party/zstd/LICENSE");
 });

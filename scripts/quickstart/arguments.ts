@@ -1,9 +1,9 @@
 /**
  * The words after `npm run quickstart --`: a mount point, or demo, stop or destroy, and options.
  */
+import { readFileSync } from "node:fs";
 import { isAbsolute, relative, resolve } from "node:path";
 import { Problem } from "./problem.ts";
-import { defaultPort } from "./state.ts";
 
 export type Order =
   | {
@@ -15,14 +15,8 @@ export type Order =
     }
   | { readonly verb: "stop" | "destroy" | "help" };
 
-export const usage: string = `Use: npm run quickstart                     start cfs and mount it at ./mnt
-     npm run quickstart -- MOUNTPOINT       mount it there instead
-     npm run quickstart -- --port N …       listen on 127.0.0.1:N (default ${defaultPort})
-     npm run quickstart -- --nodes N …      start N servers, up to 6, as one file system
-     npm run quickstart -- --transport T …  auto, fabric or tcp, for what this run starts
-     npm run quickstart -- demo             start 6 servers, kill one while a program writes, and watch the rebuild
-     npm run quickstart -- stop             unmount and stop; the data stays
-     npm run quickstart -- destroy          stop and delete the data`;
+/** A file, because setup.mjs prints it before anything is installed. */
+export const usage: string = readFileSync(new URL("usage.txt", import.meta.url), "utf8").trimEnd();
 
 function parsePort(text: string | undefined): number {
   const port = Number(text);

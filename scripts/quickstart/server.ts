@@ -144,5 +144,7 @@ export function askCfs<T>(root: string, args: readonly string[]): Promise<T | nu
 export async function dashboardLines(root: string, flags: readonly string[]): Promise<string> {
   const words = ["admin", "dashboard", ...flags];
   const link = await askCfs<{ readonly url: string }>(root, words);
-  return link === null ? "" : `\nSee it in your browser (for a new link: ./cfs ${words.join(" ")}):\n  ${link.url}\n`;
+  return link === null
+    ? ""
+    : `\nSee it in your browser:\n  ${link.url}\nThe link works once, within 15 minutes. For a new one: ./cfs ${words.join(" ")}\n`;
 }

@@ -1,5 +1,5 @@
 /** The dashboard of real servers, in Chromium. Needs root and /dev/fuse. */
-import { chown, mkdir, readFile, writeFile } from "node:fs/promises";
+import { chown, mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { freePort, programArguments, run, TestNode, withNodes } from "@cfs/testkit";
 import type { Page } from "playwright-core";
@@ -29,6 +29,9 @@ async function visitUsage(page: Page): Promise<void> {
   await page.getByLabel("SQL", { exact: true }).fill("SELECT nothing_here FROM files");
   await page.getByRole("button", { name: "Run" }).click();
   await expect(page.getByRole("alert").innerText()).resolves.toContain("nothing_here");
+  await page.getByRole("link", { name: "All files" }).click();
+  await page.getByRole("link", { name: /^small/ }).click();
+  await expectText(page, "Directories", "home/alice");
 }
 
 describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
@@ -40,7 +43,9 @@ describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
       const path = join(operator.mount.path, hostile, hostile);
       await operator.write("small", 1);
       await mkdir(join(path, ".."));
+      await mkdir(join(operator.mount.path, "small/home/alice"), { recursive: true });
       await writeFile(path, Buffer.alloc(8 << 20, "data"));
+      await rename(join(operator.mount.path, "small/large"), join(operator.mount.path, "small/home/alice/large"));
       await chown(path, 54_321, 0);
       await operator.must("admin snapshot create /small --name monday");
       const url = urlOf(await operator.must("admin dashboard --json", operator.node(1)));
@@ -71,15 +76,21 @@ describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
 
       const second = await openTab(browser, url);
       await expectHeading(second.page, "The link has expired");
+      expect(await second.page.locator("code").innerText()).toBe(`cfs admin dashboard --server ${operator.node(1).address}`);
       await expectAccessible(second.page);
       await second.page.close();
 
       await operator.node(1).end("SIGKILL");
       await expectHeading(page, "This server does not answer");
       await expect(page.title()).resolves.toContain("Health unknown");
+      await open(page, "Servers");
+      await expectText(page, "All servers", "Not known");
+      await open(page, "Overview");
+      await expectText(page, "Servers", "Not known");
       await page.getByRole("link", { name: "Go on at server 2" }).click();
       await expectText(page, "Servers", "Server 1 is down");
       await expectText(page, "Health", /needs attention[^]*Server 1/);
+      await expectText(page, "Health", `cfs admin node list --server ${operator.node(2).address},${operator.node(3).address}`);
       await expectAccessible(page);
 
       // Without a majority, even a new visitor gets in.

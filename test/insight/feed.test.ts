@@ -86,8 +86,19 @@ test.skipIf(reason !== null)("users watch what another mount does, and see no pr
     for (const path of [join(here, "typo"), "/typo"])
       expect(await cluster.cfs(["watch", path, "--server", cluster.address])).toMatchObject({
         code: 1,
-        stderr: expect.stringContaining("typo") as string,
+        stderr: expect.stringMatching(/NOT_FOUND.*typo/) as string,
       });
+    for (const path of [join(here, "typo"), "/typo"])
+      expect(await past(path, "--since", ofBob.position)).toMatchObject({
+        code: 0,
+        stderr: expect.stringContaining("typo does not exist now") as string,
+      });
+    await mkdir(join(here, "closed"), 0o700);
+    const closed = asUser(1002, process.execPath, ...programArguments(["watch", join(here, "closed")]));
+    expect(await run("setpriv", closed, { env, timeoutMs: 30_000 })).toMatchObject({
+      code: 1,
+      stderr: expect.stringContaining("ACCESS_DENIED") as string,
+    });
   }),
 );
 

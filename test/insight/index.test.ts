@@ -60,8 +60,14 @@ describe.skipIf(whySkipped("the index") !== null)("the index", () => {
       "/open",
       "/closed",
     ]);
-    expect(await text("admin", "stale", "--older-than", "180d")).toContain("1 stale file has 1000 B");
+    expect(await text("admin", "stale", "--older-than", "1y")).toContain("1 stale file has 1000 B");
     expect(await paths("find", at("open"), "--name", "=*", "--user", "root", "--newer-than", "1d")).toEqual([`/open/${odd}`]);
+    expect(await text("admin", "find", "--type", "f", "--name", "ours")).toMatch(/root \(0\) .*\/shared\/ours/);
+    expect(await cluster.cfs(["du", "-sh", at("closed"), at("typo"), at("shared/ours")])).toMatchObject({
+      code: 1,
+      stdout: expect.stringMatching(/^.*\n +200 B .*\/closed\n +30 B .*\/ours\n$/) as string,
+      stderr: expect.stringMatching(/typo: NOT_FOUND: server \S+ the index has no/) as string,
+    });
 
     const query = ["admin", "query", "SELECT name FROM files WHERE name = $1", "--parameter", odd];
     expect(await text(...query)).toBe('name\n=1+"\\x1b[2J\\n\n');
@@ -72,6 +78,7 @@ describe.skipIf(whySkipped("the index") !== null)("the index", () => {
     await cluster.cfsMust(["trash", "restore", at("open/deleted")]);
     renameSync(at("open"), at("shared/moved"));
     expect(await json<IndexUsageReply>("du", at("shared/moved"), "--fresh")).toMatchObject({ total: { allocatedBytes: 51_004 } });
+    expect(await text("admin", "top-dirs")).toMatch(/\/shared\n.*\/shared\/moved\n.*\/shared\/moved\/deep\n.*\/closed\n/);
   });
 
   test("no I/O notices the end of the indexer, which ends with its server and returns with it", async () => {

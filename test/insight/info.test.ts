@@ -1,6 +1,6 @@
 /** `cfs info` against the truth: what it calls survivable is taken away. Needs root and FUSE. */
 import { randomBytes } from "node:crypto";
-import { open, readFile, rename, symlink, writeFile } from "node:fs/promises";
+import { open, readFile, rename, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { adminService } from "@cfs/api";
 import type { FileInfoReply } from "@cfs/api";
@@ -62,6 +62,7 @@ test.skipIf(reason !== null)("one server: each kind of place, and a file that su
 
     const { stdout } = await operator.cluster.cfsMust(["info", at("link"), "--segments"]);
     expect(stdout).toMatch(/^\/large\n[^]*survives +the loss of any 2 drives; not that of a server\n[^]*on the drives, as 4\+2/);
+    expect(stdout).toContain(`inode ${(await stat(at("large"))).ino}\n`);
     const { drives, survives } = await info("/large");
     expect([drives.length, survives.drives]).toEqual([6, 2]);
     for (const { path } of drives.slice(0, 2)) await rename(path, `${path}.gone`);
@@ -107,5 +108,23 @@ test.skipIf(reason !== null)("three racks: the file survives the one that serves
     await expect.poll(after, patiently).toMatchObject({ survives: { drives: 0, servers: 0, domains: 0 }, bytes: { degradedBytes: MiB } });
     const text = await operator.must(`info ${path}`);
     expect(text).toMatch(new RegExp(`survives +no further loss[^]*server ${serving} \\(rack=r${serving}\\) is down`));
+  });
+});
+
+test.skipIf(reason !== null)("commands find the other servers when the one that a mount was given is dead", async () => {
+  await Operator.with({ nodes: 3, drives: 1 }, async (operator) => {
+    const [{ cluster }, dead] = [operator, operator.node(1)];
+    const { path } = await cluster.mount("first", dead);
+    await operator.write("d", 1);
+    await dead.end("SIGKILL");
+    await operator.until(/server 1 .*down/);
+    expect((await cluster.cfsMust(["info", join(path, "d/small")])).stdout).toContain("/d/small");
+    expect((await cluster.cfsMust(["admin", "top-dirs", path])).stdout).toContain("(total)");
+    await operator.must("admin dashboard", dead);
+    const alone = await operator.cfs("admin status", dead);
+    const other = /answers: cfs admin status --server (\S+)/.exec(alone.stderr)?.[1];
+    expect([alone.code, cluster.nodes.slice(1).some(({ address }) => address === other)]).toEqual([1, true]);
+    const { stdout } = await cluster.cfs(["admin", "status", "--server", `${dead.address},${other}`]);
+    expect(stdout).toMatch(new RegExp(`^server ${other} [^]*coordinator \\(server [23]\\) up `));
   });
 });

@@ -5,7 +5,7 @@
  * A CfsError is something that happens and is shown as `cfs: CODE: message`; whatever else arrives
  * here is a bug and is shown with its stack.
  */
-import { CfsError, errnoByCode, type ErrorCode } from "@cfs/core";
+import { CfsError, errnoByCode, type ErrorCode, withoutCallNames } from "@cfs/core";
 import { CommanderError } from "commander";
 import { UsageError } from "./input/parse.ts";
 import { setupFailure } from "./setup-failure.ts";
@@ -100,7 +100,7 @@ function cfsErrorIn(reason: unknown): CfsError | null {
 
 function describeError(error: CfsError): Failure {
   const prefix = `${error.code}: `;
-  const message = error.message.startsWith(prefix) ? error.message.slice(prefix.length) : error.message;
+  const message = withoutCallNames(error.message.startsWith(prefix) ? error.message.slice(prefix.length) : error.message);
   const own = error.details["next"];
   const exitCode = error.code === "INTERRUPTED" ? exitCodes.interrupted : exitCodes.failed;
   return { exitCode, code: error.code, message, next: typeof own === "string" ? own : nextStepByCode[error.code], stack: null };

@@ -3,6 +3,7 @@ export { allEnded } from "./all-ended.ts";
 export { assert, AssertionError, invariants, unreachable } from "./assert.ts";
 export { inodeNumber, rootInode, shardKeyCount, shardKeyOf, shownInode } from "./brand.ts";
 export type { Brand, ClientId, ClusterId, DriveId, InodeNumber, Name, NodeId, SegmentId } from "./brand.ts";
+export { withoutCallNames } from "./call-names.ts";
 export { overlaps, withRange } from "./byte-ranges.ts";
 export type { LockedRange, LockType } from "./byte-ranges.ts";
 export { addressError } from "./address-error.ts";

@@ -59,6 +59,8 @@ test.each([
   ["2H", 7_200_000],
   ["1h30m", 5_400_000],
   ["1w", 604_800_000],
+  ["1y", 31_536_000_000],
+  ["2 years", 63_072_000_000],
   ["1d", 86_400_000],
 ])("duration %s", (text, milliseconds) => {
   expect(parseDuration(text)).toBe(milliseconds);

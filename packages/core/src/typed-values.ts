@@ -45,15 +45,16 @@ const durationUnits: readonly (readonly [pattern: RegExp, ms: number])[] = [
   [/^h(?:(?:ou)?rs?)?$/i, 3_600_000],
   [/^d(?:ays?)?$/i, 86_400_000],
   [/^w(?:eeks?)?$/i, 604_800_000],
+  [/^y(?:(?:ea)?rs?)?$/i, 365 * 86_400_000],
 ];
 
-/** 500ms, 10s, 1h30m, 2 days, 1w. Returns milliseconds. */
+/** 500ms, 10s, 1h30m, 2 days, 1w, 1y (365 days). Returns milliseconds. */
 export function parseDuration(text: string): number {
   const parts = [...text.trim().matchAll(/(\d+(?:\.\d+)?)\s*([a-z]+)\s*|.+/gis)];
   const amounts = parts.map(([, digits, unit = ""]) => Number(digits) * (durationUnits.find(([one]) => one.test(unit))?.[1] ?? Number.NaN));
   const totalMs = Math.round(amounts.reduce((sum, ms) => sum + ms, 0));
   if (parts.length > 0 && Number.isSafeInteger(totalMs)) return totalMs;
-  throw new UsageError(`"${text}" is not a duration; expected numbers with ms, s, m (minutes), h, d or w, such as 10s or 1h30m`);
+  throw new UsageError(`"${text}" is not a duration; expected numbers with ms, s, m (minutes), h, d, w or y, such as 10s or 1h30m`);
 }
 
 export function parseSwitch(text: string): boolean {

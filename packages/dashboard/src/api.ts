@@ -62,10 +62,18 @@ export interface PollOptions<Reply> {
 
 /** Panels that make the same call share it. After a failure, `data` keeps the last reply. */
 export function useCall<N extends Name>(name: N, request: RequestOf<N>, options: PollOptions<ReplyOf<N>> = {}): Answer<ReplyOf<N>> {
-  const { everyMs = 3_000, timeoutMs } = options;
-  return useQuery<ReplyOf<N>, CallError>({
-    queryKey: [name, request],
-    queryFn: ({ signal }) => post(name, request, { signal, timeoutMs }),
+  return usePoll([name, request], (signal) => post<ReplyOf<N>>(name, request, { signal, timeoutMs: options.timeoutMs }), options);
+}
+
+/** As `useCall`, for an answer that takes several calls. */
+export function usePoll<Reply>(
+  key: readonly unknown[],
+  ask: (signal: AbortSignal) => Promise<Reply>,
+  { everyMs = 3_000 }: PollOptions<Reply>,
+): Answer<Reply> {
+  return useQuery<Reply, CallError>({
+    queryKey: key,
+    queryFn: ({ signal }) => ask(signal),
     refetchInterval: ({ state }) => (typeof everyMs === "number" ? everyMs : everyMs(state.data)),
     placeholderData: keepPreviousData,
   });
@@ -87,4 +95,9 @@ export function useHealth(): Answer<ReplyOf<"health">> {
 /** During an upgrade the coordinator can be older than this page, and lack a part. */
 export function detailsOf({ details }: ReplyOf<"status">): Partial<NodeDetails> {
   return details;
+}
+
+/** For claims such as "up", which are wrong and not just old once this server is silent. */
+export function unlessSilent<Reply>(answer: Answer<Reply>): Answer<Reply> {
+  return answer.error?.status === 0 ? ({ ...answer, data: undefined } as Answer<Reply>) : answer;
 }

@@ -5,6 +5,7 @@ import type { JSX } from "preact";
 import { useLocation } from "preact-iso/router";
 import { useEffect, useErrorBoundary, useRef } from "preact/hooks";
 import { base, useHealth, useNodes } from "./api.ts";
+import { learnServers } from "./command-servers.ts";
 import { pages } from "./pages.ts";
 import type { Page } from "./pages.ts";
 import { Badge } from "./parts/badge.tsx";
@@ -44,6 +45,7 @@ export function Frame({ onSignOut }: { readonly onSignOut: () => void }): JSX.El
   const title = page?.title ?? "No such page";
   const [tone, word] = useHealthWord();
   const { data } = useNodes();
+  learnServers(data?.nodes ?? []);
   const self = data?.nodes.find(({ isSelf }) => isSelf);
   const [heading, shownPath] = [useRef<HTMLHeadingElement>(null), useRef(path)];
   useEffect(() => void (document.title = `${title} · ${word} · cfs`), [title, word]);

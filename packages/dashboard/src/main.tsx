@@ -1,10 +1,11 @@
 /** Signs in with the secret of the link, and then shows the pages or says why it cannot. */
-import type { SignInReply } from "@cfs/server";
+import type { AddressReply, SignInReply } from "@cfs/server";
 import { QueryCache, QueryClient, QueryClientProvider } from "@tanstack/preact-query";
 import { render } from "preact";
 import type { ComponentChildren } from "preact";
 import { LocationProvider } from "preact-iso/router";
 import { base, CallError, post, proofKey } from "./api.ts";
+import { learnOwnServer } from "./command-servers.ts";
 import { Frame } from "./frame.tsx";
 import { Gate } from "./gate.tsx";
 import type { GateKind } from "./gate.tsx";
@@ -56,7 +57,12 @@ async function enter(secret: string): Promise<GateKind | null> {
 async function start(): Promise<void> {
   const secret = location.hash.slice(1);
   history.replaceState(null, "", location.pathname + location.search);
-  const kind = await enter(secret);
+  // The sign-in says so if the server does not answer.
+  const asking = post<AddressReply>("address", {}).then(
+    ({ address }) => learnOwnServer(address),
+    () => undefined,
+  );
+  const [kind] = await Promise.all([enter(secret), asking]);
   if (kind !== null) return lock(kind);
   show(
     <QueryClientProvider client={client}>

@@ -59,6 +59,11 @@ export class UnaryClient {
     this.#open = open;
   }
 
+  /** HOST:PORT of its server. */
+  get peer(): string {
+    return this.#open.peer;
+  }
+
   async call<Request, Reply>(method: UnaryMethod<Request, Reply>, request: Request, options: CallOptions): Promise<Reply> {
     const doing = this.#doing(method);
     const body = method.request.encode(request);

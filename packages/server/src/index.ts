@@ -9,4 +9,4 @@ export { checkDrive, diskAccess, greetBucket } from "./checks.ts";
 export { connectionsOfThisProcess } from "./process-limits.ts";
 export { readSecrets } from "./trust/authority-secret.ts";
 export { mustNotBeOfCluster } from "./cluster-note.ts";
-export type { Refusal, SignInReply, SpareLink } from "./dashboard/contract.ts";
+export type { AddressReply, Refusal, SignInReply, SpareLink } from "./dashboard/contract.ts";

@@ -310,6 +310,11 @@ export class Node {
     return { id, address: this.#address, labels: this.#options.labels, driveIds: list.map(({ driveId }) => driveId) };
   }
 
+  /** HOST:PORT at which others reach it. */
+  get address(): string {
+    return this.#address;
+  }
+
   #addressOf(node: number): string | null {
     return this.#links.addressOf(node) ?? this.#replicas.map?.nodes.find(({ number }) => number === node)?.address ?? null;
   }

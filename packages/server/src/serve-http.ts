@@ -26,7 +26,7 @@ export async function serveHttp(
   const parts = { clock: machineClock, logger, trust, signIns: new SignIns(machineClock) };
   const listen = (address: Address): Promise<HttpServer> => {
     const calls = node.adminCalls(() => undefined);
-    const site = new DashboardSite({ ...parts, calls, files: readPageFiles(), nodeId: drives.nodeId });
+    const site = new DashboardSite({ ...parts, calls, files: readPageFiles(), nodeId: drives.nodeId, address: () => node.address });
     const certificate = trust === null ? undefined : () => trust.cluster.secrets;
     return HttpServer.listen({ metrics: node.metrics, health: () => node.health, logger, site, certificate }, address);
   };

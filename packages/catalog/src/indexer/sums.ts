@@ -53,8 +53,25 @@ function allows(text: string, caller: IndexCaller, mask: number): boolean {
   return mayAccess({ xattr: () => Buffer.from(acl, "hex") }, inode as Partial<Inode> as Inode, caller, mask);
 }
 
-/** As the tables have it: the path of the root is empty. Throws as opendir(3) would fail. */
-async function directoryAt(connection: DuckDBConnection, text: string, caller: IndexCaller | null): Promise<{ ino: number; path: string }> {
+interface Place {
+  readonly ino: number;
+  /** As the tables have it: the path of the root is empty. */
+  readonly path: string;
+  /** Only for what is no directory. */
+  readonly file?: FileSums;
+}
+
+const notDirectory = (path: string): CfsError =>
+  new CfsError("NOT_DIRECTORY", `${path} is not a directory`, { details: { next: "name a directory" } });
+
+async function directoryAt(connection: DuckDBConnection, text: string): Promise<Place> {
+  const place = await placeAt(connection, text, null);
+  if (place.file !== undefined) throw notDirectory(place.path);
+  return place;
+}
+
+/** Throws as du(1) would fail. */
+async function placeAt(connection: DuckDBConnection, text: string, caller: IndexCaller | null): Promise<Place> {
   const names = text.split("/").filter((name) => name !== "" && name !== ".");
   if ((text !== "" && !text.startsWith("/")) || names.includes(".."))
     throw new CfsError("INVALID", `${text.slice(0, 200)} is no path from the root`, {
@@ -74,9 +91,14 @@ async function directoryAt(connection: DuckDBConnection, text: string, caller: I
   const [last, ino = rootInode] = way.at(-1) ?? [""];
   if (last === path) return { ino: Number(ino), path };
   const name = names[Math.max(0, way.length - 1)] ?? "";
-  const [isThere] = await rowsOf(connection, `SELECT 1 FROM own.entries WHERE parent = ${Number(ino)} AND name = $name`, { name });
+  const [entry] = await rowsOf(
+    connection,
+    `SELECT ino, 1, 0, size, allocated, stored FROM own.entries WHERE parent = ${Number(ino)} AND name = $name`,
+    { name },
+  );
   const missing = posix.join("/", String(last), name);
-  if (isThere) throw new CfsError("NOT_DIRECTORY", `${missing} is not a directory`, { details: { next: "name a directory" } });
+  if (entry && missing === path) return { ino: Number(entry[0]), path, file: sumsOf(entry) };
+  if (entry) throw notDirectory(missing);
   throw new CfsError("NOT_FOUND", `the index has no ${missing}`, { details: { next: "check the path; if it is new, use --fresh" } });
 }
 
@@ -122,7 +144,7 @@ function userNames(uids: readonly number[]): Promise<ReadonlyMap<number, string>
 }
 
 export async function sumsByUser(connection: DuckDBConnection, request: IndexUsersRequest): Promise<Answer<IndexUsersReply>> {
-  const { path } = await directoryAt(connection, request.path, null);
+  const { path } = await directoryAt(connection, request.path);
   const [total, ...rows] = await rowsOf(
     connection,
     `WITH found AS NOT MATERIALIZED (SELECT uid AS key, * FROM ${entriesBelow(path)} WHERE parent <> 0), ${sumsOfFound}
@@ -137,7 +159,7 @@ export async function sumsByUser(connection: DuckDBConnection, request: IndexUse
 }
 
 export async function sumsByAge(connection: DuckDBConnection, request: IndexAgesRequest): Promise<Answer<IndexAgesReply>> {
-  const { path } = await directoryAt(connection, request.path, null);
+  const { path } = await directoryAt(connection, request.path);
   const age = `epoch_us(now()) - ${request.byUse ? "greatest(atime, mtime)" : "mtime"}`;
   const cases = ageDays.toReversed().map((days) => `WHEN ${age} >= ${days * 86_400e6} THEN ${days}`);
   const rows = await rowsOf(
@@ -174,7 +196,8 @@ async function rightsBelow(connection: DuckDBConnection, path: string): Promise<
 
 export async function sumsByDirectory(connection: DuckDBConnection, request: IndexUsageRequest): Promise<Answer<IndexUsageReply>> {
   const caller = request.caller?.uid === 0 ? null : (request.caller ?? null);
-  const { ino, path } = await directoryAt(connection, request.path, caller);
+  const { ino, path, file } = await placeAt(connection, request.path, caller);
+  if (file !== undefined) return { directories: [], directoryCount: 0, total: file, above: file, closedCount: 0 };
   // A directory above that depth gets the key of the one that was asked for.
   const top = `$path || regexp_extract(substr(seen.path, length($path) + 1), '^(/[^/]+){${request.depth || 1}}')`;
   const rows = await rowsOf(

@@ -65,12 +65,12 @@ import type {
 } from "@cfs/api";
 import { isOfOtherCluster, noCertificateFits, OwnCertificate } from "@cfs/client";
 import { CfsError, silentLogger, SteadyClock, systemClock } from "@cfs/core";
-import { UnaryClient } from "@cfs/rpc";
-import type { ServerStreamMethod, UnaryMethod } from "@cfs/rpc";
+import type { ServerStreamMethod, UnaryClient, UnaryMethod } from "@cfs/rpc";
 import { Option } from "commander";
 import { defaultPort, flag, formatServers, parseServers, type ServerAddress } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { certificateHome, certificateHomes } from "./certificate-home.ts";
+import { reachServer } from "./reach-server.ts";
 
 /**
  * Control commands answer within two seconds with what they know; the rest is for a machine that is
@@ -78,7 +78,6 @@ import { certificateHome, certificateHomes } from "./certificate-home.ts";
  */
 const connectTimeoutMs = 5_000;
 const callTimeoutMs = 15_000;
-const headStartMs = 1_000;
 /** A new drive gets its journal files, and all segments are looked at before something leaves. */
 const driveTimeoutMs = 120_000;
 
@@ -106,6 +105,11 @@ export class AdminClient {
   constructor(client: UnaryClient, signal: AbortSignal) {
     this.#client = client;
     this.#signal = signal;
+  }
+
+  /** HOST:PORT of the server that answers. */
+  get address(): string {
+    return this.#client.peer;
   }
 
   status(): Promise<StatusReply> {
@@ -358,9 +362,7 @@ export async function withAdmin<T>(
   const certificate = await OwnCertificate.open({ clock, logger: silentLogger }, await certificateHome(server, "admin"), server, options);
   const parts = { clock, security: certificate?.security ?? null };
   try {
-    await using client = await (mayAskAny
-      ? UnaryClient.openAny(parts, certificate?.cluster ?? server, { ...options, headStartMs })
-      : UnaryClient.openAny(parts, server, options));
+    await using client = await reachServer(parts, { server, cluster: certificate?.cluster ?? server, mayAskAny, ...options });
     return await work(new AdminClient(client, ui.signal));
   } catch (reason) {
     if (isOfOtherCluster(reason)) throw noCertificateFits(certificateHomes("admin"), server);

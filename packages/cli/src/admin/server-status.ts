@@ -147,14 +147,14 @@ export function printWarnings(status: StatusReply, ui: Ui): void {
 /** Health, room and who is connected, in a line or two. */
 export function printServerLine(address: string, status: StatusReply, ui: Ui): void {
   const { health, reencode } = detailsOf(status);
-  const { capacityBytes, availableBytes, drives, connections, uptimeMs } = status;
+  const { capacityBytes, availableBytes, drives, connections } = status;
   const online = drives.filter(({ state }) => state === "DRIVE_ONLINE").length;
   const parts = [
     ui.paint(styleByLevel[health.level], health.level),
     `${online} of ${drives.length} drives`,
     `${formatBytes(availableBytes)} free of ${formatBytes(capacityBytes)}`,
     `${connections} mount${connections === 1 ? "" : "s"}`,
-    `up ${formatDuration(uptimeMs / 1000)}`,
+    uptimeText(status),
     ...(reencode.waiting > 0 ? [`${formatCount(reencode.waiting)} segments to re-encode`] : []),
   ];
   ui.print(`server ${address}  ${parts.join("  ")}`);
@@ -199,7 +199,7 @@ function rows(status: StatusReply, details: NodeDetails): string[][] {
   const { journal, packing, segments, repair, reencode, reads, layout, memory, io } = details;
   return [
     ["cluster", `${status.clusterId}, ${formatCount(details.shards)} shard${details.shards === 1 ? "" : "s"}`],
-    ["node", `${status.nodeId}, cfs ${status.version}, up ${formatDuration(status.uptimeMs / 1000)}`],
+    ["node", `${status.nodeId}, cfs ${status.version}, ${uptimeText(status)}`],
     ["files", `${formatCount(details.inodes)} inodes; free space for ${formatBytes(status.availableBytes)} of user data`],
     ...snapshotRows(details),
     ["redundancy", layout === null ? "none: no healthy drive" : `new data is stored ${layout.k}+${layout.m}`],
@@ -289,4 +289,12 @@ export function printClients(clients: readonly Client[], ui: Ui): void {
         `  ${ui.paint("yellow", "!")} ${clientName({ host, mountpoint })} reaches server ${toNode} only through server ${relayNode}`,
       );
   }
+}
+
+/** The coordinator makes the status, whichever server was asked. */
+export function uptimeText(status: StatusReply): string {
+  const { nodes } = detailsOf(status);
+  const number = nodes.find(({ role }) => role === "ROLE_COORDINATES")?.number;
+  const whose = nodes.length <= 1 ? "" : number === undefined ? "coordinator " : `coordinator (server ${number}) `;
+  return `${whose}up ${formatDuration(status.uptimeMs / 1000)}`;
 }

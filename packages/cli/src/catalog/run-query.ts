@@ -7,6 +7,7 @@ import { type Command, Option } from "commander";
 import { withAdmin } from "../admin/admin-client.ts";
 import { countBetween, flag, parseDuration, parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
+import { runProgram } from "../setup/run-program.ts";
 import { askIndex, noteAge, withIndexFlags } from "./ask-index.ts";
 import type { IndexFlags } from "./ask-index.ts";
 import { cellText, csvLine } from "./csv.ts";
@@ -27,6 +28,8 @@ export interface Query {
   readonly parameters: readonly string[];
   /** A table shows these columns with a unit. */
   readonly byteColumns?: readonly string[];
+  /** A table shows this column with the names that this machine has for the users. */
+  readonly userColumn?: string;
   /** Default: 1,000. */
   readonly tableRows?: number;
 }
@@ -71,7 +74,19 @@ function formatOf({ format, output, limit = 0 }: QueryFlags, ui: Ui): Format {
 
 const cellsOf = (row: string): Cell[] => JSON.parse(row) as Cell[];
 
-async function printTable({ columns }: Head, pieces: Pieces, { byteColumns = [] }: Query, ui: Ui): Promise<void> {
+async function userNames(uids: readonly string[], { signal }: Ui): Promise<ReadonlyMap<string, string>> {
+  if (uids.length === 0) return new Map();
+  // It also fails when it knows only some of them.
+  const { out } = await runProgram(["getent", "passwd", ...new Set(uids)], { signal, timeoutMs: 2_000 });
+  return new Map(
+    out
+      .split("\n")
+      .map((line) => line.split(":"))
+      .map(([name = "", , uid = ""]) => [uid, `${shownText(name)} (${uid})`]),
+  );
+}
+
+async function printTable({ columns }: Head, pieces: Pieces, { byteColumns = [], userColumn }: Query, ui: Ui): Promise<void> {
   const textOf = (cell: Cell, at: number): string => {
     const { name = "", type = "" } = columns[at] ?? {};
     if (cell !== null && byteColumns.includes(name)) return formatBytes(Number(cell));
@@ -79,9 +94,16 @@ async function printTable({ columns }: Head, pieces: Pieces, { byteColumns = [] 
   };
   const rows: string[][] = [];
   for await (const piece of pieces) for (const row of piece.rows) rows.push(cellsOf(row).map(textOf));
+  const userAt = columns.findIndex(({ name }) => name === userColumn);
+  const names = await userNames(
+    rows.flatMap((row) => row[userAt] ?? []),
+    ui,
+  );
   ui.table(
-    columns.map(({ name, type }) => ({ title: name, align: numberTypes.test(type) ? "right" : "left" })),
-    rows,
+    columns.map(({ name, type }, at) =>
+      at === userAt ? { title: "user" } : { title: name, align: numberTypes.test(type) ? "right" : "left" },
+    ),
+    rows.map((row) => row.map((cell, at) => (at === userAt ? (names.get(cell) ?? cell) : cell))),
   );
 }
 

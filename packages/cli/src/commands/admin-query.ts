@@ -28,7 +28,17 @@ interface FindFlags extends QueryFlags {
 /** `?` stands for the value. A test without a value is left out. */
 type Test = readonly [condition: string, value: string | number | undefined];
 
-const types = ["file", "directory", "symlink", "character", "block", "fifo", "socket"];
+/** The letters are those of find(1). */
+const typeByLetter: Readonly<Record<string, string>> = {
+  f: "file",
+  d: "directory",
+  l: "symlink",
+  c: "character",
+  b: "block",
+  p: "fifo",
+  s: "socket",
+};
+const types = [...Object.values(typeByLetter), ...Object.keys(typeByLetter)];
 const lastUse = "greatest(atime, mtime)";
 const ageOf = (time: string): string => `epoch_ms(now()) - epoch_ms(${time})`;
 
@@ -65,7 +75,7 @@ interface Filter {
 async function runFind(text: string | undefined, given: FindFlags, ui: Ui): Promise<void> {
   const tests: Test[] = [
     ["name GLOB ?", given.name],
-    ["type = ?", given.type],
+    ["type = ?", typeByLetter[given.type ?? ""] ?? given.type],
     ["gid = ?::BIGINT", await idOf("group", given.group, ui)],
     ["size < ?::BIGINT", given.smallerThan],
     [`${ageOf("mtime")} < ?::BIGINT`, given.newerThan],
@@ -74,7 +84,7 @@ async function runFind(text: string | undefined, given: FindFlags, ui: Ui): Prom
   ];
   const { flags, where, parameters } = await filterOf(text, given, tests, ui);
   const sql = `SELECT type, size, uid, mtime, path FROM files WHERE ${where} ORDER BY path`;
-  await runQuery({ sql, parameters, byteColumns: ["size"] }, flags, ui);
+  await runQuery({ sql, parameters, byteColumns: ["size"], userColumn: "uid" }, flags, ui);
 }
 
 /** How many files match, and their bytes. */
@@ -94,10 +104,15 @@ async function runStale(text: string | undefined, given: FindFlags, ui: Ui): Pro
   ];
   const filter = await filterOf(text, given, tests, ui);
   const sql = `SELECT allocated, uid, ${lastUse} AS last_use, path FROM files WHERE ${filter.where} ORDER BY allocated DESC, path`;
-  await runQuery({ sql, parameters: filter.parameters, byteColumns: ["allocated"], tableRows: 20 }, filter.flags, ui, async () => {
-    const [count, bytes] = await totalOf(filter, ui);
-    ui.print(`${formatCount(count)} stale ${count === 1 ? "file has" : "files have"} ${formatBytes(bytes)}`);
-  });
+  await runQuery(
+    { sql, parameters: filter.parameters, byteColumns: ["allocated"], userColumn: "uid", tableRows: 20 },
+    filter.flags,
+    ui,
+    async () => {
+      const [count, bytes] = await totalOf(filter, ui);
+      ui.print(`${formatCount(count)} stale ${count === 1 ? "file has" : "files have"} ${formatBytes(bytes)}`);
+    },
+  );
 }
 
 export function adminQueryCommand(ui: Ui): Command {

@@ -5,11 +5,10 @@
 import type { StatusReply, Verdict } from "@cfs/api";
 import { CfsError } from "@cfs/core";
 import { type Command, Option } from "commander";
-import { type AdminClient, type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { type AdminClient, defaultServer, type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { detailsOf, printConnections, printStatus } from "../admin/server-status.ts";
 import { describeFailure, exitCodes } from "../exit.ts";
 import type { ExitCode } from "../exit.ts";
-import { formatAddress } from "../input/parse.ts";
 import { printFirstScreen, printVerdict } from "../insight/first-screen.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -49,7 +48,9 @@ function reportUnserved(address: string, { failure, verdict }: Unserved, ui: Ui)
 }
 
 export async function runAdminStatus({ server, long, connections }: StatusFlags, ui: Ui): Promise<ExitCode> {
-  const [status, address] = [await withAdmin(server, ui, ask), formatAddress(server)];
+  // Who names a server may want to know whether just that one runs.
+  const options = { mayAskAny: server === defaultServer };
+  const [status, address] = await withAdmin(server, ui, async (admin) => [await ask(admin), admin.address] as const, options);
   if ("failure" in status) return reportUnserved(address, status, ui);
   ui.result(status, () => (connections ? printConnections(status, ui) : (long ? printStatus : printFirstScreen)(address, status, ui)));
   return detailsOf(status).health.level === "ok" ? exitCodes.ok : exitCodes.unhealthy;

@@ -33,6 +33,8 @@ interface MountReport {
 
 interface ServerReport {
   readonly server: string;
+  /** The one that has answered; null if none has. */
+  readonly answeredBy: string | null;
   readonly status: StatusReply | null;
   readonly error: Pick<Failure, "code" | "message"> | null;
 }
@@ -56,12 +58,22 @@ async function mountReports(): Promise<MountReport[]> {
 async function serverReport(address: ServerAddress, mayAskAny: boolean, ui: Ui): Promise<ServerReport> {
   const server = formatServers(address);
   try {
-    return { server, status: await withAdmin(address, ui, (admin) => admin.status(), { mayAskAny }), error: null };
+    return await withAdmin(
+      address,
+      ui,
+      async (admin) => ({ server, answeredBy: admin.address, status: await admin.status(), error: null }),
+      { mayAskAny },
+    );
   } catch (reason) {
     ui.signal.throwIfAborted();
     if (!(reason instanceof CfsError)) throw reason;
     const failure = describeFailure(reason);
-    return { server, status: null, error: { code: failure?.code ?? reason.code, message: failure?.message ?? reason.message } };
+    return {
+      server,
+      answeredBy: null,
+      status: null,
+      error: { code: failure?.code ?? reason.code, message: failure?.message ?? reason.message },
+    };
   }
 }
 
@@ -125,8 +137,8 @@ function printWaitsOf({ status: own }: MountReport, servers: readonly ServerRepo
   if (status !== null) printWaits(status.waits.filter(concerns), detailsOf(status).sessions, ui);
 }
 
-function printServer({ server, status, error }: ServerReport, ui: Ui): void {
-  if (status !== null) printServerLine(server, status, ui);
+function printServer({ server, answeredBy, status, error }: ServerReport, ui: Ui): void {
+  if (status !== null) printServerLine(answeredBy ?? server, status, ui);
   else
     ui.print(
       `server ${server}  ${error?.code === "BUSY" ? ui.paint("yellow", "busy") : ui.paint("red", "no answer")}  ${error?.message ?? ""}`,

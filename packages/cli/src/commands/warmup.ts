@@ -3,6 +3,7 @@ import { open, realpath } from "node:fs/promises";
 import type { TierProgress } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core";
 import type { Command } from "commander";
+import { serversOfMount } from "../admin/mount-servers.ts";
 import { pathInMount } from "../input/cluster-path.ts";
 import { flag, parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
@@ -14,7 +15,8 @@ import { newCommand } from "./command.ts";
 async function runWarmup(named: string, ui: Ui, ended: Ended): Promise<void> {
   const found = await pathInMount(await realpath(named));
   if (found === null) throw new UsageError(`${named} is not in a cfs mount`);
-  const { server, path, mount } = found;
+  const { path, mount } = found;
+  const server = await serversOfMount(mount);
   // The servers must know the names that this mount has just made.
   await using root = await open(mount.mountpoint);
   await root.sync();

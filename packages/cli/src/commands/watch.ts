@@ -1,9 +1,9 @@
 /** `cfs watch`: the feed of changes, through a mount as its user, or from a server as root. */
-import { lstat } from "node:fs/promises";
+import { access, constants, stat } from "node:fs/promises";
 import { join, resolve } from "node:path";
 import { linesOfPage } from "@cfs/client";
 import type { FeedLine, FeedPage, WatchEvent } from "@cfs/client";
-import { CfsError } from "@cfs/core";
+import { CfsError, shownText, withoutCallNames } from "@cfs/core";
 import { callMount } from "@cfs/mount";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
@@ -42,13 +42,42 @@ function parseSince(text: string): string {
   return `t${Math.max(0, Math.floor(timeMs))}`;
 }
 
+const noteMissing = (text: string, ui: Ui): void => ui.note(`${shownText(text)} does not exist now; it may have been deleted`);
+
+/** A mistyped or closed path would be silent for ever. With --since it may be a deleted one. */
+async function checkLocal(text: string, { since }: WatchFlags, ui: Ui): Promise<void> {
+  const local = parsePath(text);
+  try {
+    if ((await stat(local)).isDirectory()) await access(local, constants.R_OK | constants.X_OK);
+  } catch (cause) {
+    const { code, errno = 0, message } = cause as NodeJS.ErrnoException;
+    if (code === "EACCES") throw new CfsError("ACCESS_DENIED", `you may not look into ${text}`, { cause });
+    if (code !== "ENOENT" && code !== "ENOTDIR") throw CfsError.fromErrno(-errno, message, { cause });
+    if (since !== undefined) return noteMissing(text, ui);
+    throw new CfsError("NOT_FOUND", `${text} does not exist`, {
+      cause,
+      details: { next: "check the path; for one that was deleted, use --since" },
+    });
+  }
+}
+
 async function sourceOf(text: string, flags: WatchFlags, ui: Ui): Promise<Source> {
   const local = resolve(parsePath(text));
   const place = await pathInMount(local);
   if (place === null) {
     const { server, path } = await clusterPath(text, flags.server);
+    let isChecked = flags.since === undefined;
     const read: Source["read"] = (first, take) =>
       withAdmin(server, ui, async (admin) => {
+        if (!isChecked) {
+          // Any other failure comes again below.
+          const code = await admin.feedRead({ path, since: "" }).then(
+            () => null,
+            (reason: unknown) => CfsError.from(reason).code,
+          );
+          if (code === "NOT_FOUND") noteMissing(text, ui);
+          isChecked = true;
+        }
         // The server checks that the path exists, but one with --since may have been deleted.
         const firstPath = first === "" && flags.since !== undefined ? "/" : path;
         for (let page = await admin.feedRead({ path: firstPath, since: first }); take(page);)
@@ -56,8 +85,7 @@ async function sourceOf(text: string, flags: WatchFlags, ui: Ui): Promise<Source
       });
     return { shown: (name) => name, read };
   }
-  // A mistyped path would be silent for ever. With --since it may be one that was deleted.
-  if (flags.since === undefined) await lstat(local).catch((reason: unknown) => Promise.reject(CfsError.from(reason)));
+  await checkLocal(text, flags, ui);
   const next = (since: string): Promise<Page> => callMount(place.mount, { method: "watch", args: { path: place.path, since } }, ui);
   const read: Source["read"] = async (first, take) => {
     for (let page = await next(first); take(page);) page = await next(page.next);
@@ -100,7 +128,7 @@ async function runWatch(text: string, flags: WatchFlags, ui: Ui, ended: Ended): 
         if (state.hasBegun) ui.note(`to go on: --since ${position}`);
         throw reason;
       }
-      if (state.isConnected) ui.note(`waiting for the servers: ${why}`);
+      if (state.isConnected) ui.note(`waiting for the servers: ${withoutCallNames(why)}`);
       state.isConnected = false;
       await new Promise((done) => void setTimeout(done, retryMs));
     }

@@ -7,7 +7,8 @@ import { realpath } from "node:fs/promises";
 import { join, normalize, relative } from "node:path";
 import { placeOf } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
-import { parsePath, parseServers, UsageError } from "./parse.ts";
+import { serversOfMount } from "../admin/mount-servers.ts";
+import { parsePath, UsageError } from "./parse.ts";
 import type { ServerAddress } from "./parse.ts";
 
 export interface ClusterPath {
@@ -33,19 +34,19 @@ export function localPaths(mount: MountEntry): (path: string) => string {
 }
 
 /** Null if the path is in no cfs mount. Its symbolic links are followed if it exists. */
-export async function pathInMount(local: string): Promise<(ClusterPath & { readonly mount: MountEntry }) | null> {
+export async function pathInMount(local: string): Promise<{ readonly path: string; readonly mount: MountEntry } | null> {
   const named = placeOf(local);
   if (named.mount === null) return null;
   // The server says what is missing.
   const { path, mount } = placeOf(await realpath(named.path).catch(() => named.path));
   if (mount === null) throw new UsageError(`${local} leads out of its cfs mount, to ${path}`);
-  return { server: parseServers(mount.source), path: join(rootOf(mount), relative(mount.mountpoint, path)), mount };
+  return { path: join(rootOf(mount), relative(mount.mountpoint, path)), mount };
 }
 
 /** A path inside a mount goes to the servers of that mount, and any other to `server`. */
 export async function clusterPath(text: string, server: ServerAddress): Promise<ClusterPath> {
   const inMount = await pathInMount(parsePath(text));
-  if (inMount !== null) return inMount;
+  if (inMount !== null) return { server: await serversOfMount(inMount.mount), path: inMount.path };
   if (text.startsWith("/")) return { server, path: normalize(text) };
   throw new UsageError(`${text} is not in a cfs mount; a path from the root of the file system begins with /`);
 }

@@ -5,8 +5,8 @@
  */
 import { verdictOf } from "@cfs/api";
 import type { Reason, StatusReply, Verdict } from "@cfs/api";
-import { formatBytes, formatCount, formatDuration } from "@cfs/core";
-import { detailsOf, driveWord, styleByLevel } from "../admin/server-status.ts";
+import { formatBytes, formatCount } from "@cfs/core";
+import { detailsOf, driveWord, styleByLevel, uptimeText } from "../admin/server-status.ts";
 import type { Ui } from "../output/output.ts";
 import { lagText } from "../tier/tier-status.ts";
 
@@ -71,7 +71,7 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
   return [
     ["cluster", status.clusterId],
     mayFail !== null && ["may fail now", mayFail.text],
-    ["servers", `${servers}; cfs ${status.version}, up ${formatDuration(status.uptimeMs / 1000)}`],
+    ["servers", `${servers}; cfs ${status.version}, ${uptimeText(status)}`],
     [
       "drives",
       tally(status.drives.map(({ state }) => driveWord(state))) + (layout === null ? "" : `; new data is stored ${layout.k}+${layout.m}`),

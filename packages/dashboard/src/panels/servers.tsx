@@ -3,7 +3,7 @@ import type { Drive, DriveState, Node, NodeRole } from "@cfs/api";
 import { formatBytes } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useState } from "preact/hooks";
-import { detailsOf, useNodes, useStatus } from "../api.ts";
+import { detailsOf, unlessSilent, useNodes, useStatus } from "../api.ts";
 import { Badge } from "../parts/badge.tsx";
 import type { Tone } from "../parts/badge.tsx";
 import { Meter, toneOfFullness } from "../parts/meter.tsx";
@@ -94,7 +94,7 @@ function ServerCard({
 }
 
 export function ServersPanel(): JSX.Element {
-  const [answer, status] = [useNodes(), useStatus()];
+  const [answer, status] = [unlessSilent(useNodes()), useStatus()];
   const [search, setSearch] = useState("");
   if (answer.data === undefined) return <Panel title="All servers">{<Loaded answer={answer}>{() => null}</Loaded>}</Panel>;
   const { nodes } = answer.data;

@@ -1,7 +1,7 @@
 /** The four figures of the overview. Each leads to the page that explains it. */
 import { formatBytes, formatCount } from "@cfs/core/format";
 import type { ComponentChildren, JSX } from "preact";
-import { base, detailsOf, useNodes, useStatus } from "../api.ts";
+import { base, detailsOf, unlessSilent, useNodes, useStatus } from "../api.ts";
 import { Meter, toneOfFullness } from "../parts/meter.tsx";
 import { Loaded, Panel } from "../parts/panel.tsx";
 import { counted } from "../text.ts";
@@ -31,7 +31,7 @@ function Marks({ areUp }: { readonly areUp: readonly boolean[] }): JSX.Element {
 export function ServersTile(): JSX.Element {
   return (
     <Panel title="Servers" width="quarter">
-      <Loaded answer={useNodes()}>
+      <Loaded answer={unlessSilent(useNodes())}>
         {({ nodes }) => {
           const down = nodes.filter(({ state }) => state !== "NODE_UP").map(({ number }) => number);
           const which = down.length === 1 ? `Server ${down[0]} is down` : `${down.length} are down`;
@@ -51,7 +51,7 @@ export function ServersTile(): JSX.Element {
 export function DrivesTile(): JSX.Element {
   return (
     <Panel title="Drives" width="quarter">
-      <Loaded answer={useStatus()}>
+      <Loaded answer={unlessSilent(useStatus())}>
         {({ drives }) => {
           const areUp = drives.map(({ state }) => state === "DRIVE_ONLINE");
           return (

@@ -4,7 +4,7 @@ import { formatBytes, formatCount } from "@cfs/core/format";
 import { hierarchy, treemap } from "d3-hierarchy";
 import type { JSX } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { useCall } from "../api.ts";
+import { post, usePoll } from "../api.ts";
 import { Choice } from "../parts/choice.tsx";
 import { directoryLink, IndexAge, Indexed, indexPoll, useDirectory } from "../parts/indexed.tsx";
 import { Meter } from "../parts/meter.tsx";
@@ -23,6 +23,8 @@ interface Area {
 }
 
 const limit = 200;
+const dominantShare = 0.9;
+const descentsMax = 4;
 const hueCount = 6;
 /** In pixels. A smaller area is too small for a finger, and the list has it. */
 const sideMin = 28;
@@ -31,20 +33,36 @@ const views = [
   [false, "List"],
 ] as const;
 
-function areasOf({ directories, directoryCount, total, above }: IndexUsageReply): Area[] {
+/** `inside` is the way to the directory of the reply from that of the page; empty for that one. */
+function areasOf({ directories, directoryCount, total, above }: IndexUsageReply, inside: string): Area[] {
   const areas: Area[] = directories.map(({ path, sums }) => ({
-    name: shown(path.slice(path.lastIndexOf("/") + 1)),
+    name: (inside && `${inside}/`) + shown(path.slice(path.lastIndexOf("/") + 1)),
     path,
     bytes: sums.allocatedBytes,
     files: sums.files,
   }));
-  if (above.files > 0) areas.push({ name: "Files in this directory", path: null, bytes: above.allocatedBytes, files: above.files });
+  if (above.files > 0)
+    areas.push({ name: `Files in ${inside || "this directory"}`, path: null, bytes: above.allocatedBytes, files: above.files });
   if (directoryCount > directories.length) {
     const rest = (all: number, key: "bytes" | "files"): number => Math.max(0, all - areas.reduce((sum, area) => sum + area[key], 0));
-    const name = counted(directoryCount - directories.length, "smaller directory", "smaller directories");
+    const name = counted(directoryCount - directories.length, "smaller directory", "smaller directories") + (inside && ` in ${inside}`);
     areas.push({ name, path: null, bytes: rest(total.allocatedBytes, "bytes"), files: rest(total.files, "files") });
   }
   return areas.toSorted((one, other) => other.bytes - one.bytes);
+}
+
+type Usage = IndexUsageReply & { readonly areas: readonly Area[] };
+
+/** One directory that has nearly all would fill the map, so those in it take its place. */
+async function usageOf(path: string, signal: AbortSignal, inside = "", left = descentsMax): Promise<Usage> {
+  const reply = await post<IndexUsageReply>("indexUsage", { path, limit }, { signal, timeoutMs: indexPoll.timeoutMs });
+  const [areas, [first]] = [areasOf(reply, inside), reply.directories];
+  if (left === 0 || !first?.sums.directories || first.sums.allocatedBytes <= dominantShare * reply.total.allocatedBytes)
+    return { ...reply, areas };
+  const below = await usageOf(first.path, signal, areas.find((area) => area.path === first.path)?.name, left - 1);
+  if (below.index.state !== "ready") return { ...reply, areas };
+  const all = [...below.areas, ...areas.filter((area) => area.path !== first.path)];
+  return { ...reply, areas: all.toSorted((one, other) => other.bytes - one.bytes) };
 }
 
 function TreeMap({ areas }: { readonly areas: readonly Area[] }): JSX.Element {
@@ -124,13 +142,14 @@ export function PathPanel(): JSX.Element {
 }
 
 export function TreeMapPanel(): JSX.Element {
-  const answer = useCall("indexUsage", { path: useDirectory(), limit }, indexPoll);
+  const path = useDirectory();
+  const answer = usePoll<Usage>(["usage", path], (signal) => usageOf(path, signal), indexPoll);
   const [isMap, setIsMap] = useState(true);
   return (
     <Panel title="Directories" aside={<Choice label="View" options={views} value={isMap} onChoose={setIsMap} />}>
       <Indexed answer={answer}>
         {(reply) => {
-          const [areas, { allocatedBytes, files }] = [areasOf(reply), reply.total];
+          const [areas, { allocatedBytes, files }] = [reply.areas, reply.total];
           if (areas.length === 0) return <Empty title="This directory is empty">What you copy here shows within half a minute.</Empty>;
           return (
             <>

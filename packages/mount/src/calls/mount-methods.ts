@@ -22,6 +22,7 @@ function mountMethods(connected: ConnectedVfs, isReadOnly: boolean): CallMethods
       if (since === "") await connected.vfs.whenDurable();
       return connected.remote.watch({ caller, path: pathOf(args.path("path")), since });
     },
+    servers: () => Promise.resolve(connected.ways.servers.all),
     caller: ({ caller }) => Promise.resolve(caller),
     async clone({ args, caller, signal, progress }) {
       if (isReadOnly) throw new CfsError("READ_ONLY", "this mount is read-only");

@@ -3,7 +3,7 @@
  */
 import type { FileDrive, FileInfoReply, FileInfoRequest, Losses, ShardReplica } from "@cfs/api";
 import type { ClusterDrives, ClusterNodes, NodeReports, ReplicaOverview } from "@cfs/cluster";
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, rootInode, shownInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { directoryAt, failureDomains, lowerOf, shownName } from "@cfs/engine";
 import type { Engine, FileLayout, FileLayouts, Replicas } from "@cfs/engine";
@@ -129,7 +129,7 @@ export async function fileInfo(parts: FileInfoParts, request: FileInfoRequest): 
   return {
     path: shownName(path),
     type: inode.kind,
-    inode: ino,
+    inode: shownInode(ino),
     sizeBytes: inode.sizeBytes,
     links: inode.nlink,
     entries: inode.entryCount,

@@ -1,6 +1,6 @@
 /** The report of waits on a real engine: its paths, its limits, and who may see them. */
 import type { AdminService, StatusReply, Wait } from "@cfs/api";
-import { inodeNumber, rootInode, shardKeyOf, silentLogger, systemClock } from "@cfs/core";
+import { inodeNumber, rootInode, shardKeyOf, shownInode, silentLogger, systemClock } from "@cfs/core";
 import type { ClientId, InodeNumber, Name } from "@cfs/core";
 import { PathSearch } from "@cfs/engine";
 import { EngineBed } from "@cfs/engine/testing";
@@ -67,7 +67,18 @@ test("a report has the longest waits, and leaves out short ones", async () => {
   });
   await expect
     .poll(() => waits.report(), { timeout: 10_000 })
-    .toEqual([{ waiter, holders: [holder], kind: "lock", mode: "write", waitedMs: 300, inode: ino, path: `/${name}`, isPathPublic: true }]);
+    .toEqual([
+      {
+        waiter,
+        holders: [holder],
+        kind: "lock",
+        mode: "write",
+        waitedMs: 300,
+        inode: shownInode(ino),
+        path: `/${name}`,
+        isPathPublic: true,
+      },
+    ]);
   own = Array.from({ length: 500 }, (_, index) => ({ ...wait, waitedMs: 1_000 + index }));
   const many = await waits.report();
   expect([many.length, many[0]?.waitedMs]).toEqual([100, 1_499]);

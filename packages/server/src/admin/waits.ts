@@ -5,8 +5,8 @@
  * Invariant: a report comes within about two seconds, and one search for paths runs at a time.
  */
 import type { AdminService, Wait } from "@cfs/api";
-import { shardKeyCount, waitAtMost } from "@cfs/core";
-import type { Clock, Logger } from "@cfs/core";
+import { shardKeyCount, shownInode, waitAtMost } from "@cfs/core";
+import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import type { Called, PathSearch, Shards } from "@cfs/engine";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import type { Sharing, SharingWait } from "@cfs/session/server";
@@ -65,7 +65,7 @@ export class Waits {
     await this.#paths.find(waits.map(({ key }) => key));
     return waits.map(({ key, ...wait }) => {
       const { path = "", isPublic = false } = this.#paths.of(key) ?? {};
-      return { ...wait, inode: key < shardKeyCount ? 0 : key, path, isPathPublic: isPublic };
+      return { ...wait, inode: key < shardKeyCount ? 0 : shownInode(key as InodeNumber), path, isPathPublic: isPublic };
     });
   }
 }

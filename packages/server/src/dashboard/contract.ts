@@ -25,6 +25,12 @@ export const readMethods: readonly (keyof AdminService)[] = [
   "indexQuery",
 ];
 
+/** It needs no sign-in, because the command that gives a link must name this server. */
+export interface AddressReply {
+  /** HOST:PORT for `--server`. */
+  readonly address: string;
+}
+
 export interface SignInReply {
   /** The page sends it in the header x-cfs-proof of each call. */
   readonly proof: string;

@@ -37,7 +37,7 @@ async function serve({ hasTrust = true } = {}) {
       metrics: { contentType: "text/plain", text: async () => "figures" },
       health: () => ({ level: "ok", warnings: [], fatal: null }) as never,
       logger: silentLogger,
-      site: new DashboardSite({ ...parts, calls, files, nodeId: "1".repeat(32) }),
+      site: new DashboardSite({ ...parts, calls, files, nodeId: "1".repeat(32), address: () => "127.0.0.1:1" }),
       certificate: hasTrust ? () => secrets : undefined,
     },
     { host: "127.0.0.1", port: 0 },
@@ -64,7 +64,7 @@ async function serve({ hasTrust = true } = {}) {
   return { clock, cluster, audit, handler, server, ask, link, trySignIn, signIn, status };
 }
 
-test("without a sign-in, only the page, health and metrics are served", async () => {
+test("without a sign-in, only the page, the address, health and metrics are served", async () => {
   const { ask, status, handler } = await serve();
   for (const name of [...readMethods, "spare-links", "sign-out"]) expect(await status({}, name), name).toBe(401);
   expect(handler).not.toHaveBeenCalled();

@@ -1,17 +1,17 @@
 /**
  * Everything below /dashboard/: the files of the page, sign-in, and the calls of the page.
  *
- * Invariants: only the files, which say nothing about the cluster, need no sign-in. Without TLS,
+ * Invariants: only the files and the address of this server need no sign-in. Without TLS,
  * the peer and the Host header must be loopback, so a name that somebody has pointed at 127.0.0.1
  * gets nothing. Calls are POST requests from the page's own origin.
  */
 import type { IncomingMessage, ServerResponse } from "node:http";
 import type { AdminService } from "@cfs/api";
-import { CfsError } from "@cfs/core";
+import { CfsError, withoutCallNames } from "@cfs/core";
 import { addressText } from "@cfs/rpc";
 import type { CallContext, Handlers } from "@cfs/rpc";
 import { peerName } from "../trust/cluster-trust.ts";
-import type { Refusal, SignInReply } from "./contract.ts";
+import type { AddressReply, Refusal, SignInReply } from "./contract.ts";
 import { jsonCall, readJson } from "./json-call.ts";
 import { lostAccess, spareLinks } from "./links.ts";
 import type { LinkParts } from "./links.ts";
@@ -23,6 +23,8 @@ export interface SiteParts extends LinkParts {
   readonly files: ReadonlyMap<string, PageFile>;
   /** Servers on one host need different cookies, because cookies know no ports. */
   readonly nodeId: string;
+  /** HOST:PORT at which commands reach this server. */
+  readonly address: () => string;
 }
 
 interface Visit {
@@ -86,7 +88,8 @@ export class DashboardSite {
         throw new CfsError("NOT_PERMITTED", "this request does not come from the dashboard's own page");
       sendJson(response, 200, await this.#call(visit, path.slice(api.length)));
     } catch (reason) {
-      const { code, text: message, details } = CfsError.from(reason);
+      const { code, text, details } = CfsError.from(reason);
+      const message = withoutCallNames(text);
       sendJson(response, statusByCode[code] ?? 503, { code, message, next: String(details["next"] ?? "") } satisfies Refusal);
     }
   }
@@ -105,6 +108,7 @@ export class DashboardSite {
 
   async #call(visit: Visit, name: string): Promise<unknown> {
     const { signIns, calls } = this.#parts;
+    if (name === "address") return { address: this.#parts.address() } satisfies AddressReply;
     if (name === "sign-in") return this.#signIn(visit, (await readJson(visit.request))["secret"]);
     const secrets = this.#secretsOf(visit);
     const visitor = this.#admitted(signIns.visitorOf(secrets), "this browser is not signed in");

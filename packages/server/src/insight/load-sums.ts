@@ -1,7 +1,7 @@
 /** Adds up the reports of mounts to the lists of `cfs top`. Pure. */
 import type { Load, MountLoad, PathLoad, TopReply, UserLoad } from "@cfs/api";
-import { CfsError, weightOfLoad } from "@cfs/core";
-import type { LoadCounts, LoadReport, LoadRow } from "@cfs/core";
+import { CfsError, shownInode, weightOfLoad } from "@cfs/core";
+import type { InodeNumber, LoadCounts, LoadReport, LoadRow } from "@cfs/core";
 
 export interface MountReports extends Omit<MountLoad, "load"> {
   readonly reports: readonly LoadReport[];
@@ -106,6 +106,11 @@ function joined(sums: readonly (Sum & { readonly path: string })[]): PathLoad {
   const weights = new Map<number, number>();
   for (const { uids } of sums) for (const [uid, weight] of uids) weights.set(uid, (weights.get(uid) ?? 0) + weight);
   const uids = [...weights].sort(([, one], [, other]) => other - one).map(([uid]) => uid);
-  const { path = "", key: inode = 0 } = sums[0] ?? {};
-  return { path, inode, load: sums.reduce((sum, { load }) => plus(sum, load), none), uids: uids.slice(0, uidsMax) };
+  const { path = "", key = 0 } = sums[0] ?? {};
+  return {
+    path,
+    inode: shownInode(key as InodeNumber),
+    load: sums.reduce((sum, { load }) => plus(sum, load), none),
+    uids: uids.slice(0, uidsMax),
+  };
 }

@@ -1,6 +1,6 @@
 /** The lists of `cfs top`, from a new mount and one of an older release. */
-import { noLoad, silentLogger } from "@cfs/core";
-import type { ClientId } from "@cfs/core";
+import { noLoad, shownInode, silentLogger } from "@cfs/core";
+import type { ClientId, InodeNumber } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import type { WatchedMount } from "@cfs/session/server";
 import { expect, test } from "vitest";
@@ -31,6 +31,7 @@ test("rates are joined by path, old mounts have totals, and the questions end wi
   const first = await top("");
   expect(first.mounts.map(({ host, isDetailed, load }) => [host, isDetailed, load.operations])).toEqual([["old", false, 200], ["new", true, 31]]); // prettier-ignore
   expect(first.directories.map(({ path, load, uids }) => [path, load.operations, uids])).toEqual([["/a", 30, [6, 5]], ["/b", 1, [7]]]); // prettier-ignore
+  expect(first.directories[1]?.inode).toBe(shownInode(3 as InodeNumber));
   expect((await top("read")).directories[0]?.path).toBe("/b");
   await expect(watch.top({ windowMs: 0, countMax: 0, order: "constructor" })).rejects.toThrow("INVALID");
   await clock.run(12_000);
