@@ -31,5 +31,5 @@ test("the sources can be bundled, with their workers and files", async () => {
 });
 
 test("the notices of DuckDB's libraries are those of the version in use", () => {
-  expect(readFileSync(duckdbNotices(), "utf8")).toContain("third_party/zstd/LICENSE");
+  expect(readFileSync(duckdbNotices(), "utf8")).toContain("re2, snappy, zstd");
 });

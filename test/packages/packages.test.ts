@@ -78,7 +78,7 @@ describe.skipIf(whySkipped("the packages") !== null)("the packages", { timeout }
       "crate rustls",
     ])
       expect(licences.match(new RegExp(`^${name} \\d`, "gm"))?.length, name).toBeGreaterThan(1);
-    expect(licences).toContain("DuckDB: third_party/zstd/LICENSE");
+    expect(licences).toContain("re2, snappy, zstd");
   });
 
   test("the Debian package serves, mounts, survives an upgrade, and leaves the data", async () => {
