@@ -67,6 +67,8 @@ export interface PackOptions {
   readonly generation: number;
   /** Default "lz4". */
   readonly codec?: CodecPreference;
+  /** Default true. False: chunks of 64 KiB, whose hashes are all zeros. */
+  readonly isHashed?: boolean;
   /**
    * At least packOutputBytes(…); page-aligned if it goes to a drive by O_DIRECT. Fragment i will
    * lie at i * (4096 + fragmentBytes).
@@ -144,6 +146,7 @@ interface NativePackOptions {
   readonly segmentId: number;
   readonly generation: number;
   readonly codec: number;
+  readonly isHashed: boolean;
 }
 
 /** Same names and order as in pack.rs. */
@@ -241,6 +244,7 @@ function packArguments(pieces: readonly Piece[], options: PackOptions): PackArgu
     segmentId: options.segmentId,
     generation: options.generation,
     codec: preferenceNumber[options.codec ?? "lz4"],
+    isHashed: options.isHashed ?? true,
   };
   return [views, words, origins, native, [options.out]];
 }

@@ -134,6 +134,7 @@ pub struct NativePackOptions {
     pub generation: u32,
     /// 0 none, 1 LZ4, 2 zstd level 1.
     pub codec: u32,
+    pub is_hashed: bool,
 }
 
 impl NativePackOptions {
@@ -151,6 +152,7 @@ impl NativePackOptions {
             segment_id: u64::try_from(self.segment_id).map_err(|_| invalid(format!("segment id {}", self.segment_id)))?,
             generation: self.generation,
             codec,
+            is_hashed: self.is_hashed,
         })
     }
 }

@@ -9,9 +9,9 @@ use crate::error::Error;
 use crate::header::{BLOCK_BYTES, FragmentHeader, HEADER_BYTES};
 use crate::layout::{Class, ORIGIN_MAX_BYTES, PIECES_MAX, SEGMENT_RAW_MAX_BYTES, fragment_bytes, place, segment_bytes_max};
 use crate::stripe::{Extent, Fragment, split_fragments, write_payloads};
-use crate::table::{ChunkEntry, PieceEntry, SegmentTable};
+use crate::table::{ChunkEntry, NO_HASH, PieceEntry, SegmentTable};
 use cfs_erasure::Code;
-use cfs_reduce::{CHUNK_MAX_BYTES, Codec, Compressor, Preference, compress_bound, hash, next_chunk_bytes};
+use cfs_reduce::{CHUNK_AVERAGE_BYTES, CHUNK_MAX_BYTES, Codec, Compressor, Preference, compress_bound, hash, next_chunk_bytes};
 use std::ops::Range;
 
 /// One contiguous range of a file.
@@ -33,6 +33,8 @@ pub struct PackOptions {
     pub segment_id: u64,
     pub generation: u32,
     pub codec: Preference,
+    /// Whether the content chooses the cuts, and each chunk gets its hash. That is most of the work for a byte.
+    pub is_hashed: bool,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -77,7 +79,7 @@ impl Packer {
         check_pieces(pieces)?;
         let Packer { compressor, gathered, compressed } = self;
         gather(pieces, gathered);
-        let mut reducer = Reducer { compressor, compressed, used: 0, codec: options.codec };
+        let mut reducer = Reducer { compressor, compressed, used: 0, codec: options.codec, is_hashed: options.is_hashed };
         let mut planned = Vec::new();
         let mut entries = Vec::with_capacity(pieces.len());
         let mut gathered_at = 0;
@@ -161,6 +163,7 @@ struct Reducer<'a> {
     compressed: &'a mut Vec<u8>,
     used: usize,
     codec: Preference,
+    is_hashed: bool,
 }
 
 impl Reducer<'_> {
@@ -168,7 +171,8 @@ impl Reducer<'_> {
         let raw_class = if piece_phase == 0 && raw.len().is_multiple_of(BLOCK_BYTES) { Class::RawAligned } else { Class::Raw };
         let mut at = 0;
         while at < raw.len() {
-            let chunk = &raw[at..at + next_chunk_bytes(&raw[at..])];
+            let chunk_bytes = if self.is_hashed { next_chunk_bytes(&raw[at..]) } else { CHUNK_AVERAGE_BYTES.min(raw.len() - at) };
+            let chunk = &raw[at..at + chunk_bytes];
             let phase = (piece_phase + at) % BLOCK_BYTES;
             at += chunk.len();
             let room = self.used + compress_bound(CHUNK_MAX_BYTES);
@@ -178,7 +182,7 @@ impl Reducer<'_> {
             let smaller = self.compressor.compress(self.codec, chunk, &mut self.compressed[self.used..])?;
             let (codec, stored_bytes) = smaller.unwrap_or((Codec::None, chunk.len()));
             let entry = ChunkEntry {
-                hash: hash(chunk),
+                hash: if self.is_hashed { hash(chunk) } else { NO_HASH },
                 stored_offset: 0,
                 stored_bytes: stored_bytes as u32,
                 raw_bytes: chunk.len() as u32,

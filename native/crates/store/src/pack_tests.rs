@@ -19,7 +19,7 @@ fn text(count: usize, seed: u32) -> Vec<u8> {
 }
 
 fn options(data_count: usize, parity_count: usize, codec: Preference) -> PackOptions {
-    PackOptions { data_count, parity_count, cluster_id: [3; 16], segment_id: 12, generation: 2, codec }
+    PackOptions { data_count, parity_count, cluster_id: [3; 16], segment_id: 12, generation: 2, codec, is_hashed: true }
 }
 
 /// Packs, checks every header and block, and returns the segment's payload.

@@ -9,6 +9,7 @@
 //!               | zero 2 | key id u32 | nonce 12                                                one per chunk, in piece order
 //!   origins:    the bytes that the caller gave with each piece, one after another
 //!   tail 4:     CRC32C of everything before it
+//! A hash of 32 zeros says that the chunk was not hashed, and that its content did not choose its borders.
 //! Key id 0 is "not encrypted". Flags, key id and nonce are zero in version 1; who reads a chunk refuses one that has any.
 
 use crate::error::Error;
@@ -21,6 +22,7 @@ const HEADER_BYTES: usize = 32;
 const PIECE_BYTES: usize = 8;
 const CHUNK_BYTES: usize = 64;
 const TAIL_BYTES: usize = 4;
+pub(crate) const NO_HASH: [u8; 32] = [0; 32];
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PieceEntry {

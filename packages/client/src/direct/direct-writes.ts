@@ -110,7 +110,7 @@ export class DirectWrites implements SegmentSender {
     const links = addresses.map((address) => this.#links.to(address));
     const away = links.findIndex((link) => !link.isHere);
     if (away >= 0) throw new CfsError("UNREACHABLE", `the mount does not reach ${addresses[away]}`);
-    const { fragments, fragmentBytes } = await this.#packer.pack(pieces, { id: segment, generation: 1, k, m });
+    const { fragments, fragmentBytes } = await this.#packer.pack(pieces, { id: segment, generation: 1, k, m, isHashed: false });
     return { token, links, fragments, sizeBytes: fragmentBlockBytes + fragmentBytes };
   }
 

@@ -208,7 +208,10 @@ export class Packer {
   }
 
   async #publish(shard: Shard, sources: readonly PackSource[]): Promise<void> {
-    const stored = await this.#parts.writer.write(sources.map(({ piece }) => piece));
+    const stored = await this.#parts.writer.write(
+      sources.map(({ piece }) => piece),
+      { isHashed: true },
+    );
     const swaps = sources.flatMap((source, index) => swapsOf(source, stored.extents[index] ?? []));
     await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
     this.segmentsPacked++;

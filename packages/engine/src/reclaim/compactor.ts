@@ -253,6 +253,7 @@ export class Compactor {
     const shard = shards.ofSegment(first.piece.segment);
     const stored = await writer.write(
       pieces.map(({ piece: { lengthBytes, origin }, bytes }): Piece => ({ views: [bytes], lengthBytes, ...origin })),
+      { isHashed: true },
     );
     const swaps = pieces.flatMap(({ piece }, index) => swapsOf(piece, stored.extents[index] ?? []));
     await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);

@@ -10,8 +10,7 @@
  *   36 index u8 | 37 k u8 | 38 m u8 | 39 matrix u8 (1: Cauchy) | 40 fragment bytes u32 | 44 segment bytes u32
  *   48 table bytes u32 | 52 block count u32 | 56 zero 8 | 64 BLAKE3 of the segment's chunk table 32 | 96 zero 32
  *   128 block count x CRC32C u32 | … zero … | 4092 CRC32C of bytes 0 to 4091
- * The table's hash names the contents, because the table holds every chunk's hash: fragments of two encodings of one segment
- * id can never be taken for each other.
+ * The table's hash is the same in all fragments of a segment. It names the contents only if the chunks have hashes.
  */
 import { CfsError } from "@cfs/core";
 import type { ClusterId, SegmentId } from "@cfs/core";

@@ -59,6 +59,7 @@ export class NativePacker implements SegmentPacker {
         clusterId: this.#clusterId as ClusterId,
         segmentId: target.id as SegmentId,
         generation: target.generation,
+        isHashed: target.isHashed ?? true,
         out,
       });
       const chunks: PackedChunk[] = [];

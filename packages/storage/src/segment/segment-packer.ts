@@ -30,6 +30,8 @@ export interface PackTarget {
   readonly generation: number;
   readonly k: number;
   readonly m: number;
+  /** Default: true. Hashes, and borders that follow the content, are most of the work for a byte. */
+  readonly isHashed?: boolean;
 }
 
 export interface SegmentPacker {

@@ -25,7 +25,7 @@ const headBytes = 32;
 const tailBytes = 4;
 
 export interface TableChunk {
-  /** BLAKE3 of the raw bytes, 32 bytes. */
+  /** BLAKE3 of the raw bytes, or 32 zeros: the chunk was not hashed, and has a fixed size. */
   readonly hash: Uint8Array;
   readonly storedOffset: number;
   readonly storedBytes: number;
