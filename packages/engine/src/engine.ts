@@ -33,6 +33,8 @@ import { ReadPath } from "./read/read-path.ts";
 import { ReadPlanner } from "./read/read-planner.ts";
 import type { ReadPlannerParts } from "./read/read-planner.ts";
 import { Compactor } from "./reclaim/compactor.ts";
+import { Defragmenter } from "./reclaim/defragmenter.ts";
+import type { DefragmenterOptions } from "./reclaim/defragmenter.ts";
 import { Reclaimer } from "./reclaim/reclaimer.ts";
 import { ReferenceWalk } from "./reclaim/reference-walk.ts";
 import { SegmentProof } from "./reclaim/segment-proof.ts";
@@ -116,6 +118,8 @@ export interface EngineOptions {
   readonly sessionKeepMs?: number | undefined;
   /** What a rebuild may write in a second, for each node that takes data. Default: 200 MiB. */
   readonly rebuildBytesPerSecond?: number | undefined;
+  /** For tests, whose files are small and whose time is short. */
+  readonly defragmenter?: DefragmenterOptions | undefined;
 }
 
 /** Segment numbers that a crash may have used without logging them. */
@@ -140,6 +144,7 @@ export class Engine {
   readonly packQueue: PackQueue;
   readonly packer: Packer;
   readonly compactor: Compactor;
+  readonly defragmenter: Defragmenter;
   readonly references: ReferenceWalk;
   readonly reclaimer: Reclaimer;
   readonly repairer: Repairer;
@@ -173,7 +178,7 @@ export class Engine {
   private constructor(
     parts: EngineParts,
     built: { reserved: ReservedSpace; table: DriveTable; capacity: Capacity },
-    { clusterId, sessionKeepMs, rebuildBytesPerSecond = rebuildBytesPerSecondDefault }: EngineOptions,
+    { clusterId, sessionKeepMs, defragmenter, rebuildBytesPerSecond = rebuildBytesPerSecondDefault }: EngineOptions,
   ) {
     const { io, shards, clock, logger } = parts;
     const { log, figures } = parts.log;
@@ -196,7 +201,7 @@ export class Engine {
     const store = segments;
     const packerOfBytes = parts.packer ?? new NativePacker(pool, clusterId);
     this.packQueue = new PackQueue(shards.count);
-    this.reads = new ReadPath({ shards, store, packer: packerOfBytes, pool });
+    this.reads = new ReadPath({ shards, store, packer: packerOfBytes, pool, onLocated: (...found) => this.defragmenter.located(...found) });
     const isNodeAway = (): boolean => others.isAnyAway && parts.replicas.voters.length > 1;
     const unnamed = new UnnamedSegments(shards, clock);
     const writing = { store, unnamed, nextSegment: segmentNumbers(shards) };
@@ -208,6 +213,7 @@ export class Engine {
     this.packer = new Packer({ ...queued, shards, logBytes, availableBytes, clock, logger });
     const walk = (this.references = new ReferenceWalk({ shards, availableBytes, clock }));
     this.compactor = new Compactor({ shards, store, reads: this.reads, writer: this.writer, walk, rate, availableBytes, clock, logger });
+    this.defragmenter = this.#openDefragmenter(defragmenter);
     this.sweeper = new Sweeper({ shards, store, logger });
     this.reclaimer = this.#openReclaimer();
     this.repairer = new Repairer({
@@ -236,6 +242,13 @@ export class Engine {
     this.allShards = new AllShards(this);
     this.overview = new Overview({ engine: this, reserved, clock, logger });
     this.sessions = this.#openSessions(sessionKeepMs);
+  }
+
+  #openDefragmenter(options: DefragmenterOptions | undefined): Defragmenter {
+    const { shards, segments: store, reads, writer, compactor, others } = this;
+    const isTroubled = (): boolean => others.isAnyAway || this.healer.progress !== null;
+    const { clock } = this.#parts;
+    return new Defragmenter({ shards, store, reads, writer, compactor, worker: this.#own.defragmenter, isTroubled, clock }, options);
   }
 
   #openReclaimer(): Reclaimer {
@@ -281,7 +294,7 @@ export class Engine {
       random,
       shards: shards.logs,
       sharing,
-      planner: new ReadPlanner({ shards, store, ...directReads }),
+      planner: new ReadPlanner({ shards, store, ...directReads, onLocated: (...found) => this.defragmenter.located(...found) }),
       reader: new PatientReader({
         reader: { read: (ino, offsetBytes, lengthBytes, cut) => (this.tier ?? this.reads).read(ino, offsetBytes, lengthBytes, cut) },
         isNodeAway: () => others.isAnyAway,
@@ -300,6 +313,7 @@ export class Engine {
       onApplied: (command, entryIndex) => {
         // The queue would grow without a limit. The packer finds these writes when it starts again.
         if (!this.#own.packer.isStopped) this.packQueue.addApplied(shards, command, entryIndex);
+        this.defragmenter.applied(command);
       },
       endSession: (clientId) => this.reclaimer.endSession(clientId),
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
@@ -349,7 +363,7 @@ export class Engine {
     await this.#expectClients(clientIds);
     this.others.onPresence = (drive, before) => this.#drivePresence(drive, before);
     this.table.onOwnDrive = (drive) => this.#drivePresence(drive, "lost");
-    const { repairer: _startedByHealer, packer, sweeper, ...later } = this.#own;
+    const { repairer: _startedByHealer, defragmenter: _startedByWrites, packer, sweeper, ...later } = this.#own;
     for (const worker of [packer, sweeper]) worker.start(0);
     for (const worker of Object.values(later)) worker.start();
     if (!this.shards.team.isCoordinator) return;

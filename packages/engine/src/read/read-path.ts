@@ -27,6 +27,8 @@ export interface ReadPathParts {
   readonly store: Pick<SegmentStore, "read">;
   readonly packer: SegmentPacker;
   readonly pool: BufferPool;
+  /** Hears where a range of a live file lies. */
+  readonly onLocated?: (ino: InodeNumber, pieces: readonly Piece[]) => void;
 }
 
 const zeroBytes = 1 << 20;
@@ -73,6 +75,7 @@ export class ReadPath {
     for (let attempt = 1; ; attempt++) {
       const pieces = this.#lookUp(ino, offsetBytes, lengthBytes, cut);
       if (!Array.isArray(pieces)) return pieces;
+      if (cut === live) this.#parts.onLocated?.(ino, pieces);
       try {
         if (this.#isScattered(pieces)) return await this.#fetchScattered(pieces, ino);
         const range = await this.#fetch(this.#runs(pieces), ino);
@@ -93,6 +96,11 @@ export class ReadPath {
   /** A range of one chunk, whoever points at it. */
   readChunk(source: ExtentSource & { readonly kind: "chunk" }, lengthBytes: number): Promise<FileRange> {
     return this.#fetch(this.#runs([{ offsetBytes: 0, lengthBytes, source }]), null);
+  }
+
+  /** Exactly these ranges of chunks, one after the other, whatever the file has by now. */
+  readChunks(ino: InodeNumber, pieces: readonly Piece[]): Promise<FileRange> {
+    return this.#isScattered(pieces) ? this.#fetchScattered(pieces, ino) : this.#fetch(this.#runs(pieces), ino);
   }
 
   #lookUp(ino: InodeNumber, offsetBytes: number, lengthBytes: number, cut: number): FileRange | Piece[] {

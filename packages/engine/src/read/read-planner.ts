@@ -16,8 +16,9 @@ import { fragmentBlockBytes } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
 import { segmentRawBytesMax } from "../write/segment-writer.ts";
+import type { ReadPathParts } from "./read-path.ts";
 
-export interface ReadPlannerParts {
+export interface ReadPlannerParts extends Pick<ReadPathParts, "onLocated"> {
   readonly shards: Pick<Shards, "map" | "ofInode" | "segment">;
   readonly store: Pick<SegmentStore, "isHere">;
   readonly tickets: Pick<Tickets, "issue">;
@@ -58,7 +59,9 @@ export class ReadPlanner {
       return planned.get(record.id) ?? null;
     };
     const pieces: PlanPiece[] = [];
-    for (const { lengthBytes, source } of locate(state.content, inode, offsetBytes, planBytes)) {
+    const located = locate(state.content, inode, offsetBytes, planBytes);
+    this.#parts.onLocated?.(ino, located);
+    for (const { lengthBytes, source } of located) {
       const piece = source.kind === "chunk" ? this.#piece(source, lengthBytes, open) : null;
       if (append(pieces, piece ?? { kind: "server", lengthBytes }) === piecesMax) break;
     }

@@ -120,6 +120,11 @@ export class Compactor {
     });
   }
 
+  /** Other work that swaps chunks. Beside a compaction, one of both would copy in vain. */
+  inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
+    return this.#runs.run(work);
+  }
+
   async #compact(segments: readonly Segment[], begun: SegmentId[]): Promise<number> {
     const movedBefore = this.bytesMoved;
     let load = emptyLoad();

@@ -33,6 +33,8 @@ export interface MovedPiece {
   readonly references: readonly Reference[];
 }
 
+type ChunkRange = Pick<MovedPiece, "rawOffsetBytes" | "lengthBytes">;
+
 function endOf({ lengthBytes, source }: Reference): number {
   return source.rawOffsetBytes + lengthBytes;
 }
@@ -65,7 +67,7 @@ export function planPieces(references: readonly Reference[]): MovedPiece[] {
   return pieces;
 }
 
-function pieceEnd({ rawOffsetBytes, lengthBytes }: MovedPiece): number {
+function pieceEnd({ rawOffsetBytes, lengthBytes }: ChunkRange): number {
   return rawOffsetBytes + lengthBytes;
 }
 
@@ -78,7 +80,7 @@ export function swapsOf(piece: MovedPiece, extents: readonly PieceExtent[]): Swa
   return [...distinct.values()].flatMap((reference) => swapsOfOne(piece, reference, extents));
 }
 
-function swapsOfOne(piece: MovedPiece, reference: Reference, extents: readonly PieceExtent[]): Swap[] {
+export function swapsOfOne(piece: ChunkRange, reference: Reference, extents: readonly PieceExtent[]): Swap[] {
   const { ino, offsetBytes, source } = reference;
   const begin = Math.max(source.rawOffsetBytes, piece.rawOffsetBytes);
   const end = Math.min(endOf(reference), pieceEnd(piece));

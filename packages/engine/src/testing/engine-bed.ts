@@ -12,7 +12,7 @@ import { MemoryTransport } from "@cfs/rpc";
 import { SessionClient } from "@cfs/session/client";
 import { Ballast, MemoryIo, seededRandom } from "@cfs/storage";
 import { Engine } from "../engine.ts";
-import type { EngineParts } from "../engine.ts";
+import type { EngineOptions, EngineParts } from "../engine.ts";
 import { Rebuilder } from "../repair/rebuilder.ts";
 import { openNodeLog, openReplicas } from "../shards/node-log.ts";
 import type { NodeLog } from "../shards/node-log.ts";
@@ -26,7 +26,7 @@ const clusterId = "00112233445566778899aabbccddeeff";
 const driveBytes = 2 ** 28;
 const address = { host: "server", port: 1 };
 
-export interface EngineBedOptions {
+export interface EngineBedOptions extends Pick<EngineOptions, "defragmenter"> {
   /** Default: 6. */
   readonly driveCount?: number;
   /** Default: 1. */
@@ -101,7 +101,7 @@ export class EngineBed implements AsyncDisposable {
     const shards = await openAllShards({ replicas, clock, random, logger });
     const engine = await Engine.open(
       { io, log, replicas, shards, downMs: () => 0, drives, own, directReads, connectDrives, rebuildAt, clock, random, logger },
-      { clusterId, rootUid: 0, rootGid: 0, clientIds: [], ...(options.graceMs === undefined ? {} : { nodeGraceMs: options.graceMs }) },
+      { clusterId, rootUid: 0, rootGid: 0, clientIds: [], nodeGraceMs: options.graceMs, defragmenter: options.defragmenter },
     );
     const bed = new EngineBed(engine, io, { log, own, replicas, rebuilder });
     await bed.#transport.listen(address, (connection) => engine.sessions.accept(connection));
@@ -197,6 +197,7 @@ export class EngineBed implements AsyncDisposable {
     });
     const [first] = writes;
     await this.run({ type: "writeSegment", segment, writes: commands }, first && this.#shardOf(first.ino));
+    for (const command of commands) this.engine.defragmenter.applied(command);
     for (const { ino, offsetBytes, views } of pieces) this.#put(ino, offsetBytes, views[0] ?? Buffer.alloc(0));
   }
 

@@ -7,7 +7,7 @@ import type { Workers } from "./workers.ts";
 
 type HistoryWorkers = Readonly<Record<"feed" | "trash" | "scheduler" | "versions" | "trimmer", Worker>>;
 export type EngineWorkers = HistoryWorkers &
-  Readonly<Record<"repairer" | "healer" | "sweeper" | "reclaimer" | "compactor" | "references" | "packer", Worker>>;
+  Readonly<Record<"repairer" | "healer" | "sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer", Worker>>;
 
 type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
 
@@ -85,6 +85,13 @@ export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorker
       step: () => engine.reclaimer.round(),
       progress: () => ({ doneBytes: engine.reclaimer.bytesDropped, remainingBytes: engine.reclaimer.deadBytes }),
       close: async () => engine.reclaimer.close(),
+    }),
+    defragmenter: add("defragmenter", {
+      task: "puts overwritten parts of files together again",
+      // At most 12 MiB/s.
+      intervalMs: 500,
+      step: () => engine.defragmenter.step(),
+      progress: () => ({ doneBytes: engine.defragmenter.bytesMoved, remainingBytes: engine.defragmenter.waitingBytes }),
     }),
     compactor: add("compactor", {
       task: "compacts and re-encodes segments",

@@ -350,11 +350,13 @@ export class CommandQueue {
     }));
     const { seq, command } = writes.at(-1) as NumberedWrite;
     const log = this.#homeOf(command);
-    this.#send(log, { seq, firstSeq: writes[0]?.seq, command: { type: "writeSegment", segment, writes: placed } }, null, (errno) => {
+    const rejected = (errno: number): void => {
       const error = CfsError.fromErrno(errno, `the state rejected segment ${segment.id}`);
       if (log.state.segment(segment.id) === null) onRejected?.();
       for (const write of writes) this.#events.onRejected(write.seq, write.command, error);
-    });
+    };
+    const applied = (entryIndex: number): void => placed.forEach((write) => this.#parts.onApplied(write, entryIndex));
+    this.#send(log, { seq, firstSeq: writes[0]?.seq, command: { type: "writeSegment", segment, writes: placed } }, null, rejected, applied);
   }
 
   #propose(seq: number, command: ClientCommand, payload: Uint8Array | null): void {

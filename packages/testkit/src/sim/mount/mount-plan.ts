@@ -57,6 +57,8 @@ export interface MountPlan {
   readonly fileCount: number;
   /** What is written at once: small files lie in their inode, others in the log. */
   readonly recordBytes: number;
+  /** The servers store files again as soon as they lie in two segments. */
+  readonly defragments: boolean;
   /** Mounts pack groups of at least so many records themselves; 0: none. */
   readonly packedRecordsMin: number;
   /** 0 to 1: segments of mounts that have a wrong byte, with right checksums. */
@@ -134,6 +136,7 @@ export function drawMountPlan(random: SimRandom): MountPlan {
     delayMeanUs: random.pick([50, 300, 3_000]),
     logFileBytes: 1 << 20,
     compactBytes: random.pick([4 << 10, 64 << 10, 1 << 20]),
+    defragments: random.fork("copies").chance(0.3),
     runsMax: random.fork("bitmaps").pick([0, 256]),
     meanUsBetween: drawMeans(random, mountTroubles, 2e6 * 3 ** random.next()),
     troubleUs: random.between(8, 16) * 1e6,

@@ -216,9 +216,11 @@ export class ServerNode {
     rules.shards(shards, sharing);
     rules.sharing(sharing);
     observe(shards, sharing);
+    // The files of a run are tiny, and are never left alone for long.
+    const defragmenter = plan.defragments ? { quietMs: 0, stretchBytesMin: 1, changesMin: 1 } : undefined;
     const engine = await Engine.open(
       { ...parts, sharing },
-      { clusterId, rootUid: 0, rootGid: 0, clientIds, nodeGraceMs: plan.graceMs, sessionKeepMs: plan.sessionKeepMs },
+      { clusterId, rootUid: 0, rootGid: 0, clientIds, nodeGraceMs: plan.graceMs, sessionKeepMs: plan.sessionKeepMs, defragmenter },
     );
     rules.engine(engine);
     return { engine, book: shards.team.isCoordinator ? new NodeBook(shards.first) : null, isBusy: false, close: () => engine.close() };
