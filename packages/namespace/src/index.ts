@@ -13,7 +13,7 @@ export type * from "./commands.ts";
 export { decodeRegion, decodeSegment, encodeSegment, readList, readSource, writeSource } from "./format/content-format.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";
 export { firstNameCookie, hashAfterCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
-export { mustKnowRules, rulesVersionMax, rulesWithSeries, rulesWithSuspension, rulesWithTier, rulesWithTraces } from "./rules-version.ts";
+export { mustKnowRules, rulesVersionMax, rulesWithSuspension, rulesWithTier, rulesWithTraces } from "./rules-version.ts";
 export {
   appliedKey,
   keyAfter,
@@ -96,7 +96,7 @@ export { KeySpace, snapshotBelow } from "./kv/key-space.ts";
 export { copyRecord, ownerOf } from "./transaction/record-copy.ts";
 export type { RecordCopy, RecordId } from "./transaction/record-copy.ts";
 export { mayNameDirectory, mayNeedOthers } from "./transaction/needs-others.ts";
-export { mayJoinSeries, seriesCountMax, transactSeries } from "./transaction/series.ts";
+export { mayJoinSeries, rulesOfSeries, seriesCountMaxOf, transactSeries } from "./transaction/series.ts";
 export type { SeriesRequest } from "./transaction/series.ts";
 export { complete, homeShardOf, settle, transact } from "./transaction/transact.ts";
 export type { Answer, Ask, Course, Fate, Transacted, TransactParts, TransactRequest } from "./transaction/transact.ts";

@@ -23,6 +23,8 @@ export const rulesWithSuspension: number = 5;
 export const rulesWithSnapshots: number = 6;
 /** The first version in which all nodes take the context of a trace. */
 export const rulesWithTraces: number = 6;
+/** The first version in which a series may make directories. */
+export const rulesWithDirectorySeries: number = 6;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

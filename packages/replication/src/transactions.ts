@@ -15,7 +15,7 @@ import {
   copyRecord,
   isSameTransaction,
   ownerOf,
-  rulesWithSeries,
+  rulesOfSeries,
   settle,
   transact,
   transactionText,
@@ -152,8 +152,9 @@ export class Transactions implements ShardAccess {
   }
 
   async #transactSeries(proposals: readonly Proposal[]): Promise<Transacted | null> {
-    if (proposals.length < 2 || (this.#shard.state.superblock()?.rulesVersion ?? 1) < rulesWithSeries) return null;
-    const { clientId, seq } = proposals.at(-1) as Proposal;
+    if (proposals.length < 2) return null;
+    const { clientId, seq, command: last } = proposals.at(-1) as Proposal;
+    if ((this.#shard.state.superblock()?.rulesVersion ?? 1) < rulesOfSeries(last)) return null;
     const seqCount = proposals.reduce((sum, proposal) => sum + proposal.seqCount, 0);
     const commands = proposals.map(({ command }) => command);
     return this.#decide((parts) => transactSeries({ shard: this.#place.shard, clientId, seq, seqCount, commands }, parts));

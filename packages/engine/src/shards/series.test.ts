@@ -17,10 +17,11 @@ function link(ino: InodeNumber, name: string): ClientCommand {
 async function entriesOf(
   bed: EngineBed,
   commandsOf: (newInode: () => InodeNumber) => readonly ClientCommand[],
+  shard = 0,
 ): Promise<Command["type"][]> {
   const client = await bed.connect();
-  let count = (await client.takeGrant(0)).begin;
-  const commands = commandsOf(() => inodeNumber(count++, 0));
+  let count = (await client.takeGrant(shard)).begin;
+  const commands = commandsOf(() => inodeNumber(count++, shard));
   const propose = vi.spyOn(bed.engine.shards.first, "propose");
   commands.forEach((command, index) => client.submit(index + 1, command, [], null));
   client.hurry();
@@ -35,6 +36,23 @@ test("many links into another shard need few transactions", async () => {
   expect(entries.length).toBeLessThan(20);
   expect([await bed.check(), bed.rejections]).toEqual([[], []]);
   expect(bed.engine.shards.at(1).state.inode(file)?.nlink).toBe(201);
+});
+
+test.for([
+  { rulesVersion: 6, decisions: 4 },
+  { rulesVersion: 5, decisions: 64 },
+])("64 new directories in another shard: %j", async ({ rulesVersion, decisions }) => {
+  await using bed = await EngineBed.start({ driveCount: 1, shardCount: 2 });
+  Object.assign(bed.engine.shards.first.state.superblock() ?? {}, { rulesVersion });
+  const node = { type: "makeNode", parent: rootInode, kind: "directory", mode: 0o755, umask: 0, rdev: 0, target: null, ...change } as const;
+  const entries = await entriesOf(
+    bed,
+    (next) => Array.from({ length: 64 }, (_, at) => ({ ...node, name: `new${at}` as Name, ino: next() })),
+    1,
+  );
+  expect(entries.length).toBeGreaterThanOrEqual(decisions);
+  expect(entries.length).toBeLessThan(decisions + 8);
+  expect([await bed.check(), bed.rejections]).toEqual([[], []]);
 });
 
 test("a command that fails among them is the only one that is rejected", async () => {

@@ -1,7 +1,7 @@
 /**
  * A series over several shards takes effect whole, like its commands on one state, or not at all.
  */
-import { rootInode } from "@cfs/core";
+import { inodeNumber, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { describe, expect, test } from "vitest";
 import { checkState } from "../check/check.ts";
@@ -33,7 +33,7 @@ class Tree {
 
   make(parent: InodeNumber, name: string, kind: FileKind, shard: number): InodeNumber {
     const ino = this.world.newInode(clientId, shard, shard);
-    this.run({ type: "makeNode", parent, name: name as Name, ino, kind, mode: 0o755, umask: 0, rdev: 0, target: null, ...change });
+    this.run(makeNode(ino, parent, name, kind));
     return ino;
   }
 
@@ -67,6 +67,10 @@ class Tree {
   }
 }
 
+function makeNode(ino: InodeNumber, parent: InodeNumber, name: string, kind: FileKind = "directory"): ClientCommand {
+  return { type: "makeNode", parent, name: name as Name, ino, kind, mode: 0o755, umask: 0, rdev: 0, target: null, ...change };
+}
+
 function link(ino: InodeNumber, parent: InodeNumber, name: string): ClientCommand {
   return { type: "link", ino, parent, name: name as Name, ...change };
 }
@@ -81,6 +85,13 @@ function rename(parent: InodeNumber, name: string, newParent: InodeNumber, newNa
 
 const cases: Record<string, (tree: Tree) => ClientCommand[]> = {
   links: ({ files, two }) => [...files, ...files].map((ino, at) => link(ino, two, `link${at}`)),
+  "new directories in all shards": ({ world, two }) =>
+    [0, 1, 2, 1, 0].map((shard, at) => makeNode(world.newInode(clientId, shard, shard), two, `new${at}`)),
+  "removals of directories": (tree) =>
+    [0, 1, 1].map((shard, at) => {
+      tree.make(tree.two, `old${at}`, "directory", shard);
+      return { type: "unlink", parent: tree.two, name: `old${at}` as Name, directory: true, ...change };
+    }),
   "unlinks, also of last names": (tree) => {
     for (const name of names.slice(2)) tree.run(unlink(tree.one, name));
     return names.map((name) => unlink(tree.two, name));
@@ -159,7 +170,21 @@ test("records that would not fit into an entry form no series", () => {
   expect(tree.begin(links.slice(4)).finish()).toEqual({ errno: 0 });
 });
 
-test("only commands of one type join, and none that makes an inode", () => {
+test("new directories form no series if a number is repeated, in use, or not granted", async () => {
+  const tree = new Tree();
+  const ino = tree.world.newInode(clientId, 1, 1);
+  for (const other of [ino, tree.one, inodeNumber(2 ** 30, 1)])
+    expect(tree.begin([makeNode(ino, tree.two, "x"), makeNode(other, tree.two, "y")]).finish()).toBeNull();
+  expect(await tree.differences()).toEqual([]);
+});
+
+test("new inodes join only as directories of one parent", () => {
+  const [one, other] = [inodeNumber(5, 1), inodeNumber(6, 1)];
+  const next = [makeNode(other, rootInode, "b"), makeNode(other, one, "b"), makeNode(other, rootInode, "b", "file")];
+  expect(next.map((command) => mayJoinSeries(makeNode(one, rootInode, "a"), command))).toEqual([true, false, false]);
+});
+
+test("only commands of one type join, and no rename that makes an inode", () => {
   const [plain, withWhiteout] = [rename(rootInode, "a", rootInode, "b"), rename(rootInode, "a", rootInode, "b", rootInode)];
   expect([plain, withWhiteout, unlink(rootInode, "a")].map((next) => mayJoinSeries(plain, next))).toEqual([true, false, false]);
 });

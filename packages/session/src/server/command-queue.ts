@@ -11,7 +11,7 @@
  */
 import { CfsError, errnoByCode, Fifo, withinSpan } from "@cfs/core";
 import type { ClientId, Span } from "@cfs/core";
-import { homeShardOf, isAtimeUpdate, isHeavy, mayJoinSeries, mayNameDirectory, mayNeedOthers, seriesCountMax } from "@cfs/namespace";
+import { homeShardOf, isAtimeUpdate, isHeavy, mayJoinSeries, mayNameDirectory, mayNeedOthers, seriesCountMaxOf } from "@cfs/namespace";
 import type { ClientCommand, Command, Write } from "@cfs/namespace";
 import type { PayloadPool } from "@cfs/rpc";
 import type { NumberedWrite } from "../format/allotment-format.ts";
@@ -300,8 +300,8 @@ export class CommandQueue {
     this.#items.shift();
     if (log.proposeCrossing === undefined || first.payload !== null || this.#isApplied(first))
       return this.#propose(first.seq, first.command, first.payload);
-    const series = [first];
-    for (let next = this.#items.first; next?.kind === "command" && series.length < seriesCountMax; next = this.#items.first) {
+    const [series, countMax] = [[first], seriesCountMaxOf(first.command)];
+    for (let next = this.#items.first; next?.kind === "command" && series.length < countMax; next = this.#items.first) {
       if (!mayJoinSeries(first.command, next.command) || this.#homeOf(next.command) !== log) break;
       series.push(next);
       this.#items.shift();
