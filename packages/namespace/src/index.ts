@@ -45,7 +45,7 @@ export {
   setGid,
   setUid,
 } from "./access/permission.ts";
-export { isOwnInode, shardCountMax, shardOf, shardOfNewDirectory, shardOfSegment } from "./names/placement.ts";
+export { isOwnInode, isSpread, shardAfter, shardCountMax, shardOf, shardOfNewDirectory, shardOfSegment } from "./names/placement.ts";
 export type { Placement } from "./names/placement.ts";
 export { locate, promisedBytes, seek, seekData, seekHole } from "./state/queries.ts";
 export type { Piece, Sought } from "./state/queries.ts";

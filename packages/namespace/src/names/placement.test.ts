@@ -3,7 +3,7 @@ import { inodeNumber, rootInode, shownInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { expect, test } from "vitest";
 import { firstCount, grantAfter } from "../state/number-ranges.ts";
-import { shardOf, shardOfNewDirectory } from "./placement.ts";
+import { shardAfter, shardOf, shardOfNewDirectory } from "./placement.ts";
 import type { Placement } from "./placement.ts";
 
 const placement: Placement = { shardCount: 256, isScattered: false };
@@ -32,6 +32,11 @@ test("elsewhere a directory is in the shard of its parent, but for one in about 
   expect(elsewhere.length).toBeGreaterThan(40);
   expect(elsewhere.length).toBeLessThan(130);
   expect(new Set(elsewhere).size).toBeGreaterThan(30);
+});
+
+test.for([1, 2, 3, 28, 255, 256, 4_096])("a round visits each of %i shards once", (shardCount) => {
+  let shard = 0;
+  expect(new Set(Array.from({ length: shardCount }, () => (shard = shardAfter(shard, shardCount)))).size).toBe(shardCount);
 });
 
 test("for tests, every directory goes to another shard", () => {

@@ -3,7 +3,7 @@
  *
  * The records of an inode are in the shard of its slot (the low 16 bits of its number). A file has
  * the slot of its directory. Most directories are in the shard of their parent, so nearly every
- * operation needs one shard only. Two levels near the root are spread by hash, and so is one
+ * operation needs one shard only. Two levels near the root are spread, and so is one
  * directory in 256 elsewhere: else a large tree would stay in one shard.
  */
 import { rootInode, shardKeyOf } from "@cfs/core";
@@ -17,6 +17,9 @@ export const shardCountMax = 4_096;
 
 /** One directory in so many goes to another shard than its parent, away from the root. */
 const moveEvery = 256;
+
+/** A prime above `shardCountMax`, so it shares no factor with any number of shards. */
+const roundStep = 4_451;
 
 export interface Placement {
   /** 1 to `shardCountMax`; fixed when the file system is made. */
@@ -52,8 +55,17 @@ export function shardOfNewDirectory(parent: Pick<Inode, "ino" | "parent">, name:
   if (shardCount === 1) return home;
   const hash = placeHash(parent.ino, name);
   if (isScattered) return (home + 1 + (hash % (shardCount - 1))) % shardCount;
-  const isNearRoot = parent.ino === rootInode || parent.parent === rootInode;
-  return isNearRoot || hash % moveEvery === 0 ? Math.floor(hash / moveEvery) % shardCount : home;
+  return isSpread(parent, name) ? Math.floor(hash / moveEvery) % shardCount : home;
+}
+
+/** Whether a new directory may go to any shard. No server relies on which one it is. */
+export function isSpread(parent: Pick<Inode, "ino" | "parent">, name: Name): boolean {
+  return parent.ino === rootInode || parent.parent === rootInode || placeHash(parent.ino, name) % moveEvery === 0;
+}
+
+/** The next one of a round that visits each shard once. Neighbours often share a node. */
+export function shardAfter(shard: number, shardCount: number): number {
+  return (shard + roundStep) % shardCount;
 }
 
 /** 0 to 2^32-1. Equal names in different directories go to different shards. */

@@ -88,6 +88,6 @@ export async function s3Bed(
 export async function clusterBed(server: MemoryServer): Promise<Bed & { remote: MemoryRemote; vfs: CachedVfs }> {
   const remote = server.connect();
   const vfs = new CachedVfs({ ...parts, remote });
-  const backend = await ClusterBackend.open({ ...parts, vfs, placement: remote.placement, checkLeases() {} }, "the cluster");
+  const backend = await ClusterBackend.open({ ...parts, vfs, checkLeases() {} }, "the cluster");
   return Object.assign(new Bed(backend), { remote, vfs });
 }

@@ -6,10 +6,14 @@
  * the slot of its parent; a directory gets one of those that nobody but this mount uses, so that
  * other mounts can take directories over one by one. A new range is asked for when less than half
  * of the last one is left.
+ *
+ * The first range of a shard costs a commit, which mkdir would wait for. So only the first
+ * directory that is spread goes to the shard of its name. The others follow in a round over all
+ * shards, whose ranges are asked for ahead.
  */
 import { inodeNumber, shardKeyOf } from "@cfs/core";
 import type { GrantedLease, InodeNumber, Logger, Name } from "@cfs/core";
-import { shardOf, shardOfNewDirectory } from "@cfs/namespace";
+import { isSpread, shardAfter, shardOf, shardOfNewDirectory } from "@cfs/namespace";
 import type { FileKind } from "@cfs/namespace";
 import type { Leases } from "../leases/leases.ts";
 import type { Remote } from "../remote.ts";
@@ -42,11 +46,18 @@ export interface NewPlace {
   readonly above: () => InodeNumber | 0;
 }
 
+/** Ranges are asked ahead for half as many shards as directories were spread, up to so many. */
+const shardsAheadMax = 16;
+
 export class InodeNumbers {
   readonly #remote: Remote;
   readonly #logger: Logger;
   readonly #leases: Pick<Leases, "allows">;
   #shards: Map<number, ShardNumbers> = new Map();
+  /** Where the last directory that was spread has gone, and how many there were. */
+  #round: { readonly shard: number; readonly count: number } | null = null;
+  /** The shard of the round that the last `peek` has tried; null if it has tried none. */
+  #peekedShard: number | null = null;
 
   constructor(parts: { readonly remote: Remote; readonly logger: Logger; readonly leases: Pick<Leases, "allows"> }) {
     this.#leases = parts.leases;
@@ -63,6 +74,7 @@ export class InodeNumbers {
     const home = shardOf(parent, shardCount);
     const wanted = beside === undefined ? null : shardOf(beside, shardCount);
     const isAway = beside !== undefined && wanted !== home;
+    this.#peekedShard = null;
     if (kind === "directory" || isAway) {
       const numbers = this.#ready(wanted ?? this.#shardFor(place, home));
       const slot = this.#freshSlot(numbers) ?? (isAway ? shardKeyOf(beside) : null);
@@ -79,7 +91,13 @@ export class InodeNumbers {
   /** Of a directory. */
   #shardFor({ parent, name, above }: NewPlace, home: number): number {
     const { placement } = this.#remote;
-    return placement.shardCount === 1 || name === null ? home : shardOfNewDirectory({ ino: parent, parent: above() }, name, placement);
+    const { shardCount, isScattered } = placement;
+    if (shardCount === 1 || name === null) return home;
+    const directory = { ino: parent, parent: above() };
+    if (isScattered || !isSpread(directory, name)) return shardOfNewDirectory(directory, name, placement);
+    const last = this.#round?.shard;
+    this.#peekedShard = last === undefined ? shardOfNewDirectory(directory, name, placement) : shardAfter(last, shardCount);
+    return this.#peekedShard;
   }
 
   #ready(shard: number): ShardNumbers {
@@ -105,7 +123,7 @@ export class InodeNumbers {
     for (const { key: slot } of leases) this.#of(slot % this.#remote.placement.shardCount).slots.push(slot);
   }
 
-  /** The node with this number exists now. */
+  /** The node with the number of the last `peek` exists now. */
   take(ino: InodeNumber): void {
     const shard = shardOf(ino, this.#remote.placement.shardCount);
     const numbers = this.#of(shard);
@@ -113,11 +131,23 @@ export class InodeNumbers {
     range.next++;
     numbers.left--;
     if (range.next === range.end) numbers.ranges.shift();
-    if (numbers.left * 2 < numbers.lastRangeCount && numbers.refill === null) {
-      this.refill(shard).catch((reason: unknown) => {
-        this.#logger.warn("no new inode numbers yet", { reason: String(reason) });
-      });
+    if (numbers.left * 2 < numbers.lastRangeCount) this.#askAhead(shard);
+    if (this.#peekedShard !== null) this.#advanceRound(this.#peekedShard);
+  }
+
+  #advanceRound(shard: number): void {
+    const count = (this.#round?.count ?? 0) + 1;
+    this.#round = { shard, count };
+    for (let next = shard, ahead = 0; ahead < Math.min(count / 2, shardsAheadMax); ahead++) {
+      next = shardAfter(next, this.#remote.placement.shardCount);
+      if (this.#of(next).left === 0) this.#askAhead(next);
     }
+  }
+
+  #askAhead(shard: number): void {
+    if (this.#of(shard).refill !== null) return;
+    // Whoever needs the numbers asks again, and gets the error.
+    this.refill(shard).catch((reason: unknown) => this.#logger.debug("no new inode numbers yet", { reason: String(reason) }));
   }
 
   /** Resolves when another range is here. */

@@ -10,10 +10,9 @@
  * can be created once, and from the mark of the writer (cluster-disk.ts).
  */
 import { hash } from "node:crypto";
-import { CfsError, lockEndMax, rootInode, Serial } from "@cfs/core";
-import type { InodeNumber, Logger, Name, Random } from "@cfs/core";
-import { shardOf, shardOfNewDirectory } from "@cfs/namespace";
-import type { ClientCommand, Placement } from "@cfs/namespace";
+import { CfsError, lockEndMax, Serial } from "@cfs/core";
+import type { InodeNumber, Logger, Random } from "@cfs/core";
+import type { ClientCommand } from "@cfs/namespace";
 import type { GuardedVfs, LockRange } from "@cfs/vfs";
 import type { Backend, Claim, Disk } from "../backend.ts";
 import { randomId } from "../random-id.ts";
@@ -26,7 +25,6 @@ import type { VolumeFile } from "./volume-files.ts";
 
 export interface ClusterParts {
   readonly vfs: GuardedVfs;
-  readonly placement: Placement;
   /** Drops the leases that have ended while the process was paused. */
   readonly checkLeases: () => void;
   readonly random: Random;
@@ -140,20 +138,11 @@ export class ClusterBackend implements Backend {
     return (await this.#vfs.testLock(this.#locks.handle, lockOf(key, "write", randomId(this.#parts.random)))) !== null;
   }
 
-  /** Files share extents only inside one shard, and the name of a directory decides its shard. */
+  /** Files share extents only inside one shard. */
   async newImageId(source: string | null): Promise<string> {
-    const { placement, random } = this.#parts;
-    const { shardCount } = placement;
-    const shard = source === null ? null : shardOf(await this.#files.find(source), shardCount);
-    for (let attempt = 0; attempt < 20 * shardCount; attempt++) {
-      const name = randomId(random);
-      if (shard !== null && shardOfNewDirectory({ ino: this.#files.top, parent: rootInode }, name as Name, placement) !== shard) continue;
-      const ino = await this.#files.makeDirectory(name);
-      if (shard === null || shardOf(ino, shardCount) === shard) return `${name}/image`;
-      await this.#files.removeIfEmpty(name);
-      break;
-    }
-    return `${directoryOf(source as string)}/${randomId(random)}`;
+    const name = randomId(this.#parts.random);
+    await this.#files.makeDirectory(name, source === null ? undefined : await this.#files.find(source));
+    return `${name}/image`;
   }
 
   async createImage(id: string, source: string | null): Promise<void> {

@@ -44,10 +44,23 @@ async function lookup(vfs: GuardedVfs, parent: InodeNumber, name: string): Promi
   return ino;
 }
 
-async function ensure(vfs: GuardedVfs, parent: InodeNumber, name: string, kind: "file" | "directory"): Promise<InodeNumber> {
+async function ensure(
+  vfs: GuardedVfs,
+  parent: InodeNumber,
+  name: string,
+  kind: "file" | "directory",
+  beside?: InodeNumber,
+): Promise<InodeNumber> {
   const found = await unless(["NOT_FOUND"], () => lookup(vfs, parent, name));
   if (found !== null) return found;
-  const node = { kind, mode: kind === "file" ? 0o600 : 0o700, umask: 0, rdev: 0, target: null };
+  const node = {
+    kind,
+    mode: kind === "file" ? 0o600 : 0o700,
+    umask: 0,
+    rdev: 0,
+    target: null,
+    ...(beside === undefined ? {} : { beside }),
+  };
   const made = await unless(["EXISTS"], () => vfs.makeNode(parent, name as Name, node, root));
   if (made !== null) vfs.forget(made.attributes.ino, 1);
   await vfs.whenDurable();
@@ -87,8 +100,9 @@ export class VolumeFiles {
     return lookup(this.vfs, this.top, name);
   }
 
-  makeDirectory(name: string): Promise<InodeNumber> {
-    return ensure(this.vfs, this.top, name, "directory");
+  /** `beside`: an inode whose shard it goes to. */
+  makeDirectory(name: string, beside?: InodeNumber): Promise<InodeNumber> {
+    return ensure(this.vfs, this.top, name, "directory", beside);
   }
 
   async removeIfEmpty(name: string): Promise<void> {

@@ -54,7 +54,6 @@ async function openCluster(stack: AsyncDisposableStack, logger: Logger, choice: 
   const parts = {
     vfs: tracedVfs(vfs),
     logger,
-    placement: remote.placement,
     checkLeases: () => remote.checkLeases(),
     random: systemRandom(),
   };
