@@ -103,8 +103,8 @@ export class CachedVfs implements GuardedVfs {
       // Before late changes the kernel was told to forget everything, and it has got nothing since.
       forget: (key, keep, gate) => (this.#late.isPending ? Promise.resolve() : forgetLease(this.#forgetting, key, keep, gate)),
     });
-    const lazyAtimes = new LazyAtimes(clock);
-    const entries = new Entries({ leases, lazyAtimes }, options);
+    const lazyAtimes = (this.#lazyAtimes = new LazyAtimes(clock));
+    const entries = (this.#entries = new Entries({ leases, lazyAtimes }, options));
     const window = parts.isShared === true ? new SendWindow(clock) : null;
     const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax, window });
     const state = (this.#state = new PartialState(options.cache, leases, () => durability.durableSeq));
@@ -112,19 +112,21 @@ export class CachedVfs implements GuardedVfs {
     const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases);
     const numbers = new InodeNumbers({ remote, logger, leases });
     const commands = new CommandRunner({ remote, clock, state, durability, numbers, attempts }, options);
-    const references = new References({ state, commands, entries, durability });
+    const references = (this.#references = new References({ state, commands, entries, durability }));
     const pool = new WriteMemory({ clock, logger, slabs: parts.slabs }, { bytesMax: options.poolBytesMax });
     const space = new SpaceGate({ remote, durability });
     const seals = new Seals(entries);
     const reader: DataReader = parts.reader ?? { read: ({ ino }, ...range) => remote.read(ino, ...range) };
-    const locks = new FileLocks(remote);
+    const locks = (this.#locks = new FileLocks(remote));
     const runs = new WriteRuns({ remote, commands, durability, pool });
-    const content = new FileContent({ reader, state, commands, attempts, runs, space, leases, locks, seals, lazyAtimes }, options);
+    const content = new FileContent(
+      { ...parts, reader, state, commands, attempts, runs, space, leases, locks, seals, lazyAtimes },
+      options,
+    );
     const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, locks });
     references.onClosed = (ino) => remote.closed(ino);
     this.#leases = leases;
-    this.#locks = locks;
-    this.#forgetting = {
+    const forgetting: SlotForgettingParts = (this.#forgetting = {
       remote,
       state,
       durability,
@@ -133,17 +135,15 @@ export class CachedVfs implements GuardedVfs {
       leases,
       clock,
       invalidate: (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done)),
-    };
+    });
     this.#remote = remote;
     this.#options = options;
     this.#durability = durability;
     this.#lazyAtimes = lazyAtimes;
     this.#fetcher = fetcher;
     this.#pool = pool;
-    this.#references = references;
     this.#tree = tree;
     this.#content = content;
-    this.#entries = entries;
     this.#open = new OpenFiles(
       { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks },
       options,
@@ -162,7 +162,7 @@ export class CachedVfs implements GuardedVfs {
     if (parts.inherited !== undefined) durability.inherit(parts.inherited);
     const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
     const load = (this.load = new LoadMeter(clock));
-    remote.listener = sessionEvents({ forgetting: this.#forgetting, numbers, locks, errors, late, conflicts, logger, invalidate, load });
+    remote.listener = sessionEvents({ forgetting, content, numbers, locks, errors, late, conflicts, logger, invalidate, load });
   }
 
   #listenToParts(seals: Seals, logger: Logger): void {

@@ -9,7 +9,7 @@
  * sends them by SETATTR (`kernelOwnsTimes`): a page that is written back after utimensat(2) must
  * not undo it.
  */
-import type { InodeNumber } from "@cfs/core";
+import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { capabilityName, fileSizeMax, fitsInline, needsSpill, setGid, setUid } from "@cfs/namespace";
 import type { Inode, Moment, Write } from "@cfs/namespace";
 import type { CachedInode } from "../cache/inode-cache.ts";
@@ -30,11 +30,14 @@ import type { DataReader, FileVersion } from "../remote.ts";
 import type { Awaitable, Caller, ReadResult, VfsWait, WriteOptions } from "../vfs.ts";
 import { atimeUpdateOf, isAtimeDue, readTimeOf } from "./attributes.ts";
 import type { AtimeMode } from "./attributes.ts";
+import { DirectoryAtimes } from "./directory-atimes.ts";
 import type { FileLocks } from "./file-locks.ts";
 import { canWrite, openAppend, openNoAtime } from "./handles.ts";
 import type { FileHandle } from "./handles.ts";
 
 export interface FileContentParts {
+  readonly clock: Clock;
+  readonly logger: Logger;
   readonly reader: DataReader;
   readonly state: PartialState;
   readonly commands: CommandRunner;
@@ -66,6 +69,7 @@ function isDense(inode: Inode, cached: CachedInode): boolean {
 }
 
 export class FileContent {
+  readonly directoryAtimes: DirectoryAtimes;
   readonly #reader: DataReader;
   readonly #state: PartialState;
   readonly #commands: CommandRunner;
@@ -95,6 +99,7 @@ export class FileContent {
     this.#locks = parts.locks;
     this.#seals = parts.seals;
     this.#lazyAtimes = parts.lazyAtimes;
+    this.directoryAtimes = new DirectoryAtimes({ ...parts, send: (inode) => this.sendAtime(inode) });
     this.#options = options;
   }
 
@@ -128,7 +133,11 @@ export class FileContent {
   touchAtime(inode: Inode): void {
     if (!this.isAtimeDue(inode) || !this.#leases.allows(inode.ino, true)) return;
     const now = readTimeOf(inode, this.#commands.now());
-    if (this.#options.hasLazyAtimes && this.#lazyAtimes.keep(inode, now)) return;
+    const isKept = this.#options.hasLazyAtimes
+      ? this.#lazyAtimes.keep(inode, now)
+      : inode.kind === "directory" && this.directoryAtimes.hold(inode, now);
+    if (isKept) return;
+    this.#lazyAtimes.drop(inode.ino);
     this.#applyAtime(inode, now);
   }
 
@@ -167,6 +176,7 @@ export class FileContent {
   }
 
   async sendAtimes(): Promise<void> {
+    this.directoryAtimes.sendAll();
     for (const ino of this.#lazyAtimes.inodes) await this.sendAtimeOf(ino);
   }
 

@@ -6,6 +6,7 @@ import type { LatchedErrors } from "../commands/latched-errors.ts";
 import { forgetAllSlots } from "../leases/slot-forgetting.ts";
 import type { SlotForgettingParts } from "../leases/slot-forgetting.ts";
 import type { LoadMeter } from "../load-meter.ts";
+import type { FileContent } from "../operations/file-content.ts";
 import type { FileLocks } from "../operations/file-locks.ts";
 import type { Rejection, RemoteListener } from "../remote.ts";
 import type { Invalidation } from "../vfs.ts";
@@ -14,6 +15,7 @@ import type { LateChanges } from "./late-changes.ts";
 
 export interface SessionEventsParts {
   readonly forgetting: SlotForgettingParts;
+  readonly content: Pick<FileContent, "directoryAtimes">;
   readonly numbers: InodeNumbers;
   readonly locks: FileLocks;
   readonly errors: LatchedErrors;
@@ -33,7 +35,10 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
       if (isFresh) numbers.addSlots(granted);
     },
     onClaimed: () => leases.voidAnswers(),
-    onRecall: (lease) => leases.recall(lease),
+    onRecall: (lease) => {
+      parts.content.directoryAtimes.sendUnder(lease.key);
+      leases.recall(lease);
+    },
     onLeasesExpired: () => {
       logger.warn("the server has been away for longer than the lease, dropping all caches");
       endLeases(parts);
