@@ -18,6 +18,7 @@ import { Fetcher } from "./cache/fetcher.ts";
 import { LazyAtimes } from "./cache/lazy-atimes.ts";
 import { PartialState } from "./cache/partial-state.ts";
 import { DirectoryPrefetch } from "./cache/prefetch.ts";
+import { RecentStatistics } from "./cache/recent-statistics.ts";
 import { WalkAhead } from "./cache/walk-ahead.ts";
 import type { CachedVfsHoldings, CachedVfsParts } from "./cached-vfs-parts.ts";
 import { Attempts } from "./commands/attempts.ts";
@@ -79,6 +80,7 @@ export class CachedVfs implements GuardedVfs {
   readonly #options: CachedVfsOptions;
   readonly #durability: Durability;
   readonly #lazyAtimes: LazyAtimes;
+  readonly #statistics: RecentStatistics;
   readonly #state: PartialState;
   readonly #fetcher: Fetcher;
   readonly #pool: WriteMemory;
@@ -139,7 +141,7 @@ export class CachedVfs implements GuardedVfs {
     this.#remote = remote;
     this.#options = options;
     this.#durability = durability;
-    this.#lazyAtimes = lazyAtimes;
+    this.#statistics = new RecentStatistics({ remote, durability, clock });
     this.#fetcher = fetcher;
     this.#pool = pool;
     this.#tree = tree;
@@ -437,7 +439,7 @@ export class CachedVfs implements GuardedVfs {
 
   statistics(): Promise<FileSystemStatistics> {
     this.#references.reapDeferred();
-    return this.#remote.statistics();
+    return this.#statistics.get();
   }
 
   whenDurable(): Awaitable<void> {

@@ -71,6 +71,11 @@ export class Durability {
     return this.#lastSeq;
   }
 
+  /** The last command that is more than a new access time. */
+  get changeSeq(): number {
+    return this.#changeSeq;
+  }
+
   /** The commands behind this one are new access times that are not durable yet. */
   get seqBeforeAtimes(): number {
     return Math.max(this.#changeSeq, this.#durableSeq);
