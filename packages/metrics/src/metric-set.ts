@@ -6,6 +6,7 @@
 import { latencyBounds, shownText, tracing } from "@cfs/core";
 import type { LatencyFigures } from "@cfs/core";
 import { collectDefaultMetrics, Registry } from "prom-client";
+import { LoopLag } from "./loop-lag.ts";
 
 type Labels = Readonly<Record<string, string | number>>;
 /** One value, or one for each set of labels. Null: the metric has no value now. */
@@ -32,8 +33,12 @@ function latencySamples(name: string, labels: Labels, { counts, count, sumSecond
   ];
 }
 
+/** The library has no way to leave out its timer for the lag of the event loop. */
+const unusedTimerMs = 3_600_000;
+
 export class MetricSet {
   readonly #registry: Registry = new Registry();
+  #lag: LoopLag | null = null;
 
   gauge(name: string, help: string, read: Read<number>): void {
     this.#add({ name, help, type: "gauge" }, read, (labels, value) => [{ metricName: name, labels, value }]);
@@ -53,7 +58,12 @@ export class MetricSet {
    * process adds them once.
    */
   addProcess(without: RegExp | null = null): void {
-    collectDefaultMetrics({ register: this.#registry });
+    collectDefaultMetrics({ register: this.#registry, eventLoopMonitoringPrecision: unusedTimerMs });
+    this.#lag = new LoopLag();
+    for (const { name, help, read } of this.#lag.gauges) {
+      this.#registry.removeSingleMetric(name);
+      this.gauge(name, help, read);
+    }
     for (const { name } of this.#registry.getMetricsAsArray()) if (without?.test(name) === true) this.#registry.removeSingleMetric(name);
     this.counter("cfs_trace_spans_exported_total", "Spans that the collector has taken", () => tracing.tracer?.counts.exported ?? null);
     this.counter("cfs_trace_spans_dropped_total", "Spans that are lost, by cause", () =>
@@ -66,6 +76,7 @@ export class MetricSet {
   }
 
   text(): Promise<string> {
+    this.#lag?.cut();
     return this.#registry.metrics();
   }
 
