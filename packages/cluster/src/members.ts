@@ -33,6 +33,11 @@ export interface MembersOptions {
 
 const joinTimeoutMs = 30_000;
 const followKeysMs = 250;
+/**
+ * A loose timer makes ticks of 250 ms of this. The deadlines lie a little before a tick, so that
+ * none of them waits for the next one.
+ */
+const swim = { tickMs: 225, probeTimeoutMs: 225, probeIntervalMs: 450 };
 
 /** Without a secret the key only keeps packets of other clusters away. */
 function gossipKeys({ keys, clusterId }: MembersOptions): { readonly id: number; readonly bytes: Uint8Array }[] {
@@ -74,7 +79,7 @@ export class Members {
     const network = await UdpNetwork.open(listen, logger);
     const agent = new SwimAgent(
       { clock, random, network, aead: nodeAead, hash: nodeHash, logger },
-      { name: nodeId, address, clusterId, keys: gossipKeys(options), metadata: noMetadata },
+      { name: nodeId, address, clusterId, keys: gossipKeys(options), metadata: noMetadata, swim },
     );
     agent.onEvent((event) => {
       if (event.type === "joined" || event.type === "refuted") onMember(event.member.name, true);
@@ -86,7 +91,12 @@ export class Members {
       logger.info("no other node has answered about who is alive", { reason: CfsError.from(reason).message });
     });
     const often = { intervalMs: followKeysMs, failure: "the keys of the gossip were not updated" };
-    const rotations = new Periodic({ clock, logger }, often, async () => followKeys(agent, options));
+    let followed: string | null = null;
+    const rotations = new Periodic({ clock, logger }, often, async () => {
+      const secrets = JSON.stringify(options.keys());
+      if (secrets !== followed) followKeys(agent, options);
+      followed = secrets;
+    });
     rotations.start();
     return new Members(agent, network, rotations);
   }

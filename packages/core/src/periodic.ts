@@ -9,7 +9,7 @@ export interface PeriodicParts {
 }
 
 export interface PeriodicOptions {
-  /** From the end of one time to the begin of the next, milliseconds. */
+  /** From the end of one time to the begin of the next, milliseconds. The timer is loose. */
   readonly intervalMs: number;
   /**
    * What the log says when a promise of the work rejects. The work is done again all the same,
@@ -38,7 +38,8 @@ export class Periodic {
   /** Does nothing where it has begun already, or is closed. */
   start(delayMs: number = this.#options.intervalMs): void {
     if (this.#isClosed || this.#running !== null) return;
-    this.#cancel ??= this.#parts.clock.after(delayMs, () => this.#run());
+    const pace = delayMs === this.#options.intervalMs ? "loose" : undefined;
+    this.#cancel ??= this.#parts.clock.after(delayMs, () => this.#run(), pace);
   }
 
   #run(): void {

@@ -15,9 +15,9 @@ export interface Clock {
   monotonicMs(): number;
   /**
    * Calls back once after `delayMs`; the returned function cancels. Does not keep the process
-   * alive.
+   * alive. A "loose" timer may come up to 125 ms earlier or later, to share a wake-up with others.
    */
-  after(delayMs: number, callback: () => void): () => void;
+  after(delayMs: number, callback: () => void, pace?: "loose"): () => void;
 }
 
 export interface Random {

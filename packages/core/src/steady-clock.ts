@@ -33,7 +33,7 @@ export class SteadyClock implements Clock, Disposable {
 
   #beat(): void {
     this.#look();
-    this.#cancelBeat = this.#clock.after(beatMs, () => this.#beat());
+    this.#cancelBeat = this.#clock.after(beatMs, () => this.#beat(), "loose");
   }
 
   #look(): void {
@@ -59,7 +59,7 @@ export class SteadyClock implements Clock, Disposable {
     return this.#lostMs;
   }
 
-  after(delayMs: number, callback: () => void): () => void {
+  after(delayMs: number, callback: () => void, pace?: "loose"): () => void {
     const dueMs = this.monotonicMs() + delayMs;
     let lostMs = this.#lostMs;
     let hasWaited = false;
@@ -72,7 +72,7 @@ export class SteadyClock implements Clock, Disposable {
       hasWaited = !this.#isStopped && leftMs <= 0;
       cancel = this.#clock.after(Math.max(leftMs, stepMs), look);
     };
-    let cancel = this.#clock.after(delayMs, look);
+    let cancel = this.#clock.after(delayMs, look, pace);
     return () => cancel();
   }
 

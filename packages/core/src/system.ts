@@ -4,6 +4,7 @@
  */
 import { randomFillSync } from "node:crypto";
 import { writeSync } from "node:fs";
+import { looseDelayMs } from "./loose-delay.ts";
 import type { Clock, LogFields, Logger, Random } from "./ports.ts";
 
 type Time = ReturnType<Clock["wallTime"]>;
@@ -15,13 +16,18 @@ function dateTime(): Time {
   return { sec, nsec: (ms - sec * 1000) * 1_000_000 };
 }
 
+/** The whole milliseconds by which Node runs timers, shifted so that processes wake in turn. */
+function timerMs(): number {
+  return Number(process.hrtime.bigint() / 1_000_000n) + 37 * process.pid;
+}
+
 /** `wallTime`: what files are stamped with, by processes that do so (fileTime of @cfs/native). */
 export function systemClock(wallTime: () => Time = dateTime): Clock {
   return {
     wallTime,
     monotonicMs: () => performance.now(),
-    after: (delayMs, callback) => {
-      const timer = setTimeout(callback, delayMs);
+    after: (delayMs, callback, pace) => {
+      const timer = setTimeout(callback, pace === "loose" ? looseDelayMs(timerMs(), delayMs) : delayMs);
       timer.unref();
       return () => clearTimeout(timer);
     },

@@ -70,7 +70,7 @@ export class SwimAgent implements Membership {
   }
 
   #tick(): void {
-    this.#cancelTick = this.#parts.clock.after(this.#tickMs, () => this.#tick());
+    this.#cancelTick = this.#parts.clock.after(this.#tickMs, () => this.#tick(), "loose");
     this.#turn((clockMs) => this.#core.tick(clockMs));
   }
 

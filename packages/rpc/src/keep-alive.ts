@@ -33,7 +33,7 @@ export class KeepAlive {
   }
 
   start(): void {
-    if (this.#intervalMs > 0) this.#cancel = this.#parts.clock.after(this.#intervalMs, () => setImmediate(() => this.#check()));
+    if (this.#intervalMs > 0) this.#cancel = this.#parts.clock.after(this.#intervalMs, () => setImmediate(() => this.#check()), "loose");
   }
 
   answered(): void {
