@@ -49,6 +49,8 @@ const leadMs = 4_000;
 const steadyMs = 1_000;
 const restMs = 2_000;
 const retryMs = 100;
+/** A node that does not coordinate waits for a change of the leader. */
+const followMs = 10_000;
 
 /** One epoch, as the coordinator follows it. */
 interface Round extends Roster {
@@ -75,6 +77,7 @@ export class Coordinator {
   #wanted: readonly number[] = [];
   #failureCount = 0;
   #beatCount = 0;
+  #isBeatLeftOut = false;
   /** Names a shard that had no majority at the last attempt. Only the offers tell its voters. */
   #lostMajority = "";
   #isClosed = false;
@@ -107,7 +110,7 @@ export class Coordinator {
     if (this.#round === null && replicas.leader !== replicas.self) {
       this.problem = "";
       this.#lostMajority = "";
-      return replicas.changed(beatMs);
+      return replicas.changed(followMs);
     }
     try {
       const round = this.#round ?? (await this.begin());
@@ -297,6 +300,9 @@ export class Coordinator {
     if (round === null) return "done";
     // A node that is alone has nothing to change.
     if ((this.#parts.replicas.map?.nodes.length ?? 0) < 2) return;
+    // A settled cluster without commands gets every second beat.
+    this.#isBeatLeftOut = !this.#isBeatLeftOut && round.found.isLogged && this.#parts.replicas.driver.isResting;
+    if (this.#isBeatLeftOut) return;
     const beat = round.isServing ? { ...this.#view(), shares: round.overview.shares } : null;
     const text = JSON.stringify(beat);
     const nodes = new Set([...this.#up, ...round.owners]);
@@ -387,6 +393,7 @@ export class Coordinator {
   async close(): Promise<void> {
     this.#isClosed = true;
     this.#round?.ended.resolve("this node stops");
+    this.#parts.replicas.endWaits();
     await Promise.all([this.#beats.close(), this.#runs.close()]);
   }
 }

@@ -28,6 +28,8 @@ const weightStepsPerDoubling = 8;
 /** An idle node asks about so many others in a second, but each one at least every ten seconds. */
 const askedPerSecond = 16;
 const idleStrideMax = 10;
+/** While no shard of the node has commands. */
+const restStride = 4;
 
 export class DriveTable {
   readonly #parts: DriveTableParts;
@@ -72,8 +74,9 @@ export class DriveTable {
 
   /** How many times less often an idle node asks the others. The status needs fresh answers. */
   get idleStride(): number {
-    const { leader, self } = this.#parts.replicas;
-    return leader === self ? 1 : Math.min(idleStrideMax, Math.ceil(this.nodes.length / askedPerSecond));
+    const { leader, self, driver } = this.#parts.replicas;
+    const stride = Math.min(idleStrideMax, Math.ceil(this.nodes.length / askedPerSecond));
+    return leader === self ? 1 : Math.max(stride, driver.isResting ? restStride : 1);
   }
 
   /** By number: the first is number 1. */

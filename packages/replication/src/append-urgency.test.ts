@@ -1,9 +1,8 @@
-/** Which appends wait, and that they arrive in their order. */
+/** Which appends wait. */
 import { entryKinds } from "raft-ts";
 import { expect, test } from "vitest";
 import { AppendUrgency } from "./append-urgency.ts";
 import { encodeEnvelope } from "./envelope-format.ts";
-import { Outbox } from "./peers.ts";
 import type { PeerItem } from "./peers.ts";
 
 /** Its entry has the index 5. */
@@ -33,26 +32,4 @@ test("a change of the cluster's tables and its commit reach every node at once",
   const urgency = new AppendUrgency();
   const messages = [append("command"), append("empty"), append("empty", 5, 5), append("empty", 6, 6)];
   expect(messages.map((one) => urgency.mayWait(one, { voters: [1], isWakeful: true }))).toEqual([false, false, false, true]);
-});
-
-test("an item that waits leaves with the next one for its peer, or when its time is over", () => {
-  const sent: string[] = [];
-  const timers: (() => void)[] = [];
-  const after = (_delayMs: number, call: () => void): (() => void) => {
-    timers.push(call);
-    return () => undefined;
-  };
-  const outbox = new Outbox(
-    { peers: { send: (to, batch) => void sent.push(`${to}: ${batch.map(({ group }) => group).join()}`) }, clock: { after } },
-    20,
-  );
-  const item = (group: number): PeerItem => ({ type: "want", group, entries: [] });
-  outbox.put(2, item(1), true);
-  outbox.put(3, item(2), true);
-  outbox.flush();
-  outbox.put(2, item(3));
-  outbox.flush();
-  expect(sent).toEqual(["2: 1,3"]);
-  for (const call of timers) call();
-  expect(sent).toEqual(["2: 1,3", "3: 2"]);
 });

@@ -9,7 +9,7 @@
  * failed write or state ends everything: nothing is answered any more. Order: style of raft-ts (`Ready`); thesis, section 10.2.
  */
 import { assert, CfsError, SteadyClock } from "@cfs/core";
-import { defaultOptions, isSound, Raft } from "raft-ts";
+import { isSound, Raft } from "raft-ts";
 import type { Configuration, ConfigurationChange, HeartbeatMessage, LogPosition, Message } from "raft-ts";
 import { AppendUrgency } from "./append-urgency.ts";
 import { EntryTraces } from "./entry-traces.ts";
@@ -20,12 +20,13 @@ import { noUpdate } from "./group-log.ts";
 import type { GroupId } from "./group-log.ts";
 import { GroupReplica } from "./group-replica.ts";
 import type { ReplicaParts } from "./group-replica.ts";
+import { Outbox } from "./outbox.ts";
 import { PeerRanks } from "./payload-replicas.ts";
-import { Outbox } from "./peers.ts";
 import type { PeerId, PeerItem } from "./peers.ts";
 import { multiRaftDefaults } from "./shard-options.ts";
 import type { GroupStatus, MultiRaftListener, MultiRaftOptions, MultiRaftParts } from "./shard-options.ts";
 import { SnapshotBudget } from "./snapshot-stream.ts";
+import { Ticker } from "./ticker.ts";
 import { Turns } from "./turns.ts";
 import { interruptible, taken } from "./waiters.ts";
 import type { Applied, CallOptions } from "./waiters.ts";
@@ -39,6 +40,7 @@ export class MultiRaft<Result> {
   readonly #urgency: AppendUrgency = new AppendUrgency();
   readonly #traces: EntryTraces = new EntryTraces();
   readonly #turns: Turns<Result>;
+  readonly #ticker: Ticker;
   readonly #groups: Map<GroupId, GroupReplica<Result>> = new Map();
   /** Asked for and not open yet. */
   readonly #creating: Set<GroupId> = new Set();
@@ -46,9 +48,6 @@ export class MultiRaft<Result> {
   readonly #ranks: PeerRanks = new PeerRanks();
   #state: "open" | "broken" | "closing" | "closed" = "open";
   #broken: CfsError | null = null;
-  #cancelTick: (() => void) | null = null;
-  /** Up to where ticks were given, by the clock. */
-  #tickedMs = 0;
   #closing: Promise<void> | null = null;
   #reclaim: Promise<void> | null = null;
 
@@ -58,6 +57,15 @@ export class MultiRaft<Result> {
     this.#options = options;
     this.#listener = listener;
     this.#outbox = new Outbox(parts, options.appendWaitMs);
+    this.#ticker = new Ticker(
+      {
+        clock: parts.clock,
+        isAnyAwake: () => this.#awake.size > 0,
+        loneRole: () => this.#loneRole(),
+        give: (leaderTicks, otherTicks) => this.#tick(leaderTicks, otherTicks),
+      },
+      options,
+    );
     this.#turns = new Turns({
       log: parts.log,
       clock: parts.clock,
@@ -110,6 +118,11 @@ export class MultiRaft<Result> {
   /** Of groups that have timers running. */
   get awakeCount(): number {
     return this.#awake.size;
+  }
+
+  /** No group of this node has had other work than heartbeats for a while. */
+  get isResting(): boolean {
+    return this.#ticker.isResting;
   }
 
   get awakeGroups(): readonly GroupId[] {
@@ -247,6 +260,7 @@ export class MultiRaft<Result> {
     act: (raft: Pick<Raft, "campaign" | "nominate" | "resign" | "setRank" | "status" | "transferLeadership">) => T,
   ): T {
     const replica = this.#group(group);
+    this.#ticker.stir();
     const result = act(replica.raft);
     this.#wake(replica);
     return result;
@@ -322,7 +336,7 @@ export class MultiRaft<Result> {
         else raft.step(this.#isLastWords(from, message) ? { ...message, quiesce: false } : message);
         if (message.type === "appendReply" && item.held > 0 && this.#isFromOwnTerm(replica, message.term))
           desk.heldBy(message.from, item.held);
-        break;
+        return this.#wake(replica, message.type === "heartbeat" || message.type === "heartbeatReply");
       }
       case "payloads":
         desk.receive(item.payloads);
@@ -378,11 +392,12 @@ export class MultiRaft<Result> {
     return this.#broken ?? new CfsError("BAD_HANDLE", "the shard driver is closed");
   }
 
-  #wake(replica: GroupReplica<Result>): void {
+  #wake(replica: GroupReplica<Result>, isHeartbeat = false): void {
     if (this.#state !== "open" || replica.isClosed) return;
+    if (!isHeartbeat || replica.group !== this.#options.wakefulGroup) this.#ticker.stir();
     if (!replica.raft.isQuiescent) this.#awake.add(replica);
     this.#turns.add(replica);
-    this.#watch();
+    this.#ticker.watch();
   }
 
   #startReclaim(): void {
@@ -395,39 +410,15 @@ export class MultiRaft<Result> {
       });
   }
 
-  /** One timer while any group is awake. */
-  #watch(): void {
-    if (this.#cancelTick !== null || this.#awake.size === 0 || this.#state !== "open") return;
-    this.#tickedMs = this.#parts.clock.monotonicMs();
-    this.#tickLater();
-  }
-
-  #tickLater(): void {
-    this.#cancelTick = this.#parts.clock.after(this.#options.tickMs, () => {
-      this.#cancelTick = null;
-      this.#tick(this.#options.raft.readMode === "lease" ? this.#owedTicks() : 1, 1);
-      if (this.#awake.size > 0 && this.#state === "open") this.#tickLater();
-    });
-  }
-
-  /**
-   * A lease is as good as the leader's ticks: before it answers by one it has had every tick that is due, also when the process stood still.
-   * Followers get one for each timer: fewer ticks only make them wait longer before an election. So do leaders without a lease:
-   * after a pause they would resign before they have read an answer, and send all missed heartbeats at once.
-   */
   #payTicks(): void {
-    if (this.#options.raft.readMode !== "lease" || this.#awake.size === 0 || !this.#replicaParts.rules.paysTicks()) return;
-    const owed = this.#owedTicks();
-    if (owed > 0) this.#tick(owed, 0);
+    if (this.#replicaParts.rules.paysTicks()) this.#ticker.pay();
   }
 
-  #owedTicks(): number {
-    const { tickMs, raft } = this.#options;
-    // A timer comes a rounding error early now and then.
-    const owed = Math.floor((this.#parts.clock.monotonicMs() - this.#tickedMs) / tickMs + 1e-6);
-    this.#tickedMs += owed * tickMs;
-    // After that many every lease is over.
-    return Math.min(owed, 2 * (raft.electionTicks ?? defaultOptions.electionTicks));
+  #loneRole(): "leader" | "follower" | null {
+    const [only] = this.#awake;
+    if (this.#awake.size !== 1 || only?.group !== this.#options.wakefulGroup || only.leader === 0) return null;
+    if (only.underWay.length > 0 || !only.waiters.isEmpty || this.#parts.log.isFull) return null;
+    return only.role === "leader" || only.role === "follower" ? only.role : null;
   }
 
   #tick(leaderTicks: number, otherTicks: number): void {
@@ -455,8 +446,7 @@ export class MultiRaft<Result> {
     this.#turns.stop();
     const error = reason instanceof CfsError ? reason : new CfsError("IO", "the shard driver failed", { cause: reason });
     this.#broken = error;
-    this.#cancelTick?.();
-    this.#cancelTick = null;
+    this.#ticker.stop();
     for (const replica of this.#groups.values()) replica.waiters.fail(error);
     this.#parts.logger.error("the shard driver stopped", { reason: error.message });
     this.#listener.onBroken?.(error);
@@ -474,8 +464,7 @@ export class MultiRaft<Result> {
   async #close(): Promise<void> {
     const wasOpen = this.#state === "open";
     this.#state = "closing";
-    this.#cancelTick?.();
-    this.#cancelTick = null;
+    this.#ticker.stop();
     await this.#turns.close();
     this.#outbox.endWait();
     await this.#reclaim;

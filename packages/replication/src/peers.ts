@@ -4,7 +4,6 @@
  * Nothing is assumed of the network but that what arrives is what was sent: batches may be lost, doubled, delayed and reordered; the items of a
  * batch arrive together and in order. Heartbeats of all groups fall into the same turn, so a peer gets them in one batch.
  */
-import type { Clock } from "@cfs/core";
 import type { Message } from "raft-ts";
 import type { GroupId, Payload } from "./group-log.ts";
 
@@ -41,52 +40,4 @@ export interface Placement {
   self(group: GroupId): number;
   /** The node of a replica; null when it is not known, and what is for it is lost. */
   peerOf(group: GroupId, replica: number): PeerId | null;
-}
-
-export interface OutboxParts {
-  readonly peers: Peers;
-  readonly clock: Pick<Clock, "after">;
-}
-
-/** Half of the appends that Raft has under way at most, so that waiting does not stop a group. */
-const waitingItemsMax = 32;
-
-/** Collects what a turn has to say to each peer. The items of a peer keep their order. */
-export class Outbox {
-  readonly #parts: OutboxParts;
-  readonly #waitMs: number;
-  readonly #batches: Map<PeerId, PeerItem[]> = new Map();
-  readonly #due: Set<PeerId> = new Set();
-  #cancelWait: (() => void) | null = null;
-
-  constructor(parts: OutboxParts, waitMs: number) {
-    this.#parts = parts;
-    this.#waitMs = waitMs;
-  }
-
-  /** With `mayWait` the item leaves with the next one for the peer, or after `waitMs`. */
-  put(to: PeerId, item: PeerItem, mayWait = false): void {
-    const batch = this.#batches.get(to) ?? [];
-    if (batch.push(item) === 1) this.#batches.set(to, batch);
-    if (!mayWait || this.#waitMs === 0 || batch.length >= waitingItemsMax) this.#due.add(to);
-    else this.#cancelWait ??= this.#parts.clock.after(this.#waitMs, () => this.endWait());
-  }
-
-  flush(): void {
-    if (this.#due.size === 0) return;
-    for (const to of this.#due) {
-      this.#parts.peers.send(to, this.#batches.get(to) ?? []);
-      this.#batches.delete(to);
-    }
-    this.#due.clear();
-  }
-
-  /** Sends what waits, and leaves no timer. */
-  endWait(): void {
-    if (this.#cancelWait === null) return;
-    this.#cancelWait();
-    this.#cancelWait = null;
-    for (const to of this.#batches.keys()) this.#due.add(to);
-    this.flush();
-  }
 }

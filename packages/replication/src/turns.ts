@@ -12,7 +12,8 @@ import type { Clock } from "@cfs/core";
 import type { EntryTraces } from "./entry-traces.ts";
 import type { GroupLog, GroupUpdate } from "./group-log.ts";
 import type { GroupReplica, Work } from "./group-replica.ts";
-import type { Outbox, PeerId } from "./peers.ts";
+import type { Outbox } from "./outbox.ts";
+import type { PeerId } from "./peers.ts";
 
 export interface TurnParts<Result> {
   readonly log: GroupLog;

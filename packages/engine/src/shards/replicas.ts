@@ -189,6 +189,11 @@ export class Replicas {
     return this.#roles.changed(this.#clock, timeoutMs);
   }
 
+  /** Resolves all calls of `changed`. */
+  endWaits(): void {
+    this.#roles.endWaits();
+  }
+
   get isOutOfSpace(): boolean {
     return this.#log.room !== "enough";
   }
@@ -330,7 +335,8 @@ function openDriver(
     },
     {
       compactBytes,
-      appendWaitMs: 80,
+      // Longer than a tick, so that most appends leave with a heartbeat.
+      appendWaitMs: 120,
       nodeCompactBytes: compactBytes,
       compactEntries,
       payloadBytesMax,
@@ -359,8 +365,12 @@ class Roles {
     const before = this.#roles.get(group);
     this.#roles.set(group, role);
     if (before?.role === "leader" && (role.role !== "leader" || role.term !== before.term)) this.onLost(group);
-    for (const wake of this.#waiting) wake();
+    this.endWaits();
     this.onChange();
+  }
+
+  endWaits(): void {
+    for (const wake of this.#waiting) wake();
   }
 
   async changed(clock: Clock, timeoutMs: number): Promise<void> {
