@@ -1,6 +1,6 @@
 /**
  * HTTP/2 sessions in native code, with or without TLS 1.3. The event loop of this thread drives
- * them.
+ * them, unless a driver has adopted one.
  *
  * Received bytes go to the target of `aim` first, and then to a scratch that the next event writes
  * over. So bulk data causes no work for the garbage collector.
@@ -45,10 +45,16 @@ interface WireAddon {
 }
 
 const events = { none: 0, came: 1, room: 2, headers: 3, ended: 4, closed: 5, opened: 6, pong: 7, goingAway: 8, lost: 9 } as const;
-const lossKinds = ["ended", "errno", "notTls", "tls", "http2"] as const;
+const lossKinds = ["ended", "errno", "notTls", "tls", "http2", "malformed"] as const;
 /** The scratch has the numbers of an event, and then the content of one TLS record. */
 const numbersBytes = 16;
 const recordBytes = 16_384;
+
+/** Moves the bytes of sessions in other threads, and answers some requests of one stream. */
+export interface WireDriver {
+  /** Returns what to call when the session has ended. If it throws, nothing has changed. */
+  adopt(wire: object, stream: number, onEvents: () => void): () => void;
+}
 
 /** Why a session has ended by itself. */
 export interface WireLoss {
@@ -88,6 +94,8 @@ export class WireSession {
   readonly #scratch: Buffer = Buffer.allocUnsafeSlow(numbersBytes + recordBytes);
   readonly #numbers: Int32Array = new Int32Array(this.#scratch.buffer, this.#scratch.byteOffset, 3);
   readonly #streams: Map<number, WireStream> = new Map();
+  /** Null while the event loop drives the session. */
+  #leaveDriver: (() => void) | null = null;
   #isAwake = false;
   #isClosed = false;
 
@@ -120,6 +128,7 @@ export class WireSession {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#binding.close();
+    this.#leaveDriver?.();
     process.nextTick(() => {
       for (const stream of this.#streams.values()) stream.closed(false);
       this.#streams.clear();
@@ -170,8 +179,15 @@ export class WireSession {
     }
   }
 
+  #handOver(driver: WireDriver, id: number): boolean {
+    if (this.#leaveDriver !== null || this.#isClosed) return false;
+    this.#leaveDriver = driver.adopt(this.#binding, id, this.#takeEvents);
+    this.#wake();
+    return true;
+  }
+
   #add(id: number): WireStream {
-    const stream = new WireStream(this.#binding, id, this.#wake);
+    const stream = new WireStream(this.#binding, id, this.#wake, (driver) => this.#handOver(driver, id));
     this.#streams.set(id, stream);
     return stream;
   }
@@ -188,6 +204,11 @@ export class WireStream {
   handlers: WireStreamHandlers = {};
   /** Keeps the memory alive that native code writes to. */
   target: Uint8Array | null = null;
+  /**
+   * Only for a hot stream that has delivered and written nothing, and whose writes are whole
+   * messages. False: the session has a driver already, or has ended.
+   */
+  readonly handOver: (driver: WireDriver) => boolean;
   readonly #binding: Binding;
   readonly #id: number;
   readonly #wake: () => void;
@@ -197,7 +218,8 @@ export class WireStream {
   #trailers: WireHeaders | null = null;
   #isWritable = true;
 
-  constructor(binding: Binding, id: number, wake: () => void) {
+  constructor(binding: Binding, id: number, wake: () => void, handOver: (driver: WireDriver) => boolean) {
+    this.handOver = handOver;
     this.#binding = binding;
     this.#id = id;
     this.#wake = wake;

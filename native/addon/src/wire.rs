@@ -9,16 +9,18 @@
 use crate::uv;
 use crate::views::{bytes_of, writable_bytes};
 use crate::watch::{Watch, Watched};
+use cfs_drive::{Link, Service};
 use cfs_wire::{Credentials, Event, Failure, Session, Settings, Socket, tls_client, tls_server};
 use napi::bindgen_prelude::*;
 use napi_derive::napi;
-use std::cell::{Cell, RefCell};
+use std::cell::{Cell, OnceCell, RefCell};
 use std::ffi::c_int;
 use std::io::IoSlice;
 use std::net::TcpStream;
 use std::os::fd::{AsRawFd, BorrowedFd};
 use std::ptr::{self, NonNull};
 use std::rc::Rc;
+use std::sync::Arc;
 
 /// The scratch begins with the three numbers of an event. Received bytes follow at this offset.
 const NUMBERS_BYTES: usize = 16;
@@ -38,14 +40,18 @@ pub struct WireOptions {
 
 struct WatchedSession {
     watch: Watch,
-    /// None once closed.
+    /// None once closed, or handed to a drive thread.
     session: RefCell<Option<Session>>,
+    link: OnceCell<Arc<Link>>,
     events: Cell<c_int>,
 }
 
 impl WatchedSession {
     /// Runs `work` unless the session is closed, and then watches for what the session needs.
     fn with<T: Default>(&self, work: impl FnOnce(&mut Session) -> T) -> T {
+        if let Some(link) = self.link.get() {
+            return link.with(work);
+        }
         let mut borrowed = self.session.borrow_mut();
         let Some(session) = borrowed.as_mut() else { return T::default() };
         let result = work(session);
@@ -72,6 +78,7 @@ impl Watched for WatchedSession {
     fn close(&self) {
         if self.watch.close() {
             drop(self.session.borrow_mut().take());
+            self.link.get().inspect(|link| link.close());
         }
     }
 }
@@ -104,7 +111,7 @@ impl WireBinding {
         let watch = Watch::new(env.raw(), stream.as_raw_fd(), on_ready.raw())?;
         let settings = Settings { is_server, stream_window_bytes, session_window_bytes, frame_bytes_max, streams_max };
         let session = RefCell::new(Some(Session::new(Socket::new(stream, tls), &settings)));
-        let watched = Rc::new(WatchedSession { watch, session, events: Cell::new(0) });
+        let watched = Rc::new(WatchedSession { watch, session, link: OnceCell::new(), events: Cell::new(0) });
         Watch::adopt(Rc::<WatchedSession>::clone(&watched))?;
         Ok(Self { watched, scratch: ptr::slice_from_raw_parts_mut(address, length), text: Cell::default() })
     }
@@ -112,17 +119,18 @@ impl WireBinding {
     /// The kind of the next event, or 0. native/src/wire.ts lists the kinds.
     #[napi]
     pub fn next_event(&self) -> i32 {
-        self.watched.with(|session| {
-            // SAFETY: JavaScript keeps the scratch in place, and does not run during this call.
-            let (head, scratch) = unsafe { &mut *self.scratch }.split_at_mut(NUMBERS_BYTES);
-            let Some(event) = session.next_event(scratch) else { return 0 };
-            let (kind, numbers, text) = encode(event);
-            for (place, number) in head.chunks_exact_mut(4).zip(numbers) {
-                place.copy_from_slice(&number.to_ne_bytes());
-            }
-            self.text.set(text);
-            kind
-        })
+        // SAFETY: JavaScript keeps the scratch in place, and does not run during this call.
+        let (head, scratch) = unsafe { &mut *self.scratch }.split_at_mut(NUMBERS_BYTES);
+        let event = match self.watched.link.get() {
+            Some(link) => link.next_event(scratch),
+            None => self.watched.with(|session| session.next_event(scratch)),
+        };
+        let Some((kind, numbers, text)) = event.map(encode) else { return 0 };
+        for (place, number) in head.chunks_exact_mut(4).zip(numbers) {
+            place.copy_from_slice(&number.to_ne_bytes());
+        }
+        self.text.set(text);
+        kind
     }
 
     /// The text of the last event.
@@ -159,12 +167,18 @@ impl WireBinding {
             }
             skip = skip.saturating_sub(length);
         }
-        Ok(self.watched.with(|session| session.write(id, &mut pieces)) as u32)
+        Ok(match self.watched.link.get() {
+            Some(link) => link.write(id, &mut pieces),
+            None => self.watched.with(|session| session.write(id, &mut pieces)),
+        } as u32)
     }
 
     #[napi]
     pub fn finish(&self, id: i32, trailers: String) {
-        self.watched.with(|session| session.finish(id, trailers));
+        match self.watched.link.get() {
+            Some(link) => link.finish(id, trailers),
+            None => self.watched.with(|session| session.finish(id, trailers)),
+        }
     }
 
     #[napi]
@@ -202,6 +216,15 @@ impl WireBinding {
     }
 }
 
+impl WireBinding {
+    /// A drive thread watches the socket from now on. Returns the number of the link.
+    pub fn hand_over(&self, service: &mut Service, stream: i32) -> Result<u32> {
+        let link = service.adopt(&mut self.watched.session.borrow_mut(), stream)?;
+        self.watched.watch.pause();
+        Ok(self.watched.link.get_or_init(|| link).number)
+    }
+}
+
 fn encode(event: Event) -> (i32, [i32; 3], String) {
     let none = String::new();
     match event {
@@ -218,5 +241,6 @@ fn encode(event: Event) -> (i32, [i32; 3], String) {
         Event::Lost(Failure::NotTls) => (9, [0, 2, 0], none),
         Event::Lost(Failure::Tls(text)) => (9, [0, 3, 0], text),
         Event::Lost(Failure::Http2(text)) => (9, [0, 4, 0], text),
+        Event::Lost(Failure::Malformed(text)) => (9, [0, 5, 0], text.to_owned()),
     }
 }

@@ -14,6 +14,7 @@ export { OtherNodes } from "./remote/other-nodes.ts";
 export { RemoteDrive } from "./remote/remote-drive.ts";
 export { RemoteNode } from "./remote/remote-node.ts";
 export { BlockService } from "./service/block-service.ts";
+export { BlockThreads } from "./service/block-threads.ts";
 export type { BlockMeter } from "./service/block-service.ts";
 export { FragmentInbox, pushWaitMs } from "./service/fragment-inbox.ts";
 export type { Receipt, StoreOrder } from "./service/fragment-inbox.ts";

@@ -1,6 +1,6 @@
 /** The two ends of a hot stream on HTTP/2. The server says in trailers how the call has ended. */
 import { CfsError } from "@cfs/core";
-import type { WireHeaders, WireStream } from "@cfs/native";
+import type { WireDriver, WireHeaders, WireStream } from "@cfs/native";
 import { errorOfTrailers, trailersOf } from "./grpc-status.ts";
 import type { NativeSession } from "./native-session.ts";
 import { deliverRead } from "./stream-connection.ts";
@@ -83,6 +83,10 @@ export class ServerEnd extends Http2End {
 
   released(): void {
     this.#onReleased();
+  }
+
+  handOver(driver: WireDriver): boolean {
+    return this.stream.handOver(driver);
   }
 }
 

@@ -140,5 +140,7 @@ function errorOfLoss({ kind, errno, text }: WireLoss, doing: string): CfsError |
       return new CfsError("UNREACHABLE", `${doing}: TLS reports: ${text}`);
     case "http2":
       return new CfsError("UNREACHABLE", `${doing}: ${notHttp2Text} (${text})`);
+    case "malformed":
+      return new CfsError("CORRUPT", `${doing}: ${text}`);
   }
 }

@@ -15,6 +15,7 @@
  * called and no payload is held.
  */
 import { AssertionError, CfsError } from "@cfs/core";
+import type { WireDriver } from "@cfs/native";
 import type { PeerIdentity } from "@cfs/trust";
 import { FrameDecoder } from "./frame-decoder.ts";
 import { limits } from "./limits.ts";
@@ -72,6 +73,7 @@ export interface HotStreamEnd {
   reason(): CfsError | null;
   /** Called once after the stream has closed, to let go of what belongs to it alone. */
   released(): void;
+  handOver?(driver: WireDriver): boolean;
 }
 
 export interface StreamConnectionParts {
@@ -211,6 +213,10 @@ export class StreamConnection implements Connection {
     this.#end.resume();
     this.#flush();
     return this.#closed.promise;
+  }
+
+  handOver(driver: WireDriver): boolean {
+    return !this.#isReading && (this.#end.handOver?.(driver) ?? false);
   }
 
   /** Cuts the connection unless it closes within `closeTimeoutMs`. */

@@ -12,6 +12,7 @@
  * testkit's `transportSuite`.
  */
 import { CfsError } from "@cfs/core";
+import type { WireDriver } from "@cfs/native";
 import type { PeerIdentity } from "@cfs/trust";
 
 /** What goes out. Both parts are borrowed until `onSent` is called. */
@@ -102,6 +103,11 @@ export interface Connection {
    * consent it cuts. Idempotent.
    */
   close(): Promise<void>;
+  /**
+   * The driver moves the bytes from now on, and `onFrames` gets the frames that it does not answer.
+   * Only for an accepted connection that was not used yet. False or missing: it stays as it is.
+   */
+  handOver?(driver: WireDriver): boolean;
 }
 
 export interface Address {

@@ -3,13 +3,23 @@
  * is the reverse. What runs on it is in node.ts, and what it runs in one epoch is in
  * service.ts.
  */
+import { availableParallelism } from "node:os";
 import { trustService } from "@cfs/api";
 import { Catalog } from "@cfs/catalog";
 import type { IndexOptions } from "@cfs/catalog";
 import type { JoinOptions } from "@cfs/cluster";
 import { CfsError, jsonLogger, SteadyClock, stopStep, systemClock, systemRandom, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, LogLevel } from "@cfs/core";
-import { keepScrubbed, keepStateFiles, mustBeOutsideCfs, mustBePrivate, payloadPool, stateDirectories } from "@cfs/drives";
+import {
+  BlockThreads,
+  keepScrubbed,
+  keepStateFiles,
+  mustBeOutsideCfs,
+  mustBePrivate,
+  payloadPool,
+  stateDirectories,
+  Tickets,
+} from "@cfs/drives";
 import type { DrivePresence, OpenDrives } from "@cfs/drives";
 import { shardCountMax } from "@cfs/namespace";
 import { fileTime, trimMemory } from "@cfs/native";
@@ -61,6 +71,8 @@ export interface ServerOptions
   /** New drives join this cluster; null: they make a new one. */
   readonly join: JoinOptions | null;
   readonly tier?: StartTier;
+  /** Threads that answer direct reads; 0: none. Default: one for each core. */
+  readonly driveThreads?: number | undefined;
   /** Without it, the index of all files is off. */
   readonly index?: IndexOptions | undefined;
 }
@@ -132,7 +144,8 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   let onFailed = (reason: CfsError): void => failedEarly.abort(reason);
   let trust: NodeTrust | null = null;
   const catalog = stack.use(new Catalog({ clock, logger }, drives, options.index ?? null));
-  const parts = { catalog, io, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
+  const machine = { catalog, io, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
+  const parts = { ...machine, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
   const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
   onStateFailed = (directory) =>
@@ -167,15 +180,28 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   return { ...addresses, node: number, drives: node.drives, tokens, hasNewTier, ended: ended.promise, close: stopped };
 }
 
+function openDirectReads(
+  stack: AsyncDisposableStack,
+  { io, clock, logger, trust }: Pick<NodeParts, "io" | "clock" | "logger" | "trust">,
+  options: Pick<ServerOptions, "driveThreads"> & { readonly connectionsMax: number },
+): Pick<NodeParts, "tickets" | "blockThreads"> {
+  const tickets = new Tickets({ clock, secret: () => trust()?.gossipKeys[0] ?? null });
+  // A thread takes four descriptors from those that are kept for local connections.
+  const threadCount = Math.min(options.driveThreads ?? availableParallelism(), Math.floor(options.connectionsMax / 16));
+  const blockThreads = stack.adopt(new BlockThreads({ io, tickets, clock, logger }, { threadCount }), (threads) => threads.close());
+  return { tickets, blockThreads };
+}
+
 /** Null where the server serves this machine alone. */
 async function openTrust(
   node: Node,
-  { drives, machineClock: clock, random, logger }: NodeParts,
+  { drives, machineClock: clock, random, logger, blockThreads }: NodeParts,
   options: ServerOptions,
 ): Promise<NodeTrust | null> {
   const { clusterId, nodeId, list } = drives;
   const paths = (): string[] => list.map(({ path }) => path);
-  const trust = await NodeTrust.open({ log: node.trustLog, clock, random, logger, paths }, { ...options, clusterId, nodeId });
+  const onRenewed = (): void => blockThreads.renewKey();
+  const trust = await NodeTrust.open({ log: node.trustLog, clock, random, logger, paths, onRenewed }, { ...options, clusterId, nodeId });
   if (trust !== null) await noteCluster(logger, options.home, drives);
   return trust;
 }

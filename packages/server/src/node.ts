@@ -21,8 +21,8 @@ import {
 import type { MembersParts, NodeCard, ReplicaOverview, ServingCallsParts } from "@cfs/cluster";
 import { CfsError, stopStep } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SteadyClock } from "@cfs/core";
-import type { DrivePresence, OpenDrives } from "@cfs/drives";
-import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool, Tickets } from "@cfs/drives";
+import type { BlockThreads, DrivePresence, OpenDrives, Tickets } from "@cfs/drives";
+import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool } from "@cfs/drives";
 import { firstGroup, openNodeLog, openReplicas } from "@cfs/engine";
 import type { NodeLog, Replicas, Shards, WorkerGuard } from "@cfs/engine";
 import { encodeCommand, rulesVersionMax } from "@cfs/namespace";
@@ -60,6 +60,8 @@ export interface NodeParts {
   readonly choice: TransportChoice;
   readonly guard: WorkerGuard;
   readonly catalog: Catalog;
+  readonly tickets: Tickets;
+  readonly blockThreads: BlockThreads;
   /** Null without certificates, and before they are opened. */
   readonly trust: () => NodeTrust | null;
 }
@@ -96,7 +98,6 @@ export class Node {
   readonly #options: NodeOptions;
   readonly #log: NodeLog;
   readonly #own: OwnDrives;
-  readonly #tickets: Tickets;
   readonly #blocks: BlockService;
   readonly #relay: Relay;
   readonly #transport: Transport;
@@ -143,13 +144,12 @@ export class Node {
       index: () => parts.catalog.state,
       clusterText: async () => this.#serving.current?.metrics.text() ?? "",
     });
-    this.#tickets = new Tickets({ clock, secret: () => parts.trust()?.gossipKeys[0] ?? null });
     this.#transport = transport;
     this.#links = links;
     this.#replicas = replicas;
     this.#insight = this.#openInsight();
-    const blockParts = { containers: own.containers, inbox: own.inbox, tickets: this.#tickets, meter: this.#insight.blockMeter };
-    this.#blocks = new BlockService({ ...blockParts, pool: parts.io.pool, logger });
+    const blockParts = { containers: own.containers, inbox: own.inbox, tickets: parts.tickets, meter: this.#insight.blockMeter };
+    this.#blocks = new BlockService({ ...blockParts, threads: parts.blockThreads, pool: parts.io.pool, logger });
     this.#serving = new Serving({
       ...this.#view,
       replicas,
@@ -284,7 +284,7 @@ export class Node {
       ...this.#view,
       shards,
       keeper,
-      directReads: { tickets: this.#tickets, addressOf: (node: number) => this.#addressOf(node) },
+      directReads: { tickets: this.#parts.tickets, addressOf: (node: number) => this.#addressOf(node) },
       replicas: this.#replicas,
       connectDrives,
       hasCalls: () => this.#callCount > 0,

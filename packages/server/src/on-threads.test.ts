@@ -41,6 +41,7 @@ test("on threads, drives are added and replaced by repeated commands, and stay o
   });
   await withServer(async (client) => {
     expect(await pathsOf(client)).toEqual([first, fresh]);
-    expect(await client.call(adminService.status, {}, patiently)).toMatchObject({ details: { io: { kind: "threads" } } });
+    const io = { kind: "threads", description: expect.stringContaining("direct reads on the event loop") as string };
+    expect(await client.call(adminService.status, {}, patiently)).toMatchObject({ details: { io } });
   });
 });

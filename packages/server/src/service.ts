@@ -9,7 +9,7 @@ import type { Beat, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
 import { ClusterDrives, ClusterNodes, NodeBook, NodeReports } from "@cfs/cluster";
 import { CfsError, ownVersion, Serial, stopStep } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
-import type { NodeCallsParts, OpenDrives, OwnDrives } from "@cfs/drives";
+import type { BlockThreads, NodeCallsParts, OpenDrives, OwnDrives } from "@cfs/drives";
 import { NodeCalls } from "@cfs/drives";
 import { Engine, FileLayouts } from "@cfs/engine";
 import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions, WorkerGuard } from "@cfs/engine";
@@ -36,6 +36,7 @@ export interface ServiceParts {
   readonly log: NodeLog;
   readonly replicas: Replicas;
   readonly own: OwnDrives;
+  readonly blockThreads: BlockThreads;
   readonly guard: WorkerGuard;
   readonly directReads: EngineParts["directReads"];
   readonly connectDrives: EngineParts["connectDrives"];

@@ -123,7 +123,7 @@ impl Arena {
         unsafe { self.start.add(self.pool_bytes).cast::<f64>().add(self.submission_words + index).write_volatile(value) }
     }
 
-    /// For tests: stores submission word `index`, as JavaScript does.
+    /// Stores submission word `index`, as JavaScript does.
     pub fn store_submission(&self, index: usize, value: f64) {
         assert!(index < self.submission_words, "a submission word is inside the arena");
         // SAFETY: as in `word`.

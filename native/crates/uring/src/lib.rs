@@ -22,3 +22,4 @@ pub use arena::{Arena, REGION_BYTES};
 pub use driver::{Driver, Options};
 pub use engine::{Choice, Engine};
 pub use flight::{Flight, ForeignView, HEADER_WORDS, Operation, VIEW_WORDS};
+pub use signal::Signal;

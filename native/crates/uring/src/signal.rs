@@ -3,9 +3,11 @@
 use std::io;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
 
+/// See the module.
 pub struct Signal(OwnedFd);
 
 impl Signal {
+    /// It begins unreadable.
     pub fn new() -> io::Result<Self> {
         // SAFETY: eventfd makes a new descriptor, which is ours alone.
         let raw = unsafe { libc::eventfd(0, libc::EFD_NONBLOCK | libc::EFD_CLOEXEC) };
@@ -16,6 +18,7 @@ impl Signal {
         Ok(Self(unsafe { OwnedFd::from_raw_fd(raw) }))
     }
 
+    /// The descriptor to watch.
     pub fn fd(&self) -> RawFd {
         self.0.as_raw_fd()
     }

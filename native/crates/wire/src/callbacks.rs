@@ -163,7 +163,10 @@ unsafe extern "C" fn on_data(_: Handle, _: u8, id: i32, bytes: *const u8, length
     // SAFETY: see the head of the file.
     let (call, bytes) = unsafe { (&mut *user.cast::<Call>(), slice::from_raw_parts(bytes, length)) };
     if let Some(stream) = call.state.streams.get_mut(&id) {
-        stream.inbox.push(bytes);
+        match &mut stream.sieve {
+            Some(sieve) => sieve.push(bytes, &mut stream.inbox),
+            None => stream.inbox.push(bytes),
+        }
     }
     0
 }

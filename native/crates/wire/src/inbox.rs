@@ -44,6 +44,16 @@ impl Inbox {
         (counts != (0, 0)).then_some(counts)
     }
 
+    /// Whether `take` would report something.
+    pub fn is_ready(&self) -> bool {
+        self.held_bytes() >= self.target.map_or(1, |target| target.len().max(1))
+    }
+
+    /// Removes the bytes that wait.
+    pub fn take_waiting(&mut self) -> Vec<u8> {
+        std::mem::take(&mut self.waiting).into()
+    }
+
     /// Bytes that `take` has not reported.
     pub fn held_bytes(&self) -> usize {
         self.filled + self.waiting.len()

@@ -8,11 +8,13 @@ mod callbacks;
 mod inbox;
 mod nghttp2;
 mod session;
+mod sieve;
 mod socket;
 mod state;
 mod tls;
 
 pub use session::{Session, Settings};
+pub use sieve::{Request, message_start, push_varint};
 pub use socket::{Failure, Socket};
 pub use state::Event;
 pub use tls::{Credentials, tls_client, tls_server};

@@ -6,8 +6,10 @@
 
 use crate::callbacks::{self, BODY, Call};
 use crate::nghttp2::*;
+use crate::sieve::{Request, Sieve};
 use crate::socket::{Failure, RECORD_BYTES, Socket};
-use crate::state::{Event, State};
+use crate::state::{Event, State, Stream};
+use std::collections::VecDeque;
 use std::ffi::{CStr, c_int};
 use std::io::IoSlice;
 use std::ptr::{self, NonNull};
@@ -27,13 +29,16 @@ pub struct Session {
     state: State,
     record: Vec<u8>,
     is_open: bool,
+    /// The stream with a sieve. Its reader calls `receive` then, and `next_event` does not.
+    sifted: Option<i32>,
     failure: Option<Failure>,
 }
 
 impl Session {
     pub fn new(socket: Socket, settings: &Settings) -> Self {
         let handle = callbacks::open(settings.is_server);
-        let mut session = Self { handle, state: State::new(socket), record: vec![0; RECORD_BYTES], is_open: false, failure: None };
+        let mut session =
+            Self { handle, state: State::new(socket), record: vec![0; RECORD_BYTES], is_open: false, sifted: None, failure: None };
         let entries = [
             Setting(ENABLE_PUSH, 0),
             Setting(MAX_CONCURRENT_STREAMS, settings.streams_max),
@@ -80,7 +85,7 @@ impl Session {
             if has_sent {
                 return self.is_over().then_some(Event::Lost(Failure::Ended));
             }
-            if !self.receive() {
+            if self.sifted.is_some() || !self.receive() {
                 self.send(0, &mut []);
                 has_sent = true;
             }
@@ -106,13 +111,61 @@ impl Session {
     /// Returns how many bytes it has taken. If they are fewer than all, a Room event follows.
     pub fn write(&mut self, id: i32, pieces: &mut [IoSlice]) -> usize {
         let total: usize = pieces.iter().map(|piece| piece.len()).sum();
+        let taken = self.try_write(id, pieces);
+        if let Some(stream) = self.state.streams.get_mut(&id) {
+            stream.is_waiting_for_room = taken < total;
+        }
+        taken
+    }
+
+    /// Like `write`, but no Room event follows.
+    pub fn try_write(&mut self, id: i32, pieces: &mut [IoSlice]) -> usize {
+        let total: usize = pieces.iter().map(|piece| piece.len()).sum();
         // SAFETY: the handle is valid.
         unsafe { nghttp2_session_resume_data(self.handle, id) };
-        let left = self.send(id, pieces);
-        if let Some(stream) = self.state.streams.get_mut(&id) {
-            stream.is_waiting_for_room = left > 0;
+        total - self.send(id, pieces)
+    }
+
+    pub fn announce_room(&mut self, id: i32) {
+        self.state.events.push_back(Event::Room { id });
+    }
+
+    /// Puts a sieve before the inbox of a stream from which nothing was taken yet.
+    pub fn sift(&mut self, id: i32) {
+        self.sifted = Some(id);
+        if let Some(Stream { inbox, sieve, .. }) = self.state.streams.get_mut(&id) {
+            sieve.insert(Sieve::default()).push(&inbox.take_waiting(), inbox);
         }
-        total - left
+    }
+
+    /// What the sieve has taken out. None: the stream has closed.
+    pub fn requests(&mut self, id: i32) -> Option<&mut VecDeque<Request>> {
+        let stream = self.state.streams.get_mut(&id).filter(|stream| stream.close_code.is_none())?;
+        stream.sieve.as_mut().map(|sieve| &mut sieve.requests)
+    }
+
+    /// The request comes with the bytes of the stream after all.
+    pub fn give_back(&mut self, id: i32, head: &[u8]) {
+        if let Some(Stream { inbox, sieve: Some(sieve), .. }) = self.state.streams.get_mut(&id) {
+            sieve.give_back(head, inbox);
+        }
+    }
+
+    /// Ends a turn of the reader of the sieve: the peer gets its credit, and all that waits.
+    pub fn flush(&mut self) {
+        if let Some(id) = self.sifted {
+            self.consume(id, 0);
+        }
+        self.send(0, &mut []);
+    }
+
+    pub fn has_event(&self) -> bool {
+        self.failure.is_some() || self.state.has_event() || self.is_over()
+    }
+
+    /// Ends the session. A Lost event follows.
+    pub fn fail(&mut self, failure: Failure) {
+        self.failure.get_or_insert(failure);
     }
 
     /// Ends our direction, with trailers unless the text is empty. No write may follow.
@@ -144,11 +197,10 @@ impl Session {
     pub unsafe fn aim(&mut self, id: i32, target: Option<NonNull<[u8]>>) {
         let Some(stream) = self.state.streams.get_mut(&id) else { return };
         let held_bytes = stream.inbox.held_bytes();
-        // SAFETY: the caller's promise; the handle is valid.
-        unsafe {
-            stream.inbox.aim(target);
-            nghttp2_session_consume(self.handle, id, held_bytes - stream.inbox.held_bytes());
-        }
+        // SAFETY: the caller's promise.
+        unsafe { stream.inbox.aim(target) };
+        let dropped_bytes = held_bytes - stream.inbox.held_bytes();
+        self.consume(id, dropped_bytes);
     }
 
     /// Asks for a Pong event. Pings are regular, so each one also frees unused memory.
@@ -170,12 +222,21 @@ impl Session {
             Event::Closed { id, lost_bytes, .. } => (id, lost_bytes),
             _ => return,
         };
+        self.consume(id, count);
+    }
+
+    /// So many bytes have left the inbox of the stream.
+    fn consume(&mut self, id: i32, mut count: usize) {
+        if let Some(sieve) = self.state.streams.get_mut(&id).and_then(|stream| stream.sieve.as_mut()) {
+            count = sieve.take_credit(count);
+            self.failure = self.failure.take().or(sieve.failure.map(Failure::Malformed));
+        }
         // SAFETY: the handle is valid.
         self.check(unsafe { nghttp2_session_consume(self.handle, id, count) });
     }
 
     /// Takes one step. Returns false when the socket has nothing more in this turn.
-    fn receive(&mut self) -> bool {
+    pub fn receive(&mut self) -> bool {
         match self.state.socket.read(&mut self.record) {
             Ok(None) => return false,
             Ok(Some(0)) => {}

@@ -9,6 +9,7 @@ use std::collections::VecDeque;
 use std::io::{self, ErrorKind, IoSlice, Read, Write};
 use std::net::{Shutdown, TcpStream};
 use std::ops::Range;
+use std::os::fd::{AsRawFd, RawFd};
 
 /// One read takes at most this much. It fits into the second-level cache.
 const INPUT_BYTES: usize = 256 * 1024;
@@ -30,6 +31,8 @@ pub enum Failure {
     NotTls,
     Tls(String),
     Http2(String),
+    /// What a sieve has found wrong.
+    Malformed(&'static str),
 }
 
 pub struct Socket {
@@ -58,6 +61,10 @@ impl Socket {
             output: VecDeque::new(),
             is_blocked: false,
         }
+    }
+
+    pub fn fd(&self) -> RawFd {
+        self.stream.as_raw_fd()
     }
 
     pub fn is_handshaking(&self) -> bool {

@@ -4,6 +4,7 @@
 //! may come before the last Came. A paused stream has no Came and no Ended.
 
 use crate::inbox::Inbox;
+use crate::sieve::Sieve;
 use crate::socket::{Failure, Socket};
 use std::collections::{BTreeMap, VecDeque};
 
@@ -43,6 +44,7 @@ pub enum Event {
 #[derive(Default)]
 pub struct Stream {
     pub inbox: Inbox,
+    pub sieve: Option<Sieve>,
     pub is_reading: bool,
     pub is_waiting_for_room: bool,
     /// The peer has ended its direction, and the owner does not know it yet.
@@ -75,6 +77,10 @@ impl State {
         }
     }
 
+    pub fn has_event(&self) -> bool {
+        !self.events.is_empty() || self.streams.values().any(Stream::has_event)
+    }
+
     pub fn take_event(&mut self, scratch: &mut [u8]) -> Option<Event> {
         let event = self.events.pop_front().or_else(|| self.streams.iter_mut().find_map(|(&id, stream)| stream.take_event(id, scratch)))?;
         if let Event::Closed { id, .. } = event {
@@ -85,6 +91,10 @@ impl State {
 }
 
 impl Stream {
+    fn has_event(&self) -> bool {
+        self.close_code.is_some() || (self.is_reading && (self.is_end_due || self.inbox.is_ready()))
+    }
+
     fn take_event(&mut self, id: i32, scratch: &mut [u8]) -> Option<Event> {
         if self.is_reading {
             if let Some((target_bytes, scratch_bytes)) = self.inbox.take(scratch) {

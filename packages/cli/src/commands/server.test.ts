@@ -81,13 +81,15 @@ test("no next step of a failed start needs a server that runs", () => {
 });
 
 test("a relative drive begins at the file, unless the working directory has data of that name", async () => {
-  const config = configFile("data: no-such-drive\nlog: WARNING\ndegraded: yes\nrebuildRate: 200MB/s");
+  const config = configFile("data: no-such-drive\nlog: WARNING\ndegraded: yes\nrebuildRate: 200MB/s\ndriveThreads: 0");
   expect(await serverOptions({ config })).toMatchObject({
     data: [join(config, "../no-such-drive")],
     logLevel: "warn",
     degraded: true,
     rebuildBytesPerSecond: 2e8,
+    driveThreads: 0,
   });
+  await expect(serverOptions({ config: configFile("driveThreads: 257") })).rejects.toThrow("say 0 to 256");
   await expect(serverOptions({ config: configFile("data: .") })).rejects.toThrow("which holds data");
   expect((await serverOptions({ config: configFile("data: ~/no-such-drive") })).data).toEqual([join(homedir(), "no-such-drive")]);
   await expect(serverOptions({ config: "/dev/zero" })).rejects.toThrow("larger than 1 MiB");

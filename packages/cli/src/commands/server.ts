@@ -27,7 +27,7 @@ import {
   type ServerAddress,
   UsageError,
 } from "../input/parse.ts";
-import { parseEvictAfter, parseGrace, parseLogLevel, parseRebuildRate, parseShards } from "../input/server-values.ts";
+import { parseDriveThreads, parseEvictAfter, parseGrace, parseLogLevel, parseRebuildRate, parseShards } from "../input/server-values.ts";
 import { tokenText } from "../input/token-input.ts";
 import { withServerTraceFlags } from "../input/trace-flags.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
@@ -76,6 +76,7 @@ export interface ServerStartFlags extends BucketFlags, ServerIndexFlags, Transpo
   readonly rebuildAfter?: number;
   readonly evictAfter?: number;
   readonly rebuildRate?: number;
+  readonly driveThreads?: number;
   readonly config?: string;
   readonly create?: boolean;
   readonly thenStop?: true;
@@ -135,6 +136,7 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
     sessionKeepMs: flags.evictAfter ?? file.evictAfter,
     nodeGraceMs: flags.rebuildAfter ?? file.rebuildAfter,
     rebuildBytesPerSecond: flags.rebuildRate ?? file.rebuildRate,
+    driveThreads: flags.driveThreads ?? file.driveThreads,
     transport: flags.transport ?? file.transport,
     isNetworkPrivate: flags.privateNetwork ?? file.privateNetwork,
     traceEndpoint: flags.traceEndpoint ?? file.traceEndpoint,
@@ -268,6 +270,11 @@ export function withServerFlags(command: Command): Command {
       flag(parseEvictAfter),
     )
     .option("--rebuild-rate <size>", "bytes per second that a rebuild may write for each server (default: 200M)", flag(parseRebuildRate))
+    .option(
+      "--drive-threads <count>",
+      "threads that answer the direct reads of mounts (default: one for each core)",
+      flag(parseDriveThreads),
+    )
     .option(
       "--label <name=value>",
       "where the server stands, such as rack=r7; data is spread over the values of zone, rack or host",

@@ -6,7 +6,7 @@ import type { z } from "zod";
 import { checked, configText, keys, listOf, parsed, parseYaml } from "./config-file.ts";
 import { parseIndexMemory, type ServerIndexFlags } from "./index-flags.ts";
 import { type Address, parseAddress, parsePath } from "./parse.ts";
-import { parseEvictAfter, parseGrace, parseLogLevel, parseRebuildRate, parseShards } from "./server-values.ts";
+import { parseDriveThreads, parseEvictAfter, parseGrace, parseLogLevel, parseRebuildRate, parseShards } from "./server-values.ts";
 import { parseTransport } from "./transport-flags.ts";
 
 export interface ServerFile extends ServerIndexFlags {
@@ -22,6 +22,7 @@ export interface ServerFile extends ServerIndexFlags {
   readonly strictAudit?: boolean | undefined;
   readonly rebuildAfter?: number | undefined;
   readonly evictAfter?: number | undefined;
+  readonly driveThreads?: number | undefined;
   readonly rebuildRate?: number | undefined;
   readonly transport?: TransportMode | undefined;
   readonly privateNetwork?: boolean | undefined;
@@ -42,6 +43,7 @@ const schema: z.ZodType<ServerFile> = keys({
   strictAudit: parsed(parseSwitch),
   rebuildAfter: parsed(parseGrace),
   evictAfter: parsed(parseEvictAfter),
+  driveThreads: parsed(parseDriveThreads),
   rebuildRate: parsed(parseRebuildRate),
   index: parsed(parseSwitch),
   indexDir: parsed(parsePath),

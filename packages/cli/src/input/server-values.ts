@@ -11,6 +11,11 @@ export function parseShards(text: string): number {
   throw new UsageError(`"${text}" is not a number of shards; say 1 to 4096`);
 }
 
+export function parseDriveThreads(text: string): number {
+  if (/^\d{1,3}$/.test(text) && Number(text) <= 256) return Number(text);
+  throw new UsageError(`"${text}" is not a number of drive threads; say 0 to 256`);
+}
+
 /** Timers end at 24 days. */
 export function parseGrace(text: string): number {
   const graceMs = parseDuration(text);

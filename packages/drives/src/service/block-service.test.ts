@@ -1,65 +1,166 @@
-/** What a node gives to a mount for a ticket, and what it does not. */
+/**
+ * What a node gives to a mount for a ticket, and what it does not: in memory, on the event loop,
+ * and with drive threads. The threads need io_uring.
+ */
+import { execFileSync } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { CfsError, silentLogger } from "@cfs/core";
-import { MemoryTransport } from "@cfs/rpc";
-import { decodeBlocksReply, encodeBlocksRequest } from "@cfs/session";
-import { MemoryIo, NodeContainers, seededRandom } from "@cfs/storage";
-import { expect, test } from "vitest";
-import { BlockService } from "./block-service.ts";
+import { open } from "node:fs/promises";
+import { join } from "node:path";
+import { withTrace } from "@cfs/core";
+import { encodePushedName } from "@cfs/session";
+import { openPlain, RingIo } from "@cfs/storage";
+import { describe, expect, test } from "vitest";
+import { BlockBed } from "../testing/block-bed.ts";
+import type { BlockBedKind, TestMount } from "../testing/block-bed.ts";
 import { Tickets } from "./tickets.ts";
+import type { TicketPlace } from "./tickets.ts";
 
-const secret = randomBytes(32);
+const probe = await RingIo.open({ poolBytes: 4 << 20 });
+await probe.shutDown();
+const threadCounts = probe.kind === "io_uring" ? [1, 2, 8] : [];
+if (threadCounts.length === 0) console.log("skipped: drive threads, because this machine refuses io_uring");
 
-function ticketsAt(sec: number, key: Uint8Array | null = secret): Tickets {
-  return new Tickets({ clock: { wallTime: () => ({ sec, nsec: 0 }) }, secret: () => key?.join() ?? null });
+const content = randomBytes(2 << 20);
+const patiently = { timeout: 60_000 };
+
+function ticketOf(place: TicketPlace, secret: string | null, ageSec = 0): Uint8Array {
+  const clock = { wallTime: () => ({ sec: Math.floor(Date.now() / 1000) - ageSec, nsec: 0 }) };
+  return new Tickets({ clock, secret: () => secret }).issue(place);
 }
 
-test("a ticket opens its own fragment, and nothing else does", async () => {
-  const io = new MemoryIo({ random: seededRandom(1) });
-  const containers = new NodeContainers(io);
-  await io.makeDirectory("/d");
-  const drive = await containers.open("d", "/d");
-  await drive.beginTerm(1);
-  const fragment = io.pool.take(8192);
-  const place = { ...(await drive.store(fragment.fill(1), 1)), driveId: "d", sizeBytes: 8192 };
-  await drive.store(fragment.fill(2), 1);
-  io.pool.give(fragment);
-  const service = new BlockService({
-    containers,
-    inbox: { put: () => undefined },
-    tickets: ticketsAt(10_000),
-    pool: io.pool,
-    logger: silentLogger,
+/** "right", or what the node has answered instead. */
+async function outcome(mount: TestMount, ticket: Uint8Array, offsetBytes = 0, lengthBytes = 4096): Promise<string> {
+  const answer = await mount.read(ticket, offsetBytes, lengthBytes);
+  if (typeof answer === "string") return answer;
+  return answer.equals(content.subarray(offsetBytes, offsetBytes + lengthBytes)) ? "right" : "wrong bytes";
+}
+
+/** Gives the threads another descriptor for the container. Returns the recall. */
+function lendInstead(bed: BlockBed, { container }: TicketPlace, fd: number): () => Promise<void> {
+  let recall = (): Promise<void> => Promise.reject(new Error("nothing was lent"));
+  bed.threads.lend("d", container, { path: "", sizeBytes: 0, options: openPlain, lend: (borrow) => (recall = borrow(fd)) });
+  return recall;
+}
+
+describe.each<BlockBedKind>(["memory", "no io_uring", ...threadCounts])("block service: %s", (kind) => {
+  const hasThreads = typeof kind === "number";
+
+  test("a ticket opens its own fragment, and nothing else does", patiently, async () => {
+    await using bed = await BlockBed.open(kind);
+    await bed.store(randomBytes(4096));
+    const { place } = await bed.store(content.subarray(0, 8192));
+    await bed.store(randomBytes(8192));
+    const [mount, good] = [await bed.mount(), ticketOf(place, bed.secret, 3600)];
+    expect([await outcome(mount, good), await outcome(mount, good, 4096), await outcome(mount, good, 0, 8192)]).toEqual(
+      Array(3).fill("right"),
+    );
+    expect(bed.loopCount).toBe(hasThreads ? 1 : 3);
+    expect(bed.threads.description).toContain(hasThreads ? `by ${kind} drive thread` : "on the event loop");
+    await expect.poll(() => bed.meteredBytes, patiently).toBe(16_384);
+
+    const ranges = [[4096, 8192], [8192, 4096], [1, 4096], [0, 512], [0, 0]]; // prettier-ignore
+    const changed = [...good.keys()].flatMap((at) => [good.with(at, (good[at] ?? 0) ^ 1), good.subarray(0, at)]);
+    const others = [ticketOf(place, "other"), ticketOf(place, null), ticketOf(place, bed.secret, 7202)];
+    const refusals = [
+      ...ranges.map((range) => outcome(mount, good, ...range)),
+      ...[...changed, ...others].map((bad) => outcome(mount, bad)),
+    ];
+    expect(new Set(await Promise.all(refusals))).toEqual(new Set(["ACCESS_DENIED"]));
+
+    const beforeCount = bed.loopCount;
+    expect(await mount.read(good, 0, 4096, (head) => withTrace(head, randomBytes(24)))).toEqual(content.subarray(0, 4096));
+    expect(bed.loopCount).toBe(beforeCount + 1);
+
+    bed.secret = "second";
+    bed.threads.renewKey();
+    expect([await outcome(mount, good), await outcome(mount, ticketOf(place, "second"))]).toEqual(["ACCESS_DENIED", "right"]);
+    mount.connection.send({ head: Buffer.from([0xff]), payload: [] });
+    await mount.closed;
   });
-  const transport = new MemoryTransport();
-  const listener = await transport.listen({ host: "node", port: 1 }, (accepted) => service.accept(accepted));
-  const connection = await transport.connect(listener.address, { timeoutMs: 10_000 });
-  const read = (ticket: Uint8Array, offsetBytes = 4096, lengthBytes = 4096): Promise<string> =>
-    new Promise((resolve) => {
-      connection.onFrames = (frames) => {
-        for (const { head, payload } of frames) {
-          const { errno, text } = decodeBlocksReply(head);
-          resolve(errno === 0 ? `${payload.length} times ${[...new Set(payload)].join()}` : CfsError.fromErrno(errno, text).code);
-        }
-      };
-      connection.send({ head: encodeBlocksRequest({ id: 1, ticket, offsetBytes, lengthBytes }), payload: [] });
-    });
 
-  const good = ticketsAt(10_000 - 3600).issue(place);
-  expect(await read(good)).toBe("4096 times 1");
-  for (const [offset, length] of [
-    [4096, 8192],
-    [8192, 4096],
-    [1, 4096],
-    [0, 0],
-  ])
-    expect(await read(good, offset, length)).toBe("ACCESS_DENIED");
-  const changed = [...good.keys()].flatMap((at) => [good.with(at, (good[at] ?? 0) ^ 1), good.subarray(0, at)]);
-  const others = [ticketsAt(10_000, randomBytes(32)), ticketsAt(10_000, null), ticketsAt(0)].map((tickets) => tickets.issue(place));
-  for (const ticket of [...changed, ...others]) expect(await read(ticket)).toBe("ACCESS_DENIED");
+  test("a container that is cut, removed or out of service gives errors", patiently, async () => {
+    await using bed = await BlockBed.open(kind);
+    const [{ place, ticket }, mount] = [await bed.store(content.subarray(0, 8192)), await bed.mount()];
+    const drive = bed.containers.get("d");
+    expect(await outcome(mount, ticket, 0, 8192)).toBe("right");
+    await drive?.beginTerm(2);
+    await drive?.trim(place.container, 4096, 2);
+    expect([await outcome(mount, ticket, 0, 8192), await outcome(mount, ticket)]).toEqual(["CORRUPT", "right"]);
+    await bed.containers.release("d");
+    expect(await outcome(mount, ticket)).toBe("NO_DEVICE");
+    const again = await bed.containers.open("d", bed.directory);
+    expect([await outcome(mount, ticket), await outcome(mount, ticket)]).toEqual(["right", "right"]);
+    await again.trim(place.container, 0, 2);
+    expect(await outcome(mount, ticket)).toBe("NOT_FOUND");
+  });
 
-  connection.send({ head: Buffer.from([0xff]), payload: [] });
-  await new Promise((resolve) => (connection.onClosed = resolve));
-  await listener.close();
-  io.pool.assertNoLeak();
+  test("reads, refusals and pushes of many mounts stay whole, also after a pause", patiently, async () => {
+    await using bed = await BlockBed.open(kind);
+    const { ticket } = await bed.store(content);
+    const mounts = await Promise.all(Array.from({ length: kind === 8 ? 9 : 4 }, () => bed.mount()));
+    for (const mount of mounts) expect(await outcome(mount, ticket)).toBe("right");
+    const beforeCount = bed.loopCount;
+    const run = async (mount: TestMount, number: number): Promise<void> => {
+      const answers: Promise<string>[] = [];
+      // The first mount asks for more than its window and its budget hold, and does not read yet.
+      if (number === 0) mount.connection.pause();
+      for (let step = 0; step < 24; step++) {
+        const lengthBytes = 4096 * (number === 0 ? 200 + step : 1 + ((step * 37) % 90));
+        answers.push(outcome(mount, ticket, step * 4096, lengthBytes), outcome(mount, ticket, 1));
+        const payload = [content.subarray(step, step + lengthBytes)];
+        mount.connection.send({ head: encodePushedName({ token: `${lengthBytes}`, index: step }), payload });
+        await mount.connection.drained();
+      }
+      mount.connection.resume();
+      expect(await Promise.all(answers)).toEqual(answers.map((_, at) => (at % 2 === 0 ? "right" : "ACCESS_DENIED")));
+    };
+    await Promise.all(mounts.map(run));
+    expect(bed.loopCount - beforeCount).toBe(mounts.length * (hasThreads ? 24 : 48));
+    await expect.poll(() => bed.pushed.length, patiently).toBe(mounts.length * 24);
+    expect(bed.pushed.every(({ name, bytes }) => bytes.equals(content.subarray(name.index, name.index + Number(name.token))))).toBe(true);
+  });
+
+  test.skipIf(kind === "memory")("a stream ends cleanly inside large replies, and a revocation cuts it", patiently, async () => {
+    await using bed = await BlockBed.open(kind);
+    const [{ ticket }, closing, revoked] = [await bed.store(content), await bed.mount(), await bed.mount()];
+    expect([await outcome(closing, ticket), await outcome(revoked, ticket)]).toEqual(["right", "right"]);
+    closing.connection.pause();
+    const reads = Array.from({ length: 12 }, () => outcome(closing, ticket, 0, content.length));
+    // The window of 8 MiB ends inside the fourth reply.
+    await expect.poll(() => bed.meteredBytes, patiently).toBeGreaterThan(3 * content.length);
+    const closed = bed.accepted[0]?.close();
+    closing.connection.resume();
+    expect([await reads[3], await closing.closed, await closed]).toEqual(["right", null, undefined]);
+    bed.revoke();
+    expect(await Promise.race([outcome(revoked, ticket), revoked.closed])).toMatchObject({ code: "UNREACHABLE" });
+  });
+});
+
+describe.each(threadCounts.slice(0, 2))("%i drive threads", (threadCount) => {
+  test("the event loop repeats a read that has failed", patiently, async () => {
+    await using bed = await BlockBed.open(threadCount);
+    const [{ place, ticket }, mount] = [await bed.store(content), await bed.mount()];
+    await using unreadable = await open(join(bed.directory, "unreadable"), "w");
+    const recall = lendInstead(bed, place, unreadable.fd);
+    expect([await outcome(mount, ticket), bed.loopCount]).toEqual(["right", 1]);
+    await recall();
+  });
+
+  test("reads that hang are given up at the recall, which waits for them", patiently, async () => {
+    await using bed = await BlockBed.open(threadCount);
+    const [{ place, ticket }, mount] = [await bed.store(content), await bed.mount()];
+    execFileSync("mkfifo", [join(bed.directory, "hanging")], patiently);
+    await using hanging = await open(join(bed.directory, "hanging"), "r+");
+    const recall = lendInstead(bed, place, hanging.fd);
+    const reads = [0, 1].map(() => outcome(mount, ticket, 0, content.length));
+    // Requests are taken in order, so the reads are in flight after this. They fill the budget.
+    expect([await outcome(mount, ticket, 1), bed.loopCount]).toEqual(["ACCESS_DENIED", 1]);
+    let isBack = false;
+    const recalled = recall().then(() => (isBack = true));
+    expect(await Promise.all(reads)).toEqual(["right", "right"]);
+    expect([await outcome(mount, ticket, 0, content.length), bed.loopCount, isBack]).toEqual(["right", 3, false]);
+    await hanging.writeFile(Buffer.alloc(2 * content.length));
+    await recalled;
+    expect(await outcome(mount, ticket)).toBe("right");
+  });
 });

@@ -1,6 +1,6 @@
 /**
  * The service "Blocks" of a node: mounts read fragments from its drives, with tickets. They also
- * push new fragments to its inbox.
+ * push new fragments to its inbox. Drive threads answer most reads before they come here.
  *
  * Invariants: no byte outside the place of a valid ticket leaves. Replies hold a bounded part of
  * the pool, so mounts that do not read them cannot stop the writes of this node.
@@ -12,6 +12,7 @@ import { blockRequestsMax, decodeBlocksRequest, decodePushedName, encodeBlocksRe
 import type { BlocksRequest, PushedName } from "@cfs/session";
 import { ByteBudget, fragmentBlockBytes as blockBytes } from "@cfs/storage";
 import type { BufferPool, NodeContainers } from "@cfs/storage";
+import type { BlockThreads } from "./block-threads.ts";
 import type { FragmentInbox } from "./fragment-inbox.ts";
 import { payloadPool } from "./payload-pool.ts";
 import type { Tickets } from "./tickets.ts";
@@ -24,6 +25,8 @@ export interface BlockMeter {
 
 export interface BlockServiceParts {
   readonly meter?: BlockMeter;
+  /** Missing: all reads are answered here. */
+  readonly threads?: BlockThreads;
   readonly containers: Pick<NodeContainers, "get">;
   readonly tickets: Pick<Tickets, "check">;
   readonly inbox: Pick<FragmentInbox, "put">;
@@ -48,6 +51,8 @@ export class BlockService {
 
   constructor(parts: BlockServiceParts) {
     this.#parts = parts;
+    const { threads, meter } = parts;
+    if (threads !== undefined) threads.onRead = (bytes, tookMs) => meter?.onRead(bytes, meter.nowMs() - tookMs);
   }
 
   /** The listener closes the connection when the node stops. */
@@ -59,6 +64,7 @@ export class BlockService {
       mount.isClosed = true;
       return connection.close();
     };
+    this.#parts.threads?.take(connection);
     connection.onClosed = () => (mount.isClosed = true);
     connection.onFrames = (frames) => {
       for (const { head, payload } of frames) {
@@ -103,7 +109,7 @@ export class BlockService {
   }
 
   #read(mount: Mount, { id, ticket, offsetBytes, lengthBytes }: BlocksRequest): Promise<void> {
-    const { tickets, containers, pool } = this.#parts;
+    const { tickets, containers, pool, threads } = this.#parts;
     const place = tickets.check(ticket);
     if (
       offsetBytes % blockBytes !== 0 ||
@@ -119,6 +125,9 @@ export class BlockService {
         const drive = containers.get(place.driveId);
         if (drive === null) throw new CfsError("NO_DEVICE", `drive ${place.driveId} is not in service on this node`);
         await drive.read(place, offsetBytes, buffer);
+        // Another reader may be opening it again, and hears why that fails.
+        const file = threads && (await drive.openFile(place.container)?.catch(() => undefined));
+        if (file !== undefined && containers.get(place.driveId) === drive) threads?.lend(place.driveId, place.container, file);
         await send(mount, encodeBlocksReply({ id, errno: 0, text: "" }), [buffer]);
       } finally {
         pool.give(buffer);

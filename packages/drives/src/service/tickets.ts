@@ -8,6 +8,7 @@
  * extension, so this is a MAC. The key comes from a secret that only nodes have. A rotation changes
  * it, and mounts ask for new tickets then. A place is never used twice. So a ticket gives the bytes
  * that it was issued for, or none.
+ * Drive threads check tickets too: native/crates/drive/src/request.rs.
  */
 import { hkdfSync, timingSafeEqual } from "node:crypto";
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
@@ -66,19 +67,17 @@ export class Tickets {
     return place;
   }
 
-  /** The result is valid until the next call. */
-  #codeOf(body: Uint8Array): Uint8Array {
+  /** It follows the secret. */
+  get key(): Uint8Array {
     const secret = this.#parts.secret();
     if (secret !== null && secret !== this.#secret) this.#key = new Uint8Array(hkdfSync("sha256", secret, "", "cfs read tickets", 32));
     this.#secret = secret;
-    blake3(
-      this.#hashed
-        .begin()
-        .raw(this.#key ?? keyWithoutSecret)
-        .raw(body)
-        .lend(),
-      this.#hash,
-    );
+    return this.#key ?? keyWithoutSecret;
+  }
+
+  /** The result is valid until the next call. */
+  #codeOf(body: Uint8Array): Uint8Array {
+    blake3(this.#hashed.begin().raw(this.key).raw(body).lend(), this.#hash);
     return this.#code;
   }
 }

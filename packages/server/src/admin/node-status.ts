@@ -32,6 +32,7 @@ export interface NodeStatusParts {
   readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
   readonly open: readonly Drive[];
   readonly io: Io;
+  readonly blockThreads: { readonly description: string };
   readonly clock: Clock;
   readonly replicas: Replicas;
   readonly isUp: (node: number) => boolean;
@@ -268,7 +269,7 @@ export class NodeStatus {
   }
 
   details(health: Health): NodeDetails {
-    const { engine, drives, nodes, upkeep, io } = this.#parts;
+    const { engine, drives, nodes, upkeep, io, blockThreads } = this.#parts;
     const { shards, segments } = engine;
     const { usage, counts, summaries } = engine.overview;
     const { repairQueued: queued, repaired, repairedBytes } = counts;
@@ -312,7 +313,7 @@ export class NodeStatus {
       connections: this.#parts.reports.connections,
       inodes: usage.inodes,
       shards: shards.count,
-      io: { kind: io.kind, description: io.description, silentMs: upkeep.driveSet.silentMs },
+      io: { kind: io.kind, description: `${io.description}; ${blockThreads.description}`, silentMs: upkeep.driveSet.silentMs },
       memory: { residentBytes: memory.rss, heapBytes: memory.heapUsed, poolBytes: io.pool.memory.byteLength },
     };
   }

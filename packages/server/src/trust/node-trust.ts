@@ -32,6 +32,8 @@ export interface NodeTrustParts extends Omit<ClusterTrustParts, "addresses"> {
   readonly random: Random;
   readonly logger: Logger;
   readonly paths: () => readonly string[];
+  /** The secrets of this node have changed. */
+  readonly onRenewed?: () => void;
 }
 
 export interface NodeTrustOptions {
@@ -256,6 +258,7 @@ export class NodeTrust {
     const next = secretsOf(await this.#nextCertificate(), secrets.version + 1);
     await this.#files.write(next);
     this.cluster.secrets = next;
+    this.#parts.onRenewed?.();
     this.#renewAfterMs = 0;
     logger.info("renewed the certificate of this node");
     if (this.#rpc !== null) this.#admissions.start(0);

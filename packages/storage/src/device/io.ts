@@ -37,6 +37,11 @@ export interface IoFile {
   /** When it was opened; the Io does not follow later changes. */
   readonly sizeBytes: number;
   readonly options: OpenOptions;
+  /**
+   * Gives the descriptor to `borrow`, unless the file is lent already or closing. Closing calls
+   * what `borrow` has returned, and waits for it. Missing where a file has no descriptor.
+   */
+  lend?(borrow: (fd: number) => () => Promise<void>): void;
 }
 
 export type IoKind = "io_uring" | "threads" | "memory";

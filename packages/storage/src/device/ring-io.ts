@@ -49,6 +49,8 @@ class RingFile implements IoFile {
   onIdle: (() => void) | null = null;
   /** Set by the one who closes it. */
   closed: Promise<void> | null = null;
+  /** Resolves when the borrower has no request on it any more. */
+  recall: (() => Promise<void>) | null = null;
 
   constructor(path: string, opened: { fd: number; sizeBytes: number; device: number }, options: OpenOptions) {
     this.path = path;
@@ -56,6 +58,10 @@ class RingFile implements IoFile {
     this.device = opened.device;
     this.sizeBytes = opened.sizeBytes;
     this.options = options;
+  }
+
+  lend(borrow: (fd: number) => () => Promise<void>): void {
+    if (this.state === "open") this.recall ??= borrow(this.fd);
   }
 }
 
@@ -214,6 +220,7 @@ export class RingIo implements Io {
   #closeWhenIdle(file: RingFile): Promise<void> {
     file.state = "closing";
     file.closed ??= (async () => {
+      if (file.recall !== null) await file.recall();
       if (file.requestCount > 0) await new Promise<void>((resolve) => (file.onIdle = resolve));
       file.state = "closed";
       try {

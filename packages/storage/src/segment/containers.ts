@@ -295,6 +295,11 @@ export class Containers {
     }
   }
 
+  /** The file of a container that is open now. It can be closed at any time. */
+  openFile(container: number): Promise<IoFile> | undefined {
+    return this.#files.get(container);
+  }
+
   /** Gives the space of a fragment back. Harmless when it is gone already. */
   async free(place: ContainerPlace, sizeBytes: number, term: number): Promise<void> {
     try {

@@ -1,0 +1,122 @@
+//! The drive threads of a server, as its event loop sees them. A thread starts with its first link.
+
+use crate::link::Link;
+use crate::mailbox::Mailbox;
+use crate::reports::{News, Reports};
+use crate::request::Key;
+use crate::tables::{Loan, Tables};
+use crate::worker::Worker;
+use cfs_wire::Session;
+use std::io;
+use std::os::fd::RawFd;
+use std::panic::{AssertUnwindSafe, catch_unwind};
+use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard, Weak, mpsc};
+
+struct Thread {
+    mailbox: Arc<Mailbox>,
+    links: Vec<Weak<Link>>,
+}
+
+pub struct Service {
+    threads_max: usize,
+    threads: Vec<Thread>,
+    last_link: u32,
+    tables: Arc<RwLock<Tables>>,
+    reports: Arc<Reports>,
+}
+
+impl Service {
+    pub fn new(threads_max: usize) -> io::Result<Self> {
+        Ok(Self { threads_max, threads: Vec::new(), last_link: 0, tables: Arc::default(), reports: Arc::new(Reports::new()?) })
+    }
+
+    /// Readable when there are news, or first reads.
+    pub fn poll_fd(&self) -> RawFd {
+        self.reports.signal.fd()
+    }
+
+    /// Gives the session to the thread with the fewest links. It stays where it is after an error.
+    pub fn adopt(&mut self, session: &mut Option<Session>, stream: i32) -> io::Result<Arc<Link>> {
+        for thread in &mut self.threads {
+            thread.links.retain(|link| link.upgrade().is_some_and(|link| !link.is_closed()));
+        }
+        if self.threads.len() < self.threads_max && self.threads.iter().all(|thread| !thread.links.is_empty()) {
+            match self.start_thread() {
+                Ok(thread) => self.threads.push(thread),
+                Err(error) if self.threads.is_empty() => return Err(error),
+                Err(_) => {} // The threads that run do the work.
+            }
+        }
+        let thread = self.threads.iter_mut().min_by_key(|thread| thread.links.len()).ok_or(io::ErrorKind::Unsupported)?;
+        self.last_link = self.last_link.wrapping_add(1);
+        let link =
+            Arc::new(Link::new(self.last_link, session.take().ok_or(io::ErrorKind::NotConnected)?, stream, Arc::clone(&thread.mailbox)));
+        thread.links.push(Arc::downgrade(&link));
+        thread.mailbox.post(|letters| letters.new_links.push(Arc::clone(&link)));
+        Ok(link)
+    }
+
+    fn start_thread(&self) -> io::Result<Thread> {
+        let mailbox = Arc::new(Mailbox::new()?);
+        let (own, tables, reports) = (Arc::clone(&mailbox), Arc::clone(&self.tables), Arc::clone(&self.reports));
+        let (started, start) = mpsc::channel();
+        std::thread::Builder::new().name(format!("cfs-drive-{}", self.threads.len())).spawn(move || {
+            let mut worker = match Worker::open(own, tables, Arc::clone(&reports)) {
+                Ok(worker) => worker,
+                Err(error) => return drop(started.send(Err(error))),
+            };
+            drop(started.send(Ok(())));
+            let outcome = catch_unwind(AssertUnwindSafe(|| worker.run())).unwrap_or_else(|_| Err(io::Error::other("it has panicked")));
+            if let Err(error) = outcome {
+                reports.tell(|news| news.failure = Some(error.to_string()));
+                // The kernel may still use the memory and the files of its reads.
+                std::mem::forget(worker);
+            }
+        })?;
+        start.recv().map_err(io::Error::other)??;
+        Ok(Thread { mailbox, links: Vec::new() })
+    }
+
+    /// No read begins with a ticket of the old key after this call.
+    pub fn set_key(&self, key: Key) {
+        self.tables().key = Some(key);
+    }
+
+    /// The descriptor must stay open until the news name the number of the loan.
+    pub fn lend(&self, drive_id: &[u8], container: u64, fd: RawFd, number: u32) {
+        let old = self.tables().lend(drive_id, container, Loan::new(fd, number, Arc::clone(&self.reports)));
+        self.end_loan(old);
+    }
+
+    pub fn recall(&self, drive_id: &[u8], container: u64, number: u32) {
+        let old = self.tables().recall(drive_id, container, number);
+        self.end_loan(old);
+    }
+
+    fn end_loan(&self, loan: Option<Arc<Loan>>) {
+        if loan.is_some_and(|loan| Arc::strong_count(&loan) > 1) {
+            self.threads.iter().for_each(|thread| thread.mailbox.post(|letters| letters.has_recall = true));
+        }
+    }
+
+    pub fn take_news(&self) -> News {
+        self.reports.take_news()
+    }
+
+    /// Bytes and milliseconds of each read since the last call.
+    pub fn take_reads(&self) -> Vec<[f64; 2]> {
+        self.reports.take_reads()
+    }
+
+    fn tables(&self) -> RwLockWriteGuard<'_, Tables> {
+        self.tables.write().unwrap_or_else(PoisonError::into_inner)
+    }
+}
+
+impl Drop for Service {
+    /// Nobody waits for the threads, because they wait for their reads, and a drive can hang.
+    fn drop(&mut self) {
+        *self.tables() = Tables::default();
+        self.threads.iter().for_each(|thread| thread.mailbox.post(|letters| letters.is_closing = true));
+    }
+}

@@ -1,0 +1,153 @@
+/** A block service in memory, or on a real drive with TLS, and mounts that ask it. */
+import { mkdtemp, rm } from "node:fs/promises";
+import { fileURLToPath } from "node:url";
+import { CfsError, silentLogger } from "@cfs/core";
+import { MemoryTransport, NetworkTransport, RpcServer } from "@cfs/rpc";
+import type { Connection } from "@cfs/rpc";
+import { machineClock as clock, SecureParts } from "@cfs/rpc/testing";
+import { decodeBlocksReply, encodeBlocksRequest } from "@cfs/session";
+import type { PushedName } from "@cfs/session";
+import { MemoryIo, NodeContainers, RingIo, seededRandom } from "@cfs/storage";
+import type { Io } from "@cfs/storage";
+import { BlockService } from "../service/block-service.ts";
+import { BlockThreads } from "../service/block-threads.ts";
+import { payloadPool } from "../service/payload-pool.ts";
+import { Tickets } from "../service/tickets.ts";
+import type { TicketPlace } from "../service/tickets.ts";
+
+/** A number is a count of drive threads. */
+export type BlockBedKind = "memory" | "no io_uring" | number;
+
+export class TestMount {
+  readonly connection: Connection;
+  readonly closed: Promise<CfsError | null>;
+  readonly #waiting = new Map<number, (answer: Buffer | string) => void>();
+  #lastId = 0;
+
+  constructor(connection: Connection) {
+    this.connection = connection;
+    this.closed = new Promise((resolve) => (connection.onClosed = resolve));
+    connection.onFrames = (frames) => {
+      for (const { head, payload } of frames) {
+        const { id, errno, text } = decodeBlocksReply(head);
+        const resolve = this.#waiting.get(id);
+        if (resolve === undefined) throw new Error(`request ${id} has got a second reply`);
+        this.#waiting.delete(id);
+        resolve(errno === 0 ? Buffer.from(payload) : CfsError.fromErrno(errno, text).code);
+      }
+    };
+  }
+
+  /** The bytes, or the code of the error. */
+  read(ticket: Uint8Array, offsetBytes = 0, lengthBytes = 4096, wrap = (head: Uint8Array): Uint8Array => head): Promise<Buffer | string> {
+    const id = ++this.#lastId;
+    this.connection.send({ head: wrap(encodeBlocksRequest({ id, ticket, offsetBytes, lengthBytes })), payload: [] });
+    return new Promise((resolve) => this.#waiting.set(id, resolve));
+  }
+}
+
+export class BlockBed {
+  secret = "first";
+  /** Requests whose tickets the event loop has checked. */
+  loopCount = 0;
+  meteredBytes = 0;
+  readonly pushed: { readonly name: PushedName; readonly bytes: Buffer }[] = [];
+  readonly accepted: Connection[] = [];
+  readonly tickets: Tickets = new Tickets({ clock, secret: () => this.secret });
+  readonly io: Io;
+  readonly directory: string;
+  readonly containers: NodeContainers;
+  readonly threads: BlockThreads;
+  readonly #stack = new AsyncDisposableStack();
+  #connect: () => Promise<Connection> = () => Promise.reject(new Error("the bed does not listen"));
+  /** Revokes the certificate of all mounts. */
+  revoke: () => void = () => {};
+
+  private constructor(io: Io, directory: string, threadCount: number) {
+    this.io = io;
+    this.directory = directory;
+    this.containers = new NodeContainers(io);
+    this.threads = new BlockThreads({ io, tickets: this.tickets, clock, logger: silentLogger }, { threadCount });
+    this.#stack.defer(() => this.threads.close());
+    this.#stack.defer(() => this.containers.close());
+  }
+
+  static async open(kind: BlockBedKind): Promise<BlockBed> {
+    const engine = kind === "no io_uring" ? "threads" : "automatic";
+    const io = kind === "memory" ? new MemoryIo({ random: seededRandom(1) }) : await RingIo.open({ engine });
+    const directory = kind === "memory" ? "/d" : await mkdtemp(fileURLToPath(new URL("../../node_modules/blocks-", import.meta.url)));
+    const bed = new BlockBed(io, directory, typeof kind === "number" ? kind : 2);
+    await io.makeDirectory(directory);
+    await (await bed.containers.open("d", directory)).beginTerm(1);
+    await bed.#listen();
+    return bed;
+  }
+
+  async #listen(): Promise<void> {
+    const { io, containers, threads } = this;
+    const pool = payloadPool(io.pool);
+    const put = (name: PushedName, bytes: Uint8Array): void => {
+      this.pushed.push({ name, bytes: Buffer.from(bytes) });
+      pool.release(bytes);
+    };
+    const check = (ticket: Uint8Array): TicketPlace => {
+      this.loopCount++;
+      return this.tickets.check(ticket);
+    };
+    const meter = { nowMs: () => clock.monotonicMs(), onRead: (bytes: number) => void (this.meteredBytes += bytes) };
+    const service = new BlockService({
+      containers,
+      threads,
+      meter,
+      inbox: { put },
+      tickets: { check },
+      pool: io.pool,
+      logger: silentLogger,
+    });
+    const onConnection = (connection: Connection): void => {
+      this.accepted.push(connection);
+      service.accept(connection);
+    };
+    const options = { timeoutMs: 30_000, service: "Blocks" } as const;
+    if (io.kind === "memory") {
+      const transport = new MemoryTransport();
+      const listener = this.#stack.adopt(await transport.listen({ host: "node", port: 1 }, onConnection), (open) => open.close());
+      this.#connect = () => transport.connect(listener.address, options);
+      return;
+    }
+    const secure = await SecureParts.create();
+    const client = secure.client(await secure.credentials("client", "c"));
+    const server = await RpcServer.listen(
+      { clock, pool, security: secure.server },
+      { host: "127.0.0.1", port: 0 },
+      { onConnection, routes: [] },
+    );
+    this.#stack.defer(() => server.close());
+    const transport = new NetworkTransport({ clock, security: () => client }, { isLocalPreferred: false });
+    this.#connect = () => transport.connect(server.address, options);
+    this.revoke = () => {
+      secure.revoked.add("c".repeat(32));
+      server.recheck();
+    };
+  }
+
+  async mount(): Promise<TestMount> {
+    return new TestMount(await this.#connect());
+  }
+
+  async store(bytes: Uint8Array): Promise<{ readonly place: TicketPlace; readonly ticket: Uint8Array }> {
+    const [drive, fragment] = [this.containers.get("d"), this.io.pool.take(bytes.length)];
+    if (drive === null) throw new Error("the drive is not in service");
+    fragment.set(bytes);
+    const place = { ...(await drive.store(fragment, 1)), driveId: "d", sizeBytes: bytes.length };
+    this.io.pool.give(fragment);
+    return { place, ticket: this.tickets.issue(place) };
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.#stack.disposeAsync();
+    await this.io.shutDown();
+    if (this.io.kind !== "memory") await rm(this.directory, { recursive: true });
+    this.io.pool.assertNoLeak();
+  }
+}
