@@ -15,7 +15,7 @@ export function duckdbFolder(): string {
   return realpathSync(join(realpathSync(join(api, "../node-bindings")), `../node-bindings-linux-${process.arch}`));
 }
 
-/** The file that names the licences of the libraries in libduckdb.so, which its npm package lacks. */
+/** The file that names the licences of the libraries in libduckdb.so. Its npm package has none. */
 export function duckdbNotices(): string {
   const path = join(root, "scripts/package/duckdb-notices.txt");
   const { version } = JSON.parse(readFileSync(join(duckdbFolder(), "package.json"), "utf8")) as { version: string };
