@@ -1,8 +1,8 @@
 /**
  * Runs the programs of test/mounts/src/history.py on mounts of a site, and judges what they saw.
  *
- * A mount that is cut off for long loses its session with all unsynced changes
- * (docs/operating/limits.md). Its programs are judged like those of a killed mount.
+ * A mount that is cut off sends its unsynced changes late (docs/operating/outages.md), or loses
+ * them with its session. In both cases its programs are judged like those of a killed mount.
  */
 import { randomUUID } from "node:crypto";
 import { readFileSync, writeFileSync } from "node:fs";
@@ -27,11 +27,13 @@ interface User {
   readonly mount: Mount;
   readonly life: Life;
   readonly lostBefore: number;
+  readonly lateBefore: number;
   readonly failures: string[];
 }
 
 const linesOf = (path: string): string[] => readFileSync(path, "utf8").split("\n").slice(0, -1);
 const lostSessions = ({ path }: Mount): number => linesOf(`${path}.log`).filter((line) => line.includes("starting a new one")).length;
+const lateReturns = ({ path }: Mount): number => linesOf(`${path}.log`).filter((line) => /"lateChanges":[1-9]/.test(line)).length;
 
 export class Histories {
   readonly #site: Site;
@@ -59,7 +61,8 @@ export class Histories {
       this.#ends.push(running.catch((reason: unknown) => failures.push(String(reason))));
       return log;
     });
-    this.#users.push({ mount, life: { number, logs, killedAt: null }, lostBefore: lostSessions(mount), failures });
+    const before = { lostBefore: lostSessions(mount), lateBefore: lateReturns(mount) };
+    this.#users.push({ mount, life: { number, logs, killedAt: null }, ...before, failures });
   }
 
   /** Waits until all programs on these mounts have got more answers. */
@@ -83,6 +86,7 @@ export class Histories {
     await Promise.all(this.#ends);
     for (const user of this.#users) {
       if (user.mount === outage?.mount && lostSessions(user.mount) > user.lostBefore) dropLost(user.life, outage);
+      else if (user.mount === outage?.mount && lateReturns(user.mount) > user.lateBefore) dropLost(user.life, outage, true);
       else mustBeWell(user);
     }
     return judge(this.#users.map(({ life }) => life)).operations;
@@ -94,16 +98,17 @@ function mustBeWell({ failures }: User): void {
 }
 
 /**
- * Calls within the outage never reached a server, so nobody may see their effects. Later locks and
- * syncs belong to the next session.
+ * Calls within the outage never reached a server, so nobody may see their effects, unless they
+ * `areLate`. Later locks and syncs say nothing about the time before.
  */
-function dropLost(life: Life, { beginAt, endAt }: Outage): void {
+function dropLost(life: Life, { beginAt, endAt }: Outage, areLate = false): void {
   life.killedAt = beginAt;
   for (const log of life.logs) {
     const notes = linesOf(log).map((line) => JSON.parse(line) as { readonly at: number; readonly call?: { readonly kind: string } });
     const kept = notes.filter((_, index) => {
       const [asked, answeredAt] = [notes[index & ~1], notes[index | 1]?.at ?? Infinity];
       if (["sync", "lock"].includes(asked?.call?.kind ?? "")) return answeredAt < beginAt;
+      if (areLate && asked?.call?.kind !== "unlock") return true;
       return (asked?.at ?? 0) < beginAt || (answeredAt > endAt && asked?.call?.kind !== "unlock");
     });
     writeFileSync(log, kept.map((note) => `${JSON.stringify(note)}\n`).join(""));
