@@ -100,6 +100,7 @@ test("a drive that hangs fails its request, and its node stays in use", async ()
   await clock.run(tickMs);
   const [drive, other] = (await opening).drives;
   if (drive === undefined || other === undefined) expect.unreachable("the node has two drives");
+  const hanging = (bed.ioClock = new ManualClock());
   bed.io.setRules([{ on: "write", path: `/${driveIds[0]}/**`, fail: "slow", delayMs: 300 }]);
   let failed: unknown = null;
   store(bed, drive).catch((reason: unknown) => (failed = reason));
@@ -107,6 +108,8 @@ test("a drive that hangs fails its request, and its node stays in use", async ()
   expect(failed).toMatchObject(unreachable);
   expect([drive.presence, other.presence]).toEqual(["here", "here"]);
   await store(bed, other);
+  bed.io.setRules([]);
+  await hanging.run(300);
 });
 
 test("no more bulk is under way than the budget allows, and the rest follows", async () => {

@@ -30,7 +30,9 @@ export class NodeBed implements AsyncDisposable {
     { random: seededRandom(1), schedule: (settle) => void setImmediate(settle) },
     { poolBytes: 32 << 20 },
   );
-  readonly io: FaultyIo = new FaultyIo({ io: this.memory, clock: systemClock() });
+  /** The clock by which a slow request of `io` waits. */
+  ioClock: Clock = systemClock();
+  readonly io: FaultyIo = new FaultyIo({ io: this.memory, clock: { after: (delayMs, call) => this.ioClock.after(delayMs, call) } });
   containers: NodeContainers = new NodeContainers(this.io);
   readonly inbox: FragmentInbox = new FragmentInbox({ pool: this.io.pool, clock: systemClock(), clusterId });
   readonly transport: Transport;

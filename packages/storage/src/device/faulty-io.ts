@@ -46,12 +46,12 @@ export interface FaultRule {
 export interface FaultyIoParts {
   readonly io: Io;
   /** Needed by "slow". */
-  readonly clock?: Clock;
+  readonly clock?: Pick<Clock, "after">;
 }
 
 export class FaultyIo implements Io {
   readonly #io: Io;
-  readonly #clock: Clock | undefined;
+  readonly #clock: FaultyIoParts["clock"];
   #rules: readonly FaultRule[];
   readonly #matchCounts: Map<FaultRule, number> = new Map();
   readonly #slowRequests: Set<{ readonly path: string; readonly begun: Promise<void> }> = new Set();
