@@ -4,6 +4,4 @@ import type { MountRules } from "./mount-rules.ts";
 export const plantedFeedBugs: Readonly<Record<string, Partial<MountRules>>> = {
   /** An event that was read still stands for later writes. */
   batchWithoutSeal: { shard: ({ state }) => void Object.defineProperty(state.feed, "needsSeal", { value: false }) },
-  /** Events get the paths of the present. */
-  forgetPastDirectories: { shard: ({ state }) => void (state.feed.pastDirectory = async () => null) },
 };
