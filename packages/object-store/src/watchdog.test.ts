@@ -30,12 +30,12 @@ afterAll(() => {
 });
 
 describe.concurrent.each(["http", "https"])("over %s", (scheme) => {
-  async function open(context: TestContext, serve: (request: IncomingMessage, response: ServerResponse) => unknown) {
+  async function open(context: TestContext, serve: (request: IncomingMessage, response: ServerResponse) => unknown, limitMs = timeoutMs) {
     const server = scheme === "http" ? createServer() : createTlsServer({ key: readFileSync(key), cert: readFileSync(cert) });
     await once(server.on("request", serve).listen(0, "127.0.0.1"), "listening");
     const endpoint = `${scheme}://127.0.0.1:${(server.address() as AddressInfo).port}`;
     const credentials = { accessKeyId: "own", secretAccessKey: "own" };
-    const store = await S3Store.open({ url: "s3://bucket", endpoint, region: "here", credentials, timeoutMs });
+    const store = await S3Store.open({ url: "s3://bucket", endpoint, region: "here", credentials, timeoutMs: limitMs });
     context.onTestFinished(() => {
       store.close();
       server.close().closeAllConnections();
@@ -60,12 +60,18 @@ describe.concurrent.each(["http", "https"])("over %s", (scheme) => {
 
   test("slow downloads end, also those that wait for a connection", async (context) => {
     let count = 0;
-    const { store } = await open(context, async (_, response) => {
-      const pauseMs = ++count <= 50 ? timeoutMs / 6 : 0;
-      response.writeHead(200, { "content-length": 12 });
-      for (const letter of "twelve bytes") await sleep(pauseMs, response.write(letter));
-      response.end();
-    });
+    // A hundred handshakes in this process can hold its loop for more than a second.
+    const limitMs = 5_000;
+    const { store } = await open(
+      context,
+      async (_, response) => {
+        const pauseMs = ++count <= 50 ? limitMs / 9 : 0;
+        response.writeHead(200, { "content-length": 12 });
+        for (const letter of "twelve bytes") await sleep(pauseMs, response.write(letter));
+        response.end();
+      },
+      limitMs,
+    );
     const all = await Promise.all(Array.from({ length: 52 }, () => store.get("a")));
     expect(new Set(all.map((bytes) => Buffer.from(bytes ?? []).toString()))).toEqual(new Set(["twelve bytes"]));
   });
