@@ -12,21 +12,28 @@ import { Operator } from "./operator.ts";
 const reason = whySkipped("the drives of a cluster");
 const pageBytes = 4096;
 
-/** It takes the newest large fragment. A write that was given up under load leaves a hole. */
-async function flipBit(drive: string, offsetBytes: number): Promise<void> {
+/**
+ * It takes the newest large fragment, and returns its segment. A write that was given up under load
+ * leaves a hole.
+ */
+async function flipBit(drive: string, offsetBytes: number, sparedSegment?: number): Promise<number> {
   const names = (await readdir(join(drive, "segments"))).filter((name) => /^c\d+\.cfs$/.test(name));
   for (const name of names.sort().reverse()) {
     await using file = await open(join(drive, "segments", name), "r+");
     const bytes = await file.readFile();
     for (let at = bytes.length - pageBytes; at >= 0; at -= pageBytes) {
       const page = bytes.subarray(at, at + pageBytes);
-      if (page.toString("latin1", 0, 4) !== "CFSF" || nativeCodec.decodeHeader(page).fragmentBytes < 64 << 10) continue;
+      if (page.toString("latin1", 0, 4) !== "CFSF") continue;
+      const { segment, index, k, fragmentBytes } = nativeCodec.decodeHeader(page);
+      // fsck reads the chunk table to name the files, and every read mends the fragments it needs.
+      const hasTable = index === k - 1;
+      if (fragmentBytes < 64 << 10 || segment === sparedSegment || hasTable) continue;
       await file.write(Buffer.of(bytes.readUInt8(at + offsetBytes) ^ 1), 0, 1, at + offsetBytes);
       await file.sync();
-      return;
+      return segment;
     }
   }
-  expect.unreachable(`${drive} has no large fragment`);
+  return expect.unreachable(`${drive} has no large fragment`);
 }
 
 test.skipIf(reason !== null)("any server checks, replaces, adds and removes the drives of any other", async () => {
@@ -41,8 +48,8 @@ test.skipIf(reason !== null)("any server checks, replaces, adds and removes the 
     expect(await operator.must("admin drive list")).toMatch(/^ +1 .* ok .*n1d1$[^]*^ +3 .* ok .*n3d2$/m);
     expect(await operator.metrics(await cluster.serving())).toMatch(/^cfs_drive_up\{node="3",.*n3d2"\} 1$/m);
 
-    await flipBit(two, 10);
-    await flipBit(three, 20_000);
+    // In one segment, the repair of the first could mend the second before the scrub gets there.
+    await flipBit(three, 20_000, await flipBit(two, 10));
     expect((await operator.cfs("fsck")).stdout).toMatch(/n2d1\) of server 2: .*holds parts of \/docs\/large/);
     const found = await operator.must("admin scrub");
     expect(found).toMatch(/n3d1\) of server 3: .*; repaired; holds parts of \/docs\/large/);

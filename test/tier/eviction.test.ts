@@ -1,6 +1,6 @@
 /** Needs root and FUSE. Small drives over a bucket: eviction, policies, outages, garbage. */
 import { randomBytes } from "node:crypto";
-import { appendFile, rm, statfs, writeFile } from "node:fs/promises";
+import { appendFile, rm, statfs, utimes, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { whyNoMounts } from "@cfs/testkit";
 import { expect, test, vi } from "vitest";
@@ -101,6 +101,8 @@ test.skipIf(why !== null)("three servers evict, continue their set after a fail-
     do {
       while ((await bed.status()).fullness < 0.96) {
         for (const path of cluster.nodes.flatMap(({ data }) => data)) await appendFile(join(path, "other"), Buffer.alloc(MiB / 2));
+        // Only after a change does statfs make the servers measure at once.
+        await utimes(bed.mnt, new Date(), new Date());
         await statfs(bed.mnt);
       }
       await Promise.all([0, 1, 2, 3].map((at) => bed.write(`d${at}/through`, randomBytes(20_000))));
