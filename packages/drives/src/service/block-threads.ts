@@ -40,6 +40,11 @@ export class BlockThreads {
     this.#threadCount = parts.io.kind === "io_uring" ? threadCount : 0;
   }
 
+  /** Why the threads that should run do not; null if they do, or if none should. */
+  get problem(): string | null {
+    return this.#problem;
+  }
+
   /** For people: which path direct reads take. */
   get description(): string {
     const count = this.#threadCount;

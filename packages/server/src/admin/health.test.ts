@@ -135,3 +135,8 @@ test("mounts that need a relay are a note for each server, and the cluster stays
     notes: [expect.stringMatching(/^mounts on 10.0.0.1, 10.0.0.2, 10.0.0.3 and 2 more reach server 3 \(n3:9400\) only through another/)],
   });
 });
+
+test("drive threads that do not start are a note", () => {
+  const notes = [expect.stringMatching(/^no drive thread of the server starts.*: no memory/)];
+  expect(judgeHealth({ ...well, driveThreadsProblem: "no memory" })).toMatchObject({ level: "ok", notes });
+});

@@ -61,6 +61,8 @@ export interface HealthFacts extends ClusterFacts {
   readonly rawFreeBytes: number;
   readonly ioDescription: string;
   readonly ioKind: string;
+  /** Why no drive thread starts. */
+  readonly driveThreadsProblem?: string | null;
   /** For how long no drive has answered; null while one does. */
   readonly silentMs: number | null;
   /** Why the node cannot go on, or null. */
@@ -206,6 +208,8 @@ function notesOf(facts: HealthFacts): Reason[] {
     found.push(reason("reencoding", `${facts.reencodeWaiting} segments wait to be re-encoded to full redundancy`));
   if (facts.ioKind === "threads")
     found.push(reason("slow-io", `the server uses threads for disk access, which is slower: ${facts.ioDescription}`));
+  const { driveThreadsProblem: problem = null } = facts;
+  if (problem !== null) found.push(reason("slow-io", `no drive thread of the server starts, so direct reads are slower: ${problem}`));
   return found;
 }
 

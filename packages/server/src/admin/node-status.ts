@@ -32,7 +32,7 @@ export interface NodeStatusParts {
   readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
   readonly open: readonly Drive[];
   readonly io: Io;
-  readonly blockThreads: { readonly description: string };
+  readonly blockThreads: { readonly description: string; readonly problem: string | null };
   readonly clock: Clock;
   readonly replicas: Replicas;
   readonly isUp: (node: number) => boolean;
@@ -166,6 +166,7 @@ export class NodeStatus {
       rawFreeBytes: report.rawFreeBytes,
       ioDescription: io.description,
       ioKind: io.kind,
+      driveThreadsProblem: this.#parts.blockThreads.problem,
       silentMs: upkeep.driveSet.silentMs,
       fatal: this.#parts.fatal(),
     });
