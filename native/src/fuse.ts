@@ -7,6 +7,7 @@
  */
 import { assert, CfsError } from "@cfs/core";
 import { loadAddon } from "./binding.ts";
+import type { FuseReads } from "./fuse-reads.ts";
 
 /** `automatic`: mount(2) as root, otherwise the system's fusermount3. */
 export type FuseMountMethod = "automatic" | "direct" | "helper";
@@ -113,6 +114,7 @@ interface DeviceBinding {
 }
 
 interface FuseAddon {
+  readonly FuseReadsBinding: new (device: DeviceBinding) => FuseReads;
   fuseMount(options: Required<FuseMountOptions>): Promise<Outcome>;
   fuseUnmount(options: Required<FuseUnmountOptions> & { readonly mountpoint: string }): Promise<Outcome>;
   readonly FuseDeviceBinding: new (options: Required<FuseDeviceOptions>, onBatch: (count: number, errno: number) => void) => DeviceBinding;
@@ -187,6 +189,11 @@ export class FuseDevice {
     this.#flush = this.#binding.flusher();
     this.layout = this.#binding.layout();
     this.memory = this.#binding.memory();
+  }
+
+  /** The tables from which this device answers READs by itself. They begin empty. */
+  reads(): FuseReads {
+    return new (addon().FuseReadsBinding)(this.#binding);
   }
 
   get isClosed(): boolean {

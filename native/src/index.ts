@@ -21,6 +21,7 @@ export { fileTime } from "./clock.ts";
 export { descriptorCalls } from "./descriptor.ts";
 export type { DescriptorCalls } from "./descriptor.ts";
 // FUSE
+export type { FuseReads } from "./fuse-reads.ts";
 export { FuseDevice, fuseMount, fuseMountFlags, fuseUnmount } from "./fuse.ts";
 export type {
   FuseDeviceHandlers,

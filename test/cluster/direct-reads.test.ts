@@ -34,9 +34,27 @@ async function differences(file: FileHandle, expected: Buffer): Promise<number[]
   return wrong;
 }
 
-async function directBytes(mountpoint: string, kind: "directReadBytes" | "directWriteBytes"): Promise<number> {
+async function directBytes(mountpoint: string, kind: "directReadBytes" | "directWriteBytes" | "nativeReadBytes"): Promise<number> {
   const answer = await queryMount({ mountpoint, options: "user_id=0" });
-  return "status" in answer ? answer.status[kind] : 0;
+  return "status" in answer ? (answer.status[kind] ?? 0) : 0;
+}
+
+/** Reads around the offset until native code has answered some of these reads. */
+async function readNatively(mountpoint: string, file: FileHandle, expected: Buffer, offset: number): Promise<void> {
+  const beforeBytes = await directBytes(mountpoint, "nativeReadBytes");
+  const isNative = async (): Promise<boolean> => {
+    await readAround(file, expected, offset);
+    return (await directBytes(mountpoint, "nativeReadBytes")) > beforeBytes;
+  };
+  await vi.waitUntil(isNative, { timeout: 60_000, interval: 1 });
+  await readAround(file, expected, offset);
+}
+
+async function readAround(file: FileHandle, expected: Buffer, offset: number): Promise<void> {
+  for (const at of [offset, ...Array.from({ length: 20 }, () => offset + randomInt(100_000))]) {
+    const { buffer } = await file.read(Buffer.alloc(4096), 0, 4096, at);
+    expect(buffer.equals(expected.subarray(at, at + 4096)), `at ${at}`).toBe(true);
+  }
 }
 
 /** Its places read as zeros afterwards, as those of fragments that have moved do. */
@@ -80,6 +98,14 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
         expect(await differences(file, expected), `after change ${round}`).toEqual([]);
       }
 
+      // No stretch that compresses is near these offsets.
+      for (const [round, by] of [file, other].entries()) {
+        const offset = 20_700_000 + round * 1_500_000;
+        await readNatively(here.path, file, expected, offset);
+        await change(by, offset, 100);
+        await readAround(file, expected, offset);
+      }
+
       // The first reads make the mount fetch the bytes that then change.
       for (const by of [file, other]) {
         for (let at = 0; at < 17; at++) await file.read(Buffer.alloc(mebi), 0, mebi, at * mebi);
@@ -89,7 +115,9 @@ describe.skipIf(reason !== null)("direct reads from three servers", () => {
 
       const serving = await cluster.serving();
       const node = cluster.nodes.find((one) => one !== serving) ?? expect.unreachable("there are three nodes");
+      await readNatively(here.path, file, expected, 23_700_000);
       node.signal("SIGSTOP");
+      await readAround(file, expected, 23_700_000);
       const beganMs = performance.now();
       expect(await differences(file, expected)).toEqual([]);
       const readMs = performance.now();

@@ -7,12 +7,13 @@
 
 mod poll;
 
+use crate::planned::Planned;
 use crate::watch::Watched;
 use cfs_fuse::{Device, FuseError, HEAD_BYTES, Layout, Method, MountOptions, Notifier, Region, UnmountOptions};
 use napi::bindgen_prelude::*;
 use napi::{Task, sys};
 use napi_derive::napi;
-use poll::Poll;
+pub use poll::Poll;
 use std::rc::Rc;
 use std::sync::Arc;
 
@@ -264,6 +265,12 @@ impl FuseDeviceBinding {
     #[napi]
     pub fn close(&self) {
         self.poll.close();
+    }
+}
+
+impl FuseDeviceBinding {
+    pub fn planned(&self) -> Rc<Planned> {
+        Rc::clone(&self.poll.planned)
     }
 }
 

@@ -17,6 +17,7 @@ mod local;
 #[cfg(not(test))]
 mod memory;
 mod pack;
+mod planned;
 mod ring;
 mod rocks;
 mod shared;

@@ -6,6 +6,7 @@
 // The registration that uses everything here is left out of test builds.
 #![cfg_attr(test, allow(dead_code))]
 
+use crate::planned::Planned;
 use crate::uv;
 use crate::views::{bytes_of, writable_bytes};
 use crate::watch::{Watch, Watched};
@@ -19,7 +20,7 @@ use std::io::IoSlice;
 use std::net::TcpStream;
 use std::os::fd::{AsRawFd, BorrowedFd};
 use std::ptr::{self, NonNull};
-use std::rc::Rc;
+use std::rc::{Rc, Weak};
 use std::sync::Arc;
 
 /// The scratch begins with the three numbers of an event. Received bytes follow at this offset.
@@ -38,7 +39,12 @@ pub struct WireOptions {
     pub streams_max: u32,
 }
 
-struct WatchedSession {
+pub struct WatchedSession {
+    /// The link of planned.rs, and its stream.
+    tap: OnceCell<(Rc<Planned>, u32, i32)>,
+    /// An event that JavaScript has to take.
+    held: Cell<Option<Event>>,
+    scratch: *mut [u8],
     watch: Watch,
     /// None once closed, or handed to a drive thread.
     session: RefCell<Option<Session>>,
@@ -47,8 +53,25 @@ struct WatchedSession {
 }
 
 impl WatchedSession {
+    /// The next event that is not for planned.rs.
+    fn pump(&self) -> Option<Event> {
+        // SAFETY: JavaScript keeps the scratch in place, and does not run during this call.
+        let scratch = &mut unsafe { &mut *self.scratch }[NUMBERS_BYTES..];
+        loop {
+            match (self.held.take().or_else(|| self.with(|session| session.next_event(scratch)))?, self.tap.get()) {
+                (Event::Came { id, scratch_bytes, .. }, Some((planned, link, stream))) if id == *stream => {
+                    if !planned.came(*link, &scratch[..scratch_bytes]) {
+                        self.with(|session| session.fail(Failure::Malformed("a reply with blocks is malformed")));
+                    }
+                }
+                (Event::Room { .. }, Some((planned, ..))) => planned.send(),
+                (event, _) => return Some(event),
+            }
+        }
+    }
+
     /// Runs `work` unless the session is closed, and then watches for what the session needs.
-    fn with<T: Default>(&self, work: impl FnOnce(&mut Session) -> T) -> T {
+    pub fn with<T: Default>(&self, work: impl FnOnce(&mut Session) -> T) -> T {
         if let Some(link) = self.link.get() {
             return link.with(work);
         }
@@ -70,6 +93,10 @@ impl Watched for WatchedSession {
 
     fn ready(&self, events: c_int) {
         self.with(|session| session.ready(events & uv::READABLE != 0, events & uv::WRITABLE != 0));
+        if self.tap.get().is_some() {
+            let Some(event) = self.pump() else { return };
+            self.held.set(Some(event));
+        }
         if !self.watch.call([]) {
             self.close();
         }
@@ -77,7 +104,7 @@ impl Watched for WatchedSession {
 
     fn close(&self) {
         if self.watch.close() {
-            drop(self.session.borrow_mut().take());
+            drop((self.session.borrow_mut().take(), self.held.take()));
             self.link.get().inspect(|link| link.close());
         }
     }
@@ -111,7 +138,15 @@ impl WireBinding {
         let watch = Watch::new(env.raw(), stream.as_raw_fd(), on_ready.raw())?;
         let settings = Settings { is_server, stream_window_bytes, session_window_bytes, frame_bytes_max, streams_max };
         let session = RefCell::new(Some(Session::new(Socket::new(stream, tls), &settings)));
-        let watched = Rc::new(WatchedSession { watch, session, link: OnceCell::new(), events: Cell::new(0) });
+        let watched = Rc::new(WatchedSession {
+            tap: OnceCell::new(),
+            held: Cell::new(None),
+            scratch: ptr::slice_from_raw_parts_mut(address, length),
+            watch,
+            session,
+            link: OnceCell::new(),
+            events: Cell::new(0),
+        });
         Watch::adopt(Rc::<WatchedSession>::clone(&watched))?;
         Ok(Self { watched, scratch: ptr::slice_from_raw_parts_mut(address, length), text: Cell::default() })
     }
@@ -120,11 +155,12 @@ impl WireBinding {
     #[napi]
     pub fn next_event(&self) -> i32 {
         // SAFETY: JavaScript keeps the scratch in place, and does not run during this call.
-        let (head, scratch) = unsafe { &mut *self.scratch }.split_at_mut(NUMBERS_BYTES);
+        let parts = || unsafe { &mut *self.scratch }.split_at_mut(NUMBERS_BYTES);
         let event = match self.watched.link.get() {
-            Some(link) => link.next_event(scratch),
-            None => self.watched.with(|session| session.next_event(scratch)),
+            Some(link) => link.next_event(parts().1),
+            None => self.watched.pump(),
         };
+        let head = parts().0;
         let Some((kind, numbers, text)) = event.map(encode) else { return 0 };
         for (place, number) in head.chunks_exact_mut(4).zip(numbers) {
             place.copy_from_slice(&number.to_ne_bytes());
@@ -217,6 +253,12 @@ impl WireBinding {
 }
 
 impl WireBinding {
+    /// The bytes of the stream go to `planned` from now on.
+    pub fn tap(&self, planned: Rc<Planned>, link: u32, stream: i32) -> Weak<WatchedSession> {
+        self.watched.tap.get_or_init(|| (planned, link, stream));
+        Rc::downgrade(&self.watched)
+    }
+
     /// A drive thread watches the socket from now on. Returns the number of the link.
     pub fn hand_over(&self, service: &mut Service, stream: i32) -> Result<u32> {
         let link = service.adopt(&mut self.watched.session.borrow_mut(), stream)?;

@@ -36,6 +36,8 @@ export interface MountStatus extends Partial<SessionTroubles> {
   readonly undurableBytes: number;
   /** File data that the mount has read from the nodes that store it. */
   readonly directReadBytes: number;
+  /** The part of them that native code has answered. A mount of an earlier release lacks it. */
+  readonly nativeReadBytes?: number;
   /** File data that the mount has packed and sent to the nodes itself. */
   readonly directWriteBytes: number;
   readonly cacheMode: string;

@@ -9,6 +9,8 @@ import { FrontEndMetrics } from "@cfs/metrics";
 export interface MountMetrics {
   /** Returns the device that the FUSE session has to use. */
   measure(device: Device, connected: ConnectedVfs, clock: Clock): Device;
+  /** For a read that native code has answered. */
+  countRead(lengthBytes: number, tookMs: number): void;
   close(): void;
 }
 
@@ -23,6 +25,10 @@ export async function serveMountMetrics(mountpoint: string, address: Address, lo
       set.gauge("cfs_mount_pending_operations", "Calls that wait for their answer", () => device.pendingCount);
       set.gauge("cfs_mount_longest_wait_seconds", "The age of the oldest such call, except for locks", () => device.longestWaitMs / 1000);
       return device;
+    },
+    countRead(lengthBytes, tookMs) {
+      calls.count("read", "read", tookMs, null);
+      calls.readBytes += lengthBytes;
     },
     close: () => metrics.close(),
   };

@@ -96,6 +96,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     },
   );
   vfs.load.hints = session;
+  if (!traces) vfs.permits.taker = connected.reader.answerNatively(device.reads(), (bytes, tookMs) => metrics?.countRead(bytes, tookMs));
   const guard = startAbortGuard(config.mountpoint, logger);
   session.start();
   await session.ready;
@@ -168,6 +169,7 @@ function mountStatus(config: WorkerConfig, connected: ConnectedVfs, isShutDown: 
     undurableCommands: remote.undurableCount,
     undurableBytes: vfs.holdings.undurableBytes,
     directReadBytes: reader.readBytes,
+    nativeReadBytes: reader.nativeBytes,
     directWriteBytes: writer.writtenBytes,
     clientId: remote.clientId,
     ...troublesOf([connected]),

@@ -126,6 +126,10 @@ export class ClientEnd extends Http2End {
   released(): void {
     this.session.goAway();
   }
+
+  handOver(driver: WireDriver): boolean {
+    return this.stream.handOver(driver);
+  }
 }
 
 /** Why the response is not that of a cfs server, or null. */

@@ -105,7 +105,7 @@ export interface Connection {
   close(): Promise<void>;
   /**
    * The driver moves the bytes from now on, and `onFrames` gets the frames that it does not answer.
-   * Only for an accepted connection that was not used yet. False or missing: it stays as it is.
+   * Only for a connection that was not used yet. False or missing: it stays as it is.
    */
   handOver?(driver: WireDriver): boolean;
 }

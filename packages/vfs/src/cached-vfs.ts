@@ -41,6 +41,7 @@ import { FileLocks } from "./operations/file-locks.ts";
 import { FileRanges } from "./operations/file-ranges.ts";
 import { OpenFiles } from "./operations/open-files.ts";
 import type { Created } from "./operations/open-files.ts";
+import { ReadPermits } from "./operations/read-permits.ts";
 import { References } from "./operations/references.ts";
 import { Tree } from "./operations/tree.ts";
 import { Conflicts } from "./outages/conflicts.ts";
@@ -75,6 +76,7 @@ export class CachedVfs implements GuardedVfs {
   /** For clones and restores. */
   readonly liveTree: LiveTree;
   readonly load: LoadMeter;
+  readonly permits: ReadPermits;
   readonly #remote: Remote;
   readonly #late: LateChanges;
   readonly #options: CachedVfsOptions;
@@ -99,12 +101,12 @@ export class CachedVfs implements GuardedVfs {
   constructor(parts: CachedVfsParts, settings: CachedVfsSettings = {}) {
     const { remote, clock, logger } = parts;
     const options = withDefaults(settings);
-    const leases: Leases = new Leases({
+    const leases: Leases = (this.#leases = new Leases({
       ...givingBack(clock, () => this.#forgetting),
       take: (wanted) => remote.takeLeases(wanted),
       // Before late changes the kernel was told to forget everything, and it has got nothing since.
       forget: (key, keep, gate) => (this.#late.isPending ? Promise.resolve() : forgetLease(this.#forgetting, key, keep, gate)),
-    });
+    }));
     const lazyAtimes = (this.#lazyAtimes = new LazyAtimes(clock));
     const entries = (this.#entries = new Entries({ leases, lazyAtimes }, options));
     const window = parts.isShared === true ? new SendWindow(clock) : null;
@@ -127,7 +129,6 @@ export class CachedVfs implements GuardedVfs {
     );
     const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, locks });
     references.onClosed = (ino) => remote.closed(ino);
-    this.#leases = leases;
     const forgetting: SlotForgettingParts = (this.#forgetting = {
       remote,
       state,
@@ -158,13 +159,14 @@ export class CachedVfs implements GuardedVfs {
     this.#listenToParts(seals, logger);
     const { errors } = this.#open;
     const conflicts = (this.conflicts = new Conflicts({ remote, state, errors, clock, logger }));
-    const late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids: parts.ids ?? null });
-    this.#late = late;
+    const ids = parts.ids ?? null;
+    const late = (this.#late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids }));
     this.liveTree = new LiveTree({ ...this.#forgetting, fetcher, attempts, commands, tree, content, errors, ranges: this.#ranges });
     if (parts.inherited !== undefined) durability.inherit(parts.inherited);
     const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
     const load = (this.load = new LoadMeter(clock));
-    remote.listener = sessionEvents({ forgetting, content, numbers, locks, errors, late, conflicts, logger, invalidate, load });
+    const permits = (this.permits = new ReadPermits({ state, attempts, leases, content, load }));
+    remote.listener = sessionEvents({ forgetting, permits, content, numbers, locks, errors, late, conflicts, logger, invalidate, load });
   }
 
   #listenToParts(seals: Seals, logger: Logger): void {
@@ -271,6 +273,7 @@ export class CachedVfs implements GuardedVfs {
     const result = this.#content.read(file, offsetBytes, lengthBytes, wait);
     this.load.counting?.reading(caller ?? file.caller, file.ino, result);
     if (!(result instanceof Promise)) return result;
+    this.permits.offer(file);
     return result.then((read) => {
       if (suspensionCount === this.#late.suspensionCount && !this.#locks.isLost(file)) return read;
       // It has the new bytes, but ends at the size from before the suspension, or lacks its lock.

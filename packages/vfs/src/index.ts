@@ -35,6 +35,7 @@ export type {
   ViewedRange,
   WriteOptions,
 } from "./vfs.ts";
+export type { PermitTaker, ReadPermit } from "./operations/read-permits.ts";
 export type { Basis, SeenInode } from "./outages/basis.ts";
 export type { Conflict, Conflicts, Finding } from "./outages/conflicts.ts";
 export { BrowsingVfs } from "./snapshots/browsing-vfs.ts";

@@ -1,5 +1,6 @@
 //! One FUSE device watched by the event loop (watch.rs): batches of requests in, replies out.
 
+use crate::planned::Planned;
 use crate::uv;
 use crate::views::bytes_of;
 use crate::watch::{Watch, Watched};
@@ -17,6 +18,8 @@ const CALLER_OFFSET: usize = 32;
 
 pub struct Poll {
     watch: Watch,
+    pub planned: Rc<Planned>,
+    events: Cell<c_int>,
     /// None once closed: dropping it closes an owned descriptor.
     device: RefCell<Option<Device>>,
     region: Arc<Region>,
@@ -31,8 +34,11 @@ pub struct Poll {
 
 impl Poll {
     pub fn open(env: sys::napi_env, device: Device, on_batch: sys::napi_value) -> Result<Rc<Self>> {
-        let poll = Rc::new(Self {
-            watch: Watch::new(env, device.raw_fd(), on_batch)?,
+        let watch = Watch::new(env, device.raw_fd(), on_batch)?;
+        let poll = Rc::new_cyclic(|poll| Self {
+            watch,
+            planned: Rc::new(Planned::new(poll.clone())),
+            events: Cell::new(uv::READABLE),
             region: Arc::clone(device.region()),
             device: RefCell::new(Some(device)),
             patience: RefCell::new(Patience::new(std::thread::available_parallelism().map_or(1, usize::from))),
@@ -51,7 +57,32 @@ impl Poll {
     }
 
     pub fn start(&self) -> bool {
-        self.watch.is_watching() || self.watch.start(uv::READABLE)
+        self.watch.is_watching() || self.watch.start(self.events.get())
+    }
+
+    /// A FUSE device is always writable. So the loop comes here while requests wait in `planned`.
+    pub fn watch_returned(&self) {
+        let events = uv::READABLE | if self.planned.reads.borrow().returned.is_empty() { 0 } else { uv::WRITABLE };
+        if self.events.replace(events) != events && self.watch.is_watching() {
+            self.watch.start(events);
+        }
+    }
+
+    pub fn reply(&self, head: &[u8], data: &[u8]) -> bool {
+        self.device.borrow().as_ref().is_some_and(|device| device.write_data(head, data).is_ok())
+    }
+
+    /// The requests for JavaScript. Those that `planned` has given back come first.
+    fn next_batch(&self, device: &Device) -> Batch {
+        let planned = &self.planned;
+        let batch = if planned.reads.borrow().returned.is_empty() {
+            device.read_others(|request| planned.reads.borrow_mut().takes(request, || planned.now_ms()))
+        } else {
+            device.put_batch(&mut planned.reads.borrow_mut().returned)
+        };
+        planned.send();
+        self.watch_returned();
+        batch
     }
 
     pub fn pause(&self) {
@@ -124,7 +155,7 @@ impl Poll {
         let nothing = Batch { count: 0, errno: 0, more: false };
         let device = self.device.borrow();
         let Some(device) = device.as_ref() else { return nothing };
-        let first = device.read_batch();
+        let first = self.next_batch(device);
         if may_look && first.count != 0 {
             self.follow(false, Instant::now());
         }
@@ -136,7 +167,7 @@ impl Poll {
         let Some(until) = patience.look_until(Instant::now()) else { return nothing };
         loop {
             std::thread::yield_now();
-            let batch = device.read_batch();
+            let batch = self.next_batch(device);
             let found = batch.count != 0 || batch.errno != 0;
             let now = Instant::now();
             if found || now > until {

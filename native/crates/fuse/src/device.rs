@@ -6,6 +6,7 @@
 use crate::error::{FuseError, last_errno};
 use crate::region::Region;
 use libc::{c_int, iovec};
+use std::collections::VecDeque;
 use std::os::fd::{AsRawFd, FromRawFd, OwnedFd, RawFd};
 use std::sync::Arc;
 
@@ -68,11 +69,19 @@ impl Device {
 
     /// Reads what waits into the slots from 0 on, and each length into the lengths table.
     pub fn read_batch(&self) -> Batch {
+        self.read_others(|_| false)
+    }
+
+    /// The same, without the requests that `takes` keeps.
+    pub fn read_others(&self, takes: impl Fn(&[u8]) -> bool) -> Batch {
         let layout = self.region.layout;
         let mut total = 0;
         let mut count = 0;
         while count < layout.slot_count && total < BATCH_BYTES_MAX {
             match self.read_request(count) {
+                // SAFETY: the request was just read to this place in the region.
+                Ok(length)
+                    if takes(unsafe { std::slice::from_raw_parts(self.region.pointer().add(layout.request_offset(count)), length) }) => {}
                 Ok(length) => {
                     total += length;
                     count += 1;
@@ -82,6 +91,28 @@ impl Device {
             }
         }
         Batch { count, errno: 0, more: true }
+    }
+
+    /// Puts requests that were read before into the slots from 0 on.
+    pub fn put_batch(&self, requests: &mut VecDeque<Vec<u8>>) -> Batch {
+        let layout = self.region.layout;
+        let count = requests.len().min(layout.slot_count);
+        for (slot, request) in requests.drain(..count).enumerate() {
+            let Some(address) = self.region.at(layout.request_offset(slot), request.len()) else {
+                return Batch { count: slot, errno: libc::EFAULT, more: false };
+            };
+            // SAFETY: `at` proved that the bytes are inside the region.
+            unsafe { address.copy_from_nonoverlapping(request.as_ptr(), request.len()) };
+            self.region.write_word(slot * 4, request.len() as u32);
+        }
+        Batch { count, errno: 0, more: true }
+    }
+
+    /// Writes a reply that is not in the region.
+    pub fn write_data(&self, head: &[u8], data: &[u8]) -> Result<(), c_int> {
+        let vectors = [head, data].map(|part| iovec { iov_base: part.as_ptr().cast_mut().cast(), iov_len: part.len() });
+        // SAFETY: the vectors describe two slices, and writev only reads.
+        retry(|| unsafe { libc::writev(self.raw_fd(), vectors.as_ptr(), 2) })
     }
 
     fn read_request(&self, slot: usize) -> Result<usize, c_int> {

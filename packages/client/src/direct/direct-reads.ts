@@ -7,12 +7,14 @@
  * gives the right bytes or an error.
  */
 import { CfsError } from "@cfs/core";
+import type { FuseReads } from "@cfs/native";
 import type { PlannedSegment, PlanPiece } from "@cfs/session";
 import type { SessionClient } from "@cfs/session/client";
 import { FragmentReader, nativeCodec, ReadPace } from "@cfs/storage/reading";
 import type { StoredRange } from "@cfs/storage/reading";
-import type { DataReader, FileVersion, ReadResult, VfsWait } from "@cfs/vfs";
+import type { DataReader, FileVersion, PermitTaker, ReadResult, VfsWait } from "@cfs/vfs";
 import type { BlockLinksParts } from "./block-links.ts";
+import { nativeReadBytesMax, NativeReads } from "./native-reads.ts";
 import { NodeFragments } from "./node-fragments.ts";
 import { PlanCache, windowBytes } from "./plan-cache.ts";
 import type { PlanWindow } from "./plan-cache.ts";
@@ -21,7 +23,7 @@ import type { PlannedReadParts } from "./planned-read.ts";
 import { ReadAhead } from "./read-ahead.ts";
 
 export interface DirectReadsParts extends BlockLinksParts {
-  readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers">;
+  readonly remote: Pick<SessionClient, "read" | "fetchPlan" | "clusterId" | "hasOthers" | "leaseLeftMs">;
 }
 
 export class DirectReads implements DataReader {
@@ -30,12 +32,16 @@ export class DirectReads implements DataReader {
   readonly #plans: PlanCache;
   readonly #reading: PlannedReadParts;
   readonly #ahead: ReadAhead;
+  readonly #pace: ReadPace;
+  #native: NativeReads | null = null;
   /** Since the start of the mount. */
   readBytes = 0;
+  /** The part of them that native code has answered. */
+  nativeBytes = 0;
 
   constructor(parts: DirectReadsParts) {
     const { remote, clock, memory } = parts;
-    const pace = new ReadPace(clock);
+    const pace = (this.#pace = new ReadPace(clock));
     this.#parts = parts;
     this.#source = new NodeFragments(parts);
     this.#plans = new PlanCache({ clock, fetchPlan: (...range) => remote.fetchPlan(...range) });
@@ -53,6 +59,24 @@ export class DirectReads implements DataReader {
     this.#ahead = new ReadAhead({ plans: this.#plans, fetch: (window) => this.#fetchWhole(window), clock });
   }
 
+  /**
+   * Native code answers small direct reads from now on, if the result gets the permits of the vfs.
+   */
+  answerNatively(table: FuseReads, onAnswered: (lengthBytes: number, tookMs: number) => void): PermitTaker {
+    return (this.#native = new NativeReads({
+      ...this.#parts,
+      table,
+      headers: this.#reading.reader.headers,
+      leaseLeftMs: () => this.#parts.remote.leaseLeftMs,
+      patienceMs: () => this.#pace.patienceMs,
+      onAnswered: (lengthBytes, tookMs) => {
+        this.readBytes += lengthBytes;
+        this.nativeBytes += lengthBytes;
+        onAnswered(lengthBytes, tookMs);
+      },
+    }));
+  }
+
   read(version: FileVersion, offsetBytes: number, lengthBytes: number, wait?: VfsWait): Promise<ReadResult> {
     const { remote } = this.#parts;
     if (!remote.hasOthers) return remote.read(version.ino, offsetBytes, lengthBytes, wait);
@@ -68,6 +92,7 @@ export class DirectReads implements DataReader {
     try {
       const ahead = this.#ahead.read(window, offsetBytes, lengthBytes);
       const range = (ahead && (await ahead)) ?? (await readRuns(this.#reading, runs));
+      if (lengthBytes <= nativeReadBytesMax && ahead === null) this.#native?.learn(window, plan ?? [], offsetBytes);
       this.readBytes += lengthBytes;
       return { lengthBytes, parts: range.parts, release: () => range.release() };
     } catch (reason) {
@@ -82,9 +107,9 @@ export class DirectReads implements DataReader {
     return runs && readRuns(this.#reading, runs).catch(() => null);
   }
 
-  close(): Promise<void> {
+  async close(): Promise<void> {
     this.#ahead.close();
-    return this.#source.close();
+    await Promise.all([this.#source.close(), this.#native?.close()]);
   }
 }
 

@@ -21,6 +21,10 @@ export class LeaseClock {
     return this.#clock.monotonicMs() <= this.#untilMs;
   }
 
+  get leftMs(): number {
+    return this.#untilMs - this.#clock.monotonicMs();
+  }
+
   /** Returns true once for each time that the leases end. */
   expire(): boolean {
     if (this.isExpired || this.isRunning) return false;

@@ -313,6 +313,10 @@ export class SessionClient extends SessionQueries implements Remote {
     else this.#leaseClock.ping(this.#lanes);
   }
 
+  get leaseLeftMs(): number {
+    return this.#leaseClock.leftMs;
+  }
+
   #claim(isResuming = false): void {
     const { hasLate } = this.#unsettled;
     this.#inOrder()?.claim(this.listener?.claim() ?? { leases: [], openFiles: [] }, this.#locks.claim(), {

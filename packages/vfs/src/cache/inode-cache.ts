@@ -58,6 +58,8 @@ export class InodeCache {
   #lastId = 0;
   /** The last command that used an inode which is not here any more. */
   evictedSeq = 0;
+  /** Hears of each record that changes or goes. Null: all go. */
+  onChange: (ino: InodeNumber | null) => void = () => undefined;
   /** After a sweep that found nothing to evict, the next one waits until the cache has grown to this. */
   #sweepAt = 0;
 
@@ -183,6 +185,7 @@ export class InodeCache {
       this.#prunedSeq = 0;
     }
     this.evictedSeq = lastSeq;
+    this.onChange(null);
     this.#entries.clear();
     this.#slots.clear();
     this.#inlined.clear();
@@ -231,6 +234,7 @@ export class InodeCache {
   #stamp(entry: CachedInode, seq: number): void {
     entry.seq = entry.changeSeq = entry.usedSeq = seq;
     this.#changed.push(entry);
+    this.onChange(entry.ino);
   }
 
   #count(entry: CachedInode): void {
@@ -245,6 +249,7 @@ export class InodeCache {
 
   #evict(entry: CachedInode): void {
     this.evictedSeq = Math.max(this.evictedSeq, entry.usedSeq);
+    this.onChange(entry.ino);
     this.#entries.delete(entry.ino);
     this.#slots.delete(entry.ino);
     this.#inlined.delete(entry.ino);

@@ -78,6 +78,11 @@ export class PartialState implements State {
     this.#xattrs = new XattrCache(budgets.xattrBytes);
   }
 
+  /** The listener hears of each record that changes or goes. Null: all go. */
+  watchInodes(listener: (ino: InodeNumber | null) => void): void {
+    this.#inodes.onChange = listener;
+  }
+
   /** How much is held, for metrics and tests. */
   get held(): { readonly inodes: number; readonly names: number; readonly inlineBytes: number; readonly xattrBytes: number } {
     return { inodes: this.#inodes.size, names: this.#names.size, inlineBytes: this.#inodes.inlineBytes, xattrBytes: this.#xattrs.bytes };

@@ -8,6 +8,7 @@ import type { SlotForgettingParts } from "../leases/slot-forgetting.ts";
 import type { LoadMeter } from "../load-meter.ts";
 import type { FileContent } from "../operations/file-content.ts";
 import type { FileLocks } from "../operations/file-locks.ts";
+import type { ReadPermits } from "../operations/read-permits.ts";
 import type { Rejection, RemoteListener } from "../remote.ts";
 import type { Invalidation } from "../vfs.ts";
 import type { Conflicts } from "./conflicts.ts";
@@ -22,6 +23,7 @@ export interface SessionEventsParts {
   readonly late: LateChanges;
   readonly conflicts: Conflicts;
   readonly load: LoadMeter;
+  readonly permits: Pick<ReadPermits, "taker">;
   readonly logger: Logger;
   readonly invalidate: (what: Invalidation) => void;
 }
@@ -53,6 +55,7 @@ export function sessionEvents(parts: SessionEventsParts): RemoteListener {
       if (!wasHeld) return;
       logger.error("another mount has taken a lock of this one; reads and writes under it fail", { ...file });
       locks.lose(file);
+      parts.permits.taker?.revoke(file.ino);
     },
     claim: () => ({ leases: leases.claim(), openFiles: references.reported(leases) }),
     onProgress: (progress) => {
