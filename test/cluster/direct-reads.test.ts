@@ -69,7 +69,7 @@ async function emptyContainers(node: TestNode): Promise<void> {
 
 describe.skipIf(reason !== null)("direct reads from three servers", () => {
   test("give the latest bytes, whatever happens to the file and its places", { timeout: 170_000 }, async () => {
-    await withNodes({ serverFlags: ["--shards", "4"] }, async (cluster) => {
+    await withNodes({ host: "127.0.0.2", serverFlags: ["--shards", "4"] }, async (cluster) => {
       const [here, there] = [await cluster.mount("here"), await cluster.mount("there")];
       // The mount reads ahead from 16 MiB on, in whole windows of 8 MiB.
       const expected = content(25 * mebi + 123);

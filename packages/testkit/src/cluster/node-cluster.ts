@@ -28,6 +28,8 @@ export interface NodeClusterOptions {
   readonly drives?: number;
   /** More flags for the first `cfs server start`. */
   readonly serverFlags?: readonly string[];
+  /** Default 127.0.0.1. On another loopback address, mounts use TCP and not local streams. */
+  readonly host?: string;
   /** Runs before the first start of each node, and may set its flags or mount its drives. */
   readonly prepare?: (node: TestNode) => void | Promise<void>;
 }
@@ -54,9 +56,9 @@ export class TestNode {
   output = "";
   #child: ChildProcess | null = null;
 
-  constructor(base: string, number: number, port: number, drives: number) {
+  constructor(base: string, number: number, port: number, drives: number, host = "127.0.0.1") {
     this.number = number;
-    this.address = `127.0.0.1:${port}`;
+    this.address = `${host}:${port}`;
     this.logPath = join(base, `node${number}.log`);
     this.data = Array.from({ length: drives }, (_, index) => join(base, `n${number}d${index + 1}`));
   }
@@ -120,10 +122,10 @@ export class NodeCluster implements AsyncDisposable {
   }
 
   /** Resolves when all nodes have joined and, where there are three, any one of them can fail. */
-  static async start({ nodes = 3, drives = 2, serverFlags = [], prepare }: NodeClusterOptions = {}): Promise<NodeCluster> {
+  static async start({ nodes = 3, drives = 2, serverFlags = [], prepare, host }: NodeClusterOptions = {}): Promise<NodeCluster> {
     const base = realpathSync(mkdtempSync(join(tmpdir(), "cfs-testbed-")));
     const list: TestNode[] = [];
-    for (let number = 1; number <= nodes; number++) list.push(new TestNode(base, number, await freePort(), drives));
+    for (let number = 1; number <= nodes; number++) list.push(new TestNode(base, number, await freePort(), drives, host));
     const cluster = new NodeCluster(base, list, prepare);
     try {
       for (const node of list) await prepare?.(node);
