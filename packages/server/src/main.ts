@@ -37,7 +37,7 @@ import { MemoryTrim } from "./memory-trim.ts";
 import { Node } from "./node.ts";
 import type { NodeOptions, NodeParts } from "./node.ts";
 import { openOrJoin } from "./open-or-join.ts";
-import { connectionsOfThisProcess } from "./process-limits.ts";
+import { connectionsOfThisProcess, spareFilesOfThisProcess } from "./process-limits.ts";
 import { serveHttp } from "./serve-http.ts";
 import { StartTimes } from "./start-times.ts";
 import { endAtDefects, openWorkerGuard } from "./stopped-workers.ts";
@@ -146,7 +146,8 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const catalog = stack.use(new Catalog({ clock, logger }, drives, options.index ?? null));
   const machine = { catalog, io, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
   const parts = { ...machine, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
-  const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax }, (reason) => onFailed(reason));
+  const spareFiles = spareFilesOfThisProcess(drives.list.length);
+  const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
   atStop("this node", () => node.close());
   onStateFailed = (directory) =>
     store.directories.length > 0 ? node.stateFailed(directory) : onFailed(new CfsError("IO", "no copy of the state is left"));

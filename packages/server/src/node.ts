@@ -76,6 +76,8 @@ export interface NodeOptions extends ServiceOptions {
   readonly labels: readonly string[];
   /** Sockets that its listener accepts. Default: `limits`. */
   readonly connectionsMax?: number;
+  /** Descriptors for more open containers. Default: none. */
+  readonly spareFiles?: number;
 }
 
 const logCacheBytes = 8 << 20;
@@ -205,11 +207,8 @@ export class Node {
         details: { next: "join again with the same drives: cfs server join --seed HOST:PORT --data DIR" },
       });
     const marks = await JournalMarks.open({ ...parts, log: log.log, onFailed }, { ...options, nodeId });
-    const own = await OwnDrives.open(
-      { io, log, drives: list, measure: () => measureDrives(list), clock, logger },
-      clusterId,
-      (driveId, reason) => onDriveFailed(driveId, reason),
-    );
+    const ownParts = { io, log, drives: list, measure: () => measureDrives(list), spareFiles: options.spareFiles, clock, logger };
+    const own = await OwnDrives.open(ownParts, clusterId, (driveId, reason) => onDriveFailed(driveId, reason));
     stack.defer(() => own.close());
     const pool = payloadPool(io.pool);
     const transport = new NetworkTransport(

@@ -1,6 +1,6 @@
 /** Limits of the process: how many connections they leave, and when a server does not start. */
 import { expect, test } from "vitest";
-import { connectionsWithin } from "./process-limits.ts";
+import { connectionsWithin, spareFilesWithin } from "./process-limits.ts";
 
 function limitsText(fileBytes: string, openFiles: string): string {
   return `Limit                     Soft Limit           Hard Limit           Units
@@ -21,4 +21,9 @@ test.each([
 test("limits that make drives look failed are errors", () => {
   expect(() => connectionsWithin(limitsText("unlimited", "256"), 1)).toThrow(/may open 256 files, and a server with one drive needs 484/);
   expect(() => connectionsWithin(limitsText("1024000", "1024"), 1)).toThrow(/files of up to 1024000 bytes/);
+});
+
+test("containers get only descriptors that no connection can need", () => {
+  const spare = ["1024", "9012", "65536", "unlimited"].map((openFiles) => spareFilesWithin(limitsText("unlimited", openFiles), 6));
+  expect(spare).toEqual([0, 0, 28_262, Infinity]);
 });

@@ -8,7 +8,7 @@ import { readFileSync } from "node:fs";
 import { CfsError } from "@cfs/core";
 import { limits } from "@cfs/rpc";
 
-/** Containers and journal files that are open at once. */
+/** Containers and journal files that are open at once, without spare descriptors. */
 const filesOfDrive = 80;
 /** Three copies of the state with 74 files each, rings, pipes, and connections over HTTP. */
 const filesOfServer = 340;
@@ -45,4 +45,17 @@ export function connectionsWithin(text: string, driveCount: number): number {
 
 export function connectionsOfThisProcess(driveCount: number): number {
   return connectionsWithin(readFileSync("/proc/self/limits", "latin1"), driveCount);
+}
+
+/**
+ * Descriptors for more open containers: half of those that are left when all connections are taken.
+ * The other half is for drives that are added later.
+ */
+export function spareFilesWithin(text: string, driveCount: number): number {
+  const leftFiles = softLimit(text, "Max open files") - filesOfServer - filesOfDrive * driveCount - 2 * limits.connectionsMax;
+  return Math.max(0, Math.floor(leftFiles / 2));
+}
+
+export function spareFilesOfThisProcess(driveCount: number): number {
+  return spareFilesWithin(readFileSync("/proc/self/limits", "latin1"), driveCount);
 }

@@ -28,6 +28,8 @@ export interface OwnDrivesParts {
   /** Drives come and go while the node runs. */
   readonly drives: readonly EngineDrive[];
   readonly measure: () => Promise<readonly MeasuredDrive[]>;
+  /** Descriptors for more open containers. Default: none. */
+  readonly spareFiles?: number | undefined;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -39,11 +41,11 @@ export class OwnDrives {
   readonly #service: DriveService;
 
   private constructor(
-    { io, log, drives, measure, clock, logger }: OwnDrivesParts,
+    { io, log, drives, measure, spareFiles, clock, logger }: OwnDrivesParts,
     clusterId: string,
     onFailed: (id: string, reason: CfsError) => void,
   ) {
-    this.containers = new NodeContainers(io);
+    this.containers = new NodeContainers(io, spareFiles);
     const { containers } = this;
     const prepared = new PreparedSpace({ containers, log: log.log, drives, logFileBytes: log.fileBytes, logger });
     this.space = new NodeSpace({ measure, prepared });

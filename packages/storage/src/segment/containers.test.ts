@@ -7,6 +7,7 @@ import { seededRandom } from "../device/seeded-random.ts";
 import { Containers, containerBytes, containerName } from "./containers.ts";
 import { LocalDrive } from "./local-drive.ts";
 import { nativeCodec } from "./native-codec.ts";
+import { NodeContainers } from "./node-containers.ts";
 import { SegmentStore } from "./segment-store.ts";
 
 const clusterId = "00112233445566778899aabbccddeeff";
@@ -179,4 +180,21 @@ test("a close waits for fragments that have no place yet", async () => {
   await containers.close();
   expect(stored).toHaveBeenCalledTimes(3);
   await Promise.all(storing);
+});
+
+test("drives share the spare descriptors, and writes and reads close only the oldest containers", async () => {
+  io.allocate = () => Promise.resolve();
+  const node = new NodeContainers(io, 12);
+  const drive = await node.open("d", "/d");
+  const numbers = Array.from({ length: 80 }, (_, at) => at + 1);
+  const closed = (): number[] => numbers.filter((number) => drive.openFile(number) === undefined);
+  const closes = vi.spyOn(io, "close");
+  for (const _ of numbers) await drive.allocate(containerBytes);
+  expect(closed()).toEqual([1, 2, 3, 4]);
+  await io.makeDirectory("/e");
+  await node.open("e", "/e");
+  io.read = (_file, target) => Promise.resolve(target.length);
+  for (const container of [5, 1]) await drive.read({ container, offsetBytes: 0 }, 0, io.pool.take(4096));
+  expect(closed()).toEqual([2, 3, 4, 6, 7, 8, 9, 10, 11, 12]);
+  expect(closes).toHaveBeenCalledTimes(11);
 });

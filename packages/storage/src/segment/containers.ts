@@ -30,8 +30,9 @@ export const containerBytes: number = 64 << 20;
 const containerBytesMin: number = 4 << 20;
 const freeShareMax = 1 / 16;
 const pageBytes = 4096;
-/** Open files of one drive: reads spread over old containers. */
-const openFilesMax = 64;
+/** Open files that each drive may have, and the most that spare descriptors add to them. */
+const ownFilesMax = 64;
+const spareFilesMax = 4_032;
 
 /** A place on one drive. */
 export type ContainerPlace = Pick<FragmentPlace, "container" | "offsetBytes">;
@@ -93,6 +94,8 @@ export class Containers {
    * after all.
    */
   onFull: (() => Promise<boolean>) | null = null;
+  /** How many more files this drive may keep open. Drive threads only read open containers. */
+  spareFiles: () => number = () => 0;
 
   private constructor(io: Io, directory: string, nextNumber: number, served: ServingTerm, isTermInDoubt: boolean) {
     this.#isTermInDoubt = isTermInDoubt;
@@ -247,6 +250,7 @@ export class Containers {
     this.#current = { number, file, sizeBytes, usedBytes: 0 };
     this.#files.set(number, Promise.resolve(file));
     if (last) await this.#giveBackTail(last);
+    this.#evict();
   }
 
   /**
@@ -352,7 +356,7 @@ export class Containers {
   #file(container: number): Promise<IoFile> {
     const known = this.#files.get(container);
     if (known) {
-      if (this.#files.size > openFilesMax / 2) {
+      if (this.#files.size > ownFilesMax / 2) {
         this.#files.delete(container);
         this.#files.set(container, known);
       }
@@ -367,16 +371,21 @@ export class Containers {
     });
     this.#files.set(container, opened);
     opened.catch(() => this.#files.delete(container));
-    if (this.#files.size > openFilesMax) this.#evict();
+    this.#evict();
     return opened;
   }
 
+  /**
+   * Reads by drive threads do not show in the order of use, so a busy container can be closed.
+   * Closing no more than the excess bounds that loss: one more opening for a whole round of others.
+   */
   #evict(): void {
+    const filesMax = ownFilesMax + Math.min(this.spareFiles(), spareFilesMax);
     for (const [container, file] of this.#files) {
+      if (this.#files.size <= filesMax) return;
       if (this.#users.has(container) || container === this.#current?.number || this.#unsynced.has(container)) continue;
       this.#files.delete(container);
       void file.then((open) => this.#io.close(open)).catch(() => undefined);
-      if (this.#files.size <= openFilesMax / 2) return;
     }
   }
 

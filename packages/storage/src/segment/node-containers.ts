@@ -10,12 +10,15 @@ import { Containers } from "./containers.ts";
 
 export class NodeContainers {
   readonly #io: Io;
+  readonly #spareFiles: number;
   readonly #byDrive: Map<string, Containers> = new Map();
   /** Asked when a drive is full: true when it has found space there. */
   onFull: ((driveId: string) => Promise<boolean>) | null = null;
 
-  constructor(io: Io) {
+  /** `spareFiles`: descriptors that the drives share, beyond those that each one has. */
+  constructor(io: Io, spareFiles = 0) {
     this.#io = io;
+    this.#spareFiles = spareFiles;
   }
 
   /** Opens those of a drive that comes into service. */
@@ -23,6 +26,7 @@ export class NodeContainers {
     await this.release(driveId);
     const containers = await Containers.open(this.#io, directory);
     containers.onFull = async () => (await this.onFull?.(driveId)) ?? false;
+    containers.spareFiles = () => Math.floor(this.#spareFiles / Math.max(1, this.#byDrive.size));
     this.#byDrive.set(driveId, containers);
     return containers;
   }
