@@ -24,6 +24,7 @@ export interface OwnReportParts {
   readonly isAuthorityLocked: () => boolean;
   readonly choice: TransportChoice;
   readonly relayed: () => readonly RelayReport[];
+  readonly blockThreads: { readonly slowIo: string };
   readonly clock: Clock;
 }
 
@@ -53,6 +54,7 @@ export class OwnReport {
       connections: [],
       connectionCount: this.#parts.choice.accepted.size,
       relayed: this.#parts.relayed(),
+      slowIo: this.#parts.blockThreads.slowIo,
       ...this.#measured,
     };
   }

@@ -56,6 +56,7 @@ describe.each<BlockBedKind>(["memory", "no io_uring", ...threadCounts])("block s
     );
     expect(bed.loopCount).toBe(hasThreads ? 1 : 3);
     expect(bed.threads.description).toContain(hasThreads ? `by ${kind} drive thread` : "on the event loop");
+    expect(bed.threads.slowIo).toMatch(hasThreads ? /^$/ : kind === "memory" ? /^no / : /^no io_uring/);
     await expect.poll(() => bed.meteredBytes, patiently).toBe(16_384);
 
     const ranges = [[4096, 8192], [8192, 4096], [1, 4096], [0, 512], [0, 0]]; // prettier-ignore

@@ -13,7 +13,7 @@ import type { Io, IoFile } from "@cfs/storage";
 import type { Tickets } from "./tickets.ts";
 
 export interface BlockThreadsParts {
-  readonly io: Pick<Io, "kind">;
+  readonly io: Pick<Io, "kind" | "description">;
   readonly tickets: Pick<Tickets, "key">;
   readonly clock: Pick<Clock, "after">;
   readonly logger: Logger;
@@ -40,9 +40,12 @@ export class BlockThreads {
     this.#threadCount = parts.io.kind === "io_uring" ? threadCount : 0;
   }
 
-  /** Why the threads that should run do not; null if they do, or if none should. */
-  get problem(): string | null {
-    return this.#problem;
+  /** For people: which slower path this node takes, and why. Empty if it takes none. */
+  get slowIo(): string {
+    const { io } = this.#parts;
+    if (io.kind === "threads") return `no io_uring, so disk access and direct reads are slower: ${io.description}`;
+    if (this.#threadCount === 0) return "no drive threads, so direct reads are slower: --drive-threads is 0";
+    return this.#problem === null ? "" : `no drive threads, so direct reads are slower: ${this.#problem}`;
   }
 
   /** For people: which path direct reads take. */

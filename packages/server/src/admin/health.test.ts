@@ -30,8 +30,7 @@ const well: HealthFacts = {
   rooms: [{ path: "/d1", freeBytes: 20 << 20, reserveBytes: 30 << 20, hasBallast: true }],
   rawTotalBytes: 10_000,
   rawFreeBytes: 5_000,
-  ioDescription: "io_uring",
-  ioKind: "io_uring",
+  slowIo: [{ node: 1, text: "" }],
   silentMs: null,
   fatal: null,
 };
@@ -121,7 +120,7 @@ test("what is by design is a note, and the node is well", () => {
   const health = judgeHealth({
     ...well,
     layout: { k: 2, m: 1 },
-    ioKind: "threads",
+    slowIo: [{ node: 1, text: "no io_uring" }],
     drives: [{ driveId: "cccccccccc", path: "/d3", node: 1, state: "DRIVE_DRAINING", reason: "" }],
   });
   expect(health).toMatchObject({ level: "ok", warnings: [] });
@@ -136,7 +135,10 @@ test("mounts that need a relay are a note for each server, and the cluster stays
   });
 });
 
-test("drive threads that do not start are a note", () => {
-  const notes = [expect.stringMatching(/^no drive thread of the server starts.*: no memory/)];
-  expect(judgeHealth({ ...well, driveThreadsProblem: "no memory" })).toMatchObject({ level: "ok", notes });
+test("notes name every server without io_uring or drive threads, one note for each cause", () => {
+  const slowIo = ["no io_uring", "", "no drive threads", "no io_uring"].map((text, at) => ({ node: at + 1, text }));
+  expect(judgeHealth({ ...well, slowIo })).toMatchObject({
+    level: "ok",
+    notes: ["servers 1, 4 have no io_uring", "server 3 has no drive threads"],
+  });
 });

@@ -59,10 +59,8 @@ export interface HealthFacts extends ClusterFacts {
   }[];
   readonly rawTotalBytes: number;
   readonly rawFreeBytes: number;
-  readonly ioDescription: string;
-  readonly ioKind: string;
-  /** Why no drive thread starts. */
-  readonly driveThreadsProblem?: string | null;
+  /** What each server lacks of io_uring and drive threads, and why. Empty: nothing. */
+  readonly slowIo: readonly { readonly node: number; readonly text: string }[];
   /** For how long no drive has answered; null while one does. */
   readonly silentMs: number | null;
   /** Why the node cannot go on, or null. */
@@ -206,10 +204,11 @@ function notesOf(facts: HealthFacts): Reason[] {
   }
   if (facts.reencodeWaiting > 0)
     found.push(reason("reencoding", `${facts.reencodeWaiting} segments wait to be re-encoded to full redundancy`));
-  if (facts.ioKind === "threads")
-    found.push(reason("slow-io", `the server uses threads for disk access, which is slower: ${facts.ioDescription}`));
-  const { driveThreadsProblem: problem = null } = facts;
-  if (problem !== null) found.push(reason("slow-io", `no drive thread of the server starts, so direct reads are slower: ${problem}`));
+  for (const [text, servers] of Map.groupBy(facts.slowIo, ({ text }) => text)) {
+    const subject = servers.map(({ node }) => node).join(", ");
+    const who = servers.length === 1 ? `server ${subject} has` : `servers ${subject} have`;
+    if (text !== "") found.push(reason("slow-io", `${who} ${text}`, { subject }));
+  }
   return found;
 }
 

@@ -32,7 +32,7 @@ export interface NodeStatusParts {
   readonly upkeep: { readonly driveSet: DriveSet; readonly ownReport: OwnReport };
   readonly open: readonly Drive[];
   readonly io: Io;
-  readonly blockThreads: { readonly description: string; readonly problem: string | null };
+  readonly blockThreads: { readonly description: string };
   readonly clock: Clock;
   readonly replicas: Replicas;
   readonly isUp: (node: number) => boolean;
@@ -120,7 +120,7 @@ export class NodeStatus {
   }
 
   health(): Health {
-    const { engine, drives, reports, upkeep, replicas, io, open } = this.#parts;
+    const { engine, drives, reports, upkeep, replicas, open } = this.#parts;
     const { stateCopies, stateCopiesWanted } = upkeep.ownReport.now;
     const { report } = engine.capacity;
     const { counts, summaries } = engine.overview;
@@ -164,9 +164,7 @@ export class NodeStatus {
       }),
       rawTotalBytes: report.rawTotalBytes,
       rawFreeBytes: report.rawFreeBytes,
-      ioDescription: io.description,
-      ioKind: io.kind,
-      driveThreadsProblem: this.#parts.blockThreads.problem,
+      slowIo: reports.nodes.map((node) => ({ node, text: reports.of(node)?.slowIo ?? "" })),
       silentMs: upkeep.driveSet.silentMs,
       fatal: this.#parts.fatal(),
     });
