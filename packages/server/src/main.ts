@@ -190,6 +190,7 @@ function openDirectReads(
   // A thread takes four descriptors from those that are kept for local connections.
   const threadCount = Math.min(options.driveThreads ?? availableParallelism(), Math.floor(options.connectionsMax / 16));
   const blockThreads = stack.adopt(new BlockThreads({ io, tickets, clock, logger }, { threadCount }), (threads) => threads.close());
+  logger.info("reads of mounts", { by: blockThreads.description });
   return { tickets, blockThreads };
 }
 

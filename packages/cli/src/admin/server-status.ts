@@ -212,7 +212,7 @@ function rows(status: StatusReply, details: NodeDetails): string[][] {
     ["re-encoded", `${formatCount(reencode.done)} segments (${formatBytes(reencode.bytes)}) since the start; ${formatCount(reencode.waiting)} waiting`],
     ["reads", `${formatBytes(reads.bytes)}; ${formatCount(reads.degraded)} rebuilt from parity, ${formatCount(reads.checksumErrors)} wrong checksums`],
     ["memory", `${formatBytes(memory.residentBytes)} resident`],
-    ["disk access", io.description],
+    ["disk access", details.nodes.length > 1 ? `on the coordinator: ${io.description}` : io.description],
   ]; // prettier-ignore
 }
 

@@ -272,7 +272,7 @@ export function withServerFlags(command: Command): Command {
     .option("--rebuild-rate <size>", "bytes per second that a rebuild may write for each server (default: 200M)", flag(parseRebuildRate))
     .option(
       "--drive-threads <count>",
-      "threads that answer the direct reads of mounts (default: one for each core)",
+      "at most so many threads send file data to mounts: 0 to 256; 0 leaves it to the main thread (default: one for each core)",
       flag(parseDriveThreads),
     )
     .option(

@@ -173,7 +173,7 @@ export function statusCommand(ui: Ui, ended: Ended): Command {
     description: "show the mounts of this machine, what they wait for, their servers, and pools",
     examples: [
       ["cfs status", "all mounts of this machine and their servers"],
-      ["cfs status --server 10.0.0.5:9400", "only this server"],
+      ["cfs status --server 10.0.0.5:9400", "the mounts, and of the servers only this one"],
       ["cfs status --json", "all figures, for scripts; the exit code is 3 if something is not healthy"],
     ],
   })
