@@ -135,7 +135,15 @@ void sleep_ms(long ms) {
   while (nanosleep(&pause, &pause) != 0 && errno == EINTR) continue;
 }
 
-void tick(void) { sleep_ms(12); }
+/*
+ * Files are stamped by the coarse clock, which can be several ticks behind on a busy machine or in a guest, so no sleep is
+ * long enough. The first sleep is for a server that stamps by a clock of its own.
+ */
+void tick(void) {
+  struct timespec began, coarse;
+  clock_gettime(CLOCK_REALTIME, &began);
+  for (sleep_ms(12); clock_gettime(CLOCK_REALTIME_COARSE, &coarse) == 0 && compare_times(coarse, began) <= 0;) sleep_ms(1);
+}
 
 int compare_times(struct timespec left, struct timespec right) {
   if (left.tv_sec != right.tv_sec) return left.tv_sec < right.tv_sec ? -1 : 1;

@@ -119,7 +119,7 @@ void check_zeros(int fd, off_t offset, size_t size);
 void fill_pattern(void *buffer, size_t size, off_t offset, unsigned seed);
 void write_pattern(int fd, off_t offset, size_t size, unsigned seed);
 void check_pattern(int fd, off_t offset, size_t size, unsigned seed);
-/* Long enough that a clock tick passes, so that a changed time differs. */
+/* Waits until a new time stamp is later than every earlier one. */
 void tick(void);
 void sleep_ms(long ms);
 int compare_times(struct timespec left, struct timespec right);

@@ -270,12 +270,11 @@ CASE("time/what-is-made-after-a-written-file-is-not-older") {
 
 CASE("time/file-and-directory-agree-on-one-clock") {
   make_dir("d", 0755);
-  tick();
   struct timespec before, after;
   clock_gettime(CLOCK_REALTIME, &before);
-  sleep_ms(15);
+  tick();
   make_text("d/file", "abc");
-  sleep_ms(15);
+  tick();
   clock_gettime(CLOCK_REALTIME, &after);
   TRUE(compare_times(stat_of("d/file").st_mtim, before) > 0);
   TRUE(compare_times(stat_of("d/file").st_mtim, after) < 0);
