@@ -7,7 +7,7 @@ import { once } from "node:events";
 import { chmodSync, existsSync, readdirSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { Cluster, programArguments } from "@cfs/testkit";
+import { Cluster, freePort, programArguments } from "@cfs/testkit";
 import { describe, expect, test } from "vitest";
 import { whySkipped } from "../settings.ts";
 
@@ -26,9 +26,13 @@ function shellOf(cluster: Cluster) {
   return { sh, listing, snapshot };
 }
 
-function segmentFiles({ drives }: Cluster): string[] {
-  const files = drives.flatMap(({ path }) => readdirSync(join(path, "segments"), { recursive: true, withFileTypes: true }));
-  return files.filter((file) => file.isFile()).map(({ parentPath, name }) => join(parentPath, name));
+/**
+ * The file data that the server has got. The drives do not show it, because the server packs at any
+ * moment.
+ */
+async function receivedBytes(http: string): Promise<number> {
+  const text = await (await fetch(`http://${http}/metrics`)).text();
+  return Number(/^cfs_written_bytes_total\S* (\d+)/m.exec(text)?.[1]);
 }
 
 /** Starts `cfs`, and calls `stop` as soon as the path exists. */
@@ -42,14 +46,15 @@ async function stopAt(cluster: Cluster, words: string[], path: string, stop: (pi
 }
 
 describe.skipIf(whySkipped("clones") !== null)("clones and restores", () => {
-  test("a clone needs no segment, outlives its source and snapshot, and has only the rights of its user", async () => {
-    await using cluster = await Cluster.start({ drives: 3, shards: 3 });
+  test("a clone copies no data, outlives its source and snapshot, and has only the rights of its user", async () => {
+    const http = `127.0.0.1:${await freePort()}`;
+    await using cluster = await Cluster.start({ drives: 3, shards: 3, serverFlags: ["--http", http] });
     const { sh, listing, snapshot } = shellOf(cluster);
     const mount = await cluster.mount();
     const at = (path: string): string => join(mount.path, path);
     await sh(mount.path, `mkdir -m 777 home; ${makeTree}`);
-    const [wanted, segments] = [await listing(at("data")), segmentFiles(cluster)];
-    expect(segments).not.toEqual([]);
+    const [wanted, before] = [await listing(at("data")), await receivedBytes(http)];
+    expect(before).toBeGreaterThanOrEqual(4 << 20);
     await snapshot("create", "/data", "--name", "s");
     // The kernel remembers that the name is missing, and the listing.
     expect([existsSync(at("live")), readdirSync(mount.path).length]).toEqual([false, 2]);
@@ -57,7 +62,7 @@ describe.skipIf(whySkipped("clones") !== null)("clones and restores", () => {
     expect([existsSync(at("live")), readdirSync(mount.path).length]).toEqual([true, 3]);
     await cluster.cfsMust(["clone", at("data/.snapshots/s"), at("old")]);
     await cluster.cfsMust(["clone", at("data/.snapshots/s/link"), at("file")]);
-    expect(segmentFiles(cluster).filter((file) => !segments.includes(file))).toEqual([]);
+    expect((await receivedBytes(http)) - before).toBeLessThan(4096);
 
     chmodSync(cluster.base, 0o755);
     const asUser = (...words: string[]) =>
