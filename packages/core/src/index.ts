@@ -67,3 +67,4 @@ export { traceContextBytes, traceIdBytes, traceOf, withoutTrace, withTrace } fro
 export { currentSpan, endWith, spanning, tracing, withinSpan } from "./tracing.ts";
 export type { Span, SpanCounts, SpanFields, Tracer } from "./tracing.ts";
 export { gatewayFolders } from "./gateway-folders.ts";
+export { isTenantGrant, tenantGrant, tenantIdOf } from "./tenant-grant.ts";

@@ -46,6 +46,7 @@ import { Repairer } from "./repair/repairer.ts";
 import { AllShards } from "./shards/all-shards.ts";
 import type { NodeLog } from "./shards/node-log.ts";
 import { otherServers } from "./shards/other-servers.ts";
+import { firstGroup } from "./shards/replicas.ts";
 import type { Replicas } from "./shards/replicas.ts";
 import { clientsOf } from "./shards/shards.ts";
 import type { Shards } from "./shards/shards.ts";
@@ -319,6 +320,7 @@ export class Engine {
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),
       findSnapshots: (directory) => this.snapshotFolders.of(directory),
       findStep: (cut, directory) => this.snapshotFolders.stepAt(cut, directory),
+      tenants: () => this.#parts.replicas.machine(firstGroup).state.trust().tenants,
       trash: this.trash,
       watch: (query) => this.feed.watch(query, { waitMs: watchWaitMs }),
       sessionKeepMs,

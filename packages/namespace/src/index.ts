@@ -13,7 +13,7 @@ export type * from "./commands.ts";
 export { decodeRegion, decodeSegment, encodeSegment, readList, readSource, writeSource } from "./format/content-format.ts";
 export { fragmentHeaderBytes } from "./content/segments.ts";
 export { firstNameCookie, hashAfterCookie, nameCookie, nameHash, nameHashMax } from "./names/cookie.ts";
-export { mustKnowRules, rulesVersionMax, rulesWithSuspension, rulesWithTier, rulesWithTraces } from "./rules-version.ts";
+export { mustKnowRules, rulesVersionMax, rulesWithSuspension, rulesWithTenants, rulesWithTier, rulesWithTraces } from "./rules-version.ts";
 export {
   appliedKey,
   keyAfter,
@@ -87,6 +87,8 @@ export { grantCountMax } from "./operations/system.ts";
 export { fileSizeMax } from "./operations/truncate.ts";
 export { fitsInline, needsSpill } from "./operations/write.ts";
 export { capabilityName, hasXattrNamespace, xattrListBytesMax, xattrNameBytesMax, xattrValueBytesMax } from "./operations/xattr.ts";
+export type * from "./trust/tenant-records.ts";
+export { tenantsMax } from "./trust/tenant-records.ts";
 export type * from "./trust/trust-records.ts";
 export { auditLinesMax, enrolmentsMax, tokensMax } from "./trust/trust-records.ts";
 export { isOpenToOthers, needsRoot } from "./trust/without-root.ts";

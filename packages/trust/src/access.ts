@@ -2,8 +2,9 @@
  * Who may call what. A method that is not listed here is closed to everybody.
  *
  * anyone: also without a certificate. renewal: with a certificate that may have ended a while ago.
- * enrolled: any machine of the cluster.
+ * enrolled: any machine of the cluster. The machine of a tenant may call only `openToTenants`.
  */
+import { tenantIdOf } from "@cfs/core";
 import type { PeerIdentity } from "./identity.ts";
 
 export type Access = "anyone" | "renewal" | "enrolled" | "client" | "node" | "admin";
@@ -85,6 +86,17 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Maintenance/MountTraffic": "node",
 };
 
+/**
+ * Sessions confine a tenant, blocks need a ticket from a session, and a relay only passes TLS on.
+ */
+const openToTenants: ReadonlySet<string> = new Set([
+  "/cfs.v1.Session/Stream",
+  "/cfs.v1.Blocks/Stream",
+  "/cfs.v1.Relay/Stream",
+  "/cfs.v1.Trust/Renew",
+  "/cfs.v1.Trust/Keyring",
+]);
+
 export function accessOf(path: string): Access | null {
   return Object.hasOwn(accessByMethod, path) ? (accessByMethod[path] as Access) : null;
 }
@@ -94,6 +106,7 @@ export function mayCall(identity: PeerIdentity | null, path: string): boolean {
   const access = accessOf(path);
   if (access === "anyone") return true;
   if (access === null || identity === null) return false;
+  if (tenantIdOf(identity.grants) !== "" && !openToTenants.has(path)) return false;
   switch (access) {
     case "renewal":
     case "enrolled":

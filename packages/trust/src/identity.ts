@@ -7,7 +7,7 @@
  * The authority writes this URI itself and never copies it from a request. So a certificate names
  * exactly one cluster, one role and one id.
  */
-import { parseIdsGrant } from "@cfs/core";
+import { isTenantGrant, parseIdsGrant } from "@cfs/core";
 
 export const roles = ["node", "client"] as const;
 export type Role = (typeof roles)[number];
@@ -15,9 +15,11 @@ export type Role = (typeof roles)[number];
 /**
  * root: user 0 of this machine is root in the file system. admin: may manage the cluster.
  * ids:FIRST-LAST: the machine may act as these users and groups only.
+ * tenant:ID: it reaches only the directory of this tenant. A release that does not know a grant
+ * rejects the whole certificate, so it never takes this machine for one without that limit.
  */
 export const grantNames = ["admin", "root"] as const;
-export type Grant = (typeof grantNames)[number] | `ids:${number}-${number}`;
+export type Grant = (typeof grantNames)[number] | `ids:${number}-${number}` | `tenant:${string}`;
 
 /** Who is at the other end of a connection. */
 export interface PeerIdentity {
@@ -35,7 +37,7 @@ const pattern =
   /^cfs:\/\/(?<clusterId>[0-9a-f]{32})\/(?<role>node|client)\/(?<id>[0-9a-f]{32})(?:\?grants=(?<grants>[a-z0-9:-]+(?:\+[a-z0-9:-]+)*))?$/;
 
 export function isGrant(text: string): text is Grant {
-  return (grantNames as readonly string[]).includes(text) || parseIdsGrant(text) !== null;
+  return (grantNames as readonly string[]).includes(text) || parseIdsGrant(text) !== null || isTenantGrant(text);
 }
 
 export function identityUri({ clusterId, role, id, grants }: NamedIdentity): string {

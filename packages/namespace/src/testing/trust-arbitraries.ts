@@ -1,6 +1,8 @@
 /** Random records of who belongs to the cluster, for the tests of binary forms. */
+import type { InodeNumber } from "@cfs/core";
 import fc from "fast-check";
 import type { Arbitrary } from "fast-check";
+import type { Tenant } from "../trust/tenant-records.ts";
 import type { Enrolment, TokenRecord, TrustBook, TrustChange } from "../trust/trust-records.ts";
 
 const safe: Arbitrary<number> = fc.maxSafeNat();
@@ -29,11 +31,22 @@ const enrolments: Arbitrary<Enrolment> = fc.record({
   revokedSec: fc.option(safe, { nil: null }),
 });
 
+const limits = { bytesPerSec: safe, opsPerSec: safe, weight: safe, latencyMs: safe };
+const tenants: Arbitrary<Tenant> = fc.record({
+  id: hex(16),
+  name: fc.string(),
+  root: safe as Arbitrary<InodeNumber>,
+  path: fc.string(),
+  createdSec: safe,
+  ...limits,
+});
+
 export const trustBooks: Arbitrary<TrustBook> = fc.record({
   tokens: fc.array(tokens, { maxLength: 4 }).map((list) => new Map(list.map((token) => [token.hash, token]))),
   enrolments: fc.array(enrolments, { maxLength: 4 }).map((list) => new Map(list.map((one) => [one.id, one]))),
   audited: fc.array(fc.tuple(hex(16), safe), { maxLength: 4 }).map((list) => new Map(list)),
   keyring: fc.option(fc.record({ label: hex(8), text: fc.string() })),
+  tenants: fc.array(tenants, { maxLength: 2 }).map((list) => new Map(list.map((one) => [one.id, one]))),
 });
 
 export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
@@ -44,4 +57,7 @@ export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
   fc.record({ kind: fc.constant("keyring" as const), before: hex(8), keyring: fc.record({ label: hex(8), text: fc.string() }) }),
   fc.record({ kind: fc.constant("audit" as const), node: hex(16), after: safe, lines: fc.array(fc.string()) }),
   fc.record({ kind: fc.constant("revoke" as const), id: hex(16) }),
+  fc.record({ kind: fc.constant("addTenant" as const), tenant: tenants }),
+  fc.record({ kind: fc.constant("limitTenant" as const), id: hex(16), limits: fc.record(limits) }),
+  fc.record({ kind: fc.constant("dropTenant" as const), id: hex(16) }),
 );

@@ -2,8 +2,12 @@
  * Changes of who belongs to the cluster. The log orders them, so of two machines that come with the
  * same token exactly one gets in, and nobody gets in with a token after its end.
  */
+import { tenantIdOf } from "@cfs/core";
 import { done, fail } from "../outcome.ts";
+import { rulesWithTenants } from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
+import { tenantsMax } from "./tenant-records.ts";
+import type { Tenant } from "./tenant-records.ts";
 import { auditLinesMax, enrolmentsMax, tokensMax } from "./trust-records.ts";
 import type { ChangeTrust, Enrolment, TrustBook, TrustChange } from "./trust-records.ts";
 
@@ -13,6 +17,7 @@ const tokenMemorySec = 86_400;
 export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outcome {
   const { content } = state;
   if (content === null || content.superblock() === null) return fail("INVALID");
+  if (change.kind === "addTenant" && (content.superblock()?.rulesVersion ?? 1) < rulesWithTenants) return fail("NOT_SUPPORTED");
   const book = content.trust();
   const outcome = judge(book, change, nowSec);
   if (outcome.errno !== 0) return outcome;
@@ -30,16 +35,24 @@ function keyringOf(change: TrustChange): string | null {
   return change.kind === "renew" ? change.keyring : null;
 }
 
-function judge({ tokens, enrolments, audited, keyring }: TrustBook, change: TrustChange, nowSec: number): Outcome {
+function judge({ tokens, enrolments, audited, keyring, tenants }: TrustBook, change: TrustChange, nowSec: number): Outcome {
   if (keyring !== null && (keyringOf(change) ?? keyring.label) !== keyring.label) return fail("BUSY");
   switch (change.kind) {
     case "keyring":
       return done;
     case "audit":
       return change.after === (audited.get(change.node) ?? 0) ? done : fail("EXISTS");
-    case "addToken":
+    case "addTenant":
+      return judgeTenant(tenants, change.tenant);
+    case "limitTenant":
+    case "dropTenant":
+      return tenants.has(change.id) ? done : fail("NOT_FOUND");
+    case "addToken": {
       if (tokens.has(change.token.hash)) return fail("EXISTS");
+      const tenantId = tenantIdOf(change.token.grants);
+      if (tenantId !== "" && !tenants.has(tenantId)) return fail("NOT_FOUND");
       return tokens.size >= tokensMax ? fail("NO_SPACE") : done;
+    }
     case "dropToken":
       return tokens.has(change.hash) ? done : fail("NOT_FOUND");
     case "enrol":
@@ -58,19 +71,31 @@ function judge({ tokens, enrolments, audited, keyring }: TrustBook, change: Trus
   }
 }
 
+function judgeTenant(tenants: TrustBook["tenants"], { id, name, root }: Tenant): Outcome {
+  for (const other of tenants.values()) if (other.id === id || other.name === name || other.root === root) return fail("EXISTS");
+  return tenants.size >= tenantsMax ? fail("NO_SPACE") : done;
+}
+
 function judgeToken(tokens: TrustBook["tokens"], hash: string, { role, grants }: Enrolment, nowSec: number): Outcome | null {
   const token = tokens.get(hash);
   if (token === undefined) return fail("NOT_FOUND");
   if (token.usedBy !== "") return fail("EXISTS");
   if (nowSec >= token.untilSec) return fail("KEY_EXPIRED");
   const isAllowed = token.role === role && grants.every((grant) => token.grants.includes(grant));
-  return isAllowed ? null : fail("NOT_PERMITTED");
+  // Any other grant may be left out, but this one is a limit.
+  return isAllowed && tenantIdOf(grants) === tenantIdOf(token.grants) ? null : fail("NOT_PERMITTED");
 }
 
 function carryOut(content: ContentState, change: TrustChange, nowSec: number): void {
   const book = content.trust();
-  const { tokens, enrolments } = book;
+  const { tokens, enrolments, tenants } = book;
   switch (change.kind) {
+    case "addTenant":
+      return void tenants.set(change.tenant.id, change.tenant);
+    case "limitTenant":
+      return void tenants.set(change.id, { ...(tenants.get(change.id) as Tenant), ...change.limits });
+    case "dropTenant":
+      return dropTenant(book, change.id, nowSec);
     case "keyring":
       return void (book.keyring = change.keyring);
     case "audit":
@@ -96,6 +121,13 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
       return void enrolments.set(change.id, { ...known, ...next });
     }
   }
+}
+
+function dropTenant({ tokens, enrolments, tenants }: TrustBook, id: string, nowSec: number): void {
+  tenants.delete(id);
+  for (const { hash, grants } of tokens.values()) if (tenantIdOf(grants) === id) tokens.delete(hash);
+  for (const one of enrolments.values())
+    if (tenantIdOf(one.grants) === id) enrolments.set(one.id, { ...one, revokedSec: one.revokedSec ?? nowSec });
 }
 
 /** No certificate of a forgotten enrolment counts any more. */

@@ -3,6 +3,9 @@
  *
  *     book        | version 2 | count v | token | … | count v | enrolment | … |
  *                 | count v | node 16, last audit line v | … | keyring 0 or 1, label, text |
+ *                 version 3, only while there are tenants: | count v | tenant | … |
+ *     tenant      | id 16 | name | root v | path | created v | limits |
+ *     limits      | bytes a second v | operations a second v | weight v | latency in ms v |
  *     token       | hash 32 | role 1 | grants | created v | until v | used by 0 or 1, id 16 |
  *     enrolment   | id 16 | role 1 | grants | name | since v | until v | revoked 0 or 1, time v |
  *                 | label of its keyring |
@@ -10,17 +13,31 @@
  *     command     | now v | kind 1 | as the kind says |
  */
 import { ByteReader, ByteWriter } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
 import { readList } from "../format/content-format.ts";
 import { corrupt } from "../format/record-format.ts";
+import type { Tenant, TenantLimits } from "./tenant-records.ts";
 import type { ChangeTrust, EnrolledRole, Enrolment, TokenRecord, TrustBook, TrustChange } from "./trust-records.ts";
 
-const version = 2;
+const plainVersion = 2;
+const tenantVersion = 3;
 const hashBytes = 32;
 const idBytes = 16;
 const shared = new ByteWriter(1024);
 /** The numbers are on disk: never changed. */
 const roles: readonly EnrolledRole[] = ["node", "client"];
-const kinds: readonly TrustChange["kind"][] = ["addToken", "dropToken", "enrol", "renew", "revoke", "keyring", "audit"];
+const kinds: readonly TrustChange["kind"][] = [
+  "addToken",
+  "dropToken",
+  "enrol",
+  "renew",
+  "revoke",
+  "keyring",
+  "audit",
+  "addTenant",
+  "limitTenant",
+  "dropTenant",
+];
 
 function writeHex(writer: ByteWriter, text: string): ByteWriter {
   return writer.raw(Buffer.from(text, "hex"));
@@ -93,33 +110,66 @@ function readEnrolment(reader: ByteReader): Enrolment {
   };
 }
 
-export function emptyTrustBook(): TrustBook {
-  return { tokens: new Map(), enrolments: new Map(), audited: new Map(), keyring: null };
+function writeLimits(writer: ByteWriter, { bytesPerSec, opsPerSec, weight, latencyMs }: TenantLimits): void {
+  writer.varint(bytesPerSec).varint(opsPerSec).varint(weight).varint(latencyMs);
 }
 
-export function encodeTrustBook({ tokens, enrolments, audited, keyring }: TrustBook): Uint8Array {
-  shared.begin().u8(version).varint(tokens.size);
+function readLimits(reader: ByteReader): TenantLimits {
+  return { bytesPerSec: reader.varint(), opsPerSec: reader.varint(), weight: reader.varint(), latencyMs: reader.varint() };
+}
+
+function writeTenant(writer: ByteWriter, tenant: Tenant): void {
+  writeLimits(writeHex(writer, tenant.id).utf8(tenant.name).varint(tenant.root).latin1(tenant.path).varint(tenant.createdSec), tenant);
+}
+
+function readTenant(reader: ByteReader): Tenant {
+  return {
+    id: readHex(reader, idBytes),
+    name: reader.utf8(),
+    root: reader.varint() as InodeNumber,
+    path: reader.latin1(),
+    createdSec: reader.varint(),
+    ...readLimits(reader),
+  };
+}
+
+export function emptyTrustBook(): TrustBook {
+  return { tokens: new Map(), enrolments: new Map(), audited: new Map(), keyring: null, tenants: new Map() };
+}
+
+export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants }: TrustBook): Uint8Array {
+  shared
+    .begin()
+    .u8(tenants.size === 0 ? plainVersion : tenantVersion)
+    .varint(tokens.size);
   for (const token of tokens.values()) writeToken(shared, token);
   shared.varint(enrolments.size);
   for (const enrolment of enrolments.values()) writeEnrolment(shared, enrolment);
   shared.varint(audited.size);
   for (const [node, seq] of audited) writeHex(shared, node).varint(seq);
-  return (keyring === null ? shared.u8(0) : shared.u8(1).utf8(keyring.label).utf8(keyring.text)).take();
+  if (keyring === null) shared.u8(0);
+  else shared.u8(1).utf8(keyring.label).utf8(keyring.text);
+  if (tenants.size > 0) shared.varint(tenants.size);
+  for (const tenant of tenants.values()) writeTenant(shared, tenant);
+  return shared.take();
 }
 
 export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const reader = new ByteReader(bytes, "the trust book");
-  if (reader.u8() !== version) corrupt("the trust book has an unknown version");
+  const version = reader.u8();
+  if (version !== plainVersion && version !== tenantVersion) corrupt("the trust book has an unknown version");
   const tokens = readList(reader, reader.varint(), readToken);
   const enrolments = readList(reader, reader.varint(), readEnrolment);
   const audited = new Map(readList(reader, reader.varint(), () => [readHex(reader, idBytes), reader.varint()] as const));
   const keyring = readOptional(reader, () => ({ label: reader.utf8(), text: reader.utf8() }));
+  const tenants = version === plainVersion ? [] : readList(reader, reader.varint(), readTenant);
   reader.end();
   return {
     tokens: new Map(tokens.map((token) => [token.hash, token])),
     enrolments: new Map(enrolments.map((one) => [one.id, one])),
     audited,
     keyring,
+    tenants: new Map(tenants.map((one) => [one.id, one])),
   };
 }
 
@@ -141,7 +191,12 @@ export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeT
     case "audit":
       return writeTexts(writeHex(writer, change.node).varint(change.after), change.lines);
     case "revoke":
+    case "dropTenant":
       return void writeHex(writer, change.id);
+    case "addTenant":
+      return writeTenant(writer, change.tenant);
+    case "limitTenant":
+      return writeLimits(writeHex(writer, change.id), change.limits);
   }
 }
 
@@ -165,6 +220,11 @@ function readChange(reader: ByteReader): TrustChange {
     case "audit":
       return { kind, node: readHex(reader, idBytes), after: reader.varint(), lines: readTexts(reader) };
     case "revoke":
+    case "dropTenant":
       return { kind, id: readHex(reader, idBytes) };
+    case "addTenant":
+      return { kind, tenant: readTenant(reader) };
+    case "limitTenant":
+      return { kind, id: readHex(reader, idBytes), limits: readLimits(reader) };
   }
 }

@@ -5,6 +5,8 @@
  * Invariant: whoever is not listed as enrolled, or is revoked, has no access, whatever certificate
  * it shows.
  */
+import type { Tenant, TenantChange } from "./tenant-records.ts";
+
 export type EnrolledRole = "node" | "client";
 
 export interface TokenRecord {
@@ -48,6 +50,8 @@ export interface TrustBook {
   readonly audited: Map<string, number>;
   /** Null before the first rotation: then the secrets of each node name the only authority. */
   keyring: KeyringRecord | null;
+  /** By id. */
+  readonly tenants: Map<string, Tenant>;
 }
 
 /** The whole book is one record. */
@@ -66,7 +70,8 @@ export type TrustChange =
   | { readonly kind: "keyring"; readonly before: string; readonly keyring: KeyringRecord }
   /** The lines of a node's audit log that follow the line with the number `after`. */
   | { readonly kind: "audit"; readonly node: string; readonly after: number; readonly lines: readonly string[] }
-  | { readonly kind: "revoke"; readonly id: string };
+  | { readonly kind: "revoke"; readonly id: string }
+  | TenantChange;
 
 /** A command of the server. What ended before `nowSec` is forgotten on the way. */
 export interface ChangeTrust {

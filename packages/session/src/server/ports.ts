@@ -14,6 +14,7 @@ import type {
   Outcome,
   Placement,
   RecordCopy,
+  Tenant,
   TrashId,
   Usage,
   WatchEvent,
@@ -191,6 +192,9 @@ export type FindStep = (cut: number, directory: InodeNumber) => Promise<Name | n
 
 /** The next page of the change feed. */
 export type Watch = (query: WatchQuery) => Promise<FeedPage<WatchEvent>>;
+
+/** The tenants by id, as this node knows them now. */
+export type Tenants = () => ReadonlyMap<string, Tenant>;
 
 /** The trash of all nodes. */
 export interface TrashPort {

@@ -14,6 +14,8 @@ export interface SessionInfo {
   readonly peer: string;
   /** The id of its certificate; empty without one, or while it is away. */
   readonly certificate: string;
+  /** Empty for a mount of no tenant, and for one that has been away since the epoch began. */
+  readonly tenantId: string;
   readonly isConnected: boolean;
   /** It has been silent, and nobody waits for it. Its unsent changes count when it comes back. */
   readonly isSuspended: boolean;

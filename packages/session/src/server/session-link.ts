@@ -5,7 +5,7 @@
  * is durable. A release of a lease counts when everything that the client sent before it has been
  * applied, unless it says that it is ahead.
  */
-import { CfsError, errnoByCode, Periodic, tracing } from "@cfs/core";
+import { CfsError, errnoByCode, Periodic, tenantIdOf, tracing } from "@cfs/core";
 import type { ClientId, Clock, Logger } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
@@ -26,7 +26,7 @@ import { LinkLoad } from "./link-load.ts";
 import type { Hello, LinkOwner, Rejected } from "./link-owner.ts";
 import { LinkTraces } from "./link-traces.ts";
 import { Pongs } from "./pongs.ts";
-import type { MountSegments, OtherServers, SessionFigures, TrashPort, Watch } from "./ports.ts";
+import type { MountSegments, OtherServers, SessionFigures, Tenants, TrashPort, Watch } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
 import { RootSquash, squashedTo } from "./root-squash.ts";
 import { logAt } from "./shard-logs.ts";
@@ -41,6 +41,7 @@ const repliesPerMessage = 4;
 const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OUT];
 
 export interface SessionLinkParts extends CommandQueueParts {
+  readonly tenants?: Tenants;
   readonly trash?: TrashPort;
   readonly watch?: Watch;
   readonly sharing: Sharing;
@@ -53,6 +54,10 @@ export interface SessionLinkParts extends CommandQueueParts {
 }
 
 export class SessionLink {
+  readonly peer: string;
+  /** Whose certificate it has shown, and of which tenant. Empty without one. */
+  readonly certificate: string;
+  readonly tenantId: string;
   readonly #parts: SessionLinkParts;
   readonly #connection: Connection;
   readonly #owner: LinkOwner;
@@ -99,6 +104,9 @@ export class SessionLink {
     this.#parts = parts;
     this.#connection = connection;
     this.#owner = owner;
+    this.peer = connection.peer;
+    this.certificate = connection.identity?.id ?? "";
+    this.tenantId = tenantIdOf(connection.identity?.grants);
     this.#allotments = new Allotments(parts, connection.peer);
     this.#traces = new LinkTraces(parts.shards);
     const ids = squashedTo(connection.identity);
@@ -120,15 +128,6 @@ export class SessionLink {
    */
   get heardMs(): number {
     return this.#isPaused ? this.#parts.clock.monotonicMs() : this.#heardMs;
-  }
-
-  get peer(): string {
-    return this.#connection.peer;
-  }
-
-  /** Whose certificate it has shown; empty without one. */
-  get certificate(): string {
-    return this.#connection.identity?.id ?? "";
   }
 
   get clientId(): ClientId | null {

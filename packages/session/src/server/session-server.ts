@@ -62,6 +62,7 @@ export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "
 interface ActiveSession {
   readonly clientId: ClientId;
   readonly hello: Pick<Hello, "host" | "mountpoint" | "isAlone" | "version">;
+  readonly tenantId: string;
   /** From the fence until the next hello. The log says so for longer: until the client resumes. */
   isSuspended: boolean;
   readonly sinceMs: number;
@@ -130,8 +131,9 @@ export class SessionServer {
   }
 
   get sessions(): readonly SessionInfo[] {
-    return [...this.#active.values()].map(({ clientId, hello, sinceMs, link, isSuspended }) => ({
+    return [...this.#active.values()].map(({ clientId, hello, tenantId, sinceMs, link, isSuspended }) => ({
       clientId,
+      tenantId,
       host: hello.host,
       mountpoint: hello.mountpoint,
       peer: link?.peer ?? "",
@@ -221,6 +223,7 @@ export class SessionServer {
     const { clientId } = hello;
     if (this.#isClosed) throw new CfsError("UNREACHABLE", "the server is stopping");
     mustKnowVersion(hello.version);
+    if (link.tenantId !== "") throw new CfsError("NOT_SUPPORTED", "this server cannot confine the machine of a tenant");
     if (hello.epoch !== (others.isCoordinator ? 0 : others.map.epoch)) {
       link.tellServers(this.#servers, this.#coordinator);
       throw new CfsError("AGAIN", "the client does not have the present shard map");
@@ -251,7 +254,8 @@ export class SessionServer {
     const rejections = (before?.rejections ?? []).filter(({ seq }) => seq > hello.durableSeq);
     const sinceMs = before?.sinceMs ?? clock.monotonicMs();
     const seq = this.#lastSeq(hello, before?.durableSeq ?? 0);
-    this.#active.set(clientId, { clientId, hello, isSuspended: false, sinceMs, rejections, link, durableSeq: seq, keptUntilMs: 0 });
+    const named = { clientId, hello, tenantId: link.tenantId };
+    this.#active.set(clientId, { ...named, isSuspended: false, sinceMs, rejections, link, durableSeq: seq, keptUntilMs: 0 });
     this.#watches.start();
     return { seq, rejections, isSuspended, servers: this.#servers, coordinator: this.#coordinator };
   }
@@ -412,7 +416,7 @@ export class SessionServer {
     if (isNew) logger.warn("the session of a client is suspended until it comes back", { clientId, host, mountpoint, why });
     if (!this.#active.has(clientId)) {
       const hello = { host, mountpoint, isAlone: false, version: sessionVersion };
-      const away = { rejections: [], link: null, durableSeq: 0, keptUntilMs: 0 };
+      const away = { tenantId: "", rejections: [], link: null, durableSeq: 0, keptUntilMs: 0 };
       this.#active.set(clientId, { clientId, hello, isSuspended: true, sinceMs: clock.monotonicMs(), ...away });
     }
     sharing.suspend(clientId, takenLocks);

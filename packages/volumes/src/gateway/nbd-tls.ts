@@ -11,7 +11,7 @@ import { createSecureContext } from "node:tls";
 import { datesOf, trustService } from "@cfs/api";
 import type { EnrolmentRecord } from "@cfs/api";
 import { OwnCertificate } from "@cfs/client";
-import { CfsError, silentLogger, systemClock } from "@cfs/core";
+import { CfsError, silentLogger, systemClock, tenantIdOf } from "@cfs/core";
 import { clusterSecurity, serverText, UnaryClient } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
 import { decodeNodeSecrets, parseIdentityUri, secretsName } from "@cfs/trust";
@@ -61,6 +61,8 @@ export function clusterTls(drive: string, server: ServerAddress): Promise<NbdSec
       const identity = parseIdentityUri(/^URI:([^,]+)/.exec(subjectAltName)?.[1] ?? "");
       if (identity?.grants.includes("root") !== true)
         return new CfsError("ACCESS_DENIED", "the certificate of the client lacks the grant root");
+      if (tenantIdOf(identity.grants) !== "")
+        return new CfsError("ACCESS_DENIED", "the certificate of the client belongs to a tenant, and these volumes do not");
       const isGood = (list: readonly EnrolmentRecord[]): boolean => list.some(({ id, revoked }) => id === identity.id && revoked === 0);
       if (last !== null && clock.monotonicMs() < last.atMs + freshMs && isGood(await last.list)) return null;
       last = { atMs: clock.monotonicMs(), list: enrolments() };
