@@ -15,6 +15,14 @@ export interface MountEntry {
   readonly mountpoint: string;
   readonly type: string;
   readonly options: string;
+  /** Of a cfs mount that shows a directory below the root. `source` has only its servers. */
+  readonly subdir?: string;
+}
+
+/** The source of a cfs mount is SERVERS or, as for NFS, SERVERS:/DIRECTORY. */
+export function splitSource(text: string): Pick<MountEntry, "source" | "subdir"> {
+  const [, source, subdir] = /^([^/]+):(\/.*)$/s.exec(text) ?? [];
+  return source === undefined || subdir === undefined ? { source: text } : { source, subdir };
 }
 
 /** Spaces and the like are written as octal escapes there. */
@@ -27,7 +35,8 @@ export function listMounts(text: string = readFileSync("/proc/self/mounts", "utf
   for (const line of text.split("\n")) {
     const [source, mountpoint, type, options] = line.split(" ");
     if (source !== undefined && mountpoint !== undefined && type !== undefined) {
-      entries.push({ source: unescape(source), mountpoint: unescape(mountpoint), type, options: options ?? "" });
+      const origin = type === "fuse.cfs" ? splitSource(unescape(source)) : { source: unescape(source) };
+      entries.push({ ...origin, mountpoint: unescape(mountpoint), type, options: options ?? "" });
     }
   }
   return entries;

@@ -38,6 +38,8 @@ export interface MountOptions extends TransportOptions, TraceOptions {
   /** Of the user who mounts: has the certificates of this machine. */
   readonly home: string;
   readonly mountpoint: string;
+  /** The directory that the mount shows, as a normal path from the root. Default: the root. */
+  readonly subdir?: string | undefined;
   readonly readOnly: boolean;
   readonly allowOther: boolean;
   readonly allowDevices: boolean;
@@ -217,7 +219,7 @@ async function mountAndServe(options: MountOptions, log: number | null, isForegr
 async function mountThenServe(options: MountOptions, log: number | null, isForeground: boolean, signal: AbortSignal): Promise<Mounted> {
   const { mountpoint } = options;
   const fd = await fuseMount({
-    source: serverText(options.server),
+    source: serverText(options.server) + ((options.subdir ?? "/") === "/" ? "" : `:${options.subdir}`),
     mountpoint,
     readOnly: options.readOnly,
     allowOther: options.allowOther,
@@ -279,6 +281,7 @@ async function whenServing(worker: ChildProcess, options: MountOptions, signal: 
     logLevel,
     transport,
     isNetworkPrivate,
+    subdir: options.subdir,
     http: options.http,
     traceEndpoint: options.traceEndpoint,
     traceRatio: options.traceRatio,

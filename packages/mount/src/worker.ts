@@ -13,8 +13,8 @@ import { serverText } from "@cfs/rpc";
 import type { ServerAddress, TransportOptions } from "@cfs/rpc";
 import { startTraces } from "@cfs/traces";
 import type { TraceOptions } from "@cfs/traces";
-import { BrowsingVfs, SnapshotFiles, tracedVfs } from "@cfs/vfs";
-import type { CachedVfsSettings } from "@cfs/vfs";
+import { BrowsingVfs, SnapshotFiles, subtreeVfs, tracedVfs } from "@cfs/vfs";
+import type { CachedVfsSettings, Vfs } from "@cfs/vfs";
 import { startAbortGuard } from "./abort-guard.ts";
 import { serveMountCalls } from "./calls/mount-methods.ts";
 import { serveControl, startingStatus } from "./control-socket.ts";
@@ -29,6 +29,7 @@ export interface WorkerConfig extends TransportOptions, TraceOptions {
   /** Has the certificates of this machine. */
   readonly home: string;
   readonly mountpoint: string;
+  readonly subdir?: string | undefined;
   readonly readOnly: boolean;
   readonly cacheMode: CacheMode;
   readonly hasDirectWrites: boolean;
@@ -80,10 +81,11 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     { ...config, name: config.mountpoint, isAlone: config.cacheMode === "writeback", settings: { ...vfsSettings(config), mayMapDirect } },
   );
   const { vfs, remote } = connected;
+  const shown = await shownVfs(connected, clock, config);
   const device = new FuseDevice({ fd: config.fuseFd, ownsFd: true });
   const session = new FuseSession(
     {
-      vfs: tracedVfs(new BrowsingVfs(vfs, new SnapshotFiles(remote, clock, vfs))),
+      vfs: tracedVfs(shown),
       device: metrics?.measure(device, connected, clock) ?? device,
       clock,
       logger,
@@ -119,9 +121,7 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     control.close({ ...status(), failure: "" });
     for (const part of [device, clock]) part.close();
   });
-  const writeBack = async (): Promise<void> => {
-    await Promise.all(vfs.openForWriting.map((ino) => session.invalidate({ kind: "pages", ino, offsetBytes: 0, lengthBytes: 0 })));
-  };
+  const writeBack = (): Promise<void> => writeBackPages(connected, session);
   remote.onLeaving = writeBack;
   // It also drops the pages. In the other modes the vfs has the bytes when write(2) returns.
   if (config.cacheMode === "writeback") remote.onFlush = writeBack;
@@ -133,6 +133,21 @@ export async function startWorker(config: WorkerConfig, writeLog: (line: string)
     },
     close: () => session.close(),
   };
+}
+
+async function writeBackPages({ vfs }: ConnectedVfs, session: FuseSession): Promise<void> {
+  await Promise.all(vfs.openForWriting.map((ino) => session.invalidate({ kind: "pages", ino, offsetBytes: 0, lengthBytes: 0 })));
+}
+
+/** A wrong directory ends the session in order, so that no other mount waits for it. */
+async function shownVfs(connected: ConnectedVfs, clock: SteadyClock, { subdir = "/" }: WorkerConfig): Promise<Vfs> {
+  const { vfs, remote } = connected;
+  try {
+    return await subtreeVfs(new BrowsingVfs(vfs, new SnapshotFiles(remote, clock, vfs)), subdir);
+  } catch (reason) {
+    await connected.close();
+    throw reason;
+  }
 }
 
 function vfsSettings({ flags, readOnly, cacheMode }: WorkerConfig): CachedVfsSettings {

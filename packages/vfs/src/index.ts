@@ -47,3 +47,4 @@ export { inodeIn, resolvePath } from "./applier/tree-paths.ts";
 export { viewSource } from "./applier/view-source.ts";
 export type { ApplyOptions, ApplyProgress, ApplyResult } from "./applier/walk.ts";
 export { tracedVfs } from "./traced-vfs.ts";
+export { subtreeVfs } from "./subtree-vfs.ts";

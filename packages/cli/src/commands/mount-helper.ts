@@ -62,6 +62,7 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
   const isRoot = process.getuid?.() === 0;
   const options = await mountOptions(mountpoint, {
     server,
+    subdir: request.subdir,
     dev: dev && isRoot,
     suid: suid && isRoot,
     cacheMode,

@@ -16,6 +16,7 @@ import { parseLogLevel } from "../input/server-values.ts";
 import { withTraceFlags } from "../input/trace-flags.ts";
 import { type TransportFlags, withTransportFlags } from "../input/transport-flags.ts";
 import { parseFlagList } from "../mount/mount-flag-words.ts";
+import { parseSubdir } from "../mount/subdir.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
 import { newCommand } from "./command.ts";
@@ -27,6 +28,7 @@ export interface MountFlags extends TransportFlags, HttpFlags, TraceOptions {
   readonly server: ServerAddress;
   /** Lets this machine into the cluster, once. */
   readonly token?: string;
+  readonly subdir?: string | undefined;
   readonly ro?: true;
   /** Default: as root all users, otherwise only the one who mounts. */
   readonly allowOther?: boolean;
@@ -47,6 +49,7 @@ export async function mountOptions(mountpoint: string, flags: Omit<MountFlags, "
     server: flags.server,
     home: await certificateHome(flags.server, "files"),
     mountpoint: resolve(mountpoint),
+    subdir: flags.subdir,
     readOnly: flags.ro ?? false,
     allowOther: flags.allowOther ?? process.getuid?.() === 0,
     allowDevices: flags.dev,
@@ -110,6 +113,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
       ["cfs mount ./mnt", "mount the server of this machine"],
       ["cfs mount --token TOKEN /mnt/cfs", "the first time on another machine; cfs admin token create makes the token"],
       ["cfs mount --server 10.0.0.5:9400,10.0.0.6:9400 /mnt/cfs", "from then on; any of these servers will do"],
+      ["cfs mount --subdir /projects/a /mnt/a", "only this directory"],
       ["cfs mount --ro --log /var/log/cfs.log /mnt/cfs", "read only, with a log file"],
       ["cfs mount --http 127.0.0.1:9402 /mnt/cfs", "with metrics for Prometheus"],
       ["mount -t fuse.cfs 10.0.0.5:9400 /mnt/cfs -o ro", "the same with mount(8); see: cfs mount-helper --help"],
@@ -119,6 +123,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .argument("<mountpoint>", "an existing directory", flag(parsePath))
     .addOption(serverOption())
     .addOption(tokenOption())
+    .option("--subdir <path>", "show only this directory of the file system", flag(parseSubdir))
     .option("--ro", "read only")
     .option("--allow-other", "let other users in, as owners, modes and ACLs allow (default for root)")
     .option("--no-allow-other", "let only the user in who mounts (default for others)")

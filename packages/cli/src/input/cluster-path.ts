@@ -4,7 +4,7 @@
  */
 import { readFileSync } from "node:fs";
 import { realpath } from "node:fs/promises";
-import { join, normalize, relative } from "node:path";
+import { join, normalize, relative, resolve } from "node:path";
 import { placeOf } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
 import { serversOfMount } from "../admin/mount-servers.ts";
@@ -20,11 +20,12 @@ export interface ClusterPath {
 export const clusterPathHelp = "a path inside a cfs mount of this machine, or one from the root of the file system";
 
 /** A bind mount shows a directory below the root (proc_pid_mountinfo(5), fields 4 and 5). */
-function rootOf({ mountpoint }: MountEntry): string {
+function rootOf({ mountpoint, subdir = "/" }: MountEntry): string {
   const unescaped = (text: string): string =>
     text.replace(/\\([0-7]{3})/g, (_, digits: string) => String.fromCharCode(Number.parseInt(digits, 8)));
   const lines = readFileSync("/proc/self/mountinfo", "utf8").split("\n");
-  return lines.map((line) => line.split(" ").map(unescaped)).findLast((fields) => fields[4] === mountpoint)?.[3] ?? "/";
+  const bound = lines.map((line) => line.split(" ").map(unescaped)).findLast((fields) => fields[4] === mountpoint)?.[3] ?? "/";
+  return resolve(subdir, `.${bound}`);
 }
 
 /** Gives a path from the root of the file system the form that it has on this machine. */

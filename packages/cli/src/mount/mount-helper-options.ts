@@ -6,6 +6,7 @@
  * does not know, which are refused unless `-s` asks for silence.
  * Source: mount(8) "External helpers", fuse(8).
  */
+import { splitSource } from "@cfs/core";
 import type { Address, LogLevel } from "@cfs/core";
 import { type CacheMode, cacheModes } from "@cfs/mount";
 import { parseTraceEndpoint, parseTraceLimit, parseTraceRatio } from "@cfs/traces";
@@ -16,10 +17,12 @@ import { parseLogLevel } from "../input/server-values.ts";
 import { parseTransport, type TransportFlags } from "../input/transport-flags.ts";
 import { parseMetrics } from "../nfs/values.ts";
 import { FlagWords } from "./mount-flag-words.ts";
+import { parseSubdir } from "./subdir.ts";
 
 export interface HelperRequest extends TransportFlags, HttpFlags, TraceOptions {
   readonly server: ServerAddress;
   readonly mountpoint: string;
+  readonly subdir?: string;
   readonly isRemount: boolean;
   /** `-f`: everything but the mount itself. */
   readonly isFake: boolean;
@@ -180,5 +183,7 @@ export function parseHelperArguments(args: readonly string[]): HelperRequest {
       throw new UsageError(`unknown mount option "${option}"; docs/operating/cli.md lists those that there are`);
   }
   const { flags, ...rest } = draft;
-  return { ...rest, flagWords: flags.words, server: parseServers(source), mountpoint, isFake };
+  const { source: servers, subdir } = splitSource(source);
+  const origin = { server: parseServers(servers), ...(subdir !== undefined && { subdir: parseSubdir(subdir) }) };
+  return { ...rest, ...origin, flagWords: flags.words, mountpoint, isFake };
 }
