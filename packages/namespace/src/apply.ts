@@ -31,6 +31,7 @@ import type { ApplyContext, Outcome, State } from "./state/state.ts";
 import { changeTier } from "./tier/change-tier.ts";
 import { decide, finish, forget, prepare } from "./transaction/apply-transaction.ts";
 import { changeTrash } from "./trash/change-trash.ts";
+import { changeTrees } from "./trees/change-trees.ts";
 import { changeTrust } from "./trust/apply-trust.ts";
 
 export function applyCommand(state: State, command: Command, context: ApplyContext): Outcome {
@@ -100,6 +101,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return changeTrash(state, command);
     case "changeFeed":
       return changeFeed(state, command);
+    case "changeTrees":
+      return changeTrees(state, command);
     case "format":
       return format(state, command);
     case "mend":

@@ -14,6 +14,7 @@ import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, No
 import type { ChangeTier } from "./tier/change-tier.ts";
 import type { Crossing, TransactionId } from "./transaction/transactions.ts";
 import type { ChangeTrash, TrashId } from "./trash/trash-records.ts";
+import type { ChangeTrees } from "./trees/tree-records.ts";
 import type { ChangeTrust } from "./trust/trust-records.ts";
 
 export interface Caller {
@@ -374,6 +375,7 @@ export type Command =
   | ChangeSnapshots
   | ChangeTrash
   | ChangeFeed
+  | ChangeTrees
   | RaiseRules
   | ChangeTrust
   | Format

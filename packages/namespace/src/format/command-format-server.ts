@@ -18,6 +18,7 @@ import {
   writeTransactionId,
 } from "../transaction/transaction-format.ts";
 import { readChangeTrash, writeChangeTrash } from "../trash/trash-format.ts";
+import { readChangeTrees, writeChangeTrees } from "../trees/tree-format.ts";
 import { readChangeTrust, writeChangeTrust } from "../trust/trust-format.ts";
 import { readMoment, readWrite, writeMoment, writeWrite } from "./command-parts.ts";
 import {
@@ -64,6 +65,7 @@ const typeNumbers = {
   changeSnapshots: 64,
   changeTrash: 65,
   changeFeed: 66,
+  changeTrees: 70,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
 const setDriveOfOneNode = 40;
@@ -201,6 +203,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeChangeFeed(writer, command);
     case "changeTrash":
       return writeChangeTrash(writer, command);
+    case "changeTrees":
+      return writeChangeTrees(writer, command);
     case "format":
       return writeFormat(writer, command);
     case "mend":
@@ -268,6 +272,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readChangeFeed(reader);
     case typeNumbers.changeTrash:
       return readChangeTrash(reader);
+    case typeNumbers.changeTrees:
+      return readChangeTrees(reader);
     case formatOfOneShard:
     case formatOfOneNode:
     case typeNumbers.format:

@@ -11,6 +11,7 @@
  * flags: 1 the content is in extents; 2 the inline bytes are included (never in the store; on the wire when asked for); 4 and up: four
  * times the inode flags.
  * The store adds | born v | home's directory v, or 0 | its name | if the inode has either. Mounts never get them.
+ * An inode in a tree has these three, and then | 1 | tree v |.
  * Dirent: | kind 1 | ino v |. Orphan: | owner's client id |. The kinds' numbers are positions in `fileKinds`.
  * Invariant: a decoder gives a record whose every field is in range, or throws CORRUPT.
  */
@@ -23,6 +24,7 @@ const inodeVersion = 1;
 const flagExtents = 1;
 const flagInline = 2;
 const inodeFlagsShift = 2;
+const treeTag = 1;
 const noBytes: Uint8Array = new Uint8Array(0);
 const noNames: readonly string[] = Object.freeze([]);
 const kindNumbers: Readonly<Record<FileKind, number>> = Object.fromEntries(fileKinds.map((kind, index) => [kind, index])) as Record<
@@ -98,12 +100,13 @@ export function writeInode(writer: ByteWriter, inode: Inode, withInline: boolean
 /** For the store, which keeps inline data under a key of its own. */
 export function encodeInode(inode: Inode): Uint8Array {
   writeInode(shared, inode, false);
-  const { born = 0, home } = inode;
-  if (born > 0 || home !== undefined)
+  const { born = 0, home, tree } = inode;
+  if (born > 0 || home !== undefined || tree !== undefined)
     shared
       .varint(born)
       .varint(home?.parent ?? 0)
       .latin1(home?.name ?? "");
+  if (tree !== undefined) shared.u8(treeTag).varint(tree);
   return shared.take();
 }
 
@@ -183,6 +186,7 @@ export function decodeInode(bytes: Uint8Array): Inode {
     const [born, parent, name] = [reader.varint(), reader.varint() as InodeNumber, reader.latin1() as Name];
     if (born > 0) inode.born = born;
     if (parent > 0) inode.home = { parent, name };
+    if (reader.remaining > 0) inode.tree = reader.u8() === treeTag ? readInodeNumber(reader) : corrupt("an inode has an unknown field");
   }
   reader.end();
   return inode;

@@ -14,6 +14,7 @@ import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, Outcome, State } from "../state/state.ts";
+import { followName } from "../trees/change-trees.ts";
 import { createError, linkCountMax, touchDirectory } from "./make-node.ts";
 import { dropLink } from "./remove-node.ts";
 
@@ -47,6 +48,7 @@ export function link(state: State, command: Link): Outcome {
   if (inode.home === undefined) setHome(state, inode, parent.ino, command.name);
   inode.nlink += 1;
   if (isDirectory) revive(inode, parent);
+  followName(state, inode, parent);
   const trash = state.contentOf(inode.ino)?.trash;
   if (trash?.countHeld(inode.ino, 0) === true && command.restores !== undefined)
     trash.setEntry({ ...command.restores, ino: inode.ino }, null);

@@ -16,6 +16,7 @@ import { nameError, targetBytesMax } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
 import type { FileKind, Inode } from "../state/records.ts";
 import type { ApplyContext, ContentState, Outcome, State } from "../state/state.ts";
+import { followName } from "../trees/change-trees.ts";
 
 /** Far above what any program needs, and it fits the 32 bits of the FUSE protocol. */
 export const linkCountMax = 0x7fff_ffff;
@@ -180,6 +181,7 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
     time,
     xattrNames.length === 0 ? noNames : xattrNames,
   );
+  followName(state, inode, parent);
   if (access !== null) state.setXattr(ino, accessAclName, access);
   if (defaultAcl !== null && kind === "directory") state.setXattr(ino, defaultAclName, defaultAcl);
   if (name === null) {

@@ -15,6 +15,7 @@ import { isOwnInode } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode, Usage } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
+import { followName } from "../trees/change-trees.ts";
 
 /** Numbers on disk follow this order: names are only added, at the end. */
 export const usageNames: readonly (keyof Usage)[] = [
@@ -235,4 +236,5 @@ function reconnect(state: State, ino: InodeNumber): void {
     inode.parent = rootInode;
     top.nlink += 1;
   } else inode.nlink = 1;
+  followName(state, inode, top);
 }

@@ -15,6 +15,7 @@ import { done, fail } from "../outcome.ts";
 import { loseEntry, loseSubdirectory } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
 import type { ApplyContext, Outcome, State } from "../state/state.ts";
+import { followName } from "../trees/change-trees.ts";
 import { removeError } from "./link-unlink.ts";
 import { addInode, groupOfNew, isFreshInode, linkCountMax, touchDirectory } from "./make-node.ts";
 import { dropLink } from "./remove-node.ts";
@@ -125,7 +126,9 @@ function exchange(state: State, { parent, newParent, moved, target }: Parties & 
   setChanged(state, moved, command.time);
   setChanged(state, target, command.time);
   setHome(state, moved, newParent.ino, command.newName);
+  followName(state, moved, newParent);
   setHome(state, target, parent.ino, command.name);
+  followName(state, target, parent);
   if (moved.kind === "directory") reparent(state, moved, parent, newParent);
   if (target.kind === "directory") reparent(state, target, newParent, parent);
 }
@@ -147,12 +150,14 @@ function makeWhiteout(state: State, parent: Inode, command: Rename, ino: InodeNu
   );
   noteName(state, "created", command, whiteout);
   setHome(state, whiteout, parent.ino, command.name);
+  followName(state, whiteout, parent);
   state.setDirent(parent.ino, command.name, { ino, kind: "character" });
 }
 
 function move(state: State, { parent, newParent, moved, target }: Parties, command: Rename, context: ApplyContext): void {
   setChanged(state, moved, command.time);
   setHome(state, moved, newParent.ino, command.newName);
+  followName(state, moved, newParent);
   if (moved.kind === "directory") reparent(state, moved, parent, newParent);
   if (command.whiteout !== 0 && (command.flags & renameWhiteout) !== 0) {
     makeWhiteout(state, parent, command, command.whiteout);

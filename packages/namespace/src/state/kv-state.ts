@@ -24,6 +24,7 @@ import { View } from "../snapshots/view.ts";
 import type { ReadableState } from "../snapshots/view.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
 import { TrashState } from "../trash/trash-state.ts";
+import { TreeState } from "../trees/tree-state.ts";
 import { emptyTrustBook } from "../trust/trust-format.ts";
 import type { TrustBook } from "../trust/trust-records.ts";
 import type { DirentCache } from "./dirent-cache.ts";
@@ -58,6 +59,7 @@ export class KvState implements State, ContentState {
   onUsage: (() => void) | null = null;
   readonly versions: Versions;
   readonly trash: TrashState;
+  readonly trees: TreeState;
   readonly feed: FeedState;
   readonly #kv: OrderedKv;
   readonly #records: RecordCaches;
@@ -75,7 +77,8 @@ export class KvState implements State, ContentState {
     this.versions = new Versions({ kv, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
     this.trash = new TrashState({ kv, windows: this.windows }, max.others);
     this.feed = new FeedState({ kv, windows: this.windows });
-    this.#caches = [...this.versions.caches, ...this.trash.caches, this.feed, ...Object.values(records)];
+    this.trees = new TreeState({ kv, state: this }, max.others);
+    this.#caches = [this.trees, ...this.versions.caches, ...this.trash.caches, this.feed, ...Object.values(records)];
     this.#findShard(this.superblock());
   }
 
@@ -187,6 +190,7 @@ export class KvState implements State, ContentState {
   }
 
   #saveInode(inode: Inode): void {
+    if (inode.tree !== undefined) this.trees.takeOut(inode);
     if ((inode.born ?? 0) < this.versions.newest) this.versions.save(keys.inodeKey(inode.ino), inode, encodeInode);
   }
 
@@ -229,6 +233,8 @@ export class KvState implements State, ContentState {
   }
 
   setOrphan(ino: InodeNumber, owner: ClientId | null): void {
+    const inode = this.#records.inodes.get(ino);
+    if (inode?.tree !== undefined) this.trees.takeOut(inode);
     this.#records.orphans.set(ino, owner);
   }
 

@@ -66,6 +66,8 @@ export interface Inode {
   born?: number;
   /** Only on a server (names/homes.ts). */
   home?: { readonly parent: InodeNumber; readonly name: Name } | undefined;
+  /** Only on a server: the top directory of the innermost tree (trees/tree-records.ts). */
+  tree?: InodeNumber | undefined;
 }
 
 export interface Dirent {

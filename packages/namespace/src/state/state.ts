@@ -13,6 +13,7 @@ import type { ReadableState } from "../snapshots/view.ts";
 import type { RecordCopy } from "../transaction/record-copy.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
 import type { TrashState } from "../trash/trash-state.ts";
+import type { TreeState } from "../trees/tree-state.ts";
 import type { TrustBook } from "../trust/trust-records.ts";
 import type { Dirent, Inode, LogRunUse, Region, Segment, Session, Superblock, Usage } from "./records.ts";
 
@@ -79,6 +80,7 @@ export type RegionReader = Pick<ContentState, "region" | "findRegions">;
 export interface ContentState {
   readonly versions: Versions;
   readonly trash: TrashState;
+  readonly trees: TreeState;
   readonly feed: FeedState;
   /** The session that has an inode without links open. */
   orphan(ino: InodeNumber): ClientId | null;

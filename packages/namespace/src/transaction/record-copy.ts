@@ -65,6 +65,7 @@ function isSameInode(a: Inode | null, b: Inode | null): boolean {
     a.uid === b.uid &&
     a.gid === b.gid &&
     a.parent === b.parent &&
+    a.tree === b.tree &&
     a.xattrNames.length === b.xattrNames.length &&
     a.xattrNames.every((name, index) => name === b.xattrNames[index])
   );

@@ -16,6 +16,7 @@ import type { InodeNumber } from "@cfs/core";
 import { readName } from "../format/command-parts.ts";
 import { readList } from "../format/content-format.ts";
 import { corrupt, readClientId, readInode, readInodeNumber, readKind, writeInode, writeKind } from "../format/record-format.ts";
+import type { Inode } from "../state/records.ts";
 import type { RecordCopy } from "./record-copy.ts";
 import type { Crossing, Decision, Lock, Prepared, TransactionBook, TransactionId } from "./transactions.ts";
 
@@ -33,13 +34,25 @@ export function readTransactionId(reader: ByteReader): TransactionId {
   return { shard: reader.varint(), term: reader.varint(), number: reader.varint() };
 }
 
+/** The first byte is 0 without an inode, 1 with one, and 2 if its tree follows it. */
+function writeCopiedInode(writer: ByteWriter, inode: Inode | null): void {
+  if (inode === null) return void writer.u8(0);
+  writeInode(writer.u8(inode.tree === undefined ? 1 : 2), inode, false);
+  if (inode.tree !== undefined) writer.varint(inode.tree);
+}
+
+function readCopiedInode(reader: ByteReader): Inode | null {
+  const form = reader.u8();
+  if (form > 2) corrupt("a copied inode has an unknown form");
+  if (form === 0) return null;
+  return form === 1 ? readInode(reader) : { ...readInode(reader), tree: readInodeNumber(reader) };
+}
+
 function writeCopy(writer: ByteWriter, copy: RecordCopy): void {
   writer.u8(copyKinds.indexOf(copy.kind));
   switch (copy.kind) {
     case "inode":
-      writer.varint(copy.ino).u8(copy.inode === null ? 0 : 1);
-      if (copy.inode !== null) writeInode(writer, copy.inode, false);
-      return;
+      return writeCopiedInode(writer.varint(copy.ino), copy.inode);
     case "dirent":
       writer
         .varint(copy.parent)
@@ -69,7 +82,7 @@ function readCopy(reader: ByteReader): RecordCopy {
   const kind = copyKinds[reader.u8()] ?? corrupt("a copied record is of unknown kind");
   switch (kind) {
     case "inode":
-      return { kind, ino: readInodeNumber(reader), inode: readFlag(reader) ? readInode(reader) : null };
+      return { kind, ino: readInodeNumber(reader), inode: readCopiedInode(reader) };
     case "dirent": {
       const parent = readInodeNumber(reader);
       const name = readName(reader);
