@@ -23,6 +23,7 @@ const waitingScans = new Set(
     "snapshots/snapshot-scans.ts",
     "snapshots/changed-records.ts",
     "trash/trash-state.ts",
+    "trees/tree-state.ts",
     "feed/feed-state.ts",
     "feed/batch-reader.ts",
     "feed/event-places.ts",

@@ -61,6 +61,7 @@ import { SessionSpace } from "./tier-hooks.ts";
 import type { TierHooks } from "./tier-hooks.ts";
 import { TrashPurger } from "./trash/trash-purger.ts";
 import { Trash } from "./trash/trash.ts";
+import { Trees } from "./trees/trees.ts";
 import { addEngineWorkers } from "./workers/engine-workers.ts";
 import type { EngineWorkers } from "./workers/engine-workers.ts";
 import { WorkerGuard } from "./workers/worker-guard.ts";
@@ -164,6 +165,7 @@ export class Engine {
   readonly feed: Feed;
   readonly trash: Trash;
   readonly trashPurger: TrashPurger;
+  readonly trees: Trees;
   readonly diffs: Diffs;
   readonly schedules: Schedules;
   readonly allShards: AllShards;
@@ -237,6 +239,7 @@ export class Engine {
     this.heldSpace = new HeldSpace({ shards, views, snapshots: this.snapshots, clock });
     this.trashPurger = new TrashPurger({ shards, views, capacity, hasTier: () => this.trash.hasTier(), clock, logger });
     this.trash = new Trash({ shards, views, purger: this.trashPurger });
+    this.trees = new Trees({ shards, views });
     this.diffs = new Diffs({ shards, views, clock });
     this.schedules = this.#openSchedules();
     this.feed = new Feed({ shards, inspection: this.inspection, paths: this.paths, clock });

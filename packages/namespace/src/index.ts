@@ -142,3 +142,5 @@ export { feedDropBatchesMax, feedEventKinds, webhooksMax } from "./feed/feed-rec
 export type { FeedBatch, FeedChange, FeedEvent, FeedEventKind, FeedSettings, Webhook } from "./feed/feed-records.ts";
 export { unknownUid, watchEventOf } from "./feed/watch-events.ts";
 export type { FeedPage, WatchEvent, WatchQuery } from "./feed/watch-events.ts";
+export { treeItemsMax, treesMax } from "./trees/tree-records.ts";
+export type { TableChange, Tree, TreeChange, TreeUsage, TreeUse, TreeWalk } from "./trees/tree-records.ts";

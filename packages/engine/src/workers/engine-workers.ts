@@ -7,7 +7,9 @@ import type { Workers } from "./workers.ts";
 
 type HistoryWorkers = Readonly<Record<"feed" | "trash" | "scheduler" | "versions" | "trimmer", Worker>>;
 export type EngineWorkers = HistoryWorkers &
-  Readonly<Record<"repairer" | "healer" | "sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer", Worker>>;
+  Readonly<
+    Record<"trees" | "repairer" | "healer" | "sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer", Worker>
+  >;
 
 type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
 
@@ -58,6 +60,12 @@ export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorker
   const add: Add = (name, plan) => workers.add({ name, ...plan });
   return {
     ...addHistoryWorkers(add, engine),
+    trees: add("trees", {
+      task: "counts the directories that have a quota or another setting",
+      intervalMs: 250,
+      step: () => (engine.shards.team.isCoordinator ? engine.trees.round() : "done"),
+      close: async () => engine.trees.close(),
+    }),
     repairer: add("repairer", {
       task: "rebuilds and moves fragments",
       intervalMs: 10_000,

@@ -20,7 +20,8 @@
  *     u|dir8|-time8|-ino8|name  entry of the trash        w|2|end8|time8|key  when it expires
  *     W|0, W|1|page8       feed: its head, its items      W|3|id8, W|4   a batch, the newest one
  *     W|2|ino8|number8     a directory before that item   f|0, f|1       its settings, the webhooks
- *     x|ino8               the walk of a directory        q|ino8         usage of a tree
+ *     x|0, x|1|ino8        table of trees: head, a tree   x|2|ino8       the walk of a directory
+ *     q|0|ino8             usage of a tree
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
@@ -243,12 +244,20 @@ export function feedBatchKey(id: number): KvKey {
   return `W\x03${big8(id)}`;
 }
 
+export const treesHeadKey: KvKey = "x\x00";
+export const treeRange: { begin: KvKey; end: KvKey } = { begin: "x\x01", end: "x\x02" };
+export const treeWalkRange: { begin: KvKey; end: KvKey } = { begin: "x\x02", end: "x\x03" };
+
+export function treeKey(root: InodeNumber): KvKey {
+  return `x\x01${big8(root)}`;
+}
+
 export function treeWalkKey(directory: InodeNumber): KvKey {
-  return `x${big8(directory)}`;
+  return `x\x02${big8(directory)}`;
 }
 
 export function treeUsageKey(tree: InodeNumber): KvKey {
-  return `q${big8(tree)}`;
+  return `q\x00${big8(tree)}`;
 }
 
 export function sessionKey(clientId: ClientId): KvKey {

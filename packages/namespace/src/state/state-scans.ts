@@ -105,13 +105,6 @@ export async function listSessions(state: KvState, after: ClientId | null, limit
   return entries.map(({ value }) => decodeSession(value));
 }
 
-/** The first directories that have a walk (trees/tree-records.ts). */
-export async function listTreeWalks(state: KvState, limit: number): Promise<InodeNumber[]> {
-  const { begin, end } = keys.kindRange("x");
-  const entries = await scanMerged(state.trees.walkScanParts(), begin, end, limit);
-  return entries.map(({ key }) => keys.parseNumberKey(key) as InodeNumber);
-}
-
 export interface ListedRegion {
   readonly ino: InodeNumber;
   readonly index: number;

@@ -12,26 +12,36 @@ import type { Inode } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
 import { isLocked } from "../transaction/transactions.ts";
 import type { ChangeTrees, TreeChange } from "./tree-records.ts";
+import type { TreeState } from "./tree-state.ts";
 
-function setTree(state: State, inode: Inode, tree: InodeNumber | undefined): void {
-  if (inode.tree === tree || inode.tree === inode.ino) return;
-  const content = state.contentOf(inode.ino);
-  if (content === null) return;
-  content.trees.takeOut(inode);
-  content.changeHint(inode);
-  inode.tree = tree;
-  if (inode.kind === "directory" && inode.entryCount > 0)
-    content.trees.setWalk(inode.ino, { round: (content.trees.walk(inode.ino)?.round ?? 0) + 1, cookie: 0 });
+function startWalk(trees: TreeState, directory: InodeNumber): void {
+  trees.setWalk(directory, { round: (trees.walk(directory)?.round ?? 0) + 1, cookie: 0 });
 }
 
-/** A file with several names stays in the first tree that it came into. */
-function mayFollow({ kind, nlink, tree }: Inode): boolean {
-  return kind === "directory" || nlink <= 1 || tree === undefined;
+/** A file with several names leaves a tree that has a use only for one that is nested in it. */
+function mayFollow(trees: TreeState, inode: Inode, tree: InodeNumber | undefined): boolean {
+  if (inode.kind === "directory" || inode.nlink <= 1) return true;
+  const [own] = trees.chainOf(inode.tree);
+  return own === undefined || trees.isWithin(tree, own.root);
+}
+
+/** A top keeps its number. Its walk looks at the tree around it. */
+function setTree(state: State, inode: Inode, tree: InodeNumber | undefined): void {
+  const { ino } = inode;
+  if (inode.tree === tree) return;
+  const content = state.contentOf(ino);
+  if (content === null || !mayFollow(content.trees, inode, tree)) return;
+  if (inode.tree !== ino) {
+    content.trees.takeOut(inode);
+    content.changeHint(inode);
+    inode.tree = tree;
+  }
+  if (inode.tree === ino || (inode.kind === "directory" && inode.entryCount > 0)) startWalk(content.trees, ino);
 }
 
 /** The inode has got a name in `directory`, and its link count shows that. */
 export function followName(state: State, inode: Inode, directory: Inode): void {
-  if (mayFollow(inode)) setTree(state, inode, directory.tree);
+  setTree(state, inode, directory.tree);
 }
 
 function mayBeIn({ ino, kind, nlink, parent, home }: Inode, directory: InodeNumber): boolean {
@@ -41,13 +51,17 @@ function mayBeIn({ ino, kind, nlink, parent, home }: Inode, directory: InodeNumb
 
 function adopt(state: State, { directory, tree, inos }: TreeChange & { readonly kind: "adopt" }): Outcome {
   for (const inode of inos.map((ino) => state.inode(ino)))
-    if (inode !== null && mayBeIn(inode, directory) && mayFollow(inode)) setTree(state, inode, tree === 0 ? undefined : tree);
+    if (inode !== null && mayBeIn(inode, directory)) setTree(state, inode, tree === 0 ? undefined : tree);
   return done;
 }
 
 export function changeTrees(state: State, { change }: ChangeTrees): Outcome {
   const { content } = state;
   if (content === null || (content.superblock()?.rulesVersion ?? 1) < rulesWithSnapshots) return fail("NOT_SUPPORTED");
+  if (change.kind === "table") {
+    content.trees.changeTable(change);
+    return done;
+  }
   const { directory } = change;
   if (change.kind === "advance") {
     const { round, cookie } = change;

@@ -3,17 +3,44 @@
  *
  *     walk      | version 1 | round v | cookie v |
  *     usage     | version 1 | bytes v | inodes v |
+ *     head      | version 1 | number v |
+ *     tree      | version 1 | root v | outer v | path | one bit for each use v | is counted 1 |
  *     command   | kind 1 | directory v | adopt: tree v, count v, ino v … | advance: walk |
+ *               | kind 1 | number v | count v | tree … | count v | dropped root v … |
  */
 import type { ByteReader, ByteWriter, InodeNumber } from "@cfs/core";
 import { readUpTo, recordCodec } from "../format/record-codec.ts";
 import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt, readInodeNumber } from "../format/record-format.ts";
-import { treeItemsMax } from "./tree-records.ts";
-import type { ChangeTrees, TreeUsage, TreeWalk } from "./tree-records.ts";
+import { treeItemsMax, treeUses } from "./tree-records.ts";
+import type { ChangeTrees, Tree, TreeUsage, TreeWalk } from "./tree-records.ts";
 
 /** The numbers are on disk: never changed. */
-const changeKinds = ["plant", "adopt", "advance"] as const;
+const changeKinds = ["plant", "adopt", "advance", "table"] as const;
+
+function writeTree(writer: ByteWriter, { root, outer, path, uses, isCounted }: Tree): void {
+  const useBits = treeUses.reduce((bits, use, at) => (uses.includes(use) ? bits | (1 << at) : bits), 0);
+  writer
+    .varint(root)
+    .varint(outer)
+    .latin1(path)
+    .varint(useBits)
+    .u8(isCounted ? 1 : 0);
+}
+
+function readTree(reader: ByteReader): Tree {
+  const [root, outer, path, useBits] = [readInodeNumber(reader), reader.varint() as InodeNumber | 0, reader.latin1(), reader.varint()];
+  if (useBits >= 1 << treeUses.length) corrupt("a tree has an unknown use");
+  return { root, outer, path, uses: treeUses.filter((_, at) => (useBits & (1 << at)) !== 0), isCounted: reader.u8() !== 0 };
+}
+
+export const treeCodec: RecordCodec<Tree> = recordCodec("a tree", writeTree, readTree);
+
+export const treesHeadCodec: RecordCodec<number> = recordCodec<number>(
+  "the head of the table of trees",
+  (writer, number) => writer.varint(number),
+  (reader) => reader.varint(),
+);
 
 function writeWalk(writer: ByteWriter, { round, cookie }: TreeWalk): void {
   writer.varint(round).varint(cookie);
@@ -31,17 +58,30 @@ export const treeUsageCodec: RecordCodec<TreeUsage> = recordCodec<TreeUsage>(
   (reader) => ({ bytes: reader.varint(), inodes: reader.varint() }),
 );
 
+function writeInodeNumbers(writer: ByteWriter, inos: readonly InodeNumber[]): void {
+  writer.varint(inos.length);
+  for (const ino of inos) writer.varint(ino);
+}
+
 export function writeChangeTrees(writer: ByteWriter, { change }: ChangeTrees): void {
-  writer.u8(changeKinds.indexOf(change.kind)).varint(change.directory);
+  writer.u8(changeKinds.indexOf(change.kind));
+  if (change.kind === "table") {
+    writer.varint(change.number).varint(change.trees.length);
+    for (const tree of change.trees) writeTree(writer, tree);
+    return writeInodeNumbers(writer, change.dropped);
+  }
+  writer.varint(change.directory);
   if (change.kind === "advance") writeWalk(writer, change);
-  if (change.kind !== "adopt") return;
-  writer.varint(change.tree).varint(change.inos.length);
-  for (const ino of change.inos) writer.varint(ino);
+  if (change.kind === "adopt") writeInodeNumbers(writer.varint(change.tree), change.inos);
 }
 
 export function readChangeTrees(reader: ByteReader): ChangeTrees {
   const type = "changeTrees";
   const kind = changeKinds[reader.u8()] ?? corrupt("a change of trees has an unknown kind");
+  if (kind === "table") {
+    const [number, trees] = [reader.varint(), readUpTo(reader, treeItemsMax, readTree)];
+    return { type, change: { kind, number, trees, dropped: readUpTo(reader, treeItemsMax, readInodeNumber) } };
+  }
   const directory = readInodeNumber(reader);
   if (kind === "plant") return { type, change: { kind, directory } };
   if (kind === "advance") return { type, change: { kind, directory, ...readWalk(reader) } };

@@ -9,6 +9,33 @@ import type { InodeNumber } from "@cfs/core";
 /** Inodes in one command: they bound the time of a turn. */
 export const treeItemsMax = 256;
 
+/** Trees of a file system, also those without a use. */
+export const treesMax = 100_000;
+
+/** The numbers on disk follow this order: uses are only added, at the end. */
+export const treeUses = ["quota", "tenant", "cache", "retention"] as const;
+export type TreeUse = (typeof treeUses)[number];
+
+/** A line of the table. The first shard has the original, and each other shard has a copy. */
+export interface Tree {
+  readonly root: InodeNumber;
+  /** The tree around it. After a move of the top, its walk corrects this. */
+  readonly outer: InodeNumber | 0;
+  /** Of the time when it last got a use, one char for each byte. */
+  readonly path: string;
+  /** Without one the tree is no border. Its inodes keep their number. */
+  readonly uses: readonly TreeUse[];
+  /** Its first walk has ended. */
+  readonly isCounted: boolean;
+}
+
+export interface TableChange {
+  /** Of the table afterwards. A shard ignores a change with a lower number than its own. */
+  readonly number: number;
+  readonly trees: readonly Tree[];
+  readonly dropped: readonly InodeNumber[];
+}
+
 /** A directory whose entries may have another tree. It lies in the shard of the directory. */
 export interface TreeWalk {
   /** Rises when the directory gets another tree, so that a late step ends nothing. */
@@ -24,6 +51,7 @@ export interface TreeUsage {
 }
 
 export type TreeChange =
+  | ({ readonly kind: "table" } & TableChange)
   /** The directory becomes the top of a tree. */
   | { readonly kind: "plant"; readonly directory: InodeNumber }
   /** A listing of `directory`, which has `tree`, has shown these inodes. */

@@ -7,7 +7,7 @@ import type { Command } from "../commands.ts";
 import { shardOf } from "../names/placement.ts";
 import { rulesVersionMax } from "../rules-version.ts";
 import type { Inode } from "../state/records.ts";
-import { listDirectory, listTreeWalks } from "../state/state-scans.ts";
+import { listDirectory } from "../state/state-scans.ts";
 import { root } from "../testing/callers.ts";
 import { DrawnCommands } from "../testing/drawn-commands.ts";
 import type { Draw } from "../testing/drawn-commands.ts";
@@ -66,7 +66,7 @@ class Game {
   async walk(): Promise<boolean> {
     for (const [ino, change] of this.#steps.splice(0)) this.#run(ino, { type: "changeTrees", change });
     for (const { state } of this.world.shards) {
-      for (const directory of await listTreeWalks(state, 1)) {
+      for (const directory of await state.trees.listWalks(1)) {
         const { round, cookie } = state.trees.walk(directory) ?? expect.unreachable();
         const tree = state.inode(directory)?.tree ?? 0;
         const entries = await listDirectory(state, directory, cookie, 2);

@@ -1,0 +1,37 @@
+/** Trees in a real engine: the walk, nested sums, and the end of a use. */
+import { rootInode } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import { expect, test } from "vitest";
+import { EngineBed } from "../testing/engine-bed.ts";
+
+test("a tree counts what is there, and follows writes", async () => {
+  await using bed = await EngineBed.start();
+  const { trees, shards } = bed.engine;
+  const files = await Promise.all(Array.from({ length: 300 }, () => bed.create()));
+  await trees.make(rootInode, "/", "quota");
+  await trees.whenCounted(rootInode);
+  expect((await trees.usageOf(rootInode)).inodes).toBe(301);
+  const [ino = rootInode] = files;
+  await bed.write({ ino, offsetBytes: 0, lengthBytes: 1 << 20 });
+  expect((await trees.usageOf(rootInode)).bytes).toBe(1 << 20);
+  expect(await trees.treeOf(ino)).toBe(rootInode);
+  expect(await trees.list()).toEqual([{ root: rootInode, outer: 0, path: "/", uses: ["quota"], isCounted: true }]);
+  await trees.release(rootInode, "quota");
+  for (const { state } of shards.list) expect(state.trees.chainOf(rootInode)).toEqual([]);
+});
+
+test("a tree that is made around another one includes it, in all shards", async () => {
+  await using bed = await EngineBed.start({ shardCount: 3 });
+  const { trees, shards } = bed.engine;
+  const ino = await bed.create(1);
+  await bed.create(2);
+  await bed.write({ ino, offsetBytes: 0, lengthBytes: 1 << 20 });
+  const inner = shards.first.state.dirent(rootInode, "d1" as Name)?.ino ?? expect.unreachable();
+  await trees.make(inner, "/d1", "tenant");
+  await trees.make(rootInode, "/", "quota");
+  await trees.whenCounted(rootInode);
+  expect(await trees.usageOf(inner)).toEqual({ bytes: 1 << 20, inodes: 2 });
+  expect(await trees.usageOf(rootInode)).toEqual({ bytes: 1 << 20, inodes: 5 });
+  for (const { state } of shards.list) expect(state.trees.chainOf(inner).map(({ path }) => path)).toEqual(["/d1", "/"]);
+  await expect(trees.make(ino, "/d1/f", "quota")).rejects.toMatchObject({ code: "NOT_DIRECTORY" });
+});

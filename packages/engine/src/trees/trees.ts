@@ -1,0 +1,200 @@
+/**
+ * Makes trees, and walks through them. All but `treeOf` runs on
+ * the coordinator.
+ *
+ * Invariant: only this class ends walks, one turn after the other. So when a turn finds no walk in
+ * any shard, there was none at its start, and every inode has its tree.
+ */
+import { CfsError, rootInode, Serial } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
+import { live, rulesWithSnapshots, treeItemsMax, treesMax } from "@cfs/namespace";
+import type { Tree, TreeChange, TreeUsage, TreeUse } from "@cfs/namespace";
+import type { Shards } from "../shards/shards.ts";
+import type { Views } from "../snapshots/views.ts";
+import { changeTreesIn, tableOf, TreeShards } from "./tree-shards.ts";
+import type { WalkPage } from "./tree-shards.ts";
+
+export interface TreesParts {
+  readonly shards: Shards;
+  readonly views: Pick<Views, "inode">;
+}
+
+/** Trees in one change of the table. */
+const changedMax = 64;
+/** Of one step of the worker. */
+const turnsMax = 64;
+
+export class Trees {
+  readonly #parts: TreesParts;
+  readonly #all: TreeShards;
+  readonly #turns = new Serial();
+  /** That of the first shard. Null until all shards are known to have it. */
+  #table: Map<InodeNumber, Tree> | null = null;
+  #turn = 0;
+  /** The trees without a use that the worker has still to look at. */
+  #visited: Iterator<Tree> | null = null;
+  #isClosed = false;
+
+  constructor(parts: TreesParts) {
+    this.#parts = parts;
+    this.#all = new TreeShards(parts.shards);
+  }
+
+  get wasEverUsed(): boolean {
+    return this.#parts.shards.list.some(({ state }) => state.trees.number > 0);
+  }
+
+  /** An epoch can end when only the first shard has a change, or before a top has its number. */
+  async #settled(): Promise<Map<InodeNumber, Tree>> {
+    if (this.#table !== null) return this.#table;
+    const { state } = this.#parts.shards.first;
+    const table = await tableOf(state);
+    if (state.trees.number > 0) await this.#all.settle(state.trees.number);
+    for (const { root, isCounted } of table.values()) if (!isCounted) await this.#plant(root);
+    return (this.#table = table);
+  }
+
+  #inTurn<Result>(work: (table: ReadonlyMap<InodeNumber, Tree>) => Result | Promise<Result>): Promise<Result> {
+    return this.#turns.run(async () => {
+      this.#turn++;
+      try {
+        return await work(await this.#settled());
+      } catch (reason) {
+        this.#table = null;
+        throw reason;
+      }
+    });
+  }
+
+  async #change(trees: readonly Tree[], dropped: readonly InodeNumber[] = []): Promise<void> {
+    const { first } = this.#parts.shards;
+    const change = { number: first.state.trees.number + 1, trees, dropped };
+    await changeTreesIn(first, { kind: "table", ...change });
+    await this.#all.copy(change);
+    for (const tree of trees) this.#table?.set(tree.root, tree);
+    for (const root of dropped) this.#table?.delete(root);
+  }
+
+  #step(ino: InodeNumber, change: TreeChange): Promise<void> {
+    return this.#all.step(this.#turn, this.#all.shardOf(ino), change);
+  }
+
+  /** A directory that has been removed meanwhile has nothing to count. */
+  async #plant(directory: InodeNumber): Promise<void> {
+    try {
+      await this.#step(directory, { kind: "plant", directory });
+    } catch (reason) {
+      if (((await this.#parts.views.inode(live, directory))?.nlink ?? 0) > 0) throw reason;
+    }
+  }
+
+  /** All shards know the tree when this resolves. Its walk goes on in the background. */
+  async make(root: InodeNumber, path: string, use: TreeUse): Promise<void> {
+    const { shards, views } = this.#parts;
+    if ((shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithSnapshots) {
+      throw new CfsError("NOT_SUPPORTED", "a server of this cluster still runs an older release", {
+        details: { next: "finish the upgrade of all servers" },
+      });
+    }
+    const top = await views.inode(live, root);
+    if (top === null || top.nlink === 0) throw new CfsError("NOT_FOUND", "the directory has been removed");
+    if (top.kind !== "directory") throw new CfsError("NOT_DIRECTORY", "this is not a directory");
+    await this.#inTurn(async (table) => {
+      const old = table.get(root);
+      if (old === undefined && table.size >= treesMax) {
+        throw new CfsError("NO_SPACE", `${treesMax} directories have, or have had, a quota or another setting of their own`, {
+          details: { next: "remove some of these settings, and their directories" },
+        });
+      }
+      if (old?.uses.includes(use) === true && old.path === path) return;
+      const outer = old?.outer ?? (root === rootInode || top.parent === 0 ? 0 : ((await this.#all.treeOf(top.parent)) ?? 0));
+      await this.#change([{ root, outer, path, uses: [...new Set([...(old?.uses ?? []), use])], isCounted: old?.isCounted ?? false }]);
+      if (old === undefined) await this.#plant(root);
+    });
+  }
+
+  release(root: InodeNumber, use: TreeUse): Promise<void> {
+    return this.#inTurn(async (table) => {
+      const old = table.get(root);
+      if (old?.uses.includes(use) === true) await this.#change([{ ...old, uses: old.uses.filter((one) => one !== use) }]);
+    });
+  }
+
+  /** `onProgress` hears what the walk has found so far. */
+  async whenCounted(root: InodeNumber, onProgress?: (found: TreeUsage) => void): Promise<void> {
+    const { shards } = this.#parts;
+    while (await this.#inTurn((table) => table.get(root)?.isCounted === false)) {
+      if (this.#isClosed) throw new CfsError("AGAIN", "the server stops", { details: { next: "try again" } });
+      shards.team.mustLast();
+      await this.#inTurn((table) => this.#walk(table));
+      onProgress?.(await this.usageOf(root));
+    }
+  }
+
+  /** Those that have a use. */
+  list(): Promise<Tree[]> {
+    return this.#inTurn((table) => [...table.values()].filter(({ uses }) => uses.length > 0));
+  }
+
+  /** With the trees that are nested in it. */
+  async usageOf(root: InodeNumber): Promise<TreeUsage> {
+    const { trees } = this.#parts.shards.first.state;
+    const nested = await this.#inTurn((table) => [...table.keys()].filter((tree) => trees.isWithin(tree, root)));
+    return nested.length === 0 ? { bytes: 0, inodes: 0 } : await this.#all.usage(nested);
+  }
+
+  /** The innermost one, also if it has no use. */
+  async treeOf(ino: InodeNumber): Promise<InodeNumber | 0> {
+    return this.wasEverUsed ? ((await this.#all.treeOf(ino)) ?? 0) : 0;
+  }
+
+  /** A step of the worker. */
+  async round(): Promise<void> {
+    if (!this.wasEverUsed) return;
+    for (let count = 0; count < turnsMax && !this.#isClosed && (await this.#inTurn((table) => this.#walk(table)));) count++;
+    await this.#inTurn((table) => this.#dropIfGone(table));
+  }
+
+  /** False when nothing was left to do. */
+  async #walk(table: ReadonlyMap<InodeNumber, Tree>): Promise<boolean> {
+    const pages = await this.#all.walks();
+    if (pages.length === 0) {
+      const counted = [...table.values()].filter(({ isCounted }) => !isCounted).slice(0, changedMax);
+      if (counted.length > 0) await this.#change(counted.map((tree) => ({ ...tree, isCounted: true })));
+      return counted.length > 0;
+    }
+    for (const { directory, parent } of pages) {
+      const tree = table.get(directory);
+      if (tree === undefined || directory === rootInode || parent === 0) continue;
+      const outer = (await this.#all.treeOf(parent)) ?? tree.outer;
+      if (outer !== tree.outer) await this.#change([{ ...tree, outer }]);
+    }
+    // No step may still run when the next turn begins.
+    for (const result of await Promise.allSettled(pages.map((page) => this.#adopt(page))))
+      if (result.status === "rejected") throw result.reason;
+    return true;
+  }
+
+  async #adopt({ directory, tree, round, inos, cookie }: WalkPage): Promise<void> {
+    const steps: Promise<void>[] = [];
+    for (const own of Map.groupBy(inos, (ino) => this.#all.shardOf(ino)).values())
+      for (let first = own[0]; first !== undefined; first = own[0])
+        steps.push(this.#step(first, { kind: "adopt", directory, tree, inos: own.splice(0, treeItemsMax) }));
+    await Promise.all(steps);
+    await this.#step(directory, { kind: "advance", directory, round, cookie });
+  }
+
+  /** Looks at one tree without a use. It goes when its directory and all its inodes are gone. */
+  async #dropIfGone(table: ReadonlyMap<InodeNumber, Tree>): Promise<void> {
+    const next = (this.#visited ??= [...table.values()].filter(({ uses }) => uses.length === 0).values()).next();
+    if (next.done === true) return void (this.#visited = null);
+    const { root } = next.value;
+    if (table.get(root)?.uses.length !== 0 || (await this.#all.treeOf(root)) !== null) return;
+    if ((await this.#all.usage([root])).inodes === 0 && ![...table.values()].some(({ outer }) => outer === root))
+      await this.#change([], [root]);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+}
