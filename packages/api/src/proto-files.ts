@@ -13,6 +13,7 @@ const protoFiles: readonly string[] = [
   "catalog.proto",
   "snapshots.proto",
   "file-info.proto",
+  "tenant.proto",
   "trash.proto",
   "feed.proto",
   "tier.proto",

@@ -27,7 +27,9 @@ export class ClusterWays {
   constructor({ certificate, ...parts }: ClusterWaysParts, server: ServerAddress) {
     this.#clock = parts.clock;
     this.#certificate = certificate;
-    const transport = new NetworkTransport({ ...parts, security: () => certificate?.security ?? null });
+    // The local stream shows no certificate, so the server would not know the tenant.
+    const options = certificate?.isOfTenant === true ? { isLocalPreferred: false } : {};
+    const transport = new NetworkTransport({ ...parts, security: () => certificate?.security ?? null }, options);
     this.servers = new ServerAddresses([server, ...(server.others ?? [])], parts.clock, certificate?.cluster.others);
     const relays = (): readonly string[] => (certificate === null ? [] : this.servers.all);
     this.#routes = new Routes({ ...parts, transport, random: systemRandom(), servers: relays });

@@ -7,7 +7,7 @@
  */
 import { datesOf, renew, trustService } from "@cfs/api";
 import type { EnrolOptions } from "@cfs/api";
-import { CfsError, idsOfGrants, Periodic } from "@cfs/core";
+import { CfsError, idsOfGrants, Periodic, tenantIdOf } from "@cfs/core";
 import type { Clock, IdRange, Logger } from "@cfs/core";
 import { addressOf, addressText, clusterSecurity, UnaryClient } from "@cfs/rpc";
 import type { Address, ClientSecurity, ServerAddress } from "@cfs/rpc";
@@ -89,6 +89,10 @@ export class OwnCertificate {
   /** The users and groups that this machine may act as. Null: all, also root. */
   get ids(): IdRange | null {
     return idsOfGrants(this.#credentials.grants);
+  }
+
+  get isOfTenant(): boolean {
+    return tenantIdOf(this.#credentials.grants) !== "";
   }
 
   /** As `open`, and renews it from then on, until `close`. */

@@ -9,6 +9,7 @@ import { ServersPanel } from "./panels/servers.tsx";
 import { SnapshotsPanel } from "./panels/snapshots.tsx";
 import { SpacePartsPanel, TrendPanel } from "./panels/space.tsx";
 import { SqlPanel } from "./panels/sql.tsx";
+import { TenantsPanel } from "./panels/tenants.tsx";
 import { TierPanel } from "./panels/tier.tsx";
 import { DrivesTile, MountsTile, ServersTile, SpaceTile } from "./panels/tiles.tsx";
 import { LatencyPanel, OperationsPanel, ThroughputPanel } from "./panels/traffic.tsx";
@@ -45,7 +46,7 @@ export const pages: readonly Page[] = [
   { path: "servers", title: "Servers", icon: "servers", panels: [MovesPanel, ServersPanel, WorkersPanel] },
   { path: "space", title: "Space", icon: "space", panels: [TrendPanel, SpacePartsPanel, TierPanel] },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
-  { path: "mounts", title: "Mounts", icon: "mounts", panels: [LoadPanel, MountsPanel, WaitsPanel] },
+  { path: "mounts", title: "Mounts", icon: "mounts", panels: [LoadPanel, MountsPanel, WaitsPanel, TenantsPanel] },
   { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel] },
   { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },
 ];

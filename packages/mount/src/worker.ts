@@ -22,6 +22,7 @@ import type { MountStatus } from "./control-socket.ts";
 import { atimeSettings, awaitedChanges } from "./mount-flags.ts";
 import type { MountFlag } from "./mount-flags.ts";
 import type { CacheMode } from "./mount.ts";
+import { tenantDepth } from "./tenant-paths.ts";
 
 /** What the mounting process tells its worker. */
 export interface WorkerConfig extends TransportOptions, TraceOptions {
@@ -143,7 +144,8 @@ async function writeBackPages({ vfs }: ConnectedVfs, session: FuseSession): Prom
 async function shownVfs(connected: ConnectedVfs, clock: SteadyClock, { subdir = "/" }: WorkerConfig): Promise<Vfs> {
   const { vfs, remote } = connected;
   try {
-    return await subtreeVfs(new BrowsingVfs(vfs, new SnapshotFiles(remote, clock, vfs)), subdir);
+    const below = subdir.split("/").slice(1 + tenantDepth(remote.top, subdir));
+    return await subtreeVfs(new BrowsingVfs(vfs, new SnapshotFiles(remote, clock, vfs)), `/${below.join("/")}`, vfs.root);
   } catch (reason) {
     await connected.close();
     throw reason;

@@ -31,6 +31,7 @@ const ofAdministrators = [
   ..."Status Reset Query Users Ages".split(" ").map((name) => `Admin/Index${name}`),
   ..."Events Figures Space Top".split(" ").map((name) => `Admin/${name}`),
   ..."FeedRead FeedShow FeedSet WebhookAdd WebhookRemove".split(" ").map((name) => `Admin/${name}`),
+  ..."Create Set List Remove".split(" ").map((name) => `Admin/Tenant${name}`),
   ..."Set Show".split(" ").map((name) => `Admin/Trash${name}`),
   ..."Create List Delete Diff".split(" ").map((name) => `Admin/Snapshot${name}`),
   ..."Set List Remove".split(" ").map((name) => `Admin/Schedule${name}`),

@@ -111,7 +111,7 @@ export class CachedVfs implements GuardedVfs {
     const entries = (this.#entries = new Entries({ leases, lazyAtimes }, options));
     const window = parts.isShared === true ? new SendWindow(clock) : null;
     const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax, window });
-    const state = (this.#state = new PartialState(options.cache, leases, () => durability.durableSeq));
+    const state = (this.#state = new PartialState(options.cache, leases, () => durability.durableSeq, remote.top?.root));
     const fetcher = new Fetcher({ remote, state, durability, leases });
     const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases);
     const numbers = new InodeNumbers({ remote, logger, leases });
@@ -181,6 +181,10 @@ export class CachedVfs implements GuardedVfs {
       else this.onInvalidate({ kind: "attributes", ino }, done);
     };
     seals.onRefusedPages = (ino) => this.onInvalidate?.({ kind: "inode", ino });
+  }
+
+  get root(): InodeNumber {
+    return this.#state.root;
   }
 
   get holdings(): CachedVfsHoldings {

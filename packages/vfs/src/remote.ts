@@ -124,6 +124,8 @@ export interface Remote {
   listener: RemoteListener | null;
   /** How the file system is divided; fixed when it was made. */
   readonly placement: Placement;
+  /** The directory of a tenant. The server shows it nothing above that. */
+  readonly top?: { readonly root: InodeNumber } | undefined;
   /**
    * Takes a command with the next sequence number (1, 2, 3 …) and, for a write, its bytes. The
    * views are given, and `release` hands them back. `isCrossing` false: it needs only one shard.

@@ -1,6 +1,6 @@
 /**
- * Shows one directory as the root of a `Vfs`, for `cfs mount --subdir`. It confines nobody: the
- * session still reaches the whole file system.
+ * Shows one directory as the root of a `Vfs`, for `cfs mount --subdir` and for tenants. It confines
+ * nobody: only the server does that.
  *
  * Invariant: above this file `rootInode` always means that directory, and its own number never
  * appears. Otherwise a kernel would keep two inodes for it, and forget only one of them.
@@ -25,15 +25,16 @@ const inodeArguments: Readonly<Record<Exclude<keyof Vfs, "onInvalidate">, readon
 const mounter: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
 
 /** The directory keeps one lookup for good, as the root of a kernel does. */
-async function findTop(vfs: Vfs, path: string): Promise<InodeNumber> {
+async function findTop(vfs: Vfs, path: string, root: InodeNumber): Promise<InodeNumber> {
   const details = { next: "give --subdir the path of a directory from the root of the file system, without symbolic links" };
-  let at = rootInode;
-  for (const name of Buffer.from(path).toString("latin1").split("/").filter(Boolean) as Name[]) {
+  const names = Buffer.from(path).toString("latin1").split("/").filter(Boolean);
+  let at = root;
+  for (const name of (names.length === 0 && root !== rootInode ? ["."] : names) as Name[]) {
     try {
       const { ino, kind } = (await vfs.lookup(at, name, mounter)).attributes;
       if (kind !== "directory") throw new CfsError("NOT_DIRECTORY", "a part of it is no directory");
       if (ino < 0) throw new CfsError("NOT_SUPPORTED", "it is in a snapshot");
-      if (at !== rootInode) vfs.forget(at, 1);
+      if (at !== root) vfs.forget(at, 1);
       at = ino;
     } catch (cause) {
       const { code, text } = CfsError.from(cause);
@@ -72,9 +73,9 @@ function forwarded(vfs: Vfs, top: InodeNumber): Vfs {
   return methods as unknown as Vfs;
 }
 
-/** `path` begins at the root. Returns the same object for the root itself. */
-export async function subtreeVfs(vfs: Vfs, path: string): Promise<Vfs> {
-  const top = await findTop(vfs, path);
+/** `path` begins at `root`. Returns the same object for the root of the file system. */
+export async function subtreeVfs(vfs: Vfs, path: string, root: InodeNumber): Promise<Vfs> {
+  const top = await findTop(vfs, path, root);
   if (top === rootInode) return vfs;
   const inner = forwarded(vfs, top);
   const above = (entry: Awaitable<Entry>): Awaitable<Entry> =>

@@ -313,6 +313,8 @@ export type ChangeGuard = (
 ) => void;
 
 export interface GuardedVfs extends Vfs {
+  /** The directory of the tenant, if the session has one. Default: the root. */
+  readonly root?: InodeNumber;
   readonly conflicts: Pick<Conflicts, "isRepeated" | "onConflict">;
   /**
    * Calls `guard` with each `write`, `allocate` and `copyRange` to the handle, in the same step. No

@@ -18,11 +18,11 @@ import type {
   EnrolmentRecord,
   EventsReply,
   EventsRequest,
-  FiguresReply,
   FeedReadReply,
   FeedReadRequest,
   FeedReply,
   FeedSetRequest,
+  FiguresReply,
   FileInfoReply,
   FileInfoRequest,
   FsckProgress,
@@ -48,6 +48,10 @@ import type {
   SnapshotListReply,
   SpaceReply,
   StatusReply,
+  Tenant,
+  TenantCreateRequest,
+  TenantReply,
+  TenantSetRequest,
   TierProgress,
   TierReply,
   TierSetRequest,
@@ -244,6 +248,22 @@ export class AdminClient {
 
   trashSet(request: TrashSetRequest): Promise<TrashReply> {
     return this.#call(adminService.trashSet, request, driveTimeoutMs);
+  }
+
+  tenantCreate(request: TenantCreateRequest): Promise<TenantReply> {
+    return this.#call(adminService.tenantCreate, request, driveTimeoutMs);
+  }
+
+  tenantSet(request: TenantSetRequest): Promise<TenantReply> {
+    return this.#call(adminService.tenantSet, request, callTimeoutMs);
+  }
+
+  async tenantList(): Promise<readonly Tenant[]> {
+    return (await this.#call(adminService.tenantList, {}, callTimeoutMs)).tenants;
+  }
+
+  tenantRemove(name: string): Promise<TenantReply> {
+    return this.#call(adminService.tenantRemove, { name }, driveTimeoutMs);
   }
 
   trashShow(): Promise<TrashReply> {

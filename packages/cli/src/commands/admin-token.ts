@@ -1,18 +1,20 @@
 /** `cfs admin token create|list|revoke`: the texts that let a machine into a cluster, once. */
 import type { Token } from "@cfs/api";
-import { formatDuration } from "@cfs/core";
+import { formatDuration, tenantGrant } from "@cfs/core";
 import { type Grant, grantNames, isGrant, lifetimes } from "@cfs/trust";
 import type { Command } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { printTokens } from "../admin/trust-tables.ts";
 import { flag, parseDuration, repeatedFlag, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
+import { tenantNamed } from "./admin-tenant.ts";
 import { newCommand } from "./command.ts";
 
 interface CreateFlags extends ServerFlags {
   readonly client?: true;
   readonly node?: true;
   readonly ttl: number;
+  readonly tenant?: string;
   readonly grant?: readonly Grant[];
 }
 
@@ -21,11 +23,12 @@ function parseGrant(text: string): Grant {
   throw new UsageError(`"${text}" is not a grant; expected ${grantNames.join(", ")} or ids:FIRST-LAST (from 1 on)`);
 }
 
-export async function runTokenCreate({ server, client, node, ttl, grant }: CreateFlags, ui: Ui): Promise<void> {
+export async function runTokenCreate({ server, client, node, ttl, grant = [], tenant }: CreateFlags, ui: Ui): Promise<void> {
   if (client === node) throw new UsageError("say what the token is for: either --client or --node");
+  const grants = tenant === undefined ? grant : [...grant, tenantGrant((await tenantNamed(tenant, { server }, ui)).id)];
   const ttlSeconds = Math.ceil(ttl / 1000);
   const { token, record } = await withAdmin(server, ui, (admin) =>
-    admin.tokenCreate({ role: node === true ? "ROLE_NODE" : "ROLE_CLIENT", grants: grant ?? [], ttlSeconds }),
+    admin.tokenCreate({ role: node === true ? "ROLE_NODE" : "ROLE_CLIENT", grants, ttlSeconds }),
   );
   ui.result({ token, ...record }, () => {
     ui.print(token);
@@ -62,6 +65,7 @@ function createCommand(ui: Ui): Command {
   })
     .addOption(serverOption())
     .option("--client", "for a machine that mounts the file system")
+    .option("--tenant <name>", "the machine reaches only the directory of this tenant")
     .option("--node", "for a server that joins the cluster")
     .option("--ttl <duration>", "for how long it can be used, up to 7d", flag(parseDuration), lifetimes.token * 1000)
     .option(

@@ -20,6 +20,7 @@ import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminSnapshotCommand } from "./admin-snapshot.ts";
 import { adminStatusCommand } from "./admin-status.ts";
+import { adminTenantCommand } from "./admin-tenant.ts";
 import { adminDrillCommand, adminTierCommand } from "./admin-tier.ts";
 import { adminTokenCommand } from "./admin-token.ts";
 import { adminTrashCommand } from "./admin-trash.ts";
@@ -80,6 +81,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminWorkersCommand(ui, ended))
     .addCommand(adminScrubCommand(ui, ended))
     .addCommand(adminSnapshotCommand(ui, ended))
+    .addCommand(adminTenantCommand(ui))
     .addCommand(adminTrashCommand(ui))
     .addCommand(adminTopUsersCommand(ui))
     .addCommand(adminTopDirsCommand(ui))

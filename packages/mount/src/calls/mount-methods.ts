@@ -4,6 +4,7 @@ import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, mountAt } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { ownCallSocket } from "../control-socket.ts";
+import { tenantDepth } from "../tenant-paths.ts";
 import { trashMethods } from "../trash/trash-methods.ts";
 import { pathOf } from "../trash/user-trash.ts";
 import type { CallAccess } from "./call-access.ts";
@@ -12,7 +13,7 @@ import type { CallServer } from "./call-server.ts";
 import type { CallMethods } from "./mount-call.ts";
 import { usageMethod } from "./usage-method.ts";
 
-function mountMethods(connected: ConnectedVfs, isReadOnly: boolean): CallMethods {
+function mountMethods(connected: ConnectedVfs, isReadOnly: boolean, depth: number): CallMethods {
   return {
     ...trashMethods(connected, isReadOnly),
     usage: usageMethod(connected),
@@ -26,14 +27,15 @@ function mountMethods(connected: ConnectedVfs, isReadOnly: boolean): CallMethods
     caller: ({ caller }) => Promise.resolve(caller),
     async clone({ args, caller, signal, progress }) {
       if (isReadOnly) throw new CfsError("READ_ONLY", "this mount is read-only");
-      return clonePath(connected, { source: args.path("source"), target: args.path("target"), caller }, { signal, onProgress: progress });
+      const [source, target] = [args.path("source").slice(depth), args.path("target").slice(depth)];
+      return clonePath(connected, { source, target, caller }, { signal, onProgress: progress });
     },
   };
 }
 
 /** Null when the socket cannot be made: the mount still serves its files. */
 export async function serveMountCalls(
-  mount: Pick<CallAccess, "mountpoint" | "uid" | "gid"> & { readonly readOnly: boolean },
+  mount: Pick<CallAccess, "mountpoint" | "uid" | "gid"> & { readonly readOnly: boolean; readonly subdir?: string | undefined },
   connected: ConnectedVfs,
   logger: Logger,
 ): Promise<CallServer | null> {
@@ -41,7 +43,11 @@ export async function serveMountCalls(
   const allowsOthers = mountAt(mountpoint)?.options.split(",").includes("allow_other") === true;
   const access = { mountpoint, uid, gid, allowsOthers, ownerUid: process.getuid?.() ?? 0, ids: connected.ids };
   try {
-    return await serveCalls(await ownCallSocket(mountpoint), access, mountMethods(connected, mount.readOnly));
+    return await serveCalls(
+      await ownCallSocket(mountpoint),
+      access,
+      mountMethods(connected, mount.readOnly, tenantDepth(connected.remote.top, mount.subdir)),
+    );
   } catch (reason) {
     logger.warn("the mount takes no commands of users", { reason: CfsError.from(reason).text });
     return null;

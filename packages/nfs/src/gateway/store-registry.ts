@@ -262,19 +262,19 @@ function metadataBytesOf({ state }: StoredNamespace): number {
   return 1024 * inodes + Math.max(0, allocatedBytes - journalLiveBytes);
 }
 
-async function storedKey(vfs: Vfs): Promise<Uint8Array | null> {
-  return (await vfs.listXattr(rootInode, superuser)).includes(keyName) ? vfs.getXattr(rootInode, keyName) : null;
+async function storedKey(vfs: CachedVfs): Promise<Uint8Array | null> {
+  return (await vfs.listXattr(vfs.root, superuser)).includes(keyName) ? vfs.getXattr(vfs.root, keyName) : null;
 }
 
-async function newKey(vfs: Vfs): Promise<Uint8Array> {
+async function newKey(vfs: CachedVfs): Promise<Uint8Array> {
   try {
-    await vfs.setXattr(rootInode, keyName, randomBytes(keyBytes), onlyCreate, false, superuser);
+    await vfs.setXattr(vfs.root, keyName, randomBytes(keyBytes), onlyCreate, false, superuser);
   } catch (reason) {
     // Another gateway was first.
     if (CfsError.from(reason).code !== "EXISTS") throw reason;
   }
   await vfs.syncAll();
-  return vfs.getXattr(rootInode, keyName);
+  return vfs.getXattr(vfs.root, keyName);
 }
 
 async function directoryAt(tree: FileTree, path: string): Promise<FileId> {

@@ -25,7 +25,7 @@ const listingsMax = 64;
 const idWriter = new XdrWriter();
 
 export class VfsTree implements FileTree {
-  readonly root: FileId = idOf(rootInode, 1);
+  readonly root: FileId;
   lossCount = 0;
   sessionLossCount = 0;
   readonly #vfs: GuardedVfs;
@@ -39,6 +39,7 @@ export class VfsTree implements FileTree {
   #conflictCount = 0;
 
   constructor(vfs: GuardedVfs, hooks: VfsTreeHooks = {}) {
+    this.root = idOf(vfs.root ?? rootInode, 1);
     this.#vfs = vfs;
     this.#hooks = hooks;
     this.#locks = new VfsLocks(vfs);

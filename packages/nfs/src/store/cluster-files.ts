@@ -56,7 +56,7 @@ export class ClusterFiles implements PackStore, PackFolders {
   async #find(path: string, last?: "file"): Promise<InodeNumber> {
     const { vfs } = this;
     const names = [topName, ...path.split("/").filter(Boolean)] as Name[];
-    let ino = rootInode;
+    let ino = vfs.root ?? rootInode;
     this.#checkLeases();
     for (const [index, name] of names.entries()) {
       const kind = index === names.length - 1 ? last : last && ("directory" as const);

@@ -22,10 +22,12 @@ import { clientNamed } from "./client-named.ts";
 import { fileInfo } from "./file-info.ts";
 import type { FileInfoParts } from "./file-info.ts";
 import { snapshotCalls } from "./snapshot-calls.ts";
+import { tenantCalls } from "./tenant-calls.ts";
+import type { TenantCallsParts } from "./tenant-calls.ts";
 import { trashCalls } from "./trash-calls.ts";
 import type { Waits } from "./waits.ts";
 
-export interface AdminParts extends FileInfoParts {
+export interface AdminParts extends FileInfoParts, Pick<TenantCallsParts, "random" | "trust"> {
   readonly waits: Waits;
   readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top">; trend(): SpaceTrend };
   readonly tier: TierHost;
@@ -45,6 +47,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
     ...parts.insight.calls,
     ...indexCalls(parts.catalog),
     ...trashCalls(engine),
+    ...tenantCalls(parts),
     ...feedCalls(engine, parts.webhooks),
     ...snapshotCalls(engine, parts.tier),
     status: async () => {

@@ -13,6 +13,7 @@ export const readMethods: readonly (keyof AdminService)[] = [
   "snapshotList",
   "scheduleList",
   "trashShow",
+  "tenantList",
   "tierStatus",
   "health",
   "events",

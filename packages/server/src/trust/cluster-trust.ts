@@ -5,7 +5,7 @@
  * machine, whichever nodes are asked and however many machines come at once. A certificate leaves
  * this node only after the log has its owner.
  */
-import { CfsError, errnoByCode } from "@cfs/core";
+import { CfsError, errnoByCode, isTenantGrant } from "@cfs/core";
 import type { Clock, ErrorCode, Random } from "@cfs/core";
 import type { ChangeTrust, Enrolment, Outcome, TokenRecord, TrustBook, TrustChange } from "@cfs/namespace";
 import { formatToken, fingerprintOf, isGrant, issueCertificate, keyringLabel, lifetimes, newSecret, secretHash } from "@cfs/trust";
@@ -126,7 +126,11 @@ export class ClusterTrust {
     if (ttlSec < 1 || ttlSec > lifetimes.tokenMax)
       throw new CfsError("INVALID", `a token is good for 1 second to ${lifetimes.tokenMax / 86_400} days`);
     if (role === "node" && grants.length > 0) throw new CfsError("INVALID", "grants are for clients; a node has all that it needs");
-    if (grants.length > 1 && grants.some((grant) => grant.startsWith("ids:")))
+    const others = grants.filter((grant) => !isTenantGrant(grant));
+    if (grants.length > others.length + 1) throw new CfsError("INVALID", "a token belongs to one tenant at most");
+    if (grants.length > others.length && others.includes("admin"))
+      throw new CfsError("INVALID", "the machine of a tenant cannot have the grant admin, which would lift its limit");
+    if (others.length > 1 && others.some((grant) => grant.startsWith("ids:")))
       throw new CfsError("INVALID", "a range of ids must be the only grant, because any other one would lift its limit");
     const secret = newSecret(this.#parts.random);
     const createdSec = this.#nowSec;
@@ -139,6 +143,7 @@ export class ClusterTrust {
       usedBy: "",
     };
     const refusal = await this.change({ kind: "addToken", token });
+    if (refusal === "NOT_FOUND") throw new CfsError(refusal, "the cluster has no such tenant; see: cfs admin tenant list");
     if (refusal !== null) throw new CfsError(refusal, "the cluster has too many tokens; revoke some: cfs admin token list");
     const authority = fingerprintOf(this.secrets.authorities[0] as string);
     return { text: formatToken({ role, secret, authority, addresses: this.#parts.addresses() }), token };

@@ -56,6 +56,7 @@ export class SessionClient extends SessionQueries implements Remote {
   sender: SegmentSender | null = null;
   /** As the server says when it welcomes this client. */
   placement: Placement = { shardCount: 1, isScattered: false };
+  top: Welcome["top"] = undefined;
   nodesTakeTraces = false;
   openWrite: GrowingWrite | null = null;
   readonly #parts: SessionClientParts;
@@ -237,10 +238,10 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   /** The claim comes behind the commands: others get what it does not name, and must see them. */
-  #welcome(lanes: Lanes, { clusterId, availableBytes, placement, isSuspended, rulesVersion = 0 }: Welcome): void {
+  #welcome(lanes: Lanes, { clusterId, availableBytes, placement, isSuspended, top, rulesVersion = 0 }: Welcome): void {
     this.openWrite?.end();
     this.#clusterId = clusterId;
-    [this.placement, this.nodesTakeTraces] = [placement, rulesVersion >= rulesWithTraces];
+    [this.placement, this.top, this.nodesTakeTraces] = [placement, top, rulesVersion >= rulesWithTraces];
     const wasHere = this.#isReturning;
     this.checkLeases();
     if (isSuspended) this.#withdrawUnapplied(lanes);

@@ -6,7 +6,7 @@
  * A client of version 12 ignores the fields that version 13 has added at the end of a message.
  */
 import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
-import type { GrantedLease, Recall } from "@cfs/core";
+import type { GrantedLease, InodeNumber, Recall } from "@cfs/core";
 import { readList } from "@cfs/namespace";
 import type { Placement } from "@cfs/namespace";
 import { readLease, readLeases, readLockedFile, writeLease, writeLeases, writeLockedFile } from "./lease-format.ts";
@@ -33,6 +33,8 @@ export type ServerMessage =
       readonly applied: readonly { readonly shard: number; readonly seq: number }[];
       /** Every node knows these rules. Servers before version 14 do not say it. */
       readonly rulesVersion?: number;
+      /** Only for a tenant, and only with `rulesVersion`: its directory, with the path as bytes. */
+      readonly top?: { readonly root: InodeNumber; readonly path: string };
     }
   /** The answer to `resume`: the session is not suspended any more, also after a crash. */
   | { readonly type: "resumed" }
@@ -91,6 +93,7 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
         .varint(message.applied.length);
       for (const { shard, seq } of message.applied) writer.varint(shard).varint(seq);
       if (message.rulesVersion !== undefined) writer.varint(message.rulesVersion);
+      if (message.top !== undefined) writer.varint(message.top.root).latin1(message.top.path);
       return writer.take();
     case "resumed":
       return writer.u8(11).take();
@@ -145,6 +148,7 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
         isSuspended: reader.u8() === 1,
         applied: readList(reader, reader.varint(), () => ({ shard: reader.varint(), seq: reader.varint() })),
         ...(reader.remaining > 0 && { rulesVersion: reader.varint() }),
+        ...(reader.remaining > 0 && { top: { root: reader.varint() as InodeNumber, path: reader.latin1() } }),
       };
     case 11:
       reader.end();

@@ -50,6 +50,8 @@ import { readWatchQuery, writeWatchQuery } from "./watch-format.ts";
 export const sessionVersion = 14;
 /** The first version that knows snapshots, and answers `flush`. */
 export const sessionVersionWithSnapshots = 14;
+/** The first version that takes the directory of a tenant from the welcome. */
+export const sessionVersionWithTenants = 14;
 /** The oldest version that a server takes. A silent mount of this version loses its session. */
 export const sessionVersionMin = 12;
 
@@ -68,7 +70,8 @@ export const pageEntriesMax = 4096;
 
 export type Request =
   | AllotmentRequest
-  | { readonly kind: "inode"; readonly ino: InodeNumber; readonly withInline: boolean; readonly lease: RecordLease }
+  /** The server sets `within` itself: an inode outside of this tree counts as gone. */
+  | (RecordFlags & { readonly kind: "inode"; readonly ino: InodeNumber; readonly within?: InodeNumber })
   | {
       readonly kind: "dirent";
       readonly parent: InodeNumber;

@@ -187,6 +187,12 @@ export class CommandQueue {
     this.#work();
   }
 
+  /** What comes later waits for `work`, which begins when all that came before is applied. */
+  waitFor(work: () => Promise<void>): void {
+    this.#add({ kind: "wait", work });
+    this.#work();
+  }
+
   #whenApplied(answer: () => void, passesAtimes = false): void {
     const count = passesAtimes && this.#barriers.length === 0 ? this.#changeCount : this.#proposedCount;
     if (this.#appliedCount >= count) answer();
@@ -230,6 +236,11 @@ export class CommandQueue {
     // One turn of the loop first, so that what came together is gathered before it is worked on.
     await Promise.resolve();
     for (let item = this.#items.first; item && !this.#isClosed; item = this.#items.first) {
+      if (item.kind === "wait") {
+        await this.#allApplied().then(item.work);
+        this.#items.shift();
+        continue;
+      }
       const room =
         item.kind === "request" ? null : this.#homeOf(commandOf(item)).whenRoom(item.kind === "command" ? (item.payload?.length ?? 0) : 0);
       if (room !== null) await room;

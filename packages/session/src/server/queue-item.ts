@@ -16,9 +16,10 @@ export type Item =
       readonly payload: Uint8Array | null;
       readonly why: Promise<CfsError | null>;
     }
+  | { readonly kind: "wait"; readonly work: () => Promise<void> }
   | { readonly kind: "request"; readonly passesAtimes: boolean; readonly holdsBack?: true; readonly answer: () => void };
 
-type WithCommands = Exclude<Item, { readonly kind: "request" }>;
+type WithCommands = Exclude<Item, { readonly kind: "request" | "wait" }>;
 
 /** At least one, and all of one shard. */
 export function commandsOf(item: WithCommands): readonly { readonly command: ClientCommand }[] {

@@ -38,7 +38,7 @@ import type {
   TrashPort,
   Watch,
 } from "./ports.ts";
-import { findLog, logAt, logOf, openSessionIn } from "./shard-logs.ts";
+import { findLog, isInTree, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { requestOf } from "./sharing.ts";
 import type { Sharing } from "./sharing.ts";
 import { answerInView } from "./view-requests.ts";
@@ -138,7 +138,7 @@ export class RequestHandler {
     switch (request.kind) {
       case "inode":
         return this.#leased(request, clientId, send, () =>
-          encodeInodeReply(this.#inode(request.ino, request.withInline), request.withInline),
+          encodeInodeReply(this.#inode(request.ino, request.withInline, request.within), request.withInline),
         );
       case "xattr":
         return this.#leased(request, clientId, send, () => encodeXattrReply(this.#xattr(request)));
@@ -295,8 +295,9 @@ export class RequestHandler {
     return this.#inode(ino, withInline);
   }
 
-  #inode(ino: InodeNumber, withInline: boolean): Inode | null {
-    return withInline ? this.#stateOf(ino).inodeWithInline(ino) : this.#stateOf(ino).inode(ino);
+  #inode(ino: InodeNumber, withInline: boolean, within?: InodeNumber): Inode | null {
+    const inode = withInline ? this.#stateOf(ino).inodeWithInline(ino) : this.#stateOf(ino).inode(ino);
+    return inode === null || within === undefined || isInTree(this.#parts.shards, inode, within) ? inode : null;
   }
 
   #listed(request: Request & { kind: "directory" }, clientId: ClientId, send: SendReply): () => void {

@@ -14,7 +14,7 @@ import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { encodeServerMessage } from "../format/server-format.ts";
 import { decodeClientMessage } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
-import type { ClientMessage, Request } from "../format/session-format.ts";
+import type { ClientMessage } from "../format/session-format.ts";
 import type { AllotmentRequest, PackedMessage } from "../format/allotment-format.ts";
 import { ListsAhead } from "../format/long-lists.ts";
 import { Allotments } from "./allotments.ts";
@@ -24,11 +24,11 @@ import type { CommandQueueParts } from "./command-queue.ts";
 import { Flushes } from "./flushes.ts";
 import { LinkLoad } from "./link-load.ts";
 import type { Hello, LinkOwner, Rejected } from "./link-owner.ts";
+import { LinkRules } from "./link-rules.ts";
 import { LinkTraces } from "./link-traces.ts";
 import { Pongs } from "./pongs.ts";
 import type { MountSegments, OtherServers, SessionFigures, Tenants, TrashPort, Watch } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
-import { RootSquash, squashedTo } from "./root-squash.ts";
 import { logAt } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
 import { welcomeOf } from "./welcome.ts";
@@ -61,8 +61,7 @@ export class SessionLink {
   readonly #parts: SessionLinkParts;
   readonly #connection: Connection;
   readonly #owner: LinkOwner;
-  /** Null for a client that may act as root. */
-  readonly #squash: RootSquash | null;
+  readonly #rules: LinkRules;
   readonly #allotments: Allotments;
   readonly #traces: LinkTraces;
   readonly #lists: ListsAhead = new ListsAhead();
@@ -109,8 +108,7 @@ export class SessionLink {
     this.tenantId = tenantIdOf(connection.identity?.grants);
     this.#allotments = new Allotments(parts, connection.peer);
     this.#traces = new LinkTraces(parts.shards);
-    const ids = squashedTo(connection.identity);
-    this.#squash = ids === null ? null : new RootSquash(parts.shards, parts.others, ids, parts.trash);
+    this.#rules = new LinkRules(parts, connection.identity);
     this.#heardMs = parts.clock.monotonicMs();
     this.#whilePaused = new Periodic(parts, { intervalMs: 200, failure: "sending a pong failed" }, () =>
       this.#isPaused && !this.isEnded ? this.#pongs.heard(this.heardMs) : "done",
@@ -170,13 +168,14 @@ export class SessionLink {
   #inOrder(message: Exclude<ClientMessage, { readonly type: "hello" | "command" | "ping" }>): void {
     const [queue, clientId] = this.#greeted();
     const { sharing } = this.#parts;
+    const isHeldBack = this.#rules.holdsBack(message, queue);
     switch (message.type) {
       case "packed":
         return this.#packed(message);
       case "request":
         this.#traces.request(message.id, message.request);
         if (message.request.kind === "allot" || message.request.kind === "store") return this.#allotment(message.id, message.request);
-        if (this.#parts.handler.needsNoOrder(message.request, clientId)) return this.#answer(message, clientId);
+        if (!isHeldBack && this.#parts.handler.needsNoOrder(message.request, clientId)) return this.#answer(message, clientId);
         if (message.request.kind === "read" || message.request.kind === "plan")
           return queue.read(message.request, () => this.#answer(message, clientId));
         if (message.request.kind === "seek")
@@ -186,7 +185,7 @@ export class SessionLink {
       case "lists":
         return this.#lists.add(message);
       case "claim":
-        return queue.request(() => this.#claim(message, clientId));
+        return queue.request(() => this.#claim(this.#rules.held(message), clientId));
       case "redone":
         return queue.request(() => sharing.redone(clientId));
       case "resume":
@@ -194,9 +193,9 @@ export class SessionLink {
       case "conflict":
         return this.#owner.onConflict(message);
       case "release":
-        if (message.details?.isAhead === true) return sharing.release(clientId, message);
+        if (message.details?.isAhead === true) return sharing.release(clientId, this.#rules.held(message));
         return queue.request(() => {
-          sharing.release(clientId, message);
+          sharing.release(clientId, this.#rules.held(message));
           if (message.details !== undefined)
             this.#send({ type: "reply", id: releasedReplyId, errno: 0, leases: [], body: new Uint8Array(0) });
         });
@@ -267,7 +266,7 @@ export class SessionLink {
     if (this.isEnded) return;
     let isAnswered = false;
     this.load.count(request.kind === "read" ? request.lengthBytes : 0, 0);
-    const allowed = this.#allowed(request);
+    const allowed = this.#rules.allowed(request);
     if (allowed instanceof CfsError) return this.#reply(id, { errno: allowed.errno, body: Buffer.from(allowed.text) }, [], null);
     const cancel = this.#parts.handler.answer(allowed, clientId, (reply, parts, release) => {
       isAnswered = true;
@@ -279,17 +278,9 @@ export class SessionLink {
     if (cancel !== null && !isAnswered) this.#cancels.set(id, cancel);
   }
 
-  /** What may be answered of the request, or why nothing. */
-  #allowed(request: Request): Request | CfsError {
-    try {
-      return this.#squash === null ? request : this.#squash.allowed(request);
-    } catch (reason) {
-      return CfsError.from(reason);
-    }
-  }
-
   async #hello(message: Hello): Promise<void> {
     const { space } = this.#parts;
+    this.#rules.greet(message);
     this.#clientId = message.clientId;
     this.load.version = message.version;
     this.#isBack = message.isReturning;
@@ -302,7 +293,7 @@ export class SessionLink {
     const isHeld = seq > message.durableSeq && (space.whenAcknowledgeable?.() ?? null) !== null;
     // Before the welcome, which says that everything up to `seq` is settled.
     for (const rejected of rejections) this.#send(rejected);
-    this.#send(welcomeOf(this.#parts, message, { seq: isHeld ? message.durableSeq : seq, isSuspended }));
+    this.#send(welcomeOf(this.#parts, message, { seq: isHeld ? message.durableSeq : seq, isSuspended }, this.#rules.tenant));
     if (isHeld) this.#durable(seq);
     if (servers.length > 1) this.tellServers(servers, coordinator);
   }
@@ -344,7 +335,7 @@ export class SessionLink {
     this.#lastSeq = seq;
     this.#count(seq, command.type, payload?.length ?? 0);
     this.#traces.command(seq, command, payload?.length ?? 0);
-    queue.command(seq, command, payload, this.#squash?.refusalOf(command, clientId) ?? null);
+    queue.command(seq, command, payload, this.#rules.refusalOf(command, clientId, queue));
   }
 
   #mustBeNext(seq: number, command: ClientCommand): void {
@@ -357,6 +348,8 @@ export class SessionLink {
 
   /** The replies for a batch of segments share one message, because the mount waits for all. */
   #allotment(id: number, request: AllotmentRequest): void {
+    const allowed = this.#rules.allowed(request);
+    if (allowed instanceof CfsError) return this.#reply(id, { errno: allowed.errno, body: Buffer.from(allowed.text) }, [], null);
     const answer = this.#traces.answering(id, () => this.#allotments.answer(request));
     answer.then(
       (body) => {
@@ -375,7 +368,7 @@ export class SessionLink {
     for (const { seq, command } of writes) {
       this.#mustBeNext(seq, command);
       // The mount connects again and sends the payloads. Then each write gets its own answer.
-      if ((this.#squash?.refusalOf(command, clientId) ?? null) !== null) throw new CfsError("AGAIN", `write ${seq} is not permitted`);
+      if (this.#rules.refusalOf(command, clientId, queue) !== null) throw new CfsError("AGAIN", `write ${seq} is not permitted`);
       this.#lastSeq = seq;
       this.#count(seq, command.type, command.lengthBytes);
     }

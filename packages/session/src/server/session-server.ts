@@ -223,7 +223,8 @@ export class SessionServer {
     const { clientId } = hello;
     if (this.#isClosed) throw new CfsError("UNREACHABLE", "the server is stopping");
     mustKnowVersion(hello.version);
-    if (link.tenantId !== "") throw new CfsError("NOT_SUPPORTED", "this server cannot confine the machine of a tenant");
+    if (link.tenantId !== "" && this.has(clientId) && this.#active.get(clientId)?.tenantId !== link.tenantId)
+      throw new CfsError("NOT_PERMITTED", `client ${clientId} does not belong to the tenant of this machine`);
     if (hello.epoch !== (others.isCoordinator ? 0 : others.map.epoch)) {
       link.tellServers(this.#servers, this.#coordinator);
       throw new CfsError("AGAIN", "the client does not have the present shard map");

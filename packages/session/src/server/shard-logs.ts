@@ -2,7 +2,7 @@
 import { CfsError } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
-import type { ClientCommand } from "@cfs/namespace";
+import type { ClientCommand, Inode, KvState } from "@cfs/namespace";
 import type { ShardLog, ShardLogs } from "./ports.ts";
 
 /** Null when another node serves it. */
@@ -55,4 +55,9 @@ export function whenFilesExist(shards: ShardLogs, commands: readonly { readonly 
 /** Every node of the cluster knows these rules. */
 export function rulesVersionOf({ list }: ShardLogs): number {
   return list.find((log) => log !== null)?.state.superblock()?.rulesVersion ?? 1;
+}
+
+/** Whether the inode is in this tree, or in one that is nested in it. */
+export function isInTree({ list }: ShardLogs<{ readonly state: KvState }>, { tree }: Pick<Inode, "tree">, root: InodeNumber): boolean {
+  return tree === root || list.find((log) => log !== null)?.state.trees.isWithin(tree, root) === true;
 }

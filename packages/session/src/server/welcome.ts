@@ -1,4 +1,5 @@
 /** What a server tells a client that it has admitted. */
+import type { Tenant } from "@cfs/namespace";
 import type { ServerMessage } from "../format/server-format.ts";
 import type { Hello } from "./link-owner.ts";
 import type { OtherServers, ShardLogs, Space } from "./ports.ts";
@@ -8,6 +9,7 @@ export function welcomeOf(
   { shards, space, others }: { readonly shards: ShardLogs; readonly space: Space; readonly others: Pick<OtherServers, "map"> },
   { version, clientId, durableSeq }: Hello,
   { seq, isSuspended }: { readonly seq: number; readonly isSuspended: boolean },
+  tenant: Tenant | null,
 ): ServerMessage {
   return {
     type: "welcome",
@@ -20,5 +22,6 @@ export function welcomeOf(
     isSuspended,
     applied: appliedAfter(shards, clientId, durableSeq),
     rulesVersion: rulesVersionOf(shards),
+    ...(tenant !== null && { top: { root: tenant.root, path: tenant.path } }),
   };
 }

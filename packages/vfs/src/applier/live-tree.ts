@@ -70,6 +70,11 @@ export class LiveTree implements TreeSource {
     this.#parts = parts;
   }
 
+  /** Where paths begin. */
+  get root(): InodeNumber {
+    return this.#parts.state.root;
+  }
+
   inode(ino: InodeNumber): Awaitable<Inode | null> {
     return this.#parts.attempts.run(() => copyOf(this.#parts.state.inode(ino)));
   }

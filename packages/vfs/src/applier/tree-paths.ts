@@ -40,7 +40,7 @@ export async function resolvePath(
   snapshots: SnapshotFinder | null = null,
 ): Promise<{ readonly source: TreeSource; readonly inode: Inode }> {
   let source: TreeSource = tree;
-  let inode = await tree.existing(rootInode);
+  let inode = await tree.existing(tree.root);
   for (let at = 0; at < names.length; at++) {
     await mustEnter(source, inode, names.slice(0, at), caller);
     let next = await source.child(inode.ino, names[at] as Name);

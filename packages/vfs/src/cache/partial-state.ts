@@ -10,7 +10,7 @@
  *  4. Records of an inode are here only while a lease covers it (leases.ts): every getter asks.
  * Content (extents) lives on the server only: `content` is null.
  */
-import { isSlotKey } from "@cfs/core";
+import { isSlotKey, rootInode } from "@cfs/core";
 import type { ClientId, InodeNumber, LeaseKey, Name } from "@cfs/core";
 import { NotCached } from "@cfs/namespace";
 import type { Dirent, Inode, Missing, NamedDirent, State } from "@cfs/namespace";
@@ -48,6 +48,8 @@ export const cacheBudgetDefaults: CacheBudgets = {
 
 export class PartialState implements State {
   readonly content = null;
+  /** The highest directory that the session reaches. */
+  readonly root: InodeNumber;
   /** The sequence number that the command being run will get. */
   stampSeq = 1;
   /** Unlinked inodes of this session that have not been reaped. */
@@ -69,7 +71,13 @@ export class PartialState implements State {
   #newOrphans: InodeNumber[] = [];
   #staleBefore = 0;
 
-  constructor(budgets: CacheBudgets, leases: Pick<Leases, "allows" | "isHeld" | "made">, durableSeq: () => number) {
+  constructor(
+    budgets: CacheBudgets,
+    leases: Pick<Leases, "allows" | "isHeld" | "made">,
+    durableSeq: () => number,
+    root: InodeNumber = rootInode,
+  ) {
+    this.root = root;
     this.#leases = leases;
     this.#durableSeq = durableSeq;
     this.#inodes = new InodeCache(budgets);
@@ -97,7 +105,8 @@ export class PartialState implements State {
   }
 
   parentOf(directory: InodeNumber): InodeNumber | 0 {
-    return this.inode(directory)?.parent ?? 0;
+    const parent = this.inode(directory)?.parent ?? 0;
+    return directory === this.root ? directory : parent;
   }
 
   contentOf(): null {

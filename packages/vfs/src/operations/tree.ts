@@ -119,7 +119,7 @@ export class Tree {
     if (directory.kind !== "directory") throw quickError("NOT_DIRECTORY", `inode ${parent} is a ${directory.kind}`);
     if (name.length > nameBytesMax) throw quickError("NAME_TOO_LONG", `a name of ${name.length} bytes`);
     this.mustHaveAccess(directory, caller, mayExecute);
-    if (name === "..") return this.inodeOf(directory.parent === 0 ? parent : directory.parent);
+    if (name === "..") return this.inodeOf(directory.parent === 0 || parent === this.#state.root ? parent : directory.parent);
     const dirent = this.#state.dirent(parent, name);
     if (dirent === null) throw quickError("NOT_FOUND", `${name} in directory ${parent}`);
     const inode = this.#state.inode(dirent.ino);

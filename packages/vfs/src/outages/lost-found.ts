@@ -5,7 +5,7 @@
  * readable that a private directory has protected, and nobody can prepare the place for others.
  * All methods run inside a step, and may run again after they have stopped for a missing record.
  */
-import { CfsError, mayActAs, rootInode } from "@cfs/core";
+import { CfsError, mayActAs } from "@cfs/core";
 import type { IdRange, InodeNumber, Name } from "@cfs/core";
 import { lostFoundMode, lostFoundNames, lostFoundOwner, nameBytesMax, setGid, setUid } from "@cfs/namespace";
 import type { Caller, Inode, MakeNode } from "@cfs/namespace";
@@ -78,9 +78,9 @@ export class LostFound {
   #top(): Directory {
     const { state } = this.#parts;
     for (const name of lostFoundNames) {
-      const dirent = state.dirent(rootInode, name);
+      const dirent = state.dirent(state.root, name);
       if (dirent === null)
-        return { ino: this.#make(rootInode, name, { kind: "directory", mode: lostFoundMode, caller: lostFoundOwner }), names: [name] };
+        return { ino: this.#make(state.root, name, { kind: "directory", mode: lostFoundMode, caller: lostFoundOwner }), names: [name] };
       if (this.#isUsable(state.inode(dirent.ino))) return { ino: dirent.ino, names: [name] };
     }
     throw new CfsError("EXISTS", `none of ${lostFoundNames.join(", ")} in the root is a directory of root with mode 1777`);

@@ -87,7 +87,7 @@ export class VolumeFiles {
   }
 
   static async open(vfs: GuardedVfs, checkLeases: () => void): Promise<VolumeFiles> {
-    const top = await ensure(vfs, rootInode, topName, "directory");
+    const top = await ensure(vfs, vfs.root ?? rootInode, topName, "directory");
     const { kind, uid } = (await vfs.getAttributes(top)).attributes;
     if (kind === "directory" && uid === 0) return new VolumeFiles(vfs, top, checkLeases);
     throw new CfsError("EXISTS", `/${topName} in the file system is not a directory of root`, {

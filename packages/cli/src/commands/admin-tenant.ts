@@ -1,0 +1,118 @@
+/** `cfs admin tenant`: teams whose machines reach one directory only. */
+import type { Tenant, TenantLimits } from "@cfs/api";
+import { CfsError, formatBytes, formatCount, shownText } from "@cfs/core";
+import type { Command } from "commander";
+import { serverOption, withAdmin } from "../admin/admin-client.ts";
+import type { ServerFlags } from "../admin/admin-client.ts";
+import { insist } from "../admin/insist.ts";
+import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
+import { countBetween, flag, parseDuration, parseRate, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
+import { newCommand } from "./command.ts";
+
+interface LimitFlags extends ServerFlags {
+  readonly rate?: number;
+  readonly ops?: number;
+  readonly weight?: number;
+  readonly latency?: number;
+}
+
+const orNone =
+  (parse: (text: string) => number) =>
+  (text: string): number =>
+    text === "0" ? 0 : parse(text);
+
+function withLimitFlags(command: Command): Command {
+  return command
+    .option("--rate <size>", "bytes a second, from 64K to 1T; 0 for no limit", flag(orNone(parseRate)))
+    .option("--ops <number>", "operations a second, from 10 on; 0 for no limit", flag(countBetween(0, 10_000_000)))
+    .option("--weight <number>", "its share when a server is busy, up to 10000; 0 for the usual one", flag(countBetween(0, 10_000)))
+    .option("--latency <duration>", "the target for its requests, up to 60s; 0 for none", flag(orNone(parseDuration)))
+    .addOption(serverOption());
+}
+
+function limitsOf({ rate, ops, weight, latency }: LimitFlags, old: TenantLimits | null = null): TenantLimits {
+  return {
+    bytesPerSec: rate ?? old?.bytesPerSec ?? 0,
+    opsPerSec: ops ?? old?.opsPerSec ?? 0,
+    weight: weight ?? old?.weight ?? 0,
+    latencyMs: Math.min(Math.ceil(latency ?? old?.latencyMs ?? 0), 0xffff_ffff),
+  };
+}
+
+export async function tenantNamed(name: string, { server }: ServerFlags, ui: Ui): Promise<Tenant> {
+  const found = (await insist(() => withAdmin(server, ui, (admin) => admin.tenantList()))).find((tenant) => tenant.name === name);
+  if (found !== undefined) return found;
+  throw new CfsError("NOT_FOUND", `there is no tenant called ${shownText(name)}`, { details: { next: "see: cfs admin tenant list" } });
+}
+
+async function runCreate(name: string, flags: LimitFlags & { readonly path: string }, ui: Ui): Promise<void> {
+  const { server, path } = await clusterPath(flags.path, flags.server);
+  const reply = await insist(() => withAdmin(server, ui, (admin) => admin.tenantCreate({ name, path, limits: limitsOf(flags) })));
+  ui.result(reply, () => {
+    ui.print(`tenant ${name} has ${shownText(path)}`);
+    ui.note(`to let one of its machines in: cfs admin token create --client --tenant ${name} --grant root`);
+  });
+}
+
+async function runSet(name: string, flags: LimitFlags, ui: Ui): Promise<void> {
+  if ((flags.rate ?? flags.ops ?? flags.weight ?? flags.latency) === undefined)
+    throw new UsageError("say what to change: --rate, --ops, --weight or --latency");
+  const limits = limitsOf(flags, (await tenantNamed(name, flags, ui)).limits);
+  const reply = await insist(() => withAdmin(flags.server, ui, (admin) => admin.tenantSet({ name, limits })));
+  ui.result(reply, () => printTenants(reply.tenant ? [reply.tenant] : [], ui));
+}
+
+function printTenants(tenants: readonly Tenant[], ui: Ui): void {
+  if (tenants.length === 0) return ui.print("there are no tenants; to make one: cfs admin tenant create NAME --path PATH");
+  const shown = (value: number | undefined, format: (value: number) => string): string => ((value ?? 0) === 0 ? "-" : format(value ?? 0));
+  const rows = tenants.map(({ name, machineCount, limits, path }) => [
+    name,
+    formatCount(machineCount),
+    shown(limits?.bytesPerSec, (bytes) => `${formatBytes(bytes)}/s`),
+    shown(limits?.opsPerSec, formatCount),
+    shown(limits?.weight, formatCount),
+    shown(limits?.latencyMs, (ms) => `${ms} ms`),
+    path,
+  ]);
+  const columns = ["tenant", "machines", "rate", "ops/s", "weight", "latency", "directory"].map((title) => ({ title }));
+  ui.table(columns, rows);
+}
+
+export function adminTenantCommand(ui: Ui): Command {
+  const example = ["cfs admin tenant create a --path /projects/a --rate 500M --ops 20000", "the directory must exist"] as const;
+  const create = withLimitFlags(newCommand({ name: "create", description: "give a directory to a tenant", examples: [example] }))
+    .argument("<name>", "up to 63 letters, digits and ._-")
+    .requiredOption("--path <path>", clusterPathHelp)
+    .action((name: string, flags: LimitFlags & { readonly path: string }) => runCreate(name, flags, ui));
+  const set = newCommand({
+    name: "set",
+    description: "change the limits of a tenant",
+    examples: [["cfs admin tenant set a --rate 1G", "its other limits stay"]],
+  });
+  withLimitFlags(set)
+    .argument("<name>", "as in `cfs admin tenant list`")
+    .action((name: string, flags: LimitFlags) => runSet(name, flags, ui));
+  const list = newCommand({ name: "list", description: "list the tenants", examples: [["cfs admin tenant list", "with their limits"]] })
+    .addOption(serverOption())
+    .action(async ({ server }: ServerFlags) => {
+      const tenants = await insist(() => withAdmin(server, ui, (admin) => admin.tenantList()));
+      ui.result({ tenants }, () => printTenants(tenants, ui));
+    });
+  const remove = newCommand({
+    name: "remove",
+    description: "end the tokens, certificates and mounts of a tenant",
+    examples: [["cfs admin tenant remove a", "its files stay"]],
+  })
+    .argument("<name>", "as in `cfs admin tenant list`")
+    .addOption(serverOption())
+    .action(async (name: string, { server }: ServerFlags) => {
+      const reply = await insist(() => withAdmin(server, ui, (admin) => admin.tenantRemove(name)));
+      ui.result(reply, () => ui.print(`the machines of tenant ${name} have no access any more; its files stay`));
+    });
+  return newCommand({ name: "tenant", description: "confine teams to their directories", examples: [example] })
+    .addCommand(create)
+    .addCommand(set)
+    .addCommand(list)
+    .addCommand(remove);
+}

@@ -1,0 +1,39 @@
+/** The tenants, with their directories and limits. */
+import type { Tenant } from "@cfs/api";
+import { formatBytes } from "@cfs/core/format";
+import type { JSX } from "preact";
+import { useCall } from "../api.ts";
+import { Command } from "../parts/command.tsx";
+import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Table } from "../parts/table.tsx";
+import type { Column } from "../parts/table.tsx";
+import { shown } from "../text.ts";
+
+const limit = (value: number | undefined, format: (value: number) => string): string =>
+  value === undefined || value === 0 ? "none" : format(value);
+
+const columns: readonly Column<Tenant>[] = [
+  { title: "Tenant", kind: "name", cell: ({ name }) => shown(name) },
+  { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },
+  { title: "Machines", cell: ({ machineCount }) => String(machineCount) },
+  { title: "Rate limit", cell: ({ limits }) => limit(limits?.bytesPerSec, (bytes) => `${formatBytes(bytes)}/s`) },
+  { title: "Operations limit", cell: ({ limits }) => limit(limits?.opsPerSec, (count) => `${count}/s`) },
+];
+
+export function TenantsPanel(): JSX.Element {
+  return (
+    <Panel title="Tenants">
+      <Loaded answer={useCall("tenantList", {}, { everyMs: 30_000 })}>
+        {({ tenants }) =>
+          tenants.length === 0 ? (
+            <Empty title="No team is confined to a directory">
+              <Command text="cfs admin tenant create --help" />
+            </Empty>
+          ) : (
+            <Table label="Tenants" columns={columns} rows={tenants} rowsAtFirst={10} />
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}

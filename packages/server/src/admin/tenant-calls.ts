@@ -1,0 +1,117 @@
+/** The admin calls about tenants, on the coordinator. */
+import type { Tenant as TenantRecord } from "@cfs/api";
+import type { ServingCalls } from "@cfs/cluster";
+import { CfsError, rootInode, Serial, shownText, tenantIdOf } from "@cfs/core";
+import type { Clock, Random } from "@cfs/core";
+import { shownName } from "@cfs/engine";
+import type { Engine } from "@cfs/engine";
+import { tenantsMax } from "@cfs/namespace";
+import type { Tenant, TenantChange, TenantLimits, TrustBook } from "@cfs/namespace";
+
+export interface TenantCallsParts {
+  readonly engine: Engine;
+  readonly clock: Clock;
+  readonly random: Random;
+  /** Null without certificates. */
+  readonly trust: () => object | null;
+}
+
+const namePattern = /^[a-z0-9][a-z0-9._-]{0,62}$/i;
+const noLimits: TenantLimits = { bytesPerSec: 0, opsPerSec: 0, weight: 0, latencyMs: 0 };
+const ranges = [
+  ["bytesPerSec", 64 << 10, 2 ** 40, "a rate is from 64K to 1T a second"],
+  ["opsPerSec", 10, 10_000_000, "a limit of operations is from 10 to 10,000,000 a second"],
+  ["weight", 1, 10_000, "a weight is from 1 to 10,000"],
+  ["latencyMs", 1, 60_000, "a latency target is from 1ms to 60s"],
+] as const;
+
+function checked(wanted: TenantLimits | null | undefined): TenantLimits {
+  const limits = wanted ?? noLimits;
+  for (const [field, min, max, rule] of ranges)
+    if (limits[field] !== 0 && (limits[field] < min || limits[field] > max)) throw new CfsError("INVALID", `${rule}, or 0 for none`);
+  return limits;
+}
+
+function named({ tenants }: TrustBook, name: string): Tenant {
+  const found = [...tenants.values()].find((tenant) => tenant.name === name);
+  if (found !== undefined) return found;
+  throw new CfsError("NOT_FOUND", `there is no tenant called ${shownText(name)}`, { details: { next: "see: cfs admin tenant list" } });
+}
+
+function recordsOf({ enrolments }: TrustBook, tenants: readonly Tenant[]): TenantRecord[] {
+  const machines = Map.groupBy(enrolments.values(), ({ grants, revokedSec }) => (revokedSec === null ? tenantIdOf(grants) : ""));
+  return tenants.map(({ id, name, path, createdSec, bytesPerSec, opsPerSec, weight, latencyMs }) => {
+    const limits = { bytesPerSec, opsPerSec, weight, latencyMs };
+    return { id, name, path: shownName(path), createdSec, limits, machineCount: machines.get(id)?.length ?? 0 };
+  });
+}
+
+function mustFit({ tenants }: TrustBook, { name, root }: Tenant): void {
+  if (root === rootInode) throw new CfsError("INVALID", "the directory of a tenant lies below the root of the file system");
+  if (tenants.size >= tenantsMax) throw new CfsError("NO_SPACE", `a cluster has ${tenantsMax} tenants at most`);
+  const other = [...tenants.values()].find((one) => one.name === name || one.root === root);
+  if (other !== undefined) throw new CfsError("EXISTS", `tenant ${other.name} exists, and has ${shownName(other.path)}`);
+}
+
+/** `isWithin`: whether the directory of the first one is in that of the second. */
+function mustBeApart({ tenants }: TrustBook, tenant: Tenant, isWithin: (inner: Tenant, outer: Tenant) => boolean): void {
+  const other = [...tenants.values()].find((one) => isWithin(one, tenant) || isWithin(tenant, one));
+  if (other !== undefined)
+    throw new CfsError("INVALID", `tenant ${other.name} has ${shownName(other.path)}, and no tenant may reach the files of another`);
+}
+
+/** A machine of the tenant must find all files marked, so this waits for the walk. */
+async function makeTree({ trees, shards }: Engine, tenant: Tenant): Promise<void> {
+  const { state } = shards.first;
+  mustBeApart(state.trust(), tenant, (inner, outer) => inner.path.startsWith(`${outer.path}/`));
+  await trees.make(tenant.root, tenant.path, "tenant");
+  await trees.whenCounted(tenant.root);
+  // The directory of a tenant may have been renamed.
+  mustBeApart(state.trust(), tenant, (inner, outer) => state.trees.isWithin(inner.root, outer.root));
+}
+
+export function tenantCalls(parts: TenantCallsParts): Pick<ServingCalls, "tenantCreate" | "tenantSet" | "tenantList" | "tenantRemove"> {
+  const { engine, clock, random } = parts;
+  const creations = new Serial();
+  const book = (): TrustBook => engine.shards.first.state.trust();
+  const replyOf = (tenant: Tenant): { tenant: TenantRecord } => ({ tenant: recordsOf(book(), [tenant])[0] as TenantRecord });
+  const change = (one: TenantChange): Promise<unknown> =>
+    engine.shards.first.commit({ type: "changeTrust", nowSec: clock.wallTime().sec, change: one }, "the tenants were not changed");
+  return {
+    tenantCreate: async ({ name, path, limits: wanted }) => {
+      const limits = checked(wanted);
+      if (!namePattern.test(name))
+        throw new CfsError("INVALID", "the name of a tenant has 1 to 63 letters, digits and ._-, and begins with a letter or a digit");
+      if (parts.trust() === null) {
+        const next = "make a cluster of it: cfs server init";
+        throw new CfsError("NOT_SUPPORTED", "a tenant needs certificates, and this server has none", { details: { next } });
+      }
+      const directory = await engine.snapshots.directoryNow(path);
+      const id = Buffer.from(random.bytes(new Uint8Array(16))).toString("hex");
+      const tenant = { id, name, root: directory.root, path: directory.path, createdSec: clock.wallTime().sec, ...limits };
+      await creations.run(async () => {
+        mustFit(book(), tenant);
+        await makeTree(engine, tenant).catch(async (reason: unknown) => {
+          await engine.trees.release(tenant.root, "tenant");
+          throw reason;
+        });
+        await change({ kind: "addTenant", tenant });
+      });
+      return replyOf(tenant);
+    },
+    tenantSet: async ({ name, limits }) => {
+      await change({ kind: "limitTenant", id: named(book(), name).id, limits: checked(limits) });
+      return replyOf(named(book(), name));
+    },
+    tenantList: async () => ({ tenants: recordsOf(book(), [...book().tenants.values()]) }),
+    tenantRemove: async ({ name }) => {
+      const tenant = named(book(), name);
+      const reply = replyOf(tenant);
+      await change({ kind: "dropTenant", id: tenant.id });
+      const sessions = engine.sessions.sessions.filter(({ tenantId }) => tenantId === tenant.id);
+      await Promise.all(sessions.map(({ clientId }) => engine.sessions.evict(clientId, `tenant ${name} was removed`)));
+      await creations.run(() => engine.trees.release(tenant.root, "tenant"));
+      return reply;
+    },
+  };
+}

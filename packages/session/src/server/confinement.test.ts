@@ -1,0 +1,63 @@
+import type { InodeNumber, Name } from "@cfs/core";
+import { live } from "@cfs/namespace";
+import type { ClientCommand } from "@cfs/namespace";
+import { expect, test } from "vitest";
+import type { Request } from "../format/session-format.ts";
+import { Confinement } from "./confinement.ts";
+
+const [own, foreign, granted, missing, movedIn] = [1, 2, 3, 4, 5] as unknown as [
+  InodeNumber,
+  InodeNumber,
+  InodeNumber,
+  InodeNumber,
+  InodeNumber,
+];
+const confinement = new Confinement({
+  root: own,
+  isInTree: (ino, cut) => (ino === granted || ino === missing ? null : ino === own || (ino === movedIn && cut === live)),
+  isGranted: (ino) => ino === granted,
+});
+const name = "x" as Name;
+const change = { caller: { uid: 0, gid: 0, groups: null }, time: { sec: 0, nsec: 0 } };
+const range = { offsetBytes: 0, lengthBytes: 1 };
+const copy = { ...change, type: "copyRange", sourceOffsetBytes: 0, targetOffsetBytes: 0, lengthBytes: 1 } as const;
+const rename = { ...change, type: "rename", name, newName: name, flags: 0, whiteout: 0 } as const;
+
+const commandsWith = (ino: InodeNumber): ClientCommand[] => [
+  { ...change, type: "unlink", parent: ino, name, directory: false },
+  { ...change, type: "link", ino, parent: own, name },
+  { ...change, type: "link", ino: own, parent: ino, name },
+  { ...change, type: "setFlags", ino, flags: 0 },
+  { ...rename, parent: ino, newParent: own },
+  { ...rename, parent: own, newParent: ino },
+  { ...copy, source: ino, target: own },
+  { ...copy, source: own, target: ino },
+  { type: "reap", ino },
+];
+const requestsWith = (ino: InodeNumber): Request[] => [
+  { kind: "xattr", ino, name: "user.x" },
+  { kind: "dirent", parent: ino, name, withInline: true, lease: "read" },
+  { kind: "read", ino, ...range },
+  { kind: "plan", ino, ...range },
+  { kind: "allot", ino, lengthBytes: 1 },
+];
+
+test.each([own, granted])("a tenant uses its inodes, and those that it is about to make (%d)", (ino) => {
+  for (const command of commandsWith(ino)) expect(() => confinement.mustAllow(command)).not.toThrow();
+  for (const request of requestsWith(ino)) expect(confinement.allowed(request).kind).toBe(request.kind);
+});
+
+test.each([foreign, missing])("the inode of another tree looks like one that does not exist (%d)", (ino) => {
+  for (const command of commandsWith(ino)) expect(() => confinement.mustAllow(command)).toThrow(/STALE_HANDLE/);
+  for (const request of requestsWith(ino)) expect(() => confinement.allowed(request)).toThrow(/STALE_HANDLE/);
+});
+
+test("a snapshot shows no file that belonged to others at its time", () => {
+  expect(() => confinement.allowed({ kind: "view", cut: 7, request: { kind: "read", ino: movedIn, ...range } })).toThrow(/STALE_HANDLE/);
+  expect(() => confinement.mustAllow({ ...copy, cut: 7, source: movedIn, target: own })).toThrow(/STALE_HANDLE/);
+});
+
+test("no answer brings the bytes of other files along", () => {
+  expect(confinement.allowed({ kind: "plan", ino: own, ...range })).toMatchObject({ isRestricted: true });
+  expect(confinement.allowed({ kind: "dirent", parent: own, name, withInline: true, lease: "read" })).toMatchObject({ withInline: false });
+});

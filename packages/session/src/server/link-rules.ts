@@ -1,0 +1,139 @@
+/**
+ * What the certificate of one connection allows: the tree of its tenant (confinement.ts), and then
+ * the users that it may act as (root-squash.ts).
+ *
+ * Invariant: what needs the inode of another node keeps its place in the order of the session.
+ */
+import { CfsError, RecentMap, rootInode, shardKeyCount, tenantIdOf } from "@cfs/core";
+import type { ClientId, InodeNumber } from "@cfs/core";
+import { makesLostFound } from "@cfs/namespace";
+import type { ClientCommand, Inode, Tenant } from "@cfs/namespace";
+import type { PeerIdentity } from "@cfs/rpc";
+import { sessionVersionWithTenants } from "../format/session-format.ts";
+import type { ClientMessage, Request } from "../format/session-format.ts";
+import type { CommandQueue } from "./command-queue.ts";
+import { Confinement, inodesOf } from "./confinement.ts";
+import type { Hello } from "./link-owner.ts";
+import type { OtherServers, ShardLogs, Tenants, TrashPort } from "./ports.ts";
+import { RootSquash, squashedTo } from "./root-squash.ts";
+import { findLog, isInTree } from "./shard-logs.ts";
+
+export interface LinkRulesParts {
+  readonly shards: ShardLogs;
+  readonly others: Pick<OtherServers, "read">;
+  readonly trash?: TrashPort;
+  readonly tenants?: Tenants;
+}
+
+/** A claim may name so many locked files of other nodes. */
+const copiesMax = 65_536;
+
+function namedBy(message: ClientMessage): readonly InodeNumber[] {
+  if (message.type === "claim") return message.locks.map(({ ino }) => ino);
+  if (message.type !== "request") return [];
+  const { request } = message;
+  return request.kind === "lock" ? [request.lock.ino] : request.kind === "snapshots" ? [request.ino] : [];
+}
+
+export class LinkRules {
+  readonly #parts: LinkRulesParts;
+  readonly #tenantId: string;
+  /** Null for a client that may act as root. */
+  readonly #squash: RootSquash | null;
+  /** Both are null before the hello, and for a client of no tenant. */
+  tenant: Tenant | null = null;
+  #confinement: Confinement | null = null;
+  /** Inodes of other nodes. Each message that names one reads it again. */
+  readonly #copies = new RecentMap<InodeNumber, Pick<Inode, "tree"> | null>(copiesMax);
+
+  constructor(parts: LinkRulesParts, identity: PeerIdentity | null) {
+    const ids = squashedTo(identity);
+    this.#parts = parts;
+    this.#tenantId = tenantIdOf(identity?.grants);
+    this.#squash = ids === null ? null : new RootSquash(parts.shards, parts.others, ids, parts.trash);
+  }
+
+  /** Throws unless the client may have a session. Nothing else is asked before this. */
+  greet({ version, isAlone, clientId }: Hello): void {
+    if (this.#tenantId === "") return;
+    const { shards, tenants } = this.#parts;
+    const tenant = tenants?.().get(this.#tenantId);
+    if (tenant === undefined) throw new CfsError("KEY_REVOKED", "the tenant of this machine was removed");
+    if (version < sessionVersionWithTenants) throw new CfsError("NOT_SUPPORTED", "this cfs knows no tenants; upgrade cfs on this machine");
+    if (isAlone) throw new CfsError("NOT_PERMITTED", "a tenant may not mount with a write-back cache, which keeps all other mounts out");
+    this.tenant = tenant;
+    this.#confinement = new Confinement({
+      root: tenant.root,
+      isInTree: (ino, cut) => {
+        const log = findLog(shards, ino);
+        const inode = log === null ? this.#copies.get(ino) : log.state.at(cut).inode(ino);
+        return inode === null ? null : inode !== undefined && isInTree(shards, inode, tenant.root);
+      },
+      isGranted: (ino) => {
+        const count = Math.floor(ino / shardKeyCount);
+        const grants = findLog(shards, ino)?.state.session(clientId)?.grants ?? [];
+        return grants.some(({ begin, end }) => count >= begin && count < end);
+      },
+    });
+  }
+
+  #elsewhere(inos: readonly InodeNumber[]): InodeNumber[] {
+    return inos.filter((ino) => findLog(this.#parts.shards, ino) === null);
+  }
+
+  async #read(inos: readonly InodeNumber[]): Promise<void> {
+    for (const ino of new Set(inos)) {
+      const copy = await this.#parts.others.read({ kind: "inode", ino, withInline: false });
+      const inode = copy.kind === "inode" ? copy.inode : null;
+      this.#copies.set(ino, inode && (inode.tree === undefined ? {} : { tree: inode.tree }));
+    }
+  }
+
+  /** True if the message names inodes of other nodes. Then the queue waits until they are read. */
+  holdsBack(message: ClientMessage, queue: CommandQueue): boolean {
+    const inos = this.#confinement === null ? [] : this.#elsewhere(namedBy(message));
+    if (inos.length > 0) queue.waitFor(() => this.#read(inos));
+    return inos.length > 0;
+  }
+
+  /** Why the command is not carried out; null when it may be. */
+  refusalOf(command: ClientCommand, clientId: ClientId, queue: CommandQueue): Promise<CfsError | null> | null {
+    const confinement = this.#confinement;
+    if (confinement === null) return this.#squash?.refusalOf(command, clientId) ?? null;
+    const judge = (): Promise<CfsError | null> | null => {
+      try {
+        confinement.mustAllow(command);
+      } catch (reason) {
+        return Promise.resolve(CfsError.from(reason));
+      }
+      const isInTop = command.type === "makeNode" && command.parent === this.tenant?.root;
+      return isInTop && makesLostFound({ ...command, parent: rootInode }) ? null : (this.#squash?.refusalOf(command, clientId) ?? null);
+    };
+    const inos = this.#elsewhere(inodesOf(command));
+    if (inos.length === 0) return judge();
+    // An earlier command may still be making the inode.
+    return new Promise((resolve) => queue.waitFor(() => this.#read(inos).then(() => resolve(judge()))));
+  }
+
+  /** What may be answered of the request, or why nothing. */
+  allowed(request: Request): Request | CfsError {
+    try {
+      const confined = this.#confinement?.allowed(request) ?? request;
+      return this.#squash?.allowed(confined) ?? confined;
+    } catch (reason) {
+      return CfsError.from(reason);
+    }
+  }
+
+  /** Without the open files and the locks that are not the tenant's. */
+  held<Message extends ClientMessage & { readonly type: "claim" | "release" }>(message: Message): Message {
+    const confinement = this.#confinement;
+    if (confinement === null) return message;
+    const openFiles = message.openFiles.filter((ino) => confinement.mayHold(ino));
+    return {
+      ...message,
+      openFiles,
+      ...(message.type === "claim" && { locks: message.locks.filter(({ ino }) => confinement.mayHold(ino)) }),
+    };
+  }
+}

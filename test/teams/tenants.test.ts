@@ -1,0 +1,165 @@
+/**
+ * Needs root and FUSE. Two teams on one cluster: the mount of a tenant, and a client of our own
+ * with its certificate, which asks for the files of the other team.
+ */
+import { randomBytes } from "node:crypto";
+import { mkdir, open, readdir, readFile, rename, stat, symlink, writeFile } from "node:fs/promises";
+import { join } from "node:path";
+import { adminService } from "@cfs/api";
+import type { Tenant } from "@cfs/api";
+import { connectGateway } from "@cfs/client";
+import type { ConnectedVfs } from "@cfs/client";
+import { errnoByCode, rootInode, silentLogger } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import type { ClientCommand } from "@cfs/namespace";
+import { addressOf } from "@cfs/rpc";
+import { freePort, programArguments, run, TestNode, whyNoMounts, withNodes } from "@cfs/testkit";
+import type { RemoteListener } from "@cfs/vfs";
+import { expect, test } from "vitest";
+
+const why = whyNoMounts();
+if (why !== null) console.warn(`skipped: ${why}`);
+
+const caller = { uid: 0, gid: 0, pid: 0, groups: null };
+const name = (text: string): Name => text as Name;
+const large = randomBytes(1 << 20);
+const stale = /STALE_HANDLE/;
+
+interface Inodes {
+  readonly own: InodeNumber;
+  readonly ownFile: InodeNumber;
+  readonly other: InodeNumber;
+  readonly otherFile: InodeNumber;
+}
+
+async function find({ vfs }: ConnectedVfs, path: string): Promise<InodeNumber> {
+  let at = rootInode;
+  for (const part of path.split("/")) at = (await vfs.lookup(at, name(part), caller)).attributes.ino;
+  return at;
+}
+
+async function expectRequestsRefused({ remote, ways }: ConnectedVfs, { own, ownFile, other, otherFile }: Inodes): Promise<void> {
+  expect((await remote.fetchInode(ownFile, true))?.sizeBytes).toBe(large.length);
+  for (const ino of [rootInode, other, otherFile]) expect(await remote.fetchInode(ino, true)).toBeNull();
+  expect(await remote.fetchDirent(own, name(".."), true)).toBeNull();
+  const lock = { kind: "range", ino: otherFile, type: "write", begin: 0n, end: 1n, owner: "0".repeat(16), pid: 1 } as const;
+  const snapshot = remote.viewAt((await remote.fetchSnapshots(own))[0]?.cut ?? 0);
+  expect((await snapshot.fetchInode(ownFile, false))?.sizeBytes).toBe(large.length);
+  const questions = [
+    () => remote.fetchDirent(other, name("large"), true),
+    () => remote.fetchDirectory(rootInode, 0, 10, true),
+    () => remote.fetchNewNames(other, { watch: 0, position: 0 }),
+    () => remote.fetchXattr(otherFile, "user.x"),
+    () => remote.read(otherFile, 0, 10),
+    () => remote.fetchPlan(otherFile, 0, large.length),
+    () => remote.allot(otherFile, large.length),
+    () => remote.seek(otherFile, 0, 3),
+    () => remote.lock(lock, false),
+    () => remote.testLock({ ...lock, kind: "whole" }),
+    () => remote.fetchSnapshots(other),
+    () => snapshot.fetchInode(otherFile, true),
+    () => snapshot.fetchDirectory(rootInode, 0, 10, true),
+    () => snapshot.read(otherFile, 0, 10),
+  ];
+  for (const ask of questions) await expect(ask(), String(ask)).rejects.toThrow(stale);
+  const closed = [
+    () => remote.fetchPath(otherFile),
+    () => remote.watch({ caller, path: "", since: "" }),
+    () => remote.askTrash({ action: "list", caller, path: "", parent: 0, after: null }),
+    () => ways.call(adminService.status, {}, { timeoutMs: 60_000 }),
+    () => ways.call(adminService.tenantList, {}, { timeoutMs: 60_000 }),
+  ];
+  for (const ask of closed) await expect(ask(), String(ask)).rejects.toThrow(/NOT_PERMITTED/);
+}
+
+/** They go past the vfs, which would not send them. */
+async function expectCommandsRefused({ remote }: ConnectedVfs, { own, ownFile, other, otherFile }: Inodes): Promise<void> {
+  const change = { caller, time: { sec: 1, nsec: 0 } };
+  const move = { ...change, type: "rename", name: name("large"), newName: name("moved"), flags: 0, whiteout: 0 } as const;
+  const copy = { ...change, type: "copyRange", sourceOffsetBytes: 0, targetOffsetBytes: 0, lengthBytes: 4096 } as const;
+  const commands: ClientCommand[] = [
+    { ...change, type: "link", ino: otherFile, parent: own, name: name("link") },
+    { ...change, type: "link", ino: ownFile, parent: other, name: name("link") },
+    { ...change, type: "unlink", parent: other, name: name("large"), directory: false },
+    { ...change, type: "setXattr", ino: other, name: "user.x", value: Uint8Array.of(1), flags: 0, killSetGid: false },
+    { ...change, type: "allocate", ino: otherFile, action: "punch", keepSize: true, offsetBytes: 0, lengthBytes: 4096 },
+    { ...move, parent: other, newParent: own },
+    { ...move, parent: own, newParent: other },
+    { ...copy, source: otherFile, target: ownFile },
+    { ...copy, source: ownFile, target: otherFile },
+  ];
+  const errnos: number[] = [];
+  const listener = remote.listener as RemoteListener;
+  remote.listener = { ...listener, onProgress: () => undefined, onRejected: ({ errno }) => void errnos.push(errno) };
+  for (const [index, command] of commands.entries()) remote.submit(index + 1, command, [], null);
+  await expect.poll(() => errnos).toEqual(commands.map(() => errnoByCode.STALE_HANDLE));
+}
+
+async function useMount(path: string): Promise<void> {
+  expect((await readdir(path)).sort()).toEqual(["large", "old"]);
+  await mkdir(join(path, "new/deep"), { recursive: true });
+  await writeFile(join(path, "new/deep/file"), large);
+  await rename(join(path, "new/deep"), join(path, "old/deep"));
+  await symlink("old/deep/file", join(path, "link"));
+  await using directory = await open(path);
+  await directory.sync();
+  expect(large.equals(await readFile(join(path, "link")))).toBe(true);
+  expect((await stat(join(path, ".snapshots/all/large"))).size).toBe(large.length);
+}
+
+test.skipIf(why !== null)("a tenant reaches its directory only, until it is removed", { timeout: 240_000 }, () =>
+  withNodes({ nodes: 0 }, async (cluster) => {
+    const { base } = cluster;
+    const node = new TestNode(base, 1, await freePort(), 1);
+    const [whole, team, teamHome] = [join(base, "whole"), join(base, "team"), join(base, "home")];
+    const cfs = async (line: string, home = base): Promise<string> => {
+      const env = { ...cluster.environment, HOME: home };
+      const { stdout, stderr } = await run(process.execPath, programArguments(line.split(" ")), { env, timeoutMs: 60_000 });
+      return stdout + stderr;
+    };
+    const admin = (line: string, home = base): Promise<string> => cfs(`admin ${line} --server ${node.address}`, home);
+    const json = async <Reply>(line: string): Promise<Reply> => JSON.parse(await admin(`${line} --json`)) as Reply;
+    const connect = (home: string) =>
+      connectGateway(silentLogger, { server: addressOf(node.address), home, name: "test", settings: { isReadOnly: true } });
+    await using stack = new AsyncDisposableStack();
+    cluster.nodes.push(node);
+    await Promise.all([whole, team, teamHome].map((path) => mkdir(path)));
+    await node.start(["init", "--shards", "3"], { ...cluster.environment, HOME: base });
+    for (const path of [whole, team]) stack.defer(() => cfs(`umount --lazy ${path}`).then(() => undefined));
+    expect(await cfs(`mount --server ${node.address} ${whole}`)).toContain("is mounted");
+    for (const one of ["a", "b"]) {
+      await mkdir(join(whole, one, "old"), { recursive: true });
+      await writeFile(join(whole, one, "large"), large);
+    }
+
+    const { tenant } = await json<{ tenant: Tenant }>("tenant create a --path /a --rate 500M");
+    expect(await admin("tenant create inner --path /a/old")).toContain("tenant a");
+    expect(await json("tenant set a --latency 20s")).toMatchObject({ tenant: { limits: { bytesPerSec: 500 << 20, latencyMs: 20_000 } } });
+    await json("snapshot create / --name all");
+    const { token, grants } = await json<{ token: string; grants: string[] }>("token create --client --tenant a --grant root");
+    expect(grants).toEqual(["root", `tenant:${tenant.id}`]);
+    expect(await cfs(`mount --token ${token} --subdir /a ${team}`, teamHome)).toContain("is mounted");
+    await useMount(team);
+    await cfs(`clone ${team}/large ${team}/copy`, teamHome);
+    expect((await stat(join(whole, "a/copy"))).size).toBe(large.length);
+
+    const operator = await connect(base);
+    stack.defer(() => operator.close());
+    const at = (path: string): Promise<InodeNumber> => find(operator, path);
+    const inodes = { own: await at("a"), ownFile: await at("a/large"), other: await at("b"), otherFile: await at("b/large") };
+    const client = await connect(teamHome);
+    try {
+      await expectRequestsRefused(client, inodes);
+      await expectCommandsRefused(client, inodes);
+    } finally {
+      await client.close();
+    }
+    expect((await readdir(join(whole, "b"))).sort()).toEqual(["large", "old"]);
+    expect(large.equals(await readFile(join(whole, "b/large")))).toBe(true);
+
+    await json("tenant remove a");
+    expect(await json("tenant create a --path /a")).toMatchObject({ tenant: { machineCount: 0 } });
+    expect(await admin("status", teamHome)).toContain("revoked");
+    expect(await admin("client list")).not.toContain(team);
+  }),
+);
