@@ -93,6 +93,8 @@ tests:
       - { series: 'cfs_capacity_bytes{cluster="fine-without-growth"}', values: 1000x70 }
       - { series: 'cfs_snapshot_schedules_failing{cluster="CfsScheduleFails"}', values: 1x70 }
       - { series: 'cfs_snapshot_schedules_failing{cluster="fine-CfsScheduleFails"}', values: 0x69 1 }
+      - { series: 'cfs_rate_latency_missed{cluster="CfsLatencyMissed"}', values: 1x70 }
+      - { series: 'cfs_rate_latency_missed{cluster="fine-CfsLatencyMissed"}', values: 0x69 1 }
       - { series: 'cfs_webhook_waiting_seconds{cluster="CfsWebhookFails"}', values: 0+60x70 }
       - { series: 'cfs_webhook_waiting_seconds{cluster="fine-CfsWebhookFails"}', values: 5x70 }
       - { series: 'cfs_index_problem{cluster="CfsIndexFails"}', values: 1x70 }
@@ -108,6 +110,7 @@ tests:
           - { labels: '{alertname="CfsSpaceFull",cluster="CfsSpaceFull"}', value: 1 }
           - { labels: '{alertname="CfsSpaceLow",cluster="CfsSpaceLow"}', value: 1 }
           - { labels: '{alertname="CfsSpaceRunningOut",cluster="CfsSpaceRunningOut"}', value: 1 }
+          - { labels: '{alertname="CfsLatencyMissed",cluster="CfsLatencyMissed"}', value: 1 }
           - { labels: '{alertname="CfsScheduleFails",cluster="CfsScheduleFails"}', value: 1 }
           - { labels: '{alertname="CfsWebhookFails",cluster="CfsWebhookFails"}', value: 1 }
           - { labels: '{alertname="CfsIndexFails",cluster="CfsIndexFails"}', value: 1 }

@@ -124,6 +124,13 @@ groups:
         annotations:
           summary: "{{ $value }} schedules of {{ $labels.cluster }} make no snapshots."
           runbook_url: file:///usr/share/doc/cfs/operating/snapshots.md#schedules
+      - alert: CfsLatencyMissed
+        expr: max by (cluster, name) (cfs_rate_latency_missed) > 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.name }} misses its latency target on {{ $labels.cluster }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/rates.md#latency-targets
       - alert: CfsWebhookFails
         expr: max by (cluster, webhook) (cfs_webhook_waiting_seconds) > 600
         for: 5m

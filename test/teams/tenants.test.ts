@@ -6,7 +6,7 @@ import { randomBytes } from "node:crypto";
 import { mkdir, open, readdir, readFile, rename, stat, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { adminService } from "@cfs/api";
-import type { Tenant } from "@cfs/api";
+import type { RateListReply, Tenant } from "@cfs/api";
 import { connectGateway } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
 import { errnoByCode, rootInode, silentLogger } from "@cfs/core";
@@ -132,9 +132,9 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
       await writeFile(join(whole, one, "large"), large);
     }
 
-    const { tenant } = await json<{ tenant: Tenant }>("tenant create a --path /a --rate 500M");
+    const { tenant } = await json<{ tenant: Tenant }>("tenant create a --path /a --weight 200");
     expect(await admin("tenant create inner --path /a/old")).toContain("tenant a");
-    expect(await json("tenant set a --latency 20s")).toMatchObject({ tenant: { limits: { bytesPerSec: 500 << 20, latencyMs: 20_000 } } });
+    expect(await json("tenant set a --latency 20s")).toMatchObject({ tenant: { limits: { weight: 200, latencyMs: 20_000 } } });
     await json("snapshot create / --name all");
     const { token, grants } = await json<{ token: string; grants: string[] }>("token create --client --tenant a --grant root");
     expect(grants).toEqual(["root", `tenant:${tenant.id}`]);
@@ -156,6 +156,12 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
     }
     expect((await readdir(join(whole, "b"))).sort()).toEqual(["large", "old"]);
     expect(large.equals(await readFile(join(whole, "b/large")))).toBe(true);
+
+    // Only now, because a limited tenant gets no read plans at all.
+    await json("tenant set a --rate 1M");
+    const use = async () => (await json<RateListReply>("rate list")).rates.find(({ kind }) => kind === "tenant");
+    await expect.poll(async () => (await use())?.totalBytes, { interval: 500 }).toBeGreaterThanOrEqual(large.length);
+    expect(await use()).toMatchObject({ name: "a", limitBytesPerSec: 1 << 20 });
 
     await json("tenant remove a");
     expect(await json("tenant create a --path /a")).toMatchObject({ tenant: { machineCount: 0 } });

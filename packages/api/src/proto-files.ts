@@ -17,6 +17,7 @@ const protoFiles: readonly string[] = [
   "trash.proto",
   "feed.proto",
   "tier.proto",
+  "rates.proto",
   "insight.proto",
   "trust.proto",
   "maintenance.proto",

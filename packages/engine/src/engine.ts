@@ -28,6 +28,7 @@ import { Overview } from "./overview.ts";
 import { PackQueue } from "./pack/pack-queue.ts";
 import { Packer } from "./pack/packer.ts";
 import { pathEntriesMax, PathSearch } from "./path-search.ts";
+import { Rates } from "./rates/rates.ts";
 import { PatientReader } from "./read/patient-reader.ts";
 import { ReadPath } from "./read/read-path.ts";
 import { ReadPlanner } from "./read/read-planner.ts";
@@ -152,6 +153,7 @@ export class Engine {
   readonly repairer: Repairer;
   readonly healer: Healer;
   readonly #rate: RateLimit;
+  readonly rates: Rates;
   readonly sessions: SessionServer;
   readonly sweeper: Sweeper;
   readonly sharing: Sharing;
@@ -190,6 +192,7 @@ export class Engine {
     const rate = new RateLimit(clock, () => (rebuildBytesPerSecond * segments.nodeCount) / this.overview.healerCount);
     this.#rate = rate;
     this.sharing = parts.sharing ?? new Sharing();
+    const rates = (this.rates = new Rates({ shards, sharing: this.sharing, pool: payloadPool(io.pool), clock, logger }));
     this.table = table;
     this.#parts = parts;
     this.log = log;
@@ -215,19 +218,12 @@ export class Engine {
     const queued = { queue: this.packQueue, worker: own.packer, writer: this.writer };
     this.packer = new Packer({ ...queued, shards, logBytes, availableBytes, clock, logger });
     const walk = (this.references = new ReferenceWalk({ shards, availableBytes, clock }));
-    this.compactor = new Compactor({ shards, store, reads: this.reads, writer: this.writer, walk, rate, availableBytes, clock, logger });
+    const moving = { shards, store, rate, rates, clock, logger };
+    this.compactor = new Compactor({ ...moving, reads: this.reads, writer: this.writer, walk, availableBytes });
     this.defragmenter = this.#openDefragmenter(defragmenter);
     this.sweeper = new Sweeper({ shards, store, logger });
     this.reclaimer = this.#openReclaimer();
-    this.repairer = new Repairer({
-      shards,
-      store,
-      rate,
-      worker: own.repairer,
-      rebuild: (...what) => this.#rebuild(...what),
-      clock,
-      logger,
-    });
+    this.repairer = new Repairer({ ...moving, worker: own.repairer, rebuild: (...what) => this.#rebuild(...what) });
     const startRepairs = (): void => own.repairer.start(0);
     this.healer = new Healer({ shards, store, unnamed, repairer: this.repairer, startRepairs, compactor: this.compactor, clock, logger });
     this.inspection = new Inspection(shards);
@@ -326,6 +322,7 @@ export class Engine {
       tenants: () => this.#parts.replicas.machine(firstGroup).state.trust().tenants,
       trash: this.trash,
       watch: (query) => this.feed.watch(query, { waitMs: watchWaitMs }),
+      pace: (connection) => this.rates.pace(connection),
       sessionKeepMs,
       onConflict: this.#parts.onConflict,
     });
@@ -373,6 +370,7 @@ export class Engine {
     for (const worker of Object.values(later)) worker.start();
     if (!this.shards.team.isCoordinator) return;
     await this.overview.start();
+    await this.rates.start();
     // The time of the mounts begins when all nodes are ready for them.
     this.sessions.expectReturn(clientIds);
     await this.sessions.skipSuspended();
@@ -437,7 +435,7 @@ export class Engine {
     const closing = (parts: Readonly<Record<string, { close(): Promise<void> }>>) =>
       Object.entries(parts).map(([what, part]) => [what, () => part.close()] as const);
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
-      ...closing({ sessions, ...this.#own }),
+      ...closing({ sessions, rates: this.rates, ...this.#own }),
       ["background work", () => this.#background.ended()],
       ...closing({ capacity, shards, others, overview, inspection }),
     ];

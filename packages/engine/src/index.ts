@@ -33,3 +33,4 @@ export type { Worker, WorkerPlan } from "./workers/worker.ts";
 export type { Feed } from "./feed/feed.ts";
 export type { FeedReport } from "./feed/feed-keeper.ts";
 export { changeFeedIn } from "./feed/feed-shards.ts";
+export { backgroundEntry } from "./rates/rates.ts";

@@ -29,6 +29,7 @@ const ofClients = [
 const ofAdministrators = [
   "Dashboard/Link",
   ..."Status Reset Query Users Ages".split(" ").map((name) => `Admin/Index${name}`),
+  ..."Set List".split(" ").map((name) => `Admin/Rate${name}`),
   ..."Events Figures Space Top".split(" ").map((name) => `Admin/${name}`),
   ..."FeedRead FeedShow FeedSet WebhookAdd WebhookRemove".split(" ").map((name) => `Admin/${name}`),
   ..."Create Set List Remove".split(" ").map((name) => `Admin/Tenant${name}`),

@@ -54,6 +54,8 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Admin/TierRemove": "admin",
   "/cfs.v1.Admin/Warmup": "admin",
   "/cfs.v1.Admin/Drill": "admin",
+  "/cfs.v1.Admin/RateSet": "admin",
+  "/cfs.v1.Admin/RateList": "admin",
   "/cfs.v1.Admin/FeedRead": "admin",
   "/cfs.v1.Admin/FeedShow": "admin",
   "/cfs.v1.Admin/FeedSet": "admin",

@@ -110,7 +110,7 @@ export class CachedVfs implements GuardedVfs {
     const lazyAtimes = (this.#lazyAtimes = new LazyAtimes(clock));
     const entries = (this.#entries = new Entries({ leases, lazyAtimes }, options));
     const window = parts.isShared === true ? new SendWindow(clock) : null;
-    const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax, window });
+    const durability = new Durability({ memoryBytesMax: options.writeBytesMax, writeCountMax: options.writeCountMax, window, remote });
     const state = (this.#state = new PartialState(options.cache, leases, () => durability.durableSeq, remote.top?.root));
     const fetcher = new Fetcher({ remote, state, durability, leases });
     const attempts = new Attempts((missing, forChange) => fetcher.fetch(missing, forChange), leases);

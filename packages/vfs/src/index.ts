@@ -5,6 +5,7 @@ export type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
 export type {
   Claim,
   DataReader,
+  Backlog,
   FileVersion,
   LateChange,
   LateList,

@@ -29,6 +29,12 @@ export interface ListedEntry extends NamedDirent {
   readonly inode: Inode | null;
 }
 
+/** What a mount with a rate limit should have under way at most. 0 sets no bound. */
+export interface Backlog {
+  readonly bytes: number;
+  readonly operations: number;
+}
+
 export interface Progress {
   /** Everything up to here is on stable storage as the contract says. */
   readonly durableSeq: number;
@@ -120,6 +126,7 @@ export interface OpenWrite {
 }
 
 export interface Remote {
+  readonly backlog?: Backlog | null;
   /** The vfs that listens; set before the first call. */
   listener: RemoteListener | null;
   /** How the file system is divided; fixed when it was made. */

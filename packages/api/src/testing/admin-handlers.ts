@@ -133,6 +133,8 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     ...feedHandlers,
     fileInfo: () => Promise.reject(new CfsError("NOT_FOUND", "the file system has no files")),
     ...insightHandlers,
+    rateSet: async () => ({ rates: [] }),
+    rateList: async () => ({ rates: [] }),
     nodeDrain: async () => ({}),
     workerList: async () => ({ workers: [], silentNodes: [] }),
     workerStart: async () => ({ nodes: [] }),

@@ -35,6 +35,8 @@ import type {
   IndexUsersReply,
   IndexUsersRequest,
   NodeListReply,
+  RateListReply,
+  RateSetRequest,
   ScheduleInfo,
   ScheduleSetRequest,
   ScrubProgress,
@@ -244,6 +246,14 @@ export class AdminClient {
 
   webhookRemove(name: string): Promise<FeedReply> {
     return this.#call(adminService.webhookRemove, { name }, driveTimeoutMs);
+  }
+
+  rateSet(request: RateSetRequest): Promise<RateListReply> {
+    return this.#call(adminService.rateSet, request, driveTimeoutMs);
+  }
+
+  rateList(): Promise<RateListReply> {
+    return this.#call(adminService.rateList, {}, callTimeoutMs);
   }
 
   trashSet(request: TrashSetRequest): Promise<TrashReply> {

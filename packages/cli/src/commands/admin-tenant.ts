@@ -6,37 +6,18 @@ import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { countBetween, flag, parseDuration, parseRate, UsageError } from "../input/parse.ts";
+import { UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { newCommand } from "./command.ts";
-
-interface LimitFlags extends ServerFlags {
-  readonly rate?: number;
-  readonly ops?: number;
-  readonly weight?: number;
-  readonly latency?: number;
-}
-
-const orNone =
-  (parse: (text: string) => number) =>
-  (text: string): number =>
-    text === "0" ? 0 : parse(text);
-
-function withLimitFlags(command: Command): Command {
-  return command
-    .option("--rate <size>", "bytes a second, from 64K to 1T; 0 for no limit", flag(orNone(parseRate)))
-    .option("--ops <number>", "operations a second, from 10 on; 0 for no limit", flag(countBetween(0, 10_000_000)))
-    .option("--weight <number>", "its share when a server is busy, up to 10000; 0 for the usual one", flag(countBetween(0, 10_000)))
-    .option("--latency <duration>", "the target for its requests, up to 60s; 0 for none", flag(orNone(parseDuration)))
-    .addOption(serverOption());
-}
+import { withLimitFlags } from "./limit-flags.ts";
+import type { LimitFlags } from "./limit-flags.ts";
 
 function limitsOf({ rate, ops, weight, latency }: LimitFlags, old: TenantLimits | null = null): TenantLimits {
   return {
     bytesPerSec: rate ?? old?.bytesPerSec ?? 0,
     opsPerSec: ops ?? old?.opsPerSec ?? 0,
     weight: weight ?? old?.weight ?? 0,
-    latencyMs: Math.min(Math.ceil(latency ?? old?.latencyMs ?? 0), 0xffff_ffff),
+    latencyMs: latency ?? old?.latencyMs ?? 0,
   };
 }
 

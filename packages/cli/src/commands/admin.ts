@@ -16,6 +16,7 @@ import { adminIndexCommand } from "./admin-index.ts";
 import { adminFeedCommand, adminWebhookCommand } from "./admin-feed.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
+import { adminRateCommand } from "./admin-rate.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminSnapshotCommand } from "./admin-snapshot.ts";
@@ -79,6 +80,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminDriveCommand(ui, ended))
     .addCommand(adminRebalanceCommand(ui, ended))
     .addCommand(adminWorkersCommand(ui, ended))
+    .addCommand(adminRateCommand(ui))
     .addCommand(adminScrubCommand(ui, ended))
     .addCommand(adminSnapshotCommand(ui, ended))
     .addCommand(adminTenantCommand(ui))

@@ -17,6 +17,7 @@ import { allExtents } from "@cfs/namespace";
 import type { ExtentSource, KvState, Segment } from "@cfs/namespace";
 import { decodeOrigin, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore, SegmentTable } from "@cfs/storage";
+import type { Rates } from "../rates/rates.ts";
 import type { ReadPath } from "../read/read-path.ts";
 import { NarrowSegments } from "../repair/narrow-segments.ts";
 import type { RateLimit } from "../repair/rate-limit.ts";
@@ -50,6 +51,7 @@ export interface CompactorParts {
   readonly writer: SegmentWriter;
   readonly walk: ReferenceWalk;
   readonly rate: Pick<RateLimit, "take" | "isClosed">;
+  readonly rates: Pick<Rates, "inBackground">;
   /** User data that still fits the drives. */
   readonly availableBytes: () => number;
   readonly clock: Clock;
@@ -64,6 +66,9 @@ interface Load {
 }
 
 const emptyLoad = (): Load => ({ pieces: [], sizeBytes: 0, references: 0 });
+
+/** About what one turn has under way at a time. */
+const turnLoadBytes = 4 << 20;
 
 export class Compactor {
   readonly #parts: CompactorParts;
@@ -109,7 +114,7 @@ export class Compactor {
    * one shard should stand together.
    */
   compact(segments: readonly Segment[]): Promise<number> {
-    return this.#runs.run(async () => {
+    return this.inTurn(async () => {
       const begun: SegmentId[] = [];
       try {
         return await this.#compact(segments, begun);
@@ -122,7 +127,7 @@ export class Compactor {
 
   /** Other work that swaps chunks. Beside a compaction, one of both would copy in vain. */
   inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    return this.#runs.run(work);
+    return this.#runs.run(() => this.#parts.rates.inBackground(turnLoadBytes, work));
   }
 
   async #compact(segments: readonly Segment[], begun: SegmentId[]): Promise<number> {

@@ -3,6 +3,7 @@
  * brings back is looked at.
  */
 import { expect, test } from "vitest";
+import { backgroundEntry } from "../rates/rates.ts";
 import { EngineBed } from "../testing/engine-bed.ts";
 
 test("two fragments of a segment never share a drive, and those without one are counted until a drive comes", async () => {
@@ -45,5 +46,21 @@ test("of a drive that comes back, the fragments that are not what they should be
   await repairer.drain();
   expect(repairer.progress).toMatchObject({ queued: 0, repaired: 5, problems: [] });
   for (const drive of [0, 1]) segments.removeDrive(drive);
+  expect(await bed.check()).toEqual([]);
+});
+
+test("a rebuild is charged to the background work, and ends at the lowest weight", async () => {
+  await using bed = await EngineBed.start({ driveCount: 7 });
+  const { segments, repairer, rates, shards } = bed.engine;
+  const ino = await bed.create();
+  for (let index = 0; index < 4; index++) await bed.write({ ino, offsetBytes: index * 100_000, lengthBytes: 100_000 });
+  const entry = { ...backgroundEntry, weight: 1 };
+  await shards.first.commit({ type: "changeTrust", nowSec: 1, change: { kind: "setRate", entry } }, "the rate was not set");
+  await rates.publish();
+  segments.removeDrive((await bed.segments())[0]?.places[0]?.drive ?? 0);
+  await repairer.addMissing();
+  await repairer.drain();
+  expect(repairer.progress).toMatchObject({ queued: 0, problems: [] });
+  await expect.poll(() => rates.figures[0]?.total.bytes, { timeout: 20_000 }).toBeGreaterThan(100_000);
   expect(await bed.check()).toEqual([]);
 });

@@ -15,6 +15,7 @@ import { CfsError, pause } from "@cfs/core";
 import type { Clock, Logger, SegmentId } from "@cfs/core";
 import type { FragmentPlace, Segment } from "@cfs/namespace";
 import type { SegmentStore } from "@cfs/storage";
+import type { Rates } from "../rates/rates.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Worker } from "../workers/worker.ts";
 import type { RateLimit } from "./rate-limit.ts";
@@ -47,6 +48,7 @@ export interface RepairerParts {
   readonly rebuild: (segment: Segment, fragment: number, to: number) => Promise<FragmentPlace | null>;
   readonly worker: Pick<Worker, "run" | "noteFailure" | "isStopped">;
   readonly rate: Pick<RateLimit, "take">;
+  readonly rates: Pick<Rates, "inBackground">;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -230,10 +232,17 @@ export class Repairer {
   }
 
   async #repair(task: Task): Promise<void> {
-    const { store, shards, rate, rebuild } = this.#parts;
+    const { rate, rates } = this.#parts;
+    const { fragmentBytes = 0, k = 0 } = this.#due(task) ?? {};
+    await rate.take(fragmentBytes);
+    // It reads k fragments, and writes one.
+    return rates.inBackground((k + 1) * fragmentBytes, () => this.#rebuild(task));
+  }
+
+  async #rebuild(task: Task): Promise<void> {
+    const { store, shards, rebuild } = this.#parts;
     const { segment: id, fragment } = task;
     const shard = shards.ofSegment(id);
-    await rate.take(this.#due(task)?.fragmentBytes ?? 0);
     const segment = this.#due(task);
     if (segment === null) return;
     const from = segment.places[fragment] as FragmentPlace;

@@ -41,11 +41,14 @@ const tenants: Arbitrary<Tenant> = fc.record({
   ...limits,
 });
 
+const rates = fc.record({ key: fc.string(), name: fc.string(), ...limits });
+
 export const trustBooks: Arbitrary<TrustBook> = fc.record({
   tokens: fc.array(tokens, { maxLength: 4 }).map((list) => new Map(list.map((token) => [token.hash, token]))),
   enrolments: fc.array(enrolments, { maxLength: 4 }).map((list) => new Map(list.map((one) => [one.id, one]))),
   audited: fc.array(fc.tuple(hex(16), safe), { maxLength: 4 }).map((list) => new Map(list)),
   keyring: fc.option(fc.record({ label: hex(8), text: fc.string() })),
+  rates: fc.array(rates, { maxLength: 2 }).map((list) => new Map(list.map((one) => [one.key, one]))),
   tenants: fc.array(tenants, { maxLength: 2 }).map((list) => new Map(list.map((one) => [one.id, one]))),
 });
 
@@ -57,6 +60,7 @@ export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
   fc.record({ kind: fc.constant("keyring" as const), before: hex(8), keyring: fc.record({ label: hex(8), text: fc.string() }) }),
   fc.record({ kind: fc.constant("audit" as const), node: hex(16), after: safe, lines: fc.array(fc.string()) }),
   fc.record({ kind: fc.constant("revoke" as const), id: hex(16) }),
+  fc.record({ kind: fc.constant("setRate" as const), entry: rates }),
   fc.record({ kind: fc.constant("addTenant" as const), tenant: tenants }),
   fc.record({ kind: fc.constant("limitTenant" as const), id: hex(16), limits: fc.record(limits) }),
   fc.record({ kind: fc.constant("dropTenant" as const), id: hex(16) }),

@@ -6,6 +6,7 @@ import { tenantIdOf } from "@cfs/core";
 import { done, fail } from "../outcome.ts";
 import { rulesWithTenants } from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
+import { rateEntriesMax, setsNothing } from "./rate-records.ts";
 import { tenantsMax } from "./tenant-records.ts";
 import type { Tenant } from "./tenant-records.ts";
 import { auditLinesMax, enrolmentsMax, tokensMax } from "./trust-records.ts";
@@ -17,7 +18,8 @@ const tokenMemorySec = 86_400;
 export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outcome {
   const { content } = state;
   if (content === null || content.superblock() === null) return fail("INVALID");
-  if (change.kind === "addTenant" && (content.superblock()?.rulesVersion ?? 1) < rulesWithTenants) return fail("NOT_SUPPORTED");
+  const isNew = change.kind === "addTenant" || change.kind === "setRate";
+  if (isNew && (content.superblock()?.rulesVersion ?? 1) < rulesWithTenants) return fail("NOT_SUPPORTED");
   const book = content.trust();
   const outcome = judge(book, change, nowSec);
   if (outcome.errno !== 0) return outcome;
@@ -35,13 +37,15 @@ function keyringOf(change: TrustChange): string | null {
   return change.kind === "renew" ? change.keyring : null;
 }
 
-function judge({ tokens, enrolments, audited, keyring, tenants }: TrustBook, change: TrustChange, nowSec: number): Outcome {
+function judge({ tokens, enrolments, audited, keyring, tenants, rates }: TrustBook, change: TrustChange, nowSec: number): Outcome {
   if (keyring !== null && (keyringOf(change) ?? keyring.label) !== keyring.label) return fail("BUSY");
   switch (change.kind) {
     case "keyring":
       return done;
     case "audit":
       return change.after === (audited.get(change.node) ?? 0) ? done : fail("EXISTS");
+    case "setRate":
+      return rates.size < rateEntriesMax || rates.has(change.entry.key) || setsNothing(change.entry) ? done : fail("NO_SPACE");
     case "addTenant":
       return judgeTenant(tenants, change.tenant);
     case "limitTenant":
@@ -90,6 +94,8 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
   const book = content.trust();
   const { tokens, enrolments, tenants } = book;
   switch (change.kind) {
+    case "setRate":
+      return void (setsNothing(change.entry) ? book.rates.delete(change.entry.key) : book.rates.set(change.entry.key, change.entry));
     case "addTenant":
       return void tenants.set(change.tenant.id, change.tenant);
     case "limitTenant":

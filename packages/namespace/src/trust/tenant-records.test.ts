@@ -6,6 +6,7 @@ import type { Command } from "../commands.ts";
 import { MemoryKv } from "../kv/memory-kv.ts";
 import { rulesWithTenants } from "../rules-version.ts";
 import { KvState } from "../state/kv-state.ts";
+import { rateEntriesMax } from "./rate-records.ts";
 import type { Tenant } from "./tenant-records.ts";
 import type { TrustChange } from "./trust-records.ts";
 
@@ -49,4 +50,13 @@ test("a tenant takes its tokens and machines with it, and its name brings none b
   expect([change({ kind: "dropTenant", id: tenant.id }), change({ kind: "addTenant", tenant: successor })]).toEqual([0, 0]);
   expect(state.trust().enrolments.get("1".repeat(32))?.revokedSec).toBe(5);
   expect([change(enrol("2", grants)), change(token("3"))]).toEqual([errnoByCode.NOT_FOUND, errnoByCode.NOT_FOUND]);
+});
+
+test("rates need new nodes, have a limit, and go with their last figure", () => {
+  const rate = (key: string, weight: number): TrustChange => ({ kind: "setRate", entry: { key, name: key, ...limits, weight } });
+  expect(cluster(rulesWithTenants - 1).change(rate("a", 1))).toBe(errnoByCode.NOT_SUPPORTED);
+  const { state, change } = cluster(rulesWithTenants);
+  for (let index = 0; index < rateEntriesMax; index++) change(rate(`${index}`, 1));
+  expect([rate("a", 1), rate("0", 2), rate("1", 0), rate("a", 3)].map(change)).toEqual([errnoByCode.NO_SPACE, 0, 0, 0]);
+  expect(["0", "1", "a"].map((key) => state.trust().rates.get(key)?.weight)).toEqual([2, undefined, 3]);
 });

@@ -3,7 +3,8 @@
  *
  *     book        | version 2 | count v | token | … | count v | enrolment | … |
  *                 | count v | node 16, last audit line v | … | keyring 0 or 1, label, text |
- *                 version 3, only while there are tenants: | count v | tenant | … |
+ *                 version 3, only with tenants or rates: | count v | tenant | … | count v | rate | … |
+ *     rate        | key | name | limits |
  *     tenant      | id 16 | name | root v | path | created v | limits |
  *     limits      | bytes a second v | operations a second v | weight v | latency in ms v |
  *     token       | hash 32 | role 1 | grants | created v | until v | used by 0 or 1, id 16 |
@@ -16,6 +17,7 @@ import { ByteReader, ByteWriter } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { readList } from "../format/content-format.ts";
 import { corrupt } from "../format/record-format.ts";
+import type { RateEntry } from "./rate-records.ts";
 import type { Tenant, TenantLimits } from "./tenant-records.ts";
 import type { ChangeTrust, EnrolledRole, Enrolment, TokenRecord, TrustBook, TrustChange } from "./trust-records.ts";
 
@@ -37,6 +39,7 @@ const kinds: readonly TrustChange["kind"][] = [
   "addTenant",
   "limitTenant",
   "dropTenant",
+  "setRate",
 ];
 
 function writeHex(writer: ByteWriter, text: string): ByteWriter {
@@ -133,14 +136,23 @@ function readTenant(reader: ByteReader): Tenant {
   };
 }
 
-export function emptyTrustBook(): TrustBook {
-  return { tokens: new Map(), enrolments: new Map(), audited: new Map(), keyring: null, tenants: new Map() };
+function writeRate(writer: ByteWriter, entry: RateEntry): void {
+  writeLimits(writer.utf8(entry.key).utf8(entry.name), entry);
 }
 
-export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants }: TrustBook): Uint8Array {
+function readRate(reader: ByteReader): RateEntry {
+  return { key: reader.utf8(), name: reader.utf8(), ...readLimits(reader) };
+}
+
+export function emptyTrustBook(): TrustBook {
+  return { tokens: new Map(), enrolments: new Map(), audited: new Map(), keyring: null, tenants: new Map(), rates: new Map() };
+}
+
+export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants, rates }: TrustBook): Uint8Array {
+  const isPlain = tenants.size + rates.size === 0;
   shared
     .begin()
-    .u8(tenants.size === 0 ? plainVersion : tenantVersion)
+    .u8(isPlain ? plainVersion : tenantVersion)
     .varint(tokens.size);
   for (const token of tokens.values()) writeToken(shared, token);
   shared.varint(enrolments.size);
@@ -149,8 +161,11 @@ export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants 
   for (const [node, seq] of audited) writeHex(shared, node).varint(seq);
   if (keyring === null) shared.u8(0);
   else shared.u8(1).utf8(keyring.label).utf8(keyring.text);
-  if (tenants.size > 0) shared.varint(tenants.size);
+  if (isPlain) return shared.take();
+  shared.varint(tenants.size);
   for (const tenant of tenants.values()) writeTenant(shared, tenant);
+  shared.varint(rates.size);
+  for (const entry of rates.values()) writeRate(shared, entry);
   return shared.take();
 }
 
@@ -163,6 +178,7 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const audited = new Map(readList(reader, reader.varint(), () => [readHex(reader, idBytes), reader.varint()] as const));
   const keyring = readOptional(reader, () => ({ label: reader.utf8(), text: reader.utf8() }));
   const tenants = version === plainVersion ? [] : readList(reader, reader.varint(), readTenant);
+  const rates = version === plainVersion ? [] : readList(reader, reader.varint(), readRate);
   reader.end();
   return {
     tokens: new Map(tokens.map((token) => [token.hash, token])),
@@ -170,6 +186,7 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
     audited,
     keyring,
     tenants: new Map(tenants.map((one) => [one.id, one])),
+    rates: new Map(rates.map((one) => [one.key, one])),
   };
 }
 
@@ -193,6 +210,8 @@ export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeT
     case "revoke":
     case "dropTenant":
       return void writeHex(writer, change.id);
+    case "setRate":
+      return writeRate(writer, change.entry);
     case "addTenant":
       return writeTenant(writer, change.tenant);
     case "limitTenant":
@@ -222,6 +241,8 @@ function readChange(reader: ByteReader): TrustChange {
     case "revoke":
     case "dropTenant":
       return { kind, id: readHex(reader, idBytes) };
+    case "setRate":
+      return { kind, entry: readRate(reader) };
     case "addTenant":
       return { kind, tenant: readTenant(reader) };
     case "limitTenant":

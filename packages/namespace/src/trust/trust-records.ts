@@ -5,6 +5,7 @@
  * Invariant: whoever is not listed as enrolled, or is revoked, has no access, whatever certificate
  * it shows.
  */
+import type { RateChange, RateEntry } from "./rate-records.ts";
 import type { Tenant, TenantChange } from "./tenant-records.ts";
 
 export type EnrolledRole = "node" | "client";
@@ -52,6 +53,8 @@ export interface TrustBook {
   keyring: KeyringRecord | null;
   /** By id. */
   readonly tenants: Map<string, Tenant>;
+  /** By key. */
+  readonly rates: Map<string, RateEntry>;
 }
 
 /** The whole book is one record. */
@@ -71,6 +74,7 @@ export type TrustChange =
   /** The lines of a node's audit log that follow the line with the number `after`. */
   | { readonly kind: "audit"; readonly node: string; readonly after: number; readonly lines: readonly string[] }
   | { readonly kind: "revoke"; readonly id: string }
+  | RateChange
   | TenantChange;
 
 /** A command of the server. What ended before `nowSec` is forgotten on the way. */

@@ -21,6 +21,7 @@ import type { Webhooks } from "../feed/webhooks.ts";
 import { clientNamed } from "./client-named.ts";
 import { fileInfo } from "./file-info.ts";
 import type { FileInfoParts } from "./file-info.ts";
+import { rateCalls } from "./rate-calls.ts";
 import { snapshotCalls } from "./snapshot-calls.ts";
 import { tenantCalls } from "./tenant-calls.ts";
 import type { TenantCallsParts } from "./tenant-calls.ts";
@@ -50,6 +51,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
     ...tenantCalls(parts),
     ...feedCalls(engine, parts.webhooks),
     ...snapshotCalls(engine, parts.tier),
+    ...rateCalls(parts),
     status: async () => {
       const [report, waits] = await Promise.all([status.report(), parts.waits.report()]);
       return { ...report, waits, trend: parts.insight.trend() };

@@ -33,6 +33,7 @@ export interface HealthFacts extends ClusterFacts {
   /** File data that only snapshots hold. */
   readonly heldBytes?: number;
   readonly silentMounts?: readonly Pick<Client, "clientId" | "host" | "mountpoint">[];
+  readonly latencyWarnings?: readonly string[];
   readonly tierWarnings?: readonly string[];
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   readonly repairQueued: number;
@@ -180,6 +181,7 @@ function warningsOf(facts: HealthFacts): Reason[] {
   const usedShare = facts.rawTotalBytes > 0 ? 1 - facts.rawFreeBytes / facts.rawTotalBytes : 0;
   if (facts.availableBytes > 0 && usedShare > nearFullShare)
     found.push(reason("space-low", `the drives are ${Math.floor(usedShare * 100)} % full`, { advice: snapshotHints(facts).join() }));
+  found.push(...ofLines("latency-missed", facts.latencyWarnings ?? [], "more latency targets are missed"));
   found.push(...ofLines("schedule", facts.scheduleWarnings ?? [], "more schedules fail"));
   return [...found, ...(facts.tierWarnings ?? []).map((line) => reasonOfLine("tier", line))];
 }

@@ -19,6 +19,7 @@ import { judgeHealth } from "./health.ts";
 import type { Health } from "./health.ts";
 import { withOldFields } from "./old-fields.ts";
 import { nodesOf } from "./own-calls.ts";
+import { latencyWarnings } from "./rate-calls.ts";
 import type { Sight } from "./reasons.ts";
 
 export interface NodeStatusParts {
@@ -143,6 +144,7 @@ export class NodeStatus {
       scheduleWarnings: engine.schedules.warnings,
       heldBytes: this.snapshots.heldBytes,
       silentMounts: engine.sessions.sessions.filter(({ isSuspended }) => isSuspended),
+      latencyWarnings: latencyWarnings(engine),
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
       repairQueued: counts.repairQueued,

@@ -31,7 +31,7 @@ export type ReasonCode =
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
-  | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io";
+  | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed";
 
 interface Story {
   /** The history waits for so long before it believes a change. */
@@ -111,6 +111,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "worker-stopped": { level: "warning", page: "workers.md#after-a-defect", command: "cfs admin workers", story: sudden("the worker % is not stopped any more") },
   "tier": { level: "warning", page: "tier.md#when-something-fails", command: "cfs admin tier status", story: { ...lasting("the S3 tier has no trouble any more"), holdMs: 3_000 } },
   "schedule": { level: "warning", page: "snapshots.md#schedules", command: "cfs admin snapshot schedule --list", story: lasting("no schedule of snapshots fails any more") },
+  "latency-missed": { level: "warning", page: "rates.md#latency-targets", command: "cfs admin rate list", story: lasting("no latency target is missed any more") },
   "healing": { level: "note", page: fails, command: "cfs admin workers", story: sudden("no data is being rebuilt or moved any more") },
   "server-draining": { level: "note", page: out, command: "", story: sudden(drainEnd) },
   "server-drained": { level: "note", page: out, command: "" },

@@ -6,7 +6,8 @@ import type { Clock, Random } from "@cfs/core";
 import { shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import { tenantsMax } from "@cfs/namespace";
-import type { Tenant, TenantChange, TenantLimits, TrustBook } from "@cfs/namespace";
+import type { Tenant, TenantChange, TrustBook } from "@cfs/namespace";
+import { checkedLimits, noLimits } from "./checked-limits.ts";
 
 export interface TenantCallsParts {
   readonly engine: Engine;
@@ -17,20 +18,6 @@ export interface TenantCallsParts {
 }
 
 const namePattern = /^[a-z0-9][a-z0-9._-]{0,62}$/i;
-const noLimits: TenantLimits = { bytesPerSec: 0, opsPerSec: 0, weight: 0, latencyMs: 0 };
-const ranges = [
-  ["bytesPerSec", 64 << 10, 2 ** 40, "a rate is from 64K to 1T a second"],
-  ["opsPerSec", 10, 10_000_000, "a limit of operations is from 10 to 10,000,000 a second"],
-  ["weight", 1, 10_000, "a weight is from 1 to 10,000"],
-  ["latencyMs", 1, 60_000, "a latency target is from 1ms to 60s"],
-] as const;
-
-function checked(wanted: TenantLimits | null | undefined): TenantLimits {
-  const limits = wanted ?? noLimits;
-  for (const [field, min, max, rule] of ranges)
-    if (limits[field] !== 0 && (limits[field] < min || limits[field] > max)) throw new CfsError("INVALID", `${rule}, or 0 for none`);
-  return limits;
-}
 
 function named({ tenants }: TrustBook, name: string): Tenant {
   const found = [...tenants.values()].find((tenant) => tenant.name === name);
@@ -79,7 +66,7 @@ export function tenantCalls(parts: TenantCallsParts): Pick<ServingCalls, "tenant
     engine.shards.first.commit({ type: "changeTrust", nowSec: clock.wallTime().sec, change: one }, "the tenants were not changed");
   return {
     tenantCreate: async ({ name, path, limits: wanted }) => {
-      const limits = checked(wanted);
+      const limits = checkedLimits(wanted ?? noLimits);
       if (!namePattern.test(name))
         throw new CfsError("INVALID", "the name of a tenant has 1 to 63 letters, digits and ._-, and begins with a letter or a digit");
       if (parts.trust() === null) {
@@ -97,10 +84,12 @@ export function tenantCalls(parts: TenantCallsParts): Pick<ServingCalls, "tenant
         });
         await change({ kind: "addTenant", tenant });
       });
+      await engine.rates.publish();
       return replyOf(tenant);
     },
     tenantSet: async ({ name, limits }) => {
-      await change({ kind: "limitTenant", id: named(book(), name).id, limits: checked(limits) });
+      await change({ kind: "limitTenant", id: named(book(), name).id, limits: checkedLimits(limits ?? noLimits) });
+      await engine.rates.publish();
       return replyOf(named(book(), name));
     },
     tenantList: async () => ({ tenants: recordsOf(book(), [...book().tenants.values()]) }),
@@ -111,6 +100,7 @@ export function tenantCalls(parts: TenantCallsParts): Pick<ServingCalls, "tenant
       const sessions = engine.sessions.sessions.filter(({ tenantId }) => tenantId === tenant.id);
       await Promise.all(sessions.map(({ clientId }) => engine.sessions.evict(clientId, `tenant ${name} was removed`)));
       await creations.run(() => engine.trees.release(tenant.root, "tenant"));
+      await engine.rates.publish();
       return reply;
     },
   };

@@ -16,6 +16,7 @@ export const readMethods: readonly (keyof AdminService)[] = [
   "tenantList",
   "tierStatus",
   "health",
+  "rateList",
   "events",
   "figures",
   "space",

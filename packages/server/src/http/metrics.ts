@@ -5,13 +5,14 @@
  * Invariant: names end in their unit, counters in `_total`; each is described in
  * docs/operating/metrics.md.
  */
-import type { Drive, TierStatus, WebhookInfo } from "@cfs/api";
+import type { Drive, Rate, TierStatus, WebhookInfo } from "@cfs/api";
 import type { ClusterDrives } from "@cfs/cluster";
 import type { Engine } from "@cfs/engine";
 import { MetricSet } from "@cfs/metrics";
 import type { Usage } from "@cfs/namespace";
 import type { JournalStatistics } from "@cfs/storage";
 import type { NodeStatus } from "../admin/node-status.ts";
+import { ratesOf } from "../admin/rate-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
 
 export interface ClusterParts {
@@ -44,6 +45,7 @@ export class Metrics {
     this.#addHealth(cluster);
     this.#addCluster(cluster);
     this.#addTier(cluster);
+    this.#addRates();
     this.#addSnapshots(cluster);
   }
 
@@ -96,6 +98,19 @@ export class Metrics {
       "Requests that have failed",
       each((hook) => hook.failureCount),
     );
+  }
+
+  #addRates(): void {
+    const add = (type: "gauge" | "counter", metric: string, help: string, read: (rate: Rate) => number): void =>
+      this.#set[type](metric, help, () =>
+        ratesOf(this.#engine).map((rate) => [{ kind: rate.kind, id: rate.id, name: rate.name }, read(rate)]),
+      );
+    add("counter", "cfs_rate_bytes_total", "Bytes that were charged to this rule", (rate) => rate.totalBytes);
+    add("counter", "cfs_rate_operations_total", "Operations that were charged to this rule", (rate) => rate.totalOps);
+    add("counter", "cfs_rate_held_seconds_total", "Time that connections have waited for a limit", (rate) => rate.totalHeldMs / 1000);
+    add("gauge", "cfs_rate_limit_bytes", "The limit for each second; 0 without one", (rate) => rate.limitBytesPerSec);
+    add("gauge", "cfs_rate_limit_operations", "The limit for each second; 0 without one", (rate) => rate.limitOpsPerSec);
+    add("gauge", "cfs_rate_latency_missed", "1 while the latency target is missed", (rate) => Number(rate.missesTarget));
   }
 
   #addTraffic(): void {

@@ -68,6 +68,7 @@ export function auditedCalls(calls: Handlers<AdminService>, { audit, onAction }:
     driveRemove: unary("remove drive", calls.driveRemove),
     driveReplace: unary("replace drive", calls.driveReplace),
     clientEvict: unary("evict client", calls.clientEvict),
+    rateSet: unary("set rate", calls.rateSet),
     nodeDrain: unary("drain node", calls.nodeDrain),
     nodeRemove: unary("remove node", calls.nodeRemove),
     workerStart: unary("start worker", calls.workerStart),

@@ -6,6 +6,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { ReceivedFrame } from "@cfs/rpc";
+import type { Backlog } from "@cfs/vfs";
 import { decodeServerMessage } from "../format/server-format.ts";
 import { encodeClientMessage } from "../format/session-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
@@ -21,9 +22,11 @@ export const leaseMs = 2_500;
 
 type Hello = Omit<ClientMessage & { readonly type: "hello" }, "epoch">;
 export type Welcome = ServerMessage & { readonly type: "welcome" };
+/** What the connections do not take themselves. */
+export type SessionMessage = Exclude<ServerMessage, { readonly type: "welcome" | "backlog" }>;
 
 export interface ConnectionEvents {
-  onMessage(lane: Lane, message: Exclude<ServerMessage, Welcome>, payload: Uint8Array): void;
+  onMessage(lane: Lane, message: SessionMessage, payload: Uint8Array): void;
   /** All servers have welcomed the mount. */
   onOpen(lanes: Lanes, welcome: Welcome): void;
   onEnded(reason: CfsError): void;
@@ -38,6 +41,8 @@ export class Connections {
   readonly #ended: PromiseWithResolvers<CfsError> = Promise.withResolvers();
   #closing: Promise<unknown> = Promise.resolve();
   #onPong: (() => void) | null = null;
+  /** Null unless a server has named one. */
+  backlog: Backlog | null = null;
   /** The coordinator has welcomed the mount, or its epoch has ended before it could answer. */
   mayHaveSession = false;
 
@@ -113,6 +118,7 @@ export class Connections {
     if (this.#stop.signal.aborted) return payload.length > 0 ? this.#parts.give(payload) : undefined;
     const message = decodeServerMessage(head);
     if (message.type === "welcome") return welcomed(message);
+    if (message.type === "backlog") return void (this.backlog = message);
     if (message.type === "pong") {
       // The server estimates this clock for pongs of its own, and begins anew on each connection.
       if (message.sentMs > this.#parts.machineClock.monotonicMs())

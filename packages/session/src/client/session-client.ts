@@ -19,11 +19,10 @@ import { encodeBasis } from "./kept-basis.ts";
 import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
 import type { ClientCommand, Placement } from "@cfs/namespace";
-import type { ServerMessage } from "../format/server-format.ts";
 import type { Request } from "../format/session-format.ts";
-import type { Basis, Remote, RemoteListener, VfsWait } from "@cfs/vfs";
+import type { Backlog, Basis, Remote, RemoteListener, VfsWait } from "@cfs/vfs";
 import { Connections, leaseMs } from "./connections.ts";
-import type { Welcome } from "./connections.ts";
+import type { SessionMessage, Welcome } from "./connections.ts";
 import { FreeSpace } from "./free-space.ts";
 import { GrowingWrite, keptCommand } from "./growing-write.ts";
 import { fates } from "./kept-changes.ts";
@@ -165,6 +164,10 @@ export class SessionClient extends SessionQueries implements Remote {
     return this.#availableBytes;
   }
 
+  get backlog(): Backlog | null {
+    return this.#connections?.backlog ?? null;
+  }
+
   get hasLate(): boolean {
     return this.#unsettled.hasLate;
   }
@@ -189,7 +192,7 @@ export class SessionClient extends SessionQueries implements Remote {
     return this.#connections.open();
   }
 
-  #take(lane: Lane, message: Exclude<ServerMessage, Welcome>, payload: Uint8Array): void {
+  #take(lane: Lane, message: SessionMessage, payload: Uint8Array): void {
     switch (message.type) {
       case "reply":
         if (message.id === releasedReplyId) return lane.releases.confirm();
@@ -269,7 +272,7 @@ export class SessionClient extends SessionQueries implements Remote {
     this.listener?.onSuspended?.(this.#unsettled.hasLate);
   }
 
-  #claimed(lane: Lane, { leases, lostLocks }: ServerMessage & { type: "leased" }): void {
+  #claimed(lane: Lane, { leases, lostLocks }: SessionMessage & { type: "leased" }): void {
     lane.openClaims--;
     const named = lostLocks === "all" ? this.#locks.lockedFiles.filter((file) => this.#lanes?.ofLock(file) === lane) : lostLocks;
     for (const file of named) this.listener?.onLockTaken?.(file, this.#locks.lose(file));
@@ -326,7 +329,7 @@ export class SessionClient extends SessionQueries implements Remote {
     });
   }
 
-  #rejected(message: ServerMessage & { type: "rejected" }): void {
+  #rejected(message: SessionMessage & { type: "rejected" }): void {
     if (message.seq === 0) this.#refuse(CfsError.fromErrno(message.errno, message.message));
     else
       this.listener?.onRejected({ seq: message.seq, errno: message.errno, message: message.message, ino: message.ino as InodeNumber | 0 });
@@ -446,7 +449,7 @@ export class SessionClient extends SessionQueries implements Remote {
     return true;
   }
 
-  #reply(lane: Lane, message: ServerMessage & { type: "reply" }, payload: Uint8Array): void {
+  #reply(lane: Lane, message: SessionMessage & { type: "reply" }, payload: Uint8Array): void {
     this.#requests.answer(message, payload, ({ kind }) => {
       if (message.leases.length > 0) this.#leased(lane, message.leases, kind === "grant");
     });

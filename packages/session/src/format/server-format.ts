@@ -1,7 +1,8 @@
 /**
  * The messages that a server sends in a session. session-format.ts has those of the client.
  *
- *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation, resumed, flush, goOn, askLoad
+ *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation, resumed, flush, goOn, askLoad,
+ *                       backlog
  *
  * A client of version 12 ignores the fields that version 13 has added at the end of a message.
  */
@@ -13,6 +14,9 @@ import { readLease, readLeases, readLockedFile, writeLease, writeLeases, writeLo
 import type { LockedFile } from "./lease-format.ts";
 import { readMap, writeMap } from "./map-format.ts";
 import type { ShardMap } from "./map-format.ts";
+
+/** The first version whose mounts take `backlog`. */
+export const sessionVersionWithBacklog = 14;
 
 export type ServerMessage =
   /** `seq`: the last command of this client that the server has; 0 for a new session. */
@@ -64,6 +68,8 @@ export type ServerMessage =
   | { readonly type: "goOn" }
   /** Somebody watches the load. The mount answers with `load`. */
   | { readonly type: "askLoad" }
+  /** The mount has a rate limit, and should have at most so much under way. 0 sets no bound. */
+  | { readonly type: "backlog"; readonly bytes: number; readonly operations: number }
   /**
    * Where the servers of the cluster are, HOST:PORT. From one that does not serve: `serving` is the
    * one that does, empty where nobody is known.
@@ -119,6 +125,8 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
       return writer.u8(13).take();
     case "askLoad":
       return writer.u8(30).take();
+    case "backlog":
+      return writer.u8(31).varint(message.bytes).varint(message.operations).take();
     case "leaving":
       return writer.u8(8).take();
     case "servers":
@@ -184,6 +192,8 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
     case 30:
       reader.end();
       return { type: "askLoad" };
+    case 31:
+      return { type: "backlog", bytes: reader.varint(), operations: reader.varint() };
     case 9:
       return { type: "servers", serving: reader.utf8(), all: readList(reader, reader.varint(), () => reader.utf8()) };
     case 10:

@@ -52,6 +52,8 @@ export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "
   readonly findPath?: FindPath;
   readonly findSnapshots?: FindSnapshots;
   readonly findStep?: FindStep;
+  /** Puts the connection under the rate limits. */
+  readonly pace?: (connection: Connection) => Connection;
   /** Reaps what a session has left in the shards of this node, and ends it there. */
   readonly endSession: (clientId: ClientId) => Promise<void>;
   /** For so long a suspended session waits for its mount. Default: 24 hours. */
@@ -176,7 +178,7 @@ export class SessionServer {
   }
 
   accept(connection: Connection): void {
-    const link = new SessionLink(this.#linkParts, connection, {
+    const link = new SessionLink(this.#linkParts, this.#parts.pace?.(connection) ?? connection, {
       admit: (hello) => this.#admissions.run(() => this.#admit(link, hello)),
       onEnded: (isGoodbye) => this.#ended(link, isGoodbye),
       onClosed: () => this.#links.delete(link),

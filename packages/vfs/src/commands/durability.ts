@@ -9,7 +9,7 @@
  */
 import { assert, Fifo } from "@cfs/core";
 import type { CfsError } from "@cfs/core";
-import type { Progress } from "../remote.ts";
+import type { Progress, Remote } from "../remote.ts";
 import type { SendWindow } from "./send-window.ts";
 
 /**
@@ -42,10 +42,18 @@ interface Submitted {
   readonly burden: Burden;
 }
 
+export interface DurabilityOptions {
+  readonly memoryBytesMax: number;
+  readonly writeCountMax?: number;
+  readonly window?: SendWindow | null;
+  readonly remote?: Pick<Remote, "backlog">;
+}
+
 export class Durability {
   readonly #memoryBytesMax: number;
   readonly #writeCountMax: number;
   readonly #window: SendWindow | null;
+  readonly #remote: Pick<Remote, "backlog">;
   #epoch = 0;
   #lastSeq = 0;
   #changeSeq = 0;
@@ -61,7 +69,8 @@ export class Durability {
   /** Hears that somebody begins to wait. */
   onWait: (() => void) | null = null;
 
-  constructor(options: { readonly memoryBytesMax: number; readonly writeCountMax?: number; readonly window?: SendWindow | null }) {
+  constructor(options: DurabilityOptions) {
+    this.#remote = options.remote ?? {};
     this.#window = options.window ?? null;
     this.#memoryBytesMax = options.memoryBytesMax;
     this.#writeCountMax = options.writeCountMax ?? countsMax.payload;
@@ -111,6 +120,9 @@ export class Durability {
 
   get hasRoom(): boolean {
     const { none, payload, crossing } = this.#counts;
+    const backlog = this.#remote.backlog ?? null;
+    if (backlog !== null && (this.#wireBytes > (backlog.bytes || Infinity) || none + payload + crossing > (backlog.operations || Infinity)))
+      return false;
     return (
       this.#memoryBytes <= this.#memoryBytesMax &&
       this.#wireBytes <= (this.#window?.bytes ?? Infinity) &&
