@@ -95,6 +95,12 @@ tests:
       - { series: 'cfs_snapshot_schedules_failing{cluster="fine-CfsScheduleFails"}', values: 0x69 1 }
       - { series: 'cfs_rate_latency_missed{cluster="CfsLatencyMissed"}', values: 1x70 }
       - { series: 'cfs_rate_latency_missed{cluster="fine-CfsLatencyMissed"}', values: 0x69 1 }
+      - { series: 'cfs_retention_overdue_seconds{cluster="CfsLockOverdue"}', values: 4000x70 }
+      - { series: 'cfs_retention_overdue_seconds{cluster="fine-CfsLockOverdue"}', values: 600x70 }
+      - { series: 'cfs_cache_directory_used_bytes{cluster="CfsCacheTooLarge",path="/kv"}', values: 11x70 }
+      - { series: 'cfs_cache_directory_size_bytes{cluster="CfsCacheTooLarge",path="/kv"}', values: 10x70 }
+      - { series: 'cfs_cache_directory_used_bytes{cluster="fine-CfsCacheTooLarge",path="/kv"}', values: 11x70 }
+      - { series: 'cfs_cache_directory_size_bytes{cluster="fine-CfsCacheTooLarge",path="/kv"}', values: 0x70 }
       - { series: 'cfs_webhook_waiting_seconds{cluster="CfsWebhookFails"}', values: 0+60x70 }
       - { series: 'cfs_webhook_waiting_seconds{cluster="fine-CfsWebhookFails"}', values: 5x70 }
       - { series: 'cfs_index_problem{cluster="CfsIndexFails"}', values: 1x70 }
@@ -112,6 +118,8 @@ tests:
           - { labels: '{alertname="CfsSpaceRunningOut",cluster="CfsSpaceRunningOut"}', value: 1 }
           - { labels: '{alertname="CfsLatencyMissed",cluster="CfsLatencyMissed"}', value: 1 }
           - { labels: '{alertname="CfsScheduleFails",cluster="CfsScheduleFails"}', value: 1 }
+          - { labels: '{alertname="CfsLockOverdue",cluster="CfsLockOverdue"}', value: 1 }
+          - { labels: '{alertname="CfsCacheTooLarge",cluster="CfsCacheTooLarge"}', value: 1 }
           - { labels: '{alertname="CfsWebhookFails",cluster="CfsWebhookFails"}', value: 1 }
           - { labels: '{alertname="CfsIndexFails",cluster="CfsIndexFails"}', value: 1 }
 

@@ -131,6 +131,19 @@ groups:
         annotations:
           summary: "{{ $labels.name }} misses its latency target on {{ $labels.cluster }}."
           runbook_url: file:///usr/share/doc/cfs/operating/rates.md#latency-targets
+      - alert: CfsLockOverdue
+        expr: max by (cluster) (cfs_retention_overdue_seconds) > 3600
+        labels: { severity: warning }
+        annotations:
+          summary: "A file of {{ $labels.cluster }} does not get its lock, because it stays open."
+          runbook_url: file:///usr/share/doc/cfs/operating/retention.md#a-default-for-new-files
+      - alert: CfsCacheTooLarge
+        expr: max by (cluster, path) (cfs_cache_directory_used_bytes / (cfs_cache_directory_size_bytes > 0)) > 1
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "The cache {{ $labels.path }} of {{ $labels.cluster }} stays above its size."
+          runbook_url: file:///usr/share/doc/cfs/operating/caches.md#when-files-go
       - alert: CfsWebhookFails
         expr: max by (cluster, webhook) (cfs_webhook_waiting_seconds) > 600
         for: 5m

@@ -22,6 +22,7 @@ const waitingScans = new Set(
     "names/name-search.ts",
     "snapshots/snapshot-scans.ts",
     "snapshots/changed-records.ts",
+    "keep/keep-state.ts",
     "trash/trash-state.ts",
     "trees/tree-state.ts",
     "feed/feed-state.ts",

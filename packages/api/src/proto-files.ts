@@ -15,6 +15,7 @@ const protoFiles: readonly string[] = [
   "file-info.proto",
   "tenant.proto",
   "trash.proto",
+  "keep.proto",
   "feed.proto",
   "tier.proto",
   "rates.proto",

@@ -1,6 +1,7 @@
 /** The pages with their panels. A new panel is a file in panels/, and its name in this list. */
 import type { FunctionComponent } from "preact";
 import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
+import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
 import { LoadPanel } from "./panels/load.tsx";
 import { MountsPanel, WaitsPanel } from "./panels/mounts.tsx";
 import { AgesPanel, UsersPanel } from "./panels/owners.tsx";
@@ -45,9 +46,9 @@ export const pages: readonly Page[] = [
     ],
   },
   { path: "servers", title: "Servers", icon: "servers", panels: [MovesPanel, ServersPanel, WorkersPanel] },
-  { path: "space", title: "Space", icon: "space", panels: [TrendPanel, SpacePartsPanel, TierPanel] },
+  { path: "space", title: "Space", icon: "space", panels: [TrendPanel, SpacePartsPanel, TierPanel, CachesPanel] },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
   { path: "mounts", title: "Mounts", icon: "mounts", panels: [LoadPanel, MountsPanel, WaitsPanel, TenantsPanel, RatesPanel] },
-  { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel] },
+  { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },
   { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },
 ];

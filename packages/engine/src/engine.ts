@@ -23,6 +23,7 @@ import { DriveTable } from "./drive-table.ts";
 import { Feed } from "./feed/feed.ts";
 import { formatOrCheck } from "./format.ts";
 import { Inspection } from "./inspection.ts";
+import { Keep } from "./keep/keep.ts";
 import type { OperationFigures } from "./operation-figures.ts";
 import { Overview } from "./overview.ts";
 import { PackQueue } from "./pack/pack-queue.ts";
@@ -165,6 +166,7 @@ export class Engine {
   readonly versionSweeper: VersionSweeper;
   readonly heldSpace: HeldSpace;
   readonly feed: Feed;
+  readonly keep: Keep;
   readonly trash: Trash;
   readonly trashPurger: TrashPurger;
   readonly trees: Trees;
@@ -236,6 +238,7 @@ export class Engine {
     this.trashPurger = new TrashPurger({ shards, views, capacity, hasTier: () => this.trash.hasTier(), clock, logger });
     this.trash = new Trash({ shards, views, purger: this.trashPurger });
     this.trees = new Trees({ shards, views });
+    this.keep = new Keep({ shards, views, sharing: this.sharing, snapshots: this.snapshots, usage: () => this.overview.usage, clock });
     this.diffs = new Diffs({ shards, views, clock });
     this.schedules = this.#openSchedules();
     this.feed = new Feed({ shards, inspection: this.inspection, paths: this.paths, clock });
@@ -321,6 +324,7 @@ export class Engine {
       findStep: (cut, directory) => this.snapshotFolders.stepAt(cut, directory),
       tenants: () => this.#parts.replicas.machine(firstGroup).state.trust().tenants,
       trash: this.trash,
+      onCacheUse: (ino) => this.keep.cacheFiles.used(ino),
       watch: (query) => this.feed.watch(query, { waitMs: watchWaitMs }),
       pace: (connection) => this.rates.pace(connection),
       sessionKeepMs,

@@ -1,6 +1,6 @@
 /** What the engine of one node reports to the coordinator about its shards. Plain data. */
 import type { Progress } from "@cfs/core";
-import type { TrashSums, Usage } from "@cfs/namespace";
+import type { KeepSums, TrashSums, Usage } from "@cfs/namespace";
 import type { Engine } from "./engine.ts";
 import type { CensusResult } from "./repair/census.ts";
 import type { RepairProblem } from "./repair/repairer.ts";
@@ -18,6 +18,7 @@ export type SummaryParts = Pick<
   | "packer"
   | "packQueue"
   | "trashPurger"
+  | "keep"
   | "inspection"
   | "sessions"
   | "heldSpace"
@@ -64,6 +65,8 @@ export interface Summary {
   readonly problems: readonly RepairProblem[];
   /** An older release has no trash. */
   readonly trash?: TrashSums & { readonly earlyBytes: number };
+  /** An older release has no retention. */
+  readonly retention?: KeepSums & { readonly overdueSec: number };
   readonly contradictions: readonly string[];
   /** An older release does not report them. */
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
@@ -91,6 +94,7 @@ export function summaryOf(parts: SummaryParts): Summary {
     emptyDrives: drives.filter((drive) => !writable.has(drive) && healer.isEmpty(drive)),
     slowDrives: drives.filter((drive) => segments.slow.has(drive)),
     trash: { ...sumOfTrash(shards.list.map(trashSumsOf)), earlyBytes: parts.trashPurger.earlyBytes },
+    retention: { ...parts.keep.retention.ownSums, overdueSec: parts.keep.defaults.overdueSec },
     problems: repairer.progress.problems.slice(0, problemsMax),
     contradictions: shards.list.flatMap(({ state }) => [...state.damage]),
     stoppedWorkers: [...parts.workers.guard.stopped.keys()].map((name) => ({ node: shards.team.self, name })),

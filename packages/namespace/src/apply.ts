@@ -12,6 +12,7 @@ import { setFlags } from "./access/inode-flags.ts";
 import type { ClientCommand, Command } from "./commands.ts";
 import { dropSegment, publish, relocate } from "./content/segments.ts";
 import { changeFeed } from "./feed/change-feed.ts";
+import { changeKeep } from "./keep/change-keep.ts";
 import { allocate } from "./operations/allocate.ts";
 import { setAttributes } from "./operations/attributes.ts";
 import { copyRange } from "./operations/copy-range.ts";
@@ -95,6 +96,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return changeTrust(state, command);
     case "changeTier":
       return changeTier(state, command);
+    case "changeKeep":
+      return changeKeep(state, command);
     case "changeSnapshots":
       return changeSnapshots(state, command);
     case "changeTrash":

@@ -8,6 +8,7 @@
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { ChangeFeed } from "./feed/feed-records.ts";
+import type { ChangeKeep } from "./keep/keep-records.ts";
 import type { Mend } from "./operations/mend.ts";
 import type { ChangeSnapshots } from "./snapshots/snapshot-records.ts";
 import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord, Suspension } from "./state/records.ts";
@@ -114,7 +115,7 @@ export interface SetXattr extends Change {
   readonly name: string;
   /** Null removes. */
   readonly value: Uint8Array | null;
-  /** XATTR_CREATE 1, XATTR_REPLACE 2. */
+  /** XATTR_CREATE 1, XATTR_REPLACE 2; or `xattrLocks`. */
   readonly flags: number;
   readonly killSetGid: boolean;
 }
@@ -372,6 +373,7 @@ export type Command =
   | SetDrive
   | SetNode
   | ChangeTier
+  | ChangeKeep
   | ChangeSnapshots
   | ChangeTrash
   | ChangeFeed

@@ -128,6 +128,13 @@ export type { Cuts, Schedule, Snapshot, SnapshotChange, Version, VersionId } fro
 export { listDirectoryAt, listSchedules, listSnapshots, listVersionedKeys, listVersions, seekAt } from "./snapshots/snapshot-scans.ts";
 export type { DirectoryPage } from "./snapshots/snapshot-scans.ts";
 export type { ReadableState } from "./snapshots/view.ts";
+export { keepSettingsKey } from "./format/keys.ts";
+export { cacheName, isCached, isCacheOnly, isKeptTop } from "./keep/cache-marks.ts";
+export { keepSettingsCodec } from "./keep/keep-format.ts";
+export { dateSecMax, isNoLock, keepItemsMax, keepRootsMax, noLock } from "./keep/keep-records.ts";
+export type { CacheDirectory, Due, KeepChange, KeepRoot, KeepSettings, KeepSums, LockTarget } from "./keep/keep-records.ts";
+export type { RetentionDefault, RetentionLock, TopUse, WaitingFile, WaitingStep } from "./keep/keep-records.ts";
+export { isOwnXattr, isRetained, legalHoldName, lockOf, retainUntilName, xattrLocks } from "./keep/retention.ts";
 export { trashEntryKey } from "./format/keys.ts";
 export { readTrashId, writeTrashId } from "./trash/trash-format.ts";
 export { isEntryOf, trashItemsMax, trashRootsMax } from "./trash/trash-records.ts";

@@ -148,7 +148,7 @@ export class CachedVfs implements GuardedVfs {
     this.#tree = tree;
     this.#content = content;
     this.#open = new OpenFiles(
-      { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks },
+      { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks, remote, clock },
       options,
     );
     this.#ranges = new FileRanges({ remote, state, commands, attempts, space, content, seals, locks });

@@ -49,3 +49,4 @@ export { viewSource } from "./applier/view-source.ts";
 export type { ApplyOptions, ApplyProgress, ApplyResult } from "./applier/walk.ts";
 export { tracedVfs } from "./traced-vfs.ts";
 export { subtreeVfs } from "./subtree-vfs.ts";
+export { retainUntil, retentionOf, setLegalHold } from "./retention.ts";

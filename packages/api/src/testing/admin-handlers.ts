@@ -130,6 +130,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     ...snapshotHandlers,
     ...trashHandlers,
     ...tenantHandlers,
+    ...keepHandlers,
     ...feedHandlers,
     fileInfo: () => Promise.reject(new CfsError("NOT_FOUND", "the file system has no files")),
     ...insightHandlers,
@@ -197,6 +198,28 @@ const feedHandlers = {
   feedSet: async () => feed,
   webhookAdd: async () => ({ webhook: null, secret: "" }),
   webhookRemove: async () => feed,
+};
+
+const retained = async () => ({ kind: "file", path: "/f", snapshot: "", untilMs: 0, isHeld: false, rule: null }) as const;
+const keepHandlers = {
+  retentionSet: retained,
+  retentionHold: retained,
+  retentionRelease: retained,
+  retentionRemove: retained,
+  retentionShow: retained,
+  retentionList: async () => ({ defaults: [], snapshots: [], lockedCount: 0, heldCount: 0, waitingCount: 0 }),
+  cacheSet: async () => ({
+    path: "/kv",
+    ttlMs: 0,
+    sizeBytes: 1,
+    countedMs: 0,
+    usedBytes: 0,
+    fileCount: 0,
+    expiredCount: 0,
+    evictedCount: 0,
+  }),
+  cacheRemove: async () => ({ caches: [] }),
+  cacheList: async () => ({ caches: [] }),
 };
 
 const trash = { directories: [], entryCount: 0, heldBytes: 0 };

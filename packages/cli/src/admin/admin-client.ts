@@ -10,6 +10,9 @@ import type {
   AuditReply,
   AuthorityListReply,
   AuthorityRotateRequest,
+  CacheInfo,
+  CacheListReply,
+  CacheSetRequest,
   ClientEvictReply,
   ClientListReply,
   DashboardLinkReply,
@@ -37,6 +40,10 @@ import type {
   NodeListReply,
   RateListReply,
   RateSetRequest,
+  RetentionHoldRequest,
+  RetentionInfo,
+  RetentionListReply,
+  RetentionSetRequest,
   ScheduleInfo,
   ScheduleSetRequest,
   ScrubProgress,
@@ -278,6 +285,34 @@ export class AdminClient {
 
   trashShow(): Promise<TrashReply> {
     return this.#call(adminService.trashShow, {}, callTimeoutMs);
+  }
+
+  retentionSet(request: RetentionSetRequest): Promise<RetentionInfo> {
+    return this.#call(adminService.retentionSet, request, driveTimeoutMs);
+  }
+
+  retentionOf(call: `retention${"Hold" | "Release" | "Show"}`, request: RetentionHoldRequest): Promise<RetentionInfo> {
+    return this.#call(adminService[call], request, driveTimeoutMs);
+  }
+
+  retentionRemove(path: string): Promise<RetentionInfo> {
+    return this.#call(adminService.retentionRemove, { path }, driveTimeoutMs);
+  }
+
+  retentionList(): Promise<RetentionListReply> {
+    return this.#call(adminService.retentionList, {}, callTimeoutMs);
+  }
+
+  cacheSet(request: CacheSetRequest): Promise<CacheInfo> {
+    return this.#call(adminService.cacheSet, request, driveTimeoutMs);
+  }
+
+  cacheRemove(path: string): Promise<CacheListReply> {
+    return this.#call(adminService.cacheRemove, { path }, driveTimeoutMs);
+  }
+
+  cacheList(): Promise<CacheListReply> {
+    return this.#call(adminService.cacheList, {}, callTimeoutMs);
   }
 
   snapshotCreate(request: SnapshotCreateRequest): Promise<SnapshotCreateReply> {

@@ -3,7 +3,8 @@ import type { ClusterEvent } from "@cfs/api";
 import { formatCount } from "@cfs/core";
 import type { Command } from "commander";
 import { type AdminClient, type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
-import { countBetween, flag, parseDuration, UsageError } from "../input/parse.ts";
+import { parseMoment } from "../input/moment.ts";
+import { countBetween, flag, parseDuration } from "../input/parse.ts";
 import { keepAsking } from "../insight/keep-asking.ts";
 import { shownMoment } from "../output/moment.ts";
 import type { Ui } from "../output/output.ts";
@@ -21,14 +22,7 @@ const waitMs = 5_000;
 
 /** A duration back from now, or a moment. A moment without a zone is in UTC, as those shown. */
 export function parseSince(text: string, nowMs: number = Date.now()): number {
-  if (!/^\d{4}-/.test(text)) return Math.max(0, nowMs - parseDuration(text));
-  const [, day, time = "00:00", zone = "Z"] =
-    /^(\d{4}-\d\d-\d\d)(?:[T ](\d\d:\d\d(?::\d\d(?:\.\d+)?)?))?(?: UTC|(Z|[+-]\d\d:\d\d))?$/.exec(text) ?? [];
-  const timeMs = Date.parse(`${day}T${time}${zone}`);
-  // Date.parse takes the 30th of February for a day in March.
-  if (Number.isNaN(timeMs) || new Date(`${day}T00:00Z`).toISOString().slice(0, 10) !== day)
-    throw new UsageError(`"${text}" is not a moment; expected a day such as 2026-03-01, or 2026-03-01T14:30 in UTC`);
-  return Math.max(0, timeMs);
+  return /^\d{4}-/.test(text) ? parseMoment(text) : Math.max(0, nowMs - parseDuration(text));
 }
 
 function printEvent({ timeMs, level, phase, text }: ClusterEvent, ui: Ui): void {

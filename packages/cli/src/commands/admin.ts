@@ -7,6 +7,7 @@ import type { Ended } from "../program.ts";
 import { untilServerEnded } from "../server/server-end.ts";
 import { adminAuditCommand } from "./admin-audit.ts";
 import { adminAuthorityCommand } from "./admin-authority.ts";
+import { adminCacheCommand } from "./admin-cache.ts";
 import { adminClientCommand } from "./admin-client.ts";
 import { adminDashboardCommand } from "./admin-dashboard.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
@@ -18,6 +19,7 @@ import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
 import { adminRateCommand } from "./admin-rate.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
+import { adminRetentionCommand } from "./admin-retention.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminSnapshotCommand } from "./admin-snapshot.ts";
 import { adminStatusCommand } from "./admin-status.ts";
@@ -85,6 +87,8 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminSnapshotCommand(ui, ended))
     .addCommand(adminTenantCommand(ui))
     .addCommand(adminTrashCommand(ui))
+    .addCommand(adminRetentionCommand(ui))
+    .addCommand(adminCacheCommand(ui))
     .addCommand(adminTopUsersCommand(ui))
     .addCommand(adminTopDirsCommand(ui))
     .addCommand(adminFindCommand(ui))

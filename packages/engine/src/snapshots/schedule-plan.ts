@@ -9,7 +9,7 @@ import type { Schedule, Snapshot } from "@cfs/namespace";
 
 export const dayMs = 86_400_000;
 
-type Made = Pick<Snapshot, "root" | "timeMs" | "isScheduled">;
+type Made = Pick<Snapshot, "root" | "timeMs" | "isScheduled" | "lock">;
 
 /** Those that the schedule has made. `all` has the oldest first, and so has the result. */
 export function madeBy<One extends Made>({ root }: Schedule, all: readonly One[]): One[] {
@@ -21,12 +21,12 @@ export function isDue({ everyMs }: Schedule, timesMs: readonly number[], nowMs: 
   return !timesMs.some((timeMs) => Math.floor(timeMs / everyMs) === Math.floor(nowMs / everyMs));
 }
 
-/** The newest ones stay, and the first one of each of the last days that have one. */
+/** The newest ones stay, the first one of each of the last days that have one, and locked ones. */
 export function expiredOf<One extends Made>(schedule: Schedule, all: readonly One[]): One[] {
   const own = madeBy(schedule, all);
   const firsts = [...Map.groupBy(own, ({ timeMs }) => Math.floor(timeMs / dayMs)).values()].map(([first]) => first);
   const kept = new Set([...own.slice(-schedule.keepCount), ...firsts.reverse().slice(0, schedule.keepDailyCount)]);
-  return own.filter((one) => !kept.has(one));
+  return own.filter((one) => !kept.has(one) && one.lock === undefined);
 }
 
 /** For a file system that can have no more: one that the next snapshot would replace anyway. */

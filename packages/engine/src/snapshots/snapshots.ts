@@ -13,6 +13,7 @@ import type { Shard } from "@cfs/replication";
 import type { NamedMount, SessionServer } from "@cfs/session/server";
 import { shownName } from "../check/paths.ts";
 import type { Inspection } from "../inspection.ts";
+import type { LockStep } from "../keep/retention.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
 import { directoryAt } from "./view-paths.ts";
@@ -203,6 +204,10 @@ export class Snapshots {
       const { shards, inspection } = this.#parts;
       const snapshot = await this.named(name);
       if (cut !== undefined && snapshot.cut !== cut) throw new CfsError("NOT_FOUND", `${shownName(name)} is another snapshot now`);
+      if (snapshot.lock !== undefined)
+        throw new CfsError("NOT_PERMITTED", `${shownName(name)} is locked`, {
+          details: { next: "see: cfs admin retention list" },
+        });
       this.#hasVoidCuts = true;
       // So no recovery point and no check has the name in one shard, and lacks the cut in another.
       await inspection.whileQuiet(() => changeSnapshotsIn(shards.first, { kind: "remove", name }));
@@ -210,6 +215,16 @@ export class Snapshots {
       this.onChange("deleted", snapshot);
       await this.#dropVoidCuts();
       return snapshot;
+    });
+  }
+
+  changeLock(name: Name, step: LockStep): Promise<void> {
+    return this.#turns.run(async () => {
+      const { shards, clock } = this.#parts;
+      await this.named(name);
+      const change = { ...step, target: name, time: clock.wallTime() };
+      await shards.first.commit({ type: "changeKeep", change }, `the lock of ${shownName(name)} stays: its date can only grow`);
+      this.#known = null;
     });
   }
 

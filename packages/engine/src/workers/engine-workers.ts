@@ -5,7 +5,7 @@ import type { Engine } from "../engine.ts";
 import type { Worker, WorkerPlan } from "./worker.ts";
 import type { Workers } from "./workers.ts";
 
-type HistoryWorkers = Readonly<Record<"feed" | "trash" | "scheduler" | "versions" | "trimmer", Worker>>;
+type HistoryWorkers = Readonly<Record<"retention" | "caches" | "feed" | "trash" | "scheduler" | "versions" | "trimmer", Worker>>;
 export type EngineWorkers = HistoryWorkers &
   Readonly<
     Record<"trees" | "repairer" | "healer" | "sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer", Worker>
@@ -13,9 +13,21 @@ export type EngineWorkers = HistoryWorkers &
 
 type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
 
-/** Those of snapshots and the trash. */
+/** Those that decide how long files and their history stay. */
 function addHistoryWorkers(add: Add, engine: Engine): HistoryWorkers {
   return {
+    retention: add("retention", {
+      task: "locks new files, and ends the locks whose date has come",
+      intervalMs: 500,
+      step: () => engine.keep.retentionStep(),
+      close: async () => engine.keep.close(),
+    }),
+    caches: add("caches", {
+      task: "removes files from cache directories, by age and by last use",
+      intervalMs: 500,
+      step: () => engine.keep.cacheStep(),
+      close: async () => engine.keep.close(),
+    }),
     feed: add("feed", {
       task: "cuts the feed of changes into batches, and drops old events",
       intervalMs: 250,

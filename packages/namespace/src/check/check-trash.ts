@@ -5,16 +5,10 @@ import { shardKeyCount } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import { decodeInode } from "../format/record-format.ts";
-import type { KvKey } from "../kv/ordered-kv.ts";
 import { trashEntryCodec, trashHoldCodec, trashSettingsCodec, trashSumsCodec } from "../trash/trash-format.ts";
 import type { TrashHold, TrashSums } from "../trash/trash-records.ts";
 import type { CheckRun } from "./check.ts";
-import { decodeOr, pagesIn, pagesOf } from "./stream.ts";
-
-function recordAt<Value>(run: CheckRun, key: KvKey, decode: (bytes: Uint8Array) => Value): Value | null {
-  const value = run.kv.get(key);
-  return value === null ? null : decodeOr(run, { key, value }, decode);
-}
+import { decodeOr, pagesIn, pagesOf, recordAt } from "./stream.ts";
 
 /** Returns the number of entries. */
 async function checkExpiries(run: CheckRun): Promise<number> {

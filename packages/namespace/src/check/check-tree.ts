@@ -15,6 +15,7 @@ import { decodeDirent, decodeInode, decodeOrphan } from "../format/record-format
 import type { KvEntry } from "../kv/ordered-kv.ts";
 import { nameHash } from "../names/cookie.ts";
 import type { Inode } from "../state/records.ts";
+import { checkLockOf } from "./check-keep.ts";
 import type { CheckRun, ProblemMend } from "./check.ts";
 import { decodeOr, Follower, pagesOf } from "./stream.ts";
 
@@ -89,6 +90,7 @@ function checkInode(run: CheckRun, inode: Inode, around: Around): void {
   } else if (around.entries > 0) {
     report("has entries, but is not a directory");
   }
+  if (inode.xattrNames.length > 0) checkLockOf(run, inode);
   const names = new Set(inode.xattrNames.map(xattrNameBytes));
   if (names.size !== around.xattrs.size || [...names].some((name) => !around.xattrs.has(name))) {
     report(`the list of its extended attributes (${names.size}) differs from the stored ones (${around.xattrs.size})`, {

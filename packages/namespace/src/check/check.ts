@@ -14,6 +14,7 @@ import type { KvKey, KvReader } from "../kv/ordered-kv.ts";
 import type { MendItem } from "../operations/mend.ts";
 import type { Superblock, Usage } from "../state/records.ts";
 import { checkContent } from "./check-content.ts";
+import { checkKeep } from "./check-keep.ts";
 import { checkLinks, checkRooted } from "./check-links.ts";
 import { checkSegments } from "./check-segments.ts";
 import { checkSessions } from "./check-sessions.ts";
@@ -122,6 +123,7 @@ export function checkedShard(kv: KvReader, shard: number, shardCount: number, li
       await checkSegments(run);
       await checkVersions(run);
       await checkTrash(run);
+      await checkKeep(run);
       await checkSessions(run);
       checkTransactions(run);
       checkUsage(run);

@@ -1,7 +1,7 @@
 /** All records of one kind in key order, page by page; a record that cannot be decoded is reported and passed over. */
 import { CfsError } from "@cfs/core";
 import { keyAfter, kindRange } from "../format/keys.ts";
-import type { KvEntry, KvRange, OrderedKv } from "../kv/ordered-kv.ts";
+import type { KvEntry, KvKey, KvRange, OrderedKv } from "../kv/ordered-kv.ts";
 import type { CheckRun } from "./check.ts";
 
 const pageEntries = 1000;
@@ -61,4 +61,10 @@ export class Follower {
       this.#at = 0;
     }
   }
+}
+
+/** Null if the record is missing, or was reported as damaged. */
+export function recordAt<Value>(run: CheckRun, key: KvKey, decode: (bytes: Uint8Array) => Value): Value | null {
+  const value = run.kv.get(key);
+  return value === null ? null : decodeOr(run, { key, value }, decode);
 }

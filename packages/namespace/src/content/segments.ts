@@ -6,6 +6,7 @@
  */
 import type { ErrorCode, InodeNumber } from "@cfs/core";
 import type { DropSegment, NewSegment, Publish, Relocate, Swap } from "../commands.ts";
+import { isCached } from "../keep/cache-marks.ts";
 import { shardOfSegment } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
 import { extentsWithin, setRegionVersion, versionsOfRegion } from "../snapshots/region-versions.ts";
@@ -81,13 +82,20 @@ function hasOneHomeEach(references: Iterable<NewReference>): boolean {
   return true;
 }
 
+/** An inode that is gone may live on in a snapshot. */
+function areOfCaches(state: State, references: readonly NewReference[]): boolean {
+  const isOfCache = ({ ino }: NewReference): boolean => isCached(state.inode(ino) ?? { xattrNames: [] });
+  return references.length > 0 && references.every(isOfCache);
+}
+
 /** Without references yet, so it is a candidate until the extents of the same command, `references`, point at it. */
-export function addSegment(content: ContentState, added: NewSegment, references: Iterable<NewReference>): void {
+export function addSegment(state: State, content: ContentState, added: NewSegment, references: readonly NewReference[]): void {
   const { id, k, m, fragmentBytes, segmentBytes } = added;
   const chunks = added.chunks.map((chunk) => ({ ...chunk, refs: 0, extentBytes: 0 }));
   const places = added.places.slice();
   const isShared = !hasOneHomeEach(references);
-  const segment: Segment = { id, generation: 1, k, m, fragmentBytes, segmentBytes, places, chunks, liveBytes: 0, isShared };
+  const plain: Segment = { id, generation: 1, k, m, fragmentBytes, segmentBytes, places, chunks, liveBytes: 0, isShared };
+  const segment: Segment = areOfCaches(state, references) ? { ...plain, isOfCache: true } : plain;
   content.setSegment(id, segment);
   content.setCandidate(id, true);
   countSegment(content, segment, 1);
@@ -148,6 +156,7 @@ export function publish(state: State, command: Publish): Outcome {
   for (const swap of command.swaps) error ??= swapError(content, swap, command.segment);
   if (error !== null) return fail(error);
   addSegment(
+    state,
     content,
     command.segment,
     command.swaps.map(({ ino, offsetBytes, to }) => ({ ino, offsetBytes, source: to })),

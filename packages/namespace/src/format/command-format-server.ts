@@ -6,6 +6,7 @@
 import type { ByteReader, ByteWriter } from "@cfs/core";
 import type { ClientCommand, Command, Format, NewSegment, Publish, Relocate, Swap, WriteSegment } from "../commands.ts";
 import { readChangeFeed, writeChangeFeed } from "../feed/feed-format.ts";
+import { readChangeKeep, writeChangeKeep } from "../keep/keep-format.ts";
 import { readChangeSnapshots, writeChangeSnapshots } from "../snapshots/snapshot-format.ts";
 import { readChangeTier, writeChangeTier } from "../tier/tier-format.ts";
 import {
@@ -66,6 +67,7 @@ const typeNumbers = {
   changeTrash: 65,
   changeFeed: 66,
   changeTrees: 70,
+  changeKeep: 90,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
 const setDriveOfOneNode = 40;
@@ -159,6 +161,24 @@ function readFormat(reader: ByteReader, type: number): Format {
   return { type: "format", clusterId, shard, shardCount, drives, uid: readId(reader), gid: readId(reader), time: readMoment(reader) };
 }
 
+type TransactionStep = ServerCommand & { readonly type: "prepare" | "decide" | "finish" | "forget" };
+
+function writeTransactionStep(writer: ByteWriter, command: TransactionStep): void {
+  switch (command.type) {
+    case "prepare":
+      return writeCrossing(writer, command.crossing);
+    case "decide":
+      writeCrossing(writer, command.crossing);
+      return writeShards(writer, command.participants);
+    case "finish":
+      writeTransactionId(writer, command.id);
+      writer.u8(command.isCommitted ? 1 : 0);
+      return undefined;
+    case "forget":
+      return writeTransactionId(writer, command.id);
+  }
+}
+
 export function writeServerCommand(writer: ByteWriter, command: ServerCommand): void {
   writer.u8(typeNumbers[command.type]);
   switch (command.type) {
@@ -197,6 +217,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeChangeTrust(writer, command);
     case "changeTier":
       return writeChangeTier(writer, command);
+    case "changeKeep":
+      return writeChangeKeep(writer, command);
     case "changeSnapshots":
       return writeChangeSnapshots(writer, command);
     case "changeFeed":
@@ -216,16 +238,25 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       writer.u16(command.errno);
       return undefined;
     case "prepare":
-      return writeCrossing(writer, command.crossing);
     case "decide":
-      writeCrossing(writer, command.crossing);
-      return writeShards(writer, command.participants);
     case "finish":
-      writeTransactionId(writer, command.id);
-      writer.u8(command.isCommitted ? 1 : 0);
-      return undefined;
     case "forget":
-      return writeTransactionId(writer, command.id);
+      return writeTransactionStep(writer, command);
+  }
+}
+
+function readTransactionStep(reader: ByteReader, type: number): TransactionStep {
+  switch (type) {
+    case typeNumbers.prepare:
+      return { type: "prepare", crossing: readCrossing(reader) };
+    case typeNumbers.decide:
+      return { type: "decide", crossing: readCrossing(reader), participants: readShards(reader) };
+    case typeNumbers.finish:
+      return { type: "finish", id: readTransactionId(reader), isCommitted: readFlag(reader) };
+    case typeNumbers.forget:
+      return { type: "forget", id: readTransactionId(reader) };
+    default:
+      return corrupt(`a command has the unknown type ${type}`);
   }
 }
 
@@ -266,6 +297,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readChangeTrust(reader);
     case typeNumbers.changeTier:
       return readChangeTier(reader);
+    case typeNumbers.changeKeep:
+      return readChangeKeep(reader);
     case typeNumbers.changeSnapshots:
       return readChangeSnapshots(reader);
     case typeNumbers.changeFeed:
@@ -287,15 +320,7 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       if (errno === 0) corrupt("a refusal has no errno");
       return { type: "refuse", errno };
     }
-    case typeNumbers.prepare:
-      return { type: "prepare", crossing: readCrossing(reader) };
-    case typeNumbers.decide:
-      return { type: "decide", crossing: readCrossing(reader), participants: readShards(reader) };
-    case typeNumbers.finish:
-      return { type: "finish", id: readTransactionId(reader), isCommitted: readFlag(reader) };
-    case typeNumbers.forget:
-      return { type: "forget", id: readTransactionId(reader) };
     default:
-      return corrupt(`a command has the unknown type ${type}`);
+      return readTransactionStep(reader, type);
   }
 }

@@ -11,7 +11,7 @@
  *              version 2 has nothing more: the file has bitmaps
  *     bitmap   | 256 bytes, the lowest bit first |
  *     segment  | id v | generation v | k 1 | m 1 | fragmentBytes v | segmentBytes v | k+m places | chunk count v | chunks | liveBytes v |
- *              | isShared 1, from version 3 on |
+ *              | 1 isShared + 2 isOfCache, from version 3 on |
  *              version 4 has | isEvicted 1 | before the places, and | hasCopy 1 | copy | at its end
  *     copy     | blob | offset v | tableBytes v |
  *     place    | drive v | container v | offset/4096 v |
@@ -203,7 +203,7 @@ export function encodeSegment(segment: Segment): Uint8Array {
   for (const place of segment.places) writePlace(shared, place);
   shared.varint(segment.chunks.length);
   for (const chunk of segment.chunks) writeChunkShape(shared, chunk).varint(chunk.refs).varint(chunk.extentBytes);
-  shared.varint(segment.liveBytes).u8(segment.isShared ? 1 : 0);
+  shared.varint(segment.liveBytes).u8(Number(segment.isShared) + (segment.isOfCache ? 2 : 0));
   if (isTiered) writeCopy(shared, segment.copy ?? null);
   return shared.take();
 }
@@ -221,10 +221,13 @@ export function decodeSegment(bytes: Uint8Array): Segment {
   const places = readList(reader, found === tieredVersion && readMark(reader) ? 0 : k + m, readPlace);
   const chunks = readList(reader, reader.varint(), () => readChunk(reader, found));
   const liveBytes = reader.varint();
-  const isShared = found < 3 || readMark(reader);
+  const flags = found < 3 ? 1 : reader.u8();
+  if (flags > 3) corrupt("a segment has unknown flags");
+  const isShared = (flags & 1) !== 0;
   const copy = found === tieredVersion ? readCopy(reader) : null;
   reader.end();
-  const segment = { id, generation, k, m, fragmentBytes, segmentBytes, places, chunks, liveBytes, isShared };
+  const plain = { id, generation, k, m, fragmentBytes, segmentBytes, places, chunks, liveBytes, isShared };
+  const segment: Segment = flags < 2 ? plain : { ...plain, isOfCache: true };
   return copy === null ? segment : { ...segment, copy };
 }
 

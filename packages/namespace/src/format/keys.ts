@@ -22,11 +22,13 @@
  *     W|2|ino8|number8     a directory before that item   f|0, f|1       its settings, the webhooks
  *     x|0, x|1|ino8        table of trees: head, a tree   x|2|ino8       the walk of a directory
  *     q|0|ino8             usage of a tree
+ *     y|0, y|1             retention: settings, sums      y|2, y|3 + due8|ino8  locked, waiting files
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
  */
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { Due } from "../keep/keep-records.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import type { TrashId } from "../trash/trash-records.ts";
 
@@ -225,6 +227,22 @@ export function expiryKey(expiresMs: number, id: TrashId): KvKey {
 
 export function parseExpiryKey(key: KvKey): { expiresMs: number; id: TrashId } {
   return { expiresMs: number8(key, 2), id: parseTrashEntryKey(key.slice(18)) };
+}
+
+export const keepSettingsKey: KvKey = "y\x00";
+export const keepSumsKey: KvKey = "y\x01";
+export type DueList = "locked" | "waiting";
+export const dueRanges: Readonly<Record<DueList, { begin: KvKey; end: KvKey }>> = {
+  locked: { begin: "y\x02", end: "y\x03" },
+  waiting: { begin: "y\x03", end: "y\x04" },
+};
+
+export function dueKey(list: DueList, { dueSec, ino }: Due): KvKey {
+  return `${dueRanges[list].begin}${big8(dueSec)}${big8(ino)}`;
+}
+
+export function parseDueKey(key: KvKey): Due {
+  return { dueSec: number8(key, 2), ino: number8(key, 10) as InodeNumber };
 }
 
 export const feedHeadKey: KvKey = "W\x00";

@@ -20,12 +20,12 @@ import { inlineBytesMax } from "../state/records.ts";
 import type { Inode } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { setInline } from "./truncate.ts";
-import { contentError, guessAllocated, needsSpill, touchContent } from "./write.ts";
+import { changeError, guessAllocated, needsSpill, touchContent } from "./write.ts";
 
 const blockBytes = 4096;
 
 function allocateError(inode: Inode, command: Allocate): ErrorCode | null {
-  const error = contentError(inode, command.offsetBytes, command.lengthBytes);
+  const error = changeError(inode, command.offsetBytes, command.lengthBytes);
   if (error !== null) return error;
   if (command.lengthBytes === 0) return "INVALID";
   if (command.action === "punch" && !command.keepSize) return "NOT_SUPPORTED";

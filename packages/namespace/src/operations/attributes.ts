@@ -18,6 +18,7 @@ import {
 } from "../access/permission.ts";
 import type { Command, SetAttributes } from "../commands.ts";
 import { noteChange } from "../feed/note-events.ts";
+import { isRetained } from "../keep/retention.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
@@ -78,9 +79,20 @@ function setTimes(inode: Inode, command: SetAttributes): void {
   }
 }
 
+/** Of a locked file only the access time changes, whatever ctime the command names. */
+function setRetained(state: State, inode: Inode, command: SetAttributes): Outcome {
+  if (command.atime === null || !isAtimeUpdate(command)) return fail("NOT_PERMITTED");
+  noteChange(state, "accessed", command, inode);
+  state.changeInode(inode);
+  inode.atimeSec = command.atime.sec;
+  inode.atimeNsec = command.atime.nsec;
+  return done;
+}
+
 export function setAttributes(state: State, command: SetAttributes): Outcome {
   const inode = state.inode(command.ino);
   if (inode === null) return fail("STALE_HANDLE");
+  if (isRetained(inode)) return setRetained(state, inode, command);
   const error = attributesError(state, inode, command);
   if (error !== null) return fail(error);
   const isAclChanged = command.mode !== null && inode.xattrNames.includes(accessAclName);

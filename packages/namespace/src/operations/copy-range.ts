@@ -16,14 +16,14 @@ import { locate } from "../state/queries.ts";
 import { regionBytes } from "../state/records.ts";
 import type { Inode } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
-import { contentError, guessAllocated, touchContent } from "./write.ts";
+import { changeError, contentError, guessAllocated, touchContent } from "./write.ts";
 
 /** A view finds its regions by trying each number. */
 export const cloneBytesMax: number = 256 * regionBytes;
 
 function copyError(source: Inode, target: Inode, command: CopyRange): ErrorCode | null {
   const { sourceOffsetBytes, targetOffsetBytes, lengthBytes } = command;
-  const error = contentError(source, sourceOffsetBytes, 0) ?? contentError(target, targetOffsetBytes, lengthBytes);
+  const error = contentError(source, sourceOffsetBytes, 0) ?? changeError(target, targetOffsetBytes, lengthBytes);
   if (error !== null) return error;
   if (source.inlineBytes > 0 || target.inlineBytes > 0) return "INVALID";
   if (command.cut !== undefined)

@@ -8,6 +8,8 @@ import { isAppendOnly, isImmutable, isSealed } from "../access/inode-flags.ts";
 import { isStickyRefusal, mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
 import type { Link, Unlink } from "../commands.ts";
 import { noteName } from "../feed/note-events.ts";
+import { borderError, isKeptTop } from "../keep/cache-marks.ts";
+import { noteArrival } from "../keep/retention.ts";
 import { setHome } from "../names/homes.ts";
 import { nameError } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
@@ -22,7 +24,8 @@ import { dropLink } from "./remove-node.ts";
 export function removeError(state: State, parent: Inode, victim: Inode, caller: Unlink["caller"]): ErrorCode | null {
   if (isImmutable(parent)) return "NOT_PERMITTED";
   if (!mayAccess(state, parent, caller, mayWrite | mayExecute)) return "ACCESS_DENIED";
-  return isAppendOnly(parent) || isSealed(victim) || isStickyRefusal(parent, victim, caller) ? "NOT_PERMITTED" : null;
+  if (isAppendOnly(parent) || isSealed(victim) || isStickyRefusal(parent, victim, caller)) return "NOT_PERMITTED";
+  return isKeptTop(victim) ? "BUSY" : null;
 }
 
 export function link(state: State, command: Link): Outcome {
@@ -31,7 +34,7 @@ export function link(state: State, command: Link): Outcome {
   const inode = state.inode(command.ino);
   const parent = state.inode(command.parent);
   if (inode === null || parent === null) return fail("STALE_HANDLE");
-  const error = createError(state, parent, command);
+  const error = createError(state, parent, command) ?? borderError(inode, parent);
   if (error !== null) return fail(error);
   const isDirectory = inode.kind === "directory";
   // A removed directory is empty, so it closes no loop.
@@ -46,6 +49,7 @@ export function link(state: State, command: Link): Outcome {
   if (inode.nlink === 0) state.setOrphan(inode.ino, null);
   state.changeInode(inode);
   if (inode.home === undefined) setHome(state, inode, parent.ino, command.name);
+  noteArrival(state, inode, parent);
   inode.nlink += 1;
   if (isDirectory) revive(inode, parent);
   followName(state, inode, parent);

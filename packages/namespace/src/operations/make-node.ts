@@ -11,6 +11,8 @@ import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
 import { groupExecute, isInGroupOrRoot, isPrivileged, mayAccess, mayExecute, mayWrite, setGid, sticky } from "../access/permission.ts";
 import type { Caller, MakeNode, Moment } from "../commands.ts";
 import { noteName } from "../feed/note-events.ts";
+import { cacheName, isCached, markValue } from "../keep/cache-marks.ts";
+import { noteArrival } from "../keep/retention.ts";
 import { setHome } from "../names/homes.ts";
 import { nameError, targetBytesMax } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
@@ -162,6 +164,7 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
   const umask = kind === "symlink" ? 0 : command.umask;
   const { mode, access } = defaultAcl === null ? { mode: requested & ~umask, access: null } : inheritAcl(defaultAcl, requested);
   const xattrNames: string[] = [];
+  if (isCached(parent)) xattrNames.push(cacheName);
   if (access !== null) xattrNames.push(accessAclName);
   if (defaultAcl !== null && kind === "directory") xattrNames.push(defaultAclName);
   const inode = addInode(
@@ -182,6 +185,7 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
     xattrNames.length === 0 ? noNames : xattrNames,
   );
   followName(state, inode, parent);
+  if (isCached(parent)) state.setXattr(ino, cacheName, markValue);
   if (access !== null) state.setXattr(ino, accessAclName, access);
   if (defaultAcl !== null && kind === "directory") state.setXattr(ino, defaultAclName, defaultAcl);
   if (name === null) {
@@ -190,6 +194,7 @@ export function makeNode(state: State, command: MakeNode, context: ApplyContext)
   }
   noteName(state, "created", command, inode);
   setHome(state, inode, parent.ino, name);
+  noteArrival(state, inode, parent);
   state.setDirent(parent.ino, name, { ino, kind });
   state.changeInode(parent);
   parent.entryCount += 1;

@@ -8,6 +8,7 @@
 import type { HandOver, Reap } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { dropRegions, lastRegions } from "../content/file-ranges.ts";
+import { isCached } from "../keep/cache-marks.ts";
 import { leaveHome, setHome } from "../names/homes.ts";
 import { done } from "../outcome.ts";
 import { lessen, sums } from "../state/counters.ts";
@@ -52,7 +53,7 @@ export function dropLink(state: State, inode: Inode, removal: Removal, context: 
   const { name, time } = removal;
   const parent = removal.directory.ino;
   const content = state.contentOf(inode.ino);
-  if (content !== null && content.trash.keepMsOf.size > 0) noteRemoval(state, content, inode, removal);
+  if (content !== null && content.trash.keepMsOf.size > 0 && !isCached(inode)) noteRemoval(state, content, inode, removal);
   // An inode of an earlier release may not be adopted yet, and its version should know its home.
   if (inode.home === undefined && inode.nlink === 1) setHome(state, inode, parent, name);
   const nlink = inode.kind === "directory" ? 0 : lessen(state.content, inode.nlink, 1, "the number of links of inode", inode.ino);

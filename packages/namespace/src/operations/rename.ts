@@ -9,6 +9,8 @@ import { inheritedFlags, isImmutable } from "../access/inode-flags.ts";
 import { mayAccess, mayExecute, mayWrite } from "../access/permission.ts";
 import type { Moment, Rename } from "../commands.ts";
 import { noteName, noteRename } from "../feed/note-events.ts";
+import { borderError, isCached } from "../keep/cache-marks.ts";
+import { noteArrival } from "../keep/retention.ts";
 import { setHome } from "../names/homes.ts";
 import { nameError } from "../names/names.ts";
 import { done, fail } from "../outcome.ts";
@@ -111,7 +113,7 @@ function limitError(state: State, parties: Parties, command: Rename, context: Ap
   }
   if (!isExchange && target?.kind === "directory" && target.entryCount > 0) return "NOT_EMPTY";
   if ((command.flags & renameWhiteout) === 0) return null;
-  return command.whiteout === 0 || !isFreshInode(state, command.whiteout, context) ? "INVALID" : null;
+  return command.whiteout === 0 || isCached(parent) || !isFreshInode(state, command.whiteout, context) ? "INVALID" : null;
 }
 
 function setChanged(state: State, inode: Inode, time: Moment): void {
@@ -184,7 +186,7 @@ export function rename(state: State, command: Rename, context: ApplyContext): Ou
   if (loop !== null) return fail(loop);
   const { parent, newParent, moved, target } = parties;
   if (moved.ino === target?.ino) return done;
-  const error = accessError(state, parties, command) ?? limitError(state, parties, command, context);
+  const error = borderError(parent, newParent) ?? accessError(state, parties, command) ?? limitError(state, parties, command, context);
   if (error !== null) return fail(error);
 
   noteRename(state, command, moved, target, isExchange);
@@ -193,6 +195,8 @@ export function rename(state: State, command: Rename, context: ApplyContext): Ou
   if (newParent.ino !== parent.ino) {
     state.changeInode(newParent);
     touchDirectory(newParent, command.time);
+    noteArrival(state, moved, newParent);
+    if (isExchange && target !== null) noteArrival(state, target, parent);
   }
   if (isExchange && target !== null) exchange(state, { parent, newParent, moved, target }, command);
   else move(state, parties, command, context);

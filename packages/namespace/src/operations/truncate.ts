@@ -7,6 +7,7 @@ import type { ErrorCode } from "@cfs/core";
 import type { IntendTruncate } from "../commands.ts";
 import { Accounts } from "../content/accounting.ts";
 import { dropFrom } from "../content/file-ranges.ts";
+import { isRetained } from "../keep/retention.ts";
 import { done, fail } from "../outcome.ts";
 import { lessen, sums } from "../state/counters.ts";
 import type { Inode } from "../state/records.ts";
@@ -61,8 +62,11 @@ function truncateExtents(content: ContentState | null, inode: Inode, sizeBytes: 
   if (intended !== null && sizeBytes <= intended) content.setTruncation(inode.ino, null);
 }
 
-export function intendTruncate({ content }: State, { ino, sizeBytes }: IntendTruncate): Outcome {
+export function intendTruncate(state: State, { ino, sizeBytes }: IntendTruncate): Outcome {
+  const { content } = state;
   if (content === null) return fail("INVALID");
+  const inode = sizeBytes === null ? null : state.inode(ino);
+  if (inode !== null && isRetained(inode)) return fail("NOT_PERMITTED");
   content.setTruncation(ino, sizeBytes);
   return done;
 }

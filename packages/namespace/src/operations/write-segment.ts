@@ -55,7 +55,7 @@ export function writeSegment(state: State, command: WriteSegment, context: Apply
   if (content === null) return fail("INVALID");
   const error = segmentError(content, command.segment) ?? writesError(state, command, context);
   if (error !== null) return fail(error);
-  addSegment(content, command.segment, referencesOf(command.writes));
+  addSegment(state, content, command.segment, [...referencesOf(command.writes)]);
   for (const write of command.writes) {
     const inode = state.inode(write.ino);
     if (inode === null) continue;

@@ -12,6 +12,7 @@ import { Accounts } from "../content/accounting.ts";
 import { placeRange } from "../content/file-ranges.ts";
 import { isPlaceable } from "../content/segments.ts";
 import { noteChange } from "../feed/note-events.ts";
+import { isRetained } from "../keep/retention.ts";
 import { done, fail } from "../outcome.ts";
 import { inlineBytesMax } from "../state/records.ts";
 import type { ExtentSource, Inode } from "../state/records.ts";
@@ -56,6 +57,11 @@ export function contentError(inode: Inode, offsetBytes: number, lengthBytes: num
   return offsetBytes + lengthBytes > fileSizeMax ? "FILE_TOO_LARGE" : null;
 }
 
+/** As `contentError`, for a range that is about to change. */
+export function changeError(inode: Inode, offsetBytes: number, lengthBytes: number): ErrorCode | null {
+  return isRetained(inode) ? "NOT_PERMITTED" : contentError(inode, offsetBytes, lengthBytes);
+}
+
 function extentsError(content: ContentState | null, command: Write, source: WriteSource, context: ApplyContext): ErrorCode | null {
   if (source.kind === "payload") return content !== null && context.payloadIndex === null ? "INVALID" : null;
   if (source.kind === "inline") return "INVALID";
@@ -70,7 +76,7 @@ function extentsError(content: ContentState | null, command: Write, source: Writ
 /** `isSpilled`: an earlier write of the same command takes the inline data away. */
 export function writeError(state: State, inode: Inode, command: Write, context: ApplyContext, isSpilled: boolean): ErrorCode | null {
   const { source, offsetBytes, lengthBytes, spill } = command;
-  const error = contentError(inode, offsetBytes, lengthBytes);
+  const error = changeError(inode, offsetBytes, lengthBytes);
   if (error !== null) return error;
   const inlineBytes = isSpilled ? 0 : inode.inlineBytes;
   if (source.kind === "inline") {

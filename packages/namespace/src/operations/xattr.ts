@@ -12,9 +12,11 @@ import { isInGroupOrRoot, isOwnerOrPrivileged, isPrivileged, mayAccess, mayWrite
 import type { SetXattr } from "../commands.ts";
 import { noteChange } from "../feed/note-events.ts";
 import { xattrNameBytes } from "../format/keys.ts";
+import { isOwnXattr, lockByClient, xattrLocks } from "../keep/retention.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
+import { storeXattr } from "../state/store-xattr.ts";
 import { policyName, policyOf } from "../tier/policy.ts";
 
 export const capabilityName = "security.capability";
@@ -28,7 +30,7 @@ const xattrReplace = 2;
 
 /** Attributes of other names are neither set nor asked for: NOT_SUPPORTED. */
 export function hasXattrNamespace(name: string): boolean {
-  return /^(?:user|trusted|security)\./.test(name) || name === accessAclName || name === defaultAclName;
+  return /^(?:user|trusted|security)\./.test(name) || name === accessAclName || name === defaultAclName || isOwnXattr(name);
 }
 
 /** Names are bytes (char codes to 255) or text; both count as what they take in a key. */
@@ -76,18 +78,6 @@ function valueError(inode: Inode, command: SetXattr): ErrorCode | null {
   return listBytes > xattrListBytesMax ? "NO_SPACE" : null;
 }
 
-/** Names and value move together. The inode has been announced as changing. */
-function store(state: State, inode: Inode, name: string, value: Uint8Array | null): void {
-  const exists = inode.xattrNames.includes(name);
-  if (value === null) {
-    if (!exists) return;
-    inode.xattrNames = inode.xattrNames.filter((other) => other !== name);
-  } else if (!exists) {
-    inode.xattrNames = [...inode.xattrNames, name].toSorted((a, b) => (a < b ? -1 : 1));
-  }
-  state.setXattr(inode.ino, name, value);
-}
-
 function setChanged(state: State, inode: Inode, command: SetXattr): void {
   noteChange(state, "attributes", command, inode);
   state.changeInode(inode);
@@ -112,24 +102,25 @@ function setAcl(state: State, inode: Inode, command: SetXattr): Outcome {
   if (typeof acl === "string") return fail(acl);
   setChanged(state, inode, command);
   if (command.name === defaultAclName || acl.length === 0) {
-    store(state, inode, command.name, acl.length === 0 ? null : encodeAcl(acl));
+    storeXattr(state, inode, command.name, acl.length === 0 ? null : encodeAcl(acl));
     return done;
   }
   const { bits, isEquivalent } = modeOfAcl(acl);
   const keepsSetGid = !command.killSetGid && isInGroupOrRoot(command.caller, inode.gid);
   inode.mode = (inode.mode & ~0o777 & (keepsSetGid ? 0o7777 : ~setGid)) | bits;
-  store(state, inode, command.name, isEquivalent ? null : encodeAcl(acl));
+  storeXattr(state, inode, command.name, isEquivalent ? null : encodeAcl(acl));
   return done;
 }
 
 export function setXattr(state: State, command: SetXattr): Outcome {
   const inode = state.inode(command.ino);
   if (inode === null) return fail("STALE_HANDLE");
+  if (command.flags === xattrLocks && isOwnXattr(command.name)) return lockByClient(state, inode, command);
   if (isSealedFor(inode, command)) return fail("NOT_PERMITTED");
   if (command.name === accessAclName || command.name === defaultAclName) return setAcl(state, inode, command);
   const error = namespaceError(state, inode, command) ?? valueError(inode, command);
   if (error !== null) return fail(error);
   setChanged(state, inode, command);
-  store(state, inode, command.name, command.value === null ? null : Uint8Array.from(command.value));
+  storeXattr(state, inode, command.name, command.value === null ? null : Uint8Array.from(command.value));
   return done;
 }

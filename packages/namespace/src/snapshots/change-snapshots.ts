@@ -86,6 +86,7 @@ export function changeSnapshots(state: State, { change }: ChangeSnapshots): Outc
       return add(versions, change.snapshot);
     case "remove":
       if (versions.snapshot(change.name) === null) return fail("NOT_FOUND");
+      if (versions.snapshot(change.name)?.lock !== undefined) return fail("NOT_PERMITTED");
       versions.setSnapshot(change.name, null);
       return done;
     case "drop":

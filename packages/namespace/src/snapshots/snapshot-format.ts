@@ -5,7 +5,8 @@
  *
  *     cuts      | kept | dropped | lastReserved v | isAdopted 1 |
  *     kept      | count v | gap to the cut before v | … |        as dropped
- *     snapshot  | name | cut v | root v | path | timeMs v | isScheduled 1 |
+ *     snapshot  | name | cut v | root v | path | timeMs v | flags 1 | untilSec v, if locked |
+ *               flags: 1 isScheduled, 2 locked, 4 isHeld
  *     schedule  | root v | path | everyMs v | keepCount v | keepDailyCount v |
  *     H         | 0 | absent     | 1 | the old value |     | 2 | trimmed
  *     Y         | count v | 2 × gap to the cut before + hasLog v | … |
@@ -17,6 +18,7 @@ import { readFlags, readName } from "../format/command-parts.ts";
 import { readList } from "../format/content-format.ts";
 import { cutMax, isVersioned } from "../format/keys.ts";
 import { corrupt, readInodeNumber } from "../format/record-format.ts";
+import { readDate } from "../keep/keep-format.ts";
 import type { ChangeSnapshots, Cuts, Schedule, Snapshot, SnapshotChange, Version, VersionId, VersionMark } from "./snapshot-records.ts";
 
 const formatVersion = 1;
@@ -65,19 +67,16 @@ export function decodeCuts(bytes: Uint8Array): Cuts {
   }));
 }
 
-function writeSnapshot(writer: ByteWriter, { name, cut, root, path, timeMs, isScheduled }: Snapshot): ByteWriter {
-  return writer.latin1(name).varint(cut).varint(root).latin1(path).varint(timeMs).u8(Number(isScheduled));
+function writeSnapshot(writer: ByteWriter, { name, cut, root, path, timeMs, isScheduled, lock }: Snapshot): ByteWriter {
+  writer.latin1(name).varint(cut).varint(root).latin1(path).varint(timeMs);
+  return lock === undefined ? writer.u8(Number(isScheduled)) : writer.u8(Number(isScheduled) + (lock.isHeld ? 6 : 2)).varint(lock.untilSec);
 }
 
 function readSnapshot(reader: ByteReader): Snapshot {
-  return {
-    name: readName(reader),
-    cut: readCut(reader),
-    root: readInodeNumber(reader),
-    path: reader.latin1(),
-    timeMs: reader.varint(),
-    isScheduled: readFlags(reader, 1) === 1,
-  };
+  const head = { name: readName(reader), cut: readCut(reader), root: readInodeNumber(reader), path: reader.latin1() };
+  const [timeMs, flags] = [reader.varint(), readFlags(reader, 7)];
+  const snapshot = { ...head, timeMs, isScheduled: (flags & 1) !== 0 };
+  return flags < 2 ? snapshot : { ...snapshot, lock: { untilSec: readDate(reader), isHeld: (flags & 4) !== 0 } };
 }
 
 export function encodeSnapshot(snapshot: Snapshot): Uint8Array {

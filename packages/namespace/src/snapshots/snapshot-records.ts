@@ -5,6 +5,7 @@
  * shards keep. The first change of a record after a kept cut saves its old value as a version.
  */
 import type { InodeNumber, Name } from "@cfs/core";
+import type { RetentionLock } from "../keep/keep-records.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 
 /** Where a cut is asked for, this number means the live state. */
@@ -40,6 +41,8 @@ export interface Snapshot {
   readonly timeMs: number;
   /** The schedule of its root has made it, and deletes it. */
   readonly isScheduled: boolean;
+  /** The snapshot cannot be removed while it has one. */
+  readonly lock?: RetentionLock;
 }
 
 /** Only in the first shard. A directory has one at most. */

@@ -16,6 +16,7 @@ import { listDirectory } from "../state/state-scans.ts";
 import { decodeSchedule, decodeSnapshot } from "./snapshot-format.ts";
 import { live } from "./snapshot-records.ts";
 import type { Schedule, Snapshot, VersionId } from "./snapshot-records.ts";
+import { isCacheTop } from "./view.ts";
 
 export interface DirectoryPage {
   readonly entries: readonly NamedDirent[];
@@ -77,7 +78,7 @@ async function namesAfter(
   cookie: number,
   limit: number,
 ): Promise<[NamedDirent[], number]> {
-  const now = await listDirectory(state, parent, cookie, limit);
+  const now = isCacheTop(state, parent) ? [] : await listDirectory(state, parent, cookie, limit);
   let upTo = now.length < limit ? Infinity : (now.at(-1) as NamedDirent).cookie;
   const endAt = (last: number): KvKey =>
     last === Infinity ? keys.direntKeyEnd(parent) : keys.direntKeyFrom(parent, hashAfterCookie(last));

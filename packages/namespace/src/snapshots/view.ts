@@ -7,6 +7,7 @@ import { CfsError } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import { corrupt, decodeDirent, decodeInode } from "../format/record-format.ts";
+import { isCached } from "../keep/cache-marks.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import { nameHash } from "../names/cookie.ts";
 import type { Dirent, Inode, Region } from "../state/records.ts";
@@ -24,6 +25,12 @@ export interface ViewedState extends ReadableState, Pick<ContentState, "versions
 }
 
 const same = (bytes: Uint8Array): Uint8Array => bytes;
+
+/** For a directory that a cut may show. Its names have no versions, and no view has them. */
+export function isCacheTop(state: Pick<State, "inode">, directory: InodeNumber): boolean {
+  const inode = state.inode(directory);
+  return inode !== null && isCached(inode);
+}
 
 export class View implements ReadableState {
   readonly #state: ViewedState;
@@ -45,7 +52,8 @@ export class View implements ReadableState {
 
   inode(ino: InodeNumber): Inode | null {
     const inode = this.#read(keys.inodeKey(ino), decodeInode, () => this.#state.inode(ino));
-    return inode !== null && (inode.born ?? 0) < this.#cut ? inode : null;
+    if (inode === null || (inode.born ?? 0) >= this.#cut) return null;
+    return isCached(inode) ? { ...inode, entryCount: 0, nlink: 2 } : inode;
   }
 
   inline({ ino, inlineBytes }: Inode): Uint8Array | null {
@@ -62,7 +70,9 @@ export class View implements ReadableState {
   /** An inode that is younger than the cut has saved no versions, so its records do not count. */
   dirent(parent: InodeNumber, name: Name): Dirent | null {
     if (this.inode(parent) === null) return null;
-    return this.#read(keys.direntKey(parent, nameHash(name), name), decodeDirent, () => this.#state.dirent(parent, name));
+    return this.#read(keys.direntKey(parent, nameHash(name), name), decodeDirent, () =>
+      isCacheTop(this.#state, parent) ? null : this.#state.dirent(parent, name),
+    );
   }
 
   xattr(ino: InodeNumber, name: string): Uint8Array | null {

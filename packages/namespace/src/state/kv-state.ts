@@ -14,13 +14,15 @@ import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import { RegionLists } from "../content/region-lists.ts";
 import { FeedState } from "../feed/feed-state.ts";
 import { corrupt, encodeDirent, encodeInode } from "../format/record-format.ts";
+import { isCached } from "../keep/cache-marks.ts";
+import { KeepState } from "../keep/keep-state.ts";
 import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
 import { nameHash } from "../names/cookie.ts";
 import { shardOf } from "../names/placement.ts";
 import { FreshInodes } from "../operations/fresh-inodes.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import { Versions } from "../snapshots/versions.ts";
-import { View } from "../snapshots/view.ts";
+import { isCacheTop, View } from "../snapshots/view.ts";
 import type { ReadableState } from "../snapshots/view.ts";
 import type { TransactionBook } from "../transaction/transactions.ts";
 import { TrashState } from "../trash/trash-state.ts";
@@ -58,6 +60,7 @@ export class KvState implements State, ContentState {
   /** Is called by each command that changes the usage, possibly before the change. */
   onUsage: (() => void) | null = null;
   readonly versions: Versions;
+  readonly keep: KeepState;
   readonly trash: TrashState;
   readonly trees: TreeState;
   readonly feed: FeedState;
@@ -75,10 +78,11 @@ export class KvState implements State, ContentState {
     const records = (this.#records = recordCaches(kv, max));
     this.#regionLists = new RegionLists({ lists: records.lists, bitmaps: records.bitmaps, state: this }, max.runsMax);
     this.versions = new Versions({ kv, liveInode: (ino) => records.inodes.get(ino) }, max.xattrs);
+    this.keep = new KeepState({ kv, windows: this.windows });
     this.trash = new TrashState({ kv, windows: this.windows }, max.others);
     this.feed = new FeedState({ kv, windows: this.windows });
     this.trees = new TreeState({ kv, state: this }, max.others);
-    this.#caches = [this.trees, ...this.versions.caches, ...this.trash.caches, this.feed, ...Object.values(records)];
+    this.#caches = [this.trees, ...this.versions.caches, ...this.keep.caches, ...this.trash.caches, this.feed, ...Object.values(records)];
     this.#findShard(this.superblock());
   }
 
@@ -179,7 +183,8 @@ export class KvState implements State, ContentState {
 
   addInode(inode: Inode): void {
     this.#mustBeHere(inode.ino);
-    if (this.versions.newest > 0) inode.born = this.versions.newest;
+    if (isCached(inode)) inode.born = keys.cutMax;
+    else if (this.versions.newest > 0) inode.born = this.versions.newest;
     this.#records.inodes.set(inode.ino, inode);
     if (inode.kind === "directory") this.#records.dirents.made(inode.ino);
   }
@@ -211,7 +216,7 @@ export class KvState implements State, ContentState {
 
   setDirent(parent: InodeNumber, name: Name, dirent: Dirent | null): void {
     this.#mustBeHere(parent);
-    if (this.versions.mayShow(parent))
+    if (this.versions.mayShow(parent) && !isCacheTop(this, parent))
       this.versions.save(keys.direntKey(parent, nameHash(name), name), this.#records.dirents.get(parent, name), encodeDirent);
     this.#records.dirents.set(parent, name, dirent);
     if (dirent !== null) this.onName?.(parent, name);

@@ -62,7 +62,10 @@ export interface Inode {
    * changed in place.
    */
   xattrNames: readonly string[];
-  /** Only on a server: the newest kept cut when the inode was made. Only later cuts show it. */
+  /**
+   * Only on a server: the newest kept cut when the inode was made. Only later cuts show it. In a
+   * cache: `cutMax`.
+   */
   born?: number;
   /** Only on a server (names/homes.ts). */
   home?: { readonly parent: InodeNumber; readonly name: Name } | undefined;
@@ -165,6 +168,8 @@ export interface Segment {
    * some time, for all that is known.
    */
   isShared: boolean;
+  /** All its data was that of caches when it was made. */
+  readonly isOfCache?: true;
   /** Present when the store has confirmed an upload. */
   readonly copy?: BlobCopy;
 }

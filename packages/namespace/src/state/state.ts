@@ -7,6 +7,7 @@
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { FeedState } from "../feed/feed-state.ts";
+import type { KeepState } from "../keep/keep-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import type { Versions } from "../snapshots/versions.ts";
 import type { ReadableState } from "../snapshots/view.ts";
@@ -79,6 +80,7 @@ export type RegionReader = Pick<ContentState, "region" | "findRegions">;
 /** What only the server has: where bytes are, who may write, and the sums. Every getter's record is changed only after its change call. */
 export interface ContentState {
   readonly versions: Versions;
+  readonly keep: KeepState;
   readonly trash: TrashState;
   readonly trees: TreeState;
   readonly feed: FeedState;

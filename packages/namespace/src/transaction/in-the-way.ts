@@ -29,6 +29,10 @@ function isHinderedHere(state: State, book: TransactionBook, command: Command, c
     case "reap":
     case "handOver":
       return isHindered(book, [use(command.ino)]);
+    case "changeKeep": {
+      const { change } = command;
+      return "target" in change && typeof change.target === "number" && isHindered(book, [use(change.target)]);
+    }
     case "unlink":
     case "rename": {
       // What they need follows from names, and from the directories above.

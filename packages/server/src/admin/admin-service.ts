@@ -18,10 +18,12 @@ import { tierHandlers } from "@cfs/tier";
 import type { TierHost } from "@cfs/tier";
 import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
+import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed } from "./client-named.ts";
 import { fileInfo } from "./file-info.ts";
 import type { FileInfoParts } from "./file-info.ts";
 import { rateCalls } from "./rate-calls.ts";
+import { retentionCalls } from "./retention-calls.ts";
 import { snapshotCalls } from "./snapshot-calls.ts";
 import { tenantCalls } from "./tenant-calls.ts";
 import type { TenantCallsParts } from "./tenant-calls.ts";
@@ -49,6 +51,8 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
     ...indexCalls(parts.catalog),
     ...trashCalls(engine),
     ...tenantCalls(parts),
+    ...retentionCalls(engine),
+    ...cacheCalls(engine),
     ...feedCalls(engine, parts.webhooks),
     ...snapshotCalls(engine, parts.tier),
     ...rateCalls(parts),

@@ -30,6 +30,9 @@ export interface HealthFacts extends ClusterFacts {
   /** Fragments of a segment that new data gets, and how many of them may be lost. */
   readonly layout: { readonly k: number; readonly m: number } | null;
   readonly scheduleWarnings?: readonly string[];
+  /** For how long an open file has been waiting for its lock, behind its time. */
+  readonly retentionOverdueSec?: number;
+  readonly cacheWarnings?: readonly string[];
   /** File data that only snapshots hold. */
   readonly heldBytes?: number;
   readonly silentMounts?: readonly Pick<Client, "clientId" | "host" | "mountpoint">[];
@@ -183,6 +186,9 @@ function warningsOf(facts: HealthFacts): Reason[] {
     found.push(reason("space-low", `the drives are ${Math.floor(usedShare * 100)} % full`, { advice: snapshotHints(facts).join() }));
   found.push(...ofLines("latency-missed", facts.latencyWarnings ?? [], "more latency targets are missed"));
   found.push(...ofLines("schedule", facts.scheduleWarnings ?? [], "more schedules fail"));
+  found.push(...ofLines("cache-too-large", facts.cacheWarnings ?? [], "more caches are too large"));
+  if ((facts.retentionOverdueSec ?? 0) > 3_600)
+    found.push(reason("lock-overdue", "a file has been due for its lock for over an hour", { advice: "a program keeps it open" }));
   return [...found, ...(facts.tierWarnings ?? []).map((line) => reasonOfLine("tier", line))];
 }
 

@@ -10,6 +10,7 @@ import { waitAtMost } from "@cfs/core";
 import { explainSpace } from "@cfs/drives";
 import type { DriveSet, MeasuredSpace, OwnReport, SpaceReport } from "@cfs/drives";
 import type { Engine, Replicas } from "@cfs/engine";
+import type { KeepSums } from "@cfs/namespace";
 import type { JsonObject } from "@cfs/rpc";
 import type { Drive, Io } from "@cfs/storage";
 import type { TierHost } from "@cfs/tier";
@@ -142,6 +143,8 @@ export class NodeStatus {
       }),
       layout: engine.segments.layout,
       scheduleWarnings: engine.schedules.warnings,
+      retentionOverdueSec: this.retention.overdueSec,
+      cacheWarnings: engine.keep.caches.warnings,
       heldBytes: this.snapshots.heldBytes,
       silentMounts: engine.sessions.sessions.filter(({ isSuspended }) => isSuspended),
       latencyWarnings: latencyWarnings(engine),
@@ -218,6 +221,13 @@ export class NodeStatus {
       heldBytes: sum("heldBytes"),
       earlyBytes: sum("earlyBytes"),
     };
+  }
+
+  get retention(): KeepSums & { readonly overdueSec: number } {
+    const all = this.#parts.engine.overview.summaries.flatMap(({ retention }) => retention ?? []);
+    const sum = (name: keyof KeepSums): number => all.reduce((total, one) => total + one[name], 0);
+    const overdueSec = Math.max(0, ...all.map((one) => one.overdueSec));
+    return { lockedCount: sum("lockedCount"), heldCount: sum("heldCount"), waitingCount: sum("waitingCount"), overdueSec };
   }
 
   /** Servers that answer and can issue certificates; all of them where none are needed. */

@@ -30,6 +30,7 @@ export type ReasonCode =
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
+  | "lock-overdue" | "cache-too-large"
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
   | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed";
 
@@ -112,6 +113,8 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "tier": { level: "warning", page: "tier.md#when-something-fails", command: "cfs admin tier status", story: { ...lasting("the S3 tier has no trouble any more"), holdMs: 3_000 } },
   "schedule": { level: "warning", page: "snapshots.md#schedules", command: "cfs admin snapshot schedule --list", story: lasting("no schedule of snapshots fails any more") },
   "latency-missed": { level: "warning", page: "rates.md#latency-targets", command: "cfs admin rate list", story: lasting("no latency target is missed any more") },
+  "lock-overdue": { level: "warning", page: "retention.md#a-default-for-new-files", command: "cfs admin retention list", story: lasting("no file is overdue for its lock any more") },
+  "cache-too-large": { level: "warning", page: "caches.md#when-files-go", command: "cfs admin cache list", story: lasting("no cache is too large any more") },
   "healing": { level: "note", page: fails, command: "cfs admin workers", story: sudden("no data is being rebuilt or moved any more") },
   "server-draining": { level: "note", page: out, command: "", story: sudden(drainEnd) },
   "server-drained": { level: "note", page: out, command: "" },

@@ -13,7 +13,7 @@ type SnapshotCalls = Pick<
   "snapshotCreate" | "snapshotList" | "snapshotDelete" | "snapshotDiff" | `schedule${"Set" | "List" | "Remove"}`
 >;
 
-function nameOf(text: string): Name {
+export function nameOf(text: string): Name {
   try {
     return snapshotName(text);
   } catch (reason) {

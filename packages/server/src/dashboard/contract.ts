@@ -14,6 +14,8 @@ export const readMethods: readonly (keyof AdminService)[] = [
   "scheduleList",
   "trashShow",
   "tenantList",
+  "retentionList",
+  "cacheList",
   "tierStatus",
   "health",
   "rateList",

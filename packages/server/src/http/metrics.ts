@@ -14,6 +14,7 @@ import type { JournalStatistics } from "@cfs/storage";
 import type { NodeStatus } from "../admin/node-status.ts";
 import { ratesOf } from "../admin/rate-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
+import { addKeepMetrics } from "./keep-metrics.ts";
 
 export interface ClusterParts {
   readonly drives: ClusterDrives;
@@ -41,6 +42,7 @@ export class Metrics {
     this.#addSpace();
     this.#addDrives(cluster);
     this.#addTrash(cluster);
+    addKeepMetrics(this.#set, engine, cluster.status);
     this.#addFeed(cluster);
     this.#addHealth(cluster);
     this.#addCluster(cluster);

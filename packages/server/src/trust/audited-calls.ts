@@ -28,7 +28,8 @@ export interface Witnesses {
   readonly onAction: (action: Action) => void;
 }
 
-export function auditedCalls(calls: Handlers<AdminService>, { audit, onAction }: Witnesses): Handlers<AdminService> {
+/** What turns a handler into one that is audited. */
+function wrappersOf({ audit, onAction }: Witnesses) {
   const writerOf = (did: string, request: unknown, { identity, peer, isForwarded }: CallContext) => {
     const who = identity === null ? peer : `${peerName(identity)} at ${peer}`;
     return async (result: string, reply?: unknown): Promise<void> => {
@@ -62,6 +63,11 @@ export function auditedCalls(calls: Handlers<AdminService>, { audit, onAction }:
         await write(result, last);
       }
     };
+  return { writerOf, unary, stream };
+}
+
+export function auditedCalls(calls: Handlers<AdminService>, witnesses: Witnesses): Handlers<AdminService> {
+  const { writerOf, unary, stream } = wrappersOf(witnesses);
   return {
     ...calls,
     driveAdd: unary("add drive", calls.driveAdd),
@@ -82,6 +88,12 @@ export function auditedCalls(calls: Handlers<AdminService>, { audit, onAction }:
     tenantCreate: unary("create tenant", calls.tenantCreate),
     tenantSet: unary("set tenant", calls.tenantSet),
     tenantRemove: unary("remove tenant", calls.tenantRemove),
+    retentionSet: unary("set retention", calls.retentionSet),
+    retentionHold: unary("set legal hold", calls.retentionHold),
+    retentionRelease: unary("release legal hold", calls.retentionRelease),
+    retentionRemove: unary("remove retention default", calls.retentionRemove),
+    cacheSet: unary("set cache", calls.cacheSet),
+    cacheRemove: unary("remove cache", calls.cacheRemove),
     snapshotCreate: unary("create snapshot", calls.snapshotCreate),
     snapshotDelete: unary("delete snapshot", calls.snapshotDelete),
     scheduleSet: unary("set schedule", calls.scheduleSet),

@@ -1,5 +1,5 @@
 import type { InodeNumber, Name } from "@cfs/core";
-import { live } from "@cfs/namespace";
+import { live, retainUntilName, xattrLocks } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import { expect, test } from "vitest";
 import type { Request } from "../format/session-format.ts";
@@ -60,4 +60,9 @@ test("a snapshot shows no file that belonged to others at its time", () => {
 test("no answer brings the bytes of other files along", () => {
   expect(confinement.allowed({ kind: "plan", ino: own, ...range })).toMatchObject({ isRestricted: true });
   expect(confinement.allowed({ kind: "dirent", parent: own, name, withInline: true, lease: "read" })).toMatchObject({ withInline: false });
+});
+
+test("a tenant locks no file", () => {
+  const lock = { ...change, type: "setXattr", ino: own, value: Buffer.from("9"), flags: xattrLocks, killSetGid: false } as const;
+  expect(() => confinement.mustAllow({ ...lock, name: retainUntilName })).toThrow(/NOT_PERMITTED/);
 });

@@ -7,7 +7,7 @@
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { live } from "@cfs/namespace";
+import { isOwnXattr, live } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
 import type { Request } from "../format/session-format.ts";
 
@@ -71,6 +71,8 @@ export class Confinement {
   mustAllow(command: ClientCommand): void {
     for (const ino of inodesOf(command)) this.#mustBeInside(ino, live);
     if (command.type === "copyRange" && command.cut !== undefined) this.#mustBeInside(command.source, command.cut);
+    // No administrator could free the space again.
+    if (command.type === "setXattr" && isOwnXattr(command.name)) throw new CfsError("NOT_PERMITTED", "a tenant may lock no file");
   }
 
   /** The request as it may be answered. Throws if it may not. */

@@ -4,7 +4,7 @@
  */
 import { assert, CfsError, isLeaseToWrite, pause, unreachable } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
-import { listDirectory, nameCookie, promisedBytes, seek } from "@cfs/namespace";
+import { cacheName, listDirectory, nameCookie, promisedBytes, seek } from "@cfs/namespace";
 import { numbersOfTest } from "../format/lease-format.ts";
 import { encodePlan } from "../format/plan-format.ts";
 import {
@@ -68,6 +68,7 @@ export interface RequestHandlerParts {
   /** Without it plans are empty, and mounts send all reads here. */
   readonly planner?: FilePlanner;
   readonly findPath?: FindPath;
+  readonly onCacheUse?: (ino: InodeNumber) => void;
   readonly findSnapshots?: FindSnapshots;
   readonly findStep?: FindStep;
   readonly trash?: TrashPort;
@@ -269,6 +270,7 @@ export class RequestHandler {
 
   #xattr({ ino, name }: Request & { kind: "xattr" }): Uint8Array | null {
     const state = this.#stateOf(ino);
+    if (name === cacheName) this.#parts.onCacheUse?.(ino);
     return state.inode(ino) ? state.xattr(ino, name) : null;
   }
 

@@ -8,7 +8,7 @@
  * Invariant: of one client, commands of one connection at a time are on their way to the log.
  */
 import { CfsError, Periodic, Serial, waitAtMost } from "@cfs/core";
-import type { ClientId, Random } from "@cfs/core";
+import type { ClientId, InodeNumber, Random } from "@cfs/core";
 import { rulesWithSuspension } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
 import { mustKnowVersion, sessionVersion, sessionVersionMin, sessionVersionWithSnapshots } from "../format/session-format.ts";
@@ -50,6 +50,7 @@ export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "
   /** Without it plans are empty, and mounts send all reads here. */
   readonly planner?: FilePlanner;
   readonly findPath?: FindPath;
+  readonly onCacheUse?: (ino: InodeNumber) => void;
   readonly findSnapshots?: FindSnapshots;
   readonly findStep?: FindStep;
   /** Puts the connection under the rate limits. */

@@ -7,6 +7,7 @@
  */
 import { inParallel, pause, slicesOf } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
+import { isCacheOnly } from "@cfs/namespace";
 import type { Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { blobKey, sealedBytesOf } from "../bucket/blob.ts";
@@ -128,9 +129,10 @@ export class Evictor {
     this.#lastCensus = census;
   }
 
-  #mayEvict({ id, places, liveBytes, copy }: Segment): boolean {
+  #mayEvict(segment: Segment): boolean {
+    const { id, places, liveBytes, copy } = segment;
     const tier = this.#tier;
-    if (this.#policies === null || places.length === 0 || liveBytes === 0) return false;
+    if (this.#policies === null || isCacheOnly(segment) || places.length === 0 || liveBytes === 0) return false;
     // In cache mode the next set uploads it.
     if (copy === undefined && tier.settings.options.mode === "cache") return false;
     const { pinned, firstNew, atMs } = this.#policies;

@@ -1,7 +1,7 @@
 /** Counts where the segments of this node's shards are: for the status, and for the collector. */
 import { CfsError, Serial } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
-import { decodeSegment, decodeUsage, listSegments, usageKey } from "@cfs/namespace";
+import { decodeSegment, decodeUsage, isCacheOnly, listSegments, usageKey } from "@cfs/namespace";
 import type { KvState, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import { sealedBytesOf } from "../bucket/blob.ts";
@@ -62,7 +62,7 @@ export class Inventory {
       this.#tier.mustBeOpen();
       page = state.usage().segments === 0 ? [] : await listSegments(state, page.at(-1)?.id ?? 0, segmentsPerPage);
       this.#nextMs += page.length * pauseMsPerSegment;
-      for (const { copy, places, liveBytes } of page) {
+      for (const { copy, places, liveBytes } of page.filter((segment) => !isCacheOnly(segment))) {
         if (copy !== undefined) holdings[places.length > 0 ? "bothBytes" : "bucketOnlyBytes"] += liveBytes;
         else if (places.length > 0) holdings.drivesOnlyBytes += liveBytes;
       }

@@ -2,7 +2,7 @@
 import { CfsError, inParallel } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import { findPaths, shownName } from "@cfs/engine";
-import { decodeSegment, KvState, listRegions, live, shardOf, shardOfSegment } from "@cfs/namespace";
+import { decodeSegment, isCacheOnly, KvState, listRegions, live, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { KeySpace, ListedRegion, Segment } from "@cfs/namespace";
 import { blobKey } from "../bucket/blob.ts";
 import type { Bucket } from "../bucket/bucket.ts";
@@ -47,6 +47,7 @@ export async function findGaps(bucket: Bucket, shards: readonly KeySpace[], isTh
     const { id, copy } = segment;
     job.signal.throwIfAborted();
     job.progress.doneBytes += segment.liveBytes;
+    if (isCacheOnly(segment)) return;
     if (copy === undefined) return void gaps.set(id, { reason: notUploaded, blob: null });
     const [key, endBytes] = [blobKey(copy.blob), endOfCopy(segment)];
     if (!isThorough && ((sizes.get(key) ?? 0) >= endBytes || (await bucket.has(key, endBytes)))) return;

@@ -4,6 +4,7 @@
  */
 import { CfsError, inParallel, pause, Serial } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
+import { isCacheOnly } from "@cfs/namespace";
 import type { BlobCopy, Segment } from "@cfs/namespace";
 import { BlobBuilder, blobBytesMax, blobKey } from "../bucket/blob.ts";
 import type { TierContext } from "../tier-context.ts";
@@ -64,7 +65,7 @@ export class Uploader {
     for (const id of ids) {
       const segment = this.#tier.engine.shards.segment(id);
       this.unreadable.delete(id);
-      if (segment === null || !isDue(segment)) continue;
+      if (segment === null || !isDue(segment) || isCacheOnly(segment)) continue;
       // A blob travels at full speed, so a limit needs small ones. Small first ones start early.
       const bytesMax = Math.min(
         blobBytesMax * Math.min(1, (count + 1) / (blobsAtOnce + 1)),

@@ -5,7 +5,7 @@
  * Invariant: each shard gets the parts of its chain in their order, and no others.
  */
 import { CfsError, Serial } from "@cfs/core";
-import { decodeSegment, decodeUsage, encodeSegment, encodeUsage, usageKey } from "@cfs/namespace";
+import { decodeSegment, decodeUsage, encodeSegment, encodeUsage, keepSettingsCodec, keepSettingsKey, usageKey } from "@cfs/namespace";
 import type { KeySpace, KvStateOptions, KvWrite, SnapshotKv } from "@cfs/namespace";
 import { stateSpace } from "@cfs/replication";
 import type { Bucket } from "../bucket/bucket.ts";
@@ -139,6 +139,13 @@ function lacks(what: string): never {
 function withoutFragments(record: KvWrite): KvWrite {
   const { key, value } = record;
   if (value !== null && key === usageKey) return { key, value: encodeUsage({ ...decodeUsage(value), fragmentBytes: 0 }) };
+  if (value !== null && key === keepSettingsKey) {
+    const settings = keepSettingsCodec.decode(value);
+    return {
+      key,
+      value: keepSettingsCodec.encode({ ...settings, caches: settings.caches.map((cache) => ({ ...cache, isRestored: true })) }),
+    };
+  }
   if (value !== null && key.startsWith("S")) return { key, value: encodeSegment({ ...decodeSegment(value), places: [] }) };
   return record;
 }

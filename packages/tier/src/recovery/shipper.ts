@@ -12,6 +12,7 @@ import {
   decodeSegment,
   decodeVersion,
   encodeSegment,
+  isCacheOnly,
   logRunKey,
   parseVersionKey,
   payloadKey,
@@ -224,8 +225,8 @@ export class Shipper {
   }
 }
 
-export function lacksCopy({ copy, liveBytes, places }: Segment): boolean {
-  return copy === undefined && liveBytes > 0 && places.length > 0;
+export function lacksCopy(segment: Segment): boolean {
+  return segment.copy === undefined && segment.liveBytes > 0 && segment.places.length > 0 && !isCacheOnly(segment);
 }
 
 /** Of a region, or of a version of one. */

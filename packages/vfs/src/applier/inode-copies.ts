@@ -7,7 +7,18 @@
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import { accessAclName, cloneBytesMax, defaultAclName, inodeFlag, isInGroup, isSealed, setGid, setUid } from "@cfs/namespace";
+import {
+  accessAclName,
+  cloneBytesMax,
+  defaultAclName,
+  inodeFlag,
+  isInGroup,
+  isOwnXattr,
+  isRetained,
+  isSealed,
+  setGid,
+  setUid,
+} from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { AttributeChange } from "../vfs.ts";
 import type { EntryName } from "./live-tree.ts";
@@ -106,7 +117,11 @@ export class InodeCopies {
 
   #wanted(from: Inode, to: Inode): Wanted {
     const { caller } = this.#options;
-    if (caller.uid === 0) return from;
+    if (caller.uid === 0) {
+      // A copy has no lock, and no mark of a cache.
+      const flags = isRetained(from) ? from.flags & ~inodeFlag.immutable : from.flags;
+      return { uid: from.uid, gid: from.gid, mode: from.mode, flags, xattrNames: from.xattrNames.filter((name) => !isOwnXattr(name)) };
+    }
     const gid = isInGroup(caller, from.gid) ? from.gid : to.gid;
     const keepsGroup = gid === from.gid && isInGroup(caller, gid);
     const lost = (caller.uid === from.uid ? 0 : setUid) | (keepsGroup ? 0 : setGid);
@@ -117,7 +132,9 @@ export class InodeCopies {
   /** ACLs come last, because they can take the right to set the others. */
   async #xattrChanges(from: Inode, to: Inode, { xattrNames }: Wanted, spared: string | null): Promise<XattrChange[]> {
     const { source, tree } = this.#options;
-    const changes: XattrChange[] = to.xattrNames.filter((name) => !xattrNames.includes(name)).map((name) => [name, null]);
+    const changes: XattrChange[] = to.xattrNames
+      .filter((name) => !xattrNames.includes(name) && !isOwnXattr(name))
+      .map((name) => [name, null]);
     for (const name of xattrNames) {
       const value = await source.xattr(from.ino, name);
       const present = to.xattrNames.includes(name) ? await tree.xattr(to.ino, name) : null;
@@ -129,7 +146,8 @@ export class InodeCopies {
   /** Owner, mode, mtime, extended attributes and flags are as a copy gets them. */
   async hasAttributesOf(from: Inode, to: Inode): Promise<boolean> {
     const wanted = this.#wanted(from, to);
-    const isSame = (["uid", "gid", "mode", "flags"] as const).every((field) => wanted[field] === to[field]);
+    const hasFlags = wanted.flags === to.flags || (isRetained(to) && (wanted.flags | inodeFlag.immutable) === to.flags);
+    const isSame = hasFlags && (["uid", "gid", "mode"] as const).every((field) => wanted[field] === to[field]);
     return isSame && hasSameMtime(from, to) && (await this.#xattrChanges(from, to, wanted, null)).length === 0;
   }
 
@@ -155,7 +173,7 @@ export class InodeCopies {
     const { tree, caller } = this.#options;
     const to = await tree.existing(ino);
     const { flags } = this.#wanted(from, to);
-    if (flags !== to.flags) await tree.setFlags(ino, flags, caller);
+    if (flags !== to.flags && !isRetained(to)) await tree.setFlags(ino, flags, caller);
   }
 
   /**

@@ -13,7 +13,7 @@
  * ext4_setattr(), ext4_write_checks().
  */
 import type { InodeNumber } from "@cfs/core";
-import { isAppendOnly, isImmutable, isSealed } from "@cfs/namespace";
+import { isAppendOnly, isImmutable, isRetained, isSealed } from "@cfs/namespace";
 import type { Allocate, Inode } from "@cfs/namespace";
 import { quickError } from "../commands/quick-error.ts";
 import type { Entries } from "../operations/entries.ts";
@@ -22,6 +22,7 @@ import type { FileHandle } from "../operations/handles.ts";
 import type { AttributeChange } from "../vfs.ts";
 
 function refuse(inode: Inode): never {
+  if (isRetained(inode)) throw quickError("NOT_PERMITTED", `inode ${inode.ino} is locked by retention`);
   throw quickError("NOT_PERMITTED", `inode ${inode.ino} is ${isImmutable(inode) ? "immutable" : "append-only"} (lsattr, chattr)`);
 }
 
@@ -55,7 +56,7 @@ export class Seals {
     if (!isSealed(inode)) return;
     if (isFromPageCache) {
       const mayBe = isImmutable(inode) ? offsetBytes + lengthBytes > inode.sizeBytes : this.#entries.hasCachedWriter(inode.ino);
-      if (mayBe) return;
+      if (mayBe && !isRetained(inode)) return;
       this.onRefusedPages(inode.ino);
       refuse(inode);
     }

@@ -8,10 +8,11 @@
  * it, such as removing a name elsewhere, is durable with it.
  */
 import { CfsError } from "@cfs/core";
-import type { InodeNumber, Name } from "@cfs/core";
+import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { accessAclName, isAppendOnly, mayRead, mayWrite } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
+import { UseReports } from "../cache/use-reports.ts";
 import type { Attempts } from "../commands/attempts.ts";
 import type { CommandRunner } from "../commands/command-runner.ts";
 import type { Durability } from "../commands/durability.ts";
@@ -19,6 +20,7 @@ import { LatchedErrors } from "../commands/latched-errors.ts";
 import { quickError } from "../commands/quick-error.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
+import type { Remote } from "../remote.ts";
 import type { Awaitable, Caller, Entry, NewNode, OpenFile } from "../vfs.ts";
 import { setAttributesOf } from "./attributes.ts";
 import type { DirectoryHandle } from "./directory-listing.ts";
@@ -52,6 +54,8 @@ export interface OpenFilesParts {
   readonly seals: Seals;
   readonly leases: Leases;
   readonly locks: FileLocks;
+  readonly remote: Pick<Remote, "fetchXattr">;
+  readonly clock: Clock;
 }
 
 export interface OpenFilesOptions {
@@ -74,6 +78,7 @@ export class OpenFiles {
   readonly #seals: Seals;
   readonly #leases: Leases;
   readonly #locks: FileLocks;
+  readonly #uses: UseReports;
   readonly #options: OpenFilesOptions;
   readonly errors: LatchedErrors = new LatchedErrors();
   #lastHandle = 0;
@@ -92,6 +97,7 @@ export class OpenFiles {
     this.#seals = parts.seals;
     this.#leases = parts.leases;
     this.#locks = parts.locks;
+    this.#uses = new UseReports(parts.remote, parts.clock);
     this.#options = options;
   }
 
@@ -197,6 +203,7 @@ export class OpenFiles {
     if ((flags & openTruncate) !== 0 && inode.kind === "file") this.#truncate(inode, caller);
     const file = this.#handleOf(inode, flags, caller);
     if ((flags & openAccessMask) !== 0) this.#entries.opened(inode);
+    this.#uses.opened(inode);
     return file;
   }
 

@@ -8,10 +8,12 @@
 import type { InodeNumber, Name } from "@cfs/core";
 import {
   accessAclName,
-  defaultAclName,
   capabilityName,
+  defaultAclName,
   hasXattrNamespace,
   isImmutable,
+  isOwnXattr,
+  isRetained,
   mayAccess,
   mayExecute,
   mayWrite,
@@ -150,6 +152,8 @@ export class Tree {
       const inode = this.inodeOf(ino);
       if (change.handle !== undefined) this.#locks.refuseIfLost({ ino, handle: change.handle });
       this.#seals.judgeChange(inode, change);
+      // The seals let only the times of a kernel's cache pass, and a locked file keeps its own.
+      if (isRetained(inode)) return this.#entries.of(inode);
       const judged = withSetIdJudged(inode, change, caller);
       this.#content.sendAtime(inode);
       this.#commands.apply(setAttributesOf(ino, judged, caller, this.#commands.now()));
@@ -265,8 +269,8 @@ export class Tree {
   listXattr(ino: InodeNumber, caller: Caller): Awaitable<readonly string[]> {
     return this.#attempts.run(() => {
       const names = this.inodeOf(ino).xattrNames;
-      const isForRoot = (name: string): boolean => name.startsWith("trusted.");
-      return names.some(isForRoot) && caller.uid !== 0 ? names.filter((name) => !isForRoot(name)) : names;
+      const isHidden = (name: string): boolean => isOwnXattr(name) || (caller.uid !== 0 && name.startsWith("trusted."));
+      return names.some(isHidden) ? names.filter((name) => !isHidden(name)) : names;
     });
   }
 

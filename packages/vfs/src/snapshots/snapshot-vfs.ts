@@ -6,7 +6,7 @@
  * that a snapshot has come or gone.
  */
 import type { InodeNumber, Name } from "@cfs/core";
-import { live, mayExecute, mayRead, mayWrite } from "@cfs/namespace";
+import { isOwnXattr, live, mayExecute, mayRead, mayWrite } from "@cfs/namespace";
 import { quickError } from "../commands/quick-error.ts";
 import { hasPrivileges } from "../operations/attributes.ts";
 import { HandleTable, openAccessMask, openExecute, openTruncate } from "../operations/handles.ts";
@@ -69,7 +69,7 @@ export class SnapshotVfs {
 
   async listXattr(node: InodeNumber, caller: Caller): Promise<readonly string[]> {
     const inode = await this.#files.inode(this.nodes.placeOf(node));
-    return inode?.xattrNames.filter((name) => !name.startsWith("trusted.") || caller.uid === 0) ?? [];
+    return inode?.xattrNames.filter((name) => !isOwnXattr(name) && (!name.startsWith("trusted.") || caller.uid === 0)) ?? [];
   }
 
   access(node: InodeNumber, mask: number, caller: Caller): Promise<void> {

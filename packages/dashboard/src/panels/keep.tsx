@@ -1,0 +1,69 @@
+/** How long files stay: at least by retention, and at most in cache directories. */
+import type { CacheInfo, RetentionDefaultInfo } from "@cfs/api";
+import { formatBytes } from "@cfs/core/format";
+import type { JSX } from "preact";
+import { useCall } from "../api.ts";
+import { Command } from "../parts/command.tsx";
+import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Table } from "../parts/table.tsx";
+import type { Column } from "../parts/table.tsx";
+import { counted, duration, shown } from "../text.ts";
+
+const defaultColumns: readonly Column<RetentionDefaultInfo>[] = [
+  { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },
+  { title: "Locks for", cell: ({ keepMs }) => duration(keepMs) },
+  { title: "After", cell: ({ afterMs }) => duration(afterMs) },
+];
+
+const cacheColumns: readonly Column<CacheInfo>[] = [
+  { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },
+  { title: "Used", cell: ({ countedMs, usedBytes }) => (countedMs === 0 ? "not counted yet" : formatBytes(usedBytes)) },
+  { title: "Size", cell: ({ sizeBytes }) => (sizeBytes === 0 ? "no limit" : formatBytes(sizeBytes)) },
+  { title: "Age", cell: ({ ttlMs }) => (ttlMs === 0 ? "no limit" : duration(ttlMs)) },
+];
+
+export function RetentionPanel(): JSX.Element {
+  return (
+    <Panel title="Retention">
+      <Loaded answer={useCall("retentionList", {}, { everyMs: 30_000 })}>
+        {({ defaults, snapshots, lockedCount, heldCount, waitingCount }) =>
+          defaults.length + snapshots.length + lockedCount === 0 ? (
+            <Empty title="Nothing is locked">
+              <Command text="cfs admin retention set --help" />
+            </Empty>
+          ) : (
+            <>
+              <p class="figure">
+                <strong>{counted(lockedCount, "locked file")}</strong> and {counted(snapshots.length, "locked snapshot")}
+              </p>
+              <small>
+                {counted(heldCount, "file has", "files have")} a legal hold. {counted(waitingCount, "file waits", "files wait")} for a lock.
+              </small>
+              {defaults.length > 0 && (
+                <Table label="Directories that lock new files" columns={defaultColumns} rows={defaults} rowsAtFirst={10} />
+              )}
+            </>
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}
+
+export function CachesPanel(): JSX.Element {
+  return (
+    <Panel title="Cache directories">
+      <Loaded answer={useCall("cacheList", {}, { everyMs: 10_000 })}>
+        {({ caches }) =>
+          caches.length === 0 ? (
+            <Empty title="No directory is a cache">
+              <Command text="cfs admin cache set --help" />
+            </Empty>
+          ) : (
+            <Table label="Cache directories" columns={cacheColumns} rows={caches} rowsAtFirst={10} />
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}

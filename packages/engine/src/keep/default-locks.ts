@@ -1,0 +1,190 @@
+/**
+ * Locks the files that have come to a directory below a retention default, once they are closed and
+ * have stopped changing. It works through the list of waiting files of each shard.
+ *
+ * Invariant: only the clock of a server measures the wait. The times in a file only show that it
+ * has changed.
+ */
+import { rootInode, slotOfKey } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
+import { isCached, keepItemsMax, live, lockOf, shardOf } from "@cfs/namespace";
+import type { Due, Inode, KvState, RetentionDefault, WaitingFile, WaitingStep } from "@cfs/namespace";
+import type { Shards } from "../shards/shards.ts";
+import type { Called } from "../shards/team.ts";
+import type { Views } from "../snapshots/views.ts";
+import { changeKeepIn } from "./kept-directories.ts";
+import { keepPagesMax } from "./retention.ts";
+import type { Retention } from "./retention.ts";
+import type { ServerLeases } from "./server-leases.ts";
+
+export interface DefaultLocksParts {
+  readonly shards: Shards;
+  readonly views: Pick<Views, "inode" | "list">;
+  readonly leases: ServerLeases;
+  readonly retention: Pick<Retention, "commit">;
+  readonly clock: Clock;
+}
+
+interface ArrivalCalls {
+  arriveIn(shard: number, directory: InodeNumber, inos: readonly InodeNumber[]): Promise<void>;
+}
+
+type Waiting = Due & WaitingFile;
+type Next = WaitingStep["next"];
+/** By directory: the nearest default at or above it. */
+type Known = Map<InodeNumber, RetentionDefault | null>;
+
+/** A file that is open is tried again after this time at the latest. */
+const retrySec = 60;
+/** Damage can close a circle of directories. */
+const depthMax = 100_000;
+
+function stampOf({ ctimeSec, ctimeNsec, sizeBytes }: Inode): string {
+  return `${ctimeSec}.${ctimeNsec} ${sizeBytes}`;
+}
+
+export class DefaultLocks {
+  readonly #parts: DefaultLocksParts;
+  readonly #callsOf: (node: number) => Called<ArrivalCalls>;
+  /** The file that has been open for longest behind its time, and when it was last seen so. */
+  #overdue = { sinceSec: 0, seenSec: 0, ino: 0 };
+  #isClosed = false;
+
+  constructor(parts: DefaultLocksParts) {
+    const { shards } = parts;
+    this.#parts = parts;
+    this.#callsOf = shards.team.offer<ArrivalCalls>({
+      arriveIn: (shard, directory, inos) => changeKeepIn(shards, shard, { kind: "arrive", directory, inos }),
+    });
+  }
+
+  /** For how long an open file of this node has been waiting behind its time; 0 without one. */
+  get overdueSec(): number {
+    const nowSec = this.#parts.clock.wallTime().sec;
+    return nowSec - this.#overdue.seenSec > 2 * retrySec ? 0 : Math.max(0, nowSec - this.#overdue.sinceSec);
+  }
+
+  /** These inodes wait as if they had just come to the directory. `keepItemsMax` at most. */
+  async arrive(directory: InodeNumber, inos: readonly InodeNumber[]): Promise<void> {
+    const { team, count } = this.#parts.shards;
+    const byShard = [...Map.groupBy(inos, (ino) => shardOf(ino, count))];
+    await Promise.all(byShard.map(([shard, some]) => this.#callsOf(team.ownerOf(shard)).arriveIn(shard, directory, some)));
+  }
+
+  /** Null if no default covers the directory. */
+  async defaultOf(
+    defaults: readonly RetentionDefault[],
+    directory: InodeNumber,
+    known: Known = new Map(),
+  ): Promise<RetentionDefault | null> {
+    const way: InodeNumber[] = [];
+    let found: RetentionDefault | null | undefined;
+    for (let at: InodeNumber | 0 = directory; at !== 0 && way.length < depthMax;) {
+      const here: InodeNumber = at;
+      found = known.has(here) ? known.get(here) : defaults.find(({ root }) => root === here);
+      if (found !== undefined || here === rootInode) break;
+      way.push(here);
+      at = (await this.#parts.views.inode(live, here))?.parent ?? 0;
+    }
+    for (const ino of way) known.set(ino, found ?? null);
+    return found ?? null;
+  }
+
+  /** A step of the worker. */
+  async round(): Promise<void> {
+    for (const { id, state } of this.#parts.shards.list)
+      for (let page = 0; page < keepPagesMax && !this.#isClosed && (await this.#workOnPage(id - 1, state));) page++;
+  }
+
+  /** False when nothing more is due. */
+  async #workOnPage(shard: number, state: KvState): Promise<boolean> {
+    const { shards, leases, clock } = this.#parts;
+    const nowSec = clock.wallTime().sec;
+    // All rounds are read before any directory, so a step never ends an arrival that it has missed.
+    const page = (await state.keep.list("waiting", null, keepItemsMax)).flatMap((due): Waiting[] => {
+      const record = due.dueSec <= nowSec ? state.keep.waiting(due) : null;
+      return record === null ? [] : [{ ...due, ...record }];
+    });
+    if (page.length === 0) return false;
+    const steps: WaitingStep[] = [];
+    const step = ({ ino, dueSec, round }: Waiting, next: Next): unknown => steps.push({ ino, dueSec, round, next });
+    const ripe: (Waiting & { readonly rule: RetentionDefault })[] = [];
+    const known: Known = new Map();
+    for (const waiting of page) {
+      const inode = state.inode(waiting.ino);
+      const rule = inode === null ? null : await this.#ruleOf(state, inode, waiting, known);
+      if (inode === null || rule === null) {
+        step(waiting, null);
+      } else if (inode.kind === "directory") {
+        if (await this.#addEntries(inode.ino)) step(waiting, null);
+      } else {
+        const next = this.#waitOf(inode, waiting, rule);
+        if (next === null) ripe.push({ ...waiting, rule });
+        else step(waiting, next);
+      }
+    }
+    for (const files of Map.groupBy(ripe, ({ ino }) => slotOfKey(ino)).values()) {
+      const lockAll = (open: ReadonlySet<InodeNumber>): Promise<unknown> =>
+        Promise.all(files.map(async (file) => step(file, await this.#lock(state, file, file.rule, open.has(file.ino)))));
+      await leases.during(
+        files.map(({ ino }) => ino),
+        lockAll,
+      );
+    }
+    await changeKeepIn(shards, shard, { kind: "wait", steps });
+    return page.length === keepItemsMax;
+  }
+
+  /** Null if the inode gets no lock. A date that somebody has given it counts more. */
+  async #ruleOf(state: KvState, inode: Inode, { directory }: Waiting, known: Known): Promise<RetentionDefault | null> {
+    if (inode.nlink === 0 || isCached(inode) || lockOf(state, inode).untilSec > 0) return null;
+    const { defaults } = state.keep.settings;
+    if (inode.kind === "directory") return this.defaultOf(defaults, inode.ino, known);
+    const { home, nlink } = inode;
+    const atHome = home === undefined ? null : await this.defaultOf(defaults, home.parent, known);
+    return home !== undefined && nlink === 1 ? atHome : ((await this.defaultOf(defaults, directory, known)) ?? atHome);
+  }
+
+  /** False if the server stops before the end. */
+  async #addEntries(directory: InodeNumber): Promise<boolean> {
+    for (let cookie = 0; !this.#isClosed;) {
+      const { entries, isEnd } = await this.#parts.views.list(live, directory, cookie, keepItemsMax);
+      await this.arrive(
+        directory,
+        entries.filter(({ kind }) => kind === "file" || kind === "directory").map(({ ino }) => ino),
+      );
+      if (isEnd) return true;
+      cookie = entries.at(-1)?.cookie ?? cookie;
+    }
+    return false;
+  }
+
+  /** Null if the file has been unchanged for long enough. */
+  #waitOf(inode: Inode, waiting: Waiting, { afterSec }: RetentionDefault): Next {
+    const [stamp, nowSec] = [stampOf(inode), this.#parts.clock.wallTime().sec];
+    // The clock is rounded down to a second, and no file may be locked early.
+    const sinceSec = stamp === waiting.stamp ? waiting.sinceSec : nowSec + 1;
+    return sinceSec + afterSec <= nowSec ? null : { stamp, sinceSec, dueSec: sinceSec + afterSec };
+  }
+
+  /** Under a lease, so the server has all changes of the file now. */
+  async #lock(state: KvState, waiting: Waiting, rule: RetentionDefault, isOpen: boolean): Promise<Next> {
+    const { ino, stamp, sinceSec } = waiting;
+    const inode = state.inode(ino);
+    if (inode === null || inode.nlink === 0 || lockOf(state, inode).untilSec > 0) return null;
+    const [next, nowSec] = [this.#waitOf(inode, waiting, rule), this.#parts.clock.wallTime().sec];
+    if (next !== null) return next;
+    const lateSec = nowSec - sinceSec - rule.afterSec;
+    if (isOpen) {
+      if (ino === this.#overdue.ino || lateSec >= this.overdueSec) this.#overdue = { ino, sinceSec: nowSec - lateSec, seenSec: nowSec };
+      return { stamp, sinceSec, dueSec: nowSec + Math.min(retrySec, rule.afterSec) };
+    }
+    await this.#parts.retention.commit(ino, { kind: "date", untilSec: nowSec + 1 + rule.keepSec });
+    if (ino === this.#overdue.ino) this.#overdue = { ino: 0, sinceSec: 0, seenSec: 0 };
+    return null;
+  }
+
+  close(): void {
+    this.#isClosed = true;
+  }
+}

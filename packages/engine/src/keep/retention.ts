@@ -1,0 +1,101 @@
+/**
+ * Sets the locks of files and snapshots, and ends them by the clock of this server.
+ *
+ * Invariant: a file changes under a lease to write. So its mount has sent all that it had, and each
+ * mount reads the new lock before it goes on.
+ */
+import { CfsError, slotOfKey } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
+import { keepItemsMax, lockOf, noLock, shardOf } from "@cfs/namespace";
+import type { KeepSums, RetentionLock } from "@cfs/namespace";
+import { sumOf } from "../shards/shards.ts";
+import type { Shards } from "../shards/shards.ts";
+import type { Called } from "../shards/team.ts";
+import type { Snapshots } from "../snapshots/snapshots.ts";
+import type { ServerLeases } from "./server-leases.ts";
+
+export interface RetentionParts {
+  readonly shards: Shards;
+  readonly leases: ServerLeases;
+  readonly snapshots: Pick<Snapshots, "list" | "changeLock">;
+  readonly clock: Clock;
+}
+
+export type LockStep = { readonly kind: "date"; readonly untilSec: number } | { readonly kind: "hold"; readonly isHeld: boolean };
+
+interface RetentionCalls {
+  /** Without a step it only reads. */
+  retainFile(ino: InodeNumber, step: LockStep | null): Promise<RetentionLock>;
+  retentionSums(): KeepSums;
+}
+
+/** Of one shard in one round: so other work does not wait for long. */
+export const keepPagesMax = 16;
+const end = { kind: "date", untilSec: 0 } as const;
+
+/** The date has grown meanwhile, or the lock is gone. */
+function unlessChanged(reason: unknown): void {
+  if (!["NOT_PERMITTED", "NOT_FOUND"].includes(CfsError.from(reason).code)) throw reason;
+}
+
+export class Retention {
+  readonly #parts: RetentionParts;
+  readonly #callsOf: (node: number) => Called<RetentionCalls>;
+
+  constructor(parts: RetentionParts) {
+    const { shards, leases } = parts;
+    this.#parts = parts;
+    const retainFile = async (ino: InodeNumber, step: LockStep | null): Promise<RetentionLock> => {
+      if (step !== null) await leases.during([ino], () => this.commit(ino, step));
+      const { state } = shards.ofInode(ino);
+      const inode = state.inode(ino);
+      return inode === null ? noLock : lockOf(state, inode);
+    };
+    this.#callsOf = shards.team.offer<RetentionCalls>({ retainFile, retentionSums: () => this.ownSums });
+  }
+
+  /** By the clock that ends dates. */
+  get nowSec(): number {
+    return this.#parts.clock.wallTime().sec;
+  }
+
+  /** Of the shards of this node. */
+  get ownSums(): KeepSums {
+    return sumOf(this.#parts.shards.list.map(({ state }) => state.keep.sums));
+  }
+
+  async sums(): Promise<KeepSums> {
+    return sumOf(await Promise.all(this.#parts.shards.team.nodes.map((node) => this.#callsOf(node).retentionSums())));
+  }
+
+  /** Returns the lock as it is afterwards. */
+  file(ino: InodeNumber, step: LockStep | null): Promise<RetentionLock> {
+    const { team, count } = this.#parts.shards;
+    return this.#callsOf(team.ownerOf(shardOf(ino, count))).retainFile(ino, step);
+  }
+
+  /** For a file of this node, on which the caller has a lease. */
+  commit(ino: InodeNumber, step: LockStep): Promise<void> {
+    const { shards, clock } = this.#parts;
+    const change = { ...step, target: ino, time: clock.wallTime() };
+    const why = step.kind === "date" ? "its date can only grow" : "it is gone";
+    return shards.commit(shardOf(ino, shards.count), { type: "changeKeep", change }, `the lock of inode ${ino} stays: ${why}`);
+  }
+
+  /** A step of the worker. */
+  async endDates(): Promise<void> {
+    const { shards, leases, snapshots } = this.#parts;
+    const { nowSec } = this;
+    for (const { state } of shards.list) {
+      for (let page = 0, count = keepItemsMax; page < keepPagesMax && count === keepItemsMax; page++) {
+        const due = (await state.keep.list("locked", null, keepItemsMax)).filter(({ dueSec }) => dueSec <= nowSec).map(({ ino }) => ino);
+        for (const inos of Map.groupBy(due, slotOfKey).values())
+          await leases.during(inos, () => Promise.all(inos.map((ino) => this.commit(ino, end).catch(unlessChanged))));
+        count = due.length;
+      }
+    }
+    if (!shards.team.isCoordinator || shards.first.state.versions.newest === 0) return;
+    for (const { name, lock = noLock } of await snapshots.list())
+      if (lock.untilSec > 0 && lock.untilSec <= nowSec) await snapshots.changeLock(name, end).catch(unlessChanged);
+  }
+}

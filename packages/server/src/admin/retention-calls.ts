@@ -1,0 +1,132 @@
+/** The admin calls about retention, on the coordinator. A wrong request changes nothing. */
+import type { RetentionDefaultInfo, RetentionInfo, RetentionSetRequest } from "@cfs/api";
+import type { ServingCalls } from "@cfs/cluster";
+import { CfsError } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import { shownName } from "@cfs/engine";
+import type { Engine, LockStep } from "@cfs/engine";
+import { isCached, live, nameBytesMax, noLock } from "@cfs/namespace";
+import type { RetentionDefault, RetentionLock, Snapshot } from "@cfs/namespace";
+import { nameOf } from "./snapshot-calls.ts";
+
+type RetentionCalls = Pick<ServingCalls, `retention${"Set" | "Hold" | "Release" | "Remove" | "Show" | "List"}`>;
+
+/** `path` is bytes. */
+type Place = { readonly kind: "file" | "directory"; readonly ino: InodeNumber; readonly directory: InodeNumber; readonly path: string };
+type Target = Place | { readonly kind: "snapshot"; readonly name: Name };
+
+const daySec = 86_400;
+const keepSecMax = 36_525 * daySec;
+const afterSecMax = 30 * daySec;
+const afterSecDefault = 600;
+
+const secondsOf = (ms: number): number => Math.ceil(ms / 1000);
+const shownDate = (sec: number): string => `${new Date(sec * 1000).toISOString().slice(0, 19).replace("T", " ")} UTC`;
+const shownTarget = (target: Target): string => (target.kind === "snapshot" ? `the snapshot ${target.name}` : shownName(target.path));
+
+function invalid(problem: string, next?: string): never {
+  throw new CfsError("INVALID", problem, next === undefined ? {} : { details: { next } });
+}
+
+/** The mounts first send what they have, so the path means what their programs see. */
+async function targetOf({ snapshots, views }: Engine, { path, snapshot }: { path: string; snapshot: string }): Promise<Target> {
+  if ((path === "") === (snapshot === "")) invalid("name either a path or a snapshot");
+  if (snapshot !== "") return { kind: "snapshot", name: nameOf(snapshot) };
+  await snapshots.flushMounts();
+  try {
+    const { root, path: bytes } = await snapshots.directoryNow(path);
+    return { kind: "directory", ino: root, directory: root, path: bytes };
+  } catch (reason) {
+    if (CfsError.from(reason).code !== "NOT_DIRECTORY") throw reason;
+    const at = path.lastIndexOf("/");
+    const above = await snapshots.directoryNow(path.slice(0, at + 1));
+    const name = Buffer.from(path.slice(at + 1)).toString("latin1") as Name;
+    const dirent = name === "" || name.length > nameBytesMax ? null : await views.dirent(live, above.root, name);
+    if (dirent === null) throw reason;
+    const bytes = `${above.path.replace(/\/$/, "")}/${name}`;
+    if (dirent.kind !== "file") invalid(`${shownName(bytes)} is no regular file, so it cannot have a lock`);
+    return { kind: "file", ino: dirent.ino, directory: above.root, path: bytes };
+  }
+}
+
+function snapshotInfo({ name, path, lock = noLock }: Snapshot): RetentionInfo {
+  return { kind: "snapshot", path: shownName(path), snapshot: name, untilMs: lock.untilSec * 1000, isHeld: lock.isHeld, rule: null };
+}
+
+async function defaultInfo({ keep }: Engine, setting: RetentionDefault): Promise<RetentionDefaultInfo> {
+  const { path, keepSec, afterSec } = await keep.directories.placed(setting);
+  return { path: shownName(path), keepMs: keepSec * 1000, afterMs: afterSec * 1000 };
+}
+
+async function isInCache({ views }: Engine, { ino }: Place): Promise<boolean> {
+  return isCached((await views.inode(live, ino)) ?? { xattrNames: [] });
+}
+
+async function infoOf(engine: Engine, target: Target): Promise<RetentionInfo> {
+  const { keep, snapshots } = engine;
+  if (target.kind === "snapshot") return snapshotInfo(await snapshots.named(target.name));
+  const { untilSec, isHeld }: RetentionLock = target.kind === "file" ? await keep.retention.file(target.ino, null) : noLock;
+  const defaults = (await isInCache(engine, target)) ? [] : keep.directories.settings.defaults;
+  const setting = await keep.defaults.defaultOf(defaults, target.directory);
+  const rule = setting === null ? null : await defaultInfo(engine, setting);
+  return { kind: target.kind, path: shownName(target.path), snapshot: "", untilMs: untilSec * 1000, isHeld, rule };
+}
+
+async function changeLock(engine: Engine, target: Target, step: LockStep): Promise<RetentionInfo> {
+  if (target.kind === "directory")
+    invalid(`${shownTarget(target)} is a directory, and only files and snapshots have a legal hold`, "hold a snapshot of it");
+  const { untilMs } = await infoOf(engine, target);
+  if (step.kind === "date" && step.untilSec * 1000 < untilMs)
+    throw new CfsError("NOT_PERMITTED", `${shownTarget(target)} is locked until ${shownDate(untilMs / 1000)}, and a date can only grow`);
+  if (target.kind === "snapshot") await engine.snapshots.changeLock(target.name, step);
+  else if (await isInCache(engine, target)) invalid(`${shownTarget(target)} belongs to a cache, whose files cannot be locked`);
+  else await engine.keep.retention.file(target.ino, step);
+  return infoOf(engine, target);
+}
+
+async function setDefault({ keep }: Engine, { ino: root, path }: Place, request: RetentionSetRequest): Promise<void> {
+  if (request.untilMs > 0) invalid(`${shownName(path)} is a directory, whose new files get a period and no fixed date`, "use --for");
+  const old = keep.directories.settings.defaults.find((one) => one.root === root);
+  const afterSec = secondsOf(request.afterMs) || (old?.afterSec ?? afterSecDefault);
+  if (afterSec > afterSecMax) invalid("a new file waits for its lock for 30 days at most");
+  await keep.directories.setDefault({ root, path, keepSec: secondsOf(request.keepMs), afterSec });
+  if (request.includesExisting) await keep.defaults.arrive(root, [root]);
+}
+
+async function set(engine: Engine, request: RetentionSetRequest): Promise<RetentionInfo> {
+  const { keepMs, untilMs, afterMs, includesExisting } = request;
+  if (keepMs > 0 === untilMs > 0) invalid("a lock needs either a period or a date");
+  const target = await targetOf(engine, request);
+  const nowSec = engine.keep.retention.nowSec;
+  // The clock is rounded down to a second, and no lock may end early.
+  const untilSec = keepMs > 0 ? nowSec + 1 + secondsOf(keepMs) : secondsOf(untilMs);
+  if (untilSec > nowSec + 1 + keepSecMax) invalid("a lock lasts for 100 years at most");
+  if (untilSec <= nowSec) invalid(`${shownDate(untilSec)} is in the past; the server has ${shownDate(nowSec)}`);
+  if (target.kind === "directory") return setDefault(engine, target, request).then(() => infoOf(engine, target));
+  if (afterMs > 0 || includesExisting) invalid(`--after and --existing are for directories, and ${shownTarget(target)} is none`);
+  return changeLock(engine, target, { kind: "date", untilSec });
+}
+
+export function retentionCalls(engine: Engine): RetentionCalls {
+  const { keep, snapshots } = engine;
+  return {
+    retentionSet: (request) => set(engine, request),
+    retentionHold: async (request) => changeLock(engine, await targetOf(engine, request), { kind: "hold", isHeld: true }),
+    retentionRelease: async (request) => changeLock(engine, await targetOf(engine, request), { kind: "hold", isHeld: false }),
+    retentionShow: async (request) => infoOf(engine, await targetOf(engine, request)),
+    retentionRemove: async ({ path }) => {
+      const target = await targetOf(engine, { path, snapshot: "" });
+      if (target.kind !== "directory") invalid(`${shownTarget(target)} is no directory; the date of a file cannot be taken away`);
+      await keep.directories.removeDefault({ root: target.ino, path: target.path });
+      return infoOf(engine, target);
+    },
+    retentionList: async () => {
+      snapshots.mustBeSupported();
+      return {
+        defaults: await Promise.all(keep.directories.settings.defaults.map((setting) => defaultInfo(engine, setting))),
+        snapshots: (await snapshots.list()).filter(({ lock }) => lock !== undefined).map(snapshotInfo),
+        ...(await keep.retention.sums()),
+      };
+    },
+  };
+}
