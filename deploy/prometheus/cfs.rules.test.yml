@@ -101,6 +101,8 @@ tests:
       - { series: 'cfs_cache_directory_size_bytes{cluster="CfsCacheTooLarge",path="/kv"}', values: 10x70 }
       - { series: 'cfs_cache_directory_used_bytes{cluster="fine-CfsCacheTooLarge",path="/kv"}', values: 11x70 }
       - { series: 'cfs_cache_directory_size_bytes{cluster="fine-CfsCacheTooLarge",path="/kv"}', values: 0x70 }
+      - { series: 'cfs_quotas{cluster="CfsQuotaFull",state="full"}', values: 1x70 }
+      - { series: 'cfs_quotas{cluster="fine-CfsQuotaFull",state="soft"}', values: 1x70 }
       - { series: 'cfs_webhook_waiting_seconds{cluster="CfsWebhookFails"}', values: 0+60x70 }
       - { series: 'cfs_webhook_waiting_seconds{cluster="fine-CfsWebhookFails"}', values: 5x70 }
       - { series: 'cfs_index_problem{cluster="CfsIndexFails"}', values: 1x70 }
@@ -120,6 +122,7 @@ tests:
           - { labels: '{alertname="CfsScheduleFails",cluster="CfsScheduleFails"}', value: 1 }
           - { labels: '{alertname="CfsLockOverdue",cluster="CfsLockOverdue"}', value: 1 }
           - { labels: '{alertname="CfsCacheTooLarge",cluster="CfsCacheTooLarge"}', value: 1 }
+          - { labels: '{alertname="CfsQuotaFull",cluster="CfsQuotaFull"}', value: 1 }
           - { labels: '{alertname="CfsWebhookFails",cluster="CfsWebhookFails"}', value: 1 }
           - { labels: '{alertname="CfsIndexFails",cluster="CfsIndexFails"}', value: 1 }
 

@@ -144,6 +144,13 @@ groups:
         annotations:
           summary: "The cache {{ $labels.path }} of {{ $labels.cluster }} stays above its size."
           runbook_url: file:///usr/share/doc/cfs/operating/caches.md#when-files-go
+      - alert: CfsQuotaFull
+        expr: max by (cluster) (cfs_quotas{state="full"}) > 0
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $value }} quotas of {{ $labels.cluster }} are used up."
+          runbook_url: file:///usr/share/doc/cfs/operating/quotas.md#at-the-limit
       - alert: CfsWebhookFails
         expr: max by (cluster, webhook) (cfs_webhook_waiting_seconds) > 600
         for: 5m

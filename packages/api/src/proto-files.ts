@@ -18,6 +18,7 @@ const protoFiles: readonly string[] = [
   "keep.proto",
   "feed.proto",
   "tier.proto",
+  "quota.proto",
   "rates.proto",
   "insight.proto",
   "trust.proto",

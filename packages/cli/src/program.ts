@@ -18,6 +18,7 @@ import { infoCommand } from "./commands/info.ts";
 import { mountHelperCommand } from "./commands/mount-helper.ts";
 import { mountCommand } from "./commands/mount.ts";
 import { poolCommand } from "./commands/pool.ts";
+import { quotaCommand } from "./commands/quota.ts";
 import { repairCommand } from "./commands/repair.ts";
 import { serverCommand } from "./commands/server.ts";
 import { setupCommand } from "./commands/setup.ts";
@@ -58,6 +59,7 @@ const commands: readonly CommandFactory[] = [
   volumeCommand,
   poolCommand,
   fsckCommand,
+  quotaCommand,
   trashCommand,
   watchCommand,
   warmupCommand,

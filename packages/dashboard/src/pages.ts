@@ -5,6 +5,7 @@ import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
 import { LoadPanel } from "./panels/load.tsx";
 import { MountsPanel, WaitsPanel } from "./panels/mounts.tsx";
 import { AgesPanel, UsersPanel } from "./panels/owners.tsx";
+import { QuotasPanel } from "./panels/quotas.tsx";
 import { RatesPanel } from "./panels/rates.tsx";
 import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
 import { ServersPanel } from "./panels/servers.tsx";
@@ -46,7 +47,7 @@ export const pages: readonly Page[] = [
     ],
   },
   { path: "servers", title: "Servers", icon: "servers", panels: [MovesPanel, ServersPanel, WorkersPanel] },
-  { path: "space", title: "Space", icon: "space", panels: [TrendPanel, SpacePartsPanel, TierPanel, CachesPanel] },
+  { path: "space", title: "Space", icon: "space", panels: [TrendPanel, SpacePartsPanel, QuotasPanel, TierPanel, CachesPanel] },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
   { path: "mounts", title: "Mounts", icon: "mounts", panels: [LoadPanel, MountsPanel, WaitsPanel, TenantsPanel, RatesPanel] },
   { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },

@@ -30,6 +30,7 @@ import { PackQueue } from "./pack/pack-queue.ts";
 import { Packer } from "./pack/packer.ts";
 import { pathEntriesMax, PathSearch } from "./path-search.ts";
 import { Rates } from "./rates/rates.ts";
+import { Quotas } from "./quotas/quotas.ts";
 import { PatientReader } from "./read/patient-reader.ts";
 import { ReadPath } from "./read/read-path.ts";
 import { ReadPlanner } from "./read/read-planner.ts";
@@ -170,6 +171,7 @@ export class Engine {
   readonly trash: Trash;
   readonly trashPurger: TrashPurger;
   readonly trees: Trees;
+  readonly quotas: Quotas;
   readonly diffs: Diffs;
   readonly schedules: Schedules;
   readonly allShards: AllShards;
@@ -239,6 +241,7 @@ export class Engine {
     this.trash = new Trash({ shards, views, purger: this.trashPurger });
     this.trees = new Trees({ shards, views });
     this.keep = new Keep({ shards, views, sharing: this.sharing, snapshots: this.snapshots, usage: () => this.overview.usage, clock });
+    this.quotas = new Quotas({ shards, trees: this.trees, views, sharing: this.sharing, sessions: () => this.sessions, clock, logger });
     this.diffs = new Diffs({ shards, views, clock });
     this.schedules = this.#openSchedules();
     this.feed = new Feed({ shards, inspection: this.inspection, paths: this.paths, clock });
@@ -325,6 +328,7 @@ export class Engine {
       tenants: () => this.#parts.replicas.machine(firstGroup).state.trust().tenants,
       trash: this.trash,
       onCacheUse: (ino) => this.keep.cacheFiles.used(ino),
+      quotas: this.quotas,
       watch: (query) => this.feed.watch(query, { waitMs: watchWaitMs }),
       pace: (connection) => this.rates.pace(connection),
       sessionKeepMs,

@@ -27,6 +27,7 @@ import { intendTruncate } from "./operations/truncate.ts";
 import { writeSegment } from "./operations/write-segment.ts";
 import { write } from "./operations/write.ts";
 import { setXattr } from "./operations/xattr.ts";
+import { changeQuotas } from "./quotas/change-quotas.ts";
 import { changeSnapshots } from "./snapshots/change-snapshots.ts";
 import type { ApplyContext, Outcome, State } from "./state/state.ts";
 import { changeTier } from "./tier/change-tier.ts";
@@ -104,6 +105,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return changeTrash(state, command);
     case "changeFeed":
       return changeFeed(state, command);
+    case "changeQuotas":
+      return changeQuotas(state, command);
     case "changeTrees":
       return changeTrees(state, command);
     case "format":

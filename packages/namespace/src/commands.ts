@@ -10,6 +10,7 @@ import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { ChangeFeed } from "./feed/feed-records.ts";
 import type { ChangeKeep } from "./keep/keep-records.ts";
 import type { Mend } from "./operations/mend.ts";
+import type { ChangeQuotas } from "./quotas/quota-records.ts";
 import type { ChangeSnapshots } from "./snapshots/snapshot-records.ts";
 import type { ChunkShape, DriveRecord, ExtentSource, FileKind, FragmentPlace, NodeRecord, Suspension } from "./state/records.ts";
 import type { ChangeTier } from "./tier/change-tier.ts";
@@ -378,6 +379,7 @@ export type Command =
   | ChangeTrash
   | ChangeFeed
   | ChangeTrees
+  | ChangeQuotas
   | RaiseRules
   | ChangeTrust
   | Format

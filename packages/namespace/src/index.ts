@@ -152,4 +152,11 @@ export type { FeedBatch, FeedChange, FeedEvent, FeedEventKind, FeedSettings, Web
 export { unknownUid, watchEventOf } from "./feed/watch-events.ts";
 export type { FeedPage, WatchEvent, WatchQuery } from "./feed/watch-events.ts";
 export { treeItemsMax, treesMax } from "./trees/tree-records.ts";
-export type { TableChange, Tree, TreeChange, TreeUsage, TreeUse, TreeWalk } from "./trees/tree-records.ts";
+export type { TableChange, Tree, TreeChange, TreeUse, TreeWalk } from "./trees/tree-records.ts";
+export { readAccount, readAmount, writeAccount, writeAmount } from "./quotas/quota-format.ts";
+export { accountKinds, accountName, limitInForce, measures, noAmount, quotasMax } from "./quotas/quota-records.ts";
+export type { Account, Amount, CreditAnswer, CreditWish, Limit, Measure } from "./quotas/quota-records.ts";
+export type { Quota, QuotaChange, QuotaNews, QuotaReport, TreePlace } from "./quotas/quota-records.ts";
+export { unallocatedBytes } from "./state/queries.ts";
+export { listInodeNumbers } from "./state/state-scans.ts";
+export { groupOfNew } from "./operations/make-node.ts";

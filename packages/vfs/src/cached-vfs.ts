@@ -47,6 +47,8 @@ import { Tree } from "./operations/tree.ts";
 import { Conflicts } from "./outages/conflicts.ts";
 import { LateChanges } from "./outages/late-changes.ts";
 import { sessionEvents } from "./outages/session-events.ts";
+import { QuotaGate } from "./quotas/quota-gate.ts";
+import { quotasOf } from "./quotas/quota-remote.ts";
 import type { DataReader, Remote } from "./remote.ts";
 import { inlinePrefetchOptions, namePrefetchOptions, withDefaults } from "./vfs-options.ts";
 import type { CachedVfsOptions, CachedVfsSettings } from "./vfs-options.ts";
@@ -77,6 +79,7 @@ export class CachedVfs implements GuardedVfs {
   readonly liveTree: LiveTree;
   readonly load: LoadMeter;
   readonly permits: ReadPermits;
+  readonly quotas: QuotaGate;
   readonly #remote: Remote;
   readonly #late: LateChanges;
   readonly #options: CachedVfsOptions;
@@ -119,16 +122,16 @@ export class CachedVfs implements GuardedVfs {
     const references = (this.#references = new References({ state, commands, entries, durability }));
     const pool = new WriteMemory({ clock, logger, slabs: parts.slabs }, { bytesMax: options.poolBytesMax });
     const space = new SpaceGate({ remote, durability });
+    const quotas = (this.quotas = new QuotaGate({ ...parts, remote: quotasOf(remote), durability, reap: () => references.reapDeferred() }));
     const seals = new Seals(entries);
     const reader: DataReader = parts.reader ?? { read: ({ ino }, ...range) => remote.read(ino, ...range) };
     const locks = (this.#locks = new FileLocks(remote));
     const runs = new WriteRuns({ remote, commands, durability, pool });
     const content = new FileContent(
-      { ...parts, reader, state, commands, attempts, runs, space, leases, locks, seals, lazyAtimes },
+      { ...parts, reader, state, commands, attempts, runs, space, leases, locks, seals, quotas, lazyAtimes },
       options,
     );
-    const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, locks });
-    references.onClosed = (ino) => remote.closed(ino);
+    const tree = new Tree({ state, durability, commands, attempts, references, content, entries, seals, quotas, locks });
     const forgetting: SlotForgettingParts = (this.#forgetting = {
       remote,
       state,
@@ -151,7 +154,7 @@ export class CachedVfs implements GuardedVfs {
       { state, durability, commands, attempts, references, content, tree, entries, seals, leases, locks, remote, clock },
       options,
     );
-    this.#ranges = new FileRanges({ remote, state, commands, attempts, space, content, seals, locks });
+    this.#ranges = new FileRanges({ remote, state, commands, attempts, space, content, seals, quotas, locks });
     const walk = new WalkAhead({ fetcher, state, leases, clock }, Math.min(options.cache.inodes, options.cache.names) / 8);
     this.#listing = new DirectoryListing({ state, fetcher, attempts, references, content, entries, walk });
     fetcher.namePrefetch = new DirectoryPrefetch({ fetcher, state, clock, logger }, namePrefetchOptions(options));
@@ -170,6 +173,7 @@ export class CachedVfs implements GuardedVfs {
   }
 
   #listenToParts(seals: Seals, logger: Logger): void {
+    this.#references.onClosed = (ino) => this.#remote.closed(ino);
     this.#durability.onWait = () => this.#remote.hurry();
     this.#lazyAtimes.onDue = () => {
       this.#content
@@ -444,9 +448,9 @@ export class CachedVfs implements GuardedVfs {
     return this.#references.lookedUp();
   }
 
-  statistics(): Promise<FileSystemStatistics> {
+  statistics(ino?: InodeNumber): Promise<FileSystemStatistics> {
     this.#references.reapDeferred();
-    return this.#statistics.get();
+    return ino !== undefined && this.quotas.isOn ? this.quotas.narrowed(this.#statistics.get(), ino) : this.#statistics.get();
   }
 
   whenDurable(): Awaitable<void> {
@@ -479,6 +483,6 @@ export class CachedVfs implements GuardedVfs {
     if (!this.#options.isReadOnly) this.#references.reapAll();
     this.#lazyAtimes.close();
     await Promise.all([this.#pool.close(), this.#fetcher.namePrefetch?.close(), this.#fetcher.inlinePrefetch?.close()]);
-    await this.syncAll();
+    await Promise.all([this.quotas.close(), this.syncAll()]);
   }
 }

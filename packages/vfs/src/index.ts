@@ -50,3 +50,4 @@ export type { ApplyOptions, ApplyProgress, ApplyResult } from "./applier/walk.ts
 export { tracedVfs } from "./traced-vfs.ts";
 export { subtreeVfs } from "./subtree-vfs.ts";
 export { retainUntil, retentionOf, setLegalHold } from "./retention.ts";
+export type { FoundPlace } from "./quotas/quota-remote.ts";

@@ -22,6 +22,7 @@ import type {
 } from "@cfs/core";
 import type { ClientCommand, Inode, Moment, NamedDirent, Placement } from "@cfs/namespace";
 import type { Basis } from "./outages/basis.ts";
+import type { QuotaRemote } from "./quotas/quota-remote.ts";
 import type { Awaitable, FileSystemStatistics, ReadResult, VfsWait } from "./vfs.ts";
 
 export interface ListedEntry extends NamedDirent {
@@ -125,7 +126,7 @@ export interface OpenWrite {
   append(data: Uint8Array, time: Moment): void;
 }
 
-export interface Remote {
+export interface Remote extends Partial<QuotaRemote> {
   readonly backlog?: Backlog | null;
   /** The vfs that listens; set before the first call. */
   listener: RemoteListener | null;

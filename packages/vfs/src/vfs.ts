@@ -293,7 +293,8 @@ export interface Vfs {
 
   /** The root and every inode of which the front end's kernel holds lookups. */
   knownToKernel(): readonly InodeNumber[];
-  statistics(): Awaitable<FileSystemStatistics>;
+  /** With an inode, a quota of a directory around it takes the place of the file system. */
+  statistics(ino?: InodeNumber): Awaitable<FileSystemStatistics>;
   /** Returns when all that was answered so far is durable: for a front end that promises it of each change. */
   whenDurable(): Awaitable<void>;
   /** syncfs(2): everything of this mount on stable storage. */

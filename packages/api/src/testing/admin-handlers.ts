@@ -131,6 +131,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     ...trashHandlers,
     ...tenantHandlers,
     ...keepHandlers,
+    ...quotaHandlers,
     ...feedHandlers,
     fileInfo: () => Promise.reject(new CfsError("NOT_FOUND", "the file system has no files")),
     ...insightHandlers,
@@ -225,6 +226,8 @@ const keepHandlers = {
 const trash = { directories: [], entryCount: 0, heldBytes: 0 };
 const noTenant = (): Promise<never> => Promise.reject(new CfsError("NOT_FOUND", "the cluster has no tenants"));
 const tenantHandlers = { tenantCreate: noTenant, tenantSet: noTenant, tenantRemove: noTenant, tenantList: async () => ({ tenants: [] }) };
+const noQuota = (): Promise<never> => Promise.reject(new CfsError("NOT_FOUND", "the cluster has no quotas"));
+const quotaHandlers = { quotaSet: noQuota, quotaRemove: noQuota, quotaList: async () => ({ quotas: [], next: "" }) };
 const trashHandlers = { trashSet: async () => trash, trashShow: async () => trash };
 
 const schedule = { path: "/", everyMs: 60_000, keepCount: 1, keepDailyCount: 0, snapshotCount: 0, lastMs: 0, failure: "" };

@@ -38,6 +38,11 @@ import type {
   IndexUsersReply,
   IndexUsersRequest,
   NodeListReply,
+  QuotaListReply,
+  QuotaListRequest,
+  QuotaReply,
+  QuotaSetRequest,
+  QuotaTarget,
   RateListReply,
   RateSetRequest,
   RetentionHoldRequest,
@@ -261,6 +266,18 @@ export class AdminClient {
 
   rateList(): Promise<RateListReply> {
     return this.#call(adminService.rateList, {}, callTimeoutMs);
+  }
+
+  quotaSet(request: QuotaSetRequest): Promise<QuotaReply> {
+    return this.#call(adminService.quotaSet, request, driveTimeoutMs);
+  }
+
+  quotaList(request: QuotaListRequest): Promise<QuotaListReply> {
+    return this.#call(adminService.quotaList, request, driveTimeoutMs);
+  }
+
+  quotaRemove(target: QuotaTarget): Promise<QuotaReply> {
+    return this.#call(adminService.quotaRemove, { target }, driveTimeoutMs);
   }
 
   trashSet(request: TrashSetRequest): Promise<TrashReply> {

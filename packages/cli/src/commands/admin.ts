@@ -17,6 +17,7 @@ import { adminIndexCommand } from "./admin-index.ts";
 import { adminFeedCommand, adminWebhookCommand } from "./admin-feed.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
+import { adminQuotaCommand } from "./admin-quota.ts";
 import { adminRateCommand } from "./admin-rate.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminRetentionCommand } from "./admin-retention.ts";
@@ -82,6 +83,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminDriveCommand(ui, ended))
     .addCommand(adminRebalanceCommand(ui, ended))
     .addCommand(adminWorkersCommand(ui, ended))
+    .addCommand(adminQuotaCommand(ui))
     .addCommand(adminRateCommand(ui))
     .addCommand(adminScrubCommand(ui, ended))
     .addCommand(adminSnapshotCommand(ui, ended))

@@ -60,7 +60,7 @@ function listed(state: KvState, id: TrashId): ListedTrash | null {
 }
 
 /** A removal over two shards is answered before the shard of its inode has the entry. */
-async function whenFinished(shard: Shard): Promise<void> {
+export async function whenFinished(shard: Shard): Promise<void> {
   const openIds = (): string[] => shard.state.transactions().prepared.map(({ id }) => transactionText(id));
   for (const earlier = new Set(openIds()); openIds().some((id) => earlier.has(id));) await shard.whenReleased();
 }

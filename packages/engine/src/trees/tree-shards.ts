@@ -8,7 +8,7 @@
 import { Serial } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { listDirectory, shardOf, treeItemsMax } from "@cfs/namespace";
-import type { KvState, TableChange, Tree, TreeChange, TreeUsage } from "@cfs/namespace";
+import type { KvState, TableChange, Tree, TreeChange, Amount } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
@@ -29,7 +29,7 @@ interface TreeCalls {
   treesCopy(change: TableChange, isWhole: boolean): Promise<void>;
   treesStep(turn: number, shard: number, change: TreeChange): Promise<void>;
   treesWalks(): Promise<WalkPage[]>;
-  treesUsage(trees: readonly InodeNumber[]): TreeUsage;
+  treesUsage(trees: readonly InodeNumber[]): Amount;
   treeOf(ino: InodeNumber): InodeNumber | 0 | null;
 }
 
@@ -63,7 +63,7 @@ async function walkPage(state: KvState, directory: InodeNumber): Promise<WalkPag
   return [{ directory, parent, tree, round: walk.round, inos: entries.map(({ ino }) => ino), cookie }];
 }
 
-export function sumOfUsages(usages: readonly TreeUsage[]): TreeUsage {
+export function sumOfUsages(usages: readonly Amount[]): Amount {
   return usages.reduce((sum, { bytes, inodes }) => ({ bytes: sum.bytes + bytes, inodes: sum.inodes + inodes }), { bytes: 0, inodes: 0 });
 }
 
@@ -90,7 +90,8 @@ export class TreeShards {
             for (const directory of await state.trees.listWalks(walksMax - pages.length)) pages.push(...(await walkPage(state, directory)));
         return pages;
       },
-      treesUsage: (trees) => sumOfUsages(shards.list.flatMap(({ state }) => trees.map((tree) => state.trees.usage(tree)))),
+      treesUsage: (trees) =>
+        sumOfUsages(shards.list.flatMap(({ state }) => trees.map((tree) => state.quotas.usage({ kind: "directory", id: tree })))),
       treeOf: (ino) => {
         const inode = shards.ofInode(ino).state.inode(ino);
         return inode === null ? null : (inode.tree ?? 0);
@@ -149,7 +150,7 @@ export class TreeShards {
     return (await this.#everywhere((calls) => calls.treesWalks())).flat();
   }
 
-  async usage(trees: readonly InodeNumber[]): Promise<TreeUsage> {
+  async usage(trees: readonly InodeNumber[]): Promise<Amount> {
     return sumOfUsages(await this.#everywhere((calls) => calls.treesUsage(trees)));
   }
 

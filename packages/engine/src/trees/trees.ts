@@ -1,5 +1,5 @@
 /**
- * Makes trees, and walks through them. All but `treeOf` runs on
+ * Makes trees, and walks through them (docs/adr/0045-trees-and-quotas.md). All but `treeOf` runs on
  * the coordinator.
  *
  * Invariant: only this class ends walks, one turn after the other. So when a turn finds no walk in
@@ -8,7 +8,7 @@
 import { CfsError, rootInode, Serial } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { live, rulesWithSnapshots, treeItemsMax, treesMax } from "@cfs/namespace";
-import type { Tree, TreeChange, TreeUsage, TreeUse } from "@cfs/namespace";
+import type { Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
 import type { Shards } from "../shards/shards.ts";
 import type { Views } from "../snapshots/views.ts";
 import { changeTreesIn, tableOf, TreeShards } from "./tree-shards.ts";
@@ -30,6 +30,10 @@ export class Trees {
   readonly #turns = new Serial();
   /** That of the first shard. Null until all shards are known to have it. */
   #table: Map<InodeNumber, Tree> | null = null;
+  /** By tree: those directly inside it. */
+  readonly #inner = new Map<InodeNumber | 0, Set<InodeNumber>>();
+  /** Hears that the places which mounts have learnt may be wrong now. */
+  onChange: () => void = () => undefined;
   #turn = 0;
   /** The trees without a use that the worker has still to look at. */
   #visited: Iterator<Tree> | null = null;
@@ -51,7 +55,20 @@ export class Trees {
     const table = await tableOf(state);
     if (state.trees.number > 0) await this.#all.settle(state.trees.number);
     for (const { root, isCounted } of table.values()) if (!isCounted) await this.#plant(root);
+    this.#inner.clear();
+    for (const tree of table.values()) this.#nest(tree);
     return (this.#table = table);
+  }
+
+  #nest({ root, outer }: Tree): void {
+    this.#inner.set(outer, (this.#inner.get(outer) ?? new Set<InodeNumber>()).add(root));
+  }
+
+  /** The tree and all that are nested in it. Only after another call has resolved. */
+  nestedIn(root: InodeNumber): InodeNumber[] {
+    const found = new Set([root]);
+    for (const tree of found) for (const inner of this.#inner.get(tree) ?? []) found.add(inner);
+    return [...found];
   }
 
   #inTurn<Result>(work: (table: ReadonlyMap<InodeNumber, Tree>) => Result | Promise<Result>): Promise<Result> {
@@ -71,8 +88,13 @@ export class Trees {
     const change = { number: first.state.trees.number + 1, trees, dropped };
     await changeTreesIn(first, { kind: "table", ...change });
     await this.#all.copy(change);
-    for (const tree of trees) this.#table?.set(tree.root, tree);
+    for (const root of [...dropped, ...trees.map((tree) => tree.root)]) this.#inner.get(this.#table?.get(root)?.outer ?? 0)?.delete(root);
     for (const root of dropped) this.#table?.delete(root);
+    for (const tree of trees) {
+      this.#table?.set(tree.root, tree);
+      this.#nest(tree);
+    }
+    this.onChange();
   }
 
   #step(ino: InodeNumber, change: TreeChange): Promise<void> {
@@ -109,7 +131,9 @@ export class Trees {
       if (old?.uses.includes(use) === true && old.path === path) return;
       const outer = old?.outer ?? (root === rootInode || top.parent === 0 ? 0 : ((await this.#all.treeOf(top.parent)) ?? 0));
       await this.#change([{ root, outer, path, uses: [...new Set([...(old?.uses ?? []), use])], isCounted: old?.isCounted ?? false }]);
-      if (old === undefined) await this.#plant(root);
+      if (old !== undefined) return;
+      await this.#plant(root);
+      this.onChange();
     });
   }
 
@@ -121,7 +145,7 @@ export class Trees {
   }
 
   /** `onProgress` hears what the walk has found so far. */
-  async whenCounted(root: InodeNumber, onProgress?: (found: TreeUsage) => void): Promise<void> {
+  async whenCounted(root: InodeNumber, onProgress?: (found: Amount) => void): Promise<void> {
     const { shards } = this.#parts;
     while (await this.#inTurn((table) => table.get(root)?.isCounted === false)) {
       if (this.#isClosed) throw new CfsError("AGAIN", "the server stops", { details: { next: "try again" } });
@@ -137,9 +161,8 @@ export class Trees {
   }
 
   /** With the trees that are nested in it. */
-  async usageOf(root: InodeNumber): Promise<TreeUsage> {
-    const { trees } = this.#parts.shards.first.state;
-    const nested = await this.#inTurn((table) => [...table.keys()].filter((tree) => trees.isWithin(tree, root)));
+  async usageOf(root: InodeNumber): Promise<Amount> {
+    const nested = await this.#inTurn((table) => (table.has(root) ? this.nestedIn(root) : []));
     return nested.length === 0 ? { bytes: 0, inodes: 0 } : await this.#all.usage(nested);
   }
 
@@ -190,8 +213,7 @@ export class Trees {
     if (next.done === true) return void (this.#visited = null);
     const { root } = next.value;
     if (table.get(root)?.uses.length !== 0 || (await this.#all.treeOf(root)) !== null) return;
-    if ((await this.#all.usage([root])).inodes === 0 && ![...table.values()].some(({ outer }) => outer === root))
-      await this.#change([], [root]);
+    if ((await this.#all.usage([root])).inodes === 0 && this.nestedIn(root).length === 1) await this.#change([], [root]);
   }
 
   close(): void {

@@ -8,7 +8,10 @@ import type { Workers } from "./workers.ts";
 type HistoryWorkers = Readonly<Record<"retention" | "caches" | "feed" | "trash" | "scheduler" | "versions" | "trimmer", Worker>>;
 export type EngineWorkers = HistoryWorkers &
   Readonly<
-    Record<"trees" | "repairer" | "healer" | "sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer", Worker>
+    Record<
+      "quotas" | "trees" | "repairer" | "healer" | "sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer",
+      Worker
+    >
   >;
 
 type Add = (name: string, plan: Omit<WorkerPlan, "name">) => Worker;
@@ -67,17 +70,28 @@ function addHistoryWorkers(add: Add, engine: Engine): HistoryWorkers {
   };
 }
 
+function addTreeWorkers(add: Add, engine: Engine): Pick<EngineWorkers, "quotas" | "trees"> {
+  return {
+    quotas: add("quotas", {
+      task: "follows grace periods, and stops mounts that ignore a quota",
+      intervalMs: 250,
+      step: () => (engine.shards.team.isCoordinator ? engine.quotas.round() : "done"),
+    }),
+    trees: add("trees", {
+      task: "counts the directories that have a quota or another setting",
+      intervalMs: 250,
+      step: () => (engine.shards.team.isCoordinator ? engine.trees.round().then(() => engine.quotas.countOwners()) : "done"),
+      close: async () => engine.trees.close(),
+    }),
+  };
+}
+
 /** Reads the parts of `engine` only later, because some of them are built with their worker. */
 export function addEngineWorkers(workers: Workers, engine: Engine): EngineWorkers {
   const add: Add = (name, plan) => workers.add({ name, ...plan });
   return {
     ...addHistoryWorkers(add, engine),
-    trees: add("trees", {
-      task: "counts the directories that have a quota or another setting",
-      intervalMs: 250,
-      step: () => (engine.shards.team.isCoordinator ? engine.trees.round() : "done"),
-      close: async () => engine.trees.close(),
-    }),
+    ...addTreeWorkers(add, engine),
     repairer: add("repairer", {
       task: "rebuilds and moves fragments",
       intervalMs: 10_000,

@@ -11,12 +11,14 @@ import type { CallAccess } from "./call-access.ts";
 import { serveCalls } from "./call-server.ts";
 import type { CallServer } from "./call-server.ts";
 import type { CallMethods } from "./mount-call.ts";
+import { quotaMethod } from "./quota-method.ts";
 import { usageMethod } from "./usage-method.ts";
 
 function mountMethods(connected: ConnectedVfs, isReadOnly: boolean, depth: number): CallMethods {
   return {
     ...trashMethods(connected, isReadOnly),
     usage: usageMethod(connected),
+    quota: quotaMethod(connected, depth),
     async watch({ args, caller }) {
       const since = args.text("since");
       // The present includes what this mount has not sent yet.

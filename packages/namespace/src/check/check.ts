@@ -16,6 +16,7 @@ import type { Superblock, Usage } from "../state/records.ts";
 import { checkContent } from "./check-content.ts";
 import { checkKeep } from "./check-keep.ts";
 import { checkLinks, checkRooted } from "./check-links.ts";
+import { checkQuotas } from "./check-quotas.ts";
 import { checkSegments } from "./check-segments.ts";
 import { checkSessions } from "./check-sessions.ts";
 import { checkTransactions } from "./check-transactions.ts";
@@ -27,7 +28,7 @@ import { decodeOr } from "./stream.ts";
 export interface Problem {
   /** Where it was found, and where `mends` belong. */
   readonly shard: number;
-  /** The kind of thing that is wrong: inode, directory, region, segment, logRun, orphan, zombie, session, usage, superblock, record, version, snapshot, trash. */
+  /** The kind of thing that is wrong: inode, directory, region, segment, logRun, orphan, zombie, session, usage, superblock, record, version, snapshot, trash, quota. */
   readonly what: string;
   /** Which one: a number as text, or empty. */
   readonly id: string;
@@ -124,6 +125,7 @@ export function checkedShard(kv: KvReader, shard: number, shardCount: number, li
       await checkVersions(run);
       await checkTrash(run);
       await checkKeep(run);
+      await checkQuotas(run);
       await checkSessions(run);
       checkTransactions(run);
       checkUsage(run);

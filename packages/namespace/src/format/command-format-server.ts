@@ -7,6 +7,7 @@ import type { ByteReader, ByteWriter } from "@cfs/core";
 import type { ClientCommand, Command, Format, NewSegment, Publish, Relocate, Swap, WriteSegment } from "../commands.ts";
 import { readChangeFeed, writeChangeFeed } from "../feed/feed-format.ts";
 import { readChangeKeep, writeChangeKeep } from "../keep/keep-format.ts";
+import { readChangeQuotas, writeChangeQuotas } from "../quotas/quota-format.ts";
 import { readChangeSnapshots, writeChangeSnapshots } from "../snapshots/snapshot-format.ts";
 import { readChangeTier, writeChangeTier } from "../tier/tier-format.ts";
 import {
@@ -67,6 +68,7 @@ const typeNumbers = {
   changeTrash: 65,
   changeFeed: 66,
   changeTrees: 70,
+  changeQuotas: 71,
   changeKeep: 90,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
@@ -184,14 +186,12 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
   switch (command.type) {
     case "openSession":
     case "closeSession":
-      writer.latin1(command.clientId);
-      return undefined;
+      return void writer.latin1(command.clientId);
     case "setSuspension":
       writer.latin1(command.clientId).u8(command.suspension === null ? 0 : 1);
       return command.suspension === null ? undefined : writeSuspension(writer, command.suspension);
     case "grantInodes":
-      writer.latin1(command.clientId).varint(command.count);
-      return undefined;
+      return void writer.latin1(command.clientId).varint(command.count);
     case "writeSegment":
       return writeWriteSegment(writer, command);
     case "publish":
@@ -199,14 +199,11 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
     case "relocate":
       return writeRelocate(writer, command);
     case "dropSegment":
-      writer.varint(command.segment);
-      return undefined;
+      return void writer.varint(command.segment);
     case "dropContent":
-      writer.varint(command.ino).varint(command.regionsMax);
-      return undefined;
+      return void writer.varint(command.ino).varint(command.regionsMax);
     case "intendTruncate":
-      writer.varint(command.ino).varint(command.sizeBytes === null ? 0 : command.sizeBytes + 1);
-      return undefined;
+      return void writer.varint(command.ino).varint(command.sizeBytes === null ? 0 : command.sizeBytes + 1);
     case "setDrive":
       return writeDrive(writer, command.drive);
     case "raiseRules":
@@ -225,6 +222,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeChangeFeed(writer, command);
     case "changeTrash":
       return writeChangeTrash(writer, command);
+    case "changeQuotas":
+      return writeChangeQuotas(writer, command);
     case "changeTrees":
       return writeChangeTrees(writer, command);
     case "format":
@@ -232,11 +231,9 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
     case "mend":
       return writeMend(writer, command);
     case "handOver":
-      writer.varint(command.ino).latin1(command.clientId);
-      return undefined;
+      return void writer.varint(command.ino).latin1(command.clientId);
     case "refuse":
-      writer.u16(command.errno);
-      return undefined;
+      return void writer.u16(command.errno);
     case "prepare":
     case "decide":
     case "finish":
@@ -305,6 +302,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readChangeFeed(reader);
     case typeNumbers.changeTrash:
       return readChangeTrash(reader);
+    case typeNumbers.changeQuotas:
+      return readChangeQuotas(reader);
     case typeNumbers.changeTrees:
       return readChangeTrees(reader);
     case formatOfOneShard:

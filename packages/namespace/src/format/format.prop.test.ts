@@ -6,6 +6,9 @@ import { runs } from "../testing/runs.ts";
 import { decodeBook, encodeBook } from "../transaction/transaction-format.ts";
 import * as feed from "../feed/feed-format.ts";
 import * as ofFeed from "../testing/feed-arbitraries.ts";
+import * as quota from "../quotas/quota-format.ts";
+import * as ofQuotas from "../testing/quota-arbitraries.ts";
+import * as tree from "../trees/tree-format.ts";
 import * as trash from "../trash/trash-format.ts";
 import { decodeCommand, encodeCommand } from "./command-format.ts";
 import * as content from "./content-format.ts";
@@ -78,6 +81,12 @@ const forms: Readonly<Record<string, Form>> = {
     decode: system.decodeUsage,
   },
   trashSettings: { values: trashSettings, ...trash.trashSettingsCodec },
+  tree: { values: ofQuotas.trees, ...tree.treeCodec },
+  treeWalk: { values: ofQuotas.walks, ...tree.treeWalkCodec },
+  quota: { values: ofQuotas.quotas, ...quota.quotaCodec },
+  quotaUsage: { values: ofQuotas.amounts, ...quota.amountCodec },
+  ownerCount: { values: ofQuotas.ownerCounts, ...quota.ownerCountCodec },
+  quotaCommand: { values: ofQuotas.commands, encode: encodeCommand, decode: decodeCommand },
   trashSums: { values: fc.record({ entryCount: counts, heldBytes: counts }), ...trash.trashSumsCodec },
   trashEntry: { values: fc.record({ removerUid: fc.nat(), keepMs: counts, expiresMs: counts }), ...trash.trashEntryCodec },
   trashHold: { values: fc.record({ entryCount: counts, heldBytes: counts, name: fc.constant("a") }), ...trash.trashHoldCodec },
@@ -266,4 +275,12 @@ test("the layouts on disk stay as they are", () => {
     ],
   });
   expect(Buffer.from(region).toString("hex")).toMatchInlineSnapshot(`"010301020080200500ac0201070809610102"`);
+});
+
+test("a stored inode keeps who is charged for it", () => {
+  const charges = fc.record({ tree: arbitrary.inodeNumbers, isOwnerCharged: fc.constant(true as const) }, { requiredKeys: [] });
+  const property = fc.property(ofSnapshots.storedInodes, charges, (inode, charged) => {
+    expect(record.decodeInode(record.encodeInode({ ...inode, ...charged }))).toEqual({ ...inode, ...charged });
+  });
+  fc.assert(property, { numRuns: runs(100) });
 });

@@ -21,7 +21,8 @@
  *     W|0, W|1|page8       feed: its head, its items      W|3|id8, W|4   a batch, the newest one
  *     W|2|ino8|number8     a directory before that item   f|0, f|1       its settings, the webhooks
  *     x|0, x|1|ino8        table of trees: head, a tree   x|2|ino8       the walk of a directory
- *     q|0|ino8             usage of a tree
+ *     q|0|kind1|id8        usage of an account            q|1|kind1|id8  its quota
+ *     q|2                  the number of quotas           q|3            the count for owners
  *     y|0, y|1             retention: settings, sums      y|2, y|3 + due8|ino8  locked, waiting files
  *
  * Invariant: one letter per kind of record, never used for another; every char code is 0 to 255.
@@ -30,6 +31,8 @@ import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { Due } from "../keep/keep-records.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
+import { accountKinds } from "../quotas/quota-records.ts";
+import type { Account } from "../quotas/quota-records.ts";
 import type { TrashId } from "../trash/trash-records.ts";
 
 const twoTo32 = 0x1_0000_0000;
@@ -274,8 +277,27 @@ export function treeWalkKey(directory: InodeNumber): KvKey {
   return `x\x02${big8(directory)}`;
 }
 
-export function treeUsageKey(tree: InodeNumber): KvKey {
-  return `q\x00${big8(tree)}`;
+export const quotaUsageRange: { begin: KvKey; end: KvKey } = { begin: "q\x00", end: "q\x01" };
+export const quotaRange: { begin: KvKey; end: KvKey } = { begin: "q\x01", end: "q\x02" };
+export const quotasHeadKey: KvKey = "q\x02";
+export const ownerCountKey: KvKey = "q\x03";
+
+function accountPart({ kind, id }: Account): string {
+  return `${String.fromCharCode(accountKinds.indexOf(kind))}${big8(id)}`;
+}
+
+export function quotaUsageKey(account: Account): KvKey {
+  return `q\x00${accountPart(account)}`;
+}
+
+/** Null for a damaged key. */
+export function parseQuotaUsageKey(key: KvKey): Account | null {
+  const kind = accountKinds[key.charCodeAt(2)];
+  return kind === undefined || key.length !== 11 ? null : { kind, id: number8(key, 3) };
+}
+
+export function quotaKey(account: Account): KvKey {
+  return `q\x01${accountPart(account)}`;
 }
 
 export function sessionKey(clientId: ClientId): KvKey {

@@ -11,10 +11,12 @@
  *     xattrs    | ino v | count v | name utf8 | … |
  *     counters  | nextInodeCount v | nextSegment v |
  *     extentBytes   as segment
+ *     quota     | account | bytes s | inodes s |
  */
 import type { ByteReader, ByteWriter, InodeNumber } from "@cfs/core";
 import type { ChunkDelta, Mend, MendItem } from "../operations/mend.ts";
 import { usageNames } from "../operations/mend.ts";
+import { readAccount, writeAccount } from "../quotas/quota-format.ts";
 import { readList, readSegmentId } from "./content-format.ts";
 import { corrupt, readInodeNumber } from "./record-format.ts";
 
@@ -30,6 +32,7 @@ const kinds = [
   "counters",
   "reconnect",
   "extentBytes",
+  "quota",
 ] as const satisfies readonly MendItem["kind"][];
 
 function writeSigned(writer: ByteWriter, value: number): ByteWriter {
@@ -76,6 +79,8 @@ function writeItem(writer: ByteWriter, item: MendItem): unknown {
       writer.varint(item.ino).varint(item.names.length);
       for (const name of item.names) writer.utf8(name);
       return undefined;
+    case "quota":
+      return writeSigned(writeSigned(writeAccount(writer, item.account), item.difference.bytes), item.difference.inodes);
     case "counters":
       return writer.varint(item.nextInodeCount).varint(item.nextSegment);
   }
@@ -110,6 +115,8 @@ function readItem(reader: ByteReader): MendItem {
       return { kind, ino: readInodeNumber(reader) };
     case "xattrs":
       return { kind, ino: readInodeNumber(reader), names: readList(reader, reader.varint(), () => reader.utf8()) };
+    case "quota":
+      return { kind, account: readAccount(reader), difference: { bytes: readSigned(reader), inodes: readSigned(reader) } };
     case "counters":
       return { kind, nextInodeCount: reader.varint(), nextSegment: reader.varint() };
   }

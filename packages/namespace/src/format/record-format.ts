@@ -11,7 +11,7 @@
  * flags: 1 the content is in extents; 2 the inline bytes are included (never in the store; on the wire when asked for); 4 and up: four
  * times the inode flags.
  * The store adds | born v | home's directory v, or 0 | its name | if the inode has either. Mounts never get them.
- * An inode in a tree has these three, and then | 1 | tree v |.
+ * An inode that is charged has these three, and then | counts for its owners 1 | tree v, or 0 |.
  * Dirent: | kind 1 | ino v |. Orphan: | owner's client id |. The kinds' numbers are positions in `fileKinds`.
  * Invariant: a decoder gives a record whose every field is in range, or throws CORRUPT.
  */
@@ -24,7 +24,6 @@ const inodeVersion = 1;
 const flagExtents = 1;
 const flagInline = 2;
 const inodeFlagsShift = 2;
-const treeTag = 1;
 const noBytes: Uint8Array = new Uint8Array(0);
 const noNames: readonly string[] = Object.freeze([]);
 const kindNumbers: Readonly<Record<FileKind, number>> = Object.fromEntries(fileKinds.map((kind, index) => [kind, index])) as Record<
@@ -101,12 +100,13 @@ export function writeInode(writer: ByteWriter, inode: Inode, withInline: boolean
 export function encodeInode(inode: Inode): Uint8Array {
   writeInode(shared, inode, false);
   const { born = 0, home, tree } = inode;
-  if (born > 0 || home !== undefined || tree !== undefined)
+  const isCharged = tree !== undefined || inode.isOwnerCharged === true;
+  if (born > 0 || home !== undefined || isCharged)
     shared
       .varint(born)
       .varint(home?.parent ?? 0)
       .latin1(home?.name ?? "");
-  if (tree !== undefined) shared.u8(treeTag).varint(tree);
+  if (isCharged) shared.u8(inode.isOwnerCharged === true ? 1 : 0).varint(tree ?? 0);
   return shared.take();
 }
 
@@ -186,7 +186,10 @@ export function decodeInode(bytes: Uint8Array): Inode {
     const [born, parent, name] = [reader.varint(), reader.varint() as InodeNumber, reader.latin1() as Name];
     if (born > 0) inode.born = born;
     if (parent > 0) inode.home = { parent, name };
-    if (reader.remaining > 0) inode.tree = reader.u8() === treeTag ? readInodeNumber(reader) : corrupt("an inode has an unknown field");
+    const [forOwners, tree] = reader.remaining > 0 ? [reader.u8(), reader.varint() as InodeNumber] : [0, 0 as const];
+    if (forOwners > 1) corrupt("an inode has an unknown field");
+    if (forOwners === 1) inode.isOwnerCharged = true;
+    if (tree !== 0) inode.tree = tree;
   }
   reader.end();
   return inode;

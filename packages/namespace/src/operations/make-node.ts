@@ -142,7 +142,7 @@ function requestedMode(command: MakeNode, parent: Inode): number {
 }
 
 /** A directory with set-group-id gives its group to what is made in it. */
-export function groupOfNew(parent: Inode, caller: Caller): number {
+export function groupOfNew(parent: Pick<Inode, "mode" | "gid">, caller: Caller): number {
   return (parent.mode & setGid) === 0 ? caller.gid : parent.gid;
 }
 

@@ -13,6 +13,7 @@ import { lastRegions } from "../content/file-ranges.ts";
 import { setHome } from "../names/homes.ts";
 import { isOwnInode } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
+import type { Account, Amount } from "../quotas/quota-records.ts";
 import type { Inode, Usage } from "../state/records.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { followName } from "../trees/change-trees.ts";
@@ -55,6 +56,7 @@ export type MendItem =
   | { readonly kind: "marks"; readonly ino: InodeNumber }
   /** Whether it has these attributes: judged from the values that are stored. */
   | { readonly kind: "xattrs"; readonly ino: InodeNumber; readonly names: readonly string[] }
+  | { readonly kind: "quota"; readonly account: Account; readonly difference: Amount }
   | { readonly kind: "counters"; readonly nextInodeCount: number; readonly nextSegment: number }
   /** A file or directory without a name gets one in the root directory: `nameOfLost`. */
   | { readonly kind: "reconnect"; readonly ino: InodeNumber };
@@ -108,6 +110,8 @@ function mendOne(state: State, content: ContentState, item: MendItem): void {
       return mendMarks(state, content, item.ino);
     case "xattrs":
       return mendXattrs(state, item);
+    case "quota":
+      return content.quotas.mend(item.account, item.difference);
     case "counters":
       return mendCounters(content, item);
     case "reconnect":

@@ -20,6 +20,7 @@ import type { KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
 import { nameHash } from "../names/cookie.ts";
 import { shardOf } from "../names/placement.ts";
 import { FreshInodes } from "../operations/fresh-inodes.ts";
+import { QuotaState } from "../quotas/quota-state.ts";
 import { live } from "../snapshots/snapshot-records.ts";
 import { Versions } from "../snapshots/versions.ts";
 import { isCacheTop, View } from "../snapshots/view.ts";
@@ -46,6 +47,7 @@ type KindScanParts = ScanParts & Pick<RecordCache<unknown, unknown>, "emptiness"
 /** Damage that is remembered, one by one. */
 const damageMax = 100;
 
+const isCharged = (inode: Inode): boolean => inode.tree !== undefined || inode.isOwnerCharged === true;
 const sameBytes = (bytes: Uint8Array): Uint8Array => bytes;
 
 export class KvState implements State, ContentState {
@@ -63,6 +65,7 @@ export class KvState implements State, ContentState {
   readonly keep: KeepState;
   readonly trash: TrashState;
   readonly trees: TreeState;
+  readonly quotas: QuotaState;
   readonly feed: FeedState;
   readonly #kv: OrderedKv;
   readonly #records: RecordCaches;
@@ -82,7 +85,16 @@ export class KvState implements State, ContentState {
     this.trash = new TrashState({ kv, windows: this.windows }, max.others);
     this.feed = new FeedState({ kv, windows: this.windows });
     this.trees = new TreeState({ kv, state: this }, max.others);
-    this.#caches = [this.trees, ...this.versions.caches, ...this.keep.caches, ...this.trash.caches, this.feed, ...Object.values(records)];
+    this.quotas = new QuotaState({ kv, state: this }, max.others);
+    this.#caches = [
+      this.quotas,
+      this.trees,
+      ...this.versions.caches,
+      ...this.keep.caches,
+      ...this.trash.caches,
+      this.feed,
+      ...Object.values(records),
+    ];
     this.#findShard(this.superblock());
   }
 
@@ -183,6 +195,10 @@ export class KvState implements State, ContentState {
 
   addInode(inode: Inode): void {
     this.#mustBeHere(inode.ino);
+    if (this.quotas.ownerCount !== null) {
+      this.quotas.takeOut(inode);
+      inode.isOwnerCharged = true;
+    }
     if (isCached(inode)) inode.born = keys.cutMax;
     else if (this.versions.newest > 0) inode.born = this.versions.newest;
     this.#records.inodes.set(inode.ino, inode);
@@ -195,7 +211,7 @@ export class KvState implements State, ContentState {
   }
 
   #saveInode(inode: Inode): void {
-    if (inode.tree !== undefined) this.trees.takeOut(inode);
+    if (isCharged(inode)) this.quotas.takeOut(inode);
     if ((inode.born ?? 0) < this.versions.newest) this.versions.save(keys.inodeKey(inode.ino), inode, encodeInode);
   }
 
@@ -239,7 +255,7 @@ export class KvState implements State, ContentState {
 
   setOrphan(ino: InodeNumber, owner: ClientId | null): void {
     const inode = this.#records.inodes.get(ino);
-    if (inode?.tree !== undefined) this.trees.takeOut(inode);
+    if (inode !== null && isCharged(inode)) this.quotas.takeOut(inode);
     this.#records.orphans.set(ino, owner);
   }
 

@@ -48,6 +48,18 @@ export function promisedBytes(content: ContentState, ino: InodeNumber, offsetByt
   return bytes;
 }
 
+/** By how much a write of the range lets the file grow. Too many extents give too large a number. */
+export function unallocatedBytes(content: ContentState, inode: Inode, offsetBytes: number, lengthBytes: number): number {
+  const end = offsetBytes + lengthBytes;
+  if (!inode.hasExtents) return Math.max(0, end - Math.max(offsetBytes, inode.inlineBytes));
+  let [bytes, count] = [lengthBytes, 0];
+  visitExtents(content, inode.ino, offsetBytes, end, (_offset, extent) => {
+    bytes -= extent.lengthBytes;
+    return ++count < stepExtents;
+  });
+  return bytes;
+}
+
 function nextData(content: ContentState, inode: Inode, offsetBytes: number): Sought {
   if (!inode.hasExtents) return offsetBytes < inode.inlineBytes ? offsetBytes : null;
   let found: Sought = null;

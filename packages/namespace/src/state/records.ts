@@ -71,6 +71,8 @@ export interface Inode {
   home?: { readonly parent: InodeNumber; readonly name: Name } | undefined;
   /** Only on a server: the top directory of the innermost tree (trees/tree-records.ts). */
   tree?: InodeNumber | undefined;
+  /** Only on a server: it counts for its user and its group (quotas/quota-state.ts). */
+  isOwnerCharged?: true;
 }
 
 export interface Dirent {

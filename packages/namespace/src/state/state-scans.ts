@@ -70,6 +70,11 @@ export async function listOrphans(
   return entries.map(({ key, value }) => ({ ino: keys.parseNumberKey(key) as InodeNumber, owner: decodeOrphan(value) }));
 }
 
+export async function listInodeNumbers(state: KvState, after: InodeNumber | 0, limit: number): Promise<InodeNumber[]> {
+  const entries = await scanKind(state, "inodes", "I", after === 0 ? null : keys.inodeKey(after), limit);
+  return entries.map(({ key }) => keys.parseNumberKey(key) as InodeNumber);
+}
+
 export async function listZombies(state: KvState, after: InodeNumber | 0, limit: number): Promise<InodeNumber[]> {
   const entries = await scanKind(state, "zombies", "Z", after === 0 ? null : keys.zombieKey(after), limit);
   return entries.map(({ key }) => keys.parseNumberKey(key) as InodeNumber);

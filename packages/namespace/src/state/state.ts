@@ -9,6 +9,7 @@ import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import type { FeedState } from "../feed/feed-state.ts";
 import type { KeepState } from "../keep/keep-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
+import type { QuotaState } from "../quotas/quota-state.ts";
 import type { Versions } from "../snapshots/versions.ts";
 import type { ReadableState } from "../snapshots/view.ts";
 import type { RecordCopy } from "../transaction/record-copy.ts";
@@ -83,6 +84,7 @@ export interface ContentState {
   readonly keep: KeepState;
   readonly trash: TrashState;
   readonly trees: TreeState;
+  readonly quotas: QuotaState;
   readonly feed: FeedState;
   /** The session that has an inode without links open. */
   orphan(ino: InodeNumber): ClientId | null;

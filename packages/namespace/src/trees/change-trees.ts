@@ -32,7 +32,7 @@ function setTree(state: State, inode: Inode, tree: InodeNumber | undefined): voi
   const content = state.contentOf(ino);
   if (content === null || !mayFollow(content.trees, inode, tree)) return;
   if (inode.tree !== ino) {
-    content.trees.takeOut(inode);
+    content.quotas.takeOut(inode);
     content.changeHint(inode);
     inode.tree = tree;
   }

@@ -2,7 +2,6 @@
  * Binary form of the records and the command of trees (v = varint). Their keys are in keys.ts.
  *
  *     walk      | version 1 | round v | cookie v |
- *     usage     | version 1 | bytes v | inodes v |
  *     head      | version 1 | number v |
  *     tree      | version 1 | root v | outer v | path | one bit for each use v | is counted 1 |
  *     command   | kind 1 | directory v | adopt: tree v, count v, ino v … | advance: walk |
@@ -13,7 +12,7 @@ import { readUpTo, recordCodec } from "../format/record-codec.ts";
 import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt, readInodeNumber } from "../format/record-format.ts";
 import { treeItemsMax, treeUses } from "./tree-records.ts";
-import type { ChangeTrees, Tree, TreeUsage, TreeWalk } from "./tree-records.ts";
+import type { ChangeTrees, Tree, TreeWalk } from "./tree-records.ts";
 
 /** The numbers are on disk: never changed. */
 const changeKinds = ["plant", "adopt", "advance", "table"] as const;
@@ -51,12 +50,6 @@ function readWalk(reader: ByteReader): TreeWalk {
 }
 
 export const treeWalkCodec: RecordCodec<TreeWalk> = recordCodec("the walk of a tree", writeWalk, readWalk);
-
-export const treeUsageCodec: RecordCodec<TreeUsage> = recordCodec<TreeUsage>(
-  "the usage of a tree",
-  (writer, { bytes, inodes }) => writer.varint(bytes).varint(inodes),
-  (reader) => ({ bytes: reader.varint(), inodes: reader.varint() }),
-);
 
 function writeInodeNumbers(writer: ByteWriter, inos: readonly InodeNumber[]): void {
   writer.varint(inos.length);

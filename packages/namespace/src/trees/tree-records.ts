@@ -44,12 +44,6 @@ export interface TreeWalk {
   readonly cookie: number;
 }
 
-/** Of one shard, without nested trees. What only the trash keeps does not count. */
-export interface TreeUsage {
-  readonly bytes: number;
-  readonly inodes: number;
-}
-
 export type TreeChange =
   | ({ readonly kind: "table" } & TableChange)
   /** The directory becomes the top of a tree. */

@@ -1,10 +1,4 @@
-/**
- * The part of a shard's state that trees add: the table, the walks, and the usage of each tree.
- *
- * An inode is taken out of its sum before its first change, and put back when somebody reads a sum
- * or the batch is made. So no command counts by itself, and many changes of a file count once.
- * Invariant: each batch leaves sums that equal a recount.
- */
+/** The part of a shard's state that trees add: the table and the walks. */
 import type { InodeNumber } from "@cfs/core";
 import * as keys from "../format/keys.ts";
 import type { KvEntry, KvKey, KvWrite, OrderedKv } from "../kv/ordered-kv.ts";
@@ -12,16 +6,13 @@ import type { CacheCapacity } from "../state/generations.ts";
 import { scanMerged } from "../state/kv-scan.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import type { KvState } from "../state/kv-state.ts";
-import type { Inode } from "../state/records.ts";
-import { treeCodec, treesHeadCodec, treeUsageCodec, treeWalkCodec } from "./tree-format.ts";
-import type { TableChange, Tree, TreeUsage, TreeWalk } from "./tree-records.ts";
+import { treeCodec, treesHeadCodec, treeWalkCodec } from "./tree-format.ts";
+import type { TableChange, Tree, TreeWalk } from "./tree-records.ts";
 
 export interface TreeStateParts {
   readonly kv: Pick<OrderedKv, "get" | "scan">;
-  readonly state: Pick<KvState, "inode" | "orphan" | "windows" | "noteDamage">;
+  readonly state: Pick<KvState, "windows">;
 }
-
-const noUsage: TreeUsage = { bytes: 0, inodes: 0 };
 
 /** While a moved top waits for its walk, the table can show a circle. */
 const nestingMax = 256;
@@ -32,16 +23,13 @@ export class TreeState {
   readonly #table: RecordCache<InodeNumber, Tree>;
   readonly #caches: readonly Pick<RecordCache<unknown, unknown>, "dirtyCount" | "cleanCount" | "drain">[];
   readonly #walks: RecordCache<InodeNumber, TreeWalk>;
-  readonly #usages: RecordCache<InodeNumber, TreeUsage>;
-  readonly #takenOut: Set<InodeNumber> = new Set();
 
   constructor(parts: TreeStateParts, capacity: CacheCapacity) {
     this.#parts = parts;
     this.#walks = new RecordCache(parts.kv, { keyOf: keys.treeWalkKey, ...treeWalkCodec }, capacity);
-    this.#usages = new RecordCache(parts.kv, { keyOf: keys.treeUsageKey, ...treeUsageCodec }, capacity);
     this.#head = new RecordCache(parts.kv, { keyOf: (key: KvKey) => key, ...treesHeadCodec }, 2);
     this.#table = new RecordCache(parts.kv, { keyOf: keys.treeKey, ...treeCodec }, capacity);
-    this.#caches = [this.#head, this.#table, this.#walks, this.#usages];
+    this.#caches = [this.#head, this.#table, this.#walks];
   }
 
   get dirtyCount(): number {
@@ -53,7 +41,6 @@ export class TreeState {
   }
 
   drain(batch: KvWrite[]): void {
-    this.#putBack();
     for (const cache of this.#caches) cache.drain(batch);
   }
 
@@ -97,33 +84,6 @@ export class TreeState {
   #scan(cache: Pick<RecordCache<unknown, unknown>, "dirtyBetween">, begin: KvKey, end: KvKey, limit: number): Promise<KvEntry[]> {
     const { kv, state } = this.#parts;
     return scanMerged({ kv, windows: state.windows, dirtyBetween: (first, last) => cache.dirtyBetween(first, last) }, begin, end, limit);
-  }
-
-  /** The inode is about to change. Without a tree that matters only if it may get one. */
-  takeOut(inode: Inode): void {
-    if (this.#takenOut.has(inode.ino)) return;
-    this.#takenOut.add(inode.ino);
-    this.#count(inode, -1);
-  }
-
-  #putBack(): void {
-    for (const ino of this.#takenOut) this.#count(this.#parts.state.inode(ino), 1);
-    this.#takenOut.clear();
-  }
-
-  #count(inode: Inode | null, sign: 1 | -1): void {
-    const { state } = this.#parts;
-    if (inode?.tree === undefined || (inode.nlink === 0 && state.orphan(inode.ino) === null)) return;
-    const old = this.#usages.get(inode.tree) ?? noUsage;
-    const [bytes, inodes] = [old.bytes + sign * inode.allocatedBytes, old.inodes + sign];
-    if (bytes < 0 || inodes < 0) state.noteDamage(`the usage of tree ${inode.tree} was too small`);
-    this.#usages.set(inode.tree, inodes > 0 ? { bytes: Math.max(bytes, 0), inodes } : null);
-  }
-
-  /** Only between two commands. */
-  usage(tree: InodeNumber): TreeUsage {
-    this.#putBack();
-    return this.#usages.get(tree) ?? noUsage;
   }
 
   walk(directory: InodeNumber): TreeWalk | null {

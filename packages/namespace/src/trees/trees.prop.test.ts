@@ -100,7 +100,7 @@ test("after the walks each inode has the tree of its directory, and the sums equ
     for (const tree of game.drawn.used) {
       const own = inodes.filter((inode) => inode.tree === tree);
       for (const inode of own) countedBytes += inode.allocatedBytes;
-      const usages = world.shards.map(({ state }) => state.trees.usage(tree));
+      const usages = world.shards.map(({ state }) => state.quotas.usage({ kind: "directory", id: tree }));
       expect(usages.reduce((sum, usage) => sum + usage.inodes, 0)).toBe(own.length);
       expect(usages.reduce((sum, { bytes }) => sum + bytes, 0)).toBe(own.reduce((sum, inode) => sum + inode.allocatedBytes, 0));
     }

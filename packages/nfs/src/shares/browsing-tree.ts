@@ -128,8 +128,8 @@ export class BrowsingTree implements FileTree {
     return this.#live.syncWrites();
   }
 
-  statistics(): Awaitable<FileSystemStatistics> {
-    return this.#live.statistics();
+  statistics(id: FileId): Awaitable<FileSystemStatistics> {
+    return this.#live.statistics(isLive(id) ? id : this.root);
   }
 }
 

@@ -221,8 +221,8 @@ export class VfsTree implements FileTree {
     throw rejection;
   }
 
-  statistics(): Awaitable<FileSystemStatistics> {
-    return this.#vfs.statistics();
+  statistics(id: FileId): Awaitable<FileSystemStatistics> {
+    return this.#vfs.statistics(inoOf(id));
   }
 
   openLocks(id: FileId): Promise<OwnerLocks> {

@@ -22,6 +22,7 @@ import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed } from "./client-named.ts";
 import { fileInfo } from "./file-info.ts";
 import type { FileInfoParts } from "./file-info.ts";
+import { quotaCalls } from "./quota-calls.ts";
 import { rateCalls } from "./rate-calls.ts";
 import { retentionCalls } from "./retention-calls.ts";
 import { snapshotCalls } from "./snapshot-calls.ts";
@@ -50,6 +51,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
     ...parts.insight.calls,
     ...indexCalls(parts.catalog),
     ...trashCalls(engine),
+    ...quotaCalls(engine),
     ...tenantCalls(parts),
     ...retentionCalls(engine),
     ...cacheCalls(engine),

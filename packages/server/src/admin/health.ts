@@ -37,6 +37,7 @@ export interface HealthFacts extends ClusterFacts {
   readonly heldBytes?: number;
   readonly silentMounts?: readonly Pick<Client, "clientId" | "host" | "mountpoint">[];
   readonly latencyWarnings?: readonly string[];
+  readonly quotaCounts?: { readonly soft: number; readonly full: number };
   readonly tierWarnings?: readonly string[];
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   readonly repairQueued: number;
@@ -194,6 +195,9 @@ function warningsOf(facts: HealthFacts): Reason[] {
 
 function notesOf(facts: HealthFacts): Reason[] {
   const found = clusterNotes(facts);
+  const { full = 0, soft = 0 } = facts.quotaCounts ?? {};
+  if (full > 0) found.push(reason("quota-full", `${full === 1 ? "1 quota is" : `${full} quotas are`} used up`));
+  if (soft > 0) found.push(reason("quota-soft", `${soft === 1 ? "1 quota is" : `${soft} quotas are`} above a soft limit`));
   if (facts.layout?.m === 1) {
     const text = `new data is stored ${facts.layout.k}+1: it survives the loss of one drive`;
     found.push(reason("one-parity", text, { advice: "with six drives it would survive the loss of two" }));

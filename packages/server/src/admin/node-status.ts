@@ -148,6 +148,7 @@ export class NodeStatus {
       heldBytes: this.snapshots.heldBytes,
       silentMounts: engine.sessions.sessions.filter(({ isSuspended }) => isSuspended),
       latencyWarnings: latencyWarnings(engine),
+      quotaCounts: engine.quotas.counts,
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
       repairQueued: counts.repairQueued,

@@ -32,7 +32,7 @@ export type ReasonCode =
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large"
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
-  | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed";
+  | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed" | "quota-full" | "quota-soft";
 
 interface Story {
   /** The history waits for so long before it believes a change. */
@@ -117,6 +117,8 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "cache-too-large": { level: "warning", page: "caches.md#when-files-go", command: "cfs admin cache list", story: lasting("no cache is too large any more") },
   "healing": { level: "note", page: fails, command: "cfs admin workers", story: sudden("no data is being rebuilt or moved any more") },
   "server-draining": { level: "note", page: out, command: "", story: sudden(drainEnd) },
+  "quota-full": { level: "note", page: "quotas.md#at-the-limit", command: "cfs admin quota list" },
+  "quota-soft": { level: "note", page: "quotas.md#soft-limits", command: "cfs admin quota list" },
   "server-drained": { level: "note", page: out, command: "" },
   "drive-draining": { level: "note", page: "drives.md#commands", command: "", story: sudden(driveEnd("takes data again")) },
   "drive-slow": { level: "note", page: fails, command: drives },

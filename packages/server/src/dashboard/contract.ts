@@ -16,6 +16,7 @@ export const readMethods: readonly (keyof AdminService)[] = [
   "tenantList",
   "retentionList",
   "cacheList",
+  "quotaList",
   "tierStatus",
   "health",
   "rateList",

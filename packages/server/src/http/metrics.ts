@@ -43,6 +43,7 @@ export class Metrics {
     this.#addDrives(cluster);
     this.#addTrash(cluster);
     addKeepMetrics(this.#set, engine, cluster.status);
+    this.#addQuotas();
     this.#addFeed(cluster);
     this.#addHealth(cluster);
     this.#addCluster(cluster);
@@ -79,6 +80,12 @@ export class Metrics {
     this.#set.gauge("cfs_trash_entries", "Deleted names in the trash", () => status.trash.entryCount);
     this.#set.gauge("cfs_trash_held_bytes", "File data that a purge of the trash frees at most", () => status.trash.heldBytes);
     this.#set.counter("cfs_trash_purged_early_bytes_total", "Purged before their time, for lack of space", () => status.trash.earlyBytes);
+  }
+
+  #addQuotas(): void {
+    this.#set.gauge("cfs_quotas", "Quotas by state: ok, soft (above a soft limit) or full", () =>
+      Object.entries(this.#engine.quotas.counts).map(([state, count]) => [{ state }, count]),
+    );
   }
 
   #addFeed({ webhooks }: ClusterParts): void {

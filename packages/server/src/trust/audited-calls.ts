@@ -85,6 +85,8 @@ export function auditedCalls(calls: Handlers<AdminService>, witnesses: Witnesses
     webhookAdd: unary("add webhook", calls.webhookAdd),
     webhookRemove: unary("remove webhook", calls.webhookRemove),
     trashSet: unary("set trash", calls.trashSet),
+    quotaSet: unary("set quota", calls.quotaSet),
+    quotaRemove: unary("remove quota", calls.quotaRemove),
     tenantCreate: unary("create tenant", calls.tenantCreate),
     tenantSet: unary("set tenant", calls.tenantSet),
     tenantRemove: unary("remove tenant", calls.tenantRemove),

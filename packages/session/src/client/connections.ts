@@ -5,6 +5,7 @@
  * Invariant: they end together. So a mount never listens to servers of two epochs.
  */
 import { CfsError } from "@cfs/core";
+import type { QuotaNews } from "@cfs/namespace";
 import type { ReceivedFrame } from "@cfs/rpc";
 import type { Backlog } from "@cfs/vfs";
 import { decodeServerMessage } from "../format/server-format.ts";
@@ -23,12 +24,13 @@ export const leaseMs = 2_500;
 type Hello = Omit<ClientMessage & { readonly type: "hello" }, "epoch">;
 export type Welcome = ServerMessage & { readonly type: "welcome" };
 /** What the connections do not take themselves. */
-export type SessionMessage = Exclude<ServerMessage, { readonly type: "welcome" | "backlog" }>;
+export type SessionMessage = Exclude<ServerMessage, { readonly type: "welcome" | "backlog" | "quotas" }>;
 
 export interface ConnectionEvents {
   onMessage(lane: Lane, message: SessionMessage, payload: Uint8Array): void;
   /** All servers have welcomed the mount. */
   onOpen(lanes: Lanes, welcome: Welcome): void;
+  onQuotas(news: QuotaNews): void;
   onEnded(reason: CfsError): void;
 }
 
@@ -119,6 +121,7 @@ export class Connections {
     const message = decodeServerMessage(head);
     if (message.type === "welcome") return welcomed(message);
     if (message.type === "backlog") return void (this.backlog = message);
+    if (message.type === "quotas") return this.#events.onQuotas(message);
     if (message.type === "pong") {
       // The server estimates this clock for pongs of its own, and begins anew on each connection.
       if (message.sentMs > this.#parts.machineClock.monotonicMs())

@@ -13,6 +13,7 @@ import type { Connection, Frame } from "@cfs/rpc";
 import type { LockMessage } from "../format/lease-format.ts";
 import { splitLists } from "../format/long-lists.ts";
 import type { ShardMap } from "../format/map-format.ts";
+import { isUnordered } from "../format/quota-format.ts";
 import { encodeClientMessage } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import { OutgoingFrames } from "./outgoing-frames.ts";
@@ -115,6 +116,8 @@ export class Lanes {
       case "snapshots":
       case "trash":
       case "watch":
+      case "credit":
+      case "quotas":
       case "statistics":
         return this.first;
       case "lock":
@@ -272,6 +275,7 @@ function frameOf(message: ClientMessage): Frame {
 
 /** The vfs knows that no command on its way has changed what it asks for. */
 export function isHeld(request: Request): boolean {
+  if (isUnordered(request)) return true;
   return (
     request.kind === "view" || request.kind === "snapshots" || ("lease" in request && request.lease !== "read" && request.lease !== "write")
   );

@@ -88,7 +88,6 @@ export class SessionClient extends SessionQueries implements Remote {
   readonly #leaseClock: LeaseClock;
   /** Other servers can take over. */
   hasOthers = false;
-
   #goodbye: (() => void) | null = null;
   /**
    * The server is about to stop: resolves when what others still hold back for this session has
@@ -186,6 +185,7 @@ export class SessionClient extends SessionQueries implements Remote {
       {
         onMessage: (lane, message, payload) => this.#take(lane, message, payload),
         onOpen: (lanes, welcome) => this.#welcome(lanes, welcome),
+        onQuotas: (news) => (this.quotaNews = news),
         onEnded: (reason) => this.#disconnected(reason),
       },
     );

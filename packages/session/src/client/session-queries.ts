@@ -1,11 +1,24 @@
 /** What a mount asks of its server, and how the answers are read. Each can be asked again. */
 import type { FileLock, InodeNumber, Name, NamesMark, NewNamesAnswer, RecordLease, WantedLease } from "@cfs/core";
-import type { FeedPage, Inode, NamedDirent, WatchEvent, WatchQuery } from "@cfs/namespace";
+import type {
+  Account,
+  CreditAnswer,
+  CreditWish,
+  FeedPage,
+  Inode,
+  NamedDirent,
+  QuotaNews,
+  QuotaReport,
+  WatchEvent,
+  WatchQuery,
+} from "@cfs/namespace";
 import { decodeAllotment } from "../format/allotment-format.ts";
 import type { Allotment } from "../format/allotment-format.ts";
 import { testNumberCount, testOfNumbers } from "../format/lease-format.ts";
 import { decodePlan } from "../format/plan-format.ts";
 import type { PlanPiece } from "../format/plan-format.ts";
+import { quotaAccountsMax } from "../format/quota-format.ts";
+import type { QuotaRequest } from "../format/quota-format.ts";
 import {
   decodeDirectoryReply,
   decodeDirentReply,
@@ -15,7 +28,7 @@ import {
   decodeXattrReply,
 } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
-import type { FileSystemStatistics, ListedEntry, ReadResult, VfsWait } from "@cfs/vfs";
+import type { FileSystemStatistics, FoundPlace, ListedEntry, ReadResult, VfsWait } from "@cfs/vfs";
 import { decodeTrashPage } from "../format/trash-format.ts";
 import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import { decodeSnapshotsReply } from "../format/view-format.ts";
@@ -33,6 +46,8 @@ export abstract class SessionQueries {
    * done it already.
    */
   protected abstract ask(request: Request, wait?: VfsWait, isServers?: boolean): Promise<Answer>;
+  /** Null until the coordinator says something. */
+  quotaNews: QuotaNews | null = null;
   /** Takes back the memory of a received payload. */
   protected readonly give: (buffer: Uint8Array) => void;
 
@@ -142,6 +157,25 @@ export abstract class SessionQueries {
 
   async askTrash(query: TrashQuery): Promise<TrashPage> {
     return decodeTrashPage((await this.ask({ kind: "trash", query })).body);
+  }
+
+  async #askOfQuotas<Reply>(request: QuotaRequest): Promise<Reply> {
+    return JSON.parse(Buffer.from((await this.ask(request)).body).toString()) as Reply;
+  }
+
+  fetchPlace(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Promise<FoundPlace | null> {
+    return this.#askOfQuotas({ kind: "place", ino, offsetBytes, lengthBytes });
+  }
+
+  askCredit(wishes: readonly CreditWish[]): Promise<readonly (CreditAnswer | null)[]> {
+    return this.#askOfQuotas({ kind: "credit", wishes });
+  }
+
+  async fetchQuotas(accounts: readonly Account[]): Promise<readonly QuotaReport[]> {
+    const reports: QuotaReport[] = [];
+    for (let at = 0; at < accounts.length; at += quotaAccountsMax)
+      reports.push(...(await this.#askOfQuotas<QuotaReport[]>({ kind: "quotas", accounts: accounts.slice(at, at + quotaAccountsMax) })));
+    return reports;
   }
 
   /** Calls fail with STALE_HANDLE once the snapshot is deleted. */

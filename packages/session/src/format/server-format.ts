@@ -2,14 +2,14 @@
  * The messages that a server sends in a session. session-format.ts has those of the client.
  *
  *     | type u8 | … |   welcome, progress, rejected, reply, recall, pong, leased, leaving, servers, recallDelegation, resumed, flush, goOn, askLoad,
- *                       backlog
+ *                       backlog, quotas
  *
  * A client of version 12 ignores the fields that version 13 has added at the end of a message.
  */
 import { ByteReader, ByteWriter, CfsError, unreachable } from "@cfs/core";
 import type { GrantedLease, InodeNumber, Recall } from "@cfs/core";
 import { readList } from "@cfs/namespace";
-import type { Placement } from "@cfs/namespace";
+import type { Placement, QuotaNews } from "@cfs/namespace";
 import { readLease, readLeases, readLockedFile, writeLease, writeLeases, writeLockedFile } from "./lease-format.ts";
 import type { LockedFile } from "./lease-format.ts";
 import { readMap, writeMap } from "./map-format.ts";
@@ -68,6 +68,8 @@ export type ServerMessage =
   | { readonly type: "goOn" }
   /** Somebody watches the load. The mount answers with `load`. */
   | { readonly type: "askLoad" }
+  /** Only from the coordinator: before the welcome, and after each change. */
+  | ({ readonly type: "quotas" } & QuotaNews)
   /** The mount has a rate limit, and should have at most so much under way. 0 sets no bound. */
   | { readonly type: "backlog"; readonly bytes: number; readonly operations: number }
   /**
@@ -127,6 +129,8 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
       return writer.u8(30).take();
     case "backlog":
       return writer.u8(31).varint(message.bytes).varint(message.operations).take();
+    case "quotas":
+      return writer.u8(60).u8(Number(message.hasQuotas)).u8(Number(message.hasTrees)).take();
     case "leaving":
       return writer.u8(8).take();
     case "servers":
@@ -194,6 +198,8 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
       return { type: "askLoad" };
     case 31:
       return { type: "backlog", bytes: reader.varint(), operations: reader.varint() };
+    case 60:
+      return { type: "quotas", hasQuotas: reader.u8() === 1, hasTrees: reader.u8() === 1 };
     case 9:
       return { type: "servers", serving: reader.utf8(), all: readList(reader, reader.varint(), () => reader.utf8()) };
     case 10:

@@ -12,22 +12,11 @@
  * connection.
  */
 import { ByteReader, ByteWriter, CfsError, unreachable, withoutTrace } from "@cfs/core";
-import type {
-  ClientId,
-  GrantedLease,
-  InodeNumber,
-  Lease,
-  LoadReport,
-  Name,
-  NamesMark,
-  RecordLease,
-  ReleaseDetails,
-  WantedLease,
-} from "@cfs/core";
-import { decodeCommand, readCut, readList, writeCommand } from "@cfs/namespace";
-import type { Command, WatchQuery } from "@cfs/namespace";
+import type { ClientId, GrantedLease, InodeNumber, Lease, LoadReport, ReleaseDetails } from "@cfs/core";
+import { decodeCommand, readList, writeCommand } from "@cfs/namespace";
+import type { Command } from "@cfs/namespace";
 import { readPacked, writePacked } from "./allotment-format.ts";
-import type { AllotmentRequest, PackedMessage } from "./allotment-format.ts";
+import type { PackedMessage } from "./allotment-format.ts";
 import {
   readInodes,
   readLease,
@@ -37,21 +26,24 @@ import {
   writeInodes,
   writeLease,
   writeLeases,
-  writeLock,
   writeLocks,
   writeReleaseDetails,
 } from "./lease-format.ts";
 import type { LockMessage } from "./lease-format.ts";
 import { readLoad, writeLoad } from "./load-format.ts";
-import { readTrashQuery, writeTrashQuery } from "./trash-format.ts";
-import type { TrashQuery } from "./trash-format.ts";
-import { readWatchQuery, writeWatchQuery } from "./watch-format.ts";
+import { decodeRequest, encodeRequest } from "./request-format.ts";
+import type { Request } from "./request-format.ts";
+
+export { pageEntriesMax } from "./request-format.ts";
+export type { Request } from "./request-format.ts";
 
 export const sessionVersion = 14;
 /** The first version that knows snapshots, and answers `flush`. */
 export const sessionVersionWithSnapshots = 14;
 /** The first version that takes the directory of a tenant from the welcome. */
 export const sessionVersionWithTenants = 14;
+/** The first version that asks for credit under a quota. */
+export const sessionVersionWithQuotas = 14;
 /** The oldest version that a server takes. A silent mount of this version loses its session. */
 export const sessionVersionMin = 12;
 
@@ -64,57 +56,6 @@ export function mustKnowVersion(version: number): void {
     `the client speaks session version ${version}, this server ${sessionVersionMin} to ${sessionVersion}; upgrade cfs on ${older}`,
   );
 }
-
-/** The most entries that one directory page may ask for. */
-export const pageEntriesMax = 4096;
-
-export type Request =
-  | AllotmentRequest
-  /** The server sets `within` itself: an inode outside of this tree counts as gone. */
-  | (RecordFlags & { readonly kind: "inode"; readonly ino: InodeNumber; readonly within?: InodeNumber })
-  | {
-      readonly kind: "dirent";
-      readonly parent: InodeNumber;
-      readonly name: Name;
-      readonly withInline: boolean;
-      readonly lease: RecordLease;
-    }
-  | {
-      readonly kind: "directory";
-      readonly parent: InodeNumber;
-      readonly cookie: number;
-      readonly limit: number;
-      readonly withInline: boolean;
-      readonly lease: RecordLease;
-    }
-  /** Names that came into the directory since the mark. */
-  | { readonly kind: "names"; readonly parent: InodeNumber; readonly since: NamesMark }
-  | { readonly kind: "xattr"; readonly ino: InodeNumber; readonly name: string }
-  | { readonly kind: "read"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
-  /** Where a range is stored (plan-format.ts). The server sets `isRestricted` itself. */
-  | {
-      readonly kind: "plan";
-      readonly ino: InodeNumber;
-      readonly offsetBytes: number;
-      readonly lengthBytes: number;
-      readonly isRestricted?: boolean;
-    }
-  | { readonly kind: "seek"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly whence: number }
-  /** For a report. The server sets `isRestricted` itself: then only a public path is given. */
-  | { readonly kind: "path"; readonly ino: InodeNumber; readonly isRestricted?: boolean }
-  | { readonly kind: "statistics" }
-  /** See view-format.ts. */
-  | { readonly kind: "view"; readonly cut: number; readonly request: Request }
-  | { readonly kind: "snapshots"; readonly ino: InodeNumber }
-  | { readonly kind: "watch"; readonly query: WatchQuery }
-  | { readonly kind: "trash"; readonly query: TrashQuery }
-  /** Inode counts for new files of a shard. */
-  | { readonly kind: "grant"; readonly shard: number }
-  /** How many bytes of a range fallocate has set aside. */
-  | { readonly kind: "promised"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
-  /** Answered when the session has all of them. */
-  | { readonly kind: "lease"; readonly leases: readonly WantedLease[] }
-  | { readonly kind: "lock"; readonly lock: LockMessage };
 
 export type ClientMessage =
   /**
@@ -189,29 +130,6 @@ export type ClientMessage =
  */
 const shared = new ByteWriter(8192);
 
-const requestKinds = [
-  "inode",
-  "dirent",
-  "directory",
-  "xattr",
-  "read",
-  "seek",
-  "statistics",
-  "grant",
-  "promised",
-  "lease",
-  "lock",
-  "names",
-  "plan",
-  "allot",
-  "store",
-  "path",
-  "view",
-  "snapshots",
-  "trash",
-  "watch",
-] as const;
-
 export function encodeClientMessage(message: ClientMessage): Uint8Array {
   const writer = shared.begin();
   switch (message.type) {
@@ -267,85 +185,6 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
       return writePacked(writer.u8(11), message).take();
     default:
       return unreachable(message, "client message");
-  }
-}
-
-interface RecordFlags {
-  readonly withInline: boolean;
-  readonly lease: RecordLease;
-}
-
-const recordLeases: readonly RecordLease[] = ["read", "write", "held", "readAhead", "writeAhead"];
-
-function flagsOf({ withInline, lease }: RecordFlags): number {
-  return (withInline ? 1 : 0) | (recordLeases.indexOf(lease) << 1);
-}
-
-function readFlags(reader: ByteReader): RecordFlags {
-  const flags = reader.u8();
-  const lease = recordLeases[flags >>> 1];
-  if (lease === undefined) throw new CfsError("CORRUPT", `a record is asked for with unknown flags ${flags}`);
-  return { withInline: (flags & 1) !== 0, lease };
-}
-
-function encodeRequest(writer: ByteWriter, request: Request): void {
-  writer.u8(requestKinds.indexOf(request.kind));
-  switch (request.kind) {
-    case "inode":
-      writer.varint(request.ino).u8(flagsOf(request));
-      break;
-    case "dirent":
-      writer.varint(request.parent).latin1(request.name).u8(flagsOf(request));
-      break;
-    case "directory":
-      writer.varint(request.parent).varint(request.cookie).varint(request.limit).u8(flagsOf(request));
-      break;
-    case "xattr":
-      writer.varint(request.ino).utf8(request.name);
-      break;
-    case "names":
-      writer.varint(request.parent).varint(request.since.watch).varint(request.since.position);
-      break;
-    case "read":
-    case "plan":
-    case "promised":
-      writer.varint(request.ino).varint(request.offsetBytes).varint(request.lengthBytes);
-      break;
-    case "seek":
-      writer.varint(request.ino).varint(request.offsetBytes).u8(request.whence);
-      break;
-    case "allot":
-      writer.varint(request.ino).varint(request.lengthBytes);
-      break;
-    case "store":
-      writer.varint(request.ino).latin1(request.token);
-      break;
-    case "view":
-      encodeRequest(writer.varint(request.cut), request.request);
-      break;
-    case "watch":
-      writeWatchQuery(writer, request.query);
-      break;
-    case "trash":
-      writeTrashQuery(writer, request.query);
-      break;
-    case "path":
-    case "snapshots":
-      writer.varint(request.ino);
-      break;
-    case "statistics":
-      break;
-    case "grant":
-      writer.varint(request.shard);
-      break;
-    case "lease":
-      writeLeases(writer, request.leases);
-      break;
-    case "lock":
-      writeLock(writer, request.lock);
-      break;
-    default:
-      unreachable(request, "request");
   }
 }
 
@@ -432,63 +271,5 @@ function readSharingMessage(reader: ByteReader, type: number): ClientMessage {
       return { type: "ping", sentMs: reader.varint() };
     default:
       throw new CfsError("CORRUPT", `client message of unknown type ${type}`);
-  }
-}
-
-function decodeRequest(reader: ByteReader, isInView = false): Request {
-  const kind = requestKinds[reader.u8()];
-  switch (kind) {
-    case "inode":
-      return { kind, ino: reader.varint() as InodeNumber, ...readFlags(reader) };
-    case "dirent":
-      return { kind, parent: reader.varint() as InodeNumber, name: reader.latin1() as Name, ...readFlags(reader) };
-    case "directory": {
-      const request = {
-        kind,
-        parent: reader.varint() as InodeNumber,
-        cookie: reader.varint(),
-        limit: reader.varint(),
-        ...readFlags(reader),
-      };
-      if (request.limit < 1 || request.limit > pageEntriesMax)
-        throw new CfsError("CORRUPT", `a directory page of ${request.limit} entries was asked for`);
-      return request;
-    }
-    case "xattr":
-      return { kind, ino: reader.varint() as InodeNumber, name: reader.utf8() };
-    case "names":
-      return { kind, parent: reader.varint() as InodeNumber, since: { watch: reader.varint(), position: reader.varint() } };
-    case "read":
-    case "plan":
-    case "promised":
-      return { kind, ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), lengthBytes: reader.varint() };
-    case "seek":
-      return { kind, ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), whence: reader.u8() };
-    case "allot":
-      return { kind, ino: reader.varint() as InodeNumber, lengthBytes: reader.varint() };
-    case "store":
-      return { kind, ino: reader.varint() as InodeNumber, token: reader.latin1() };
-    case "view":
-      if (isInView) throw new CfsError("CORRUPT", "client message with a view in a view");
-      return { kind, cut: readCut(reader), request: decodeRequest(reader, true) };
-    case "watch":
-      return { kind, query: readWatchQuery(reader) };
-    case "trash":
-      return { kind, query: readTrashQuery(reader) };
-    case "path":
-    case "snapshots":
-      return { kind, ino: reader.varint() as InodeNumber };
-    case "statistics":
-      return { kind };
-    case "grant":
-      return { kind, shard: reader.varint() };
-    case "lease":
-      return { kind, leases: readLeases(reader) };
-    case "lock":
-      return { kind, lock: readLock(reader) };
-    case undefined:
-      throw new CfsError("CORRUPT", "client message with an unknown request");
-    default:
-      return unreachable(kind, "request kind");
   }
 }

@@ -15,6 +15,7 @@ const [own, foreign, granted, missing, movedIn] = [1, 2, 3, 4, 5] as unknown as 
 const confinement = new Confinement({
   root: own,
   isInTree: (ino, cut) => (ino === granted || ino === missing ? null : ino === own || (ino === movedIn && cut === live)),
+  isRelated: () => false,
   isGranted: (ino) => ino === granted,
 });
 const name = "x" as Name;

@@ -16,6 +16,8 @@ export interface ConfinementParts {
   readonly root: InodeNumber;
   /** Whether the inode is in the tree of the tenant at the cut. Null if there is no such inode. */
   readonly isInTree: (ino: InodeNumber, cut: number) => boolean | null;
+  /** The tree lies inside the directory of the tenant, or around it. */
+  readonly isRelated: (tree: InodeNumber) => boolean;
   /** Only this session can make an inode with this number. */
   readonly isGranted: (ino: InodeNumber) => boolean;
 }
@@ -101,12 +103,18 @@ export class Confinement {
       case "read":
       case "seek":
       case "promised":
+      case "place":
       case "allot":
       case "store":
         this.#mustBeInside(request.ino, cut);
         return request;
       case "lock":
         if (!this.mayHold(request.lock.ino)) throw outside(request.lock.ino);
+        return request;
+      case "credit":
+      case "quotas":
+        for (const { kind, id } of request.kind === "credit" ? request.wishes : request.accounts)
+          if (kind === "directory" && !this.#parts.isRelated(id as InodeNumber)) throw outside(id as InodeNumber);
         return request;
       case "lease":
       case "grant":

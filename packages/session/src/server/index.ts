@@ -22,3 +22,4 @@ export type { RateFigures } from "../rates/rate-book.ts";
 export { backgroundKey, clientKey, isClientKey, ownerOfKey, tenantKey } from "../rates/rate-rules.ts";
 export type { RateRule, RateUse } from "../rates/rate-rules.ts";
 export { RateScheduler } from "../rates/rate-scheduler.ts";
+export { barName } from "./quota-guard.ts";

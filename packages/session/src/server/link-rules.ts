@@ -1,20 +1,21 @@
 /**
  * What the certificate of one connection allows: the tree of its tenant (confinement.ts), and then
- * the users that it may act as (root-squash.ts).
+ * the users that it may act as (root-squash.ts). Quotas bind every certificate (quota-guard.ts).
  *
  * Invariant: what needs the inode of another node keeps its place in the order of the session.
  */
 import { CfsError, RecentMap, rootInode, shardKeyCount, tenantIdOf } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
 import { makesLostFound } from "@cfs/namespace";
-import type { ClientCommand, Inode, Tenant } from "@cfs/namespace";
+import type { ClientCommand, Inode, QuotaNews, Tenant } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
-import { sessionVersionWithTenants } from "../format/session-format.ts";
+import { sessionVersionWithQuotas, sessionVersionWithTenants } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import type { CommandQueue } from "./command-queue.ts";
 import { Confinement, inodesOf } from "./confinement.ts";
 import type { Hello } from "./link-owner.ts";
-import type { OtherServers, ShardLogs, Tenants, TrashPort } from "./ports.ts";
+import type { OtherServers, QuotaPort, ShardLogs, Tenants, TrashPort } from "./ports.ts";
+import { QuotaGuard } from "./quota-guard.ts";
 import { RootSquash, squashedTo } from "./root-squash.ts";
 import { findLog, isInTree } from "./shard-logs.ts";
 
@@ -23,6 +24,7 @@ export interface LinkRulesParts {
   readonly others: Pick<OtherServers, "read">;
   readonly trash?: TrashPort;
   readonly tenants?: Tenants;
+  readonly quotas?: QuotaPort;
 }
 
 /** A claim may name so many locked files of other nodes. */
@@ -38,6 +40,7 @@ function namedBy(message: ClientMessage): readonly InodeNumber[] {
 export class LinkRules {
   readonly #parts: LinkRulesParts;
   readonly #tenantId: string;
+  readonly #quotas: QuotaGuard;
   /** Null for a client that may act as root. */
   readonly #squash: RootSquash | null;
   /** Both are null before the hello, and for a client of no tenant. */
@@ -49,12 +52,14 @@ export class LinkRules {
   constructor(parts: LinkRulesParts, identity: PeerIdentity | null) {
     const ids = squashedTo(identity);
     this.#parts = parts;
+    this.#quotas = new QuotaGuard(parts);
     this.#tenantId = tenantIdOf(identity?.grants);
     this.#squash = ids === null ? null : new RootSquash(parts.shards, parts.others, ids, parts.trash);
   }
 
   /** Throws unless the client may have a session. Nothing else is asked before this. */
   greet({ version, isAlone, clientId }: Hello): void {
+    this.#quotas.knowsQuotas = version >= sessionVersionWithQuotas;
     if (this.#tenantId === "") return;
     const { shards, tenants } = this.#parts;
     const tenant = tenants?.().get(this.#tenantId);
@@ -69,6 +74,7 @@ export class LinkRules {
         const inode = log === null ? this.#copies.get(ino) : log.state.at(cut).inode(ino);
         return inode === null ? null : inode !== undefined && isInTree(shards, inode, tenant.root);
       },
+      isRelated: (tree) => isInTree(shards, { tree }, tenant.root) || isInTree(shards, { tree: tenant.root }, tree),
       isGranted: (ino) => {
         const count = Math.floor(ino / shardKeyCount);
         const grants = findLog(shards, ino)?.state.session(clientId)?.grants ?? [];
@@ -96,8 +102,18 @@ export class LinkRules {
     return inos.length > 0;
   }
 
+  /** Null if there is none, or the client would not understand it. */
+  get quotaNews(): QuotaNews | null {
+    return this.#quotas.knowsQuotas ? (this.#parts.quotas?.news ?? null) : null;
+  }
+
   /** Why the command is not carried out; null when it may be. */
   refusalOf(command: ClientCommand, clientId: ClientId, queue: CommandQueue): Promise<CfsError | null> | null {
+    const [ofAccess, ofQuota] = [this.#refusalOfAccess(command, clientId, queue), this.#quotas.refusalOf(command)];
+    return ofAccess === null || ofQuota === null ? (ofAccess ?? ofQuota) : ofAccess.then((refusal) => refusal ?? ofQuota);
+  }
+
+  #refusalOfAccess(command: ClientCommand, clientId: ClientId, queue: CommandQueue): Promise<CfsError | null> | null {
     const confinement = this.#confinement;
     if (confinement === null) return this.#squash?.refusalOf(command, clientId) ?? null;
     const judge = (): Promise<CfsError | null> | null => {

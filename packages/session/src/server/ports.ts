@@ -4,8 +4,11 @@
  */
 import type { ClientId, IdRange, InodeNumber, Name } from "@cfs/core";
 import type {
+  Account,
   ClientCommand,
   Command,
+  CreditAnswer,
+  CreditWish,
   ExtentSource,
   FeedPage,
   KvState,
@@ -13,6 +16,8 @@ import type {
   NewSegment,
   Outcome,
   Placement,
+  QuotaNews,
+  QuotaReport,
   RecordCopy,
   Tenant,
   TrashId,
@@ -201,6 +206,25 @@ export interface TrashPort {
   answer(query: TrashQuery): Promise<TrashPage>;
   /** Whether the entry exists, and one of these users may restore it. */
   mayRestore(id: TrashId, ids: IdRange): Promise<boolean>;
+}
+
+/** By `barName`. */
+export interface QuotaBars {
+  /** The limit is reached. */
+  readonly full: ReadonlySet<string>;
+  /** Some mount has gone far beyond its credit. */
+  readonly overdrawn: ReadonlySet<string>;
+}
+
+/** The calls are answered only on the coordinator. */
+export interface QuotaPort {
+  readonly bars: QuotaBars;
+  /** Null on other nodes, and until there is a tree or a quota. */
+  readonly news: QuotaNews | null;
+  /** Null for an account without a quota. */
+  credit(clientId: ClientId, wishes: readonly CreditWish[]): Promise<(CreditAnswer | null)[]>;
+  /** Leaves out the accounts without a quota. */
+  report(accounts: readonly Account[]): Promise<QuotaReport[]>;
 }
 
 interface Durations {

@@ -2,11 +2,13 @@
  * Answers the requests of a session: reads of metadata and data. Each looks at the state in the
  * turn in which it is called.
  */
-import { assert, CfsError, isLeaseToWrite, pause, unreachable } from "@cfs/core";
+import { assert, CfsError, isLeaseToWrite, pause } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
 import { cacheName, listDirectory, nameCookie, promisedBytes, seek } from "@cfs/namespace";
 import { numbersOfTest } from "../format/lease-format.ts";
 import { encodePlan } from "../format/plan-format.ts";
+import { isUnordered } from "../format/quota-format.ts";
+import type { QuotaRequest } from "../format/quota-format.ts";
 import {
   encodeDirectoryReply,
   encodeDirentReply,
@@ -31,6 +33,7 @@ import type {
   FindSnapshots,
   FindStep,
   OtherServers,
+  QuotaPort,
   SessionFigures,
   ShardLog,
   ShardLogs,
@@ -38,9 +41,11 @@ import type {
   TrashPort,
   Watch,
 } from "./ports.ts";
+import { answerQuotaRequest } from "./quota-requests.ts";
 import { findLog, isInTree, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { requestOf } from "./sharing.ts";
 import type { Sharing } from "./sharing.ts";
+import { statisticsNumbers } from "./statistics-numbers.ts";
 import { answerInView } from "./view-requests.ts";
 
 /** A page of the longest names with inline data stays below 1 MiB. */
@@ -72,6 +77,7 @@ export interface RequestHandlerParts {
   readonly findSnapshots?: FindSnapshots;
   readonly findStep?: FindStep;
   readonly trash?: TrashPort;
+  readonly quotas?: QuotaPort;
   readonly watch?: Watch;
   readonly space: Space;
   readonly clock: Clock;
@@ -130,6 +136,7 @@ export class RequestHandler {
   /** No command that came before has changed what is asked for: the answer waits for none. */
   needsNoOrder(request: Request, clientId: ClientId): boolean {
     if (request.kind === "names" || request.kind === "grant" || request.kind === "view" || request.kind === "snapshots") return true;
+    if (isUnordered(request)) return true;
     if (!("lease" in request) || request.lease === "read" || request.lease === "write") return false;
     return request.lease !== "held" || this.#parts.sharing.mayRead(clientId, request.kind === "inode" ? request.ino : request.parent);
   }
@@ -164,23 +171,8 @@ export class RequestHandler {
       case "allot":
       case "store":
         throw new CfsError("NOT_SUPPORTED", "only a connection to a node has allotments");
-      case "seek":
-        later(this.#seek(request), send);
-        break;
-      case "path":
-        later(this.#path(request), send);
-        break;
       case "view":
         this.#inView(request, send);
-        break;
-      case "snapshots":
-        later(this.#snapshots(request), send);
-        break;
-      case "watch":
-        later(this.#watch(request), send);
-        break;
-      case "trash":
-        later(this.#trash(request), send);
         break;
       case "promised":
         sendNumbers(send, [promisedBytes(this.#stateOf(request.ino), request.ino, request.offsetBytes, request.lengthBytes)]);
@@ -199,9 +191,29 @@ export class RequestHandler {
       case "lock":
         return this.#lock(request.lock, clientId, send);
       default:
-        return unreachable(request, "request");
+        later(this.#answerLater(request, clientId), send);
     }
     return null;
+  }
+
+  #answerLater(
+    request: Request & { kind: "seek" | "path" | "snapshots" | "watch" | "trash" | QuotaRequest["kind"] },
+    clientId: ClientId,
+  ): Promise<ReplyBody> {
+    switch (request.kind) {
+      case "seek":
+        return this.#seek(request);
+      case "path":
+        return this.#path(request);
+      case "snapshots":
+        return this.#snapshots(request);
+      case "watch":
+        return this.#watch(request);
+      case "trash":
+        return this.#trash(request);
+      default:
+        return answerQuotaRequest(this.#parts, request, clientId);
+    }
   }
 
   #inView({ cut, request }: Request & { kind: "view" }, send: SendReply): void {
@@ -442,27 +454,6 @@ export class RequestHandler {
     const body = encodeNumbersReply([granted.begin, granted.end]);
     return { errno: 0, body, leases: sharing.freshSlots(clientId, shard, shards.list.length) };
   }
-}
-
-/** In the order of FileSystemStatistics, in blocks of 4 KiB. */
-function statisticsNumbers(usages: readonly Usage[], space: Space): number[] {
-  const blockBytes = 4096;
-  const sum = (count: (usage: Usage) => number): number => usages.reduce((total, usage) => total + count(usage), 0);
-  const reservedBytes = sum((usage) => usage.reservedBytes);
-  const inodes = sum((usage) => usage.inodes);
-  const { availableBytes } = space;
-  const freeBytes = Math.max(0, space.report.freeBytes - reservedBytes);
-  const usedBytes = sum((usage) => usage.segmentLiveBytes + usage.journalLiveBytes) + reservedBytes;
-  const inodesFree = 2 ** 37 - inodes;
-  return [
-    blockBytes,
-    Math.floor((usedBytes + freeBytes) / blockBytes),
-    Math.floor(freeBytes / blockBytes),
-    Math.floor(availableBytes / blockBytes),
-    inodes + Math.min(inodesFree, Math.floor(freeBytes / 1024)),
-    Math.min(inodesFree, Math.floor(freeBytes / 1024)),
-    255,
-  ];
 }
 
 /** The result ends the wait, and calls what `begin` has returned. */

@@ -76,6 +76,8 @@ export class RootSquash {
         return { ...request, query: this.#asUser(request.query) };
       case "trash":
         return { ...request, query: this.#asUser(request.query) };
+      case "quotas":
+        return { ...request, accounts: request.accounts.filter(({ kind, id }) => kind === "directory" || mayActAs(this.#ids, id)) };
       case "read":
         this.#mustBeOpen(cut, request.ino, mayRead, mayExecute);
         return request;

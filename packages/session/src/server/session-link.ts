@@ -27,7 +27,7 @@ import type { Hello, LinkOwner, Rejected } from "./link-owner.ts";
 import { LinkRules } from "./link-rules.ts";
 import { LinkTraces } from "./link-traces.ts";
 import { Pongs } from "./pongs.ts";
-import type { MountSegments, OtherServers, SessionFigures, Tenants, TrashPort, Watch } from "./ports.ts";
+import type { MountSegments, OtherServers, QuotaPort, SessionFigures, Tenants, TrashPort, Watch } from "./ports.ts";
 import type { ReplyBody, RequestHandler } from "./request-handler.ts";
 import { logAt } from "./shard-logs.ts";
 import type { Sharing } from "./sharing.ts";
@@ -43,6 +43,7 @@ const leaderErrnos: readonly number[] = [errnoByCode.AGAIN, errnoByCode.TIMED_OU
 export interface SessionLinkParts extends CommandQueueParts {
   readonly tenants?: Tenants;
   readonly trash?: TrashPort;
+  readonly quotas?: QuotaPort;
   readonly watch?: Watch;
   readonly sharing: Sharing;
   readonly others: OtherServers;
@@ -293,6 +294,7 @@ export class SessionLink {
     const isHeld = seq > message.durableSeq && (space.whenAcknowledgeable?.() ?? null) !== null;
     // Before the welcome, which says that everything up to `seq` is settled.
     for (const rejected of rejections) this.#send(rejected);
+    this.tellQuotas();
     this.#send(welcomeOf(this.#parts, message, { seq: isHeld ? message.durableSeq : seq, isSuspended }, this.#rules.tenant));
     if (isHeld) this.#durable(seq);
     if (servers.length > 1) this.tellServers(servers, coordinator);
@@ -406,6 +408,11 @@ export class SessionLink {
     this.#traces.acknowledged(seq);
     const { space } = this.#parts;
     this.#send({ type: "progress", durableSeq: seq, availableBytes: space.windowBytes ?? space.availableBytes });
+  }
+
+  tellQuotas(): void {
+    const news = this.#queue === null ? null : this.#rules.quotaNews;
+    if (news !== null) this.recall({ type: "quotas", ...news });
   }
 
   tellServers(all: readonly string[], coordinator: string): void {

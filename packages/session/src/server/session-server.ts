@@ -178,6 +178,10 @@ export class SessionServer {
     for (const { link } of this.#active.values()) link?.tellServers(addresses, coordinator);
   }
 
+  tellQuotas(): void {
+    for (const link of this.#links) link.tellQuotas();
+  }
+
   accept(connection: Connection): void {
     const link = new SessionLink(this.#linkParts, this.#parts.pace?.(connection) ?? connection, {
       admit: (hello) => this.#admissions.run(() => this.#admit(link, hello)),

@@ -139,8 +139,8 @@ export class LiveTree implements TreeSource {
   }
 
   async link(ino: InodeNumber, at: EntryName, caller: Caller): Promise<void> {
-    const { commands } = this.#parts;
-    await commands.change(() => commands.apply({ type: "link", ino, parent: at.parent, name: at.name, caller, time: commands.now() }));
+    const { commands, tree } = this.#parts;
+    await commands.change(() => tree.addName(ino, at.parent, at.name, caller));
     this.#renamed(at, ino);
   }
 

@@ -16,6 +16,8 @@ export interface SpaceQuestion {
   isFresh: boolean;
   /** Bytes of the range that were set aside; null before the server was asked. */
   promisedBytes: number | null;
+  /** For quotas: how many bytes of a range were not allocated. */
+  unallocated?: { readonly offsetBytes: number; readonly lengthBytes: number; readonly bytes: number };
 }
 
 export function newQuestion(): SpaceQuestion {

@@ -26,6 +26,7 @@ import type { WriteRuns } from "../commands/write-runs.ts";
 import { NotLeased } from "../leases/leases.ts";
 import type { Leases } from "../leases/leases.ts";
 import type { Seals } from "../leases/seals.ts";
+import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
 import type { DataReader, FileVersion } from "../remote.ts";
 import type { Awaitable, Caller, ReadResult, VfsWait, WriteOptions } from "../vfs.ts";
 import { atimeUpdateOf, isAtimeDue, readTimeOf } from "./attributes.ts";
@@ -47,6 +48,7 @@ export interface FileContentParts {
   readonly leases: Leases;
   readonly locks: FileLocks;
   readonly seals: Seals;
+  readonly quotas: QuotaGate;
   readonly lazyAtimes: LazyAtimes;
 }
 
@@ -79,6 +81,7 @@ export class FileContent {
   readonly #leases: Leases;
   readonly #locks: FileLocks;
   readonly #seals: Seals;
+  readonly #quotas: QuotaGate;
   readonly #lazyAtimes: LazyAtimes;
   readonly #options: FileContentOptions;
   /**
@@ -98,6 +101,7 @@ export class FileContent {
     this.#leases = parts.leases;
     this.#locks = parts.locks;
     this.#seals = parts.seals;
+    this.#quotas = parts.quotas;
     this.#lazyAtimes = parts.lazyAtimes;
     this.directoryAtimes = new DirectoryAtimes({ ...parts, send: (inode) => this.sendAtime(inode) });
     this.#options = options;
@@ -229,13 +233,26 @@ export class FileContent {
     file.guard?.(inode.xattrNames, offsetBytes, this.#state);
     this.#seals.judgeWrite(inode, file, offsetBytes, data.length, options.fromPageCache);
     this.#space.check(data.length, space, { ino: inode.ino, offsetBytes, lengthBytes: data.length });
+    const charge = this.checkQuotas(inode, offsetBytes, data.length, space);
     if (!options.fromPageCache) this.#dropCapability(inode);
     const setTimes = !(options.fromPageCache && this.#options.kernelOwnsTimes);
     // The kernel asks for this with every write of an ordinary user, and such writes do not join.
     const killSetId = options.killSetId && (inode.mode & (setUid | setGid)) !== 0;
     this.writeBytes(inode, offsetBytes, data, options.caller ?? file.caller, killSetId, setTimes);
+    charge?.();
     this.#leases.wrote(inode.ino, data.length);
     return data.length;
+  }
+
+  /** Inside a step, for a write. Only bytes that are not allocated yet need credit. */
+  checkQuotas(inode: Inode, offsetBytes: number, lengthBytes: number, question: SpaceQuestion): Charge {
+    if (!this.#quotas.isOn) return null;
+    const end = offsetBytes + lengthBytes;
+    // Inline data has no holes.
+    if (fitsInline(inode, offsetBytes, lengthBytes)) return this.#quotas.checkContent(inode, end - inode.inlineBytes, null);
+    if (isDense(inode, this.#state.peekInode(inode.ino) as CachedInode))
+      return this.#quotas.checkContent(inode, Math.min(lengthBytes, end - inode.sizeBytes), null);
+    return this.#quotas.checkContent(inode, lengthBytes, { offsetBytes, lengthBytes, question });
   }
 
   /**

@@ -6,7 +6,7 @@
  * it holds and not its size.
  * Source: fallocate(2), lseek(2), copy_file_range(2); the order of the checks is Linux's.
  */
-import { cloneBytesMax, fileSizeMax, needsSpill, seekData, seekHole, shardOf } from "@cfs/namespace";
+import { cloneBytesMax, fileSizeMax, fitsInline, needsSpill, seekData, seekHole, shardOf } from "@cfs/namespace";
 import type { Allocate, CopyRange, Inode } from "@cfs/namespace";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
@@ -15,6 +15,7 @@ import { quickError } from "../commands/quick-error.ts";
 import { newQuestion } from "../commands/space-gate.ts";
 import type { SpaceGate, SpaceQuestion } from "../commands/space-gate.ts";
 import type { Seals } from "../leases/seals.ts";
+import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
 import type { Remote } from "../remote.ts";
 import type { Awaitable, Caller, ViewedRange } from "../vfs.ts";
 import { setAttributesOf } from "./attributes.ts";
@@ -31,9 +32,11 @@ export interface FileRangesParts {
   readonly space: SpaceGate;
   readonly content: FileContent;
   readonly seals: Seals;
+  readonly quotas: QuotaGate;
   readonly locks: FileLocks;
 }
 
+const blockBytes = 4096;
 const keepSizeBit = 1;
 const punchHoleBit = 2;
 const zeroRangeBit = 16;
@@ -54,6 +57,7 @@ export class FileRanges {
   readonly #space: SpaceGate;
   readonly #content: FileContent;
   readonly #seals: Seals;
+  readonly #quotas: QuotaGate;
   readonly #locks: FileLocks;
 
   constructor(parts: FileRangesParts) {
@@ -64,6 +68,7 @@ export class FileRanges {
     this.#space = parts.space;
     this.#content = parts.content;
     this.#seals = parts.seals;
+    this.#quotas = parts.quotas;
     this.#locks = parts.locks;
   }
 
@@ -83,6 +88,7 @@ export class FileRanges {
       // for too much.
       const needBytes = action === "punch" ? 0 : Math.min(lengthBytes, Math.max(0, offsetBytes + lengthBytes - inode.allocatedBytes));
       this.#space.check(needBytes, space);
+      const charge = action === "punch" ? null : this.#checkReserved(inode, offsetBytes, lengthBytes, space);
       const command: Allocate = {
         type: "allocate",
         ino: file.ino,
@@ -95,7 +101,16 @@ export class FileRanges {
       };
       if (needsSpill(inode, command)) this.#content.spill(inode, caller);
       this.#commands.apply(command, null, needBytes);
+      charge?.();
     });
+  }
+
+  /** Beyond inline data, whole blocks are reserved. */
+  #checkReserved(inode: Inode, offsetBytes: number, lengthBytes: number, question: SpaceQuestion): Charge {
+    if (fitsInline(inode, offsetBytes, lengthBytes)) return this.#content.checkQuotas(inode, offsetBytes, lengthBytes, question);
+    const begin = Math.floor(offsetBytes / blockBytes) * blockBytes;
+    const bytes = Math.ceil((offsetBytes + lengthBytes) / blockBytes) * blockBytes - begin;
+    return this.#quotas.checkContent(inode, bytes, { offsetBytes: begin, lengthBytes: bytes, question });
   }
 
   seek(file: FileHandle, offsetBytes: number, whence: number): Awaitable<number> {
@@ -136,8 +151,12 @@ export class FileRanges {
       // The kernel copies the bytes itself then.
       if (source.hasExtents && !this.#areTogether(source, target))
         throw quickError("CROSS_DEVICE", `inodes ${source.ino} and ${target.ino} are in different shards`);
-      if (source.hasExtents) this.#share({ source: source.ino }, fromOffsetBytes, caller, target, toOffsetBytes, length);
-      else this.#copyInline(source, fromOffsetBytes, caller, target, toOffsetBytes, length, space);
+      if (source.hasExtents) {
+        const range = { offsetBytes: toOffsetBytes, lengthBytes: length, question: space };
+        const charge = this.#quotas.checkContent(target, Math.min(length, source.allocatedBytes), range);
+        this.#share({ source: source.ino }, fromOffsetBytes, caller, target, toOffsetBytes, length);
+        charge?.();
+      } else this.#copyInline(source, fromOffsetBytes, caller, target, toOffsetBytes, length, space);
       return length;
     });
   }
@@ -147,6 +166,7 @@ export class FileRanges {
     if (!canWrite(to) || (to.flags & openAppend) !== 0) throw quickError("BAD_HANDLE", `handle ${to.handle} is not open for plain writing`);
     if (from.offsetBytes < 0 || toOffsetBytes < 0 || from.lengthBytes < 0) throw quickError("INVALID", "copy with a negative offset");
     const lengthBytes = Math.min(from.lengthBytes, cloneBytesMax);
+    const question = newQuestion();
     return this.#commands.change(() => {
       const target = this.#content.inodeOf(to.ino);
       this.#locks.refuseIfLost(to);
@@ -156,7 +176,9 @@ export class FileRanges {
       if (toOffsetBytes + lengthBytes > fileSizeMax) throw quickError("FILE_TOO_LARGE", `copy of ${lengthBytes} bytes to ${toOffsetBytes}`);
       if (!this.#areTogether(from, target))
         throw quickError("CROSS_DEVICE", `inodes ${from.ino} and ${target.ino} are in different shards`);
+      const charge = this.#quotas.checkContent(target, lengthBytes, { offsetBytes: toOffsetBytes, lengthBytes, question });
       this.#share({ cut: from.cut, source: from.ino }, from.offsetBytes, caller, target, toOffsetBytes, lengthBytes);
+      charge?.();
       return lengthBytes;
     });
   }
@@ -202,10 +224,12 @@ export class FileRanges {
     // Everything that may be missing is asked for before the first change.
     this.#state.inline(target);
     this.#space.check(inline.length, space);
+    const charge = inline.length === 0 ? null : this.#content.checkQuotas(target, toOffsetBytes, inline.length, space);
     const killSetId = caller.uid !== 0;
     const end = toOffsetBytes + lengthBytes;
     const holeBegin = toOffsetBytes + inline.length;
     if (inline.length > 0) this.#content.writeBytes(target, toOffsetBytes, inline, caller, killSetId, true);
+    charge?.();
     const punchEnd = Math.min(end, target.sizeBytes);
     if (holeBegin < punchEnd) {
       const what = {

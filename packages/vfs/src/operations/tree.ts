@@ -10,6 +10,7 @@ import {
   accessAclName,
   capabilityName,
   defaultAclName,
+  groupOfNew,
   hasXattrNamespace,
   isImmutable,
   isOwnXattr,
@@ -18,6 +19,7 @@ import {
   mayExecute,
   mayWrite,
   nameBytesMax,
+  nameError,
   NotCached,
 } from "@cfs/namespace";
 import type { Inode, MakeNode, TrashId } from "@cfs/namespace";
@@ -27,6 +29,7 @@ import type { CommandRunner } from "../commands/command-runner.ts";
 import type { Durability } from "../commands/durability.ts";
 import { quickError } from "../commands/quick-error.ts";
 import type { Seals } from "../leases/seals.ts";
+import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
 import type { AttributeChange, Awaitable, Caller, Entry, NewNode } from "../vfs.ts";
 import { setAttributesOf, withSetIdJudged } from "./attributes.ts";
 import type { Entries } from "./entries.ts";
@@ -43,6 +46,7 @@ export interface TreeParts {
   readonly content: FileContent;
   readonly entries: Entries;
   readonly seals: Seals;
+  readonly quotas: QuotaGate;
   readonly locks: FileLocks;
 }
 
@@ -61,6 +65,7 @@ export class Tree {
   readonly #content: FileContent;
   readonly #entries: Entries;
   readonly #seals: Seals;
+  readonly #quotas: QuotaGate;
   readonly #locks: FileLocks;
   /**
    * This mount has seen a file with a label of SELinux. Until then it answers that there are none:
@@ -77,6 +82,7 @@ export class Tree {
     this.#content = parts.content;
     this.#entries = parts.entries;
     this.#seals = parts.seals;
+    this.#quotas = parts.quotas;
     this.#locks = parts.locks;
   }
 
@@ -155,8 +161,10 @@ export class Tree {
       // The seals let only the times of a kernel's cache pass, and a locked file keeps its own.
       if (isRetained(inode)) return this.#entries.of(inode);
       const judged = withSetIdJudged(inode, change, caller);
+      const charge = change.uid === undefined && change.gid === undefined ? null : this.#quotas.checkOwners(inode, change);
       this.#content.sendAtime(inode);
       this.#commands.apply(setAttributesOf(ino, judged, caller, this.#commands.now()));
+      charge?.();
       return this.#entries.of(this.inodeOf(ino));
     });
   }
@@ -194,14 +202,34 @@ export class Tree {
       caller,
       time: this.#commands.now(),
     });
-    return this.inodeOf(this.#commands.applyNew({ kind, parent, name, beside: node.beside }, make));
+    const charge = this.#quotas.isOn && !this.#isTaken(parent, name) ? this.#checkNew(parent, caller) : null;
+    const ino = this.#commands.applyNew({ kind, parent, name, beside: node.beside }, make);
+    charge?.();
+    this.#quotas.placed(ino, parent);
+    return this.inodeOf(ino);
+  }
+
+  /** Then the command fails, and its error comes before that of a quota. */
+  #isTaken(parent: InodeNumber, name: Name | null): boolean {
+    if (this.inodeOf(parent).kind !== "directory") return true;
+    return name !== null && (nameError(name) !== null || this.#state.dirent(parent, name) !== null);
+  }
+
+  #checkNew(parent: InodeNumber, caller: Caller): Charge {
+    return this.#quotas.checkInode(parent, { uid: caller.uid, gid: groupOfNew(this.inodeOf(parent), caller) }, 0);
   }
 
   link(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): Awaitable<Entry> {
     return this.#commands.change(() => {
-      this.#commands.apply({ type: "link", ino, parent, name, caller, time: this.#commands.now() });
+      this.addName(ino, parent, name, caller);
       return this.#counted(this.inodeOf(ino));
     });
+  }
+
+  /** Inside a change. */
+  addName(ino: InodeNumber, parent: InodeNumber, name: Name, caller: Caller): void {
+    this.#quotas.mustShareBorder(ino, parent);
+    this.#commands.apply({ type: "link", ino, parent, name, caller, time: this.#commands.now() });
   }
 
   /** Gives an inode of the trash a name. No kernel has asked, so it counts no lookup. */
@@ -214,7 +242,14 @@ export class Tree {
       // The state hides other inodes without links.
       orphans.add(ino);
       try {
+        const inode = this.inodeOf(ino);
+        if (inode.nlink > 0) this.#quotas.mustShareBorder(ino, parent);
+        const charge = inode.nlink > 0 ? null : this.#quotas.checkInode(parent, inode, inode.allocatedBytes);
         this.#commands.apply({ type: "link", restores, ino, parent, name, caller, time: this.#commands.now() });
+        charge?.();
+        // A directory may be the top of a tree, so the server is asked about it.
+        if (inode.kind !== "directory" && this.#quotas.isOn) this.#quotas.placed(ino, parent);
+        else this.#quotas.moved();
       } finally {
         if (!isOwnOrphan) orphans.delete(ino);
       }
@@ -230,9 +265,11 @@ export class Tree {
   rename(parent: InodeNumber, name: Name, newParent: InodeNumber, newName: Name, flags: number, caller: Caller): Awaitable<void> {
     const common = { type: "rename", parent, name, newParent, newName, flags, caller } as const;
     return this.#commands.change(() => {
-      if ((flags & renameWhiteout) === 0) this.#commands.apply({ ...common, whiteout: 0, time: this.#commands.now() });
-      else
-        this.#commands.applyNew({ kind: "character", parent, name }, (whiteout) => ({ ...common, whiteout, time: this.#commands.now() }));
+      this.#quotas.mustShareBorder(parent, newParent);
+      if ((flags & renameWhiteout) === 0) return this.#commands.apply({ ...common, whiteout: 0, time: this.#commands.now() });
+      const charge = this.#checkNew(parent, caller);
+      this.#commands.applyNew({ kind: "character", parent, name }, (whiteout) => ({ ...common, whiteout, time: this.#commands.now() }));
+      charge?.();
     });
   }
 

@@ -261,8 +261,9 @@ export class BrowsingVfs implements Vfs {
     return this.#live.knownToKernel();
   }
 
-  statistics(): Awaitable<FileSystemStatistics> {
-    return this.#live.statistics();
+  statistics(ino?: InodeNumber): Awaitable<FileSystemStatistics> {
+    // The inodes of snapshots have negative numbers.
+    return this.#live.statistics(ino !== undefined && ino > 0 ? ino : undefined);
   }
 
   whenDurable(): Awaitable<void> {

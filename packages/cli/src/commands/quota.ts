@@ -1,0 +1,28 @@
+/** `cfs quota`: a user's own quotas. The mount asks for them, so it needs no rights. */
+import { resolve } from "node:path";
+import type { Quota } from "@cfs/api";
+import { callMount } from "@cfs/mount";
+import type { Command } from "commander";
+import { pathInMount } from "../input/cluster-path.ts";
+import { parsePath, UsageError } from "../input/parse.ts";
+import type { Ui } from "../output/output.ts";
+import { printQuotas } from "../output/quota-table.ts";
+import { newCommand } from "./command.ts";
+
+export async function runQuota(text: string, ui: Ui): Promise<void> {
+  const local = resolve(parsePath(text));
+  const place = await pathInMount(local);
+  if (place === null) throw new UsageError(`${local} is not in a cfs mount; name a path in one`);
+  const reply = await callMount<{ quotas: Quota[] }>(place.mount, { method: "quota", args: { path: place.path } }, ui);
+  ui.result(reply, () => (reply.quotas.length === 0 ? ui.print("no quota limits you here") : printQuotas(reply.quotas, ui)));
+}
+
+export function quotaCommand(ui: Ui): Command {
+  return newCommand({
+    name: "quota",
+    description: "show the quotas of a directory, of you and of your groups",
+    examples: [["cfs quota /mnt/cfs/projects/a", "what limits your files there"]],
+  })
+    .argument("[path]", "a path inside a cfs mount", ".")
+    .action((path: string) => runQuota(path, ui));
+}

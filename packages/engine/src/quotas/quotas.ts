@@ -1,0 +1,268 @@
+/**
+ * The quotas of the cluster (docs/adr/0045-trees-and-quotas.md). All but `bars` and `news` runs on
+ * the coordinator.
+ *
+ * Invariant: the work of a round grows with the accounts that have changed, not with all quotas.
+ */
+import { CfsError, Serial } from "@cfs/core";
+import type { ClientId, Clock, InodeNumber, Logger } from "@cfs/core";
+import { accountName, live, measures, noAmount, quotasMax } from "@cfs/namespace";
+import type { Account, CreditAnswer, CreditWish, Quota, QuotaNews, QuotaReport } from "@cfs/namespace";
+import { barName } from "@cfs/session/server";
+import type { QuotaBars, QuotaPort, SessionServer, Sharing } from "@cfs/session/server";
+import type { Shards } from "../shards/shards.ts";
+import type { Views } from "../snapshots/views.ts";
+import type { Trees } from "../trees/trees.ts";
+import { QuotaCredits } from "./quota-credits.ts";
+import { QuotaLedger } from "./quota-ledger.ts";
+import type { Now } from "./quota-ledger.ts";
+import { changeQuotasIn, QuotaShards } from "./quota-shards.ts";
+
+export interface QuotasParts {
+  readonly shards: Shards;
+  readonly trees: Trees;
+  readonly views: Pick<Views, "inode">;
+  readonly sharing: Pick<Sharing, "whenSettled">;
+  readonly sessions: () => Pick<SessionServer, "has" | "tellQuotas">;
+  readonly clock: Clock;
+  readonly logger: Logger;
+}
+
+const pageQuotas = 1024;
+/** Each round also looks at so many quotas whose usage has not changed. */
+const sweptMax = 32;
+
+export class Quotas implements QuotaPort {
+  readonly #parts: QuotasParts;
+  readonly #all: QuotaShards;
+  readonly #credits: QuotaCredits;
+  /** For changes of the records. */
+  readonly #turns = new Serial();
+  /** A reading that began earlier must not overwrite a later one. */
+  readonly #readings = new Serial();
+  readonly #ledgers = new Map<string, QuotaLedger>();
+  #loading: Promise<void> | null = null;
+  #sweep: Iterator<QuotaLedger, undefined> = this.#ledgers.values();
+  /** The next round looks at them. */
+  readonly #due = new Set<QuotaLedger>();
+  readonly #bars = { full: new Set<string>(), overdrawn: new Set<string>() };
+  #areBarsSent = true;
+  readonly #ownerSteps = new Serial();
+  #owners: "unwanted" | "wanted" | "counted" = "unwanted";
+
+  constructor(parts: QuotasParts) {
+    this.#parts = parts;
+    this.#all = new QuotaShards(parts.shards);
+    this.#credits = new QuotaCredits({
+      ledgerOf: (account) => this.#ledgers.get(accountName(account)),
+      withUsage: (ledgers, work) => this.#read(ledgers, work),
+      hasSession: (clientId) => parts.sessions().has(clientId),
+      now: () => this.#now,
+    });
+    parts.trees.onChange = () => parts.sessions().tellQuotas();
+  }
+
+  get bars(): QuotaBars {
+    return this.#all.bars;
+  }
+
+  get news(): QuotaNews | null {
+    const { shards } = this.#parts;
+    if (!shards.team.isCoordinator) return null;
+    const { quotas, trees } = shards.first.state;
+    return quotas.count === null && trees.number === 0 ? null : { hasQuotas: (quotas.count ?? 0) > 0, hasTrees: trees.number > 0 };
+  }
+
+  get #now(): Now {
+    const { clock } = this.#parts;
+    return { sec: clock.wallTime().sec, monotonicMs: clock.monotonicMs() };
+  }
+
+  async #loaded(): Promise<void> {
+    if (!this.#parts.shards.team.isCoordinator) throw new CfsError("INVALID", "only the coordinator answers for quotas");
+    await (this.#loading ??= this.#load().catch((reason: unknown) => {
+      this.#loading = null;
+      throw reason;
+    }));
+  }
+
+  /** An epoch can end between the change of a tree and that of its quota. */
+  async #load(): Promise<void> {
+    const { shards, trees } = this.#parts;
+    let page: Quota[] = [];
+    do {
+      page = await shards.first.state.quotas.list(page.at(-1) ?? null, pageQuotas);
+      for (const quota of page) this.#keep(quota);
+    } while (page.length === pageQuotas);
+    for (const { root, uses } of await trees.list())
+      if (uses.includes("quota") && !this.#ledgers.has(accountName({ kind: "directory", id: root }))) await trees.release(root, "quota");
+  }
+
+  #keep(quota: Quota): void {
+    const ledger = this.#ledgers.get(accountName(quota)) ?? new QuotaLedger(quota);
+    ledger.quota = quota;
+    this.#ledgers.set(accountName(quota), ledger);
+    this.#due.add(ledger);
+    if (quota.kind !== "directory" && this.#owners === "unwanted") this.#owners = "wanted";
+  }
+
+  #read(ledgers: readonly QuotaLedger[], work: () => void = () => undefined): Promise<void> {
+    const accountsOf = ({ quota: { kind, id } }: QuotaLedger): Account[] =>
+      kind === "directory" ? this.#parts.trees.nestedIn(id as InodeNumber).map((tree) => ({ kind, id: tree })) : [{ kind, id }];
+    return this.#readings.run(async () => {
+      const usages = await this.#all.usages(ledgers.map(accountsOf));
+      for (const [at, ledger] of ledgers.entries()) ledger.used = usages[at] ?? noAmount;
+      work();
+    });
+  }
+
+  /** Mounts of the last epoch first send again what its credits have paid for. */
+  async credit(clientId: ClientId, wishes: readonly CreditWish[]): Promise<(CreditAnswer | null)[]> {
+    await this.#loaded();
+    await new Promise<void>((resolve) => this.#parts.sharing.whenSettled(resolve));
+    const answers = await this.#credits.ask(clientId, wishes);
+    // No server may refuse what this credit pays for.
+    const isBarred = (account: Account): boolean => measures.some((measure) => this.#bars.overdrawn.has(barName(account, measure)));
+    if (!this.#areBarsSent || wishes.some(isBarred))
+      await this.#judgeAll(wishes.flatMap((wish) => this.#ledgers.get(accountName(wish)) ?? []));
+    return answers;
+  }
+
+  /** `quotaOf` gets the quota so far, and may throw. `path`: of a directory. */
+  async set(account: Account, path: string, quotaOf: (old: Quota | null) => Quota): Promise<void> {
+    await this.#loaded();
+    await this.#turns.run(async () => {
+      const old = this.#ledgers.get(accountName(account))?.quota ?? null;
+      if (old === null && this.#ledgers.size >= quotasMax) throw new CfsError("NO_SPACE", `a cluster has ${quotasMax} quotas at most`);
+      const quota = quotaOf(old);
+      if (account.kind === "directory") await this.#parts.trees.make(account.id as InodeNumber, path, "quota");
+      await this.#store(quota);
+    });
+    // A small file system is counted by this one step.
+    await this.countOwners();
+    this.#parts.sessions().tellQuotas();
+  }
+
+  async #store(quota: Quota): Promise<void> {
+    await changeQuotasIn(this.#parts.shards.first, { kind: "set", quota });
+    this.#keep(quota);
+  }
+
+  /** False if there was none. */
+  async remove(account: Account): Promise<boolean> {
+    await this.#loaded();
+    const wasThere = await this.#turns.run(async () => {
+      if (!this.#ledgers.has(accountName(account))) return false;
+      await changeQuotasIn(this.#parts.shards.first, { kind: "remove", account });
+      this.#ledgers.delete(accountName(account));
+      for (const measure of measures) for (const list of Object.values(this.#bars)) this.#bar(list, barName(account, measure), false);
+      await this.#sendBars();
+      if (account.kind === "directory") await this.#parts.trees.release(account.id as InodeNumber, "quota");
+      return true;
+    });
+    this.#parts.sessions().tellQuotas();
+    return wasThere;
+  }
+
+  #reportOf(ledger: QuotaLedger): QuotaReport {
+    const { quota, used } = ledger;
+    const tree = quota.kind === "directory" ? this.#parts.shards.first.state.trees.get(quota.id as InodeNumber) : null;
+    const isCounted = tree?.isCounted ?? this.#owners === "counted";
+    return { ...quota, used, path: tree?.path ?? "", isCounted, state: ledger.stateAt(this.#now.sec) };
+  }
+
+  /** With the usage as it is now. Accounts without a quota are left out. */
+  async report(accounts: readonly Account[]): Promise<QuotaReport[]> {
+    await this.#loaded();
+    const ledgers = accounts.flatMap((account) => this.#ledgers.get(accountName(account)) ?? []);
+    const wereCounted = ledgers.map((ledger) => this.#reportOf(ledger).isCounted);
+    await this.#read(ledgers);
+    return ledgers.map((ledger, at) => ({ ...this.#reportOf(ledger), isCounted: wereCounted[at] === true }));
+  }
+
+  /** All quotas, with the usage that the worker has last seen. */
+  async list(): Promise<QuotaReport[]> {
+    await this.#loaded();
+    return [...this.#ledgers.values()].map((ledger) => this.#reportOf(ledger));
+  }
+
+  /** As the worker has last seen them. */
+  get counts(): Record<QuotaReport["state"], number> {
+    const [counts, { sec }] = [{ ok: 0, soft: 0, full: 0 }, this.#now];
+    for (const ledger of this.#ledgers.values()) counts[ledger.stateAt(sec)]++;
+    return counts;
+  }
+
+  /** A step of the count that the first quota of a user or a group begins. */
+  countOwners(): Promise<void> {
+    return this.#ownerSteps.run(async () => {
+      if (this.#owners === "wanted" && (await this.#all.countOwners())) this.#owners = "counted";
+    });
+  }
+
+  /** A step of the worker: grace periods, bars, and quotas whose directory is gone. */
+  async round(): Promise<void> {
+    if ((this.#parts.shards.first.state.quotas.count ?? 0) === 0) return;
+    await this.#loaded();
+    await this.#findDue();
+    const due = [...this.#due];
+    this.#due.clear();
+    await this.#read(due);
+    await this.#judgeAll(due);
+    for (const { quota, used } of due) if (quota.kind === "directory" && used.inodes === 0) await this.#removeIfGone(quota);
+  }
+
+  async #findDue(): Promise<void> {
+    const { trees } = this.#parts.shards.first.state;
+    for (const account of await this.#all.changed()) {
+      const ids = account.kind === "directory" ? trees.chainOf(account.id as InodeNumber).map(({ root }) => root) : [account.id];
+      for (const ledger of ids.flatMap((id) => this.#ledgers.get(accountName({ ...account, id })) ?? [])) this.#due.add(ledger);
+    }
+    for (let count = 0; count < sweptMax; count++) {
+      const { value } = this.#sweep.next();
+      if (value === undefined) return void (this.#sweep = this.#ledgers.values());
+      this.#due.add(value);
+    }
+  }
+
+  #judgeAll(ledgers: readonly QuotaLedger[]): Promise<void> {
+    return this.#turns.run(async () => {
+      for (const ledger of ledgers) if (this.#ledgers.get(accountName(ledger.quota)) === ledger) await this.#judge(ledger);
+      await this.#sendBars();
+    });
+  }
+
+  async #judge(ledger: QuotaLedger): Promise<void> {
+    const now = this.#now;
+    const changed = ledger.withGrace(now.sec);
+    if (changed !== null) await this.#store(changed);
+    const { isCounted } = this.#reportOf(ledger);
+    for (const measure of measures) {
+      const name = barName(ledger.quota, measure);
+      this.#bar(this.#bars.full, name, ledger.isFull(measure, now.sec));
+      this.#bar(this.#bars.overdrawn, name, ledger.isOverdrawn(measure, now, isCounted));
+    }
+  }
+
+  #bar(list: Set<string>, name: string, isBarred: boolean): void {
+    if (list.has(name) === isBarred) return;
+    if (isBarred) list.add(name);
+    else list.delete(name);
+    this.#areBarsSent = false;
+  }
+
+  async #sendBars(): Promise<void> {
+    if (this.#areBarsSent) return;
+    await this.#all.bar({ full: [...this.#bars.full], overdrawn: [...this.#bars.overdrawn] });
+    this.#areBarsSent = true;
+  }
+
+  /** The trash keeps the inode, and so the quota of a directory that may come back. */
+  async #removeIfGone(quota: Quota): Promise<void> {
+    const { views, shards, logger } = this.#parts;
+    const root = quota.id as InodeNumber;
+    if ((await views.inode(live, root)) !== null) return;
+    const path = shards.first.state.trees.get(root)?.path ?? "";
+    if (await this.remove(quota)) logger.info("a directory was deleted, and its quota with it", { path });
+  }
+}

@@ -1,0 +1,48 @@
+/** Random records and commands of trees and quotas, over the whole range of their formats. */
+import fc from "fast-check";
+import type { Arbitrary } from "fast-check";
+import { accountKinds } from "../quotas/quota-records.ts";
+import { treeUses } from "../trees/tree-records.ts";
+import { inodeNumbers } from "./arbitraries.ts";
+
+const safe = fc.maxSafeNat();
+const inos = fc.array(inodeNumbers);
+const account = { kind: fc.constantFrom(...accountKinds), id: safe };
+const limits = fc.record({ hard: safe, soft: safe, overSinceSec: safe });
+const walk = { round: safe, cookie: safe };
+
+export const amounts: Arbitrary<object> = fc.record({ bytes: safe, inodes: safe });
+export const quotas: Arbitrary<object> = fc.record({ ...account, bytes: limits, inodes: limits, graceSec: safe });
+export const ownerCounts: Arbitrary<object> = fc.record({ after: safe, isDone: fc.boolean() });
+export const walks: Arbitrary<object> = fc.record(walk);
+
+export const trees: Arbitrary<object> = fc.record({
+  root: inodeNumbers,
+  outer: safe,
+  path: fc.constantFrom("/", "/\xe4"),
+  uses: fc.subarray([...treeUses]),
+  isCounted: fc.boolean(),
+});
+
+const treeChanges = fc.oneof(
+  fc.record({ kind: fc.constant("table"), number: safe, trees: fc.array(trees), dropped: inos }),
+  fc.record({ kind: fc.constant("plant"), directory: inodeNumbers }),
+  fc.record({ kind: fc.constant("adopt"), directory: inodeNumbers, tree: safe, inos }),
+  fc.record({ kind: fc.constant("advance"), directory: inodeNumbers, ...walk }),
+);
+const quotaChanges = fc.oneof(
+  fc.record({ kind: fc.constant("set"), quota: quotas }),
+  fc.record({ kind: fc.constant("remove"), account: fc.record(account) }),
+  fc.record({ kind: fc.constant("count"), inos, isLast: fc.boolean() }),
+);
+const mends = fc.record({
+  kind: fc.constant("quota"),
+  account: fc.record(account),
+  difference: fc.record({ bytes: fc.integer(), inodes: fc.integer() }),
+});
+
+export const commands: Arbitrary<object> = fc.oneof(
+  fc.record({ type: fc.constant("changeTrees"), change: treeChanges }),
+  fc.record({ type: fc.constant("changeQuotas"), change: quotaChanges }),
+  fc.record({ type: fc.constant("mend"), items: fc.array(mends) }),
+);

@@ -1,0 +1,237 @@
+/** The requests of a session (session-format.ts): | kind u8 | … |. Kinds are only added, at the end. */
+import { CfsError, unreachable } from "@cfs/core";
+import type { ByteReader, ByteWriter, InodeNumber, Name, NamesMark, RecordLease, WantedLease } from "@cfs/core";
+import { readCut } from "@cfs/namespace";
+import type { WatchQuery } from "@cfs/namespace";
+import type { AllotmentRequest } from "./allotment-format.ts";
+import { readLeases, readLock, writeLeases, writeLock } from "./lease-format.ts";
+import type { LockMessage } from "./lease-format.ts";
+import { readQuotaRequest, writeQuotaRequest } from "./quota-format.ts";
+import type { QuotaRequest } from "./quota-format.ts";
+import { readTrashQuery, writeTrashQuery } from "./trash-format.ts";
+import type { TrashQuery } from "./trash-format.ts";
+import { readWatchQuery, writeWatchQuery } from "./watch-format.ts";
+
+/** The most entries that one directory page may ask for. */
+export const pageEntriesMax = 4096;
+
+export type Request =
+  | AllotmentRequest
+  | QuotaRequest
+  /** The server sets `within` itself: an inode outside of this tree counts as gone. */
+  | (RecordFlags & { readonly kind: "inode"; readonly ino: InodeNumber; readonly within?: InodeNumber })
+  | {
+      readonly kind: "dirent";
+      readonly parent: InodeNumber;
+      readonly name: Name;
+      readonly withInline: boolean;
+      readonly lease: RecordLease;
+    }
+  | {
+      readonly kind: "directory";
+      readonly parent: InodeNumber;
+      readonly cookie: number;
+      readonly limit: number;
+      readonly withInline: boolean;
+      readonly lease: RecordLease;
+    }
+  /** Names that came into the directory since the mark. */
+  | { readonly kind: "names"; readonly parent: InodeNumber; readonly since: NamesMark }
+  | { readonly kind: "xattr"; readonly ino: InodeNumber; readonly name: string }
+  | { readonly kind: "read"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
+  /** Where a range is stored (plan-format.ts). The server sets `isRestricted` itself. */
+  | {
+      readonly kind: "plan";
+      readonly ino: InodeNumber;
+      readonly offsetBytes: number;
+      readonly lengthBytes: number;
+      readonly isRestricted?: boolean;
+    }
+  | { readonly kind: "seek"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly whence: number }
+  /** For a report. The server sets `isRestricted` itself: then only a public path is given. */
+  | { readonly kind: "path"; readonly ino: InodeNumber; readonly isRestricted?: boolean }
+  | { readonly kind: "statistics" }
+  /** See view-format.ts. */
+  | { readonly kind: "view"; readonly cut: number; readonly request: Request }
+  | { readonly kind: "snapshots"; readonly ino: InodeNumber }
+  | { readonly kind: "watch"; readonly query: WatchQuery }
+  | { readonly kind: "trash"; readonly query: TrashQuery }
+  /** Inode counts for new files of a shard. */
+  | { readonly kind: "grant"; readonly shard: number }
+  /** How many bytes of a range fallocate has set aside. */
+  | { readonly kind: "promised"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
+  /** Answered when the session has all of them. */
+  | { readonly kind: "lease"; readonly leases: readonly WantedLease[] }
+  | { readonly kind: "lock"; readonly lock: LockMessage };
+
+const requestKinds = [
+  "inode",
+  "dirent",
+  "directory",
+  "xattr",
+  "read",
+  "seek",
+  "statistics",
+  "grant",
+  "promised",
+  "lease",
+  "lock",
+  "names",
+  "plan",
+  "allot",
+  "store",
+  "path",
+  "view",
+  "snapshots",
+  "trash",
+  "watch",
+  "place",
+  "credit",
+  "quotas",
+] as const;
+
+interface RecordFlags {
+  readonly withInline: boolean;
+  readonly lease: RecordLease;
+}
+
+const recordLeases: readonly RecordLease[] = ["read", "write", "held", "readAhead", "writeAhead"];
+
+function flagsOf({ withInline, lease }: RecordFlags): number {
+  return (withInline ? 1 : 0) | (recordLeases.indexOf(lease) << 1);
+}
+
+function readFlags(reader: ByteReader): RecordFlags {
+  const flags = reader.u8();
+  const lease = recordLeases[flags >>> 1];
+  if (lease === undefined) throw new CfsError("CORRUPT", `a record is asked for with unknown flags ${flags}`);
+  return { withInline: (flags & 1) !== 0, lease };
+}
+
+export function encodeRequest(writer: ByteWriter, request: Request): void {
+  writer.u8(requestKinds.indexOf(request.kind));
+  switch (request.kind) {
+    case "inode":
+      writer.varint(request.ino).u8(flagsOf(request));
+      break;
+    case "dirent":
+      writer.varint(request.parent).latin1(request.name).u8(flagsOf(request));
+      break;
+    case "directory":
+      writer.varint(request.parent).varint(request.cookie).varint(request.limit).u8(flagsOf(request));
+      break;
+    case "xattr":
+      writer.varint(request.ino).utf8(request.name);
+      break;
+    case "names":
+      writer.varint(request.parent).varint(request.since.watch).varint(request.since.position);
+      break;
+    case "read":
+    case "plan":
+    case "promised":
+      writer.varint(request.ino).varint(request.offsetBytes).varint(request.lengthBytes);
+      break;
+    case "seek":
+      writer.varint(request.ino).varint(request.offsetBytes).u8(request.whence);
+      break;
+    case "allot":
+      writer.varint(request.ino).varint(request.lengthBytes);
+      break;
+    case "store":
+      writer.varint(request.ino).latin1(request.token);
+      break;
+    case "view":
+      encodeRequest(writer.varint(request.cut), request.request);
+      break;
+    case "place":
+    case "credit":
+    case "quotas":
+      writeQuotaRequest(writer, request);
+      break;
+    case "watch":
+      writeWatchQuery(writer, request.query);
+      break;
+    case "trash":
+      writeTrashQuery(writer, request.query);
+      break;
+    case "path":
+    case "snapshots":
+      writer.varint(request.ino);
+      break;
+    case "statistics":
+      break;
+    case "grant":
+      writer.varint(request.shard);
+      break;
+    case "lease":
+      writeLeases(writer, request.leases);
+      break;
+    case "lock":
+      writeLock(writer, request.lock);
+      break;
+    default:
+      unreachable(request, "request");
+  }
+}
+
+export function decodeRequest(reader: ByteReader, isInView = false): Request {
+  const kind = requestKinds[reader.u8()];
+  switch (kind) {
+    case "inode":
+      return { kind, ino: reader.varint() as InodeNumber, ...readFlags(reader) };
+    case "dirent":
+      return { kind, parent: reader.varint() as InodeNumber, name: reader.latin1() as Name, ...readFlags(reader) };
+    case "directory": {
+      const request = {
+        kind,
+        parent: reader.varint() as InodeNumber,
+        cookie: reader.varint(),
+        limit: reader.varint(),
+        ...readFlags(reader),
+      };
+      if (request.limit < 1 || request.limit > pageEntriesMax)
+        throw new CfsError("CORRUPT", `a directory page of ${request.limit} entries was asked for`);
+      return request;
+    }
+    case "xattr":
+      return { kind, ino: reader.varint() as InodeNumber, name: reader.utf8() };
+    case "names":
+      return { kind, parent: reader.varint() as InodeNumber, since: { watch: reader.varint(), position: reader.varint() } };
+    case "read":
+    case "plan":
+    case "promised":
+      return { kind, ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), lengthBytes: reader.varint() };
+    case "seek":
+      return { kind, ino: reader.varint() as InodeNumber, offsetBytes: reader.varint(), whence: reader.u8() };
+    case "allot":
+      return { kind, ino: reader.varint() as InodeNumber, lengthBytes: reader.varint() };
+    case "store":
+      return { kind, ino: reader.varint() as InodeNumber, token: reader.latin1() };
+    case "view":
+      if (isInView) throw new CfsError("CORRUPT", "client message with a view in a view");
+      return { kind, cut: readCut(reader), request: decodeRequest(reader, true) };
+    case "place":
+    case "credit":
+    case "quotas":
+      return readQuotaRequest(reader, kind);
+    case "watch":
+      return { kind, query: readWatchQuery(reader) };
+    case "trash":
+      return { kind, query: readTrashQuery(reader) };
+    case "path":
+    case "snapshots":
+      return { kind, ino: reader.varint() as InodeNumber };
+    case "statistics":
+      return { kind };
+    case "grant":
+      return { kind, shard: reader.varint() };
+    case "lease":
+      return { kind, leases: readLeases(reader) };
+    case "lock":
+      return { kind, lock: readLock(reader) };
+    case undefined:
+      throw new CfsError("CORRUPT", "client message with an unknown request");
+    default:
+      return unreachable(kind, "request kind");
+  }
+}

@@ -1,0 +1,120 @@
+/**
+ * Refuses what would let a barred quota grow, before it reaches the log.
+ *
+ * The mount has confirmed the change already, so this is the last resort: for a mount of an older
+ * release at the limit, and for any other one far above it. A mount that keeps to its credit never
+ * meets it. Invariant: no command is refused that frees something, or that only overwrites.
+ */
+import { CfsError, RecentMap } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
+import { accountName, fileSizeMax, groupOfNew, measures, unallocatedBytes } from "@cfs/namespace";
+import type { Account, ClientCommand, Inode, KvState, Measure } from "@cfs/namespace";
+import type { OtherServers, QuotaPort, ShardLogs } from "./ports.ts";
+import { placeOfTree } from "./quota-requests.ts";
+import { findLog } from "./shard-logs.ts";
+
+export interface QuotaGuardParts {
+  readonly shards: ShardLogs;
+  readonly others: Pick<OtherServers, "read">;
+  readonly quotas?: Pick<QuotaPort, "bars">;
+}
+
+type Charged = Pick<Inode, "tree" | "uid" | "gid" | "mode">;
+type Growth = readonly [accounts: readonly Account[], measures: readonly Measure[]];
+
+/** More than a mount has on its way. */
+const madeMax = 65_536;
+
+export function barName(account: Account, measure: Measure): string {
+  return `${measure} of ${accountName(account)}`;
+}
+
+export class QuotaGuard {
+  readonly #parts: QuotaGuardParts;
+  /** Inodes whose command may still wait in the queue. */
+  readonly #made = new RecentMap<InodeNumber, Charged>(madeMax);
+  /** The mount asks for credit. */
+  knowsQuotas = false;
+
+  constructor(parts: QuotaGuardParts) {
+    this.#parts = parts;
+  }
+
+  /** Why the command is not carried out; null when it may be. */
+  refusalOf(command: ClientCommand): Promise<CfsError | null> | null {
+    const bars = this.#parts.quotas?.bars[this.knowsQuotas ? "overdrawn" : "full"];
+    if (bars === undefined || bars.size === 0) return null;
+    // The server has the inode that a command names first.
+    const other =
+      command.type === "rename" ? [command.parent, command.newParent] : command.type === "link" ? [command.ino, command.parent] : [];
+    const elsewhere = other.find((ino) => findLog(this.#parts.shards, ino) === null);
+    if (elsewhere === undefined) {
+      const refusal = this.#judge(command, bars, (ino) => this.#known(ino));
+      return refusal && Promise.resolve(refusal);
+    }
+    return this.#parts.others.read({ kind: "inode", ino: elsewhere, withInline: false }).then(
+      (copy) => this.#judge(command, bars, (ino) => (ino === elsewhere && copy.kind === "inode" ? copy.inode : null) ?? this.#known(ino)),
+      (reason: unknown) => CfsError.from(reason),
+    );
+  }
+
+  #known(ino: InodeNumber): Charged | undefined {
+    return findLog(this.#parts.shards, ino)?.state.inode(ino) ?? this.#made.get(ino);
+  }
+
+  #judge(command: ClientCommand, bars: ReadonlySet<string>, inodeOf: (ino: InodeNumber) => Charged | undefined): CfsError | null {
+    const [accounts, grown] = this.#growthOf(command, inodeOf) ?? [[], []];
+    const name = accounts.flatMap((account) => grown.map((measure) => barName(account, measure))).find((one) => bars.has(one));
+    return name === undefined ? null : new CfsError("QUOTA", `the quota for the ${name} is used up`);
+  }
+
+  #trees(inode: Charged | undefined): Account[] {
+    const state = this.#parts.shards.list.find((log) => log !== null)?.state as KvState;
+    return placeOfTree(state, inode?.tree).quotas.map((id) => ({ kind: "directory", id }));
+  }
+
+  #accounts(inode: Charged | undefined): Account[] {
+    return inode === undefined ? [] : [...this.#trees(inode), { kind: "user", id: inode.uid }, { kind: "group", id: inode.gid }];
+  }
+
+  #growthOf(command: ClientCommand, inodeOf: (ino: InodeNumber) => Charged | undefined): Growth | null {
+    const entered = (from: InodeNumber, to: InodeNumber): Account[] => {
+      const [source, target] = [inodeOf(from), inodeOf(to)];
+      const left = this.#trees(source);
+      return source === undefined ? [] : this.#trees(target).filter(({ id }) => !left.some((account) => account.id === id));
+    };
+    switch (command.type) {
+      case "makeNode": {
+        const parent = inodeOf(command.parent) ?? { uid: 0, gid: 0, mode: 0 };
+        const made = { tree: parent.tree, mode: parent.mode, uid: command.caller.uid, gid: groupOfNew(parent, command.caller) };
+        return [this.#accounts(this.#made.set(command.ino, made)), ["inodes"]];
+      }
+      case "write":
+        return command.spill ? null : this.#filling(command.ino, command.offsetBytes, command.lengthBytes);
+      case "allocate":
+        return command.action === "punch" ? null : this.#filling(command.ino, command.offsetBytes, command.lengthBytes);
+      case "copyRange":
+        return this.#filling(command.target, command.targetOffsetBytes, command.lengthBytes);
+      case "link":
+        return [command.restores === undefined ? entered(command.ino, command.parent) : this.#trees(inodeOf(command.parent)), measures];
+      case "rename":
+        return [entered(command.parent, command.newParent), measures];
+      case "setAttributes": {
+        const inode = inodeOf(command.ino);
+        const user: Account[] = command.uid === null || command.uid === inode?.uid ? [] : [{ kind: "user", id: command.uid }];
+        return [command.gid === null || command.gid === inode?.gid ? user : [...user, { kind: "group", id: command.gid }], measures];
+      }
+      default:
+        return null;
+    }
+  }
+
+  #filling(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Growth | null {
+    const state = findLog(this.#parts.shards, ino)?.state;
+    const inode = state?.inode(ino);
+    // The state machine refuses a range that no file can have.
+    if (offsetBytes + lengthBytes > fileSizeMax) return null;
+    if (state && inode && unallocatedBytes(state, inode, offsetBytes, lengthBytes) === 0) return null;
+    return [this.#accounts(this.#known(ino)), ["bytes"]];
+  }
+}
