@@ -8,6 +8,7 @@ import { ShardedWorld } from "../testing/sharded-world.ts";
 import { clientId, root } from "../testing/world.ts";
 import { mayNameDirectory, mayNeedOthers } from "./needs-others.ts";
 import { homeShardOf } from "./transact.ts";
+import type { Prepared } from "./transactions.ts";
 
 const shardCount = 3;
 const time = { sec: 1000, nsec: 0 };
@@ -89,4 +90,13 @@ test("a name that is on its way is that of a file, unless a directory is on its 
   const move = { type: "rename", parent: here, newParent: rootInode, ...names, flags: 0, whiteout: 0, ...change } as const;
   expect([false, true].map((isOnItsWay) => mayNeedOthers(state, move, shardCount, isOnItsWay))).toEqual([false, true]);
   expect(mayNameDirectory(state, { ...move, parent: rootInode, name: "here" as Name }, shardCount, false)).toBe(true);
+});
+
+test("a name that a prepared transaction may still make can lead to another shard", () => {
+  const { state } = new Tree().world.shardOf(rootInode);
+  const unlink = { type: "unlink", parent: rootInode, name: "coming" as Name, directory: false, ...change } as const;
+  expect(mayNeedOthers(state, unlink, shardCount, false)).toBe(false);
+  const prepared = { locks: [{ ino: rootInode, mode: "use" }] } as Partial<Prepared> as Prepared;
+  state.setTransactions({ prepared: [prepared], decisions: [] });
+  expect(mayNeedOthers(state, unlink, shardCount, false)).toBe(true);
 });

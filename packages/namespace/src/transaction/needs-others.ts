@@ -8,6 +8,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import type { ClientCommand } from "../commands.ts";
 import { shardOf } from "../names/placement.ts";
 import type { State } from "../state/state.ts";
+import { isLocked } from "./transactions.ts";
 
 /**
  * `state`: of the command's home shard. `isDirectoryOnItsWay`: `mayNameDirectory` was true for a
@@ -17,6 +18,8 @@ export function mayNeedOthers(state: State, command: ClientCommand, shardCount: 
   if (shardCount === 1) return false;
   const areTogether = (one: InodeNumber, other: InodeNumber): boolean => shardOf(one, shardCount) === shardOf(other, shardCount);
   const leadsAway = (parent: InodeNumber, name: Name): boolean => {
+    // A transaction that has been answered may still have to put the name here.
+    if (state.content !== null && isLocked(state.content.transactions(), parent)) return true;
     const dirent = state.dirent(parent, name);
     return dirent !== null && !areTogether(parent, dirent.ino);
   };
