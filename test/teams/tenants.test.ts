@@ -1,6 +1,7 @@
 /**
  * Needs root and FUSE. Two teams on one cluster: the mount of a tenant, and a client of our own
- * with its certificate, which asks for the files of the other team.
+ * with its certificate, which asks for the files of the other team. With CFS_LONG=1 the shards are
+ * on three servers.
  */
 import { randomBytes } from "node:crypto";
 import { mkdir, open, readdir, readFile, rename, stat, symlink, writeFile } from "node:fs/promises";
@@ -20,6 +21,7 @@ import { expect, test } from "vitest";
 const why = whyNoMounts();
 if (why !== null) console.warn(`skipped: ${why}`);
 
+const isLong = process.env["CFS_LONG"] === "1";
 const caller = { uid: 0, gid: 0, pid: 0, groups: null };
 const name = (text: string): Name => text as Name;
 const large = randomBytes(1 << 20);
@@ -43,6 +45,7 @@ async function expectRequestsRefused({ remote, ways }: ConnectedVfs, { own, ownF
   for (const ino of [rootInode, other, otherFile]) expect(await remote.fetchInode(ino, true)).toBeNull();
   expect(await remote.fetchDirent(own, name(".."), true)).toBeNull();
   const lock = { kind: "range", ino: otherFile, type: "write", begin: 0n, end: 1n, owner: "0".repeat(16), pid: 1 } as const;
+  await remote.lock({ ...lock, ino: ownFile }, false);
   const snapshot = remote.viewAt((await remote.fetchSnapshots(own))[0]?.cut ?? 0);
   expect((await snapshot.fetchInode(ownFile, false))?.sizeBytes).toBe(large.length);
   const questions = [
@@ -125,6 +128,14 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
     cluster.nodes.push(node);
     await Promise.all([whole, team, teamHome].map((path) => mkdir(path)));
     await node.start(["init", "--shards", "3"], { ...cluster.environment, HOME: base });
+    for (const number of isLong ? [2, 3] : []) {
+      const other = new TestNode(base, number, await freePort(), 1);
+      cluster.nodes.push(other);
+      const joining = await json<{ token: string }>("token create --node");
+      await other.start(["join", "--token", joining.token], { ...cluster.environment, HOME: base });
+    }
+    for (const { logPath } of cluster.nodes)
+      await expect.poll(() => readFile(logPath, "utf8"), { timeout: 120_000 }).toContain("this node serves");
     for (const path of [whole, team]) stack.defer(() => cfs(`umount --lazy ${path}`).then(() => undefined));
     expect(await cfs(`mount --server ${node.address} ${whole}`)).toContain("is mounted");
     for (const one of ["a", "b"]) {
@@ -142,6 +153,10 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
     await useMount(team);
     await cfs(`clone ${team}/large ${team}/copy`, teamHome);
     expect((await stat(join(whole, "a/copy"))).size).toBe(large.length);
+
+    await cfs(`volume create disk --size 1M --server ${node.address}`, teamHome);
+    expect(await readdir(join(whole, "a/.volumes"))).toContain("records");
+    expect(await admin("status", teamHome)).toContain("belongs to a tenant");
 
     const operator = await connect(base);
     stack.defer(() => operator.close());

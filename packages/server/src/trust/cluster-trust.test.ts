@@ -1,7 +1,8 @@
 /** Tokens, certificates and revocation against a state in memory; time is moved by hand. */
 import { randomFillSync, X509Certificate } from "node:crypto";
-import { CfsError } from "@cfs/core";
-import { applyCommand, KvState, MemoryKv } from "@cfs/namespace";
+import { CfsError, tenantGrant } from "@cfs/core";
+import type { InodeNumber } from "@cfs/core";
+import { applyCommand, KvState, MemoryKv, rulesVersionMax } from "@cfs/namespace";
 import type { ChangeTrust } from "@cfs/namespace";
 import { createAuthority, createRequest, lifetimes, parseToken } from "@cfs/trust";
 import type { NodeSecrets } from "@cfs/trust";
@@ -25,6 +26,7 @@ beforeEach(async () => {
   const run = async (command: Parameters<typeof applyCommand>[1]): Promise<ReturnType<typeof applyCommand>> =>
     applyCommand(state, command, { clientId: null, payloadIndex: null });
   await run({ type: "format", clusterId, shard: 0, shardCount: 1, drives: [], uid: 0, gid: 0, time: { sec: 0, nsec: 0 } });
+  await run({ type: "raiseRules", version: rulesVersionMax });
   const authority = await createAuthority(random, clusterId, nowSec);
   const secrets: NodeSecrets = {
     version: 1,
@@ -148,4 +150,18 @@ test("a node that knows nobody yet lets other nodes in, and nobody else", async 
   expect(newcomer.standing({ role: "client", id, grants: [] })?.code).toBe("KEY_REJECTED");
   await enrol((await newClientToken()).text);
   expect(trust.standing({ role: "node", id, grants: [] })?.code).toBe("KEY_REJECTED");
+});
+
+test("a renewed certificate keeps its tenant, and ends with it", async () => {
+  const limits = { bytesPerSec: 0, opsPerSec: 0, weight: 0, latencyMs: 0 };
+  const tenant = { id: "a".repeat(32), name: "a", root: 131_072 as InodeNumber, path: "/a", createdSec: 1, ...limits };
+  const grant = tenantGrant(tenant.id);
+  await trust.change({ kind: "addTenant", tenant });
+  await expect(trust.createToken("client", ["admin", grant], lifetimes.token)).rejects.toThrow("cannot have the grant admin");
+  const { identity } = await enrol((await trust.createToken("client", ["ids:1000-1999", grant], lifetimes.token)).text);
+  const renewed = await trust.renew({ ...identity, grants: [] }, (await createRequest()).request);
+  expect(new X509Certificate(renewed.certificate).subjectAltName).toContain(grant);
+  expect([refusal(renewed), refusal(renewed, "/cfs.v1.Admin/Status")]).toEqual(["welcome", "NOT_PERMITTED"]);
+  await trust.change({ kind: "dropTenant", id: tenant.id });
+  expect(refusal(renewed)).toBe("KEY_REVOKED");
 });

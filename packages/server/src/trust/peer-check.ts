@@ -5,7 +5,7 @@
  * Invariant: what the cluster has revoked has no access from the moment at which this node knows.
  */
 import { X509Certificate } from "node:crypto";
-import { CfsError } from "@cfs/core";
+import { CfsError, tenantIdOf } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { Credentials, KnownPeer, ServerSecurity } from "@cfs/rpc";
 import { accessOf, expired, judgeCertificate, mayCall } from "@cfs/trust";
@@ -94,6 +94,10 @@ export class PeerCheck implements ServerSecurity {
     if (standing !== null) return standing;
     if (this.#parts.clock.wallTime().sec >= untilSec && accessOf(path) !== "renewal") return expired(untilSec);
     if (mayCall(identity, path)) return null;
+    if (tenantIdOf(identity.grants) !== "") {
+      const next = "ask an administrator of the cluster; docs/operating/tenants.md says what a tenant can use";
+      return new CfsError("NOT_PERMITTED", `${peerName(identity)} belongs to a tenant, and may not call ${path}`, { details: { next } });
+    }
     const details = accessOf(path) === "admin" ? { next: "run it as the user of a server, or get a token with --grant admin" } : {};
     return new CfsError("NOT_PERMITTED", `${peerName(identity)} may not call ${path}`, { details });
   }
