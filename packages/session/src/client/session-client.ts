@@ -14,13 +14,14 @@
  */
 import { CfsError, noLoad, Periodic, shardKeyCount, waitAtMost } from "@cfs/core";
 import type { ClientId, FileLock, GrantedLease, InodeNumber, ReleaseDetails } from "@cfs/core";
-import { homeShardOf, rulesWithTraces } from "@cfs/namespace";
+import { homeShardOf } from "@cfs/namespace";
 import { encodeBasis } from "./kept-basis.ts";
 import { closedReplyId, releasedReplyId } from "../format/reply-format.ts";
 import { sessionVersion } from "../format/session-format.ts";
-import type { ClientCommand, Placement } from "@cfs/namespace";
+import type { ClientCommand } from "@cfs/namespace";
 import type { Request } from "../format/session-format.ts";
 import type { Backlog, Basis, Remote, RemoteListener, VfsWait } from "@cfs/vfs";
+import { ClusterFacts } from "./cluster-facts.ts";
 import { Connections, leaseMs } from "./connections.ts";
 import type { SessionMessage, Welcome } from "./connections.ts";
 import { FreeSpace } from "./free-space.ts";
@@ -35,7 +36,6 @@ import type { SegmentSender } from "./packed-writes.ts";
 import { Reconnects } from "./reconnects.ts";
 import { servedElsewhere } from "./server-addresses.ts";
 import type { SessionClientOptions, SessionClientParts, SessionState } from "./session-parts.ts";
-import { SessionQueries } from "./session-queries.ts";
 import type { Answer } from "./session-queries.ts";
 import { commandFrame, UnsettledCommands } from "./unsettled-commands.ts";
 import type { UnsettledCommand } from "./unsettled-commands.ts";
@@ -49,14 +49,10 @@ const pingMs = 1_000;
  */
 const admittedMs = 10_000;
 
-export class SessionClient extends SessionQueries implements Remote {
+export class SessionClient extends ClusterFacts implements Remote {
   listener: RemoteListener | null = null;
   /** Stores large writes on the nodes. Writes that are sent again do not use it. */
   sender: SegmentSender | null = null;
-  /** As the server says when it welcomes this client. */
-  placement: Placement = { shardCount: 1, isScattered: false };
-  top: Welcome["top"] = undefined;
-  nodesTakeTraces = false;
   openWrite: GrowingWrite | null = null;
   readonly #parts: SessionClientParts;
   readonly #options: SessionClientOptions;
@@ -150,11 +146,6 @@ export class SessionClient extends SessionQueries implements Remote {
     return this.#clientId;
   }
 
-  get clusterId(): string {
-    return this.#clusterId;
-  }
-  #clusterId = "";
-
   get durableSeq(): number {
     return this.#durableSeq;
   }
@@ -241,10 +232,10 @@ export class SessionClient extends SessionQueries implements Remote {
   }
 
   /** The claim comes behind the commands: others get what it does not name, and must see them. */
-  #welcome(lanes: Lanes, { clusterId, availableBytes, placement, isSuspended, top, rulesVersion = 0 }: Welcome): void {
+  #welcome(lanes: Lanes, welcome: Welcome): void {
+    const { availableBytes, isSuspended } = welcome;
     this.openWrite?.end();
-    this.#clusterId = clusterId;
-    [this.placement, this.top, this.nodesTakeTraces] = [placement, top, rulesVersion >= rulesWithTraces];
+    this.learn(welcome);
     const wasHere = this.#isReturning;
     this.checkLeases();
     if (isSuspended) this.#withdrawUnapplied(lanes);
