@@ -50,6 +50,9 @@ importers:
       '@cfs/rpc':
         specifier: workspace:*
         version: link:packages/rpc
+      '@cfs/s3':
+        specifier: workspace:*
+        version: link:packages/s3
       '@cfs/server':
         specifier: workspace:*
         version: link:packages/server
@@ -550,6 +553,34 @@ importers:
         specifier: 8.8.1
         version: 8.8.1
 
+  packages/s3:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/namespace':
+        specifier: workspace:*
+        version: link:../namespace
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
+      '@cfs/vfs':
+        specifier: workspace:*
+        version: link:../vfs
+      '@fastify/busboy':
+        specifier: 3.2.7
+        version: 3.2.7
+      '@rgrove/parse-xml':
+        specifier: 5.0.0
+        version: 5.0.0
+    devDependencies:
+      '@aws-sdk/client-s3':
+        specifier: 3.1194.0
+        version: 3.1194.0
+      '@smithy/signature-v4':
+        specifier: 5.7.6
+        version: 5.7.6
+
   packages/server:
     dependencies:
       '@cfs/api':
@@ -954,6 +985,9 @@ packages:
 
   '@emnapi/wasi-threads@2.2.0':
     resolution: {integrity: sha512-JP7OYH38Q7+pyTAe14raZHLQIK7BDKbdwji+Xi3pcd/6QkJYQH3SX4wu6EplGrGJWRepoNzedfm0G3B9Z4e9Rw==}
+
+  '@fastify/busboy@3.2.7':
+    resolution: {integrity: sha512-IVR+ecpSAJX1VOn0VsDccT8dIqgekrpzxgDrZxdZoz+DCYh3OyYyaBS52zsz+qu6ruPeMrFo2fjZoMvp8SLYnQ==}
 
   '@grpc/grpc-js@1.14.7':
     resolution: {integrity: sha512-W4W/fcBMGRVtG6dW2c7cw2mnpS3hvbBd+oQXjh2iYFTZDk1JJmcNqkM5KSaPubQpamlUUurrlb7G1s9NJeERmQ==}
@@ -1457,6 +1491,10 @@ packages:
 
   '@protobufjs/utf8@1.1.2':
     resolution: {integrity: sha512-b1UQwcEZ4yCnMCD8DAL1VlbvBJE9/IX4FTIp7BG1xYpf29SLazLSrqUkj4w7Y5y7cCVP6E5tcqqcI0xemPkHug==}
+
+  '@rgrove/parse-xml@5.0.0':
+    resolution: {integrity: sha512-SgHFyisNAkS2ZbM8SCriUm1N0bxLiz0POKvpDeAtrnLrXaYG1PawNwu1rSjmE/vcVHbZzYWNgVP6xkep6R4uXg==}
+    engines: {node: '>=22.12.0'}
 
   '@rolldown/binding-android-arm-eabi@1.2.19':
     resolution: {integrity: sha512-e+Ebe0WT+9tbXmNKPIiC8YrWAHYwug3m6i4p3rZGGulfZri1jtI4HslT+OZnFf/OIHowWF71DTlHwXBP2SiA7A==}
@@ -2897,6 +2935,8 @@ snapshots:
       tslib: 2.9.1
     optional: true
 
+  '@fastify/busboy@3.2.7': {}
+
   '@grpc/grpc-js@1.14.7':
     dependencies:
       '@grpc/proto-loader': 0.8.1
@@ -3273,6 +3313,8 @@ snapshots:
   '@protobufjs/pool@1.1.0': {}
 
   '@protobufjs/utf8@1.1.2': {}
+
+  '@rgrove/parse-xml@5.0.0': {}
 
   '@rolldown/binding-android-arm-eabi@1.2.19':
     optional: true

@@ -51,9 +51,10 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   pool: ["core", "metrics", "native", "namespace", "vfs", "session", "fuse"],
   volumes: ["core", "metrics", "native", "object-store", "trust", "namespace", "storage", "rpc", "api", "vfs", "client"],
   nfs: ["core", "metrics", "native", "object-store", "namespace", "storage", "rpc", "vfs", "session", "client"],
+  s3: ["core", "metrics", "native", "trust", "namespace", "storage", "rpc", "api", "vfs", "session", "client"],
   mount: ["core", "metrics", "native", "traces", "rpc", "api", "vfs", "session", "fuse", "client"],
   dashboard: ["core", "api", "server"],
-  cli: ["core", "native", "traces", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "mount"],
+  cli: ["core", "native", "traces", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "s3", "mount"],
 };
 
 /** The testkit joins any parts, and only tests import it. */
@@ -63,7 +64,7 @@ const testkit = "testkit";
  * Packages that hold a protocol and the program that serves it. Only these folders of theirs may
  * reach a cluster, so the protocol works on any `Vfs`.
  */
-const programFolders: Readonly<Record<string, readonly string[]>> = { nfs: ["gateway", "store"], volumes: ["gateway"] };
+const programFolders: Readonly<Record<string, readonly string[]>> = { nfs: ["gateway", "store"], s3: ["gateway"], volumes: ["gateway"] };
 const clusterAccess: readonly string[] = ["client", "session", "api", "rpc", "trust"];
 
 export function isInProgramFolder(path: string): boolean {

@@ -1,0 +1,160 @@
+/**
+ * The errors of the S3 API: codes with their HTTP status, and the code of each error of cfs.
+ *
+ * Clients decide by code and status whether they try again, so both are those of AWS.
+ */
+import { CfsError, type ErrorCode } from "@cfs/core";
+
+const statusByCode = {
+  AccessControlListNotSupported: 400,
+  AccessDenied: 403,
+  AccessForbidden: 403,
+  AuthorizationHeaderMalformed: 400,
+  AuthorizationQueryParametersError: 400,
+  BadDigest: 400,
+  BadRequest: 400,
+  BucketAlreadyExists: 409,
+  BucketAlreadyOwnedByYou: 409,
+  BucketNotEmpty: 409,
+  ConditionalRequestConflict: 409,
+  EntityTooLarge: 400,
+  EntityTooSmall: 400,
+  IllegalVersioningConfigurationException: 400,
+  IncompleteBody: 400,
+  InternalError: 500,
+  InvalidAccessKeyId: 403,
+  InvalidArgument: 400,
+  InvalidBucketName: 400,
+  InvalidBucketState: 409,
+  InvalidChunkSizeError: 403,
+  InvalidDigest: 400,
+  InvalidLocationConstraint: 400,
+  InvalidObjectState: 403,
+  InvalidPart: 400,
+  InvalidPartNumber: 416,
+  InvalidPartOrder: 400,
+  InvalidPolicyDocument: 400,
+  InvalidRange: 416,
+  InvalidRequest: 400,
+  InvalidRetentionPeriod: 400,
+  InvalidStorageClass: 400,
+  InvalidTag: 400,
+  InvalidToken: 400,
+  InvalidURI: 400,
+  KeyTooLongError: 400,
+  MalformedACLError: 400,
+  MalformedPOSTRequest: 400,
+  MalformedPolicy: 400,
+  MalformedTrailerError: 400,
+  MalformedXML: 400,
+  MaxMessageLengthExceeded: 400,
+  MaxPostPreDataLengthExceededError: 400,
+  MetadataTooLarge: 400,
+  MethodNotAllowed: 405,
+  MissingContentLength: 411,
+  MissingRequestBodyError: 400,
+  NoSuchBucket: 404,
+  NoSuchBucketPolicy: 404,
+  NoSuchCORSConfiguration: 404,
+  NoSuchKey: 404,
+  NoSuchLifecycleConfiguration: 404,
+  NoSuchObjectLockConfiguration: 404,
+  NoSuchPublicAccessBlockConfiguration: 404,
+  NoSuchTagSet: 404,
+  NoSuchUpload: 404,
+  NoSuchVersion: 404,
+  NotImplemented: 501,
+  ObjectLockConfigurationNotFoundError: 404,
+  OperationAborted: 409,
+  OwnershipControlsNotFoundError: 404,
+  PreconditionFailed: 412,
+  RequestHeaderSectionTooLarge: 400,
+  RequestTimeTooSkewed: 403,
+  RequestTimeout: 400,
+  ServerSideEncryptionConfigurationNotFoundError: 404,
+  ServiceUnavailable: 503,
+  SignatureDoesNotMatch: 403,
+  SlowDown: 503,
+  XAmzContentSHA256Mismatch: 400,
+  // AWS has no such cases. These are the codes of Ceph's gateway.
+  InsufficientCapacity: 507,
+  QuotaExceeded: 403,
+  // A key cannot be both a file and a directory.
+  KeyConflict: 409,
+} as const;
+
+export type S3ErrorCode = keyof typeof statusByCode;
+
+/** For errors that no operation expected. Those that one expects have a more exact code there. */
+const s3CodeByCode: Readonly<Record<ErrorCode, S3ErrorCode>> = {
+  NOT_PERMITTED: "AccessDenied",
+  NOT_FOUND: "NoSuchKey",
+  INTERRUPTED: "ServiceUnavailable",
+  IO: "InternalError",
+  NO_DEVICE: "InternalError",
+  TOO_BIG: "MetadataTooLarge",
+  BAD_HANDLE: "InternalError",
+  AGAIN: "SlowDown",
+  NO_MEMORY: "SlowDown",
+  ACCESS_DENIED: "AccessDenied",
+  BUSY: "OperationAborted",
+  EXISTS: "OperationAborted",
+  CROSS_DEVICE: "InvalidRequest",
+  NOT_DIRECTORY: "KeyConflict",
+  IS_DIRECTORY: "KeyConflict",
+  INVALID: "InvalidArgument",
+  TEXT_BUSY: "OperationAborted",
+  FILE_TOO_LARGE: "EntityTooLarge",
+  NO_SPACE: "InsufficientCapacity",
+  READ_ONLY: "AccessDenied",
+  TOO_MANY_LINKS: "InvalidRequest",
+  RANGE: "InvalidArgument",
+  DEADLOCK: "OperationAborted",
+  NAME_TOO_LONG: "KeyTooLongError",
+  NOT_IMPLEMENTED: "NotImplemented",
+  NOT_EMPTY: "KeyConflict",
+  SYMLINK_LOOP: "InvalidRequest",
+  NO_DATA: "InternalError",
+  OVERFLOW: "InvalidArgument",
+  NOT_SUPPORTED: "NotImplemented",
+  ADDRESS_IN_USE: "InternalError",
+  TIMED_OUT: "ServiceUnavailable",
+  UNREACHABLE: "ServiceUnavailable",
+  STALE_HANDLE: "ServiceUnavailable",
+  CORRUPT: "InternalError",
+  QUOTA: "QuotaExceeded",
+  KEY_EXPIRED: "ServiceUnavailable",
+  KEY_REVOKED: "ServiceUnavailable",
+  KEY_REJECTED: "ServiceUnavailable",
+};
+
+export interface S3ErrorOptions {
+  /** Further elements of the XML, such as `Key` or `ArgumentName`. */
+  readonly fields?: Readonly<Record<string, string | number>>;
+  /** Headers of the response, with names in lower case. */
+  readonly headers?: Readonly<Record<string, string>>;
+  readonly cause?: unknown;
+}
+
+/** An answer that refuses a request. The client sees the message. */
+export class S3Error extends Error {
+  override readonly name: string = "S3Error";
+  readonly code: S3ErrorCode;
+  readonly status: number;
+  readonly fields: Readonly<Record<string, string | number>>;
+  readonly headers: Readonly<Record<string, string>>;
+
+  constructor(code: S3ErrorCode, message: string, options: S3ErrorOptions = {}) {
+    super(message, "cause" in options ? { cause: options.cause } : undefined);
+    this.code = code;
+    this.status = statusByCode[code];
+    this.fields = options.fields ?? {};
+    this.headers = options.headers ?? {};
+  }
+
+  static from(reason: unknown): S3Error {
+    if (reason instanceof S3Error) return reason;
+    const error = CfsError.from(reason);
+    return new S3Error(s3CodeByCode[error.code], error.text, { cause: reason });
+  }
+}

@@ -1,0 +1,7 @@
+/** The S3 gateway: buckets and objects on the files of a `Vfs`. */
+export type { AccessKey, KeyRing, S3Caller } from "./auth/caller.ts";
+export type { Interceptor, Operation, S3Request, S3Response } from "./http/operation.ts";
+export { S3Error } from "./http/s3-error.ts";
+export { s3Service } from "./operations.ts";
+export { readXml } from "./xml/xml-reader.ts";
+export { xmlResponse } from "./xml/xml-writer.ts";

@@ -1,0 +1,26 @@
+/** Joins the operations of all folders. The gateway and the tests serve this one list. */
+import type { Clock, Logger, Random } from "@cfs/core";
+import type { Interceptor, Operation } from "./http/operation.ts";
+
+export interface ServiceParts {
+  readonly clock: Clock;
+  readonly random: Random;
+  readonly logger: Logger;
+  /** The region that the gateway reports. Signatures may name any. */
+  readonly region: string;
+}
+
+export interface S3Service {
+  readonly operations: readonly Operation[];
+  /** The first one is the outermost. */
+  readonly interceptors: readonly Interceptor[];
+  /** Ends background work and releases what is cached. Call it after the last request. */
+  close(): Promise<void>;
+}
+
+export function s3Service(_parts: ServiceParts): S3Service {
+  const owner = new AsyncDisposableStack();
+  const operations: Operation[] = [];
+  const interceptors: Interceptor[] = [];
+  return { operations, interceptors, close: () => owner.disposeAsync() };
+}
