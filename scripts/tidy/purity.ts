@@ -20,6 +20,7 @@ const waitingScans = new Set(
     "state/state-scans.ts",
     "names/all-dirents.ts",
     "names/name-search.ts",
+    "names/sorted-names.ts",
     "snapshots/snapshot-scans.ts",
     "snapshots/changed-records.ts",
     "keep/keep-state.ts",

@@ -4,6 +4,8 @@ export type { KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, OrderedKv,
 export { accessAclName, defaultAclName } from "./access/acl.ts";
 export { applyCommand } from "./apply.ts";
 export { listAllDirents, parentOf } from "./names/all-dirents.ts";
+export { SortedNames, sortKeyOf } from "./names/sorted-names.ts";
+export type { SortedDirents } from "./names/sorted-names.ts";
 export type { DirentPage, PlacedDirent } from "./names/all-dirents.ts";
 export { checkDefaults, checkedShard, checkShards, checkState } from "./check/check.ts";
 export type { CheckedShard, CheckLimits, Problem, ProblemMend, ShardReader } from "./check/check.ts";

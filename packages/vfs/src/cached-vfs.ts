@@ -43,6 +43,8 @@ import { OpenFiles } from "./operations/open-files.ts";
 import type { Created } from "./operations/open-files.ts";
 import { ReadPermits } from "./operations/read-permits.ts";
 import { References } from "./operations/references.ts";
+import { sortedListing } from "./operations/sorted-listing.ts";
+import type { SortedListing } from "./operations/sorted-listing.ts";
 import { Tree } from "./operations/tree.ts";
 import { Conflicts } from "./outages/conflicts.ts";
 import { LateChanges } from "./outages/late-changes.ts";
@@ -80,6 +82,7 @@ export class CachedVfs implements GuardedVfs {
   readonly load: LoadMeter;
   readonly permits: ReadPermits;
   readonly quotas: QuotaGate;
+  readonly sorted: SortedListing;
   readonly #remote: Remote;
   readonly #late: LateChanges;
   readonly #options: CachedVfsOptions;
@@ -142,8 +145,7 @@ export class CachedVfs implements GuardedVfs {
       clock,
       invalidate: (what, done) => (this.onInvalidate === null ? done() : this.onInvalidate(what, done)),
     });
-    this.#remote = remote;
-    this.#options = options;
+    [this.#remote, this.#options, this.sorted] = [remote, options, sortedListing(this, remote)];
     this.#durability = durability;
     this.#statistics = new RecentStatistics({ remote, durability, clock });
     this.#fetcher = fetcher;

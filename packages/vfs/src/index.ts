@@ -6,6 +6,7 @@ export type {
   Claim,
   DataReader,
   Backlog,
+  FetchedSortedPage,
   FileVersion,
   LateChange,
   LateList,
@@ -14,6 +15,7 @@ export type {
   Rejection,
   Remote,
   RemoteListener,
+  SortedQuery,
 } from "./remote.ts";
 export type {
   AttributeChange,
@@ -37,6 +39,7 @@ export type {
   WriteOptions,
 } from "./vfs.ts";
 export type { PermitTaker, ReadPermit } from "./operations/read-permits.ts";
+export type { SortedEntry, SortedListing, SortedPage } from "./operations/sorted-listing.ts";
 export type { Basis, SeenInode } from "./outages/basis.ts";
 export type { Conflict, Conflicts, Finding } from "./outages/conflicts.ts";
 export { BrowsingVfs } from "./snapshots/browsing-vfs.ts";

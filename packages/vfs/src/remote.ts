@@ -30,6 +30,26 @@ export interface ListedEntry extends NamedDirent {
   readonly inode: Inode | null;
 }
 
+export interface SortedQuery {
+  /** Bytes. The page begins with the first entry whose sort key is this or a later one. */
+  readonly from: string;
+  /** 1 to 1,024. */
+  readonly limit: number;
+  /** The extended attribute that comes along. Not one of the namespace `user`. */
+  readonly xattrName: string;
+}
+
+export interface FetchedSortedEntry extends Pick<NamedDirent, "name" | "kind"> {
+  /** Null where another client may be changing it. Then `xattr` says nothing. */
+  readonly inode: Inode | null;
+  readonly xattr: Uint8Array | null;
+}
+
+export interface FetchedSortedPage {
+  readonly entries: readonly FetchedSortedEntry[];
+  readonly isEnd: boolean;
+}
+
 /** What a mount with a rate limit should have under way at most. 0 sets no bound. */
 export interface Backlog {
   readonly bytes: number;
@@ -205,6 +225,8 @@ export interface Remote extends Partial<QuotaRemote> {
     withInline: boolean,
     lease?: RecordLease,
   ): Promise<{ readonly entries: readonly ListedEntry[]; readonly isEnd: boolean }>;
+  /** Entries in the order of paths: by bytes, with "/" behind a directory. */
+  fetchSorted(parent: InodeNumber, query: SortedQuery): Promise<FetchedSortedPage>;
   /**
    * Names that came into the directory since the mark, or all. Needs a lease to read, and waits for
    * nothing submitted.

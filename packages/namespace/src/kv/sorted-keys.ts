@@ -39,6 +39,10 @@ export class SortedKeys {
     return keys;
   }
 
+  get last(): KvKey | undefined {
+    return this.#pages.at(-1)?.at(-1);
+  }
+
   copy(): SortedKeys {
     const copy = new SortedKeys();
     copy.#pages = this.#pages.map((page) => [...page]);

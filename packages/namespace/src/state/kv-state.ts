@@ -59,6 +59,8 @@ export class KvState implements State, ContentState {
   onDamage: ((what: string) => void) | null = null;
   /** Hears of each name that is put into a directory. */
   onName: ((parent: InodeNumber, name: Name) => void) | null = null;
+  /** Hears of each change of a directory entry. */
+  onDirent: ((state: KvState, parent: InodeNumber, name: Name, dirent: Dirent | null) => void) | null = null;
   /** Is called by each command that changes the usage, possibly before the change. */
   onUsage: (() => void) | null = null;
   readonly versions: Versions;
@@ -236,6 +238,7 @@ export class KvState implements State, ContentState {
       this.versions.save(keys.direntKey(parent, nameHash(name), name), this.#records.dirents.get(parent, name), encodeDirent);
     this.#records.dirents.set(parent, name, dirent);
     if (dirent !== null) this.onName?.(parent, name);
+    this.onDirent?.(this, parent, name, dirent);
   }
 
   xattr(ino: InodeNumber, name: string): Uint8Array | null {

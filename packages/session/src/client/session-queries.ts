@@ -28,7 +28,8 @@ import {
   decodeXattrReply,
 } from "../format/reply-format.ts";
 import type { Request } from "../format/session-format.ts";
-import type { FileSystemStatistics, FoundPlace, ListedEntry, ReadResult, VfsWait } from "@cfs/vfs";
+import type { FetchedSortedPage, FileSystemStatistics, FoundPlace, ListedEntry, ReadResult, SortedQuery, VfsWait } from "@cfs/vfs";
+import { decodeSortedReply } from "../format/sorted-format.ts";
 import { decodeTrashPage } from "../format/trash-format.ts";
 import type { TrashPage, TrashQuery } from "../format/trash-format.ts";
 import { decodeSnapshotsReply } from "../format/view-format.ts";
@@ -103,6 +104,10 @@ export abstract class SessionQueries {
     const { body } = await this.ask({ kind: "directory", parent, cookie, limit, withInline, lease });
     const { entries, isEnd } = decodeDirectoryReply(body);
     return { entries: entries.map(({ dirent, inode }) => ({ ...dirent, inode })), isEnd };
+  }
+
+  async fetchSorted(parent: InodeNumber, query: SortedQuery): Promise<FetchedSortedPage> {
+    return decodeSortedReply((await this.ask({ kind: "sorted", parent, ...query })).body);
   }
 
   async fetchNewNames(parent: InodeNumber, since: NamesMark): Promise<NewNamesAnswer> {

@@ -8,6 +8,8 @@ import { readLeases, readLock, writeLeases, writeLock } from "./lease-format.ts"
 import type { LockMessage } from "./lease-format.ts";
 import { readQuotaRequest, writeQuotaRequest } from "./quota-format.ts";
 import type { QuotaRequest } from "./quota-format.ts";
+import { readSortedRequest, writeSortedRequest } from "./sorted-format.ts";
+import type { SortedRequest } from "./sorted-format.ts";
 import { readTrashQuery, writeTrashQuery } from "./trash-format.ts";
 import type { TrashQuery } from "./trash-format.ts";
 import { readWatchQuery, writeWatchQuery } from "./watch-format.ts";
@@ -18,6 +20,7 @@ export const pageEntriesMax = 4096;
 export type Request =
   | AllotmentRequest
   | QuotaRequest
+  | SortedRequest
   /** The server sets `within` itself: an inode outside of this tree counts as gone. */
   | (RecordFlags & { readonly kind: "inode"; readonly ino: InodeNumber; readonly within?: InodeNumber })
   | {
@@ -88,6 +91,7 @@ const requestKinds = [
   "place",
   "credit",
   "quotas",
+  "sorted",
 ] as const;
 
 interface RecordFlags {
@@ -147,6 +151,9 @@ export function encodeRequest(writer: ByteWriter, request: Request): void {
     case "credit":
     case "quotas":
       writeQuotaRequest(writer, request);
+      break;
+    case "sorted":
+      writeSortedRequest(writer, request);
       break;
     case "watch":
       writeWatchQuery(writer, request.query);
@@ -214,6 +221,8 @@ export function decodeRequest(reader: ByteReader, isInView = false): Request {
     case "credit":
     case "quotas":
       return readQuotaRequest(reader, kind);
+    case "sorted":
+      return readSortedRequest(reader);
     case "watch":
       return { kind, query: readWatchQuery(reader) };
     case "trash":

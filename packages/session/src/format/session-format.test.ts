@@ -38,6 +38,13 @@ const liveRequest: fc.Arbitrary<Request> = fc.oneof(
   fc.record({ kind: fc.constant("lease" as const), leases: fc.array(lease) }),
   fc.record({ kind: fc.constant("lock" as const), lock }),
   fc.record({
+    kind: fc.constant("sorted" as const),
+    parent: ino,
+    from: fc.stringMatching(/^[a-z/\xff]*$/),
+    limit: fc.integer({ min: 1, max: 1024 }),
+    xattrName: fc.string(),
+  }),
+  fc.record({
     kind: fc.constant("inode" as const),
     ino,
     withInline: fc.boolean(),

@@ -97,6 +97,10 @@ export class LeaseTable {
     };
   }
 
+  isWrittenByOther(session: ClientId, ino: InodeNumber): boolean {
+    return (this.#slots.get(slotOfKey(ino))?.leases.inTheWay(session, ino, "read").length ?? 0) > 0;
+  }
+
   /** Takes a lease when nobody stands in the way, else null: nobody is asked to give way. */
   tryTake(session: ClientId, key: LeaseKey, mode: HeldMode): GrantedLease | null {
     const wanted = this.#wanted(session, { key, mode });

@@ -38,6 +38,7 @@ const commandsWith = (ino: InodeNumber): ClientCommand[] => [
 const requestsWith = (ino: InodeNumber): Request[] => [
   { kind: "xattr", ino, name: "user.x" },
   { kind: "dirent", parent: ino, name, withInline: true, lease: "read" },
+  { kind: "sorted", parent: ino, from: "", limit: 1, xattrName: "user.x" },
   { kind: "read", ino, ...range },
   { kind: "plan", ino, ...range },
   { kind: "allot", ino, lengthBytes: 1 },
@@ -61,6 +62,7 @@ test("a snapshot shows no file that belonged to others at its time", () => {
 test("no answer brings the bytes of other files along", () => {
   expect(confinement.allowed({ kind: "plan", ino: own, ...range })).toMatchObject({ isRestricted: true });
   expect(confinement.allowed({ kind: "dirent", parent: own, name, withInline: true, lease: "read" })).toMatchObject({ withInline: false });
+  expect(confinement.allowed({ kind: "sorted", parent: own, from: "", limit: 1, xattrName: "user.x" })).toHaveProperty("within");
 });
 
 test("a tenant locks no file", () => {

@@ -87,6 +87,9 @@ export class Confinement {
         this.#mustBeInside(request.parent, cut);
         // A name may be a hard link to a file of another tree.
         return { ...request, withInline: false };
+      case "sorted":
+        this.#mustBeInside(request.parent, cut);
+        return { ...request, within: this.#parts.root };
       case "names":
         this.#mustBeInside(request.parent, cut);
         return request;

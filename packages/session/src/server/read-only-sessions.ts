@@ -13,8 +13,10 @@ import { decodeClientMessage, mustKnowVersion } from "../format/session-format.t
 import type { ServerMessage } from "../format/server-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
 import type { FileReader, FindSnapshots } from "./ports.ts";
-import { RequestHandler, sendError } from "./request-handler.ts";
-import type { RequestLog, SendReply } from "./request-handler.ts";
+import { sendError } from "./replies.ts";
+import type { SendReply } from "./replies.ts";
+import { RequestHandler } from "./request-handler.ts";
+import type { RequestLog } from "./request-handler.ts";
 import { squashedTo } from "./root-squash.ts";
 import { sessionsMax } from "./session-server.ts";
 import { Sharing } from "./sharing.ts";

@@ -42,9 +42,12 @@ import type {
   Watch,
 } from "./ports.ts";
 import { answerQuotaRequest } from "./quota-requests.ts";
+import { later, mustBeAwaited, noLeases, sendError, sendNumbers, withWait } from "./replies.ts";
+import type { Leases, ReplyBody, SendReply, Wait } from "./replies.ts";
 import { findLog, isInTree, logAt, logOf, openSessionIn } from "./shard-logs.ts";
 import { requestOf } from "./sharing.ts";
 import type { Sharing } from "./sharing.ts";
+import { SortedPages } from "./sorted-pages.ts";
 import { statisticsNumbers } from "./statistics-numbers.ts";
 import { answerInView } from "./view-requests.ts";
 
@@ -53,15 +56,6 @@ const pageEntriesWithInline = 192;
 /** The longest read that one request may ask for. */
 const readBytesMax = 4 << 20;
 const nothing = new Uint8Array(0);
-
-export interface ReplyBody {
-  readonly errno: number;
-  readonly body: Uint8Array;
-  /** What the session may use from now on. */
-  readonly leases?: readonly GrantedLease[];
-}
-
-export type SendReply = (reply: ReplyBody, parts: readonly Uint8Array[], release: (() => void) | null) => void;
 
 export type RequestLog = Pick<ShardLog, "state" | "run" | "commit" | "whenUnlocked">;
 
@@ -94,28 +88,21 @@ export interface RequestHandlerOptions {
 
 const defaults: RequestHandlerOptions = { grantCount: 8_192, pageEntriesMax: 1024 };
 
-/** A reply whose leases are still to be granted, as far as nobody stands in the way. */
-type Leases = readonly GrantedLease[];
-const noLeases: Leases = Object.freeze([]);
-
 interface Wanted {
   readonly ino: InodeNumber;
   readonly lease?: RecordLease;
-}
-
-interface Wait {
-  /** The request was cancelled, or its connection has ended. */
-  readonly isOver: boolean;
 }
 
 export class RequestHandler {
   readonly #parts: RequestHandlerParts;
   readonly #options: RequestHandlerOptions;
   readonly #names: NewNames;
+  readonly #sorted: SortedPages;
 
   constructor(parts: RequestHandlerParts, options: RequestHandlerOptions = defaults) {
     this.#parts = parts;
     this.#names = new NewNames(parts.random);
+    this.#sorted = new SortedPages(parts);
     this.#options = options;
   }
 
@@ -159,6 +146,8 @@ export class RequestHandler {
         );
       case "directory":
         return this.#listed(request, clientId, send);
+      case "sorted":
+        return this.#listedInOrder(request, clientId, send);
       case "names":
         this.#whenUnlocked(request.parent, () => later(this.#newNames(request), send));
         break;
@@ -344,6 +333,21 @@ export class RequestHandler {
     return { errno: 0, body: encodeDirectoryReply(entries, page.length < count, withInline), leases: granted };
   }
 
+  #listedInOrder(request: Request & { kind: "sorted" }, clientId: ClientId, send: SendReply): () => void {
+    const reply = async (leases: Leases): Promise<ReplyBody> => ({ errno: 0, body: await this.#sorted.answer(request, clientId), leases });
+    return withWait((wait) => {
+      let cancel: (() => void) | null = null;
+      this.#sorted
+        .prepare(request)
+        .then(() => {
+          mustBeAwaited(wait);
+          cancel = this.#whenLeased({ ino: request.parent }, clientId, send, (leases) => later(reply(leases), send, leases));
+        })
+        .catch((reason: unknown) => sendError(send, reason));
+      return () => cancel?.();
+    });
+  }
+
   /** A transaction that has made the name may not have made the inode yet. */
   #isGone(ino: InodeNumber): boolean {
     const log = findLog(this.#parts.shards, ino);
@@ -454,36 +458,4 @@ export class RequestHandler {
     const body = encodeNumbersReply([granted.begin, granted.end]);
     return { errno: 0, body, leases: sharing.freshSlots(clientId, shard, shards.list.length) };
   }
-}
-
-/** The result ends the wait, and calls what `begin` has returned. */
-function withWait(begin: (wait: Wait) => (() => void) | null): () => void {
-  const wait = { isOver: false };
-  const cancel = begin(wait);
-  return () => {
-    wait.isOver = true;
-    cancel?.();
-  };
-}
-
-/** A mount never releases a lease that it has not heard of, so others would wait forever. */
-function mustBeAwaited({ isOver }: Wait): void {
-  if (isOver) throw new CfsError("INTERRUPTED", "nobody waits for the answer any more");
-}
-
-function sendNumbers(send: SendReply, numbers: readonly number[]): void {
-  send({ errno: 0, body: encodeNumbersReply(numbers) }, [], null);
-}
-
-/** `leases` go with an error too: a mount cannot release a lease that it does not know. */
-function later(reply: Promise<ReplyBody>, send: SendReply, leases?: Leases): void {
-  reply.then(
-    (ready) => send(ready, [], null),
-    (reason: unknown) => sendError(send, reason, leases),
-  );
-}
-
-export function sendError(send: SendReply, reason: unknown, leases: Leases = noLeases): void {
-  const error = CfsError.from(reason);
-  send({ errno: error.errno, body: Buffer.from(error.text, "utf8"), leases }, [], null);
 }

@@ -89,6 +89,10 @@ export class RootSquash {
       case "directory":
         this.#mustBeOpen(cut, request.parent, mayRead);
         return { ...request, withInline: false };
+      case "sorted":
+        this.#mustBeOpen(cut, request.parent, mayRead);
+        if (request.xattrName.startsWith("user.")) throw new CfsError("ACCESS_DENIED", "a listing brings no attributes of users");
+        return request;
       case "dirent":
         this.#mustBeOpen(cut, request.parent, mayExecute);
         return { ...request, withInline: false };

@@ -136,6 +136,11 @@ export class Sharing {
     return this.#expected.size > 0 ? null : this.leases.tryTake(client, ino, "read");
   }
 
+  /** No other session can have a change of the inode that has not arrived. */
+  isSettled(client: ClientId, ino: InodeNumber): boolean {
+    return this.#expected.size === 0 && !this.leases.isWrittenByOther(client, ino);
+  }
+
   freshSlots(client: ClientId, shard: number, shardCount: number): readonly GrantedLease[] {
     return this.#expected.size > 0 ? [] : this.leases.takeUnused(client, freshSlots, { residue: shard, shardCount });
   }

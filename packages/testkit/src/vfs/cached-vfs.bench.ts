@@ -115,6 +115,10 @@ class SinkRemote implements Remote {
     throw new Error("the sink has no names");
   }
 
+  fetchSorted(): Promise<never> {
+    return this.fetchNewNames();
+  }
+
   fetchNewNames(): Promise<never> {
     throw new Error("the sink has no names");
   }
