@@ -16,6 +16,7 @@ const protoFiles: readonly string[] = [
   "tenant.proto",
   "trash.proto",
   "keep.proto",
+  "keys.proto",
   "feed.proto",
   "tier.proto",
   "quota.proto",

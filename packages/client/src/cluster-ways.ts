@@ -55,11 +55,17 @@ export class ClusterWays {
     request: Request,
     options: { timeoutMs: number; signal: AbortSignal },
   ): Promise<Reply> {
-    const [first = "", ...others] = this.servers.all;
+    await using client = await this.openCalls(options.signal);
+    return await client.call(method, request, options);
+  }
+
+  /** A connection for many calls. Each higher `turn` prefers the next server. */
+  openCalls(signal: AbortSignal, turn = 0): Promise<UnaryClient> {
+    const { all } = this.servers;
+    const [first = "", ...others] = [...all.slice(turn % all.length), ...all.slice(0, turn % all.length)];
     const parts = { clock: this.#clock, security: this.#certificate?.security ?? null };
     const servers = { ...addressOf(first), others: others.map(addressOf) };
-    await using client = await UnaryClient.openAny(parts, servers, { timeoutMs, headStartMs, signal: options.signal });
-    return await client.call(method, request, options);
+    return UnaryClient.openAny(parts, servers, { timeoutMs, headStartMs, signal });
   }
 
   /** The connections belong to their owners. */

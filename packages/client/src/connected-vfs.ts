@@ -44,7 +44,7 @@ export interface ConnectedVfs {
   readonly remote: SessionClient;
   readonly reader: DirectReads;
   readonly writer: DirectWrites;
-  readonly ways: Pick<ClusterWays, "call" | "detours" | "servers">;
+  readonly ways: Pick<ClusterWays, "call" | "openCalls" | "detours" | "servers">;
   /** False when the certificate of this machine does not allow it to act as root. */
   readonly mayBeRoot: boolean;
   /** The users and groups that it may act as. Null: all. */

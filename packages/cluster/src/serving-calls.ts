@@ -43,8 +43,8 @@ const patienceMs = 3_000;
 const lookMs = 100;
 /** These calls begin again when the end of an epoch interrupts them. */
 const repeatable: ReadonlySet<string> = new Set(["fsck", "scrub", "rebalance", "nodeJoin", "nodeDrain"]);
-/** Dashboards repeat these all the time, so they must not hold up a new epoch. */
-const watching: ReadonlySet<string> = new Set(["status", "health", "space", "top"]);
+/** Dashboards and gateways repeat these all the time, so they must not hold up a new epoch. */
+const watching: ReadonlySet<string> = new Set(["status", "health", "space", "top", "keyFetch"]);
 const attemptsMax = 3;
 
 type AnyCall = (request: unknown, context: CallContext) => Promise<unknown> | AsyncIterable<unknown>;

@@ -1,5 +1,6 @@
 /** The pages with their panels. A new panel is a file in panels/, and its name in this list. */
 import type { FunctionComponent } from "preact";
+import { AccessKeysPanel } from "./panels/access-keys.tsx";
 import { EventsPanel, RecentEventsPanel } from "./panels/events.tsx";
 import { CachesPanel, RetentionPanel } from "./panels/keep.tsx";
 import { LoadPanel } from "./panels/load.tsx";
@@ -49,7 +50,12 @@ export const pages: readonly Page[] = [
   { path: "servers", title: "Servers", icon: "servers", panels: [MovesPanel, ServersPanel, WorkersPanel] },
   { path: "space", title: "Space", icon: "space", panels: [TrendPanel, SpacePartsPanel, QuotasPanel, TierPanel, CachesPanel] },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
-  { path: "mounts", title: "Mounts", icon: "mounts", panels: [LoadPanel, MountsPanel, WaitsPanel, TenantsPanel, RatesPanel] },
+  {
+    path: "mounts",
+    title: "Mounts",
+    icon: "mounts",
+    panels: [LoadPanel, MountsPanel, WaitsPanel, TenantsPanel, RatesPanel, AccessKeysPanel],
+  },
   { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },
   { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },
 ];

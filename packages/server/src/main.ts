@@ -41,6 +41,7 @@ import { connectionsOfThisProcess, spareFilesOfThisProcess } from "./process-lim
 import { serveHttp } from "./serve-http.ts";
 import { StartTimes } from "./start-times.ts";
 import { endAtDefects, openWorkerGuard } from "./stopped-workers.ts";
+import { withKeySecrets } from "./trust/key-secrets.ts";
 import { NodeTrust, serveAlone } from "./trust/node-trust.ts";
 import type { FirstTokens, NodeTrustOptions } from "./trust/node-trust.ts";
 import { ownAddress } from "./trust/reachable.ts";
@@ -208,7 +209,7 @@ async function openTrust(
   return trust;
 }
 
-interface ListenOptions {
+interface ListenOptions extends Pick<ServerOptions, "home" | "authoritySecret"> {
   readonly listen: Address;
   readonly connectionsMax: number;
   readonly routes: readonly Route[];
@@ -222,9 +223,11 @@ async function listen(node: Node, parts: NodeParts, options: ListenOptions): Pro
   const { clock, io, choice } = parts;
   const trust = parts.trust();
   const trusting = trust === null ? [] : serveUnary({ clock }, trustService, trustHandlers({ trust, mounts: () => node.clients }));
+  const place = { home: options.home, clusterId: parts.drives.clusterId, file: options.authoritySecret };
+  const admin = withKeySecrets({ random: parts.random, audit: trust?.audit ?? null }, place, node.adminCalls(onShutdown));
   return RpcServer.listen({ clock, choice, pool: payloadPool(io.pool), security: trust?.check ?? null }, address, {
     onConnection: (connection, service) => node.accept(connection, service),
-    routes: [...node.routes(onShutdown), ...trusting, ...routes],
+    routes: [...node.routes(admin), ...trusting, ...routes],
     connectionsMax,
   });
 }

@@ -354,9 +354,9 @@ export class Node {
   }
 
   /** The services Admin and Maintenance. */
-  routes(onShutdown: () => void): readonly Route[] {
+  routes(admin: Handlers<AdminService>): readonly Route[] {
     return [
-      ...serveUnary(this.#parts, adminService, this.adminCalls(onShutdown)),
+      ...serveUnary(this.#parts, adminService, admin),
       ...serveUnary(this.#parts, maintenanceService, { ...this.#upkeep.handlers, ...this.#insight.maintenance }),
     ];
   }

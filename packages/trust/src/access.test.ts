@@ -34,6 +34,7 @@ const ofAdministrators = [
   ..."Events Figures Space Top".split(" ").map((name) => `Admin/${name}`),
   ..."FeedRead FeedShow FeedSet WebhookAdd WebhookRemove".split(" ").map((name) => `Admin/${name}`),
   ..."Create Set List Remove".split(" ").map((name) => `Admin/Tenant${name}`),
+  ..."Create List Revoke".split(" ").map((name) => `Admin/Key${name}`),
   ..."Set Show".split(" ").map((name) => `Admin/Trash${name}`),
   ..."Set Hold Release Remove Show List".split(" ").map((name) => `Admin/Retention${name}`),
   ..."Set Remove List".split(" ").map((name) => `Admin/Cache${name}`),
@@ -51,7 +52,7 @@ const ofAdministrators = [
 test.each<[string, PeerIdentity | null, string[]]>([
   ["a machine without a certificate", null, ["Trust/Enrol"]],
   ["a client", { role: "client", id, grants: [] }, ofClients],
-  ["a client with root", { role: "client", id, grants: ["root"] }, ofClients],
+  ["a client with root", { role: "client", id, grants: ["root"] }, [...ofClients, "Admin/KeyFetch"]],
   ["an administrator", { role: "client", id, grants: ["admin"] }, [...ofClients, ...ofAdministrators]],
 ])("%s may call these methods only", (_who, identity, expected) => {
   expect(openTo(identity).toSorted()).toEqual(expected.toSorted());

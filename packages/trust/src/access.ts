@@ -7,7 +7,7 @@
 import { tenantIdOf } from "@cfs/core";
 import type { PeerIdentity } from "./identity.ts";
 
-export type Access = "anyone" | "renewal" | "enrolled" | "client" | "node" | "admin";
+export type Access = "anyone" | "renewal" | "enrolled" | "client" | "node" | "root" | "admin";
 
 export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Session/Stream": "client",
@@ -70,6 +70,10 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Admin/TenantSet": "admin",
   "/cfs.v1.Admin/TenantList": "admin",
   "/cfs.v1.Admin/TenantRemove": "admin",
+  "/cfs.v1.Admin/KeyCreate": "admin",
+  "/cfs.v1.Admin/KeyList": "admin",
+  "/cfs.v1.Admin/KeyRevoke": "admin",
+  "/cfs.v1.Admin/KeyFetch": "root",
   "/cfs.v1.Admin/RetentionSet": "admin",
   "/cfs.v1.Admin/RetentionHold": "admin",
   "/cfs.v1.Admin/RetentionRelease": "admin",
@@ -106,6 +110,7 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
 
 /**
  * Sessions confine a tenant, blocks need a ticket from a session, and a relay only passes TLS on.
+ * The gateway of a tenant gets only the access keys of that tenant.
  */
 const openToTenants: ReadonlySet<string> = new Set([
   "/cfs.v1.Session/Stream",
@@ -113,6 +118,7 @@ const openToTenants: ReadonlySet<string> = new Set([
   "/cfs.v1.Relay/Stream",
   "/cfs.v1.Trust/Renew",
   "/cfs.v1.Trust/Keyring",
+  "/cfs.v1.Admin/KeyFetch",
 ]);
 
 export function accessOf(path: string): Access | null {
@@ -132,8 +138,9 @@ export function mayCall(identity: PeerIdentity | null, path: string): boolean {
     case "client":
     case "node":
       return identity.role === access;
+    case "root":
     case "admin":
-      // A node passes on what it has allowed an administrator.
-      return identity.role === "node" || identity.grants.includes("admin");
+      // A node passes on what it has allowed a client.
+      return identity.role === "node" || identity.grants.includes(access);
   }
 }

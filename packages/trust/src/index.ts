@@ -1,6 +1,7 @@
 /** @cfs/trust: who belongs to a cluster, how it proves that, and what it may do. */
 export { accessByMethod, accessOf, mayCall } from "./access.ts";
 export type { Access } from "./access.ts";
+export { accessKeyPattern, newAccessKey, openAccessKey, sealingKeyOf } from "./access-key-seal.ts";
 export { auditLine, auditStart, firstDifference, verifyAudit } from "./audit-chain.ts";
 export type { AuditFact, AuditMoment, AuditPlace, AuditVerdict } from "./audit-chain.ts";
 export { createAuthority, createRequest, fingerprintOf, issueCertificate, nodeHostName } from "./certificates.ts";

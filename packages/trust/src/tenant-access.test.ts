@@ -15,8 +15,8 @@ test("a certificate names its tenant", () => {
   expect(parseIdentityUri(identityUri(identity))).toEqual(identity);
 });
 
-test("a tenant calls only what a mount needs, whatever other grants it has", () => {
+test("a tenant calls only what a mount or a gateway needs, whatever other grants it has", () => {
   const open = Object.keys(accessByMethod).filter((path) => mayCall(identity, path));
-  const names = ["Session/Stream", "Blocks/Stream", "Relay/Stream", "Trust/Enrol", "Trust/Renew", "Trust/Keyring"];
+  const names = ["Session/Stream", "Blocks/Stream", "Relay/Stream", "Trust/Enrol", "Trust/Renew", "Trust/Keyring", "Admin/KeyFetch"];
   expect(open).toEqual(names.map((name) => `/cfs.v1.${name}`));
 });

@@ -130,6 +130,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     ...snapshotHandlers,
     ...trashHandlers,
     ...tenantHandlers,
+    ...keyHandlers,
     ...keepHandlers,
     ...quotaHandlers,
     ...feedHandlers,
@@ -224,6 +225,8 @@ const keepHandlers = {
 };
 
 const trash = { directories: [], entryCount: 0, heldBytes: 0 };
+const noKey = (): Promise<never> => Promise.reject(new CfsError("NOT_FOUND", "the cluster has no access keys"));
+const keyHandlers = { keyCreate: noKey, keyRevoke: noKey, keyFetch: noKey, keyList: async () => ({ keys: [] }) };
 const noTenant = (): Promise<never> => Promise.reject(new CfsError("NOT_FOUND", "the cluster has no tenants"));
 const tenantHandlers = { tenantCreate: noTenant, tenantSet: noTenant, tenantRemove: noTenant, tenantList: async () => ({ tenants: [] }) };
 const noQuota = (): Promise<never> => Promise.reject(new CfsError("NOT_FOUND", "the cluster has no quotas"));

@@ -7,6 +7,7 @@
  */
 import { adminService, dashboardService, trustService } from "@cfs/api";
 import type {
+  AccessKey,
   AuditReply,
   AuthorityListReply,
   AuthorityRotateRequest,
@@ -37,6 +38,8 @@ import type {
   IndexUsageRequest,
   IndexUsersReply,
   IndexUsersRequest,
+  KeyCreateReply,
+  KeyCreateRequest,
   NodeListReply,
   QuotaListReply,
   QuotaListRequest,
@@ -282,6 +285,18 @@ export class AdminClient {
 
   trashSet(request: TrashSetRequest): Promise<TrashReply> {
     return this.#call(adminService.trashSet, request, driveTimeoutMs);
+  }
+
+  keyCreate(request: Omit<KeyCreateRequest, "accessKey" | "key">): Promise<KeyCreateReply> {
+    return this.#call(adminService.keyCreate, { ...request, accessKey: "", key: "" }, callTimeoutMs);
+  }
+
+  async keyList(): Promise<readonly AccessKey[]> {
+    return (await this.#call(adminService.keyList, {}, callTimeoutMs)).keys;
+  }
+
+  async keyRevoke(accessKey: string): Promise<AccessKey> {
+    return (await this.#call(adminService.keyRevoke, { accessKey }, callTimeoutMs)).key;
   }
 
   tenantCreate(request: TenantCreateRequest): Promise<TenantReply> {

@@ -15,6 +15,7 @@ import { adminEventsCommand } from "./admin-events.ts";
 import { adminFiguresCommand, adminSpaceCommand } from "./admin-figures.ts";
 import { adminIndexCommand } from "./admin-index.ts";
 import { adminFeedCommand, adminWebhookCommand } from "./admin-feed.ts";
+import { adminKeyCommand } from "./admin-key.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
 import { adminQuotaCommand } from "./admin-quota.ts";
@@ -88,6 +89,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminScrubCommand(ui, ended))
     .addCommand(adminSnapshotCommand(ui, ended))
     .addCommand(adminTenantCommand(ui))
+    .addCommand(adminKeyCommand(ui))
     .addCommand(adminTrashCommand(ui))
     .addCommand(adminRetentionCommand(ui))
     .addCommand(adminCacheCommand(ui))

@@ -1,4 +1,4 @@
-/** The users, groups and numbers of `cfs admin quota`. */
+/** The users, groups and numbers of `cfs admin quota` and `cfs admin key`. */
 import { shownText } from "@cfs/core";
 import { runProgram } from "../setup/run-program.ts";
 import { UsageError } from "./parse.ts";
@@ -24,4 +24,11 @@ export async function ownerId(kind: "user" | "group", text: string, signal: Abor
   const [, , id = ""] = /^[^\0\s+-][^\0]*$/.test(text) ? (await runProgram(lookUp, { signal, timeoutMs: 10_000 })).out.split(":") : [];
   if (/^\d+$/.test(id)) return Number(id);
   throw new UsageError(`this machine knows no ${kind} "${shownText(text)}"; check the name, or give the number`);
+}
+
+/** For a user that `ownerId` has accepted. A number stands for the group with the same number. */
+export async function primaryGroup(user: string, signal: AbortSignal): Promise<number> {
+  if (/^\d+$/.test(user)) return Number(user);
+  const [, , , id = ""] = (await runProgram(["getent", "passwd", "--", user], { signal, timeoutMs: 10_000 })).out.split(":");
+  return ownerId("group", id, signal);
 }

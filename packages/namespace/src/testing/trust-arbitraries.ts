@@ -43,7 +43,20 @@ const tenants: Arbitrary<Tenant> = fc.record({
 
 const rates = fc.record({ key: fc.string(), name: fc.string(), ...limits });
 
+const accessKeys = fc.record({
+  id: fc.string(),
+  name: fc.string(),
+  uid: safe,
+  gid: safe,
+  groups: fc.array(safe, { maxLength: 3 }),
+  tenantId: fc.oneof(fc.constant(""), hex(16)),
+  isReadOnly: fc.boolean(),
+  createdSec: safe,
+  sealed: fc.string(),
+});
+
 export const trustBooks: Arbitrary<TrustBook> = fc.record({
+  accessKeys: fc.array(accessKeys, { maxLength: 2 }).map((list) => new Map(list.map((one) => [one.id, one]))),
   tokens: fc.array(tokens, { maxLength: 4 }).map((list) => new Map(list.map((token) => [token.hash, token]))),
   enrolments: fc.array(enrolments, { maxLength: 4 }).map((list) => new Map(list.map((one) => [one.id, one]))),
   audited: fc.array(fc.tuple(hex(16), safe), { maxLength: 4 }).map((list) => new Map(list)),
@@ -60,6 +73,8 @@ export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
   fc.record({ kind: fc.constant("keyring" as const), before: hex(8), keyring: fc.record({ label: hex(8), text: fc.string() }) }),
   fc.record({ kind: fc.constant("audit" as const), node: hex(16), after: safe, lines: fc.array(fc.string()) }),
   fc.record({ kind: fc.constant("revoke" as const), id: hex(16) }),
+  fc.record({ kind: fc.constant("addKey" as const), key: accessKeys }),
+  fc.record({ kind: fc.constant("dropKey" as const), id: fc.string() }),
   fc.record({ kind: fc.constant("setRate" as const), entry: rates }),
   fc.record({ kind: fc.constant("addTenant" as const), tenant: tenants }),
   fc.record({ kind: fc.constant("limitTenant" as const), id: hex(16), limits: fc.record(limits) }),

@@ -6,6 +6,8 @@ import { tenantIdOf } from "@cfs/core";
 import { done, fail } from "../outcome.ts";
 import { rulesWithTenants } from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
+import { accessKeysMax } from "./access-key-records.ts";
+import type { AccessKeyRecord } from "./access-key-records.ts";
 import { rateEntriesMax, setsNothing } from "./rate-records.ts";
 import { tenantsMax } from "./tenant-records.ts";
 import type { Tenant } from "./tenant-records.ts";
@@ -18,7 +20,7 @@ const tokenMemorySec = 86_400;
 export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outcome {
   const { content } = state;
   if (content === null || content.superblock() === null) return fail("INVALID");
-  const isNew = change.kind === "addTenant" || change.kind === "setRate";
+  const isNew = change.kind === "addTenant" || change.kind === "setRate" || change.kind === "addKey";
   if (isNew && (content.superblock()?.rulesVersion ?? 1) < rulesWithTenants) return fail("NOT_SUPPORTED");
   const book = content.trust();
   const outcome = judge(book, change, nowSec);
@@ -37,7 +39,8 @@ function keyringOf(change: TrustChange): string | null {
   return change.kind === "renew" ? change.keyring : null;
 }
 
-function judge({ tokens, enrolments, audited, keyring, tenants, rates }: TrustBook, change: TrustChange, nowSec: number): Outcome {
+function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
+  const { tokens, enrolments, audited, keyring, tenants, rates } = book;
   if (keyring !== null && (keyringOf(change) ?? keyring.label) !== keyring.label) return fail("BUSY");
   switch (change.kind) {
     case "keyring":
@@ -46,6 +49,10 @@ function judge({ tokens, enrolments, audited, keyring, tenants, rates }: TrustBo
       return change.after === (audited.get(change.node) ?? 0) ? done : fail("EXISTS");
     case "setRate":
       return rates.size < rateEntriesMax || rates.has(change.entry.key) || setsNothing(change.entry) ? done : fail("NO_SPACE");
+    case "addKey":
+      return judgeKey(book, change.key);
+    case "dropKey":
+      return book.accessKeys.has(change.id) ? done : fail("NOT_FOUND");
     case "addTenant":
       return judgeTenant(tenants, change.tenant);
     case "limitTenant":
@@ -75,6 +82,12 @@ function judge({ tokens, enrolments, audited, keyring, tenants, rates }: TrustBo
   }
 }
 
+function judgeKey({ accessKeys, tenants }: TrustBook, { id, tenantId }: AccessKeyRecord): Outcome {
+  if (accessKeys.has(id)) return fail("EXISTS");
+  if (tenantId !== "" && !tenants.has(tenantId)) return fail("NOT_FOUND");
+  return accessKeys.size >= accessKeysMax ? fail("NO_SPACE") : done;
+}
+
 function judgeTenant(tenants: TrustBook["tenants"], { id, name, root }: Tenant): Outcome {
   for (const other of tenants.values()) if (other.id === id || other.name === name || other.root === root) return fail("EXISTS");
   return tenants.size >= tenantsMax ? fail("NO_SPACE") : done;
@@ -96,6 +109,10 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
   switch (change.kind) {
     case "setRate":
       return void (setsNothing(change.entry) ? book.rates.delete(change.entry.key) : book.rates.set(change.entry.key, change.entry));
+    case "addKey":
+      return void book.accessKeys.set(change.key.id, change.key);
+    case "dropKey":
+      return void book.accessKeys.delete(change.id);
     case "addTenant":
       return void tenants.set(change.tenant.id, change.tenant);
     case "limitTenant":
@@ -129,8 +146,9 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
   }
 }
 
-function dropTenant({ tokens, enrolments, tenants }: TrustBook, id: string, nowSec: number): void {
+function dropTenant({ tokens, enrolments, tenants, accessKeys }: TrustBook, id: string, nowSec: number): void {
   tenants.delete(id);
+  for (const key of accessKeys.values()) if (key.tenantId === id) accessKeys.delete(key.id);
   for (const { hash, grants } of tokens.values()) if (tenantIdOf(grants) === id) tokens.delete(hash);
   for (const one of enrolments.values())
     if (tenantIdOf(one.grants) === id) enrolments.set(one.id, { ...one, revokedSec: one.revokedSec ?? nowSec });

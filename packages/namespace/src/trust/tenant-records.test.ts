@@ -6,6 +6,7 @@ import type { Command } from "../commands.ts";
 import { MemoryKv } from "../kv/memory-kv.ts";
 import { rulesWithTenants } from "../rules-version.ts";
 import { KvState } from "../state/kv-state.ts";
+import { accessKeysMax } from "./access-key-records.ts";
 import { rateEntriesMax } from "./rate-records.ts";
 import type { Tenant } from "./tenant-records.ts";
 import type { TrustChange } from "./trust-records.ts";
@@ -59,4 +60,18 @@ test("rates need new nodes, have a limit, and go with their last figure", () => 
   for (let index = 0; index < rateEntriesMax; index++) change(rate(`${index}`, 1));
   expect([rate("a", 1), rate("0", 2), rate("1", 0), rate("a", 3)].map(change)).toEqual([errnoByCode.NO_SPACE, 0, 0, 0]);
   expect(["0", "1", "a"].map((key) => state.trust().rates.get(key)?.weight)).toEqual([2, undefined, 3]);
+});
+
+test("access keys need new nodes, have a limit, and end with their tenant", () => {
+  const rest = { name: "", uid: 1, gid: 1, groups: [], isReadOnly: false, createdSec: 1, sealed: "" };
+  const key = (id: string, tenantId = ""): TrustChange => ({ kind: "addKey", key: { id, tenantId, ...rest } });
+  expect(cluster(rulesWithTenants - 1).change(key("A"))).toBe(errnoByCode.NOT_SUPPORTED);
+  const { state, change } = cluster(rulesWithTenants);
+  expect(change(key("A", tenant.id))).toBe(errnoByCode.NOT_FOUND);
+  change({ kind: "addTenant", tenant });
+  expect([key("A", tenant.id), key("B"), key("B")].map(change)).toEqual([0, 0, errnoByCode.EXISTS]);
+  change({ kind: "dropTenant", id: tenant.id });
+  expect([...state.trust().accessKeys.keys()]).toEqual(["B"]);
+  for (let index = 1; index < accessKeysMax; index++) state.trust().accessKeys.set(`${index}`, { id: `${index}`, tenantId: "", ...rest });
+  expect([key("C"), { kind: "dropKey", id: "B" } as const, key("C")].map(change)).toEqual([errnoByCode.NO_SPACE, 0, 0]);
 });

@@ -4,6 +4,9 @@
  *     book        | version 2 | count v | token | … | count v | enrolment | … |
  *                 | count v | node 16, last audit line v | … | keyring 0 or 1, label, text |
  *                 version 3, only with tenants or rates: | count v | tenant | … | count v | rate | … |
+ *                 version 4, only with access keys, goes on: | count v | access key | … |
+ *     access key  | id | name | uid v | gid v | count v | group v | … | tenant 0 or 1, id 16 |
+ *                 | read-only 1 | created v | sealed secret |
  *     rate        | key | name | limits |
  *     tenant      | id 16 | name | root v | path | created v | limits |
  *     limits      | bytes a second v | operations a second v | weight v | latency in ms v |
@@ -17,12 +20,14 @@ import { ByteReader, ByteWriter } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { readList } from "../format/content-format.ts";
 import { corrupt } from "../format/record-format.ts";
+import type { AccessKeyRecord } from "./access-key-records.ts";
 import type { RateEntry } from "./rate-records.ts";
 import type { Tenant, TenantLimits } from "./tenant-records.ts";
 import type { ChangeTrust, EnrolledRole, Enrolment, TokenRecord, TrustBook, TrustChange } from "./trust-records.ts";
 
 const plainVersion = 2;
 const tenantVersion = 3;
+const keyVersion = 4;
 const hashBytes = 32;
 const idBytes = 16;
 const shared = new ByteWriter(1024);
@@ -40,6 +45,8 @@ const kinds: readonly TrustChange["kind"][] = [
   "limitTenant",
   "dropTenant",
   "setRate",
+  "addKey",
+  "dropKey",
 ];
 
 function writeHex(writer: ByteWriter, text: string): ByteWriter {
@@ -144,16 +151,42 @@ function readRate(reader: ByteReader): RateEntry {
   return { key: reader.utf8(), name: reader.utf8(), ...readLimits(reader) };
 }
 
-export function emptyTrustBook(): TrustBook {
-  return { tokens: new Map(), enrolments: new Map(), audited: new Map(), keyring: null, tenants: new Map(), rates: new Map() };
+function writeKey(writer: ByteWriter, key: AccessKeyRecord): void {
+  writer.utf8(key.id).utf8(key.name).varint(key.uid).varint(key.gid).varint(key.groups.length);
+  for (const group of key.groups) writer.varint(group);
+  writeHex(writer.u8(key.tenantId === "" ? 0 : 1), key.tenantId);
+  writer.u8(Number(key.isReadOnly)).varint(key.createdSec).utf8(key.sealed);
 }
 
-export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants, rates }: TrustBook): Uint8Array {
-  const isPlain = tenants.size + rates.size === 0;
-  shared
-    .begin()
-    .u8(isPlain ? plainVersion : tenantVersion)
-    .varint(tokens.size);
+function readKey(reader: ByteReader): AccessKeyRecord {
+  return {
+    id: reader.utf8(),
+    name: reader.utf8(),
+    uid: reader.varint(),
+    gid: reader.varint(),
+    groups: readList(reader, reader.varint(), () => reader.varint()),
+    tenantId: readOptional(reader, () => readHex(reader, idBytes)) ?? "",
+    isReadOnly: readOptional(reader, () => true) ?? false,
+    createdSec: reader.varint(),
+    sealed: reader.utf8(),
+  };
+}
+
+export function emptyTrustBook(): TrustBook {
+  return {
+    tokens: new Map(),
+    enrolments: new Map(),
+    audited: new Map(),
+    keyring: null,
+    tenants: new Map(),
+    rates: new Map(),
+    accessKeys: new Map(),
+  };
+}
+
+export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants, rates, accessKeys }: TrustBook): Uint8Array {
+  const version = accessKeys.size > 0 ? keyVersion : tenants.size + rates.size > 0 ? tenantVersion : plainVersion;
+  shared.begin().u8(version).varint(tokens.size);
   for (const token of tokens.values()) writeToken(shared, token);
   shared.varint(enrolments.size);
   for (const enrolment of enrolments.values()) writeEnrolment(shared, enrolment);
@@ -161,24 +194,28 @@ export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants,
   for (const [node, seq] of audited) writeHex(shared, node).varint(seq);
   if (keyring === null) shared.u8(0);
   else shared.u8(1).utf8(keyring.label).utf8(keyring.text);
-  if (isPlain) return shared.take();
+  if (version === plainVersion) return shared.take();
   shared.varint(tenants.size);
   for (const tenant of tenants.values()) writeTenant(shared, tenant);
   shared.varint(rates.size);
   for (const entry of rates.values()) writeRate(shared, entry);
+  if (version === tenantVersion) return shared.take();
+  shared.varint(accessKeys.size);
+  for (const key of accessKeys.values()) writeKey(shared, key);
   return shared.take();
 }
 
 export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const reader = new ByteReader(bytes, "the trust book");
   const version = reader.u8();
-  if (version !== plainVersion && version !== tenantVersion) corrupt("the trust book has an unknown version");
+  if (version < plainVersion || version > keyVersion) corrupt("the trust book has an unknown version");
   const tokens = readList(reader, reader.varint(), readToken);
   const enrolments = readList(reader, reader.varint(), readEnrolment);
   const audited = new Map(readList(reader, reader.varint(), () => [readHex(reader, idBytes), reader.varint()] as const));
   const keyring = readOptional(reader, () => ({ label: reader.utf8(), text: reader.utf8() }));
   const tenants = version === plainVersion ? [] : readList(reader, reader.varint(), readTenant);
   const rates = version === plainVersion ? [] : readList(reader, reader.varint(), readRate);
+  const accessKeys = version === keyVersion ? readList(reader, reader.varint(), readKey) : [];
   reader.end();
   return {
     tokens: new Map(tokens.map((token) => [token.hash, token])),
@@ -187,6 +224,7 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
     keyring,
     tenants: new Map(tenants.map((one) => [one.id, one])),
     rates: new Map(rates.map((one) => [one.key, one])),
+    accessKeys: new Map(accessKeys.map((one) => [one.id, one])),
   };
 }
 
@@ -210,6 +248,10 @@ export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeT
     case "revoke":
     case "dropTenant":
       return void writeHex(writer, change.id);
+    case "addKey":
+      return writeKey(writer, change.key);
+    case "dropKey":
+      return void writer.utf8(change.id);
     case "setRate":
       return writeRate(writer, change.entry);
     case "addTenant":
@@ -241,6 +283,10 @@ function readChange(reader: ByteReader): TrustChange {
     case "revoke":
     case "dropTenant":
       return { kind, id: readHex(reader, idBytes) };
+    case "addKey":
+      return { kind, key: readKey(reader) };
+    case "dropKey":
+      return { kind, id: reader.utf8() };
     case "setRate":
       return { kind, entry: readRate(reader) };
     case "addTenant":

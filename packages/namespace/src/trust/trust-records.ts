@@ -5,6 +5,7 @@
  * Invariant: whoever is not listed as enrolled, or is revoked, has no access, whatever certificate
  * it shows.
  */
+import type { AccessKeyChange, AccessKeyRecord } from "./access-key-records.ts";
 import type { RateChange, RateEntry } from "./rate-records.ts";
 import type { Tenant, TenantChange } from "./tenant-records.ts";
 
@@ -55,6 +56,8 @@ export interface TrustBook {
   readonly tenants: Map<string, Tenant>;
   /** By key. */
   readonly rates: Map<string, RateEntry>;
+  /** By id. */
+  readonly accessKeys: Map<string, AccessKeyRecord>;
 }
 
 /** The whole book is one record. */
@@ -74,6 +77,7 @@ export type TrustChange =
   /** The lines of a node's audit log that follow the line with the number `after`. */
   | { readonly kind: "audit"; readonly node: string; readonly after: number; readonly lines: readonly string[] }
   | { readonly kind: "revoke"; readonly id: string }
+  | AccessKeyChange
   | RateChange
   | TenantChange;
 

@@ -22,6 +22,8 @@ import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed } from "./client-named.ts";
 import { fileInfo } from "./file-info.ts";
 import type { FileInfoParts } from "./file-info.ts";
+import { keyCalls } from "./key-calls.ts";
+import type { KeyCallsParts } from "./key-calls.ts";
 import { quotaCalls } from "./quota-calls.ts";
 import { rateCalls } from "./rate-calls.ts";
 import { retentionCalls } from "./retention-calls.ts";
@@ -32,6 +34,7 @@ import { trashCalls } from "./trash-calls.ts";
 import type { Waits } from "./waits.ts";
 
 export interface AdminParts extends FileInfoParts, Pick<TenantCallsParts, "random" | "trust"> {
+  readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"];
   readonly waits: Waits;
   readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top">; trend(): SpaceTrend };
   readonly tier: TierHost;
@@ -53,6 +56,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
     ...trashCalls(engine),
     ...quotaCalls(engine),
     ...tenantCalls(parts),
+    ...keyCalls(parts),
     ...retentionCalls(engine),
     ...cacheCalls(engine),
     ...feedCalls(engine, parts.webhooks),

@@ -19,7 +19,7 @@ export interface TenantCallsParts {
 
 const namePattern = /^[a-z0-9][a-z0-9._-]{0,62}$/i;
 
-function named({ tenants }: TrustBook, name: string): Tenant {
+export function tenantNamed({ tenants }: TrustBook, name: string): Tenant {
   const found = [...tenants.values()].find((tenant) => tenant.name === name);
   if (found !== undefined) return found;
   throw new CfsError("NOT_FOUND", `there is no tenant called ${shownText(name)}`, { details: { next: "see: cfs admin tenant list" } });
@@ -88,13 +88,13 @@ export function tenantCalls(parts: TenantCallsParts): Pick<ServingCalls, "tenant
       return replyOf(tenant);
     },
     tenantSet: async ({ name, limits }) => {
-      await change({ kind: "limitTenant", id: named(book(), name).id, limits: checkedLimits(limits ?? noLimits) });
+      await change({ kind: "limitTenant", id: tenantNamed(book(), name).id, limits: checkedLimits(limits ?? noLimits) });
       await engine.rates.publish();
-      return replyOf(named(book(), name));
+      return replyOf(tenantNamed(book(), name));
     },
     tenantList: async () => ({ tenants: recordsOf(book(), [...book().tenants.values()]) }),
     tenantRemove: async ({ name }) => {
-      const tenant = named(book(), name);
+      const tenant = tenantNamed(book(), name);
       const reply = replyOf(tenant);
       await change({ kind: "dropTenant", id: tenant.id });
       const sessions = engine.sessions.sessions.filter(({ tenantId }) => tenantId === tenant.id);

@@ -14,6 +14,7 @@ export const readMethods: readonly (keyof AdminService)[] = [
   "scheduleList",
   "trashShow",
   "tenantList",
+  "keyList",
   "retentionList",
   "cacheList",
   "quotaList",

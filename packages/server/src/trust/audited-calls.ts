@@ -90,6 +90,8 @@ export function auditedCalls(calls: Handlers<AdminService>, witnesses: Witnesses
     tenantCreate: unary("create tenant", calls.tenantCreate),
     tenantSet: unary("set tenant", calls.tenantSet),
     tenantRemove: unary("remove tenant", calls.tenantRemove),
+    keyCreate: unary("create access key", calls.keyCreate),
+    keyRevoke: unary("revoke access key", calls.keyRevoke),
     retentionSet: unary("set retention", calls.retentionSet),
     retentionHold: unary("set legal hold", calls.retentionHold),
     retentionRelease: unary("release legal hold", calls.retentionRelease),

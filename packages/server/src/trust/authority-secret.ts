@@ -45,7 +45,7 @@ export async function readSecrets(place: SecretPlace): Promise<string[]> {
 }
 
 /** For a new authority: what the operator has chosen, or a new random one at the usual place. */
-async function chooseSecret(place: SecretPlace, random: Pick<Random, "bytes">): Promise<string> {
+export async function chooseSecret(place: SecretPlace, random: Pick<Random, "bytes">): Promise<string> {
   const known = (await readSecrets(place)).at(-1);
   if (known !== undefined) return known;
   const secret = Buffer.from(random.bytes(new Uint8Array(32))).toString("base64url");

@@ -1,0 +1,35 @@
+/** The access keys of S3 gateways, without their secrets. */
+import type { AccessKey } from "@cfs/api";
+import type { JSX } from "preact";
+import { useCall } from "../api.ts";
+import { Command } from "../parts/command.tsx";
+import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Table } from "../parts/table.tsx";
+import type { Column } from "../parts/table.tsx";
+import { shown } from "../text.ts";
+
+const columns: readonly Column<AccessKey>[] = [
+  { title: "Access key", kind: "name", cell: ({ accessKey }) => shown(accessKey) },
+  { title: "Name", kind: "name", cell: ({ name }) => shown(name) },
+  { title: "Tenant", kind: "name", cell: ({ tenant }) => shown(tenant) },
+  { title: "User", cell: ({ uid }) => String(uid) },
+  { title: "Access", cell: ({ isReadOnly }) => (isReadOnly ? "read" : "write") },
+];
+
+export function AccessKeysPanel(): JSX.Element {
+  return (
+    <Panel title="Access keys of the S3 API">
+      <Loaded answer={useCall("keyList", {}, { everyMs: 30_000 })}>
+        {({ keys }) =>
+          keys.length === 0 ? (
+            <Empty title="No S3 client has a key">
+              <Command text="cfs admin key create --help" />
+            </Empty>
+          ) : (
+            <Table label="Access keys" columns={columns} rows={keys} rowsAtFirst={10} />
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}

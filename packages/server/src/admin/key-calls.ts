@@ -1,0 +1,77 @@
+/**
+ * The admin calls about access keys, on the coordinator. It handles only sealed secrets: the server
+ * that was asked seals and opens them (trust/key-secrets.ts).
+ */
+import { hash } from "node:crypto";
+import type { AccessKey, KeyCreateRequest, KeyFetchReply } from "@cfs/api";
+import type { ServingCalls } from "@cfs/cluster";
+import { CfsError, shownText } from "@cfs/core";
+import type { Clock } from "@cfs/core";
+import { firstGroup } from "@cfs/engine";
+import type { Engine, Replicas } from "@cfs/engine";
+import { accessKeysMax, rulesWithTenants } from "@cfs/namespace";
+import type { AccessKeyChange, AccessKeyRecord, TrustBook } from "@cfs/namespace";
+import { accessKeyPattern } from "@cfs/trust";
+import { tenantNamed } from "./tenant-calls.ts";
+
+export interface KeyCallsParts {
+  readonly engine: Engine;
+  readonly replicas: Pick<Replicas, "driver">;
+  readonly clock: Clock;
+}
+
+function shownKey({ tenants }: TrustBook, { id, name, uid, gid, groups, tenantId, isReadOnly, createdSec }: AccessKeyRecord): AccessKey {
+  return { accessKey: id, name, uid, gid, groups, tenant: tenants.get(tenantId)?.name ?? "", isReadOnly, createdSec };
+}
+
+function recordOf(book: TrustBook, request: KeyCreateRequest, createdSec: number): AccessKeyRecord {
+  const { accessKey: id, key: sealed, name, uid, gid, groups, tenant, isReadOnly } = request;
+  if (!accessKeyPattern.test(id) || sealed === "") throw new CfsError("INVALID", "the server that was asked has made no access key");
+  if (book.accessKeys.size >= accessKeysMax)
+    throw new CfsError("NO_SPACE", `a cluster has ${accessKeysMax} access keys at most`, { details: { next: "see: cfs admin key list" } });
+  return { id, name, uid, gid, groups, tenantId: tenant === "" ? "" : tenantNamed(book, tenant).id, isReadOnly, createdSec, sealed };
+}
+
+function listFor(book: TrustBook, known: string): KeyFetchReply {
+  const tenants = [...book.tenants.values()].map(({ id, root, bytesPerSec, opsPerSec }) => ({ id, root, bytesPerSec, opsPerSec }));
+  // A key never changes, so its id stands for it.
+  const version = hash("sha256", JSON.stringify([[...book.accessKeys.keys()], tenants]));
+  if (version === known) return { version, keys: [], tenants: [] };
+  const keys = [...book.accessKeys.values()].map((one) => {
+    return { key: shownKey(book, one), tenantId: one.tenantId, secretKey: "", sealed: one.sealed };
+  });
+  return { version, keys, tenants };
+}
+
+export function keyCalls({
+  engine,
+  replicas: { driver },
+  clock,
+}: KeyCallsParts): Pick<ServingCalls, "keyCreate" | "keyList" | "keyRevoke" | "keyFetch"> {
+  const { shards } = engine;
+  const book = (): TrustBook => shards.first.state.trust();
+  const change = (one: AccessKeyChange): Promise<unknown> =>
+    shards.first.commit({ type: "changeTrust", nowSec: clock.wallTime().sec, change: one }, "the access keys were not changed");
+  return {
+    keyCreate: async (request) => {
+      if ((shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithTenants)
+        throw new CfsError("NOT_SUPPORTED", "access keys need this release on all servers", { details: { next: "finish the upgrade" } });
+      const key = recordOf(book(), request, clock.wallTime().sec);
+      await change({ kind: "addKey", key });
+      return { key: shownKey(book(), key), secretKey: "" };
+    },
+    keyList: async () => ({ keys: [...book().accessKeys.values()].map((key) => shownKey(book(), key)) }),
+    keyRevoke: async ({ accessKey }) => {
+      const key = book().accessKeys.get(accessKey);
+      if (key === undefined)
+        throw new CfsError("NOT_FOUND", `there is no access key ${shownText(accessKey)}`, { details: { next: "see: cfs admin key list" } });
+      await change({ kind: "dropKey", id: key.id });
+      return { key: shownKey(book(), key) };
+    },
+    keyFetch: async ({ version }) => {
+      // A coordinator that is cut off must not confirm a key that its successor has revoked.
+      if (!driver.holdsLease(firstGroup)) await driver.readIndex(firstGroup);
+      return listFor(book(), version);
+    },
+  };
+}
