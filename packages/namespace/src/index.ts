@@ -118,6 +118,7 @@ export { policyName, policyOf } from "./tier/policy.ts";
 export type { TierPolicy } from "./tier/policy.ts";
 export { grantAfter } from "./state/number-ranges.ts";
 export { lostFoundMode, lostFoundNames, lostFoundOwner, makesLostFound } from "./operations/lost-found.ts";
+export { removeError } from "./operations/link-unlink.ts";
 export { renameExchange } from "./operations/rename.ts";
 export { segmentVersion as segmentFormat } from "./format/content-format.ts";
 export { tieredVersion as tieredSegmentFormat } from "./format/content-format.ts";

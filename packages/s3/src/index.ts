@@ -5,3 +5,5 @@ export { S3Error } from "./http/s3-error.ts";
 export { s3Service } from "./operations.ts";
 export { readXml } from "./xml/xml-reader.ts";
 export { xmlResponse } from "./xml/xml-writer.ts";
+export { makeHidden } from "./store/hidden.ts";
+export { publish } from "./store/publish.ts";

@@ -39,6 +39,7 @@ import { Entries } from "./operations/entries.ts";
 import { FileContent } from "./operations/file-content.ts";
 import { FileLocks } from "./operations/file-locks.ts";
 import { FileRanges } from "./operations/file-ranges.ts";
+import { NameSwaps } from "./operations/name-swaps.ts";
 import { OpenFiles } from "./operations/open-files.ts";
 import type { Created } from "./operations/open-files.ts";
 import { ReadPermits } from "./operations/read-permits.ts";
@@ -83,6 +84,7 @@ export class CachedVfs implements GuardedVfs {
   readonly permits: ReadPermits;
   readonly quotas: QuotaGate;
   readonly sorted: SortedListing;
+  readonly swaps: NameSwaps;
   readonly #remote: Remote;
   readonly #late: LateChanges;
   readonly #options: CachedVfsOptions;
@@ -164,6 +166,7 @@ export class CachedVfs implements GuardedVfs {
     this.#listenToParts(seals, logger);
     const { errors } = this.#open;
     const conflicts = (this.conflicts = new Conflicts({ remote, state, errors, clock, logger }));
+    this.swaps = new NameSwaps({ state, commands, tree, errors });
     const ids = parts.ids ?? null;
     const late = (this.#late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids }));
     this.liveTree = new LiveTree({ ...this.#forgetting, fetcher, attempts, commands, tree, content, errors, ranges: this.#ranges });

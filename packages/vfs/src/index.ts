@@ -38,6 +38,7 @@ export type {
   ViewedRange,
   WriteOptions,
 } from "./vfs.ts";
+export { swapName } from "./operations/name-swaps.ts";
 export type { PermitTaker, ReadPermit } from "./operations/read-permits.ts";
 export type { SortedEntry, SortedListing, SortedPage } from "./operations/sorted-listing.ts";
 export type { Basis, SeenInode } from "./outages/basis.ts";

@@ -26,6 +26,7 @@ import type {
   Write,
 } from "@cfs/namespace";
 import type { FileContent } from "../operations/file-content.ts";
+import { swapName } from "../operations/name-swaps.ts";
 import type { LateChange } from "../remote.ts";
 import { hasSameContent, isAsSeen } from "./basis.ts";
 import type { SeenInode } from "./basis.ts";
@@ -280,7 +281,12 @@ export class LateRedo {
     const command = { ...late, ...from, newParent: to.parent, newName: to.name, time: this.#timeFor(ino, late) };
     const isExchange = (late.flags & renameExchange) !== 0;
     const isFree = replaced === 0 || (this.#mayRemove(replaced, "replaced") && !(isExchange && this.#isChanged(replaced)));
-    const refusal = isFree ? this.#try(command) : "another mount has changed or replaced what has this name";
+    // A swap has compared what had the name, so a deletion is a conflict too.
+    const isSwap = late.name === swapName;
+    const mayRename = isFree && !(isSwap && replaced === 0);
+    const refusal = mayRename ? this.#try(command) : "another mount has changed or replaced what has this name";
+    if (refusal !== null && isSwap && this.#parts.conflicts.leaveToFrontEnd(ino, late))
+      return void this.#try({ type: "unlink", ...from, directory: false, caller: late.caller, time: command.time });
     if (isExchange) return refusal === null ? undefined : void this.#find(ino, late, `it was not exchanged: ${refusal}`);
     if (refusal !== null) {
       const shelter = this.#shelter(ino, meant.name, late.caller);

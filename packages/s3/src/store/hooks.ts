@@ -1,0 +1,70 @@
+/** Where versions, locks and ACLs join the changes and reads of objects. */
+import type { InodeNumber } from "@cfs/core";
+import type { S3Request } from "../http/operation.ts";
+import { S3Error } from "../http/s3-error.ts";
+import type { WriteConditions } from "./conditions.ts";
+import { noSuchKey, openObject } from "./open-object.ts";
+import type { OpenObject } from "./open-object.ts";
+import { removeObject } from "./remove.ts";
+import type { Bucket } from "./store.ts";
+import type { StoredObject } from "./stored-object.ts";
+
+export interface Change {
+  readonly bucket: Bucket;
+  readonly key: string;
+  readonly conditions?: WriteConditions | undefined;
+  /** Absent if no client has asked for the change. */
+  readonly request?: Pick<S3Request, "headers" | "responseHeaders"> | undefined;
+}
+
+export interface Removal {
+  readonly versionId: string | null;
+  readonly isDeleteMarker: boolean;
+}
+
+/** `prepare`, `keep` and `published` run inside `around`, and are durable with the change. */
+export interface ObjectHooks {
+  /** Surrounds each `publish`, for a lock. */
+  around(change: Change, run: () => Promise<StoredObject>): Promise<StoredObject>;
+  /** Null if the bucket keeps no versions. Then `keep` is not called. */
+  newVersionId(change: Change): Promise<string | null>;
+  /** The file is sealed and has no name yet. For a folder marker it is the directory. */
+  prepare(change: Change, ino: InodeNumber): Promise<void>;
+  /**
+   * Before each attempt to replace a file, which succeeds only if `old` still has the key.
+   */
+  keep(change: Change, old: StoredObject): Promise<void>;
+  published(change: Change, object: StoredObject): Promise<void>;
+  /** For every read. It throws if there is no such object. */
+  open(bucket: Bucket, key: string, versionId: string | null): Promise<OpenObject>;
+  /** For every delete. */
+  remove(change: Change, versionId: string | null): Promise<Removal>;
+  /**
+   * Opens a bucket for the source of a copy, or for one key of a delete of many.
+   */
+  authorize(request: S3Request, action: string, bucket: string, key: string, store: Bucket["store"]): Promise<Bucket>;
+}
+
+function mustBeCurrent(versionId: string | null): void {
+  if (versionId !== null && versionId !== "null") throw new S3Error("InvalidArgument", "Invalid version id specified.");
+}
+
+export const plainHooks: ObjectHooks = {
+  around: (_change, run) => run(),
+  newVersionId: () => Promise.resolve(null),
+  prepare: () => Promise.resolve(),
+  keep: () => Promise.resolve(),
+  published: () => Promise.resolve(),
+  async open(bucket, key, versionId) {
+    mustBeCurrent(versionId);
+    const open = await openObject(bucket, key);
+    if (open === null) throw noSuchKey(key);
+    return open;
+  },
+  async remove({ bucket, key, conditions }, versionId) {
+    mustBeCurrent(versionId);
+    await removeObject(bucket, key, { conditions });
+    return { versionId: null, isDeleteMarker: false };
+  },
+  authorize: (request, _action, bucket, _key, store) => store.bucket(request.caller, bucket),
+};

@@ -1,0 +1,58 @@
+/**
+ * Keys as paths below a bucket.
+ *
+ * Invariant: each part of a path is one ordinary name. It is never empty, `.` or `..`, and never
+ * one of the gateway's own names. A key is never normalised, so two keys never mean one file.
+ */
+import { isUtf8 } from "node:buffer";
+import type { Name } from "@cfs/core";
+import { nameBytesMax } from "@cfs/namespace";
+import { keyBytesMax } from "../http/limits.ts";
+import { S3Error } from "../http/s3-error.ts";
+
+/** Names that begin with it belong to the gateway, in every directory. */
+export const hiddenPrefix = ".cfs-s3";
+
+export interface KeyPath {
+  readonly directories: readonly Name[];
+  /** Null for a key that ends with a slash. It means the last of the directories. */
+  readonly name: Name | null;
+}
+
+function problemOf(part: string): string | null {
+  if (part === "") return "it begins with a slash or has two slashes in a row";
+  if (part === "." || part === "..") return `it has the part "${part}"`;
+  if (part.includes("\0")) return "it has a NUL character";
+  return part.startsWith(hiddenPrefix) ? `a part of it begins with "${hiddenPrefix}"` : null;
+}
+
+function parse(key: string): KeyPath | S3Error {
+  const bytes = Buffer.from(key).toString("latin1");
+  const directories = bytes.split("/") as Name[];
+  if (bytes.length > keyBytesMax || directories.some((part) => part.length > nameBytesMax))
+    return new S3Error("KeyTooLongError", `A key has at most ${keyBytesMax} bytes, and ${nameBytesMax} between two slashes.`);
+  const isFolder = bytes.endsWith("/");
+  if (isFolder) directories.pop();
+  const problem = key.isWellFormed() ? directories.map(problemOf).find((found) => found !== null) : "it is not Unicode";
+  if (problem !== undefined)
+    return new S3Error("InvalidArgument", `This key cannot be the path of a file: ${problem}. Choose another key.`);
+  return { name: isFolder ? null : (directories.pop() as Name), directories };
+}
+
+export function pathOfKey(key: string): KeyPath {
+  const path = parse(key);
+  if (path instanceof S3Error) throw path;
+  return path;
+}
+
+/** Null for a key that no object can have. */
+export function possiblePath(key: string): KeyPath | null {
+  const path = parse(key);
+  return path instanceof S3Error ? null : path;
+}
+
+/** Null for a name that is in no key. */
+export function textOfName(name: Name): string | null {
+  const bytes = Buffer.from(name, "latin1");
+  return isUtf8(bytes) && !name.startsWith(hiddenPrefix) ? bytes.toString() : null;
+}

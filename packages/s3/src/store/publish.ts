@@ -1,0 +1,121 @@
+/**
+ * Gives a staged file its key. Every PUT, copy, form and completed upload ends here.
+ *
+ * Invariants: the key leads to the old file or to the whole new one. The name changes only if it
+ * still has the file that the conditions were checked against. The change is durable on return.
+ */
+import type { InodeNumber, Name } from "@cfs/core";
+import { mayWrite } from "@cfs/namespace";
+import type { Attributes } from "@cfs/vfs";
+import { S3Error } from "../http/s3-error.ts";
+import { checkConditions } from "./conditions.ts";
+import { makeDirectories, pruneDirectories, removeIfEmpty } from "./directories.ts";
+import type { Change } from "./hooks.ts";
+import { pathOfKey } from "./key-paths.ts";
+import type { KeyPath } from "./key-paths.ts";
+import { noSuchKey } from "./open-object.ts";
+import type { StagedFile } from "./staged-file.ts";
+import type { Bucket } from "./store.ts";
+import { describe, encodeRecord, isSameContent, objectOf, recordName } from "./stored-object.ts";
+import type { Description, StoredObject } from "./stored-object.ts";
+import { despiteRaces, findDirectory, findEntry, hasCode, superuser } from "./walk.ts";
+import { writeStored } from "./xattrs.ts";
+
+const xattrCreate = 1;
+const xattrReplace = 2;
+
+/** Undefined after a race. If-Match needs an object, so it makes no directory. */
+async function directoryFor({ bucket, key, conditions }: Change, { directories }: KeyPath): Promise<Attributes | undefined> {
+  if (conditions?.ifMatch === undefined) return makeDirectories(bucket, directories);
+  const found = await findDirectory(bucket, directories);
+  if (found === null) throw noSuchKey(key);
+  return found;
+}
+
+/** Returns undefined after a race. */
+async function tryToName(
+  change: Change,
+  parent: InodeNumber,
+  name: Name,
+  { attributes, versionId }: StoredObject,
+): Promise<true | undefined> {
+  const { bucket, key, conditions } = change;
+  const { vfs, caller } = bucket;
+  const found = await findEntry(vfs, parent, name, caller);
+  // Without a reason to compare, racing PUTs need not try again.
+  const mustCompare = conditions !== undefined || versionId !== null;
+  const old = mustCompare && found?.kind === "file" ? await describe(vfs, found) : null;
+  if (conditions !== undefined) checkConditions(conditions, key, old);
+  if (found?.kind === "directory") {
+    if (await removeIfEmpty(bucket, parent, name, () => true)) return undefined;
+    if ((await findEntry(vfs, parent, name, caller))?.ino !== found.ino) return undefined;
+    throw new S3Error("KeyConflict", "This key is a directory, because other keys begin with it and a slash. Choose another key.");
+  }
+  if (old !== null && versionId !== null) await bucket.store.hooks.keep(change, old);
+  const isExpected = (current: Attributes | null): boolean => {
+    if (current?.kind === "directory") return false;
+    return !mustCompare || (current === null || found === null ? current === found : isSameContent(current, found));
+  };
+  return (await vfs.swaps.swap({ parent, name, ino: attributes.ino, isExpected }, caller)) || undefined;
+}
+
+/** Returns undefined after a race. All markers have one ETag, so only their presence can change. */
+async function tryToMark(
+  change: Change,
+  directory: Attributes,
+  description: Description,
+  file: StoredObject,
+): Promise<StoredObject | undefined> {
+  const { bucket, key, conditions } = change;
+  const { vfs } = bucket;
+  await vfs.access(directory.ino, mayWrite, bucket.caller);
+  const old = await describe(vfs, directory);
+  if (conditions !== undefined) checkConditions(conditions, key, old.hasRecord ? old : null);
+  const record = encodeRecord({ ...description, parts: [] }, 0, file.modified, null);
+  try {
+    await vfs.setXattr(directory.ino, recordName, record, old.hasRecord ? xattrReplace : xattrCreate, false, superuser);
+  } catch (reason) {
+    if (hasCode(reason, "EXISTS", "NO_DATA")) return undefined;
+    throw reason;
+  }
+  if ((await vfs.getAttributes(directory.ino, false)).attributes.nlink === 0) return undefined;
+  await writeStored(vfs, directory.ino, "tags", description.tags?.length ? description.tags : null);
+  await bucket.store.hooks.prepare(change, directory.ino);
+  return objectOf(directory, record);
+}
+
+export function folderHasBytes(): S3Error {
+  return new S3Error("InvalidArgument", "A key that ends with a slash is a directory, so its object must be empty.");
+}
+
+export async function publish(
+  bucket: Bucket,
+  key: string,
+  staged: StagedFile,
+  description: Description,
+  options: Pick<Change, "conditions" | "request"> = {},
+): Promise<StoredObject> {
+  const { store } = bucket;
+  const path = pathOfKey(key);
+  const change: Change = { bucket, key, ...options };
+  if (path.name === null && staged.sizeBytes > 0) throw folderHasBytes();
+  const place = async (file: StoredObject): Promise<StoredObject | undefined> => {
+    // The path is walked again, because its directories may have been moved during the upload.
+    const directory = await directoryFor(change, path);
+    if (directory === undefined) return undefined;
+    if (path.name === null) return tryToMark(change, directory, description, file);
+    return (await tryToName(change, directory.ino, path.name, file)) && file;
+  };
+  return store.hooks.around(change, () =>
+    store.change(bucket, key, async () => {
+      const file = await staged.seal(description, path.name === null ? null : await store.hooks.newVersionId(change));
+      if (path.name !== null) await store.hooks.prepare(change, staged.ino);
+      const object = await despiteRaces(() => place(file)).catch(async (reason: unknown) => {
+        await pruneDirectories(bucket, path.directories);
+        throw reason;
+      });
+      await store.hooks.published(change, object);
+      return object;
+    }),
+  );
+}

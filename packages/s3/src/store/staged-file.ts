@@ -1,0 +1,143 @@
+/**
+ * The bytes of an upload, in a file without a name.
+ *
+ * Invariant: until it is published nobody sees it, and it vanishes with its handle or with the
+ * session of the gateway. It belongs to the caller, so its bytes count in the caller's quotas.
+ */
+import { constants } from "node:fs";
+import type { InodeNumber, Name } from "@cfs/core";
+import { inlineBytesMax } from "@cfs/namespace";
+import type { Attributes, Awaitable, Time } from "@cfs/vfs";
+import { mustExist, newNodeIn, parentIsObject } from "./directories.ts";
+import { durably } from "./durably.ts";
+import { pathOfKey } from "./key-paths.ts";
+import { changedMeanwhile } from "./open-object.ts";
+import type { OpenObject } from "./open-object.ts";
+import type { Bucket } from "./store.ts";
+import { writeParts } from "./stored-parts.ts";
+import { encodeRecord, objectOf, recordName } from "./stored-object.ts";
+import type { Description, StoredObject } from "./stored-object.ts";
+import { despiteRaces, hasCode, superuser, walk } from "./walk.ts";
+import { writeStored } from "./xattrs.ts";
+
+const plainWrite = { killSetId: false, fromPageCache: false };
+/** The vfs copies a longer write once more. */
+const writeBytesMax = 1 << 20;
+/** Sharing is one command, during which its shard does nothing else. */
+const shareBytesMax = 256 << 20;
+
+/** Clocks stamp in ticks. So a write in the tick of the upload would not change the mtime. */
+function justBefore({ sec, nsec }: Time): Time {
+  return nsec > 0 ? { sec, nsec: nsec - 1 } : { sec: sec - 1, nsec: 999_999_999 };
+}
+
+export class StagedFile {
+  readonly ino: InodeNumber;
+  readonly handle: number;
+  sizeBytes = 0;
+  readonly #bucket: Bucket;
+  #hasShared = false;
+
+  constructor(bucket: Bucket, ino: InodeNumber, handle: number) {
+    this.#bucket = bucket;
+    this.ino = ino;
+    this.handle = handle;
+  }
+
+  /** Await each call before the next one. */
+  append(bytes: Uint8Array): Awaitable<void> {
+    if (bytes.length > writeBytesMax) return this.#appendLong(bytes);
+    const written = this.#bucket.vfs.write(this.handle, this.sizeBytes, bytes, plainWrite);
+    this.sizeBytes += bytes.length;
+    return written instanceof Promise ? written.then(() => undefined) : undefined;
+  }
+
+  async #appendLong(bytes: Uint8Array): Promise<void> {
+    for (let at = 0; at < bytes.length; at += writeBytesMax) await this.append(bytes.subarray(at, at + writeBytesMax));
+  }
+
+  /** It shares the extents of the source. Bytes move only if the source is in another shard. */
+  async appendFrom(source: OpenObject, offsetBytes: number, lengthBytes: number): Promise<void> {
+    const { vfs, caller } = this.#bucket;
+    if (source.handle === null || lengthBytes === 0) return;
+    this.#hasShared = true;
+    let doneBytes = 0;
+    try {
+      while (doneBytes < lengthBytes) {
+        const wantedBytes = Math.min(shareBytesMax, lengthBytes - doneBytes);
+        const count = await vfs.copyRange(source.handle, offsetBytes + doneBytes, this.handle, this.sizeBytes, wantedBytes, caller);
+        if (count === 0) throw changedMeanwhile();
+        doneBytes += count;
+        this.sizeBytes += count;
+      }
+      return await source.mustBeUnchanged();
+    } catch (reason) {
+      if (!hasCode(reason, "CROSS_DEVICE")) throw reason;
+    }
+    for await (const piece of source.pieces(offsetBytes + doneBytes, lengthBytes - doneBytes)) {
+      try {
+        for (const part of piece.parts) await this.append(part);
+      } finally {
+        piece.release();
+      }
+    }
+  }
+
+  /** Ends the writing, and stores the description. After this the file may get a name. */
+  async seal(description: Description, versionId: string | null = null): Promise<StoredObject> {
+    const { vfs } = this.#bucket;
+    const mtime = justBefore((await vfs.getAttributes(this.ino, false)).attributes.mtime);
+    const { attributes } = await vfs.setAttributes(this.ino, { mtime }, superuser);
+    const record = encodeRecord(description, attributes.sizeBytes, mtime, versionId);
+    await vfs.setXattr(this.ino, recordName, record, 0, false, superuser);
+    if (description.tags?.length) await writeStored(vfs, this.ino, "tags", description.tags);
+    if (description.parts?.length) await writeParts(vfs, this.ino, description.parts);
+    // A full server rejects writes that the vfs has accepted, and would still apply the rename
+    // behind them. It never rejects inline data for that reason, so a small PUT syncs only once.
+    if (attributes.sizeBytes > inlineBytesMax || this.#hasShared) await durably(vfs, () => vfs.sync(this.handle, false));
+    else await vfs.flush(this.handle, "");
+    return objectOf(attributes, record);
+  }
+
+  /** Gives the sealed file a name in `.cfs-s3`, in place of any other. It is durable on return. */
+  async linkAs(parent: InodeNumber, name: Name): Promise<void> {
+    const { vfs } = this.#bucket;
+    await durably(vfs, () => vfs.swaps.swap({ parent, name, ino: this.ino, isExpected: () => true }, superuser));
+  }
+
+  /** It may be called twice. */
+  async close(): Promise<void> {
+    await this.#bucket.vfs.release(this.handle);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+}
+
+export interface StageOptions {
+  /** Makes the file in the shard of this inode, so that the two can share data. */
+  readonly beside?: InodeNumber;
+}
+
+/** As `stage`, in a directory that the caller has found. */
+export async function stageIn(bucket: Bucket, directory: Attributes, options: StageOptions = {}): Promise<StagedFile> {
+  const node = { ...newNodeIn(directory, "file"), ...options };
+  const { entry, file } = await bucket.vfs.createUnnamed(directory.ino, node, constants.O_RDWR, bucket.caller);
+  bucket.vfs.forget(entry.attributes.ino, 1);
+  return new StagedFile(bucket, entry.attributes.ino, file.handle);
+}
+
+/**
+ * It makes no directory, because the upload may break. The deepest one that exists has the group,
+ * the default ACL and the quotas that new ones below it would inherit.
+ */
+export function stage(bucket: Bucket, key: string, options: StageOptions = {}): Promise<StagedFile> {
+  const { directories } = pathOfKey(key);
+  return despiteRaces(async () => {
+    await mustExist(bucket);
+    const { last, isBlocked } = await walk(bucket, directories);
+    if (isBlocked) throw parentIsObject();
+    return stageIn(bucket, last, options);
+  });
+}

@@ -1,0 +1,67 @@
+/**
+ * Buckets as directories: where every operation on objects begins.
+ *
+ * The store caches nothing. The vfs does that under leases, so gateways and mounts agree at once.
+ * No function in this folder keeps a lookup of the vfs: an inode may be gone at any `await`.
+ */
+import type { InodeNumber, Name } from "@cfs/core";
+import type { Attributes, CachedVfs, Caller } from "@cfs/vfs";
+import type { S3Caller } from "../auth/caller.ts";
+import { S3Error } from "../http/s3-error.ts";
+import { noSuchBucket } from "./directories.ts";
+import { durably } from "./durably.ts";
+import { plainHooks } from "./hooks.ts";
+import type { ObjectHooks } from "./hooks.ts";
+import { findEntry } from "./walk.ts";
+
+export interface Bucket {
+  readonly store: Store;
+  readonly vfs: CachedVfs;
+  readonly name: string;
+  readonly ino: InodeNumber;
+  readonly attributes: Attributes;
+  /** Whose permissions and quotas count. */
+  readonly caller: Caller;
+}
+
+/** Wider than the rules for new buckets, so that more directories of a mount are buckets. */
+export function isBucketName(name: string): boolean {
+  return /^[A-Za-z0-9][A-Za-z0-9._-]{0,254}$/.test(name);
+}
+
+export function mustOwn({ attributes, caller }: Bucket): void {
+  if (caller.uid !== 0 && caller.uid !== attributes.uid) throw new S3Error("AccessDenied", "Only the owner of the bucket may do this.");
+}
+
+export class Store {
+  hooks: ObjectHooks = plainHooks;
+  /** How many changes of each key are under way. It has one entry for a request at most. */
+  readonly #changing: Map<string, number> = new Map();
+
+  async bucket({ vfs, root, user }: Pick<S3Caller, "vfs" | "root" | "user">, name: string): Promise<Bucket> {
+    const attributes = isBucketName(name) ? await findEntry(vfs, root, name as Name, user) : null;
+    if (attributes?.kind !== "directory") throw noSuchBucket(name);
+    return { store: this, vfs, name, ino: attributes.ino, attributes, caller: user };
+  }
+
+  /** Runs a change of the key, and returns when it is durable. */
+  async change<T>(bucket: Bucket, key: string, work: () => Promise<T>): Promise<T> {
+    const id = `${bucket.ino}/${key}`;
+    this.#changing.set(id, (this.#changing.get(id) ?? 0) + 1);
+    try {
+      return await durably(bucket.vfs, work);
+    } finally {
+      const count = (this.#changing.get(id) ?? 0) - 1;
+      if (count > 0) this.#changing.set(id, count);
+      else this.#changing.delete(id);
+    }
+  }
+
+  /**
+   * The vfs shows a change before the server has it. So a reader calls this after it has looked,
+   * and never reports an object that a crash could take back.
+   */
+  settled(bucket: Bucket, key: string): Promise<void> | undefined {
+    return this.#changing.has(`${bucket.ino}/${key}`) ? durably(bucket.vfs, () => undefined) : undefined;
+  }
+}
