@@ -2,6 +2,7 @@
 export type { AccessKey, KeyRing, S3Caller } from "./auth/caller.ts";
 export type { Interceptor, Operation, S3Request, S3Response } from "./http/operation.ts";
 export { S3Error } from "./http/s3-error.ts";
+export { S3Server } from "./http/s3-server.ts";
 export { s3Service } from "./operations.ts";
 export { readXml } from "./xml/xml-reader.ts";
 export { xmlResponse } from "./xml/xml-writer.ts";

@@ -39,11 +39,12 @@ export interface S3Request {
 export interface StreamedBody {
   readonly sizeBytes: number;
   /**
-   * Passes exactly `sizeBytes` to `write` and awaits each call. The server owns the bytes from then
-   * on. `write` rejects when the client is gone. An error before the first write becomes the
-   * response, and a later one breaks the connection.
+   * Passes exactly `sizeBytes` to `write` and awaits each call. The bytes must not change until
+   * `onSent`, which comes once, also after a failure and perhaps after `close`. `write` rejects
+   * when the client is gone. An error before the first write becomes the response, and a later one
+   * breaks the connection.
    */
-  send(write: (bytes: Uint8Array) => Awaitable<void>): Promise<void>;
+  send(write: (bytes: Uint8Array, onSent?: () => void) => Awaitable<void>): Promise<void>;
   /** The server calls it once, whether or not it called `send`. */
   close(): Awaitable<void>;
 }
