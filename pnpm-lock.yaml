@@ -198,6 +198,9 @@ importers:
       '@cfs/rpc':
         specifier: workspace:*
         version: link:../rpc
+      '@cfs/s3':
+        specifier: workspace:*
+        version: link:../s3
       '@cfs/server':
         specifier: workspace:*
         version: link:../server
@@ -555,15 +558,27 @@ importers:
 
   packages/s3:
     dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/client':
+        specifier: workspace:*
+        version: link:../client
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
+      '@cfs/metrics':
+        specifier: workspace:*
+        version: link:../metrics
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs

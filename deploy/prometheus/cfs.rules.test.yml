@@ -213,6 +213,8 @@ tests:
       - { series: 'cfs_frontend_errors_total{cluster="CfsProgramsGetErrors",error="EIO"}', values: 0x65 1x5 }
       - { series: 'cfs_frontend_errors_total{cluster="fine-CfsProgramsGetErrors",error="EIO"}', values: 0x70 }
       - { series: 'cfs_frontend_errors_total{cluster="fine-CfsProgramsGetErrors",error="ENOENT"}', values: 0+9x70 }
+      - { series: 'cfs_frontend_errors_total{cluster="CfsS3ClientsGetErrors",error="InternalError"}', values: 0x65 1x5 }
+      - { series: 'cfs_frontend_errors_total{cluster="fine-CfsS3ClientsGetErrors",error="NoSuchKey"}', values: 0+9x70 }
       - { series: 'cfs_pool_drive_up{cluster="CfsPoolDriveMissing"}', values: 0x70 }
       - { series: 'cfs_pool_drive_up{cluster="fine-CfsPoolDriveMissing"}', values: 1x70 }
       - { series: 'cfs_pool_writable{cluster="CfsPoolReadOnly"}', values: 0x70 }
@@ -228,6 +230,7 @@ tests:
           - { labels: '{alertname="CfsClientConflicts",cluster="CfsClientConflicts"}', value: 1 }
           - { labels: '{alertname="CfsClientDetour",cluster="CfsClientDetour"}', value: 1 }
           - { labels: '{alertname="CfsProgramsGetErrors",cluster="CfsProgramsGetErrors"}', value: 1 }
+          - { labels: '{alertname="CfsS3ClientsGetErrors",cluster="CfsS3ClientsGetErrors"}', value: 1 }
           - { labels: '{alertname="CfsPoolDriveMissing",cluster="CfsPoolDriveMissing"}', value: 1 }
           - { labels: '{alertname="CfsPoolReadOnly",cluster="CfsPoolReadOnly"}', value: 1 }
           - { labels: '{alertname="CfsPoolDamaged",cluster="CfsPoolDamaged"}', value: 1 }

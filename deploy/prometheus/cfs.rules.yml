@@ -300,6 +300,12 @@ groups:
         annotations:
           summary: "Programs on {{ $labels.instance }} get {{ $labels.error }}."
           runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#programs-get-errors
+      - alert: CfsS3ClientsGetErrors
+        expr: increase(cfs_frontend_errors_total{error=~"InternalError|InsufficientCapacity|ServiceUnavailable"}[15m]) > 0
+        labels: { severity: warning }
+        annotations:
+          summary: "Clients of the S3 gateway {{ $labels.instance }} get {{ $labels.error }}."
+          runbook_url: file:///usr/share/doc/cfs/operating/monitoring.md#s3-clients-get-errors
       - alert: CfsPoolDriveMissing
         expr: cfs_pool_drive_up == 0
         for: 1m

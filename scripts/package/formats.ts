@@ -19,7 +19,7 @@ const maintainer = process.env["CFS_MAINTAINER"] ?? "The cfs authors <cfs@exampl
 const summary = "POSIX file system from drives and machines";
 const explanation = [
   "cfs stores files on the drives of one machine or of many, with erasure coding",
-  "and checksums. The same program mounts them, and serves NFS, block volumes and",
+  "and checksums. The same program mounts them, and serves NFS, S3, block volumes and",
   "pools of disks.",
 ];
 

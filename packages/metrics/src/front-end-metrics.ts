@@ -9,7 +9,7 @@ import type { Address, Logger } from "@cfs/core";
 import { MetricSet } from "./metric-set.ts";
 
 export interface FrontEnd {
-  readonly kind: "mount" | "nfs" | "nbd" | "pool";
+  readonly kind: "mount" | "nfs" | "nbd" | "s3" | "pool";
   /** The mount point, or where a gateway listens. */
   readonly name: string;
 }

@@ -7,8 +7,9 @@ import type { Ui } from "../output/output.ts";
 import type { CommandFactory, Ended } from "../program.ts";
 import { nbdGatewayCommand } from "./gateway-nbd.ts";
 import { nfsCommand } from "./gateway-nfs.ts";
+import { s3GatewayCommand } from "./gateway-s3.ts";
 
-const gateways: readonly CommandFactory[] = [nfsCommand, nbdGatewayCommand];
+const gateways: readonly CommandFactory[] = [nfsCommand, nbdGatewayCommand, s3GatewayCommand];
 
 export function gatewayCommand(ui: Ui, ended: Ended): Command {
   const command = new Command("gateway").description("serve machines that do not have cfs").helpOption("-h, --help", "show this help");
