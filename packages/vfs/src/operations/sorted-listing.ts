@@ -18,6 +18,8 @@ export interface SortedEntry {
   /** They count no lookup. */
   readonly attributes: Attributes;
   readonly xattr: Uint8Array | null;
+  /** It is a directory with an entry that is no directory. False says nothing. */
+  readonly holdsFiles: boolean;
 }
 
 export interface SortedPage {
@@ -53,7 +55,7 @@ async function lookUp(vfs: Reader, parent: InodeNumber, name: Name, xattrName: s
     try {
       const found = await unless(["STALE_HANDLE"], async () => {
         const xattr = await unless(["NO_DATA"], () => vfs.getXattr(attributes.ino, xattrName));
-        return { name, sortKey: sortKeyOf(name, attributes.kind), attributes, xattr };
+        return { name, sortKey: sortKeyOf(name, attributes.kind), attributes, xattr, holdsFiles: false };
       });
       // If the file was replaced just now, its name was there all the time.
       if (found !== null || attributes.ino === staleIno) return found;
@@ -73,7 +75,7 @@ export function sortedListing(vfs: Reader, remote: Pick<Remote, "fetchSorted">):
       const { entries, isEnd } = await remote.fetchSorted(directory, { ...query, from });
       const late = new Map<FetchedSortedEntry, SortedEntry>();
       const unsettled = entries.filter(({ inode }) => inode === null);
-      await inParallel(unsettled, lookupsAtOnce, async (entry) => {
+      await inParallel(unsettled, Math.min(unsettled.length, lookupsAtOnce), async (entry) => {
         const found = await lookUp(vfs, directory, entry.name, query.xattrName, caller);
         if (found?.sortKey === sortKeyOf(entry.name, entry.kind)) late.set(entry, found);
       });
@@ -81,9 +83,9 @@ export function sortedListing(vfs: Reader, remote: Pick<Remote, "fetchSorted">):
       return {
         entries: entries.flatMap((entry) => {
           const { name, kind, inode, xattr } = entry;
-          return inode === null
-            ? (late.get(entry) ?? [])
-            : { name, sortKey: sortKeyOf(name, kind), attributes: attributesOf(inode), xattr };
+          if (inode === null) return late.get(entry) ?? [];
+          const holdsFiles = kind === "directory" && inode.entryCount > inode.nlink - 2;
+          return { name, sortKey: sortKeyOf(name, kind), attributes: attributesOf(inode), xattr, holdsFiles };
         }),
         next: isEnd || last === undefined ? null : `${sortKeyOf(last.name, last.kind)}\x01`,
       };
