@@ -6,5 +6,3 @@ export { S3Server } from "./http/s3-server.ts";
 export { s3Service } from "./operations.ts";
 export { readXml } from "./xml/xml-reader.ts";
 export { xmlResponse } from "./xml/xml-writer.ts";
-export { makeHidden } from "./store/hidden.ts";
-export { publish } from "./store/publish.ts";

@@ -1,6 +1,9 @@
 /** Joins the operations of all folders. The gateway and the tests serve this one list. */
 import type { Clock, Logger, Random } from "@cfs/core";
+import { bucketOperations } from "./buckets/bucket-operations.ts";
 import type { Interceptor, Operation } from "./http/operation.ts";
+import { objectOperations } from "./objects/object-operations.ts";
+import { Store } from "./store/store.ts";
 
 export interface ServiceParts {
   readonly clock: Clock;
@@ -18,9 +21,10 @@ export interface S3Service {
   close(): Promise<void>;
 }
 
-export function s3Service(_parts: ServiceParts): S3Service {
+export function s3Service(parts: ServiceParts): S3Service {
   const owner = new AsyncDisposableStack();
-  const operations: Operation[] = [];
+  const store = new Store();
+  const operations: Operation[] = [...bucketOperations(store, parts.region), ...objectOperations(store)];
   const interceptors: Interceptor[] = [];
   return { operations, interceptors, close: () => owner.disposeAsync() };
 }

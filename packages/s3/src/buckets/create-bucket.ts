@@ -1,0 +1,38 @@
+/** CreateBucket: a directory that only its owner can enter, unless the root has a default ACL. */
+import type { Name } from "@cfs/core";
+import type { NewNode } from "@cfs/vfs";
+import type { S3Request, S3Response } from "../http/operation.ts";
+import { S3Error } from "../http/s3-error.ts";
+import { durably } from "../store/durably.ts";
+import { findEntry, hasCode } from "../store/walk.ts";
+import { parseXmlBytes } from "../xml/xml-reader.ts";
+
+const newBucket: NewNode = { kind: "directory", mode: 0o777, umask: 0o077, rdev: 0, target: null };
+const configurationBytesMax = 4096;
+
+/** The rules of AWS, which make the name usable in a host name. */
+function isNewName(name: string): boolean {
+  return /^[a-z0-9][a-z0-9.-]{1,61}[a-z0-9]$/.test(name) && !/\.\.|\.-|-\./.test(name) && !/^\d+(?:\.\d+){3}$/.test(name);
+}
+
+export async function createBucket({ bucket: name, body, caller }: S3Request): Promise<S3Response> {
+  const { vfs, root, user } = caller;
+  const fields = { BucketName: name };
+  if (!isNewName(name)) {
+    const rule = "A bucket name has 3 to 63 lower-case letters, digits, dashes and dots, and is no IP address.";
+    throw new S3Error("InvalidBucketName", `${rule} A letter or digit stands at both ends and beside each dot.`, { fields });
+  }
+  const configuration = await body.bytes(configurationBytesMax);
+  // Clients name the region of their profile. The gateway accepts any, as in signatures.
+  if (configuration.length > 0) parseXmlBytes(configuration, "CreateBucketConfiguration").only("LocationConstraint");
+  try {
+    await durably(vfs, async () => vfs.forget((await vfs.makeNode(root, name as Name, newBucket, user)).attributes.ino, 1));
+  } catch (reason) {
+    if (!hasCode(reason, "EXISTS")) throw reason;
+    const found = await findEntry(vfs, root, name as Name, user);
+    if (found?.kind === "directory" && found.uid === user.uid)
+      throw new S3Error("BucketAlreadyOwnedByYou", "You have this bucket already.", { fields });
+    throw new S3Error("BucketAlreadyExists", "This name is taken. Choose another one.", { fields });
+  }
+  return { headers: { location: `/${name}` } };
+}

@@ -1,0 +1,79 @@
+/** CopyObject. The copy shares the extents of its source, so its size hardly matters. */
+import { parseAlgorithm, startChecksum } from "../http/checksums.ts";
+import type { Checksum } from "../http/checksums.ts";
+import type { Operation, S3Request, S3Response } from "../http/operation.ts";
+import { S3Error } from "../http/s3-error.ts";
+import type { OpenObject } from "../store/open-object.ts";
+import { publish } from "../store/publish.ts";
+import { stage } from "../store/staged-file.ts";
+import type { Store } from "../store/store.ts";
+import type { Description } from "../store/stored-object.ts";
+import { readParts } from "../store/stored-parts.ts";
+import { xmlResponse } from "../xml/xml-writer.ts";
+import { copySourceHeaders, copySourceOf, openCopySource } from "./copy-source.ts";
+import { checksumElements, dateOf, versionHeader } from "./object-headers.ts";
+import { writeConditionHeaders, writeConditionsOf } from "./preconditions.ts";
+import { labelHeaders, labelsOf, mustBeStandardClass } from "./request-labels.ts";
+import { readTags, tagsOfHeader } from "./tags.ts";
+
+const metadataDirective = "x-amz-metadata-directive";
+const taggingDirective = "x-amz-tagging-directive";
+const algorithmHeader = "x-amz-checksum-algorithm";
+
+function replaces({ headers }: S3Request, directive: string): boolean {
+  const value = headers.get(directive) ?? "COPY";
+  if (value !== "COPY" && value !== "REPLACE") throw new S3Error("InvalidArgument", `${directive} must be COPY or REPLACE.`);
+  return value === "REPLACE";
+}
+
+/** Null unless the request asks for a checksum that the source lacks. Only then bytes are read. */
+async function newChecksum({ headers }: S3Request, source: OpenObject): Promise<Checksum | null> {
+  const wanted = headers.get(algorithmHeader);
+  const algorithm = wanted === undefined ? null : parseAlgorithm(wanted);
+  if (algorithm === null || algorithm === source.object.checksum?.algorithm) return null;
+  const running = startChecksum(algorithm);
+  for await (const piece of source.pieces(0, source.object.sizeBytes)) {
+    for (const part of piece.parts) running.update(part);
+    piece.release();
+  }
+  return { algorithm, value: running.digest().toString("base64") };
+}
+
+/** The copy keeps the parts of its source, so its ETag and checksum stay true. */
+async function descriptionOf(request: S3Request, source: OpenObject): Promise<Description> {
+  const { object } = source;
+  const { vfs } = request.caller;
+  const { headers, metadata } = replaces(request, metadataDirective) ? labelsOf(request) : object;
+  const tags = replaces(request, taggingDirective) ? tagsOfHeader(request) : await readTags(vfs, object.attributes.ino);
+  const parts = await readParts(vfs, object);
+  const checksum = await newChecksum(request, source);
+  const kept = { headers, metadata, tags, etag: object.isIntact ? object.etag : null };
+  if (checksum === null) return { ...kept, checksum: object.checksum, parts };
+  return { ...kept, checksum, parts: parts.map(({ sizeBytes }) => ({ sizeBytes, checksum: null })) };
+}
+
+function mustChangeSomething(request: S3Request): void {
+  const { bucket, key, versionId } = copySourceOf(request);
+  if (bucket !== request.bucket || key !== request.key || versionId !== null || replaces(request, metadataDirective)) return;
+  if (!request.headers.has(algorithmHeader) && !request.headers.has("x-amz-storage-class"))
+    throw new S3Error("InvalidRequest", `A copy of an object onto itself must change it. Set ${metadataDirective} to REPLACE.`);
+}
+
+async function copy(store: Store, request: S3Request): Promise<S3Response> {
+  const bucket = await store.bucket(request.caller, request.bucket);
+  const conditions = writeConditionsOf(request);
+  mustBeStandardClass(request);
+  mustChangeSomething(request);
+  await using source = await openCopySource(store, request);
+  await using staged = await stage(bucket, request.key, { beside: source.object.attributes.ino });
+  const description = await descriptionOf(request, source);
+  await staged.appendFrom(source, 0, source.object.sizeBytes);
+  const object = await publish(bucket, request.key, staged, description, { conditions, request });
+  const result = { LastModified: dateOf(object.modified), ETag: `"${object.etag}"`, ...checksumElements(object.checksum) };
+  return xmlResponse("CopyObjectResult", result, versionHeader(object));
+}
+
+export function copyObject(store: Store): Operation {
+  const headers = [...labelHeaders, ...writeConditionHeaders, ...copySourceHeaders, metadataDirective, taggingDirective, algorithmHeader];
+  return { name: "CopyObject", headers, handle: (request) => copy(store, request) };
+}

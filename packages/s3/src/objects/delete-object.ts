@@ -1,0 +1,72 @@
+/** DeleteObject and DeleteObjects. A key that has no object counts as deleted. */
+import { inParallel } from "@cfs/core";
+import type { Operation, S3Request, S3Response } from "../http/operation.ts";
+import { S3Error } from "../http/s3-error.ts";
+import type { Removal } from "../store/hooks.ts";
+import type { Store } from "../store/store.ts";
+import { readXml } from "../xml/xml-reader.ts";
+import { xmlResponse } from "../xml/xml-writer.ts";
+import type { XmlContent } from "../xml/xml-writer.ts";
+import { versionHeader } from "./object-headers.ts";
+
+interface Target {
+  readonly key: string;
+  readonly versionId: string | null;
+  readonly etag: string | null;
+}
+
+const keysMax = 1000;
+/** Deletes that run together share a sync. */
+const parallelMax = 250;
+
+async function deleteOne(store: Store, request: S3Request): Promise<S3Response> {
+  const bucket = await store.bucket(request.caller, request.bucket);
+  const ifMatch = request.headers.get("if-match");
+  const change = { bucket, key: request.key, request, conditions: ifMatch === undefined ? undefined : { ifMatch } };
+  const removal = await store.hooks.remove(change, request.query.get("versionId") ?? null);
+  return { status: 204, headers: { ...versionHeader(removal), "x-amz-delete-marker": removal.isDeleteMarker ? "true" : undefined } };
+}
+
+async function remove(store: Store, request: S3Request, { key, versionId, etag }: Target): Promise<Removal> {
+  const bucket = await store.hooks.authorize(
+    request,
+    versionId === null ? "DeleteObject" : "DeleteObjectVersion",
+    request.bucket,
+    key,
+    store,
+  );
+  // The headers of the response are not those of one key.
+  const own = { headers: request.headers, responseHeaders: {} };
+  return store.hooks.remove({ bucket, key, request: own, conditions: etag === null ? undefined : { ifMatch: etag } }, versionId);
+}
+
+async function deleteMany(store: Store, request: S3Request): Promise<S3Response> {
+  await store.bucket(request.caller, request.bucket);
+  const list = (await readXml(request, "Delete")).only("Object", "Quiet");
+  const isQuiet = list.boolean("Quiet") ?? false;
+  const targets = list.children("Object").map((node): Target => {
+    node.only("Key", "VersionId", "ETag");
+    return { key: node.requiredText("Key"), versionId: node.text("VersionId"), etag: node.text("ETag") };
+  });
+  if (targets.length === 0 || targets.length > keysMax) throw new S3Error("MalformedXML", `A request deletes 1 to ${keysMax} keys.`);
+  const results: (XmlContent | null)[] = targets.map(() => null);
+  await inParallel(targets.entries(), parallelMax, async ([index, target]) => {
+    const named = { Key: target.key, VersionId: target.versionId };
+    try {
+      const { isDeleteMarker, versionId } = await remove(store, request, target);
+      if (!isQuiet)
+        results[index] = { Deleted: { ...named, ...(isDeleteMarker && { DeleteMarker: true, DeleteMarkerVersionId: versionId }) } };
+    } catch (reason) {
+      const { code, message } = S3Error.from(reason);
+      results[index] = { Error: { ...named, Code: code, Message: message } };
+    }
+  });
+  return xmlResponse("DeleteResult", { "#": results });
+}
+
+export function deleteObject(store: Store): Operation[] {
+  return [
+    { name: "DeleteObject", headers: ["if-match"], handle: (request) => deleteOne(store, request) },
+    { name: "DeleteObjects", handle: (request) => deleteMany(store, request) },
+  ];
+}
