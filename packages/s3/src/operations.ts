@@ -2,6 +2,8 @@
 import type { Clock, Logger, Random } from "@cfs/core";
 import { bucketOperations } from "./buckets/bucket-operations.ts";
 import type { Interceptor, Operation } from "./http/operation.ts";
+import { listingOperations } from "./listing/list-objects.ts";
+import { multipartOperations } from "./multipart/multipart-operations.ts";
 import { objectOperations } from "./objects/object-operations.ts";
 import { Store } from "./store/store.ts";
 
@@ -25,6 +27,7 @@ export function s3Service(parts: ServiceParts): S3Service {
   const owner = new AsyncDisposableStack();
   const store = new Store();
   const operations: Operation[] = [...bucketOperations(store, parts.region), ...objectOperations(store)];
+  operations.push(...listingOperations(store), ...multipartOperations({ ...parts, store }));
   const interceptors: Interceptor[] = [];
   return { operations, interceptors, close: () => owner.disposeAsync() };
 }

@@ -1,0 +1,114 @@
+/**
+ * CompleteMultipartUpload. The object is a new file that shares the extents of the parts, at any
+ * offset, so no data moves. Only a last part of up to 4 KiB, which lies in its inode, is written.
+ *
+ * Invariant: the upload ends only after the object is durable. The object names its upload, so a
+ * client that has lost the answer gets the same one again.
+ */
+import { inParallel, slicesOf } from "@cfs/core";
+import type { Logger } from "@cfs/core";
+import type { S3Request, S3Response } from "../http/operation.ts";
+import { S3Error } from "../http/s3-error.ts";
+import { checksumElements, versionHeader } from "../objects/object-headers.ts";
+import { writeConditionsOf } from "../objects/preconditions.ts";
+import { durably } from "../store/durably.ts";
+import { possiblePath } from "../store/key-paths.ts";
+import { openInode } from "../store/open-object.ts";
+import type { OpenObject } from "../store/open-object.ts";
+import { publish } from "../store/publish.ts";
+import { stage } from "../store/staged-file.ts";
+import type { StagedFile } from "../store/staged-file.ts";
+import type { Bucket } from "../store/store.ts";
+import { describe } from "../store/stored-object.ts";
+import type { StoredObject } from "../store/stored-object.ts";
+import { despiteRaces, findDirectory, findEntry, isGone, superuser } from "../store/walk.ts";
+import { readStored, writeStored } from "../store/xattrs.ts";
+import { readXml } from "../xml/xml-reader.ts";
+import { xmlResponse } from "../xml/xml-writer.ts";
+import { checksumOfParts, chosenParts, etagOfParts, namedPartsOf } from "./part-list.ts";
+import type { NamedPart } from "./part-list.ts";
+import { partsOf } from "./parts.ts";
+import { uploadIdOf, uploadOf } from "./upload-access.ts";
+import { abortUpload, filesAtOnce, findUpload, warnOfLeftovers } from "./uploads.ts";
+
+const originName = "origin";
+
+/** The object at the key, if this upload has made it from these parts. */
+function madeBefore(bucket: Bucket, request: S3Request, named: readonly NamedPart[]): Promise<StoredObject | null> {
+  const { vfs, caller } = bucket;
+  const path = possiblePath(request.key);
+  return despiteRaces(async () => {
+    const directory = path && (await findDirectory(bucket, path.directories));
+    const file = directory && path.name && (await findEntry(vfs, directory.ino, path.name, caller));
+    if (!file || file.kind !== "file") return null;
+    const object = await describe(vfs, file);
+    if (object.etag !== etagOfParts(named) || (await readStored(vfs, file.ino, originName)) !== uploadIdOf(request)) return null;
+    return durably(vfs, () => object);
+  });
+}
+
+async function appendParts(bucket: Bucket, file: StagedFile, parts: readonly StoredObject[]): Promise<void> {
+  const changed = (): S3Error => new S3Error("InvalidPart", "A part was replaced or removed while the upload was being completed.");
+  for (const batch of slicesOf(parts, filesAtOnce)) {
+    await using owner = new AsyncDisposableStack();
+    const opened = new Map<StoredObject, OpenObject>();
+    await inParallel(batch, filesAtOnce, async (part) => {
+      const open = await openInode({ ...bucket, caller: superuser }, part.attributes.ino).catch((reason: unknown) => {
+        throw isGone(reason) ? changed() : reason;
+      });
+      opened.set(part, owner.use(open));
+      if (open.object.etag !== part.etag) throw changed();
+    });
+    for (const part of batch) await file.appendFrom(opened.get(part) as OpenObject, 0, part.sizeBytes);
+  }
+}
+
+async function assemble(bucket: Bucket, request: S3Request, named: readonly NamedPart[]): Promise<StoredObject> {
+  const conditions = writeConditionsOf(request);
+  const upload = await uploadOf(bucket, request, "write");
+  const stored = new Map<number, StoredObject>();
+  for await (const { number, object } of partsOf(bucket, upload, 0)) stored.set(number, object);
+  const parts = chosenParts(named, stored);
+  const checksum = checksumOfParts(parts, upload.checksum, request.headers);
+  await using file = await stage(bucket, upload.key, { beside: upload.ino });
+  await appendParts(bucket, file, parts);
+  await writeStored(bucket.vfs, file.ino, originName, upload.id);
+  const description = {
+    etag: etagOfParts(parts),
+    headers: upload.headers,
+    metadata: upload.metadata,
+    tags: upload.tags,
+    checksum,
+    parts: parts.map((part) => ({ sizeBytes: part.sizeBytes, checksum: checksum && (part.checksum?.value ?? null) })),
+  };
+  const later = { headers: new Map(upload.laterHeaders), responseHeaders: request.responseHeaders };
+  return await publish(bucket, upload.key, file, description, { conditions, request: later });
+}
+
+async function completed(bucket: Bucket, request: S3Request, named: readonly NamedPart[]): Promise<StoredObject> {
+  try {
+    return (await madeBefore(bucket, request, named)) ?? (await assemble(bucket, request, named));
+  } catch (reason) {
+    // The first attempt of this client may have finished meanwhile, and removed the parts.
+    const object = await madeBefore(bucket, request, named);
+    if (object === null) throw reason;
+    return object;
+  }
+}
+
+export async function completeUpload(bucket: Bucket, request: S3Request, logger: Logger): Promise<S3Response> {
+  const named = namedPartsOf(await readXml(request, "CompleteMultipartUpload"));
+  const { etag, checksum, versionId } = await completed(bucket, request, named);
+  await findUpload(bucket, request.key, uploadIdOf(request))
+    .then((upload) => upload && abortUpload(bucket, upload))
+    .catch(warnOfLeftovers(bucket, logger));
+  const path = `${request.bucket}/${encodeURIComponent(request.key).replaceAll("%2F", "/")}`;
+  const result = {
+    Location: `/${path}`,
+    Bucket: request.bucket,
+    Key: request.key,
+    ETag: `"${etag}"`,
+    ...checksumElements(checksum),
+  };
+  return xmlResponse("CompleteMultipartUploadResult", result, versionHeader({ versionId }));
+}
