@@ -1,6 +1,7 @@
 /** The one way from a change to its acknowledgement. */
 import type { Awaitable, CachedVfs } from "@cfs/vfs";
 import { S3Error } from "../http/s3-error.ts";
+import { hasCode } from "./walk.ts";
 
 /**
  * Returns or throws only when the server has stored all that `change` has done or seen. A refusal
@@ -11,14 +12,12 @@ import { S3Error } from "../http/s3-error.ts";
  */
 export async function durably<T>(vfs: CachedVfs, change: () => Awaitable<T>): Promise<T> {
   const before = vfs.swaps.newestError;
-  const settle = async (): Promise<void> => {
-    await vfs.whenDurable();
-    const cause = vfs.swaps.newestError;
-    if (cause !== before) throw new S3Error("ServiceUnavailable", "The change may not have been stored. Send it again.", { cause });
-  };
-  try {
-    return await change();
-  } finally {
-    await settle();
-  }
+  const [outcome] = await Promise.allSettled([(async () => change())()]);
+  await vfs.whenDurable();
+  const cause = vfs.swaps.newestError;
+  // A request that has run out of space itself must say so.
+  if (cause !== before && !(outcome.status === "rejected" && hasCode(outcome.reason, "NO_SPACE", "QUOTA")))
+    throw new S3Error("ServiceUnavailable", "The change may not have been stored. Send it again.", { cause });
+  if (outcome.status === "rejected") throw outcome.reason;
+  return outcome.value;
 }

@@ -12,7 +12,7 @@ import type { Attributes, ReadResult, Vfs } from "@cfs/vfs";
 import { S3Error } from "../http/s3-error.ts";
 import { possiblePath } from "./key-paths.ts";
 import type { KeyPath } from "./key-paths.ts";
-import type { Bucket } from "./store.ts";
+import type { Bucket, Store } from "./store.ts";
 import { describe, isSameContent } from "./stored-object.ts";
 import type { StoredObject } from "./stored-object.ts";
 import { despiteRaces, findDirectory, findEntry } from "./walk.ts";
@@ -20,6 +20,9 @@ import { damaged } from "./xattrs.ts";
 
 const pieceBytes = 1 << 20;
 const piecesAheadMax = 4;
+/** Beyond this for all readers together, each holds one small piece. Slow clients keep theirs. */
+const heldBytesMax = 256 << 20;
+const smallPieceBytes = 64 << 10;
 
 export function noSuchKey(key: string): S3Error {
   return new S3Error("NoSuchKey", "The specified key does not exist.", { fields: { Key: key } });
@@ -30,8 +33,10 @@ export class OpenObject {
   /** Null for a folder marker. */
   readonly handle: number | null;
   readonly #vfs: Vfs;
+  readonly #store: Store;
 
-  constructor(vfs: Vfs, object: StoredObject, handle: number | null) {
+  constructor({ vfs, store }: Bucket, object: StoredObject, handle: number | null) {
+    this.#store = store;
     this.#vfs = vfs;
     this.object = object;
     this.handle = handle;
@@ -39,23 +44,30 @@ export class OpenObject {
 
   /** The range lies inside the object. Release each piece. */
   async *pieces(offsetBytes: number, lengthBytes: number): AsyncGenerator<ReadResult> {
+    const store = this.#store;
     const ahead: Promise<ReadResult>[] = [];
     const endBytes = offsetBytes + lengthBytes;
+    let [askedBytes, givenBytes] = [offsetBytes, offsetBytes];
     try {
-      for (let at = offsetBytes; at < endBytes || ahead.length > 0;) {
-        while (at < endBytes && ahead.length < piecesAheadMax) {
-          const next = Math.min(endBytes, at - (at % pieceBytes) + pieceBytes);
-          const reading = this.#read(at, next - at);
+      while (givenBytes < endBytes) {
+        while (askedBytes < endBytes && ahead.length < (store.heldBytes < heldBytesMax ? piecesAheadMax : 1)) {
+          const stepBytes = store.heldBytes < heldBytesMax ? pieceBytes : smallPieceBytes;
+          const wantedBytes = Math.min(endBytes - askedBytes, stepBytes - (askedBytes % stepBytes));
+          const reading = this.#read(askedBytes, wantedBytes);
           // Its failure is reported when its turn comes.
           reading.catch(() => undefined);
           ahead.push(reading);
-          at = next;
+          askedBytes += wantedBytes;
+          store.heldBytes += wantedBytes;
         }
-        await ahead[0];
-        if (at === endBytes && ahead.length === 1) await this.mustBeUnchanged();
+        const pieceLengthBytes = (await (ahead[0] as Promise<ReadResult>)).lengthBytes;
+        if (givenBytes + pieceLengthBytes === endBytes) await this.mustBeUnchanged();
         yield await (ahead.shift() as Promise<ReadResult>);
+        givenBytes += pieceLengthBytes;
+        store.heldBytes -= pieceLengthBytes;
       }
     } finally {
+      store.heldBytes -= askedBytes - givenBytes;
       for (const left of await Promise.allSettled(ahead)) if (left.status === "fulfilled") left.value.release();
     }
   }
@@ -86,13 +98,14 @@ export function changedMeanwhile(): S3Error {
   return new S3Error("ServiceUnavailable", "A program has written to the file while it was read. Send the request again.");
 }
 
-async function opened({ vfs, caller }: Bucket, ino: InodeNumber, kind: Attributes["kind"]): Promise<OpenObject> {
+async function opened(bucket: Bucket, ino: InodeNumber, kind: Attributes["kind"]): Promise<OpenObject> {
+  const { vfs, caller } = bucket;
   if (kind === "directory") await vfs.access(ino, mayRead, caller);
   const handle = kind === "directory" ? null : (await vfs.open(ino, constants.O_RDONLY | constants.O_NOATIME, caller)).handle;
   try {
     const object = await describe(vfs, (await vfs.getAttributes(ino, false)).attributes);
     if (object.isDamaged) throw damaged("object");
-    return new OpenObject(vfs, object, handle);
+    return new OpenObject(bucket, object, handle);
   } catch (reason) {
     if (handle !== null) await vfs.release(handle);
     throw reason;

@@ -94,7 +94,7 @@ export class StagedFile {
     if (description.parts?.length) await writeParts(vfs, this.ino, description.parts);
     // A full server rejects writes that the vfs has accepted, and would still apply the rename
     // behind them. It never rejects inline data for that reason, so a small PUT syncs only once.
-    if (attributes.sizeBytes > inlineBytesMax || this.#hasShared) await durably(vfs, () => vfs.sync(this.handle, false));
+    if (attributes.sizeBytes > inlineBytesMax || this.#hasShared) await vfs.sync(this.handle, false);
     else await vfs.flush(this.handle, "");
     return objectOf(attributes, record);
   }

@@ -62,7 +62,9 @@ describe("durability", () => {
     const { server, gateway } = await start();
     await gateway.put("key", "old");
     server.refuse = ({ type }) => (type === "write" ? errnoByCode.NO_SPACE : 0);
-    expect((await gateway.put("key", "x".repeat(5000))).code).toBe("InsufficientCapacity");
+    // The rejection comes while the gateway waits for the server.
+    const body = [() => gateway.remote.pause(), Buffer.alloc(5000), () => void setImmediate(() => gateway.remote.resume())];
+    expect((await gateway.put("key", body)).code).toBe("InsufficientCapacity");
     expect((await gateway.get("key")).text).toBe("old");
   });
 
@@ -281,6 +283,17 @@ describe("directories", () => {
     for (const key of ["a", "a/", "a/b/"]) await gateway.delete(key);
     expect(await gateway.tree()).toEqual(["a/", "a/b"]);
   });
+});
+
+test("readers take small pieces while slow ones hold the memory, and give back what they held", async () => {
+  const { gateway } = await start();
+  await gateway.put("key", large);
+  const heldBytes = (gateway.store.heldBytes = 256 << 20);
+  let mostBytes = 0;
+  const { text } = await gateway.get("key", { onPiece: () => (mostBytes = Math.max(mostBytes, gateway.store.heldBytes - heldBytes)) });
+  expect([text === large, mostBytes]).toEqual([true, 64 << 10]);
+  await gateway.get("key", { onPiece: () => Promise.reject(new Error("the client is gone")) });
+  expect([gateway.store.heldBytes, gateway.vfs.holdings.openFiles]).toEqual([heldBytes, 0]);
 });
 
 test.for([1, 3])("a copy with %i shards writes no data", async (shardCount) => {

@@ -35,6 +35,8 @@ export function mustOwn({ attributes, caller }: Bucket): void {
 
 export class Store {
   hooks: ObjectHooks = plainHooks;
+  /** Bytes that readers have asked for, and that their clients have not taken yet. */
+  heldBytes = 0;
   /** How many changes of each key are under way. It has one entry for a request at most. */
   readonly #changing: Map<string, number> = new Map();
 

@@ -215,6 +215,29 @@ describe.each([1, 3])("with %i servers", (serverCount) => {
 });
 
 test.each([
+  ["leaves", elsewhere, "far"],
+  ["replaces", steps(["write", "d/tmp", "near"], ["rename", "d/tmp", "d/a"]), "near"],
+  ["deletes", steps(["remove", "d/a"]), undefined],
+])("a late swap of a name that another mount %s", async (_, script, text) => {
+  const { crowd, mount, far, near, run, tree, syncError } = await begun(1);
+  const { vfs } = mount;
+  vfs.conflicts.isRepeated = () => true;
+  crowd.cutOff(mount);
+  await run(async () => {
+    const [parent, name] = await far.place("d/a");
+    const { entry, file } = await vfs.createUnnamed(parent, plainFile, 2, superuser);
+    await vfs.write(file.handle, 0, Buffer.from("far"), plain);
+    await vfs.swaps.swap({ parent, name, ino: entry.attributes.ino, isExpected: (current) => current !== null }, superuser);
+  });
+  await run(() => script(near));
+  crowd.cutOff(null);
+  expect(await syncError()).toEqual(text === "far" ? undefined : expect.objectContaining({ code: "IO" }));
+  expect(vfs.swaps.newestError === null).toBe(text === "far");
+  const after = await tree();
+  expect([after["d/a"], Object.keys(after).filter((path) => /kept|lost|cfs-s3/.test(path))]).toEqual([text, []]);
+});
+
+test.each([
   [1001, 1001],
   [0xffff_ffff, 1000],
 ])("kept data of user %i has its owner and mode, in a directory of user %i, and fsync reports it once", async (uid, directoryUid) => {
