@@ -25,11 +25,12 @@ function ownCommit(): string | null {
 
 /** The products are loaded here, so that other commands start without them. */
 async function ownFormats(): Promise<Record<string, number>> {
-  const [server, volumes, pool, nfs] = await Promise.all([
+  const [server, volumes, pool, nfs, s3] = await Promise.all([
     import("@cfs/server"),
     import("@cfs/volumes/gateway"),
     import("@cfs/pool"),
     import("@cfs/nfs/gateway"),
+    import("@cfs/s3/gateway"),
   ]);
   return {
     ...(await server.serverFormats()),
@@ -42,6 +43,7 @@ async function ownFormats(): Promise<Record<string, number>> {
     nfsPack: nfs.nfsPackFormat,
     nfsLog: nfs.nfsLogFormat,
     nfsMetadata: nfs.nfsMetadataFormat,
+    s3Record: s3.s3RecordFormat,
   };
 }
 

@@ -11,7 +11,7 @@ import { durably } from "./durably.ts";
 import type { Bucket } from "./store.ts";
 import { hasCode, superuser } from "./walk.ts";
 
-const storedVersion = 1;
+export const storedVersion = 1;
 
 export function storedName(name: string): string {
   return `trusted.cfs.s3.${name}`;
