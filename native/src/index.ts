@@ -22,6 +22,7 @@ export { descriptorCalls } from "./descriptor.ts";
 export type { DescriptorCalls } from "./descriptor.ts";
 // FUSE
 export type { FuseReads } from "./fuse-reads.ts";
+export { extendCrc32c, extendCrc64Nvme, ThreadedMd5 } from "./digest.ts";
 export { FuseDevice, fuseMount, fuseMountFlags, fuseUnmount } from "./fuse.ts";
 export type {
   FuseDeviceHandlers,

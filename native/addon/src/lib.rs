@@ -6,6 +6,7 @@ mod awake;
 #[cfg(not(test))]
 mod clock;
 mod descriptor;
+mod digest;
 mod drive;
 #[cfg(not(test))]
 mod exit;
