@@ -582,9 +582,6 @@ importers:
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs
-      '@fastify/busboy':
-        specifier: 3.2.7
-        version: 3.2.7
       '@rgrove/parse-xml':
         specifier: 5.0.0
         version: 5.0.0
@@ -1000,9 +997,6 @@ packages:
 
   '@emnapi/wasi-threads@2.2.0':
     resolution: {integrity: sha512-JP7OYH38Q7+pyTAe14raZHLQIK7BDKbdwji+Xi3pcd/6QkJYQH3SX4wu6EplGrGJWRepoNzedfm0G3B9Z4e9Rw==}
-
-  '@fastify/busboy@3.2.7':
-    resolution: {integrity: sha512-IVR+ecpSAJX1VOn0VsDccT8dIqgekrpzxgDrZxdZoz+DCYh3OyYyaBS52zsz+qu6ruPeMrFo2fjZoMvp8SLYnQ==}
 
   '@grpc/grpc-js@1.14.7':
     resolution: {integrity: sha512-W4W/fcBMGRVtG6dW2c7cw2mnpS3hvbBd+oQXjh2iYFTZDk1JJmcNqkM5KSaPubQpamlUUurrlb7G1s9NJeERmQ==}
@@ -2949,8 +2943,6 @@ snapshots:
     dependencies:
       tslib: 2.9.1
     optional: true
-
-  '@fastify/busboy@3.2.7': {}
 
   '@grpc/grpc-js@1.14.7':
     dependencies:

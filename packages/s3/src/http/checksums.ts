@@ -1,6 +1,7 @@
 /** The checksums of the S3 API. Clients send them as big-endian bytes in base64. */
 import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
+import { extendCrc32c, extendCrc64Nvme } from "@cfs/native";
 import { S3Error } from "./s3-error.ts";
 
 export const checksumAlgorithms = ["CRC32", "CRC32C", "CRC64NVME", "SHA1", "SHA256"] as const;
@@ -78,30 +79,10 @@ function runningCrc<T extends bigint | number>(
   return { update: (bytes) => (crc = bytes.length === 0 ? crc : extend(bytes, crc)), digest: () => bytesOfCrc(algorithm, crc) };
 }
 
-function tableCrc(algorithm: CrcAlgorithm): RunningChecksum {
-  const [lows, highs] = [new Int32Array(256), new Int32Array(256)];
-  for (let byte = 0; byte < 256; byte++) {
-    let entry = BigInt(byte);
-    for (let bit = 0; bit < 8; bit++) entry = (entry >> 1n) ^ ((entry & 1n) * polynomials[algorithm]);
-    [lows[byte], highs[byte]] = [Number(entry & 0xffffffffn), Number(entry >> 32n)];
-  }
-  const highStart = algorithm === "CRC64NVME" ? -1 : 0;
-  let [low, high] = [-1, highStart];
-  return {
-    update(bytes) {
-      for (const byte of bytes) {
-        const index = (low ^ byte) & 255;
-        low = ((low >>> 8) | (high << 24)) ^ (lows[index] ?? 0);
-        high = (high >>> 8) ^ (highs[index] ?? 0);
-      }
-    },
-    digest: () => bytesOfCrc(algorithm, (BigInt((high ^ highStart) >>> 0) << 32n) | BigInt(~low >>> 0)),
-  };
-}
-
 export function startChecksum(algorithm: ChecksumAlgorithm): RunningChecksum {
   if (algorithm === "CRC32") return runningCrc<number>(algorithm, 0, crc32);
-  if (isCrc(algorithm)) return tableCrc(algorithm);
+  if (algorithm === "CRC32C") return runningCrc<number>(algorithm, 0, extendCrc32c);
+  if (algorithm === "CRC64NVME") return runningCrc<bigint>(algorithm, 0n, extendCrc64Nvme);
   return createHash(algorithm);
 }
 

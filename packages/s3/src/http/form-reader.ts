@@ -1,10 +1,9 @@
 /**
- * Reads a `multipart/form-data` body: its fields at once, and then its file as a stream. As at AWS,
- * whatever follows the file is ignored.
+ * Reads a `multipart/form-data` body (RFC 7578): its fields at once, and then its file as a stream.
+ * As at AWS, whatever follows the file is ignored.
+ *
+ * Invariant: it waits for nothing but its source, so every form ends with a result or an error.
  */
-import type { Readable } from "node:stream";
-import { pipeline } from "node:stream/promises";
-import { Busboy, type BusboyInstance } from "@fastify/busboy";
 import { formFieldBytesMax, headerCountMax } from "./limits.ts";
 import { S3Error } from "./s3-error.ts";
 import type { ByteSource } from "./verified-body.ts";
@@ -12,87 +11,107 @@ import type { ByteSource } from "./verified-body.ts";
 export interface Form {
   /** Names are in lower case. */
   readonly fields: Map<string, string>;
+  /** Without the directories that some browsers send. */
   readonly fileName: string;
-  /** It ends only if the whole form has arrived. */
-  readonly file: AsyncIterator<Buffer, void>;
+  /** Null only after the boundary that ends the file. */
+  nextOfFile(): Promise<Buffer | null>;
 }
 
-/** The parser gets slices of this size, so that the limit of the fields is nearly exact. */
-const sliceBytes = 16 * 1024;
+type Source = Pick<ByteSource, "next">;
 
-function malformed(cause: unknown): S3Error {
-  if (cause instanceof S3Error) return cause;
-  return new S3Error("MalformedPOSTRequest", "The body of your POST request is not well-formed multipart/form-data.", { cause });
+const emptyLine = Buffer.from("\r\n\r\n");
+
+function malformed(problem: string): S3Error {
+  return new S3Error("MalformedPOSTRequest", `The body is not well-formed multipart/form-data: ${problem}.`);
 }
 
 function tooManyFields(): S3Error {
-  const message = `Beside its file, a form has ${headerCountMax} fields and ${formFieldBytesMax} bytes at most.`;
+  const message = `Before its file, a form has ${headerCountMax} fields and ${formFieldBytesMax} bytes at most.`;
   return new S3Error("MaxPostPreDataLengthExceededError", message);
 }
 
-function parserFor(contentType: string): BusboyInstance {
+class Scanner {
+  readonly #source: Source;
+  /** The first boundary needs no line before it. */
+  #unread: Buffer = Buffer.from("\r\n");
+  #textBytes = 0;
+
+  constructor(source: Source) {
+    this.#source = source;
+  }
+
+  async #fill(): Promise<void> {
+    const bytes = await this.#source.next();
+    if (bytes === null) throw malformed("it ends before its last boundary");
+    this.#unread = Buffer.concat([this.#unread, bytes]);
+  }
+
+  /** Some bytes before the mark. Null if the mark comes next, which it then skips. */
+  async before(mark: Buffer): Promise<Buffer | null> {
+    for (;;) {
+      const unread = this.#unread;
+      const at = unread.indexOf(mark);
+      // The last bytes may be the start of a mark.
+      const end = at < 0 ? unread.length - mark.length + 1 : at;
+      if (at === 0 || end > 0) {
+        this.#unread = unread.subarray(at === 0 ? mark.length : end);
+        return at === 0 ? null : unread.subarray(0, end);
+      }
+      await this.#fill();
+    }
+  }
+
+  async textBefore(mark: Buffer): Promise<string> {
+    let text = "";
+    for (let bytes = await this.before(mark); bytes !== null; bytes = await this.before(mark)) {
+      this.#textBytes += bytes.length;
+      if (this.#textBytes > formFieldBytesMax) throw tooManyFields();
+      text += bytes.toString("latin1");
+    }
+    return Buffer.from(text, "latin1").toString();
+  }
+
+  /** Behind a boundary, two bytes tell whether another part follows. */
+  async hasPart(): Promise<boolean> {
+    while (this.#unread.length < 2) await this.#fill();
+    const next = this.#unread.toString("latin1", 0, 2);
+    if (next !== "--" && next !== "\r\n") throw malformed("its boundary occurs in a part");
+    return next === "\r\n";
+  }
+}
+
+function parameterOf(header: string, wanted: string): string | null {
+  for (const [, name, quoted, plain] of header.matchAll(/; ?([\w*-]+)=(?:"([^"]*)"|([^;\s]*))/g))
+    if (name?.toLowerCase() === wanted) return quoted ?? plain ?? "";
+  return null;
+}
+
+function boundaryOf(contentType: string): Buffer {
   if (!/^multipart\/form-data\b/i.test(contentType))
     throw new S3Error("PreconditionFailed", "Bucket POST must be of the enclosure-type multipart/form-data.");
-  try {
-    return new Busboy({ headers: { "content-type": contentType }, isPartAFile: (name) => name?.toLowerCase() === "file" });
-  } catch (cause) {
-    throw malformed(cause);
-  }
+  const boundary = parameterOf(contentType, "boundary") ?? "";
+  if (boundary === "" || boundary.length > 70) throw malformed("its Content-Type needs a boundary of 1 to 70 characters");
+  return Buffer.from(`\r\n--${boundary}`, "latin1");
 }
 
-async function* slicesOf(source: ByteSource, isInFile: () => boolean): AsyncGenerator<Buffer> {
-  let otherBytes = 0;
-  try {
-    for (let bytes = await source.next(); bytes !== null; bytes = await source.next()) {
-      for (let at = 0; at < bytes.length; at += sliceBytes) {
-        const slice = bytes.subarray(at, at + sliceBytes);
-        yield slice;
-        // The parser reports what it has found in later ticks.
-        await new Promise((resolve) => setImmediate(resolve));
-        if (!isInFile()) otherBytes += slice.length;
-        if (otherBytes > formFieldBytesMax) throw tooManyFields();
-      }
+export async function readForm(source: Source, contentType: string): Promise<Form> {
+  const [scanner, boundary, fields] = [new Scanner(source), boundaryOf(contentType), new Map<string, string>()];
+  await scanner.textBefore(boundary);
+  while (await scanner.hasPart()) {
+    const disposition = /^content-disposition:.*/im.exec(await scanner.textBefore(emptyLine))?.[0] ?? "";
+    const name = parameterOf(disposition, "name")?.toLowerCase();
+    if (name === undefined) throw malformed("a part has no name");
+    if (name === "file") {
+      const nextOfFile = async (): Promise<Buffer | null> => {
+        const bytes = await scanner.before(boundary);
+        if (bytes === null) await scanner.hasPart();
+        return bytes;
+      };
+      return { fields, fileName: parameterOf(disposition, "filename")?.split(/[/\\]/).at(-1) ?? "", nextOfFile };
     }
-  } catch (reason) {
-    throw S3Error.from(reason);
+    if (fields.has(name)) throw new S3Error("InvalidArgument", `The form has the field "${name}" twice.`);
+    if (fields.size >= headerCountMax) throw tooManyFields();
+    fields.set(name, await scanner.textBefore(boundary));
   }
-}
-
-async function* contentOf(file: Readable, parsed: Promise<void>): AsyncGenerator<Buffer, void> {
-  try {
-    yield* file;
-    await parsed;
-  } catch (cause) {
-    throw malformed(cause);
-  }
-}
-
-export function readForm(source: ByteSource, contentType: string): Promise<Form> {
-  return new Promise((resolve, reject) => {
-    const parser = parserFor(contentType);
-    const fields = new Map<string, string>();
-    let file: Readable | null = null;
-    const fail = (cause: unknown): void => {
-      reject(malformed(cause));
-      file?.destroy(malformed(cause));
-    };
-    const parsed = pipeline(
-      slicesOf(source, () => file?.readableEnded === false),
-      parser.on("error", fail),
-    );
-    parser.on("field", (sentName: string | undefined, value) => {
-      if (file !== null) return;
-      const name = sentName?.toLowerCase() ?? "";
-      if (fields.has(name)) reject(new S3Error("InvalidArgument", `The form has the field "${name}" twice.`));
-      if (fields.size >= headerCountMax) reject(tooManyFields());
-      fields.set(name, value.toWellFormed());
-    });
-    parser.on("file", (_name, stream, fileName: string | undefined) => {
-      stream.on("error", fail);
-      if (file !== null) return void stream.resume();
-      file = stream;
-      resolve({ fields, fileName: (fileName ?? "").toWellFormed(), file: contentOf(stream, parsed) });
-    });
-    parsed.then(() => reject(new S3Error("InvalidArgument", "POST requires exactly one file upload per request.")), fail);
-  });
+  throw new S3Error("InvalidArgument", "POST requires exactly one file upload per request.");
 }

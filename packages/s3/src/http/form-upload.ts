@@ -66,16 +66,15 @@ function headersOfForm(head: RequestHead, fields: Fields): Map<string, string> {
   return headers.set("transfer-encoding", "chunked");
 }
 
-function fileWithin({ bytesMin, bytesMax }: SizeRange, { file }: Form, source: ByteSource): ByteSource {
+function fileWithin({ bytesMin, bytesMax }: SizeRange, form: Form, source: ByteSource): ByteSource {
   let sizeBytes = 0;
   return {
     hold: (heldBytes) => source.hold(heldBytes),
     async next() {
-      const piece = await file.next();
-      sizeBytes += piece.done === true ? 0 : piece.value.length;
+      const piece = await form.nextOfFile();
+      sizeBytes += piece?.length ?? 0;
       if (sizeBytes > bytesMax) throw tooLarge(sizeBytes, bytesMax);
-      if (piece.done !== true) return piece.value;
-      if (sizeBytes >= bytesMin) return null;
+      if (piece !== null || sizeBytes >= bytesMin) return piece;
       throw new S3Error("EntityTooSmall", "Your proposed upload is smaller than the minimum allowed size.", {
         fields: { ProposedSize: sizeBytes, MinSizeAllowed: bytesMin },
       });

@@ -1,6 +1,7 @@
 /** Reads a body once, and checks it against all that the client said about it. */
 import { createHash } from "node:crypto";
 import { assert } from "@cfs/core";
+import { ThreadedMd5 } from "@cfs/native";
 import type { Awaitable } from "@cfs/vfs";
 import type { BodyClaims } from "./body-claims.ts";
 import { type ChecksumAlgorithm, parseChecksum, startChecksum } from "./checksums.ts";
@@ -46,25 +47,28 @@ export class VerifiedBody implements RequestBody {
     const claims = this.#claims;
     const algorithm = claims.algorithm ?? wanted;
     const running = algorithm === null ? null : startChecksum(algorithm);
-    const md5Hash = createHash("md5");
+    const md5Hash = new ThreadedMd5();
     const sha256Hash = claims.sha256 === null ? null : createHash("sha256");
-    let sizeBytes = 0;
-    for (let bytes = await this.#source.next(); bytes !== null; bytes = await this.#source.next()) {
-      for (const piece of claims.decoder?.push(bytes) ?? [bytes]) {
-        sizeBytes += piece.length;
-        if (sizeBytes > (claims.sizeBytes ?? Infinity)) throw wrongLength();
-        if (sizeBytes > bodyBytesMax) throw tooLarge(sizeBytes, bodyBytesMax);
-        md5Hash.update(piece);
-        sha256Hash?.update(piece);
-        running?.update(piece);
-        await sink(piece);
+    let [sizeBytes, md5] = [0, ""];
+    try {
+      for (let bytes = await this.#source.next(); bytes !== null; bytes = await this.#source.next()) {
+        for (const piece of claims.decoder?.push(bytes) ?? [bytes]) {
+          sizeBytes += piece.length;
+          if (sizeBytes > (claims.sizeBytes ?? Infinity)) throw wrongLength();
+          if (sizeBytes > bodyBytesMax) throw tooLarge(sizeBytes, bodyBytesMax);
+          sha256Hash?.update(piece);
+          running?.update(piece);
+          await md5Hash.update(piece);
+          await sink(piece);
+        }
       }
+    } finally {
+      md5 = await md5Hash.finish();
     }
     const trailing = claims.decoder?.end() ?? null;
     if (sizeBytes !== (claims.sizeBytes ?? sizeBytes)) throw wrongLength();
     if (sha256Hash !== null && sha256Hash.digest("hex") !== claims.sha256)
       throw new S3Error("XAmzContentSHA256Mismatch", "The provided 'x-amz-content-sha256' header does not match what was computed.");
-    const md5 = md5Hash.digest("hex");
     if (md5 !== (claims.md5 ?? md5)) throw new S3Error("BadDigest", "The Content-MD5 you specified did not match what we received.");
     if (algorithm === null || running === null) return { sizeBytes, md5, checksum: null };
     const value = running.digest().toString("base64");
