@@ -49,7 +49,8 @@ test("a gateway gets the secrets, that of a tenant only its own, and a node none
   expect(await secretsFor(caller("node", [], true))).toEqual(["", "", ""]);
   await expect(secretsFor(caller("node"))).rejects.toThrow("only a gateway");
   await expect(calls.keyRevoke({ accessKey: secrets[0] ?? "" }, caller("client"))).rejects.toThrow("begins with CFS");
-  expect(seen).toContainEqual(expect.objectContaining({ did: "get access keys" }));
+  // The second call of the tenant has got the same, and has no line.
+  expect(JSON.stringify(seen).match(/\d of \d secrets/g)).toEqual(["3 of 3 secrets", "1 of 1 secrets"]);
   for (const secret of secrets) expect(JSON.stringify(seen)).not.toContain(secret);
 });
 
@@ -63,5 +64,7 @@ test("a secret opens only under its own id, and while the file has the line that
   expect(await secretsFor(caller("client"))).toEqual([old, next, "", ""]);
   writeFileSync(file, "the second secret\n");
   expect(await secretsFor(caller("client"))).toEqual(["", next, "", ""]);
+  rmSync(file);
+  expect(await secretsFor(caller("client"))).toEqual(["", "", "", ""]);
   await expect(locked.keyCreate(wish(), caller("client"))).rejects.toThrow("without the secret of the authority");
 });

@@ -6,8 +6,9 @@
  * and no event sees it.
  */
 import type { AdminService } from "@cfs/api";
-import { CfsError, Serial, tenantIdOf } from "@cfs/core";
+import { CfsError, RecentMap, Serial, tenantIdOf } from "@cfs/core";
 import type { Random } from "@cfs/core";
+import { enrolmentsMax } from "@cfs/namespace";
 import type { Handlers } from "@cfs/rpc";
 import { accessKeyPattern, newAccessKey, openAccessKey, sealingKeyOf } from "@cfs/trust";
 import type { AuditLog } from "./audit-log.ts";
@@ -50,6 +51,8 @@ function opened(id: string, sealed: string, sealingKeys: readonly Buffer[]): str
 
 export function withKeySecrets<Calls extends KeyCalls>({ random, audit }: KeySecretsParts, place: SecretPlace, calls: Calls): Calls {
   const [sealingKeys, choices] = [new SealingKeys(place), new Serial()];
+  /** By machine: the list of its last audit line. A tenant must not be able to flood the log. */
+  const audited = new RecentMap<string, string>(enrolmentsMax);
   const own: KeyCalls = {
     keyCreate: async (request, context) => {
       if (context.isForwarded) return calls.keyCreate(request, context);
@@ -75,13 +78,17 @@ export function withKeySecrets<Calls extends KeyCalls>({ random, audit }: KeySec
       const { identity, peer, isForwarded } = context;
       if (reply.version === request.version || (isForwarded && identity?.role !== "client")) return reply;
       if (identity?.role === "node") throw new CfsError("NOT_PERMITTED", "only a gateway gets the secrets of access keys");
-      const [tenantId, known] = [tenantIdOf(identity?.grants), await sealingKeys.read()];
+      // Without the file the list still counts, so a gateway goes on with the secrets that it has.
+      const [tenantId, known] = [tenantIdOf(identity?.grants), await sealingKeys.read().catch(() => [])];
       const isShown = (id: string): boolean => tenantId === "" || id === tenantId;
       const keys = reply.keys
         .filter((one) => isShown(one.tenantId))
         .map((one) => ({ ...one, sealed: "", secretKey: opened(one.key.accessKey, one.sealed, known) }));
-      const who = identity === null ? peer : `${peerName(identity)} at ${peer}`;
-      if (keys.length > 0) await audit?.write({ who, did: "get access keys", object: `${keys.length} keys`, result: "ok" });
+      const object = `${keys.filter(({ secretKey }) => secretKey !== "").length} of ${keys.length} secrets`;
+      if (identity !== null && keys.length > 0 && audited.get(identity.id) !== `${reply.version} ${object}`) {
+        await audit?.write({ who: `${peerName(identity)} at ${peer}`, did: "get access keys", object, result: "ok" });
+        audited.set(identity.id, `${reply.version} ${object}`);
+      }
       return { version: reply.version, keys, tenants: reply.tenants.filter(({ id }) => isShown(id)) };
     },
   };
