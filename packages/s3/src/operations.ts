@@ -1,10 +1,12 @@
 /** Joins the operations of all folders. The gateway and the tests serve this one list. */
 import type { Clock, Logger, Random } from "@cfs/core";
+import { bucketFeatures } from "./bucket-features.ts";
 import { bucketOperations } from "./buckets/bucket-operations.ts";
 import type { Interceptor, Operation } from "./http/operation.ts";
 import { listingOperations } from "./listing/list-objects.ts";
 import { multipartOperations } from "./multipart/multipart-operations.ts";
 import { objectOperations } from "./objects/object-operations.ts";
+import type { Background } from "./rules/bucket-jobs.ts";
 import { Store } from "./store/store.ts";
 
 export interface ServiceParts {
@@ -13,6 +15,8 @@ export interface ServiceParts {
   readonly logger: Logger;
   /** The region that the gateway reports. Signatures may name any. */
   readonly region: string;
+  /** Without it no lifecycle rule is applied, and there are no targets for notifications. */
+  readonly background?: Background;
 }
 
 export interface S3Service {
@@ -26,8 +30,8 @@ export interface S3Service {
 export function s3Service(parts: ServiceParts): S3Service {
   const owner = new AsyncDisposableStack();
   const store = new Store();
+  const features = owner.adopt(bucketFeatures(store, parts), (made) => made.close());
   const operations: Operation[] = [...bucketOperations(store, parts.region), ...objectOperations(store)];
-  operations.push(...listingOperations(store), ...multipartOperations({ ...parts, store }));
-  const interceptors: Interceptor[] = [];
-  return { operations, interceptors, close: () => owner.disposeAsync() };
+  operations.push(...listingOperations(store), ...multipartOperations({ ...parts, store }), ...features.operations);
+  return { operations, interceptors: features.interceptors, close: () => owner.disposeAsync() };
 }

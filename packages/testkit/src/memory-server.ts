@@ -113,10 +113,15 @@ export class MemoryServer {
     return [...this.#remotes].find((remote) => remote.clientId === clientId);
   }
 
+  /** Allows snapshots and retention. */
+  raiseRules(): void {
+    for (const shard of this.#shards.states.keys()) this.#mustRun({ type: "raiseRules", version: rulesWithSnapshots }, shard);
+  }
+
   /** Keeps a cut of what has arrived so far, and returns its number. */
   keepCut(): number {
     const cut = ++this.#cutCount;
-    for (const shard of this.#shards.states.keys()) this.#mustRun({ type: "raiseRules", version: rulesWithSnapshots }, shard);
+    this.raiseRules();
     this.#mustRun({ type: "changeSnapshots", change: { kind: "reserve", cut } }, 0);
     for (const shard of this.#shards.states.keys()) this.#mustRun({ type: "changeSnapshots", change: { kind: "keep", cut } }, shard);
     return cut;

@@ -46,6 +46,7 @@ export function s3GatewayCommand(ui: Ui): Command {
     .option("--tls-key <file>", "its private key (PEM)", flag(parsePath))
     .option("--domain <name>", "also serve each bucket as the host BUCKET.NAME; can be repeated", repeatedFlag(parseDomain))
     .option("--region <name>", "the region that the gateway reports; clients may sign for any", flag(parseRegion), "us-east-1")
+    .option("--webhooks <file>", "the targets to which buckets may send notifications (JSON)", flag(parsePath))
     .addOption(httpOption())
     .option("--stop-timeout <duration>", "how long a stop waits for requests and servers (default: 30s)", flag(parseStopTimeout))
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info");

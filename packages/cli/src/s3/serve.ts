@@ -17,6 +17,7 @@ export interface S3Flags extends HttpFlags {
   readonly tlsKey?: string;
   readonly domain?: readonly string[];
   readonly region: string;
+  readonly webhooks?: string;
   readonly stopTimeout?: number;
   readonly logLevel: LogLevel;
 }
@@ -27,7 +28,18 @@ export async function serve(server: ServerAddress, flags: S3Flags, ui: Ui): Prom
   const tls = tlsCert === undefined || tlsKey === undefined ? null : { certificatePath: tlsCert, keyPath: tlsKey };
   // The timers of the gateway do not keep the process alive while it waits for a server.
   using _alive = setInterval(() => undefined, stopMs);
-  const config = { server, home: homedir(), listen, root, region, domains, tls, metrics, graceMs: stopMs / 2 };
+  const config = {
+    server,
+    home: homedir(),
+    listen,
+    root,
+    region,
+    domains,
+    tls,
+    metrics,
+    webhooksPath: flags.webhooks ?? null,
+    graceMs: stopMs / 2,
+  };
   const gateway = await startS3Gateway(config, logger);
   const url = `${tls === null ? "http" : "https"}://${formatAddress(listen)}`;
   ui.result({ pid: process.pid, ...listen, url, root, keyCount: gateway.keyCount }, () => {

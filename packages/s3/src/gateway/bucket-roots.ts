@@ -7,6 +7,7 @@
 import { CfsError, shownText } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { Caller, Entry, Vfs } from "@cfs/vfs";
+import { findEntry } from "../store/walk.ts";
 
 const superuser: Caller = { uid: 0, gid: 0, pid: 0, groups: [] };
 /** As /tmp: each user can make buckets, and remove only the own ones. */
@@ -42,6 +43,17 @@ export class BucketRoots {
     this.#held.set(top, root);
     if (old !== undefined) this.#vfs.forget(old, 1);
     return root;
+  }
+
+  /** Null if there is none yet. It makes nothing, and holds no lookup. */
+  async existing(top: InodeNumber): Promise<InodeNumber | null> {
+    let at = top;
+    for (const name of this.#names) {
+      const found = await findEntry(this.#vfs, at, name, superuser);
+      if (found?.kind !== "directory") return null;
+      at = found.ino;
+    }
+    return at;
   }
 
   /** Counts one lookup. */

@@ -1,12 +1,23 @@
 /** Builds an S3 gateway from its parts, in start order. It stops in the reverse order. */
 import { addSessionMetrics, connectGateway } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
-import { addressError, CfsError, formatAddress, Periodic, rootInode, SteadyClock, systemClock, systemRandom } from "@cfs/core";
-import type { Address, Clock, Logger, ServerAddress } from "@cfs/core";
+import {
+  addressError,
+  CfsError,
+  formatAddress,
+  Periodic,
+  readConfigText,
+  rootInode,
+  SteadyClock,
+  systemClock,
+  systemRandom,
+} from "@cfs/core";
+import type { Address, Clock, InodeNumber, Logger, ServerAddress } from "@cfs/core";
 import type { FrontEndMetrics } from "@cfs/metrics";
 import { S3Server } from "../http/s3-server.ts";
 import type { Answer } from "../http/s3-server.ts";
 import { s3Service } from "../operations.ts";
+import type { Root } from "../rules/bucket-jobs.ts";
 import { BucketRoots } from "./bucket-roots.ts";
 import { ClusterKeys } from "./cluster-keys.ts";
 import { addGatewayMetrics, countAnswer } from "./gateway-metrics.ts";
@@ -15,6 +26,7 @@ import { KeyList } from "./key-list.ts";
 import { TenantRates } from "./tenant-rates.ts";
 import { readTlsFiles } from "./tls-files.ts";
 import type { TlsPair, TlsPaths } from "./tls-files.ts";
+import { parseTargets } from "./webhook-targets.ts";
 
 export interface S3GatewayConfig {
   readonly server: ServerAddress;
@@ -30,6 +42,8 @@ export interface S3GatewayConfig {
   readonly tls: TlsPaths | null;
   /** Where /metrics is served; null for nowhere. */
   readonly metrics: Address | null;
+  /** The file that names the targets of notifications; null for none. */
+  readonly webhooksPath: string | null;
   /** A stop waits so long for the requests that are under way. */
   readonly graceMs: number;
 }
@@ -47,6 +61,8 @@ export async function startS3Gateway(config: S3GatewayConfig, logger: Logger): P
   const metrics = await serveMetrics(owner, config, logger);
   const machineClock = systemClock();
   const parts = { clock: owner.use(new SteadyClock(machineClock)), random: systemRandom(), logger };
+  const { webhooksPath } = config;
+  const targets = webhooksPath === null ? null : parseTargets(readConfigText(webhooksPath, "a file of webhooks"), machineClock);
   const connected = await connect(owner, config, logger);
   const { vfs, remote } = connected;
   const keys = await openKeys(owner, connected, machineClock, logger);
@@ -55,7 +71,8 @@ export async function startS3Gateway(config: S3GatewayConfig, logger: Logger): P
   await vfs.whenDurable();
   const rates = vfs.root === rootInode ? new TenantRates(machineClock) : null;
   const access = new KeyAccess({ keys, roots, rates, vfs, checkLeases: () => remote.checkLeases() });
-  const service = owner.adopt(s3Service({ ...parts, region }), (opened) => opened.close());
+  const background = { roots: () => allRoots(connected, roots, keys), webhooks: targets && { targets, feed: remote } };
+  const service = owner.adopt(s3Service({ ...parts, region, background }), (opened) => opened.close());
   const counting = metrics === null ? {} : { onAnswer: (answer: Answer) => countAnswer(metrics.calls, answer) };
   const server = await S3Server.listen(
     { ...parts, ...counting, keys: access, service: { ...service, interceptors: [access, ...service.interceptors] } },
@@ -71,6 +88,13 @@ export async function startS3Gateway(config: S3GatewayConfig, logger: Logger): P
   }
   const running = owner.move();
   return { keyCount: keys.count, [Symbol.asyncDispose]: () => running.disposeAsync() };
+}
+
+async function allRoots({ vfs, remote }: ConnectedVfs, roots: BucketRoots, { tenants }: KeyList): Promise<Root[]> {
+  remote.checkLeases();
+  const tops = new Set([vfs.root, ...Array.from(tenants.values(), ({ root }) => root as InodeNumber)]);
+  const found = await Promise.all([...tops].map((top) => roots.existing(top)));
+  return found.filter((root) => root !== null).map((root) => ({ vfs, root }));
 }
 
 async function serveMetrics(owner: AsyncDisposableStack, config: S3GatewayConfig, logger: Logger): Promise<FrontEndMetrics | null> {

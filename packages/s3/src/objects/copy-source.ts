@@ -37,8 +37,8 @@ export function copySourceOf({ headers }: Pick<S3Request, "headers">): CopySourc
 /** Opens it with the rights of the caller in its own bucket. */
 export async function openCopySource(store: Store, request: S3Request): Promise<OpenObject> {
   const { bucket, key, versionId } = copySourceOf(request);
-  const action = versionId === null ? "GetObject" : "GetObjectVersion";
-  const open = await store.hooks.open(await store.hooks.authorize(request, action, bucket, key, store), key, versionId);
+  const source = await store.hooks.authorize(request, bucket, { action: "GetObject", key, versionId }, store);
+  const open = await store.hooks.open(source, key, versionId);
   try {
     if (!isWanted(request, open.object, `${sourceHeader}-`))
       throw preconditionFailed(`${sourceHeader}-If-None-Match or -If-Modified-Since`);

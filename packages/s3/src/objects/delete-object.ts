@@ -28,13 +28,7 @@ async function deleteOne(store: Store, request: S3Request): Promise<S3Response> 
 }
 
 async function remove(store: Store, request: S3Request, { key, versionId, etag }: Target): Promise<Removal> {
-  const bucket = await store.hooks.authorize(
-    request,
-    versionId === null ? "DeleteObject" : "DeleteObjectVersion",
-    request.bucket,
-    key,
-    store,
-  );
+  const bucket = await store.hooks.authorize(request, request.bucket, { action: "DeleteObject", key, versionId }, store);
   // The headers of the response are not those of one key.
   const own = { headers: request.headers, responseHeaders: {} };
   return store.hooks.remove({ bucket, key, request: own, conditions: etag === null ? undefined : { ifMatch: etag } }, versionId);

@@ -114,7 +114,7 @@ async function respond(bucket: Bucket, request: S3Request, open: OpenObject): Pr
 async function get(store: Store, request: S3Request): Promise<S3Response> {
   const bucket = await store.bucket(request.caller, request.bucket);
   return despiteRaces(async () => {
-    const open = await store.hooks.open(bucket, request.key, request.query.get("versionId") ?? null);
+    const open = await store.hooks.open(bucket, request.key, request.query.get("versionId") ?? null, request.responseHeaders);
     let response: S3Response | undefined;
     try {
       return (response = await respond(bucket, request, open));

@@ -17,6 +17,13 @@ export interface Change {
   readonly request?: Pick<S3Request, "headers" | "responseHeaders"> | undefined;
 }
 
+export interface Access {
+  /** As in a policy, but without `s3:`, and as for the current version. */
+  readonly action: string;
+  readonly key: string | null;
+  readonly versionId: string | null;
+}
+
 export interface Removal {
   readonly versionId: string | null;
   readonly isDeleteMarker: boolean;
@@ -35,14 +42,14 @@ export interface ObjectHooks {
    */
   keep(change: Change, old: StoredObject): Promise<void>;
   published(change: Change, object: StoredObject): Promise<void>;
-  /** For every read. It throws if there is no such object. */
-  open(bucket: Bucket, key: string, versionId: string | null): Promise<OpenObject>;
+  /** For every read. It throws if there is no such object. It adds its lock to `headers`. */
+  open(bucket: Bucket, key: string, versionId: string | null, headers?: Record<string, string>): Promise<OpenObject>;
   /** For every delete. */
   remove(change: Change, versionId: string | null): Promise<Removal>;
   /**
    * Opens a bucket for the source of a copy, or for one key of a delete of many.
    */
-  authorize(request: S3Request, action: string, bucket: string, key: string, store: Bucket["store"]): Promise<Bucket>;
+  authorize(request: S3Request, bucket: string, access: Access, store: Bucket["store"]): Promise<Bucket>;
 }
 
 function mustBeCurrent(versionId: string | null): void {
@@ -66,5 +73,5 @@ export const plainHooks: ObjectHooks = {
     await removeObject(bucket, key, { conditions });
     return { versionId: null, isDeleteMarker: false };
   },
-  authorize: (request, _action, bucket, _key, store) => store.bucket(request.caller, bucket),
+  authorize: (request, bucket, _access, store) => store.bucket(request.caller, bucket),
 };

@@ -147,7 +147,7 @@ export function objectOf(attributes: Attributes, bytes: Uint8Array | null): Stor
     partCount: intact?.parts ?? 0,
     headers: record?.headers ?? [],
     metadata: record?.metadata ?? [],
-    versionId: record?.version ?? null,
+    versionId: intact?.version ?? null,
     hasRecord: bytes !== null,
     isIntact: intact !== null,
     isDamaged: bytes !== null && record === null,

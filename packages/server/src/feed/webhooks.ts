@@ -13,8 +13,8 @@ import type { Engine } from "@cfs/engine";
 import { webhooksMax } from "@cfs/namespace";
 import type { Webhook } from "@cfs/namespace";
 import { linesOfPage } from "@cfs/session";
-import { deliver, shownSecret, webhookUrl } from "./webhook-request.ts";
-import type { Delivery } from "./webhook-request.ts";
+import { deliver, shownSecret, webhookUrl } from "@cfs/rpc/webhook";
+import type { Delivery } from "@cfs/rpc/webhook";
 
 export interface WebhooksParts {
   readonly engine: Engine;
@@ -149,7 +149,7 @@ export class Webhooks {
   async #attempt(sender: Sender, pending: Pending): Promise<boolean> {
     const { clock, logger } = this.#parts;
     const { name, url, secret } = sender.hook;
-    const error = await deliver(url, secret, pending, sender.stop.signal).then(() => "", reasonOf);
+    const error = await deliver(url, secret, pending, clock, sender.stop.signal).then(() => "", reasonOf);
     if (sender.stop.signal.aborted) return false;
     if (error !== "" && sender.error === "") logger.warn("a webhook fails; the server tries again", { webhook: name, reason: error });
     if (error === "" && sender.error !== "") logger.info("a webhook works again", { webhook: name });

@@ -6,6 +6,7 @@ import { request as httpsRequest } from "node:https";
 import { BlockList, isIP } from "node:net";
 import type { LookupFunction } from "node:net";
 import { CfsError, ownVersion } from "@cfs/core";
+import type { Clock } from "@cfs/core";
 
 export interface Delivery {
   readonly id: string;
@@ -50,8 +51,8 @@ const allowedLookup: LookupFunction = (host, options, done) =>
 export const shownSecret = (secret: Uint8Array): string => `whsec_${Buffer.from(secret).toString("base64")}`;
 
 /** Resolves when the receiver has answered with 2xx. A redirection is a failure. */
-export function deliver(url: string, secret: Uint8Array, { id, body }: Delivery, signal: AbortSignal): Promise<void> {
-  const timestamp = Math.floor(Date.now() / 1000);
+export function deliver(url: string, secret: Uint8Array, { id, body }: Delivery, clock: Clock, signal: AbortSignal): Promise<void> {
+  const timestamp = clock.wallTime().sec;
   const headers = {
     "content-type": "application/json",
     "user-agent": `cfs/${ownVersion()}`,
@@ -68,10 +69,7 @@ export function deliver(url: string, secret: Uint8Array, { id, body }: Delivery,
       else reject(new Error(`the receiver answers with status ${statusCode}`));
     });
     // It also ends an answer that never ends.
-    const timer = setTimeout(() => request.destroy(new Error(`the receiver does not answer within ${timeoutMs / 1000} s`)), timeoutMs);
-    request
-      .on("close", () => clearTimeout(timer))
-      .on("error", reject)
-      .end(body);
+    const cancel = clock.after(timeoutMs, () => request.destroy(new Error(`the receiver does not answer within ${timeoutMs / 1000} s`)));
+    request.on("close", cancel).on("error", reject).end(body);
   });
 }

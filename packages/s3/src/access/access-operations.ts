@@ -1,0 +1,95 @@
+/** The operations for bucket policies and ACLs. */
+import type { Interceptor, Operation, S3Request, S3Response } from "../http/operation.ts";
+import { S3Error } from "../http/s3-error.ts";
+import { ownBucket, settingOperations } from "../rules/setting-operations.ts";
+import { durably } from "../store/durably.ts";
+import type { Bucket, Store } from "../store/store.ts";
+import type { StoredObject } from "../store/stored-object.ts";
+import { mustOwnVersion } from "../versions/versioned-objects.ts";
+import { parseXmlBytes } from "../xml/xml-reader.ts";
+import { xmlResponse } from "../xml/xml-writer.ts";
+import { aclHeader, aclOfXml, aclSetting, parseAcl, readObjectAcl, writeObjectAcl, xmlOfAcl } from "./acl.ts";
+import type { Acl } from "./acl.ts";
+import { policySetting } from "./admission.ts";
+import { isPublic, parsePolicy } from "./policy.ts";
+
+const aclBytesMax = 16 << 10;
+
+function noPolicy(): never {
+  throw new S3Error("NoSuchBucketPolicy", "The bucket policy does not exist.");
+}
+
+async function wantedAcl({ headers, body }: S3Request, ownerUid: number): Promise<Acl> {
+  const [canned, bytes] = [headers.get(aclHeader), await body.bytes(aclBytesMax)];
+  if ((canned === undefined) === (bytes.length === 0))
+    throw new S3Error("InvalidRequest", `Send an ACL either in ${aclHeader} or as the body.`);
+  return canned === undefined ? aclOfXml(parseXmlBytes(bytes, "AccessControlPolicy"), ownerUid) : parseAcl(canned);
+}
+
+const writeBucketAcl = (bucket: Bucket, acl: Acl): Promise<void> => aclSetting.write(bucket, acl === "private" ? null : acl);
+
+/** The owner of the bucket may too, because an ACL grants only what its author can read. */
+async function withOwnObject<T>(store: Store, request: S3Request, work: (bucket: Bucket, object: StoredObject) => Promise<T>): Promise<T> {
+  const bucket = await store.bucket(request.caller, request.bucket);
+  await using open = await store.hooks.open(bucket, request.key, request.query.get("versionId") ?? null);
+  mustOwnVersion(bucket, open.object);
+  return await work(bucket, open.object);
+}
+
+export function accessOperations(store: Store): Operation[] {
+  const getStatus = async (request: S3Request): Promise<S3Response> => {
+    const policy = (await policySetting.read(await ownBucket(store, request))) ?? noPolicy();
+    return xmlResponse("PolicyStatus", { IsPublic: isPublic(policy.value) });
+  };
+  const getBucketAcl = async (request: S3Request): Promise<S3Response> => {
+    const bucket = await ownBucket(store, request);
+    return xmlResponse("AccessControlPolicy", xmlOfAcl((await aclSetting.read(bucket))?.value ?? "private", bucket.attributes.uid));
+  };
+  const putBucketAcl = async (request: S3Request): Promise<S3Response> => {
+    const bucket = await ownBucket(store, request);
+    await writeBucketAcl(bucket, await wantedAcl(request, bucket.attributes.uid));
+    return {};
+  };
+  const getObjectAcl = (request: S3Request): Promise<S3Response> =>
+    withOwnObject(store, request, async (bucket, { attributes }) =>
+      xmlResponse("AccessControlPolicy", xmlOfAcl((await readObjectAcl(bucket, attributes.ino))?.value ?? "private", attributes.uid)),
+    );
+  const putObjectAcl = (request: S3Request): Promise<S3Response> =>
+    withOwnObject(store, request, async (bucket, { attributes }) => {
+      const acl = await wantedAcl(request, attributes.uid);
+      await durably(bucket.vfs, () => writeObjectAcl(bucket, attributes.ino, acl));
+      return {};
+    });
+  return [
+    ...settingOperations(store, {
+      setting: policySetting,
+      names: ["GetBucketPolicy", "PutBucketPolicy", "DeleteBucketPolicy"],
+      missing: noPolicy,
+      prepare: (bucket, _policy, _request, text) => parsePolicy(text, bucket.name),
+      isJson: true,
+    }),
+    { name: "GetBucketPolicyStatus", handle: getStatus },
+    { name: "GetBucketAcl", handle: getBucketAcl },
+    { name: "PutBucketAcl", headers: [aclHeader], handle: putBucketAcl },
+    { name: "GetObjectAcl", handle: getObjectAcl },
+    { name: "PutObjectAcl", headers: [aclHeader], handle: putObjectAcl },
+  ];
+}
+
+/** Checks the ACL of a new object before its bytes arrive, and gives a new bucket its ACL. */
+export function aclInterceptor(store: Store): Interceptor {
+  const withAcl = async (request: S3Request, next: Parameters<Interceptor["intercept"]>[1], text: string): Promise<S3Response> => {
+    const acl = parseAcl(text);
+    const response = await next(request);
+    if (request.operation === "CreateBucket" && acl !== "private") await writeBucketAcl(await ownBucket(store, request), acl);
+    return response;
+  };
+  const names = [aclHeader];
+  return {
+    headers: { CreateBucket: names, PutObject: names, CopyObject: names, CreateMultipartUpload: names },
+    intercept(request, next) {
+      const text = request.headers.get(aclHeader);
+      return text === undefined ? next(request) : withAcl(request, next, text);
+    },
+  };
+}

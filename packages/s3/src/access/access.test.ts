@@ -1,0 +1,106 @@
+import { expect, test } from "vitest";
+import { superuser } from "../store/walk.ts";
+import { Bucket, FeatureBed, outcome } from "../testing/feature-bed.ts";
+
+const statement = (Effect: string, Action: string, path: string, Principal: unknown = "*") => ({
+  Effect,
+  Principal,
+  Action,
+  Resource: `arn:aws:s3:::box${path}`,
+});
+
+async function setPolicy(bed: FeatureBed, ...Statement: object[]): Promise<void> {
+  await bed.s3.putBucketPolicy({ Bucket, Policy: JSON.stringify({ Version: "2012-10-17", Statement }) });
+}
+
+/** The status of each request, such as "GET /box/k", without a signature. */
+function anonymous(bed: FeatureBed, ...lines: string[]): Promise<number[]> {
+  const send = ([method = "", path = ""]: string[]) => bed.gateway.send({ method, path }, null);
+  return Promise.all(lines.map(async (line) => (await send(line.split(" "))).status));
+}
+
+test("a policy opens only what it names, and only what its author can read", async () => {
+  await using bed = await FeatureBed.start();
+  for (const key of ["pub/a", "pub/secret", "own"]) await bed.put(key, key);
+  await bed.as({ uid: 0 }).putObject({ Bucket, Key: "pub/roots", Body: "x" });
+  await bed.gateway.vfs.setAttributes((await bed.find("pub/roots"))!, { mode: 0o600 }, superuser);
+  expect(await anonymous(bed, "GET /box/pub/a")).toEqual([403]);
+  await setPolicy(bed, statement("Allow", "s3:GetObject", "/pub/*"), statement("Deny", "s3:*", "/pub/secret"));
+  expect(await anonymous(await bed.another(), "GET /box/pub/a", "HEAD /box/pub/a", "GET /box/pub/none")).toEqual([200, 200, 404]);
+  const closed = ["GET /box/pub/secret", "GET /box/pub/roots", "GET /box/own", "GET /box", "PUT /box/pub/a", "DELETE /box/pub/a", "GET /"];
+  expect(await anonymous(bed, ...closed)).toEqual(closed.map(() => 403));
+  expect((await bed.s3.getBucketPolicyStatus({ Bucket })).PolicyStatus?.IsPublic).toBe(true);
+  await bed.s3.deleteBucketPolicy({ Bucket });
+  expect([await anonymous(bed, "GET /box/pub/a"), await outcome(bed.s3.getBucketPolicy({ Bucket }))]).toEqual([
+    [403],
+    "NoSuchBucketPolicy",
+  ]);
+});
+
+test("a Deny holds for the owner, for the source of a copy and for each of many keys", async () => {
+  await using bed = await FeatureBed.start();
+  for (const key of ["keep", "other"]) await bed.put(key, key);
+  await setPolicy(bed, statement("Deny", "s3:*", "/keep"), statement("Deny", "s3:*Policy", ""));
+  expect([await bed.get("keep"), await outcome(bed.s3.copyObject({ Bucket, Key: "c", CopySource: "box/keep" }))]).toEqual([
+    "AccessDenied",
+    "AccessDenied",
+  ]);
+  expect(await bed.s3.deleteObjects({ Bucket, Delete: { Objects: [{ Key: "keep" }, { Key: "other" }] } })).toMatchObject({
+    Deleted: [{ Key: "other" }],
+    Errors: [{ Key: "keep", Code: "AccessDenied" }],
+  });
+  await bed.s3.deleteBucketPolicy({ Bucket });
+  expect(await bed.get("keep")).toBe("keep");
+});
+
+test("a user who may write gains nothing else of the owner", async () => {
+  await using bed = await FeatureBed.start();
+  await bed.put("own", "secret");
+  await bed.gateway.vfs.setAttributes((await bed.bucket()).ino, { mode: 0o700 }, superuser);
+  const guest = { AWS: "2000" };
+  await setPolicy(bed, statement("Allow", "s3:PutObject", "/in/*", guest), statement("Allow", "s3:*Policy", "", guest));
+  const s3 = bed.as({ uid: 2000 });
+  await s3.putObject({ Bucket, Key: "in/a", Body: "gift" });
+  const calls = [
+    s3.copyObject({ Bucket, Key: "in/b", CopySource: "box/own" }),
+    s3.putObject({ Bucket, Key: "in/b", Body: "x", ACL: "public-read" }),
+    s3.deleteBucketPolicy({ Bucket }),
+    s3.getObject({ Bucket, Key: "in/a" }),
+    bed.as({ uid: 3000 }).putObject({ Bucket, Key: "in/b", Body: "x" }),
+  ];
+  expect(await Promise.all(calls.map(outcome))).toEqual(calls.map(() => "AccessDenied"));
+  expect(await bed.get("in/a")).toBe("gift");
+});
+
+test("a damaged policy closes the bucket until its owner replaces it", async () => {
+  await using bed = await FeatureBed.start();
+  await bed.put("k", "text");
+  await bed.gateway.vfs.setXattr((await bed.bucket()).ino, "trusted.cfs.s3.policy", Buffer.from("\x017"), 0, false, superuser);
+  expect(await bed.get("k")).toBe("InternalError");
+  await bed.s3.deleteBucketPolicy({ Bucket });
+  expect(await bed.get("k")).toBe("text");
+});
+
+test("canned ACLs of objects and buckets", async () => {
+  await using bed = await FeatureBed.start();
+  const { s3 } = bed;
+  await s3.putObject({ Bucket, Key: "open", Body: "x", ACL: "public-read" });
+  await s3.putObject({ Bucket, Key: "signed", Body: "text", ACL: "authenticated-read" });
+  await bed.put("closed", "x");
+  await bed.gateway.vfs.setAttributes((await bed.bucket()).ino, { mode: 0o700 }, superuser);
+  expect(await anonymous(bed, "GET /box/open", "GET /box/signed", "GET /box/closed", "GET /box/none", "PUT /box/open")).toEqual([
+    200, 403, 403, 403, 403,
+  ]);
+  expect(await bed.get("signed", undefined, bed.as({ uid: 2000 }))).toBe("text");
+  const { Owner, Grants } = await s3.getObjectAcl({ Bucket, Key: "open" });
+  await s3.putObjectAcl({ Bucket, Key: "closed", AccessControlPolicy: { Owner, Grants } });
+  await bed.put("open", "replaced");
+  expect(await anonymous(bed, "GET /box/open", "GET /box/closed")).toEqual([403, 200]);
+  const toUser = { Owner, Grants: [{ Grantee: { Type: "CanonicalUser", ID: "2000" }, Permission: "READ" } as const] };
+  expect(await outcome(s3.putBucketAcl({ Bucket, AccessControlPolicy: toUser }))).toBe("NotImplemented");
+  await s3.putBucketAcl({ Bucket, ACL: "public-read" });
+  await s3.createBucket({ Bucket: "drop", ACL: "public-read-write" });
+  expect(await anonymous(bed, "GET /box", "GET /box/open", "PUT /box/new", "PUT /drop/new", "DELETE /drop")).toEqual([
+    200, 403, 403, 200, 403,
+  ]);
+});

@@ -1,0 +1,22 @@
+/**
+ * The patterns of policies: `*` is any text, and `?` is any one character.
+ *
+ * Users write them, so a match must not backtrack. Each piece between two stars is searched once.
+ */
+export type Matcher = (text: string) => boolean;
+
+export function wildcard(pattern: string): Matcher {
+  if (!/[*?]/.test(pattern)) return (text) => text === pattern;
+  const pieces = pattern.split("*").map((piece) => piece.replace(/[\\^$.+()[\]{}|/]/g, "\\$&").replaceAll("?", "."));
+  const last = pieces.length - 1;
+  const searches = pieces.map((piece, at) => new RegExp(at === last ? `${piece}$` : piece, at === 0 ? "suy" : "sug"));
+  return (text) => {
+    let offset = 0;
+    for (const search of searches) {
+      search.lastIndex = offset;
+      if (!search.test(text)) return false;
+      offset = search.lastIndex;
+    }
+    return true;
+  };
+}

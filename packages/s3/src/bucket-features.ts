@@ -1,0 +1,54 @@
+/** Adds versions, locks, policies, ACLs, CORS, lifecycle rules and notifications to a store. */
+import { accessOperations, aclInterceptor } from "./access/access-operations.ts";
+import { aclHeader, parseAcl, writeObjectAcl } from "./access/acl.ts";
+import { Admission } from "./access/admission.ts";
+import { notificationOperations } from "./events/notifications.ts";
+import { S3Error } from "./http/s3-error.ts";
+import type { S3Service, ServiceParts } from "./operations.ts";
+import { BucketJobs } from "./rules/bucket-jobs.ts";
+import { corsInterceptor, corsOperations } from "./rules/cors.ts";
+import { lifecycleOperations } from "./rules/lifecycle.ts";
+import type { ObjectHooks } from "./store/hooks.ts";
+import type { Store } from "./store/store.ts";
+import { lockInterceptor, versionOperations } from "./versions/version-operations.ts";
+import { VersionedObjects } from "./versions/versioned-objects.ts";
+
+function hooksOf(versions: VersionedObjects, admission: Admission): ObjectHooks {
+  return {
+    around: (change, run) => versions.around(change, run),
+    newVersionId: (change) => Promise.resolve(versions.newVersionId(change)),
+    async prepare({ bucket, key, request }, ino) {
+      const acl = parseAcl(request?.headers.get(aclHeader) ?? "private");
+      // A new file has no ACL, but the directory of a folder marker may have one.
+      if (acl !== "private" || key.endsWith("/")) await writeObjectAcl(bucket, ino, acl);
+    },
+    keep: (change, old) => versions.keep(change, old),
+    published: (change, object) => versions.published(change, object),
+    async open(bucket, key, versionId, headers) {
+      const open = await versions.open(bucket, key, versionId, headers);
+      if (admission.mayRead(bucket, open.object.attributes.ino)) return open;
+      await open.close();
+      throw new S3Error("SlowDown", "The object was replaced meanwhile. Send the request again.");
+    },
+    remove: (change, versionId) => versions.remove(change, versionId),
+    authorize: (request, bucket, access) => admission.authorize(request, bucket, access),
+  };
+}
+
+export function bucketFeatures(store: Store, parts: ServiceParts): S3Service {
+  const { clock, background } = parts;
+  const admission = new Admission(store, clock);
+  store.hooks = hooksOf(new VersionedObjects(parts), admission);
+  const jobs = background === undefined ? null : new BucketJobs({ ...parts, store, background });
+  return {
+    operations: [
+      ...accessOperations(store),
+      ...corsOperations(store),
+      ...versionOperations({ store, clock }),
+      ...lifecycleOperations(store),
+      ...notificationOperations(store, background?.webhooks ?? null),
+    ],
+    interceptors: [corsInterceptor(store), admission, aclInterceptor(store), lockInterceptor({ store, clock })],
+    close: async () => jobs?.close(),
+  };
+}

@@ -1,0 +1,61 @@
+/**
+ * Locks that hold among all gateways: single bytes of the file `.cfs-s3/locks` of a bucket.
+ *
+ * The server frees the locks of a gateway that is gone. Keys and background jobs have separate
+ * ranges, so a job can lock a key.
+ */
+import { hash } from "node:crypto";
+import { constants } from "node:fs";
+import type { InodeNumber, Name } from "@cfs/core";
+import type { NewNode, Vfs } from "@cfs/vfs";
+import { makeHidden } from "../store/hidden.ts";
+import type { Bucket } from "../store/store.ts";
+import { despiteRaces, findEntry, hasCode, superuser } from "../store/walk.ts";
+
+const privateFile: NewNode = { kind: "file", mode: 0o600, umask: 0, rdev: 0, target: null };
+
+/** An empty file of the gateway. It may exist already. */
+export async function ensureFile(vfs: Vfs, parent: InodeNumber, name: Name): Promise<InodeNumber> {
+  const found = await findEntry(vfs, parent, name, superuser);
+  if (found !== null) return found.ino;
+  try {
+    const { ino } = (await vfs.makeNode(parent, name, privateFile, superuser)).attributes;
+    vfs.forget(ino, 1);
+    return ino;
+  } catch (reason) {
+    if (hasCode(reason, "EXISTS")) return ensureFile(vfs, parent, name);
+    throw reason;
+  }
+}
+
+export async function lockFile(bucket: Bucket): Promise<InodeNumber> {
+  return ensureFile(bucket.vfs, await makeHidden(bucket, []), "locks" as Name);
+}
+
+async function locked<T>(bucket: Bucket, kind: "key" | "job", name: string, work: () => Promise<T>): Promise<T | null> {
+  const { vfs } = bucket;
+  const { handle } = await despiteRaces(async () => vfs.open(await lockFile(bucket), constants.O_RDONLY, superuser));
+  try {
+    const begin = BigInt(`0x${kind === "key" ? 0 : 1}${hash("sha256", name).slice(0, 14)}`);
+    const owner = handle.toString(16).padStart(16, "0");
+    try {
+      await vfs.lock(handle, { kind: "range", type: "write", begin, end: begin, owner, pid: 0 }, kind === "key");
+    } catch (reason) {
+      if (kind === "job" && hasCode(reason, "AGAIN")) return null;
+      throw reason;
+    }
+    return await work();
+  } finally {
+    await vfs.release(handle);
+  }
+}
+
+/** Waits for the lock. The work is durable on return. */
+export function withKey<T>(bucket: Bucket, key: string, work: () => Promise<T>): Promise<T> {
+  return locked(bucket, "key", key, () => bucket.store.change(bucket, key, work)) as Promise<T>;
+}
+
+/** Does nothing while another gateway runs the job. */
+export async function asOnlyRunner(bucket: Bucket, job: string, work: () => Promise<void>): Promise<void> {
+  await locked(bucket, "job", job, work);
+}

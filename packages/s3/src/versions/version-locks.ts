@@ -1,0 +1,66 @@
+/**
+ * The lock of a version. A locked version has a file of its own in its history, so the file at the
+ * key stays free to be replaced.
+ *
+ * COMPLIANCE is the retention of cfs on that file, which the servers enforce. GOVERNANCE and legal
+ * holds can end early, which retention cannot. So gateways enforce those two.
+ * Format of the attribute of `NUMBER.ID.lock`: {"retention": {"mode", "untilMs"} or null, "isHeld"}
+ */
+import { retainUntil, retentionOf } from "@cfs/vfs";
+import type { Bucket } from "../store/store.ts";
+import { superuser } from "../store/walk.ts";
+import { damaged, readStored, writeStored } from "../store/xattrs.ts";
+import type { History, Version } from "./history.ts";
+import { binds, noLock } from "./lock-rules.ts";
+import type { ObjectLock } from "./lock-rules.ts";
+
+function isLock(value: unknown): value is ObjectLock {
+  const { retention, isHeld } = value as Partial<ObjectLock>;
+  if (retention === undefined || (isHeld !== null && typeof isHeld !== "boolean")) return false;
+  if (retention === null) return true;
+  return (
+    ["GOVERNANCE", "COMPLIANCE"].includes(retention.mode) && Number.isInteger(retention.untilMs) && Math.abs(retention.untilMs) < 2 ** 47
+  );
+}
+
+export async function readLock({ vfs }: Bucket, { kept }: Version): Promise<ObjectLock> {
+  if (kept === null || kept.lockIno === null) return noLock;
+  const lock = (await readStored(vfs, kept.lockIno, "lock")) ?? noLock;
+  if (!isLock(lock)) throw damaged("lock");
+  // The file is ahead of the record after a crash, or if an administrator has moved its date.
+  const { untilSec } = await retentionOf(vfs, kept.ino);
+  const isAhead = untilSec > (lock.retention?.mode === "COMPLIANCE" ? Math.ceil(lock.retention.untilMs / 1000) : 0);
+  return isAhead && untilSec * 1000 >= (lock.retention?.untilMs ?? 0)
+    ? { ...lock, retention: { mode: "COMPLIANCE", untilMs: untilSec * 1000 } }
+    : lock;
+}
+
+/** The caller holds the key's lock, and has judged the change. */
+export async function writeLock(history: History, version: Version, lock: ObjectLock, nowMs: number): Promise<void> {
+  const { vfs } = history.bucket;
+  const kept = await history.keepApart(version);
+  const lockIno = await history.lockFileOf(kept);
+  const { retention } = lock;
+  if (retention?.mode === "COMPLIANCE" && retention.untilMs > nowMs)
+    await retainUntil(vfs, kept.ino, Math.ceil(retention.untilMs / 1000), superuser);
+  await writeStored(vfs, lockIno, "lock", lock);
+}
+
+export async function isLocked(bucket: Bucket, version: Version, mayBypass: boolean, nowMs: number): Promise<boolean> {
+  const { retention, isHeld } = await readLock(bucket, version);
+  if (isHeld === true || binds(retention, mayBypass, nowMs)) return true;
+  if (version.kept === null) return false;
+  // The server's clock ends a retention, and an administrator can have set a hold.
+  const ofFile = await retentionOf(bucket.vfs, version.kept.ino);
+  return ofFile.untilSec > 0 || ofFile.isHeld;
+}
+
+export function headersOfLock({ retention, isHeld }: ObjectLock): Record<string, string> {
+  return {
+    ...(retention !== null && {
+      "x-amz-object-lock-mode": retention.mode,
+      "x-amz-object-lock-retain-until-date": new Date(retention.untilMs).toISOString(),
+    }),
+    ...(isHeld !== null && { "x-amz-object-lock-legal-hold": isHeld ? "ON" : "OFF" }),
+  };
+}

@@ -1,0 +1,165 @@
+/**
+ * Puts, reads and deletes with versions and locks: what the store's hooks do for them.
+ *
+ * An old version lies outside the directories whose permissions once guarded it. So only the owner
+ * of the bucket, and the owner of the version, may read it.
+ */
+import type { Clock } from "@cfs/core";
+import { S3Error } from "../http/s3-error.ts";
+import { checkConditions } from "../store/conditions.ts";
+import type { Change, Removal } from "../store/hooks.ts";
+import { plainHooks } from "../store/hooks.ts";
+import { possiblePath } from "../store/key-paths.ts";
+import { noSuchKey, openInode, openObject } from "../store/open-object.ts";
+import type { OpenObject } from "../store/open-object.ts";
+import { mustOwn } from "../store/store.ts";
+import type { Bucket } from "../store/store.ts";
+import type { StoredObject } from "../store/stored-object.ts";
+import { despiteRaces } from "../store/walk.ts";
+import { withKey } from "./bucket-locks.ts";
+import { History, msOf, versionIdForm } from "./history.ts";
+import type { Version } from "./history.ts";
+import { bypassHeader, lockOfNew, lockSetting, noLock, protectedByLock } from "./lock-rules.ts";
+import type { LockMode, ObjectLock } from "./lock-rules.ts";
+import { addDeleteMarker, dropOldNull, keepReplaced, removeVersion } from "./remove-version.ts";
+import { headersOfLock, isLocked, readLock, writeLock } from "./version-locks.ts";
+import { versioningOf } from "./versioning-state.ts";
+import type { VersioningState } from "./versioning-state.ts";
+
+export interface VersionsParts {
+  readonly clock: Pick<Clock, "wallTime">;
+  readonly random: { bytes(target: Uint8Array): Uint8Array };
+}
+
+/** A folder marker is a directory, which cannot have versions. */
+export async function versioningOfKey(bucket: Bucket, key: string): Promise<VersioningState> {
+  const state = await versioningOf(bucket);
+  return state === "Off" || (possiblePath(key)?.name ?? null) === null ? "Off" : state;
+}
+
+export function asksToBypass(request: Change["request"]): boolean {
+  return request?.headers.get(bypassHeader)?.toLowerCase() === "true";
+}
+
+/** Nobody can end a retention, so no administrator could free the space of that tenant again. */
+export function checkLockOfTenant(retention: { readonly mode: LockMode } | null, tenant: string | null): void {
+  if (tenant !== null && retention?.mode === "COMPLIANCE")
+    throw new S3Error("AccessDenied", "A tenant cannot lock in the mode COMPLIANCE.");
+}
+
+function markerHeaders({ id }: Version): Record<string, string> {
+  return { "x-amz-delete-marker": "true", "x-amz-version-id": id };
+}
+
+/** The version that a request means. It is never a delete marker. */
+export async function findVersion(history: History, versionId: string | null): Promise<Version> {
+  const { key } = history;
+  if (versionId !== null && !versionIdForm.test(versionId)) throw new S3Error("InvalidArgument", "Invalid version id specified.");
+  const find = async (): Promise<Version | undefined> =>
+    (await history.read()).find(({ id, isLatest }) => (versionId === null ? isLatest : id === versionId));
+  // A version that was getting its key back can have passed between the two looks of `read`.
+  const version = (await find()) ?? (versionId === null ? undefined : await find());
+  await history.bucket.store.settled(history.bucket, key);
+  if (version === undefined && versionId === null) throw noSuchKey(key);
+  if (version === undefined)
+    throw new S3Error("NoSuchVersion", "The specified version does not exist.", { fields: { Key: key, VersionId: versionId ?? "" } });
+  if (version.kept?.isMarker !== true) return version;
+  const headers = markerHeaders(version);
+  if (versionId === null) throw new S3Error("NoSuchKey", "The specified key does not exist.", { fields: { Key: key }, headers });
+  throw new S3Error("MethodNotAllowed", "This version is a delete marker.", { headers: { ...headers, allow: "DELETE" } });
+}
+
+export function mustOwnVersion(bucket: Bucket, { attributes }: StoredObject): void {
+  if (attributes.uid !== bucket.caller.uid) mustOwn(bucket);
+}
+
+export class VersionedObjects {
+  readonly #parts: VersionsParts;
+  /** The puts under way that hold the lock of their key. */
+  readonly #puts: WeakMap<Change, { readonly id: string; readonly lock: ObjectLock; readonly history: History }> = new WeakMap();
+
+  constructor(parts: VersionsParts) {
+    this.#parts = parts;
+  }
+
+  async around(change: Change, run: () => Promise<StoredObject>): Promise<StoredObject> {
+    const { bucket, key, request } = change;
+    const state = await versioningOfKey(bucket, key);
+    if (state === "Off") return run();
+    const lock = lockOfNew(request?.headers ?? new Map(), (await lockSetting.read(bucket))?.value ?? null, this.#nowMs());
+    this.#puts.set(change, { id: this.#newId(state), lock, history: new History(bucket, key) });
+    return withKey(bucket, key, run);
+  }
+
+  newVersionId(change: Change): string | null {
+    return this.#puts.get(change)?.id ?? null;
+  }
+
+  async keep(change: Change, old: StoredObject): Promise<void> {
+    const put = this.#puts.get(change);
+    if (put !== undefined) await keepReplaced(put.history, old, put.id);
+  }
+
+  /** The lock comes last, because a put that fails must leave nothing that cannot be deleted. */
+  async published(change: Change, object: StoredObject): Promise<void> {
+    const put = this.#puts.get(change);
+    if (put === undefined) return;
+    const { id, lock, history } = put;
+    if (id === "null") await dropOldNull(history);
+    if (lock.retention === null && lock.isHeld !== true) return;
+    await writeLock(history, (await history.readWith(object))[0] as Version, lock, this.#nowMs());
+  }
+
+  /** It adds the version's id and lock to `headers`. */
+  async open(bucket: Bucket, key: string, versionId: string | null, headers: Record<string, string> = {}): Promise<OpenObject> {
+    if ((await versioningOfKey(bucket, key)) === "Off") return plainHooks.open(bucket, key, versionId);
+    // Most reads need no history.
+    const plain = versionId === null && (await lockSetting.read(bucket)) === null ? await openObject(bucket, key) : null;
+    if (plain !== null) return plain;
+    return despiteRaces(async () => {
+      const history = new History(bucket, key);
+      const version = await findVersion(history, versionId);
+      const object = versionId === null ? (version.current as StoredObject) : await history.objectOf(version);
+      if (version.current === null) mustOwnVersion(bucket, object);
+      const lock = version.kept === null ? noLock : await readLock(bucket, version);
+      const open = await openInode(bucket, object.attributes.ino);
+      Object.assign(headers, { "x-amz-version-id": version.id }, headersOfLock(lock));
+      return open;
+    });
+  }
+
+  async remove(change: Change, versionId: string | null): Promise<Removal> {
+    const { bucket, key, conditions, request } = change;
+    const state = await versioningOfKey(bucket, key);
+    if (state === "Off") return plainHooks.remove(change, versionId);
+    const history = new History(bucket, key);
+    if (versionId === null) {
+      const id = this.#newId(state);
+      await withKey(bucket, key, () => addDeleteMarker(history, id, { conditions }));
+      return { versionId: id, isDeleteMarker: true };
+    }
+    if (!versionIdForm.test(versionId)) throw new S3Error("InvalidArgument", "Invalid version id specified.");
+    mustOwn(bucket);
+    return withKey(bucket, key, async () => {
+      const versions = await history.read();
+      const version = versions.find(({ id }) => id === versionId);
+      if (conditions !== undefined) checkConditions(conditions, key, version === undefined ? null : await history.objectOf(version));
+      if (version === undefined) return { versionId, isDeleteMarker: false };
+      if (await isLocked(bucket, version, asksToBypass(request), this.#nowMs())) throw protectedByLock();
+      await removeVersion(history, versions, version);
+      return { versionId, isDeleteMarker: version.kept?.isMarker === true };
+    });
+  }
+
+  #newId(state: VersioningState): string {
+    return newVersionId(this.#parts, state);
+  }
+
+  #nowMs(): number {
+    return msOf(this.#parts.clock.wallTime());
+  }
+}
+
+export function newVersionId({ random }: Pick<VersionsParts, "random">, state: VersioningState): string {
+  return state === "Enabled" ? Buffer.from(random.bytes(new Uint8Array(16))).toString("hex") : "null";
+}

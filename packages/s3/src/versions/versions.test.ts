@@ -1,0 +1,150 @@
+import { CfsError, errnoByCode, type Name } from "@cfs/core";
+import { expect, test, vi } from "vitest";
+import { firstEntries } from "../store/directories.ts";
+import { superuser } from "../store/walk.ts";
+import { Bucket, FeatureBed, outcome } from "../testing/feature-bed.ts";
+
+test("puts and deletes keep versions, and deleting the latest brings back the one before", async () => {
+  await using bed = await FeatureBed.start();
+  const { s3 } = bed;
+  const Key = "d/k";
+  await bed.put(Key, "zero");
+  await bed.setVersioning("Enabled");
+  const [one, two] = [await bed.put(Key, "one"), await bed.put(Key, "two")];
+  const { VersionId: marker, DeleteMarker } = await s3.deleteObject({ Bucket, Key });
+  expect(await bed.versions()).toEqual(["d/k=two", "d/k=one", "d/k=zero", "d/k deleted*"]);
+  expect([DeleteMarker, await bed.get(Key), await bed.get(Key, marker), await bed.find("d")]).toEqual([
+    true,
+    "NoSuchKey",
+    "MethodNotAllowed",
+    null,
+  ]);
+  expect((await bed.gateway.send({ method: "HEAD", path: "/box/d/k" })).headers["x-amz-delete-marker"]).toBe("true");
+  expect([await bed.get(Key, "0".repeat(32)), await bed.get(Key, "../x")]).toEqual(["NoSuchVersion", "InvalidArgument"]);
+  expect(await outcome(s3.deleteBucket({ Bucket }))).toBe("BucketNotEmpty");
+  await s3.copyObject({ Bucket, Key: "copy", CopySource: `box/d/k?versionId=${one}` });
+  await s3.deleteObject({ Bucket, Key, VersionId: marker });
+  expect(await s3.headObject({ Bucket, Key })).toMatchObject({ VersionId: two });
+  await s3.deleteObject({ Bucket, Key, VersionId: one });
+  await s3.deleteObject({ Bucket, Key, VersionId: two });
+  expect(await bed.versions()).toEqual(["copy=one*", "d/k=zero*"]);
+  for (const name of ["versions", "keys/0"])
+    expect(await firstEntries(bed.gateway.vfs, (await bed.find(`.cfs-s3/${name}`))!, 1)).toEqual([]);
+  const { Versions = [] } = await s3.listObjectVersions({ Bucket });
+  await s3.deleteObjects({ Bucket, Delete: { Objects: Versions.map(({ Key, VersionId }) => ({ Key, VersionId })) } });
+  expect(await outcome(s3.deleteBucket({ Bucket }))).toBe("ok");
+});
+
+test("while versioning is suspended, only the version null is replaced", async () => {
+  await using bed = await FeatureBed.start();
+  await bed.put("k", "old");
+  await bed.setVersioning("Enabled");
+  await bed.put("k", "one");
+  await bed.setVersioning("Suspended");
+  await bed.put("k", "a");
+  await bed.put("k", "b");
+  expect(await bed.versions()).toEqual(["k=b*", "k=one"]);
+  for (const _ of [1, 2]) expect(await bed.s3.deleteObject({ Bucket, Key: "k" })).toMatchObject({ VersionId: "null", DeleteMarker: true });
+  expect(await bed.versions()).toEqual(["k=one", "k deleted*"]);
+});
+
+test("a put keeps each file that a mount has written", async () => {
+  await using bed = await FeatureBed.start("versions");
+  const mount = await bed.another();
+  await mount.writeFile("k", "first");
+  await bed.put("k", "overwritten in place");
+  await mount.writeFile("k", "second");
+  expect(await bed.versions()).toEqual(["k=second*", "k=first"]);
+  await mount.gateway.vfs.link((await mount.find("k"))!, (await mount.bucket()).ino, "twin" as Name, superuser);
+  await bed.put("k", "third");
+  await mount.writeFile("twin", "changed");
+  expect(await bed.versions()).toEqual(["k=third*", "k=second", "k=first", "twin=changed*"]);
+});
+
+test("pages of any size give all versions in order, also of keys that cannot exist together", async () => {
+  await using bed = await FeatureBed.start("versions");
+  const expected: string[] = [];
+  for (const Key of ["a", "a-b", "a/b", "a/b/c", "a0", "é"]) {
+    const ids = [await bed.put(Key, "1"), await bed.put(Key, "2")];
+    if (Key.startsWith("a") && Key !== "a0") ids.push((await bed.s3.deleteObject({ Bucket, Key })).VersionId!);
+    expected.push(...ids.toReversed().map((id) => `${Key} ${id}`));
+  }
+  const all = async (query: Record<string, string>): Promise<string[]> => {
+    const { text } = await bed.gateway.send({ path: "/box", query: { versions: "", ...query } });
+    const rows = [...text.matchAll(/<Key>(.*?)<\/Key><VersionId>(\w+)|<CommonPrefixes><Prefix>(.*?)</g)];
+    const [, key, id = ""] = /<NextKeyMarker>(.*?)<\/NextKeyMarker>(?:<NextVersionIdMarker>(\w+))?/.exec(text) ?? [];
+    const rest = key === undefined ? [] : await all({ ...query, "key-marker": key, "version-id-marker": id });
+    return [...rows.map(([, name, version, prefix]) => prefix ?? `${name} ${version}`), ...rest];
+  };
+  for (const size of ["1", "4", "1000"]) expect(await all({ "max-keys": size })).toEqual(expected);
+  expect(await all({ "max-keys": "1", prefix: "a", delimiter: "/" })).toEqual([...expected.slice(0, 6), "a/", ...expected.slice(12, 14)]);
+});
+
+test("racing puts of two gateways all become versions", async () => {
+  await using bed = await FeatureBed.start("versions");
+  const other = await bed.another();
+  const texts = Array.from({ length: 12 }, (_, at) => `v${at}`);
+  const ids = await Promise.all(texts.map((text, at) => (at % 2 === 0 ? bed : other).put("k", text)));
+  expect(await Promise.all(ids.map((id) => other.get("k", id)))).toEqual(texts);
+  expect(await bed.versions()).toHaveLength(12);
+});
+
+test("another user neither reads nor changes a history", async () => {
+  await using bed = await FeatureBed.start("versions");
+  const old = await bed.put("k", "old");
+  await bed.put("k", "new");
+  await bed.gateway.vfs.setAttributes((await bed.bucket()).ino, { mode: 0o755 }, superuser);
+  const s3 = bed.as({ uid: 2000 });
+  expect([await bed.get("k", undefined, s3), await bed.get("k", old, s3)]).toEqual(["new", "AccessDenied"]);
+  const calls = [
+    s3.deleteObject({ Bucket, Key: "k" }),
+    s3.deleteObject({ Bucket, Key: "none" }),
+    s3.deleteObject({ Bucket, Key: "k", VersionId: old }),
+    s3.listObjectVersions({ Bucket }),
+    s3.putBucketVersioning({ Bucket, VersioningConfiguration: { Status: "Suspended" } }),
+  ];
+  expect(new Set(await Promise.all(calls.map(outcome)))).toEqual(new Set(["AccessDenied"]));
+  expect(await bed.versions()).toEqual(["k=new*", "k=old"]);
+});
+
+test("an object stays if the server refuses to keep it", async () => {
+  await using bed = await FeatureBed.start("versions");
+  await bed.put("k", "only copy");
+  bed.gateway.memory.refuse = (command) => (command.type === "link" && command.name.endsWith(".file") ? errnoByCode.NO_SPACE : 0);
+  expect(await outcome(bed.put("k", "new"))).not.toBe("ok");
+  expect(await (await bed.another()).versions()).toEqual(["k=only copy*"]);
+  // The error is reported once more, to the next sync of the whole vfs.
+  await Promise.allSettled([bed.gateway.vfs.syncAll()]);
+});
+
+test.each(["put", "delete", "delete the latest"])("a gateway that dies at any step of a %s loses no version", async (what) => {
+  await using bed = await FeatureBed.start("versions");
+  const dying = await bed.another();
+  const { vfs } = dying.gateway;
+  let stepsLeft = Infinity;
+  for (const [owner, method] of [
+    [vfs.swaps, "swap"],
+    [vfs, "makeNode"],
+    [vfs, "unlink"],
+    [vfs, "setXattr"],
+  ] as const) {
+    const methods = owner as never as Record<string, (...values: unknown[]) => unknown>;
+    const real = methods[method]!.bind(owner);
+    vi.spyOn(methods, method).mockImplementation((...values) => {
+      if (stepsLeft-- <= 0) throw new CfsError("IO", "the gateway is dead");
+      return real(...values);
+    });
+  }
+  for (let steps = 0, result = ""; result !== "ok"; steps++) {
+    const Key = `k${steps}`;
+    const [, two] = [await bed.put(Key, "one"), await bed.put(Key, "two")];
+    const VersionId = what === "delete" ? undefined : two;
+    stepsLeft = steps;
+    result = await outcome(what === "put" ? dying.put(Key, "lost") : dying.s3.deleteObject({ Bucket, Key, VersionId }));
+    expect(steps > 1 || result !== "ok").toBe(true);
+    await bed.put(Key, "three");
+    const texts = (await bed.versions()).filter((line) => line.startsWith(`${Key}=`)).map((line) => line.split("=")[1]);
+    const mayGo = what === "delete the latest" ? "two" : "lost";
+    expect(texts.filter((text) => text !== mayGo)).toEqual(["three*", "two", "one"].filter((text) => text !== mayGo));
+  }
+});
