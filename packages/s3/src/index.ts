@@ -4,5 +4,3 @@ export type { Interceptor, Operation, S3Request, S3Response } from "./http/opera
 export { S3Error } from "./http/s3-error.ts";
 export { S3Server } from "./http/s3-server.ts";
 export { s3Service } from "./operations.ts";
-export { readXml } from "./xml/xml-reader.ts";
-export { xmlResponse } from "./xml/xml-writer.ts";
