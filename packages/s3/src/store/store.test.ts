@@ -1,4 +1,5 @@
 import { errnoByCode, type Name } from "@cfs/core";
+import { ManualClock } from "@cfs/core/testing";
 import { MemoryServer, type MemoryServerOptions } from "@cfs/testkit";
 import { swapName } from "@cfs/vfs";
 import { describe, expect, test } from "vitest";
@@ -141,7 +142,7 @@ describe("two gateways and a mount", () => {
     }));
 
   test("a write in place changes the ETag, also in the clock's tick of the upload", async () => {
-    const { gateway } = await start();
+    const gateway = await new DirectGateway(new MemoryServer(), new ManualClock({ tickMs: 0 })).prepare();
     const { etag = "" } = (await gateway.put("key", "old", { headers: { "x-amz-meta-kept": "yes" } })).headers;
     await gateway.write("box/key", "new");
     const { text, headers } = await gateway.get("key", { headers: { "if-none-match": etag } });
