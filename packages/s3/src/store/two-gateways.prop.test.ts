@@ -67,6 +67,10 @@ class Run {
     this.#random = new SimRandom(seed);
     this.#plant = plant;
     this.server = new MemoryServer({ isDurableAtOnce: false, placement: { shardCount: 1 + 2 * (seed % 2), isScattered: true } });
+    // A real server takes a lease back only when the commands under it are durable.
+    const { sharing } = this.server;
+    const release = sharing.release.bind(sharing);
+    sharing.release = (...args) => (this.server.makeDurable(), release(...args));
     this.gateways = [this.#start(), this.#start()];
   }
 
@@ -98,6 +102,8 @@ class Run {
       this.problems.push(`object ${value} is not whole`);
     if (isOk || input.kind === "get") this.#seen.set(input.key, value);
     this.history.answer(operation, input.kind === "get" ? value : isOk);
+    // The moment after an answer is the worst one.
+    if (isOk && input.kind === "set" && this.#random.chance(0.1)) await this.#kill(client % 2);
   }
 
   async #fault(): Promise<void> {
@@ -106,13 +112,16 @@ class Run {
     const choice = this.#random.below(400);
     if (choice < 40) gateway.remote.pause();
     else if (choice < 44) this.server.crash();
-    else if (choice < 48) {
-      this.#kills.get(gateway)?.resolve(null);
-      this.gateways[at] = this.#start();
-      // Its requests run on here, unlike those of a dead process.
-      gateway.remote.submit = () => {};
-      await gateway.remote.close();
-    }
+    else if (choice < 48) await this.#kill(at);
+  }
+
+  async #kill(at: number): Promise<void> {
+    const gateway = this.gateways[at] as DirectGateway;
+    this.#kills.get(gateway)?.resolve(null);
+    this.gateways[at] = this.#start();
+    // Its requests run on here, unlike those of a dead process.
+    gateway.remote.submit = () => {};
+    await gateway.remote.close();
   }
 
   async during<T>(work: Promise<T>, hasFaults: boolean): Promise<T> {
@@ -154,6 +163,6 @@ test("the history of two gateways is linearizable", { timeout: 600_000 }, async 
 
 test.for(Object.entries(bugs))("it finds the planted bug %s", { timeout: 600_000 }, async ([, plant]) => {
   let found = "";
-  for (let seed = 1; seed <= 200 && !found.includes("violation"); seed++) found = (await problemsOf(seed, plant)).join();
+  for (const seed of seeds) if (!found.includes("violation")) found = (await problemsOf(seed, plant)).join();
   expect(found).toContain("violation");
 });
