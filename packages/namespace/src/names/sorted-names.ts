@@ -66,7 +66,7 @@ function entryOf(line: string): SortedDirents["entries"][number] {
 class Order {
   /** Another one takes its place when the server gets a snapshot. */
   readonly state: KvState;
-  readonly #lines = new SortedKeys();
+  #lines = new SortedKeys();
   #begin = "";
   #end = noEnd;
   sizeBytes = 0;
@@ -101,18 +101,21 @@ class Order {
     this.count--;
   }
 
-  /** Gives up the lines before `from`, and then the last ones. One line stays. */
-  shrink(sizeBytes: number, from: string): void {
-    if (this.sizeBytes <= sizeBytes) return;
-    if (from > this.#begin) {
-      for (const line of this.#lines.within({ begin: "", end: from, limit: this.count })) this.#delete(line);
-      this.#begin = from;
+  /**
+   * Gives up the last lines, but not the only one. If it has lines before `from`, it gives up all
+   * and returns false: to delete millions of them one by one would stop the server for seconds.
+   */
+  shrink(sizeBytes: number, from: string): boolean {
+    if (this.sizeBytes > sizeBytes && from > this.#begin) {
+      [this.#lines, this.#begin, this.#end, this.sizeBytes, this.count] = [new SortedKeys(), from, noEnd, 0, 0];
+      return false;
     }
     while (this.sizeBytes > sizeBytes && this.count > 1) {
       const line = this.#lines.last as string;
       this.#delete(line);
       this.#end = keyOfLine(line);
     }
+    return true;
   }
 
   /** Null if it does not know. */
@@ -193,7 +196,7 @@ export class SortedNames {
         // A later scan sees the changes of the other names.
         for (const name of order.changed) if (nameCookie(name) <= cookie) order.set(name, order.state.dirent(parent, name));
         order.changed.clear();
-        this.#makeRoom(order, from);
+        if (!this.#makeRoom(order, from)) cookie = 0;
       }
       isKept = order.count >= keptNamesMin;
       return order.page(from, limit);
@@ -204,14 +207,15 @@ export class SortedNames {
     }
   }
 
-  #makeRoom(growing: Order, from: string): void {
+  /** False if `growing` must be read again. */
+  #makeRoom(growing: Order, from: string): boolean {
     let excessBytes = this.sizeBytes - this.#options.bytesMax;
     for (const [parent, order] of this.#orders) {
-      if (excessBytes <= 0) return;
+      if (excessBytes <= 0) break;
       if (order === growing || order.reading !== null) continue;
       this.#orders.delete(parent);
       excessBytes -= order.sizeBytes;
     }
-    if (excessBytes > 0) growing.shrink(Math.max(growing.sizeBytes - excessBytes, this.#options.ownBytesMin), from);
+    return excessBytes <= 0 || growing.shrink(Math.max(growing.sizeBytes - excessBytes, this.#options.ownBytesMin), from);
   }
 }
