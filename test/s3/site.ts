@@ -10,10 +10,10 @@ export class S3Site extends Site {
   address = "";
 
   /** A server with certificates. It knows the drive afterwards, so `restart` starts it again. */
-  async cluster(): Promise<{ readonly server: Service; readonly restart: () => Promise<Service> }> {
+  async cluster(more: readonly string[] = []): Promise<{ readonly server: Service; readonly restart: () => Promise<Service> }> {
     const port = await freePort();
     this.address = `127.0.0.1:${port}`;
-    const flags = ["--data", this.directory("drive"), "--listen", this.address, "--json"];
+    const flags = ["--data", this.directory("drive"), "--listen", this.address, "--json", ...more];
     return { server: await this.start(["server", "init", ...flags], port), restart: () => this.start(["server", "start", ...flags], port) };
   }
 
