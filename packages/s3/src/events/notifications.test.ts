@@ -16,7 +16,7 @@ const soon = { timeout: 20_000 };
 const rule: QueueConfiguration = { Id: "r", QueueArn: "arn:cfs:sqs:::app", Events: ["s3:ObjectCreated:*", "s3:ObjectRemoved:*"] };
 const targetsAt = (url: string) => parseTargets(JSON.stringify({ app: { url, secret: secret.toString("base64") } }), systemClock());
 
-/** The server in memory has no feed. test/s3 has the real one. */
+/** The server in memory has no feed. test/s3/versions-and-rules.test.ts has the real one. */
 function feedOf(events: WatchEvent[]): Webhooks["feed"] {
   return {
     fetchPath: () => Promise.resolve("/buckets/box"),

@@ -39,6 +39,8 @@ export function decodeStored(bytes: Uint8Array): unknown {
 }
 
 export async function storedBytes(vfs: Vfs, ino: InodeNumber, name: string): Promise<Uint8Array | null> {
+  // Each request asks for settings that most buckets lack, and an exception costs more.
+  if (vfs.lacksXattr(ino, storedName(name))) return null;
   try {
     return await vfs.getXattr(ino, storedName(name));
   } catch (reason) {

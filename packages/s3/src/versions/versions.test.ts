@@ -3,6 +3,7 @@ import { expect, test, vi } from "vitest";
 import { firstEntries } from "../store/directories.ts";
 import { superuser } from "../store/walk.ts";
 import { Bucket, FeatureBed, outcome } from "../testing/feature-bed.ts";
+import { withKey } from "./bucket-locks.ts";
 
 test("puts and deletes keep versions, and deleting the latest brings back the one before", async () => {
   await using bed = await FeatureBed.start();
@@ -87,6 +88,19 @@ test("racing puts of two gateways all become versions", async () => {
   const ids = await Promise.all(texts.map((text, at) => (at % 2 === 0 ? bed : other).put("k", text)));
   expect(await Promise.all(ids.map((id) => other.get("k", id)))).toEqual(texts);
   expect(await bed.versions()).toHaveLength(12);
+});
+
+test("the lock of a key admits one change at a time among gateways", async () => {
+  await using bed = await FeatureBed.start("versions");
+  const buckets = [await bed.bucket(), await (await bed.another()).bucket()];
+  const steps: string[] = [];
+  const work = async (): Promise<void> => {
+    steps.push("begin");
+    await bed.put("other key", "text");
+    steps.push("end");
+  };
+  await Promise.all([...buckets, ...buckets].map((bucket) => withKey(bucket, "k", work)));
+  expect(steps.join(" ")).toBe("begin end ".repeat(4).trim());
 });
 
 test("another user neither reads nor changes a history", async () => {
