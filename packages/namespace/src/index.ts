@@ -28,6 +28,7 @@ export {
   segmentKey,
   tierKey,
   tierStampsKey,
+  trustKey,
   usageKey,
 } from "./format/keys.ts";
 export { isAppendOnly, isImmutable, isSealed } from "./access/inode-flags.ts";
@@ -95,6 +96,7 @@ export type * from "./trust/rate-records.ts";
 export { rateEntriesMax, setsNothing } from "./trust/rate-records.ts";
 export type * from "./trust/tenant-records.ts";
 export { tenantsMax } from "./trust/tenant-records.ts";
+export { bequeathedTrust, decodeTrustBook } from "./trust/trust-format.ts";
 export type * from "./trust/trust-records.ts";
 export { auditLinesMax, enrolmentsMax, tokensMax } from "./trust/trust-records.ts";
 export { isOpenToOthers, needsRoot } from "./trust/without-root.ts";

@@ -228,6 +228,16 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   };
 }
 
+/**
+ * What a new cluster takes over from this book: the tenants, and the rates that belong to no
+ * certificate. Null if that is nothing.
+ */
+export function bequeathedTrust(bytes: Uint8Array): Uint8Array | null {
+  const book = decodeTrustBook(bytes);
+  const rates = new Map([...book.rates].filter(([key]) => !/^client:[0-9a-f]{32}$/.test(key)));
+  return book.tenants.size + rates.size === 0 ? null : encodeTrustBook({ ...emptyTrustBook(), tenants: book.tenants, rates });
+}
+
 export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeTrust): void {
   writer.varint(nowSec).u8(kinds.indexOf(change.kind));
   switch (change.kind) {

@@ -3,7 +3,7 @@
  *
  * Invariant: no mount gets a lease to write. So its programs get EROFS, and it sends no command.
  */
-import { isLeaseToWrite, CfsError } from "@cfs/core";
+import { CfsError, isLeaseToWrite, tenantIdOf } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Random } from "@cfs/core";
 import { shardOf } from "@cfs/namespace";
 import type { KvState, Placement } from "@cfs/namespace";
@@ -111,6 +111,8 @@ export class ReadOnlySessions {
     mustKnowVersion(version);
     if (isReturning && !this.#clients.has(clientId))
       throw new CfsError("STALE_HANDLE", "the file system is being restored from its bucket");
+    // Nothing here would confine it.
+    if (tenantIdOf(connection.identity?.grants) !== "") throw new CfsError("BUSY", "a restore serves no tenant; mount after its end");
     if (squashedTo(connection.identity) !== null || isAlone || (!isReturning && this.#clients.size >= sessionsMax))
       throw new CfsError("BUSY", `a restore serves only ${sessionsMax} mounts, with the grant root and without a write-back cache`);
     this.#clients.add(clientId);

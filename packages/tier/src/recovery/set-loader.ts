@@ -5,7 +5,17 @@
  * Invariant: each shard gets the parts of its chain in their order, and no others.
  */
 import { CfsError, Serial } from "@cfs/core";
-import { decodeSegment, decodeUsage, encodeSegment, encodeUsage, keepSettingsCodec, keepSettingsKey, usageKey } from "@cfs/namespace";
+import {
+  decodeSegment,
+  decodeTrustBook,
+  decodeUsage,
+  encodeSegment,
+  encodeUsage,
+  keepSettingsCodec,
+  keepSettingsKey,
+  trustKey,
+  usageKey,
+} from "@cfs/namespace";
 import type { KeySpace, KvStateOptions, KvWrite, SnapshotKv } from "@cfs/namespace";
 import { stateSpace } from "@cfs/replication";
 import type { Bucket } from "../bucket/bucket.ts";
@@ -126,9 +136,19 @@ export class SetLoader {
       this.spaces[load.shard]?.write(batch.splice(0));
       return kv.whenRoom?.() ?? null;
     };
-    for (const record of recordsOf(section)) if (batch.push(withoutFragments(record)) === recordsPerBatch) await write();
+    for (const record of recordsOf(section))
+      if (!this.#isOwn(load.shard, record) && batch.push(withoutFragments(record)) === recordsPerBatch) await write();
     if (batch.length > 0) await write();
     load.next = at + 1;
+  }
+
+  /**
+   * A restore enrols machines once it has loaded the first shard. After an interruption it loads
+   * parts of that shard again, and these must not replace its trust book.
+   */
+  #isOwn(shard: number, { key }: KvWrite): boolean {
+    const book = key === trustKey ? (this.spaces[shard]?.get(key) ?? null) : null;
+    return book !== null && decodeTrustBook(book).enrolments.size > 0;
   }
 }
 

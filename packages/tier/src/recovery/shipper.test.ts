@@ -2,8 +2,9 @@
 import { rootInode } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { EngineBed } from "@cfs/engine/testing";
-import { listDirectory, MemoryKv } from "@cfs/namespace";
-import type { KvReader } from "@cfs/namespace";
+import { KvState, listDirectory, MemoryKv } from "@cfs/namespace";
+import type { KvReader, TrustChange } from "@cfs/namespace";
+import { stateSpace } from "@cfs/replication";
 import { expect, test } from "vitest";
 import type { ConsistentSet } from "../bucket/catalog.ts";
 import { readChains } from "../bucket/stream.ts";
@@ -89,4 +90,52 @@ test("a chain with lost entries is not continued, also when the shard has passed
   expect(await isContinued({ index, term: term + 1 })).toBe(false);
   expect(await isContinued({ index, term: 0 })).toBe(false);
   expect(await isContinued({ index, term })).toBe(true);
+});
+
+test("a set has the tenants, rates, quotas and other settings of directories, and no certificates", async () => {
+  await using bed = await EngineBed.start({ driveCount: 1, shardCount: 1 });
+  const tier = await memoryTier(bed);
+  const { trees, quotas } = bed.engine;
+  const change = (one: TrustChange): Promise<unknown> => bed.run({ type: "changeTrust", nowSec: 1, change: one });
+  const restored = async (set: ConsistentSet, kv = new MemoryKv()): Promise<KvState> => {
+    const job = { progress: newProgress(), signal: new AbortController().signal };
+    const loader = await SetLoader.open({ bucket: tier.bucket, kv, job }, { set, shardCount: 1, loadedCount: 0 });
+    await loader.loadAll();
+    return new KvState(loader.spaces[0] ?? expect.unreachable());
+  };
+  const [id, machine, limits] = ["a".repeat(32), "b".repeat(32), { bytesPerSec: 1 << 20, opsPerSec: 0, weight: 7, latencyMs: 0 }];
+  const tenant = { id, name: "a", root: rootInode, path: "/", createdSec: 1, ...limits };
+  const enrolment = { id: machine, name: "web", grants: [`tenant:${id}`], sinceSec: 1, untilSec: 9, revokedSec: null, keyring: "" };
+  const limit = { hard: 1 << 30, soft: 0, overSinceSec: 0 };
+  const quota = { kind: "directory", id: rootInode, bytes: limit, inodes: limit, graceSec: 1 } as const;
+  const before = await ship(tier);
+  await trees.make(rootInode, "/", "tenant");
+  await quotas.set(quota, "/", () => quota);
+  await change({ kind: "addTenant", tenant });
+  await change({ kind: "enrol", tokenHash: null, enrolment: { ...enrolment, role: "client" } });
+  for (const key of ["background", `client:${machine}`]) await change({ kind: "setRate", entry: { key, name: "", ...limits } });
+  const top = { root: rootInode, path: "/" };
+  const settings = {
+    number: 1,
+    defaults: [{ ...top, keepSec: 9, afterSec: 1 }],
+    caches: [{ ...top, ttlSec: 9, sizeBytes: 0, isRestored: false }],
+  };
+  await bed.run({ type: "changeKeep", change: { kind: "settings", settings } });
+  const set = await ship(tier, before);
+  const kv = new MemoryKv();
+  const state = await restored(set, kv);
+  const { tenants, rates, enrolments } = state.trust();
+  expect([[...tenants.values()], [...rates.keys()], enrolments.size]).toEqual([[tenant], ["background"], 0]);
+  expect(state.trees.get(rootInode)?.uses).toEqual(["quota", "tenant"]);
+  expect(await state.quotas.list(null, 10)).toEqual([quota]);
+  expect(state.keep.settings).toMatchObject({ defaults: settings.defaults, caches: [{ ...top, ttlSec: 9 }] });
+
+  // A restore that goes on after an interruption keeps the machines that it has enrolled.
+  state.setTrust({ ...state.trust(), enrolments: new Map([[machine, { ...enrolment, role: "node" }]]) });
+  stateSpace(kv, 1, 0).write(state.encodeDirty());
+  expect((await restored(set, kv)).trust().enrolments.size).toBe(1);
+
+  await change({ kind: "dropTenant", id });
+  await change({ kind: "setRate", entry: { key: "background", name: "", ...limits, bytesPerSec: 0, weight: 0 } });
+  expect((await restored(await ship(tier, set))).trust().tenants.size).toBe(0);
 });

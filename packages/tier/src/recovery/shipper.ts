@@ -8,6 +8,7 @@
 import { assert, CfsError, pause, Serial, slicesOf } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import {
+  bequeathedTrust,
   decodeRegion,
   decodeSegment,
   decodeVersion,
@@ -19,6 +20,7 @@ import {
   regionOf,
   runOf,
   segmentKey,
+  trustKey,
 } from "@cfs/namespace";
 import type { Extent, KvKey, KvSnapshot, KvWrite, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
@@ -58,10 +60,10 @@ const politeMs = 30_000;
 /** So long may a cut keep deleted data on full drives. */
 const holdMs = 60_000;
 /**
- * Trust and audit of the cluster, the keys of the tier, payloads, which follow their extents, and
- * the events of the feed.
+ * The audit of the cluster, the keys of the tier, payloads, which follow their extents, and the
+ * events of the feed. Of the trust book only a part goes.
  */
-const unshippedKinds = "KVQLW";
+const unshippedKinds = "VQLW";
 
 export class Shipper {
   readonly #tier: TierContext;
@@ -195,7 +197,8 @@ export class Shipper {
     for await (const page of this.#records(cut, null)) {
       for (const { key, value } of page) {
         const kind = key.charAt(0);
-        if (!unshippedKinds.includes(kind)) stream.add(key, kind === "S" && value !== null ? withCopy(shard, value) : value);
+        if (key === trustKey) stream.add(key, value && bequeathedTrust(value));
+        else if (!unshippedKinds.includes(kind)) stream.add(key, kind === "S" && value !== null ? withCopy(shard, value) : value);
         for (const { source } of extentsIn(key, value))
           if (source.kind === "log" && source.entryIndex > shippedIndex) payloads.add(source.entryIndex);
       }
