@@ -3,7 +3,7 @@ import { silentLogger } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import type { Connection, Frame } from "@cfs/rpc";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { decodeServerMessage, encodeServerMessage } from "../format/server-format.ts";
 import type { ServerMessage } from "../format/server-format.ts";
 import { decodeClientMessage, encodeClientMessage, sessionVersion } from "../format/session-format.ts";
@@ -82,13 +82,14 @@ test("weights divide a busy node, and the book names who misses a target", async
   expect(book.figures.map(({ missesTarget }) => missesTarget)).toEqual([false, true]);
 });
 
-test("a limited mount gets no plan, its pings pass, and a recall lifts the limit until the release", async () => {
+/** A mount with a limit of 1 MiB a second, for whose leases somebody waits. */
+function limitedMount() {
   const { clock, first: scheduler, run } = cluster(1, { bytesPerSecond: mib });
   const [sent, taken]: [ServerMessage[], string[]] = [[], []];
   const inner = { identity: null, send: ({ head }: Frame) => sent.push(decodeServerMessage(head)) } as unknown as Connection;
   const waits = { isWaitedFor: () => true };
   const sharing = { leases: waits, delegations: waits, locks: waits };
-  const hooks = { hurryElsewhere: nothing, onHello: nothing, onEnded: nothing, pool: { release: nothing } };
+  const hooks = { hurryElsewhere: vi.fn<() => void>(), onHello: nothing, onEnded: nothing, pool: { release: nothing } };
   const paced = new PacedConnection({ scheduler, clock, sharing, keysOf: () => ["a"], ...hooks }, inner);
   paced.onFrames = (frames) => taken.push(...frames.map(({ head }) => decodeClientMessage(head).type));
   const say = (message: ClientMessage): void => inner.onFrames([{ head: encodeClientMessage(message), payload: new Uint8Array(0) }]);
@@ -96,6 +97,21 @@ test("a limited mount gets no plan, its pings pass, and a recall lifts the limit
     say({ type: "request", id, request: { kind, ino: 1 as never, offsetBytes: 0, lengthBytes: mib } });
   const mount = { host: "", mountpoint: "", isAlone: false, isReturning: false, durableSeq: 0, epoch: 0 };
   say({ type: "hello", version: sessionVersion, clientId: "a".repeat(32) as ClientId, ...mount });
+  return { paced, hooks, sent, taken, say, ask, run };
+}
+
+test("a release does not wait behind the work that a limit holds back", async () => {
+  const { taken, say, ask, run } = limitedMount();
+  for (const id of [1, 2, 3]) ask(id, "read");
+  await run(10);
+  expect(taken.splice(0)).toEqual(["hello", "request"]);
+  say({ type: "release", lease: { key: 4, mode: "none", number: 1 }, openFiles: [] });
+  await run(1);
+  expect(taken).toEqual(["request", "request", "release"]);
+});
+
+test("a limited mount gets no plan, its pings pass, and a recall lifts the limit until the release", async () => {
+  const { paced, hooks, sent, taken, say, ask, run } = limitedMount();
   ask(1, "plan");
   expect(sent).toMatchObject([{ type: "reply", id: 1, errno: 0 }]);
   for (const id of [2, 3, 4]) ask(id, "read");
@@ -106,6 +122,8 @@ test("a limited mount gets no plan, its pings pass, and a recall lifts the limit
   paced.send({ head: encodeServerMessage({ type: "recall", lease }), payload: [] });
   await run(20);
   expect(taken.splice(0)).toEqual(["request", "request"]);
+  // The release may wait in the mount, for its commands on other nodes.
+  expect(hooks.hurryElsewhere).toHaveBeenCalled();
   say({ type: "release", lease, openFiles: [] });
   ask(5, "read");
   await run(2_000);
