@@ -7,7 +7,7 @@
 import { CfsError, Serial } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger } from "@cfs/core";
 import { accountName, live, measures, noAmount, quotasMax } from "@cfs/namespace";
-import type { Account, CreditAnswer, CreditWish, Quota, QuotaNews, QuotaReport } from "@cfs/namespace";
+import type { Account, Amount, CreditAnswer, CreditWish, Quota, QuotaNews, QuotaReport } from "@cfs/namespace";
 import { barName } from "@cfs/session/server";
 import type { QuotaBars, QuotaPort, SessionServer, Sharing } from "@cfs/session/server";
 import type { Shards } from "../shards/shards.ts";
@@ -180,10 +180,21 @@ export class Quotas implements QuotaPort {
     return ledgers.map((ledger, at) => ({ ...this.#reportOf(ledger), isCounted: wereCounted[at] === true }));
   }
 
+  async usageOf(tree: InodeNumber): Promise<Amount> {
+    await this.#loaded();
+    return (await this.#all.usages([this.#parts.trees.nestedIn(tree).map((id) => ({ kind: "directory", id }))]))[0] ?? noAmount;
+  }
+
   /** All quotas, with the usage that the worker has last seen. */
   async list(): Promise<QuotaReport[]> {
     await this.#loaded();
     return [...this.#ledgers.values()].map((ledger) => this.#reportOf(ledger));
+  }
+
+  /** As the worker has last seen it. Null without a quota, and before its first round. */
+  lastReport(account: Account): QuotaReport | null {
+    const ledger = this.#ledgers.get(accountName(account));
+    return ledger === undefined ? null : this.#reportOf(ledger);
   }
 
   /** As the worker has last seen them. */

@@ -18,7 +18,8 @@ export type QuotaRequest =
   /** Where the inode lies, and how many bytes of the range are not allocated. */
   | { readonly kind: "place"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly lengthBytes: number }
   | { readonly kind: "credit"; readonly wishes: readonly CreditWish[] }
-  | { readonly kind: "quotas"; readonly accounts: readonly Account[] };
+  /** The server sets `within` itself: the quotas around this tree show only its usage. */
+  | { readonly kind: "quotas"; readonly accounts: readonly Account[]; readonly within?: InodeNumber };
 
 export function writeQuotaRequest(writer: ByteWriter, request: QuotaRequest): void {
   if (request.kind === "place") return void writer.varint(request.ino).varint(request.offsetBytes).varint(request.lengthBytes);

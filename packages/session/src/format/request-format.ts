@@ -53,7 +53,8 @@ export type Request =
   | { readonly kind: "seek"; readonly ino: InodeNumber; readonly offsetBytes: number; readonly whence: number }
   /** For a report. The server sets `isRestricted` itself: then only a public path is given. */
   | { readonly kind: "path"; readonly ino: InodeNumber; readonly isRestricted?: boolean }
-  | { readonly kind: "statistics" }
+  /** The server sets `within` itself: only this tree counts as used. */
+  | { readonly kind: "statistics"; readonly within?: InodeNumber }
   /** See view-format.ts. */
   | { readonly kind: "view"; readonly cut: number; readonly request: Request }
   | { readonly kind: "snapshots"; readonly ino: InodeNumber }

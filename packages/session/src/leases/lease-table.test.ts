@@ -146,3 +146,63 @@ test("mounts keep what does not conflict over a restart of the server", () => {
   table.claim(bob, wanted, (leases) => kept.push(...leases));
   expect(kept.map(({ key }) => key)).toEqual([slot, slot, file(1)]);
 });
+
+/** Ada belongs to a tenant that has file 1, and Bob to one that has file 2. Old is of no tenant. */
+function withTenants(): Bed {
+  const bed = new Bed();
+  bed.table.knowsInodes = () => true;
+  for (const [session, own] of [
+    [ada, 1],
+    [bob, 2],
+  ] as const) {
+    const root = inodeNumber(own, 9);
+    bed.table.reaches.set(session, { root, has: (ino) => ino === file(own), isRelated: (tree) => tree === root });
+  }
+  return bed;
+}
+
+test.each([slot, file(1), file(2)])("two tenants neither wait for each other, nor recall anything (%d)", (key) => {
+  const bed = withTenants();
+  expect(bed.ask(ada, key, "write")).toMatchObject([{ key: slot, mode: "write" }]);
+  bed.table.keep(ada, [{ key: file(2), mode: "write", number: 1 }]);
+  expect(bed.ask(bob, file(2), "write")).toMatchObject([{ key: slot, mode: "write" }]);
+  bed.table.claim(ada, [{ key: slot, mode: "write" }], (leases) => expect(leases).toHaveLength(1));
+  expect([bed.recalls(), bed.table.waits()]).toEqual([[], []]);
+});
+
+test("a tenant that gives nothing back delays other mounts only inside its tree", () => {
+  const bed = withTenants();
+  bed.ask(ada, slot, "write");
+  expect(bed.ask(old, file(3), "write")).toMatchObject([{ key: file(3), mode: "write" }]);
+  expect(bed.recalls()).toMatchObject([{ session: ada, key: slot, kind: "split" }]);
+  const inside = bed.ask(old, file(1), "read");
+  expect(inside).toEqual([]);
+  expect(bed.ask(bob, file(2), "write")).toHaveLength(1);
+  bed.release(ada, slot);
+  expect(inside).toHaveLength(1);
+});
+
+test("the requests of a tenant take no file from others, and nobody outside waits behind them", () => {
+  const bed = withTenants();
+  bed.ask(old, file(3), "write");
+  for (let number = 3; number < 40; number++) expect(bed.ask(ada, file(number), "write")).toMatchObject([{ key: file(number) }]);
+  expect(bed.recalls()).toEqual([]);
+  bed.table.drop(old);
+  bed.ask(old, file(3), "write");
+  expect(bed.ask(ada, slot, "write")).toEqual([]);
+  expect(bed.ask(old, file(50), "write")).toHaveLength(1);
+  expect(bed.ask(bob, file(2), "write")).toHaveLength(1);
+});
+
+test("two sessions of one tenant take turns", () => {
+  const bed = withTenants();
+  bed.table.reaches.set(old, { root: inodeNumber(1, 9), has: (ino) => ino === file(1), isRelated: (tree) => tree === inodeNumber(1, 9) });
+  bed.ask(ada, file(1), "write");
+  expect(bed.ask(old, file(1), "read")).toEqual([]);
+});
+
+test("the claim of a tenant takes nothing from a mount that comes back later", () => {
+  const { table } = withTenants();
+  for (const session of [ada, old]) table.claim(session, [{ key: slot, mode: "write" }], () => undefined);
+  expect(table.held(old, slot)).toBe("write");
+});

@@ -7,13 +7,14 @@
  * came. A holder that stands in the way is asked to give way (`onRecall`), and does so by `keep`
  * and `release`.
  * Invariants:
- *  1. A session that may write an inode is the only one that has a lease which covers it.
+ *  1. A session that may write an inode is the only one that can use it and has a lease on it.
  *  2. No request waits if its session has the lease, even a recalled one. The mount may need the
  *     answer before it can release the lease.
  *  3. An urgent request never waits for a request for the whole slot.
  */
 import { isSlotKey, leaseStrength, shardKeyCount, slotOfKey } from "@cfs/core";
 import type { ClientId, GrantedLease, HeldMode, InodeNumber, Lease, LeaseKey, LeaseMode, Recall, WantedLease } from "@cfs/core";
+import { Reaches } from "./reach.ts";
 import { SlotLeases } from "./slot-leases.ts";
 import { Sweep } from "./sweeps.ts";
 
@@ -48,6 +49,7 @@ interface Waiting extends Wanted {
 interface Slot {
   readonly number: number;
   readonly leases: SlotLeases;
+  readonly reaches: Reaches;
   readonly queue: Waiting[];
   sweeps: Map<ClientId, Sweep> | null;
 }
@@ -61,6 +63,8 @@ export class LeaseTable {
   readonly #bySession: Map<ClientId, Set<Slot>> = new Map();
   /** The slots that have requests. */
   readonly #awaited: Set<Slot> = new Set();
+  /** Of the sessions of tenants. `drop` removes one. */
+  readonly reaches: Reaches = new Reaches();
   #lastNumber = 0;
   /** Where the next search for a slot that nobody uses begins. */
   #cursor = 0;
@@ -165,10 +169,13 @@ export class LeaseTable {
   claim(session: ClientId, wanted: readonly Lease[], granted: (leases: readonly GrantedLease[]) => void): void {
     const changed = this.#removeAll(session);
     const leases: GrantedLease[] = [];
+    // The lease of a tenant may overlap that of a session without one, and must never void it.
+    const isAlike = (other: ClientId): boolean => this.reaches.isConfined(other) === this.reaches.isConfined(session);
     for (const { key, mode } of wanted) {
       const slot = this.#slot(key);
       changed.add(slot);
-      if (mode !== "none" && slot.leases.inTheWay(session, key, mode).length === 0) leases.push(this.#number(slot, session, { key, mode }));
+      if (mode !== "none" && !slot.leases.inTheWay(session, key, mode).some(isAlike))
+        leases.push(this.#number(slot, session, { key, mode }));
     }
     granted(leases);
     for (const slot of changed) this.#pump(slot);
@@ -177,6 +184,7 @@ export class LeaseTable {
   /** The session loses its leases and its requests. */
   drop(session: ClientId): void {
     const changed = new Set([...this.#removeAll(session), ...this.#awaited]);
+    this.reaches.set(session, null);
     for (const { queue } of this.#awaited) queue.splice(0, queue.length, ...queue.filter((waiting) => waiting.session !== session));
     for (const slot of changed) this.#pump(slot);
   }
@@ -225,6 +233,7 @@ export class LeaseTable {
     if (foreignCount === 0 || isSlotKey(key) || leases.covering(session, key, mode) !== null) return false;
     // Such a lease comes along with a listing.
     if (mode === "read" && leases.inTheWay(session, key, mode).length === 0) return false;
+    if (!this.reaches.covers(session, key)) return false;
     const sweep = (slot.sweeps ??= new Map<ClientId, Sweep>()).get(session) ?? new Sweep();
     slot.sweeps.set(session, sweep);
     const step = sweep.note(key, mode, foreignCount, this.nowMs());
@@ -255,22 +264,33 @@ export class LeaseTable {
       queue.splice(queue.indexOf(next), 1);
       next.granted(leases.covering(next.session, next.key, next.mode) ?? this.#grant(slot, next));
     }
-    for (const waiting of firstOf(queue)) this.#recall(slot, waiting);
+    for (const waiting of firstOf(slot)) this.#recall(slot, waiting);
     if (queue.length > 0) this.#awaited.add(slot);
     else this.#awaited.delete(slot);
     if (queue.length === 0 && leases.isEmpty && this.#slots.get(slot.number) === slot) this.#slots.delete(slot.number);
   }
 
+  /**
+   * A session of no tenant can move an inode into the tree of one. So tenants hear of all that it
+   * wants, also where nobody waits for their answer.
+   */
   #recall({ leases }: Slot, { session, key, mode }: Wanted): void {
-    for (const other of leases.inTheWay(session, key, mode))
+    for (const other of this.reaches.isConfined(session) ? leases.inTheWay(session, key, mode) : leases.overlapping(session, key, mode))
       for (const recall of leases.recalls(other, key, leftBy(mode), this.knowsInodes(other))) this.onRecall(other, recall);
   }
 
   /** The whole slot, unless others have split it or would have to do so. */
-  #grant(slot: Slot, { session, key, mode }: Wanted): GrantedLease {
+  #grant(slot: Slot, wanted: Wanted): GrantedLease {
+    const { session, key, mode } = wanted;
+    if (!this.reaches.isEmpty) this.#recall(slot, wanted);
     const allows = (whole: HeldMode): boolean =>
       slot.leases.inTheWay(session, slot.number, whole).length === 0 &&
-      slot.queue.every((waiting) => waiting.session === session || (whole === "read" && waiting.mode === "read"));
+      slot.queue.every(
+        (waiting) =>
+          waiting.session === session ||
+          (whole === "read" && waiting.mode === "read") ||
+          !this.reaches.meet(session, waiting.session, slot.number),
+      );
     if (!this.isReadOnly && allows("write")) return this.#number(slot, session, { key: slot.number, mode: "write" });
     const isWhole = allows(mode) && slot.leases.foreignInodeCount(session) === 0;
     return this.#number(slot, session, { key: isWhole ? slot.number : key, mode });
@@ -303,8 +323,10 @@ export class LeaseTable {
 
   #slot(key: LeaseKey): Slot {
     const number = slotOfKey(key);
+    const { reaches } = this;
     let slot = this.#slots.get(number);
-    if (slot === undefined) this.#slots.set(number, (slot = { number, leases: new SlotLeases(number), queue: [], sweeps: null }));
+    if (slot === undefined)
+      this.#slots.set(number, (slot = { number, leases: new SlotLeases(number, reaches), reaches, queue: [], sweeps: null }));
     return slot;
   }
 }
@@ -314,31 +336,38 @@ function leftBy(mode: HeldMode): LeaseMode {
   return mode === "read" ? "read" : "none";
 }
 
-function overlap(one: LeaseKey, other: LeaseKey): boolean {
-  return one === other || isSlotKey(one) || isSlotKey(other);
+function overlap(reaches: Reaches, one: Wanted, other: Wanted): boolean {
+  if (one.key !== other.key && !isSlotKey(one.key) && !isSlotKey(other.key)) return false;
+  return reaches.meet(one.session, other.session, isSlotKey(one.key) ? other.key : one.key);
 }
 
 /** No lease and no request stands in the way. */
-function isFree({ leases, queue }: Slot, { session, key, mode }: Wanted): boolean {
-  return queue.every((waiting) => !overlap(waiting.key, key)) && leases.inTheWay(session, key, mode).length === 0;
+function isFree({ leases, queue, reaches }: Slot, wanted: Wanted): boolean {
+  const { session, key, mode } = wanted;
+  return queue.every((waiting) => !overlap(reaches, waiting, wanted)) && leases.inTheWay(session, key, mode).length === 0;
 }
 
 /** The requests that wait for no other request. */
-function firstOf(queue: readonly Waiting[]): Waiting[] {
-  const first = new Map<LeaseKey, Waiting>();
-  let isBehindSlot = false;
+function firstOf({ queue, reaches }: Slot): Waiting[] {
+  const [first, forSlot]: [Waiting[], Waiting[]] = [[], []];
+  const firstByKey = new Map<LeaseKey, readonly Waiting[]>();
   for (const waiting of queue) {
-    const isFirst = isSlotKey(waiting.key) ? first.size === 0 : !first.has(waiting.key) && (waiting.isUrgent || !isBehindSlot);
-    if (isFirst) first.set(waiting.key, waiting);
-    isBehindSlot ||= isSlotKey(waiting.key);
+    const isBehind = (earlier: readonly Waiting[]): boolean => earlier.some((other) => overlap(reaches, other, waiting));
+    const same = firstByKey.get(waiting.key) ?? [];
+    if (isSlotKey(waiting.key) ? !isBehind(first) : !isBehind(same) && (waiting.isUrgent || !isBehind(forSlot))) {
+      first.push(waiting);
+      firstByKey.set(waiting.key, [...same, waiting]);
+    }
+    if (isSlotKey(waiting.key)) forSlot.push(waiting);
   }
-  return [...first.values()];
+  return first;
 }
 
 /** A request that can be served now. */
-function nextOf({ queue, leases }: Slot): Waiting | undefined {
+function nextOf(slot: Slot): Waiting | undefined {
+  const { queue, leases } = slot;
   return (
     queue.find(({ session, key, mode }) => leases.covering(session, key, mode) !== null) ??
-    firstOf(queue).find(({ session, key, mode }) => leases.inTheWay(session, key, mode).length === 0)
+    firstOf(slot).find(({ session, key, mode }) => leases.inTheWay(session, key, mode).length === 0)
   );
 }

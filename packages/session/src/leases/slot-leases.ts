@@ -2,10 +2,12 @@
  * The leases in one slot: on the whole slot, and on single inodes of it. Pure.
  *
  * Two leases of different sessions conflict if they cover a common inode and one of them is to
- * write. The leases of one session are independent: the strongest that covers an inode counts.
+ * write, and both sessions can use it (reach.ts).
+ * The leases of one session are independent: the strongest that covers an inode counts.
  */
 import { isSlotKey, leaseStrength, slotOfKey } from "@cfs/core";
 import type { ClientId, GrantedLease, HeldMode, LeaseKey, LeaseMode, Recall } from "@cfs/core";
+import type { Reaches } from "./reach.ts";
 
 interface Held {
   /** Its mode is never `none`. */
@@ -26,10 +28,12 @@ interface Holder {
 
 export class SlotLeases {
   readonly #slot: number;
+  readonly #reaches: Reaches;
   readonly #holders: Map<ClientId, Holder> = new Map();
 
-  constructor(slot: number) {
+  constructor(slot: number, reaches: Reaches) {
     this.#slot = slot;
+    this.#reaches = reaches;
   }
 
   get isEmpty(): boolean {
@@ -59,12 +63,19 @@ export class SlotLeases {
   /** How many leases the other sessions have on single inodes. */
   foreignInodeCount(session: ClientId): number {
     let count = 0;
-    for (const [other, { leases }] of this.#holders) if (other !== session) count += leases.size - Number(leases.has(this.#slot));
+    for (const [other, { leases }] of this.#holders)
+      if (other !== session && this.#reaches.meet(session, other, this.#slot)) count += leases.size - Number(leases.has(this.#slot));
     return count;
   }
 
   /** The other sessions whose leases conflict with this one. */
   inTheWay(session: ClientId, key: LeaseKey, mode: HeldMode): ClientId[] {
+    const others = this.overlapping(session, key, mode);
+    return this.#reaches.isEmpty ? others : others.filter((other) => this.#reaches.meet(session, other, key));
+  }
+
+  /** Also those that have no inode in common with the session. */
+  overlapping(session: ClientId, key: LeaseKey, mode: HeldMode): ClientId[] {
     const others: ClientId[] = [];
     for (const [other, { writeCount }] of this.#holders) {
       if (other === session) continue;

@@ -1,9 +1,15 @@
+import { tenantGrant } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { live, retainUntilName, xattrLocks } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
+import type { PeerIdentity } from "@cfs/rpc";
 import { expect, test } from "vitest";
+import { sessionVersion } from "../format/session-format.ts";
 import type { Request } from "../format/session-format.ts";
 import { Confinement } from "./confinement.ts";
+import type { Hello } from "./link-owner.ts";
+import { LinkRules } from "./link-rules.ts";
+import type { LinkRulesParts } from "./link-rules.ts";
 
 const [own, foreign, granted, missing, movedIn] = [1, 2, 3, 4, 5] as unknown as [
   InodeNumber,
@@ -33,15 +39,19 @@ const commandsWith = (ino: InodeNumber): ClientCommand[] => [
   { ...rename, parent: own, newParent: ino },
   { ...copy, source: ino, target: own },
   { ...copy, source: own, target: ino },
+  { ...change, ...range, type: "write", ino, source: { kind: "payload" }, setTimes: true, killSetId: false, spill: false },
   { type: "reap", ino },
 ];
+const lock = { kind: "range", type: "write", begin: 0n, end: 1n, owner: "0".repeat(16), pid: 1 } as const;
 const requestsWith = (ino: InodeNumber): Request[] => [
+  ...(["try", "wait", "test", "delegate"] as const).map((action): Request => ({ kind: "lock", lock: { ...lock, action, ino } })),
   { kind: "xattr", ino, name: "user.x" },
   { kind: "dirent", parent: ino, name, withInline: true, lease: "read" },
   { kind: "sorted", parent: ino, from: "", limit: 1, xattrName: "user.x" },
   { kind: "read", ino, ...range },
   { kind: "plan", ino, ...range },
   { kind: "allot", ino, lengthBytes: 1 },
+  { kind: "store", ino, token: "" },
 ];
 
 test.each([own, granted])("a tenant uses its inodes, and those that it is about to make (%d)", (ino) => {
@@ -66,6 +76,22 @@ test("no answer brings the bytes of other files along", () => {
 });
 
 test("a tenant locks no file", () => {
-  const lock = { ...change, type: "setXattr", ino: own, value: Buffer.from("9"), flags: xattrLocks, killSetGid: false } as const;
-  expect(() => confinement.mustAllow({ ...lock, name: retainUntilName })).toThrow(/NOT_PERMITTED/);
+  const retain = { ...change, type: "setXattr", ino: own, value: Buffer.from("9"), flags: xattrLocks, killSetGid: false } as const;
+  expect(() => confinement.mustAllow({ ...retain, name: retainUntilName })).toThrow(/NOT_PERMITTED/);
+});
+
+test("what is not listed is refused", () => {
+  expect(() => confinement.mustAllow({ type: "dropSegment" } as unknown as ClientCommand)).toThrow(/NOT_PERMITTED/);
+  expect(() => confinement.allowed({ kind: "new" } as unknown as Request)).toThrow(/NOT_PERMITTED/);
+});
+
+test("the certificate of a tenant that the cluster does not know gets no session", () => {
+  const parts = { tenants: () => new Map() } as unknown as LinkRulesParts;
+  const rules = new LinkRules(parts, { role: "client", grants: ["root", tenantGrant("a".repeat(32))] } as unknown as PeerIdentity);
+  expect(() => rules.greet({ version: sessionVersion } as Hello)).toThrow(/KEY_REVOKED/);
+});
+
+test("a tenant holds no number that others may get, and gives back what it had of a deleted file", () => {
+  expect([own, granted, foreign, missing].map((ino) => confinement.mayHold(ino))).toEqual([true, true, false, false]);
+  expect(confinement.allowed({ kind: "lock", lock: { ...lock, action: "giveBack", ino: missing } }).kind).toBe("lock");
 });

@@ -1,7 +1,7 @@
 /**
  * What the session of a tenant may send and ask: only what names inodes of its tree.
  *
- * The switches have no default, so a new command or request does not compile without a rule here.
+ * A new command or request does not compile without a rule here, and is refused without one.
  * Invariant: an inode that does not exist counts as inside only if its number was granted to this
  * session. Numbers can be guessed, and another mount may make that inode a moment later.
  */
@@ -9,6 +9,7 @@ import { CfsError } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { isOwnXattr, live } from "@cfs/namespace";
 import type { ClientCommand } from "@cfs/namespace";
+import type { LockMessage } from "../format/lease-format.ts";
 import type { Request } from "../format/session-format.ts";
 
 export interface ConfinementParts {
@@ -41,7 +42,13 @@ export function inodesOf(command: ClientCommand): readonly InodeNumber[] {
     case "allocate":
     case "reap":
       return [command.ino];
+    default:
+      throw unlisted(command satisfies never);
   }
+}
+
+function unlisted(message: { readonly type?: string; readonly kind?: string }): CfsError {
+  return new CfsError("NOT_PERMITTED", `the machine of a tenant may send no ${message.type ?? `request of kind ${message.kind}`}`);
 }
 
 /** It is the error of a deleted file. */
@@ -57,11 +64,16 @@ export class Confinement {
   }
 
   /**
-   * Whether it may lock the file, or have it open. A new file may not have reached its server yet,
-   * and neither shows its content.
+   * Whether it may lock the file, or have it open. The grants of other nodes are not known here.
+   * But a mount asks for a lock only when those have its earlier commands.
    */
   mayHold(ino: InodeNumber): boolean {
-    return this.#parts.isInTree(ino, live) !== false;
+    return this.#parts.isInTree(ino, live) ?? this.#parts.isGranted(ino);
+  }
+
+  /** A delegation can outlive its file. */
+  #mayLock({ action, ino }: LockMessage): boolean {
+    return action === "unlock" || action === "giveBack" ? this.#parts.isInTree(ino, live) !== false : this.mayHold(ino);
   }
 
   #mustBeInside(ino: InodeNumber, cut: number): void {
@@ -112,23 +124,26 @@ export class Confinement {
         this.#mustBeInside(request.ino, cut);
         return request;
       case "lock":
-        if (!this.mayHold(request.lock.ino)) throw outside(request.lock.ino);
+        if (!this.#mayLock(request.lock)) throw outside(request.lock.ino);
         return request;
       case "credit":
       case "quotas":
         for (const { kind, id } of request.kind === "credit" ? request.wishes : request.accounts)
           if (kind === "directory" && !this.#parts.isRelated(id as InodeNumber)) throw outside(id as InodeNumber);
-        return request;
+        return request.kind === "credit" ? request : { ...request, within: this.#parts.root };
+      case "statistics":
+        return { ...request, within: this.#parts.root };
       case "lease":
       case "grant":
-      case "statistics":
-        // A slot has inodes of several trees, and a lease opens none of them.
+        // A lease opens no inode, and counts only for those of the tenant (leases/reach.ts).
         return request;
       case "path":
       case "trash":
       case "watch":
         // Their answers have names from the whole file system.
-        throw new CfsError("NOT_PERMITTED", `the machine of a tenant may send no request of kind ${request.kind}`);
+        throw unlisted(request);
+      default:
+        throw unlisted(request satisfies never);
     }
   }
 }

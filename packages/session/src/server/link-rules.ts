@@ -6,13 +6,15 @@
  */
 import { CfsError, RecentMap, rootInode, shardKeyCount, tenantIdOf } from "@cfs/core";
 import type { ClientId, InodeNumber } from "@cfs/core";
-import { makesLostFound } from "@cfs/namespace";
+import { live, makesLostFound } from "@cfs/namespace";
 import type { ClientCommand, Inode, QuotaNews, Tenant } from "@cfs/namespace";
 import type { PeerIdentity } from "@cfs/rpc";
 import { sessionVersionWithQuotas, sessionVersionWithTenants } from "../format/session-format.ts";
 import type { ClientMessage, Request } from "../format/session-format.ts";
+import type { Reach } from "../leases/reach.ts";
 import type { CommandQueue } from "./command-queue.ts";
 import { Confinement, inodesOf } from "./confinement.ts";
+import type { ConfinementParts } from "./confinement.ts";
 import type { Hello } from "./link-owner.ts";
 import type { OtherServers, QuotaPort, ShardLogs, Tenants, TrashPort } from "./ports.ts";
 import { QuotaGuard } from "./quota-guard.ts";
@@ -43,8 +45,9 @@ export class LinkRules {
   readonly #quotas: QuotaGuard;
   /** Null for a client that may act as root. */
   readonly #squash: RootSquash | null;
-  /** Both are null before the hello, and for a client of no tenant. */
+  /** These are null before the hello, and for a client of no tenant. */
   tenant: Tenant | null = null;
+  reach: Reach | null = null;
   #confinement: Confinement | null = null;
   /** Inodes of other nodes. Each message that names one reads it again. */
   readonly #copies = new RecentMap<InodeNumber, Pick<Inode, "tree"> | null>(copiesMax);
@@ -67,7 +70,7 @@ export class LinkRules {
     if (version < sessionVersionWithTenants) throw new CfsError("NOT_SUPPORTED", "this cfs knows no tenants; upgrade cfs on this machine");
     if (isAlone) throw new CfsError("NOT_PERMITTED", "a tenant may not mount with a write-back cache, which keeps all other mounts out");
     this.tenant = tenant;
-    this.#confinement = new Confinement({
+    const parts: ConfinementParts = {
       root: tenant.root,
       isInTree: (ino, cut) => {
         const log = findLog(shards, ino);
@@ -80,7 +83,11 @@ export class LinkRules {
         const grants = findLog(shards, ino)?.state.session(clientId)?.grants ?? [];
         return grants.some(({ begin, end }) => count >= begin && count < end);
       },
-    });
+    };
+    this.#confinement = new Confinement(parts);
+    // A transaction can show the name of an inode before it has made the inode.
+    const mayCome = (ino: InodeNumber): boolean => parts.isGranted(ino) || (findLog(shards, ino)?.whenUnlocked(ino) ?? null) !== null;
+    this.reach = { root: tenant.root, isRelated: parts.isRelated, has: (ino) => parts.isInTree(ino, live) ?? mayCome(ino) };
   }
 
   #elsewhere(inos: readonly InodeNumber[]): InodeNumber[] {

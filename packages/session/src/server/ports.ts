@@ -5,6 +5,7 @@
 import type { ClientId, IdRange, InodeNumber, Name } from "@cfs/core";
 import type {
   Account,
+  Amount,
   ClientCommand,
   Command,
   CreditAnswer,
@@ -225,6 +226,8 @@ export interface QuotaPort {
   credit(clientId: ClientId, wishes: readonly CreditWish[]): Promise<(CreditAnswer | null)[]>;
   /** Leaves out the accounts without a quota. */
   report(accounts: readonly Account[]): Promise<QuotaReport[]>;
+  /** Of a tree with its nested trees, also without a quota. */
+  usageOf(tree: InodeNumber): Promise<Amount>;
 }
 
 interface Durations {

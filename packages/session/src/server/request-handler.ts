@@ -4,7 +4,7 @@
  */
 import { assert, CfsError, isLeaseToWrite, pause } from "@cfs/core";
 import type { ClientId, Clock, GrantedLease, InodeNumber, Random, RecordLease } from "@cfs/core";
-import { cacheName, listDirectory, nameCookie, promisedBytes, seek } from "@cfs/namespace";
+import { cacheName, listDirectory, nameCookie, noAmount, promisedBytes, seek } from "@cfs/namespace";
 import { numbersOfTest } from "../format/lease-format.ts";
 import { encodePlan } from "../format/plan-format.ts";
 import { isUnordered } from "../format/quota-format.ts";
@@ -49,6 +49,7 @@ import { requestOf } from "./sharing.ts";
 import type { Sharing } from "./sharing.ts";
 import { SortedPages } from "./sorted-pages.ts";
 import { statisticsNumbers } from "./statistics-numbers.ts";
+import { tenantStatistics } from "./tenant-figures.ts";
 import { answerInView } from "./view-requests.ts";
 
 /** A page of the longest names with inline data stays below 1 MiB. */
@@ -167,7 +168,7 @@ export class RequestHandler {
         sendNumbers(send, [promisedBytes(this.#stateOf(request.ino), request.ino, request.offsetBytes, request.lengthBytes)]);
         break;
       case "statistics":
-        if (space.isVague || this.#isSpread) later(this.#statistics(), send);
+        if (space.isVague || this.#isSpread || request.within !== undefined) later(this.#statistics(request), send);
         else sendNumbers(send, this.#statisticsNumbers());
         break;
       case "grant":
@@ -407,8 +408,13 @@ export class RequestHandler {
     return { errno: 0, body: found && (found.isPublic || isRestricted !== true) ? Buffer.from(found.path) : nothing };
   }
 
-  async #statistics(): Promise<ReplyBody> {
-    const [usages] = await Promise.all([this.#parts.others?.usages(), this.#parts.space.refresh()]);
+  async #statistics({ within }: Request & { kind: "statistics" }): Promise<ReplyBody> {
+    const { others, quotas, space } = this.#parts;
+    if (within !== undefined) {
+      const [own = noAmount] = await Promise.all([quotas?.usageOf(within), space.refresh()]);
+      return { errno: 0, body: encodeNumbersReply(tenantStatistics(own, space)) };
+    }
+    const [usages] = await Promise.all([others?.usages(), space.refresh()]);
     return { errno: 0, body: encodeNumbersReply(this.#statisticsNumbers(usages)) };
   }
 

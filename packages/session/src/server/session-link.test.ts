@@ -20,7 +20,7 @@ const ino = inodeNumber(9, 4);
 const nothing = (): null => null;
 
 /** The log of this link never takes a command. */
-async function linked() {
+async function linked(onDropped = (reason: string): void => expect.unreachable(reason)) {
   const [clock, pause] = [new ManualClock(), vi.fn<() => void>()];
   const sent: ServerMessage[] = [];
   const log = {
@@ -40,7 +40,7 @@ async function linked() {
     unlinked: { closed: nothing },
   } as unknown as SessionLinkParts & RequestHandlerParts;
   const send = ({ head }: Frame): void => void sent.push(decodeServerMessage(head));
-  const connection = { identity: null, send, pause, flush: nothing } as unknown as Connection;
+  const connection = { identity: null, send, pause, flush: nothing, close: nothing } as unknown as Connection;
   const link = new SessionLink({ ...parts, handler: new RequestHandler(parts) }, connection, {
     admit: () => Promise.resolve({ seq: 0, rejections: [], isSuspended: false, servers: [], coordinator: "" }),
     onEnded: nothing,
@@ -48,7 +48,7 @@ async function linked() {
     onRejected: nothing,
     onConflict: nothing,
     resume: () => Promise.resolve(),
-    onDropped: (reason) => expect.unreachable(reason),
+    onDropped,
   });
   const say = (message: ClientMessage, payload = new Uint8Array(0)): void =>
     connection.onFrames([{ head: encodeClientMessage(message), payload }]);
@@ -101,4 +101,13 @@ test("the server confirms a close", async () => {
   say({ type: "closed", ino });
   await clock.run(1);
   expect(sent).toMatchObject([{ type: "reply", id: closedReplyId }]);
+});
+
+test("no client names stored data itself, so none can give its file the bytes of another", async () => {
+  const change = { setTimes: true, killSetId: false, spill: false, caller: { uid: 0, gid: 0, groups: null }, time: { sec: 1, nsec: 0 } };
+  const extents = [{ lengthBytes: 1, source: { kind: "log", entryIndex: 5, payloadOffsetBytes: 0 } }] as const;
+  const command = { type: "write", ino, offsetBytes: 0, lengthBytes: 1, source: { kind: "extents", extents }, ...change } as const;
+  const reasons: string[] = [];
+  (await linked((reason) => reasons.push(reason))).say({ type: "command", seq: 1, command });
+  expect(reasons).toEqual([expect.stringContaining("the payload does not fit")]);
 });

@@ -289,6 +289,7 @@ export class SessionLink {
     this.#maySkip = message.isReturning;
     const { seq, rejections, isSuspended, servers, coordinator } = await this.#owner.admit(message);
     if (this.isEnded) return;
+    this.#parts.sharing.leases.reaches.set(message.clientId, this.#rules.reach);
     this.#lastSeq = seq;
     this.#queue = this.#openQueue(message.clientId);
     // The welcome acknowledges too. It cannot wait, so it leaves out what has to wait.

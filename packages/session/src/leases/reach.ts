@@ -1,0 +1,47 @@
+/**
+ * Whose leases concern each other. Pure.
+ *
+ * Trees share slots, so the lease of a tenant can cover inodes of others. But the server shows it
+ * no such inode, and lets it change none. So there its lease counts for nothing.
+ */
+import { isSlotKey } from "@cfs/core";
+import type { ClientId, InodeNumber, LeaseKey } from "@cfs/core";
+
+/** What the session of a tenant can read and change. */
+export interface Reach {
+  /** The directory of the tenant. */
+  readonly root: InodeNumber;
+  has(ino: InodeNumber): boolean;
+  /** The tree lies inside the directory of the tenant, or around it. */
+  isRelated(tree: InodeNumber): boolean;
+}
+
+export class Reaches {
+  readonly #bySession: Map<ClientId, Reach> = new Map();
+
+  get isEmpty(): boolean {
+    return this.#bySession.size === 0;
+  }
+
+  isConfined(session: ClientId): boolean {
+    return this.#bySession.has(session);
+  }
+
+  /** Null: the session reaches everything. */
+  set(session: ClientId, reach: Reach | null): void {
+    if (reach === null) this.#bySession.delete(session);
+    else this.#bySession.set(session, reach);
+  }
+
+  covers(session: ClientId, key: LeaseKey): boolean {
+    return isSlotKey(key) || this.#bySession.get(session)?.has(key as InodeNumber) !== false;
+  }
+
+  /** Whether both sessions may use an inode that the key covers. Any slot may have one. */
+  meet(session: ClientId, other: ClientId, key: LeaseKey): boolean {
+    if (this.isEmpty) return true;
+    const [one, another] = [this.#bySession.get(session), this.#bySession.get(other)];
+    if (one !== undefined && another !== undefined) return one.isRelated(another.root);
+    return this.covers(session, key) && this.covers(other, key);
+  }
+}
