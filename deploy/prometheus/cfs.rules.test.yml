@@ -93,6 +93,8 @@ tests:
       - { series: 'cfs_capacity_bytes{cluster="fine-without-growth"}', values: 1000x70 }
       - { series: 'cfs_snapshot_schedules_failing{cluster="CfsScheduleFails"}', values: 1x70 }
       - { series: 'cfs_snapshot_schedules_failing{cluster="fine-CfsScheduleFails"}', values: 0x69 1 }
+      - { series: 'cfs_tenant_quota_used_ratio{cluster="CfsTenantNearlyFull",name="a"}', values: 0.95x70 }
+      - { series: 'cfs_tenant_quota_used_ratio{cluster="fine-CfsTenantNearlyFull",name="a"}', values: 0.85x69 1 }
       - { series: 'cfs_rate_latency_missed{cluster="CfsLatencyMissed"}', values: 1x70 }
       - { series: 'cfs_rate_latency_missed{cluster="fine-CfsLatencyMissed"}', values: 0x69 1 }
       - { series: 'cfs_retention_overdue_seconds{cluster="CfsLockOverdue"}', values: 4000x70 }
@@ -118,6 +120,7 @@ tests:
           - { labels: '{alertname="CfsSpaceFull",cluster="CfsSpaceFull"}', value: 1 }
           - { labels: '{alertname="CfsSpaceLow",cluster="CfsSpaceLow"}', value: 1 }
           - { labels: '{alertname="CfsSpaceRunningOut",cluster="CfsSpaceRunningOut"}', value: 1 }
+          - { labels: '{alertname="CfsTenantNearlyFull",cluster="CfsTenantNearlyFull"}', value: 1 }
           - { labels: '{alertname="CfsLatencyMissed",cluster="CfsLatencyMissed"}', value: 1 }
           - { labels: '{alertname="CfsScheduleFails",cluster="CfsScheduleFails"}', value: 1 }
           - { labels: '{alertname="CfsLockOverdue",cluster="CfsLockOverdue"}', value: 1 }

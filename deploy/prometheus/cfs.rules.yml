@@ -131,6 +131,13 @@ groups:
         annotations:
           summary: "{{ $labels.name }} misses its latency target on {{ $labels.cluster }}."
           runbook_url: file:///usr/share/doc/cfs/operating/rates.md#latency-targets
+      - alert: CfsTenantNearlyFull
+        expr: max by (cluster, name) (cfs_tenant_quota_used_ratio) > 0.9
+        for: 15m
+        labels: { severity: warning }
+        annotations:
+          summary: "Tenant {{ $labels.name }} of {{ $labels.cluster }} has used over 90 % of its quota."
+          runbook_url: file:///usr/share/doc/cfs/operating/tenants.md#watch-them
       - alert: CfsLockOverdue
         expr: max by (cluster) (cfs_retention_overdue_seconds) > 3600
         labels: { severity: warning }

@@ -13,6 +13,8 @@ import { clusterNotes, clusterWarnings } from "./cluster-health.ts";
 import type { ClusterFacts } from "./cluster-health.ts";
 import { lineOf, reason, reasonOfLine } from "./reasons.ts";
 import type { ReasonCode } from "./reasons.ts";
+import { nearlyFullLines, noQuotaLines } from "./tenant-health.ts";
+import type { TenantFigures } from "./tenant-health.ts";
 
 export interface HealthFacts extends ClusterFacts {
   /** Drives of the cluster's table that hold data or should. */
@@ -38,6 +40,7 @@ export interface HealthFacts extends ClusterFacts {
   readonly silentMounts?: readonly Pick<Client, "clientId" | "host" | "mountpoint">[];
   readonly latencyWarnings?: readonly string[];
   readonly quotaCounts?: { readonly soft: number; readonly full: number };
+  readonly tenants?: readonly TenantFigures[];
   readonly tierWarnings?: readonly string[];
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   readonly repairQueued: number;
@@ -198,6 +201,8 @@ function notesOf(facts: HealthFacts): Reason[] {
   const { full = 0, soft = 0 } = facts.quotaCounts ?? {};
   if (full > 0) found.push(reason("quota-full", `${full === 1 ? "1 quota is" : `${full} quotas are`} used up`));
   if (soft > 0) found.push(reason("quota-soft", `${soft === 1 ? "1 quota is" : `${soft} quotas are`} above a soft limit`));
+  found.push(...ofLines("tenant-full", nearlyFullLines(facts.tenants ?? []), "more tenants are nearly full"));
+  found.push(...ofLines("tenant-no-quota", noQuotaLines(facts.tenants ?? []), "more tenants have no quota"));
   if (facts.layout?.m === 1) {
     const text = `new data is stored ${facts.layout.k}+1: it survives the loss of one drive`;
     found.push(reason("one-parity", text, { advice: "with six drives it would survive the loss of two" }));

@@ -22,6 +22,7 @@ import { withOldFields } from "./old-fields.ts";
 import { nodesOf } from "./own-calls.ts";
 import { latencyWarnings } from "./rate-calls.ts";
 import type { Sight } from "./reasons.ts";
+import { tenantFigures } from "./tenant-health.ts";
 
 export interface NodeStatusParts {
   readonly engine: Engine;
@@ -149,6 +150,7 @@ export class NodeStatus {
       silentMounts: engine.sessions.sessions.filter(({ isSuspended }) => isSuspended),
       latencyWarnings: latencyWarnings(engine),
       quotaCounts: engine.quotas.counts,
+      tenants: tenantFigures(engine),
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
       repairQueued: counts.repairQueued,

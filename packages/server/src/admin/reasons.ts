@@ -30,7 +30,7 @@ export type ReasonCode =
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
-  | "lock-overdue" | "cache-too-large"
+  | "lock-overdue" | "cache-too-large" | "tenant-full" | "tenant-no-quota"
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
   | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed" | "quota-full" | "quota-soft";
 
@@ -119,6 +119,8 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "server-draining": { level: "note", page: out, command: "", story: sudden(drainEnd) },
   "quota-full": { level: "note", page: "quotas.md#at-the-limit", command: "cfs admin quota list" },
   "quota-soft": { level: "note", page: "quotas.md#soft-limits", command: "cfs admin quota list" },
+  "tenant-full": { level: "note", page: "tenants.md#watch-them", command: "cfs admin quota list" },
+  "tenant-no-quota": { level: "note", page: "tenants.md#watch-them", command: "cfs admin tenant list" },
   "server-drained": { level: "note", page: out, command: "" },
   "drive-draining": { level: "note", page: "drives.md#commands", command: "", story: sudden(driveEnd("takes data again")) },
   "drive-slow": { level: "note", page: fails, command: drives },

@@ -13,6 +13,8 @@ import type { Usage } from "@cfs/namespace";
 import type { JournalStatistics } from "@cfs/storage";
 import type { NodeStatus } from "../admin/node-status.ts";
 import { ratesOf } from "../admin/rate-calls.ts";
+import { tenantFigures } from "../admin/tenant-health.ts";
+import type { TenantFigures } from "../admin/tenant-health.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
 import { addKeepMetrics } from "./keep-metrics.ts";
 
@@ -49,6 +51,7 @@ export class Metrics {
     this.#addCluster(cluster);
     this.#addTier(cluster);
     this.#addRates();
+    this.#addTenants();
     this.#addSnapshots(cluster);
   }
 
@@ -120,6 +123,13 @@ export class Metrics {
     add("gauge", "cfs_rate_limit_bytes", "The limit for each second; 0 without one", (rate) => rate.limitBytesPerSec);
     add("gauge", "cfs_rate_limit_operations", "The limit for each second; 0 without one", (rate) => rate.limitOpsPerSec);
     add("gauge", "cfs_rate_latency_missed", "1 while the latency target is missed", (rate) => Number(rate.missesTarget));
+  }
+
+  #addTenants(): void {
+    const add = (metric: string, help: string, read: (tenant: TenantFigures) => number): void =>
+      this.#set.gauge(metric, help, () => tenantFigures(this.#engine).map((tenant) => [{ name: tenant.name }, read(tenant)]));
+    add("cfs_tenant_mounts", "Connected mounts and gateways of the tenant", (tenant) => tenant.mountCount);
+    add("cfs_tenant_quota_used_ratio", "Used share of its quota, in bytes or inodes; 0 without one", (tenant) => tenant.usedShare);
   }
 
   #addTraffic(): void {
