@@ -1,6 +1,10 @@
 /** The dashboard of real servers, in Chromium. Needs root and /dev/fuse. */
 import { chown, mkdir, readFile, rename, writeFile } from "node:fs/promises";
 import { join } from "node:path";
+import { connectGateway } from "@cfs/client";
+import { rootInode, silentLogger } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import { addressOf } from "@cfs/rpc";
 import { freePort, programArguments, run, TestNode, withNodes } from "@cfs/testkit";
 import type { Page } from "playwright-core";
 import { beforeAll, describe, expect, test } from "vitest";
@@ -32,6 +36,38 @@ async function visitUsage(page: Page): Promise<void> {
   await page.getByRole("link", { name: "All files" }).click();
   await page.getByRole("link", { name: /^small/ }).click();
   await expectText(page, "Directories", "home/alice");
+}
+
+async function visitTeams(page: Page): Promise<void> {
+  for (const [name, panels] of [
+    ["Space", { "Fullest quotas": /\/team[^]*10.0 GiB/, "Cache directories": /\/kv[^]*2.00 GiB/ }],
+    ["Mounts", { Tenants: /a\s+\/team\s+0\s+500 MiB\/s/, "Rate limits": /tenant a[^]*500 MiB/ }],
+    ["Snapshots", { Retention: /\/records\s+\d/ }],
+  ] as const) {
+    await open(page, name);
+    for (const [title, text] of Object.entries(panels)) await expectText(page, title, text);
+    await expectAccessible(page);
+  }
+}
+
+/** `admin` runs a line of cfs admin. */
+async function setUpTeams(node: TestNode, home: string, admin: (line: string) => Promise<string>): Promise<void> {
+  await expect.poll(() => readFile(node.logPath, "utf8"), { timeout: 60_000 }).toContain("this node serves");
+  const connected = await connectGateway(silentLogger, { server: addressOf(node.address), home, name: "test" });
+  try {
+    const caller = { uid: 0, gid: 0, pid: 0, groups: null };
+    for (const name of ["team", "records", "kv"])
+      await connected.vfs.makeNode(rootInode, name as Name, { kind: "directory", mode: 0o755, umask: 0, rdev: 0, target: null }, caller);
+  } finally {
+    await connected.close();
+  }
+  const lines = [
+    "tenant create a --path /team --rate 500M --ops 20000",
+    "quota set --path /team --bytes 10G --inodes 1000",
+    "retention set /records --for 7y",
+    "cache set /kv --ttl 1h --size 2G",
+  ];
+  await Promise.all(lines.map(admin));
 }
 
 describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
@@ -108,7 +144,7 @@ describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
     });
   });
 
-  test("speaks TLS with the certificate of its server, and locks a revoked administrator out of all servers", async () => {
+  test("speaks TLS, shows tenants and their settings, and locks a revoked administrator out of all servers", async () => {
     await withNodes({ nodes: 0 }, async (cluster) => {
       const env = { ...cluster.environment, HOME: cluster.base };
       const node = new TestNode(cluster.base, 1, await freePort(), 1);
@@ -119,11 +155,13 @@ describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
       const other = new TestNode(cluster.base, 2, await freePort(), 1);
       cluster.nodes.push(node, other);
       await node.start(["init", "--shards", "1", "--http", "127.0.0.1:0"], env);
+      await setUpTeams(node, cluster.base, admin);
       const { token } = JSON.parse(await admin("token create --node --json")) as { token: string };
       await other.start(["join", "--token", token, "--http", "127.0.0.1:0"], { ...env, HOME: join(cluster.base, "other") });
       const browser = await openBrowser();
       const { page, troubles } = await openTab(browser, urlOf(await admin("dashboard --json")).replace("http:", "https:"));
       await expectText(page, "Servers", /2\s+of 2 up/);
+      await visitTeams(page);
       const [spares] = await Promise.all([page.waitForResponse("**/spare-links"), page.reload()]);
       const [spare] = (await spares.json()) as { url: string }[];
       const second = await openTab(browser, spare?.url ?? "");

@@ -31,6 +31,14 @@ test.skipIf(why !== null)("a directory is the root of a mount, for programs and 
     await cluster.cfsMust(["clone", join(path, "file"), join(path, "copy")]);
     expect(await readFile(join(path, "copy"), "utf8")).toBe("mine");
 
+    // What mount(8) runs for a line of fstab.
+    const listed = join(cluster.base, "listed");
+    await mkdir(listed);
+    await cluster.cfsMust(["mount-helper", `${cluster.address}:/projects`, listed, "-o", "ro,_netdev"]);
+    const names = await readdir(listed);
+    await cluster.cfsMust(["umount", listed]);
+    expect(names).toEqual(["a, b"]);
+
     const wrong = join(cluster.base, "wrong");
     await mkdir(wrong);
     await expect(cluster.cfsMust(["mount", "--server", cluster.address, "--subdir", "/outside", wrong])).rejects.toThrow(/no directory/);

@@ -4,19 +4,21 @@
  * on three servers.
  */
 import { randomBytes } from "node:crypto";
-import { mkdir, open, readdir, readFile, rename, stat, symlink, writeFile } from "node:fs/promises";
+import { mkdir, open, readdir, readFile, rename, stat, statfs, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { adminService } from "@cfs/api";
 import type { RateListReply, Tenant } from "@cfs/api";
 import { connectGateway } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
-import { errnoByCode, rootInode, silentLogger } from "@cfs/core";
+import { errnoByCode, rootInode, silentLogger, slotOfKey } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import { addressOf } from "@cfs/rpc";
 import { freePort, programArguments, run, TestNode, whyNoMounts, withNodes } from "@cfs/testkit";
 import type { RemoteListener } from "@cfs/vfs";
 import { expect, test } from "vitest";
+import { RawClient } from "../nfs/raw-client.ts";
+import { Service } from "../nfs/site.ts";
 
 const why = whyNoMounts();
 if (why !== null) console.warn(`skipped: ${why}`);
@@ -58,6 +60,7 @@ async function expectRequestsRefused({ remote, ways }: ConnectedVfs, { own, ownF
     () => remote.allot(otherFile, large.length),
     () => remote.seek(otherFile, 0, 3),
     () => remote.lock(lock, false),
+    () => remote.lock({ ...lock, ino: (otherFile + 2 ** 40) as InodeNumber }, false),
     () => remote.testLock({ ...lock, kind: "whole" }),
     () => remote.fetchSnapshots(other),
     () => snapshot.fetchInode(otherFile, true),
@@ -98,6 +101,41 @@ async function expectCommandsRefused({ remote }: ConnectedVfs, { own, ownFile, o
   await expect.poll(() => errnos).toEqual(commands.map(() => errnoByCode.STALE_HANDLE));
 }
 
+/** It takes leases on the files of the other team, and gives nothing back. */
+async function expectNoDelay({ remote }: ConnectedVfs, { other, otherFile }: Inodes, otherPath: string): Promise<void> {
+  remote.listener = { ...(remote.listener as RemoteListener), onRecall: () => undefined };
+  for (const key of [slotOfKey(otherFile), other, otherFile]) await remote.takeLeases([{ key, mode: "write" }]);
+  await writeFile(join(otherPath, "large"), large);
+  await rename(join(otherPath, "old"), join(otherPath, "older"));
+}
+
+/** The other team has 8 MiB more, and the quota around both is 1 GiB. */
+async function expectOwnFigures({ remote }: ConnectedVfs, mountPath: string): Promise<void> {
+  const [told, shown] = [await remote.statistics(), await statfs(mountPath)];
+  for (const usedBytes of [(told.blocks - told.blocksFree) * told.blockSizeBytes, (shown.blocks - shown.bfree) * shown.bsize])
+    expect(usedBytes / large.length).toSatisfy((count: number) => count >= 3 && count < 4);
+  expect(shown.blocks * shown.bsize).toBeLessThan(2 ** 30);
+}
+
+/** The volume "disk" exists. */
+async function useGateways(server: string, env: NodeJS.ProcessEnv, directory: string): Promise<void> {
+  await using stack = new AsyncDisposableStack();
+  const start = async (...words: string[]): Promise<Service> => {
+    const port = await freePort();
+    const line = programArguments(["gateway", ...words, "--server", server, "--listen", `127.0.0.1:${port}`]);
+    return stack.adopt(new Service([process.execPath, ...line], env, port), async (one) => void (await one.stop("SIGKILL"))).start();
+  };
+  const [nfs, nbd] = await Promise.all([start("nfs", "--squash", "none"), start("nbd")]);
+  using client = await RawClient.connect(nfs);
+  const top = await client.mount("/cfs");
+  expect(await client.status("LOOKUP", top, "b")).toBe("NOENT");
+  await client.write(await client.create(await client.lookup(top, ".."), "by-nfs"), 0, "text", 2);
+  expect(await readFile(join(directory, "by-nfs"), "utf8")).toBe("text");
+  const disk = ["-f", "raw", "-c", "write -P 7 0 4k", "-c", "read -P 7 0 4k", `nbd://127.0.0.1:${nbd.port}/disk`];
+  expect(await run("qemu-io", disk, { timeoutMs: 60_000 })).toMatchObject({ code: 0 });
+  expect(await Promise.all([nfs.stop(), nbd.stop()])).toEqual([0, 0]);
+}
+
 async function useMount(path: string): Promise<void> {
   expect((await readdir(path)).sort()).toEqual(["large", "old"]);
   await mkdir(join(path, "new/deep"), { recursive: true });
@@ -106,6 +144,8 @@ async function useMount(path: string): Promise<void> {
   await symlink("old/deep/file", join(path, "link"));
   await using directory = await open(path);
   await directory.sync();
+  // The lock is asked for while the new file is on its way to its server.
+  expect(await run("flock", [join(path, "old/locked"), "true"], { timeoutMs: 60_000 })).toMatchObject({ code: 0 });
   expect(large.equals(await readFile(join(path, "link")))).toBe(true);
   expect((await stat(join(path, ".snapshots/all/large"))).size).toBe(large.length);
 }
@@ -143,6 +183,8 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
       await writeFile(join(whole, one, "large"), large);
     }
 
+    await writeFile(join(whole, "b/old/more"), randomBytes(8 << 20));
+    await json("quota set --path / --bytes 1G");
     const { tenant } = await json<{ tenant: Tenant }>("tenant create a --path /a --weight 200");
     expect(await admin("tenant create inner --path /a/old")).toContain("tenant a");
     expect(await json("tenant set a --latency 20s")).toMatchObject({ tenant: { limits: { weight: 200, latencyMs: 20_000 } } });
@@ -157,6 +199,7 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
     await cfs(`volume create disk --size 1M --server ${node.address}`, teamHome);
     expect(await readdir(join(whole, "a/.volumes"))).toContain("records");
     expect(await admin("status", teamHome)).toContain("belongs to a tenant");
+    await useGateways(node.address, { ...cluster.environment, HOME: teamHome, XDG_STATE_HOME: "" }, join(whole, "a"));
 
     const operator = await connect(base);
     stack.defer(() => operator.close());
@@ -165,11 +208,13 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
     const client = await connect(teamHome);
     try {
       await expectRequestsRefused(client, inodes);
+      await expectOwnFigures(client, team);
+      await expectNoDelay(client, inodes, join(whole, "b"));
       await expectCommandsRefused(client, inodes);
     } finally {
       await client.close();
     }
-    expect((await readdir(join(whole, "b"))).sort()).toEqual(["large", "old"]);
+    expect((await readdir(join(whole, "b"))).sort()).toEqual(["large", "older"]);
     expect(large.equals(await readFile(join(whole, "b/large")))).toBe(true);
 
     // Only now, because a limited tenant gets no read plans at all.
@@ -177,6 +222,10 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
     const use = async () => (await json<RateListReply>("rate list")).rates.find(({ kind }) => kind === "tenant");
     await expect.poll(async () => (await use())?.totalBytes, { interval: 500 }).toBeGreaterThanOrEqual(large.length);
     expect(await use()).toMatchObject({ name: "a", limitBytesPerSec: 1 << 20 });
+
+    expect(await admin("status")).toContain("tenant a has no quota");
+    await json("quota set --path /a --bytes 3M");
+    await expect.poll(() => admin("status"), { timeout: 60_000 }).toMatch(/tenant a uses \d+ % of its quota/);
 
     await json("tenant remove a");
     expect(await json("tenant create a --path /a")).toMatchObject({ tenant: { machineCount: 0 } });

@@ -1,6 +1,6 @@
 /** The tenants, with their directories and limits. */
 import type { Tenant } from "@cfs/api";
-import { formatBytes } from "@cfs/core/format";
+import { formatBytes, formatCount } from "@cfs/core/format";
 import type { JSX } from "preact";
 import { useCall } from "../api.ts";
 import { Command } from "../parts/command.tsx";
@@ -17,7 +17,7 @@ const columns: readonly Column<Tenant>[] = [
   { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },
   { title: "Machines", cell: ({ machineCount }) => String(machineCount) },
   { title: "Rate limit", cell: ({ limits }) => limit(limits?.bytesPerSec, (bytes) => `${formatBytes(bytes)}/s`) },
-  { title: "Operations limit", cell: ({ limits }) => limit(limits?.opsPerSec, (count) => `${count}/s`) },
+  { title: "Operations limit", cell: ({ limits }) => limit(limits?.opsPerSec, (count) => `${formatCount(count)}/s`) },
 ];
 
 export function TenantsPanel(): JSX.Element {
