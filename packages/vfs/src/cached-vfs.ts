@@ -169,7 +169,7 @@ export class CachedVfs implements GuardedVfs {
     this.swaps = new NameSwaps({ state, commands, tree, errors });
     const ids = parts.ids ?? null;
     const late = (this.#late = new LateChanges({ state, commands, attempts, content, durability, references, conflicts, logger, ids }));
-    this.liveTree = new LiveTree({ ...this.#forgetting, fetcher, attempts, commands, tree, content, errors, ranges: this.#ranges });
+    this.liveTree = new LiveTree({ ...this.#forgetting, fetcher, attempts, commands, tree, quotas, content, errors, ranges: this.#ranges });
     if (parts.inherited !== undefined) durability.inherit(parts.inherited);
     const invalidate = (what: Invalidation): void => this.onInvalidate?.(what);
     const load = (this.load = new LoadMeter(clock));

@@ -49,7 +49,7 @@ export class Applier {
     await this.#clearing.run();
     this.#walk.begin("copying", totalCount);
     await this.#fillDirectory(from, await tree.existing(to), null);
-    await this.#clearing.dropStash();
+    await this.#clearing.dropStash(to, null);
     if (mark === null) return void (await this.#finishDirectory(from, to));
     await this.#walk.settle();
     await this.#copies.copyAttributes(from, to, mark);
@@ -118,6 +118,7 @@ export class Applier {
       this.#walk.result.madeCount++;
     }
     await this.#fillDirectory(from, to, path);
+    await this.#clearing.dropStash(to.ino, path);
     const isChanged = await this.#finishDirectory(from, to.ino);
     if (isKept) this.#walk.result[isChanged ? "changedCount" : "unchangedCount"]++;
   }
@@ -134,7 +135,7 @@ export class Applier {
 
   async #moveBack(ino: InodeNumber, at: EntryName): Promise<boolean> {
     const { tree, caller } = this.#options;
-    const found = await this.#clearing.stashed(ino);
+    const found = await this.#clearing.stashed(ino, at.parent);
     if (found === null || !this.#clearing.isOnlyInside(found.inode)) return false;
     await this.#copies.unsealed(found.inode, () => tree.rename(ino, found.at, at, caller));
     return true;
@@ -154,7 +155,7 @@ export class Applier {
     }
     if (--linked.namesLeft === 0) this.#linked.delete(from.ino);
     const before = linked.copy;
-    const named = before.then((copy) => (copy === null ? this.#firstName(from, at, there) : this.#furtherName(copy, at, there)));
+    const named = before.then((copy) => (copy === null ? this.#firstName(from, at, there) : this.#furtherName(from, copy, at, there)));
     linked.copy = named.catch(() => before);
     return named;
   }
@@ -179,23 +180,25 @@ export class Applier {
     await this.#free(at, there);
     if (await this.#moveBack(from.ino, at)) return tree.existing(from.ino);
     const elsewhere = this.#clearing.hasLinked(from.ino) ? await tree.inode(from.ino) : null;
-    if (elsewhere === null || !this.#clearing.isOnlyInside(elsewhere)) return this.#copies.make(from, at);
-    await this.#link(from.ino, at);
-    return tree.existing(from.ino);
+    const isLinked = elsewhere !== null && this.#clearing.isOnlyInside(elsewhere) && (await this.#link(from.ino, at));
+    return isLinked ? tree.existing(from.ino) : this.#copies.make(from, at);
   }
 
-  async #furtherName(copy: InodeNumber, at: EntryName, there: Inode | null): Promise<InodeNumber> {
+  async #furtherName(from: Inode, copy: InodeNumber, at: EntryName, there: Inode | null): Promise<InodeNumber> {
     if (there?.ino !== copy) {
       await this.#free(at, there);
-      if (!(await this.#moveBack(copy, at))) await this.#link(copy, at);
+      if (!(await this.#moveBack(copy, at)) && !(await this.#link(copy, at))) return this.#firstName(from, at, null);
     }
     this.#walk.result[there?.ino === copy ? "unchangedCount" : "madeCount"]++;
     return copy;
   }
 
-  async #link(ino: InodeNumber, at: EntryName): Promise<void> {
+  /** False if the border of a quota or a tenant lies between them. Then the name needs a copy. */
+  async #link(ino: InodeNumber, at: EntryName): Promise<boolean> {
     const { tree, caller } = this.#options;
+    if ((await tree.borderOf(ino)) !== (await tree.borderOf(at.parent))) return false;
     await this.#copies.unsealed(await tree.existing(ino), () => tree.link(ino, at, caller));
+    return true;
   }
 
   async #free(at: EntryName, there: Inode | null): Promise<void> {

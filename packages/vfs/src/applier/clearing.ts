@@ -5,7 +5,8 @@
  * In a restore, the source has the inode numbers of the target. What was only moved then waits in
  * the **stash**, a directory at the top of the target, under its inode number. So it keeps its
  * inode, and the memory needed does not grow with the moves. To a later run, a stash that a killed
- * run has left is an ordinary directory with moved entries.
+ * run has left is an ordinary directory with moved entries. No rename crosses the border of a quota
+ * or a tenant, so the top of each such tree in the target gets a stash of its own.
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
@@ -27,6 +28,11 @@ export interface Tops {
   readonly spared?: readonly Name[];
 }
 
+interface Stash {
+  readonly ino: InodeNumber;
+  readonly name: Name;
+}
+
 export function isSpared({ to, spared }: Tops, { parent, name }: EntryName): boolean {
   return parent === to && spared?.includes(name) === true;
 }
@@ -38,8 +44,8 @@ export class Clearing {
   readonly #tops: Tops;
   /** Of the files that have or had several names: how many were not found inside the target. */
   readonly #namesOutside: Map<InodeNumber, number> = new Map();
-  #stash: Promise<{ readonly ino: InodeNumber; readonly name: Name }> | null = null;
-  #stashIno: InodeNumber | null = null;
+  /** By the directory that they lie in. */
+  readonly #stashes: Map<InodeNumber, Promise<Stash>> = new Map();
   #isStashing: boolean;
   /** Names of one file lie in different branches, and must not unseal it at the same time. */
   #linkedWork: Promise<unknown> = Promise.resolve();
@@ -67,21 +73,32 @@ export class Clearing {
     return this.#namesOutside.has(ino);
   }
 
-  async stashed(ino: InodeNumber): Promise<{ readonly inode: Inode; readonly at: EntryName } | null> {
-    if (this.#stashIno === null) return null;
-    const at = { parent: this.#stashIno, name: `${ino}` as Name };
+  /** Where the stash for the entries of this directory lies. */
+  async #stashPlaceOf(directory: InodeNumber): Promise<InodeNumber> {
+    const { tree } = this.#options;
+    const border = await tree.borderOf(directory);
+    return border === 0 || border === (await tree.borderOf(this.#tops.to)) ? this.#tops.to : border;
+  }
+
+  /** Null also if it could not move from there into the directory. */
+  async stashed(ino: InodeNumber, directory: InodeNumber): Promise<{ readonly inode: Inode; readonly at: EntryName } | null> {
+    const stash = this.#stashes.size === 0 ? undefined : await this.#stashes.get(await this.#stashPlaceOf(directory));
+    if (stash === undefined) return null;
+    const at = { parent: stash.ino, name: `${ino}` as Name };
     const inode = await this.#options.tree.child(at.parent, at.name);
     return inode && { inode, at };
   }
 
-  /** Removes the stash with all that the source did not need. */
-  async dropStash(): Promise<void> {
-    if (this.#stash === null) return;
-    const { ino, name } = await this.#stash;
+  /** Removes the stash in this directory, if it has one, with all that the source did not need. */
+  async dropStash(parent: InodeNumber, above: Path): Promise<void> {
+    const made = this.#stashes.get(parent);
+    if (made === undefined) return;
+    const { ino, name } = await made;
     const { tree, caller } = this.#options;
     const stash = await tree.existing(ino);
-    await this.#clear(stash, null, { above: null, name });
-    await tree.unlink(stash, { parent: this.#tops.to, name }, caller);
+    await this.#clear(stash, null, { above, name });
+    await tree.unlink(stash, { parent, name }, caller);
+    this.#stashes.delete(parent);
   }
 
   /** `from`: the directory of the source whose entries may stay. */
@@ -96,7 +113,7 @@ export class Clearing {
           const { name, inode } = entry;
           await this.#walk.step();
           if (isSpared(this.#tops, { parent: directory.ino, name })) continue;
-          if (directory.ino === this.#tops.to && inode.ino === (await this.#stash)?.ino) continue;
+          if (this.#isStashing && this.#stashes.has(directory.ino) && inode.ino === (await this.#stashes.get(directory.ino))?.ino) continue;
           const [path, there] = [{ above, name }, (await names?.find(entry)) ?? null];
           const visit = (): Promise<void> => this.#walk.entry(path, () => this.#visit(inode, { parent: directory.ino, name }, there, path));
           await (inode.kind === "directory" ? branch(visit) : visit());
@@ -113,7 +130,9 @@ export class Clearing {
     if (inode.kind === "directory") await this.#clear(inode, old, path);
     else if (old !== null && this.#isStashing && Math.max(inode.nlink, old.nlink) > 1) this.#countName(inode);
     if (isInPlace) return;
-    const takeOut = (): Promise<void> => this.#takeOut(inode.ino, at, old !== null);
+    // A new directory that has got a stash is not empty, and goes with the stash around it.
+    const isKept = old !== null || (this.#isStashing && this.#stashes.has(inode.ino));
+    const takeOut = (): Promise<void> => this.#takeOut(inode.ino, at, isKept);
     if (inode.kind === "directory" || inode.nlink === 1) return takeOut();
     await (this.#linkedWork = this.#linkedWork.then(takeOut, takeOut));
   }
@@ -126,10 +145,10 @@ export class Clearing {
     if (left !== undefined || this.#namesOutside.size < linkedFilesMax) this.#namesOutside.set(ino, (left ?? nlink) - 1);
   }
 
-  async #takeOut(ino: InodeNumber, at: EntryName, isOld: boolean): Promise<void> {
+  async #takeOut(ino: InodeNumber, at: EntryName, isKept: boolean): Promise<void> {
     const { tree, caller } = this.#options;
     await this.#copies.open(await tree.existing(at.parent));
-    const stash = isOld && (await this.stashed(ino)) === null ? await (this.#stash ??= this.#makeStash()) : null;
+    const stash = isKept && (await this.stashed(ino, at.parent)) === null ? await this.#stashFor(at.parent) : null;
     const inode = await tree.existing(ino);
     await this.#copies.unsealed(inode, () =>
       stash === null ? tree.unlink(inode, at, caller) : tree.rename(ino, at, { parent: stash.ino, name: `${ino}` as Name }, caller),
@@ -137,16 +156,22 @@ export class Clearing {
     if (stash === null) this.#walk.result.removedCount++;
   }
 
-  async #makeStash(): Promise<{ readonly ino: InodeNumber; readonly name: Name }> {
+  async #stashFor(directory: InodeNumber): Promise<Stash> {
+    const parent = await this.#stashPlaceOf(directory);
+    const stash = this.#stashes.get(parent) ?? this.#makeStash(parent);
+    this.#stashes.set(parent, stash);
+    return stash;
+  }
+
+  async #makeStash(parent: InodeNumber): Promise<Stash> {
     const { tree, source, caller } = this.#options;
-    const { from, to } = this.#tops;
-    await this.#copies.open(await tree.existing(to));
+    const from = parent === this.#tops.to ? this.#tops.from : await source.inode(parent);
+    await this.#copies.open(await tree.existing(parent));
     for (let count = 1; ; count++) {
       const name = `.cfs-restore-${count}` as Name;
-      if ((await tree.child(to, name)) !== null || (await source.child(from.ino, name)) !== null) continue;
-      const node = { kind: "directory", mode: 0o700, umask: 0, rdev: 0, target: null, beside: to } as const;
-      this.#stashIno = (await tree.make({ parent: to, name }, node, caller)).ino;
-      return { ino: this.#stashIno, name };
+      if ((await tree.child(parent, name)) !== null || (from !== null && (await source.child(from.ino, name)) !== null)) continue;
+      const node = { kind: "directory", mode: 0o700, umask: 0, rdev: 0, target: null, beside: parent } as const;
+      return { ino: (await tree.make({ parent, name }, node, caller)).ino, name };
     }
   }
 }

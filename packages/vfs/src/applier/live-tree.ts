@@ -22,6 +22,7 @@ import { openReadWrite } from "../operations/handles.ts";
 import type { FileHandle } from "../operations/handles.ts";
 import type { References } from "../operations/references.ts";
 import type { Tree } from "../operations/tree.ts";
+import type { QuotaGate } from "../quotas/quota-gate.ts";
 import type { AttributeChange, Awaitable, Caller, Invalidation, NewNode, ViewedRange } from "../vfs.ts";
 import { pageEntries } from "./tree-source.ts";
 import type { TreeEntry, TreePage, TreeSource } from "./tree-source.ts";
@@ -34,6 +35,7 @@ export interface LiveTreeParts {
   readonly durability: Durability;
   readonly references: References;
   readonly tree: Tree;
+  readonly quotas: Pick<QuotaGate, "borderOf">;
   readonly content: FileContent;
   readonly ranges: FileRanges;
   readonly errors: LatchedErrors;
@@ -136,6 +138,11 @@ export class LiveTree implements TreeSource {
     const made = await commands.change(() => ({ ...tree.make(at.parent, at.name, node, caller) }));
     this.#renamed(at, made.ino);
     return made;
+  }
+
+  /** The top of the tree that no link or rename of this inode leaves; 0 outside all. */
+  async borderOf(ino: InodeNumber): Promise<InodeNumber | 0> {
+    return this.#parts.attempts.run(() => this.#parts.quotas.borderOf(ino));
   }
 
   async link(ino: InodeNumber, at: EntryName, caller: Caller): Promise<void> {

@@ -69,6 +69,7 @@ const entryErrors: ReadonlySet<ErrorCode> = new Set([
   "IS_DIRECTORY",
   "STALE_HANDLE",
   "CROSS_DEVICE",
+  "BUSY",
 ]);
 
 export function textOfNames(names: readonly Name[]): string {

@@ -106,9 +106,13 @@ export class QuotaGate {
     this.#movedSeq = this.#parts.durability.lastSeq;
   }
 
+  borderOf(ino: InodeNumber): TreePlace["border"] {
+    return this.#placeOf(ino).border;
+  }
+
   /** For a link or a rename. */
   mustShareBorder(ino: InodeNumber, directory: InodeNumber): void {
-    if (ino !== directory && this.#placeOf(ino).border !== this.#placeOf(directory).border)
+    if (ino !== directory && this.borderOf(ino) !== this.borderOf(directory))
       throw quickError("CROSS_DEVICE", `a directory with a quota or another setting lies between inodes ${ino} and ${directory}`);
   }
 
