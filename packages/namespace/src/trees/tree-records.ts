@@ -13,7 +13,7 @@ export const treeItemsMax = 256;
 export const treesMax = 100_000;
 
 /** The numbers on disk follow this order: uses are only added, at the end. */
-export const treeUses = ["quota", "tenant", "cache", "retention"] as const;
+export const treeUses = ["quota", "tenant"] as const;
 export type TreeUse = (typeof treeUses)[number];
 
 /** A line of the table. The first shard has the original, and each other shard has a copy. */
