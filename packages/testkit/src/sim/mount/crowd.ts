@@ -9,6 +9,7 @@ import { MountNode } from "./mount-node.ts";
 import type { Mounted } from "./mount-node.ts";
 import { drawMountPlan } from "./mount-plan.ts";
 import { standardMountRules } from "./mount-rules.ts";
+import type { MountRules } from "./mount-rules.ts";
 import { superuser } from "./mount-user.ts";
 import { ServerGroup } from "./server-group.ts";
 import { SimWires } from "./sim-connection.ts";
@@ -24,7 +25,7 @@ export class Crowd {
   readonly #readRate: number;
   readonly #mounts: readonly MountNode[];
 
-  constructor(seed: number, keepsSessions = true, serverCounts: readonly number[] = [1, 3]) {
+  constructor(seed: number, keepsSessions = true, serverCounts: readonly number[] = [1, 3], rules: MountRules = standardMountRules) {
     const sim = (this.sim = new Simulation({ seed }));
     const { random } = sim;
     const serverCount = random.pick(serverCounts);
@@ -33,7 +34,7 @@ export class Crowd {
     this.#readRate = random.pick([0, 0, 0.8]);
     const wires = (this.wires = new SimWires(sim, random, null));
     wires.delayMeanUs = random.pick([3_000, 20_000]);
-    const parts = { sim, wires, rules: standardMountRules, logger: () => silentLogger, plan };
+    const parts = { sim, wires, rules, logger: () => silentLogger, plan };
     const history = { submitted: nothing, promised: nothing };
     this.servers = new ServerGroup({ ...parts, onApplied: nothing, observe: nothing });
     this.#mounts = [4, 5, 6].map((id) => new MountNode({ ...parts, random: random.fork(`${id}`), history, onMounted: nothing }, id));

@@ -59,7 +59,7 @@ function hideRestores(state: KvState): () => void {
 }
 
 /** `spoil` changes the state for a batch that has only such commands, and returns the undo. */
-function aroundApply(machine: NamespaceMachine, isSpoiled: (type: string) => boolean, spoil: (state: KvState) => () => void): void {
+export function aroundApply(machine: NamespaceMachine, isSpoiled: (type: string) => boolean, spoil: (state: KvState) => () => void): void {
   const apply = machine.apply.bind(machine);
   machine.apply = (commands, index) => {
     const undo = commands.every(({ command }) => isSpoiled(decodeEntry(command).command.type)) ? spoil(machine.state) : null;

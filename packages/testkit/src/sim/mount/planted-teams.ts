@@ -1,0 +1,62 @@
+/** Bugs to plant in quotas and retention: proof that teams.test.ts notices them. */
+import type { Shards } from "@cfs/engine";
+import { decodeEntry } from "@cfs/replication";
+import type { Sharing } from "@cfs/session/server";
+import type { MountRules } from "./mount-rules.ts";
+import { aroundApply } from "./planted-snapshots.ts";
+
+/** A new coordinator gives credit before it knows what the old credit has paid for. */
+export function creditOutlivesEpoch(): Partial<MountRules> {
+  const sharings = new WeakMap<Shards, Sharing>();
+  return {
+    shards: (shards, sharing) => void sharings.set(shards, sharing),
+    engine: ({ quotas, shards }) => {
+      const [credit, sharing] = [quotas.credit.bind(quotas), sharings.get(shards) as Sharing];
+      quotas.credit = (...wish) => {
+        sharing.whenSettled = (work) => {
+          Reflect.deleteProperty(sharing, "whenSettled");
+          work();
+        };
+        return credit(...wish);
+      };
+    },
+  };
+}
+
+/** After a chown the old owner still pays. */
+export function chownKeepsCharge(): Partial<MountRules> {
+  return {
+    machine: (machine) =>
+      aroundApply(
+        machine,
+        (type) => type === "setAttributes",
+        ({ quotas }) => {
+          quotas.takeOut = () => undefined;
+          return () => Reflect.deleteProperty(quotas, "takeOut");
+        },
+      ),
+  };
+}
+
+/** A server ends the dates that the clock of a mount has passed. */
+export function trustMountTime(): Partial<MountRules> {
+  let newestSec = 0;
+  return {
+    machine: (machine) => {
+      const apply = machine.apply.bind(machine);
+      machine.apply = (commands, index) => {
+        for (const { command } of commands.map((one) => decodeEntry(one.command)))
+          if (command.type === "makeNode") newestSec = Math.max(newestSec, command.time.sec);
+        return apply(commands, index);
+      };
+    },
+    engine: ({ keep: { retention }, shards }) => {
+      Object.defineProperty(retention, "nowSec", { get: () => newestSec });
+      const commit = shards.commit.bind(shards);
+      shards.commit = (shard, command, why) =>
+        command.type === "changeKeep" && command.change.kind === "date"
+          ? commit(shard, { ...command, change: { ...command.change, time: { sec: newestSec, nsec: 0 } } }, why)
+          : commit(shard, command, why);
+    },
+  };
+}
