@@ -1,8 +1,10 @@
 /** Needs root and FUSE. Quotas as an administrator and a user meet them, also after a crash. */
 import { link, mkdir, rename, rm, stat, statfs, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { whyNoMounts, withCluster } from "@cfs/testkit";
+import { freePort, whyNoMounts, withCluster } from "@cfs/testkit";
 import { expect, test } from "vitest";
+import { RawClient, withMode } from "../nfs/raw-client.ts";
+import { Site } from "../nfs/site.ts";
 
 const why = whyNoMounts();
 if (why !== null) console.warn(`skipped: ${why}`);
@@ -51,3 +53,41 @@ test.skipIf(why !== null)("a quota stops the call that crosses it, and stays exa
     await cluster.cfsMust(["fsck", "--server", cluster.address]);
   }),
 );
+
+test("NFS clients get DQUOT, NBD clients ENOSPC, and the metric of the alert counts both", { timeout: 180_000 }, async () => {
+  await using site = new Site();
+  const [port, httpPort, nbdPort] = await Promise.all([freePort(), freePort(), freePort()]);
+  const server = `127.0.0.1:${port}`;
+  const cfs = (line: string): Promise<string> => site.cfs(...line.split(" "), "--server", server);
+  const flags = ["--listen", server, "--http", `127.0.0.1:${httpPort}`, "--shards", "3", "--json"];
+  await site.start(["server", "start", "--data", site.directory("drive"), ...flags], port);
+  const shares = [{ name: "/all", metadata: "main", squash: "none" }];
+  using client = await RawClient.connect(await site.gateway({ stores: { main: { type: "cluster", server } }, shares }));
+  const root = await client.mount("/all");
+  const team = await client.mkdir(root, "team");
+  const file = await client.create(team, "file");
+  await cfs("admin quota set --path /team --bytes 1M --inodes 2");
+  for (const at of [0, mebi / 2]) await client.write(file, at, "x".repeat(mebi / 2));
+  expect(await client.status("WRITE", file, BigInt(mebi), 1, 0, "x")).toBe("DQUOT");
+  expect(await client.status("MKDIR", team, "more", ...withMode(0o777))).toBe("DQUOT");
+  expect(await client.status("RENAME", team, "file", root, "file")).toBe("XDEV");
+  await client.write(file, 0, "overwritten");
+  await client.commit(file);
+
+  await cfs("volume create disk --size 64M");
+  await cfs("admin quota set --path /.volumes --bytes 4M");
+  await site.start(["gateway", "nbd", "--server", server, "--listen", String(nbdPort)], nbdPort);
+  const qemuIo = async (...commands: string[]): Promise<string> => {
+    const words = ["-f", "raw", ...commands.flatMap((one) => ["-c", one]), `nbd://127.0.0.1:${nbdPort}/disk`];
+    const { stdout, stderr } = await site.run("qemu-io", ...words);
+    return stdout + stderr;
+  };
+  expect(await qemuIo("write -P 1 0 3M", "write 8M 2M")).toMatch(/^wrote 3145728.*write failed: No space left on device/s);
+  // Also far above its limit a disk can be opened, overwritten and trimmed.
+  await cfs("admin quota set --path /.volumes --bytes 1M");
+  const metrics = async (): Promise<string> => (await fetch(`http://127.0.0.1:${httpPort}/metrics`)).text();
+  await expect.poll(metrics, { timeout: 60_000, interval: 250 }).toMatch(/^cfs_quotas\{.*state="full".*\} 2$/m);
+  expect(await qemuIo("read -P 1 0 3M", "write -P 2 0 1M", "flush", "discard 0 64M", "write 8M 64k")).not.toMatch(/fail|error|can't/i);
+  await cfs("admin quota set --path /.volumes --bytes 1K");
+  await cfs("volume delete disk");
+});

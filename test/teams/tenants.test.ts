@@ -4,7 +4,7 @@
  * on three servers.
  */
 import { randomBytes } from "node:crypto";
-import { mkdir, open, readdir, readFile, rename, stat, statfs, symlink, writeFile } from "node:fs/promises";
+import { mkdir, open, readdir, readFile, rename, rm, stat, statfs, symlink, writeFile } from "node:fs/promises";
 import { join } from "node:path";
 import { adminService } from "@cfs/api";
 import type { RateListReply, Tenant } from "@cfs/api";
@@ -15,6 +15,7 @@ import type { InodeNumber, Name } from "@cfs/core";
 import type { ClientCommand } from "@cfs/namespace";
 import { addressOf } from "@cfs/rpc";
 import { freePort, programArguments, run, TestNode, whyNoMounts, withNodes } from "@cfs/testkit";
+import { retainUntil } from "@cfs/vfs";
 import type { RemoteListener } from "@cfs/vfs";
 import { expect, test } from "vitest";
 import { RawClient } from "../nfs/raw-client.ts";
@@ -150,7 +151,41 @@ async function useMount(path: string): Promise<void> {
   expect((await stat(join(path, ".snapshots/all/large"))).size).toBe(large.length);
 }
 
-test.skipIf(why !== null)("a tenant reaches its directory only, until it is removed", { timeout: 240_000 }, () =>
+async function useQuota(path: string, cfs: (line: string) => Promise<string>): Promise<void> {
+  const { blocks, bavail, bsize } = await statfs(path);
+  expect(blocks * bsize).toBe(16 << 20);
+  expect(await cfs(`quota ${path}`)).toContain("16.0 MiB");
+  await writeFile(join(path, "fits"), Buffer.alloc(bavail * bsize, 1), { flush: true });
+  await expect(writeFile(join(path, "more"), large)).rejects.toMatchObject({ errno: -errnoByCode.QUOTA });
+  expect(await cfs(`clone ${path}/large ${path}/no-room`)).toContain("QUOTA");
+  for (const one of ["fits", "more", "no-room"]) await rm(join(path, one), { force: true });
+}
+
+/** Only a cluster with certificates has an audit log. */
+async function expectLocksAudited(
+  admin: (line: string) => Promise<string>,
+  connect: () => Promise<ConnectedVfs>,
+  ino: InodeNumber,
+): Promise<void> {
+  const program = await connect();
+  try {
+    await retainUntil(program.vfs, ino, 4_000_000_000, { ...caller, groups: [] });
+  } finally {
+    await program.close();
+  }
+  for (const words of ["set /b/large --for 1d", "hold /b/large", "set --snapshot all --for 1d"]) await admin(`retention ${words}`);
+  await admin("snapshot delete all");
+  await expect
+    .poll(() => admin("audit"), { interval: 500, timeout: 60_000 })
+    .toMatch(/client .* set retention .*\/b\/large.*4000000000000.* ok/);
+  const lines = await admin("audit");
+  expect(lines).toMatch(/set retention .*\/b\/large.* a date can only grow/);
+  expect(lines).toMatch(/set legal hold .*\/b\/large.* ok/);
+  expect(lines).toMatch(/set retention .*"all".* ok/);
+  expect(lines).toMatch(/delete snapshot .* is locked/);
+}
+
+test.skipIf(why !== null)("a tenant reaches its directory only, until it is removed", { timeout: 420_000 }, () =>
   withNodes({ nodes: 0 }, async (cluster) => {
     const { base } = cluster;
     const node = new TestNode(base, 1, await freePort(), 1);
@@ -162,8 +197,8 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
     };
     const admin = (line: string, home = base): Promise<string> => cfs(`admin ${line} --server ${node.address}`, home);
     const json = async <Reply>(line: string): Promise<Reply> => JSON.parse(await admin(`${line} --json`)) as Reply;
-    const connect = (home: string) =>
-      connectGateway(silentLogger, { server: addressOf(node.address), home, name: "test", settings: { isReadOnly: true } });
+    const connect = (home: string, isReadOnly = true) =>
+      connectGateway(silentLogger, { server: addressOf(node.address), home, name: "test", settings: { isReadOnly } });
     await using stack = new AsyncDisposableStack();
     cluster.nodes.push(node);
     await Promise.all([whole, team, teamHome].map((path) => mkdir(path)));
@@ -200,6 +235,10 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
     expect(await readdir(join(whole, "a/.volumes"))).toContain("records");
     expect(await admin("status", teamHome)).toContain("belongs to a tenant");
     await useGateways(node.address, { ...cluster.environment, HOME: teamHome, XDG_STATE_HOME: "" }, join(whole, "a"));
+    await json("quota set --path /a --bytes 16M");
+    await useQuota(team, (line) => cfs(line, teamHome));
+    expect(await admin("quota remove --path /a", teamHome)).toContain("belongs to a tenant");
+    await json("quota remove --path /a");
 
     const operator = await connect(base);
     stack.defer(() => operator.close());
@@ -216,6 +255,8 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
     }
     expect((await readdir(join(whole, "b"))).sort()).toEqual(["large", "older"]);
     expect(large.equals(await readFile(join(whole, "b/large")))).toBe(true);
+
+    await expectLocksAudited(admin, () => connect(base, false), inodes.otherFile);
 
     // Only now, because a limited tenant gets no read plans at all.
     await json("tenant set a --rate 1M");

@@ -11,8 +11,8 @@ import { CfsError, errnoByCode, Serial, stopStep } from "@cfs/core";
 import type { ClientId, Clock, Logger, Random, SegmentId } from "@cfs/core";
 import type { EngineDrive, OtherNodes, OwnDrives } from "@cfs/drives";
 import { Capacity, payloadPool } from "@cfs/drives";
-import { listSchedules } from "@cfs/namespace";
-import type { FragmentPlace, Segment } from "@cfs/namespace";
+import { isLockByClient, listSchedules } from "@cfs/namespace";
+import type { FragmentPlace, Segment, SetXattr } from "@cfs/namespace";
 import type { FileGroupLog } from "@cfs/replication";
 import type { Connection } from "@cfs/rpc";
 import { SessionServer, Sharing } from "@cfs/session/server";
@@ -102,6 +102,8 @@ export interface EngineParts {
   readonly rebuildAt: (node: number, request: RebuildRequest) => Promise<FragmentPlace>;
   /** A mount has reported a late change that it could not apply. */
   readonly onConflict?: (report: ConflictReport) => void;
+  /** A program has given a file a date or a legal hold. */
+  readonly onLock?: (command: SetXattr, clientId: ClientId) => void;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -316,10 +318,11 @@ export class Engine {
       clock,
       logger,
       figures,
-      onApplied: (command, entryIndex) => {
+      onApplied: (command, entryIndex, clientId) => {
         // The queue would grow without a limit. The packer finds these writes when it starts again.
         if (!this.#own.packer.isStopped) this.packQueue.addApplied(shards, command, entryIndex);
         this.defragmenter.applied(command);
+        if (command.type === "setXattr" && isLockByClient(command)) this.#parts.onLock?.(command, clientId);
       },
       endSession: (clientId) => this.reclaimer.endSession(clientId),
       findPath: (ino) => this.paths.ofInode(ino, { entries: pathEntriesMax }),

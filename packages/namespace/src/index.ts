@@ -141,7 +141,7 @@ export { keepSettingsCodec } from "./keep/keep-format.ts";
 export { dateSecMax, isNoLock, keepItemsMax, keepRootsMax, noLock } from "./keep/keep-records.ts";
 export type { CacheDirectory, Due, KeepChange, KeepRoot, KeepSettings, KeepSums, LockTarget } from "./keep/keep-records.ts";
 export type { RetentionDefault, RetentionLock, TopUse, WaitingFile, WaitingStep } from "./keep/keep-records.ts";
-export { isOwnXattr, isRetained, legalHoldName, lockOf, retainUntilName, xattrLocks } from "./keep/retention.ts";
+export { isLockByClient, isOwnXattr, isRetained, legalHoldName, lockOf, retainUntilName, xattrLocks } from "./keep/retention.ts";
 export { trashEntryKey } from "./format/keys.ts";
 export { readTrashId, writeTrashId } from "./trash/trash-format.ts";
 export { isEntryOf, trashItemsMax, trashRootsMax } from "./trash/trash-records.ts";

@@ -8,10 +8,10 @@ import type { Catalog } from "@cfs/catalog";
 import type { Beat, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
 import { ClusterDrives, ClusterNodes, NodeBook, NodeReports } from "@cfs/cluster";
 import { CfsError, ownVersion, Serial, stopStep } from "@cfs/core";
-import type { Clock, Logger, Random } from "@cfs/core";
+import type { Clock, InodeNumber, Logger, Random } from "@cfs/core";
 import type { BlockThreads, NodeCallsParts, OpenDrives, OwnDrives } from "@cfs/drives";
 import { NodeCalls } from "@cfs/drives";
-import { Engine, FileLayouts } from "@cfs/engine";
+import { Engine, FileLayouts, shownName } from "@cfs/engine";
 import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions, WorkerGuard } from "@cfs/engine";
 import type { ConflictReport } from "@cfs/session/server";
 import type { AbandonableIo } from "@cfs/storage";
@@ -24,6 +24,7 @@ import { Webhooks } from "./feed/webhooks.ts";
 import { Metrics } from "./http/metrics.ts";
 import { openEpochInsight } from "./insight/epoch-insight.ts";
 import type { NodeInsight } from "./insight/node-insight.ts";
+import { AuditedLocks } from "./trust/audited-locks.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import type { Upkeep } from "./upkeep.ts";
 
@@ -74,6 +75,7 @@ export interface Service extends Served {
 }
 
 const rebuildTimeoutMs = 30_000;
+const lockPathEntriesMax = 20_000;
 
 /** AGAIN when the epoch is over. */
 export async function openService(
@@ -88,8 +90,10 @@ export async function openService(
   const nodeCalls = new NodeCalls({ ...parts, security: () => parts.trust()?.security ?? null });
   const rebuildAt: EngineParts["rebuildAt"] = (node, request) =>
     node === self ? upkeep.rebuilder.rebuild(request) : nodeCalls.call(node, maintenanceService.rebuild, request, rebuildTimeoutMs);
-  const engine = await Engine.open(
-    { ...parts, drives: open, rebuildAt, onConflict: (conflict) => noteConflict(parts, conflict) },
+  const locks = auditedLocks(parts, () => engine);
+  atStop("the audit of locks", () => locks.close());
+  const engine: Engine = await Engine.open(
+    { ...parts, drives: open, rebuildAt, onConflict: (conflict) => noteConflict(parts, conflict), onLock: locks.note.bind(locks) },
     { ...options, clusterId, ...ownerOfRoot(options.home) },
   );
   atStop("the engine", () => engine.close());
@@ -142,6 +146,14 @@ export async function openService(
 function serveIndex(engine: Engine, { catalog, keeper, clock }: ServiceParts): () => void {
   const scan = new FileScan(engine, clock);
   return keeper === null ? () => undefined : catalog.attach(scan);
+}
+
+function auditedLocks({ trust, clock, logger }: ServiceParts, engine: () => Engine): AuditedLocks {
+  const pathOf = async (ino: InodeNumber): Promise<string | null> => {
+    const found = await engine().paths.ofInode(ino, { entries: lockPathEntriesMax });
+    return found && shownName(found.path);
+  };
+  return new AuditedLocks({ audit: () => trust()?.audit ?? null, sessions: () => engine().sessions.sessions, pathOf, clock, logger });
 }
 
 function noteConflict({ trust, insight }: ServiceParts, { clientId: subject, certificate, host, path, result }: ConflictReport): void {

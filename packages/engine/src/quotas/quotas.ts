@@ -1,16 +1,17 @@
 /**
- * The quotas of the cluster (docs/adr/0045-trees-and-quotas.md). All but `bars` and `news` runs on
- * the coordinator.
+ * The quotas of the cluster (docs/adr/0045-trees-and-quotas.md). All but `bars`, `news` and
+ * `tooFullFor` runs on the coordinator.
  *
  * Invariant: the work of a round grows with the accounts that have changed, not with all quotas.
  */
 import { CfsError, Serial } from "@cfs/core";
 import type { ClientId, Clock, InodeNumber, Logger } from "@cfs/core";
-import { accountName, live, measures, noAmount, quotasMax } from "@cfs/namespace";
+import { accountName, limitInForce, live, measures, noAmount, quotasMax } from "@cfs/namespace";
 import type { Account, Amount, CreditAnswer, CreditWish, Quota, QuotaNews, QuotaReport } from "@cfs/namespace";
 import { barName } from "@cfs/session/server";
 import type { QuotaBars, QuotaPort, SessionServer, Sharing } from "@cfs/session/server";
 import type { Shards } from "../shards/shards.ts";
+import type { Called } from "../shards/team.ts";
 import type { Views } from "../snapshots/views.ts";
 import type { Trees } from "../trees/trees.ts";
 import { QuotaCredits } from "./quota-credits.ts";
@@ -28,6 +29,10 @@ export interface QuotasParts {
   readonly logger: Logger;
 }
 
+interface RoomCalls {
+  quotaTooFull(accounts: readonly Account[], bytes: number): Promise<Account | null>;
+}
+
 const pageQuotas = 1024;
 /** Each round also looks at so many quotas whose usage has not changed. */
 const sweptMax = 32;
@@ -36,6 +41,7 @@ export class Quotas implements QuotaPort {
   readonly #parts: QuotasParts;
   readonly #all: QuotaShards;
   readonly #credits: QuotaCredits;
+  readonly #coordinator: Called<RoomCalls>;
   /** For changes of the records. */
   readonly #turns = new Serial();
   /** A reading that began earlier must not overwrite a later one. */
@@ -47,6 +53,7 @@ export class Quotas implements QuotaPort {
   readonly #due = new Set<QuotaLedger>();
   readonly #bars = { full: new Set<string>(), overdrawn: new Set<string>() };
   #areBarsSent = true;
+  #search: Iterator<QuotaLedger, undefined> = this.#ledgers.values();
   readonly #ownerSteps = new Serial();
   #owners: "unwanted" | "wanted" | "counted" = "unwanted";
 
@@ -59,6 +66,8 @@ export class Quotas implements QuotaPort {
       hasSession: (clientId) => parts.sessions().has(clientId),
       now: () => this.#now,
     });
+    const { team } = parts.shards;
+    this.#coordinator = team.offer<RoomCalls>({ quotaTooFull: (accounts, bytes) => this.#tooFull(accounts, bytes) })(team.coordinator);
     parts.trees.onChange = () => parts.sessions().tellQuotas();
   }
 
@@ -185,6 +194,15 @@ export class Quotas implements QuotaPort {
     return (await this.#all.usages([this.#parts.trees.nestedIn(tree).map((id) => ({ kind: "directory", id }))]))[0] ?? noAmount;
   }
 
+  tooFullFor(accounts: readonly Account[], bytes: number): Promise<Account | null> {
+    return this.#coordinator.quotaTooFull(accounts, bytes);
+  }
+
+  async #tooFull(accounts: readonly Account[], bytes: number): Promise<Account | null> {
+    const full = (await this.report(accounts)).find((report) => report.used.bytes + bytes > limitInForce(report, "bytes", this.#now.sec));
+    return full === undefined ? null : { kind: full.kind, id: full.id };
+  }
+
   /** All quotas, with the usage that the worker has last seen. */
   async list(): Promise<QuotaReport[]> {
     await this.#loaded();
@@ -220,7 +238,11 @@ export class Quotas implements QuotaPort {
     this.#due.clear();
     await this.#read(due);
     await this.#judgeAll(due);
-    for (const { quota, used } of due) if (quota.kind === "directory" && used.inodes === 0) await this.#removeIfGone(quota);
+    // A file with a name outside still counts when its directory is gone. So one other is tried.
+    const { value: other } = this.#search.next();
+    if (other === undefined) this.#search = this.#ledgers.values();
+    for (const { quota } of new Set([...due.filter(({ used }) => used.inodes === 0), ...(other === undefined ? [] : [other])]))
+      if (quota.kind === "directory") await this.#removeIfGone(quota);
   }
 
   async #findDue(): Promise<void> {

@@ -30,6 +30,10 @@ export function isOwnXattr(name: string): boolean {
   return name.startsWith("system.cfs.");
 }
 
+export function isLockByClient({ flags, name }: SetXattr): boolean {
+  return flags === xattrLocks && isOwnXattr(name);
+}
+
 export function isRetained({ flags, xattrNames }: Pick<Inode, "flags" | "xattrNames">): boolean {
   return (flags & inodeFlag.immutable) !== 0 && (xattrNames.includes(retainUntilName) || xattrNames.includes(legalHoldName));
 }

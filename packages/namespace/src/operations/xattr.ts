@@ -12,7 +12,7 @@ import { isInGroupOrRoot, isOwnerOrPrivileged, isPrivileged, mayAccess, mayWrite
 import type { SetXattr } from "../commands.ts";
 import { noteChange } from "../feed/note-events.ts";
 import { xattrNameBytes } from "../format/keys.ts";
-import { isOwnXattr, lockByClient, xattrLocks } from "../keep/retention.ts";
+import { isLockByClient, isOwnXattr, lockByClient } from "../keep/retention.ts";
 import { done, fail } from "../outcome.ts";
 import type { Inode } from "../state/records.ts";
 import type { Outcome, State } from "../state/state.ts";
@@ -115,7 +115,7 @@ function setAcl(state: State, inode: Inode, command: SetXattr): Outcome {
 export function setXattr(state: State, command: SetXattr): Outcome {
   const inode = state.inode(command.ino);
   if (inode === null) return fail("STALE_HANDLE");
-  if (command.flags === xattrLocks && isOwnXattr(command.name)) return lockByClient(state, inode, command);
+  if (isLockByClient(command)) return lockByClient(state, inode, command);
   if (isSealedFor(inode, command)) return fail("NOT_PERMITTED");
   if (command.name === accessAclName || command.name === defaultAclName) return setAcl(state, inode, command);
   const error = namespaceError(state, inode, command) ?? valueError(inode, command);

@@ -3,5 +3,6 @@ export { root } from "./callers.ts";
 export { DrawnCommands } from "./drawn-commands.ts";
 export type { Draw, DrawnCommand } from "./drawn-commands.ts";
 export { OneState } from "./one-state.ts";
+export { Shell } from "./shell.ts";
 export { firstDifference, treeRecords } from "./tree-records.ts";
 export { ReplayedTree } from "./replayed-tree.ts";

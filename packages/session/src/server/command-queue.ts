@@ -366,7 +366,7 @@ export class CommandQueue {
       if (log.state.segment(segment.id) === null) onRejected?.();
       for (const write of writes) this.#events.onRejected(write.seq, write.command, error);
     };
-    const applied = (entryIndex: number): void => placed.forEach((write) => this.#parts.onApplied(write, entryIndex));
+    const applied = (entryIndex: number): void => placed.forEach((write) => this.#parts.onApplied(write, entryIndex, this.#clientId));
     this.#send(log, { seq, firstSeq: writes[0]?.seq, command: { type: "writeSegment", segment, writes: placed } }, null, rejected, applied);
   }
 
@@ -379,7 +379,7 @@ export class CommandQueue {
       this.#directoryCount = this.#proposedCount + 1;
     const logged = unlinked.commandFor(command, this.#clientId);
     this.#send(log, { seq, command: logged }, payload, rejected, (entryIndex) => {
-      if (logged.type !== "handOver") return onApplied(command, entryIndex);
+      if (logged.type !== "handOver") return onApplied(command, entryIndex, this.#clientId);
       unlinked.passOn(logged.ino, logged.clientId).catch((reason: unknown) => this.#events.onFailed(CfsError.from(reason)));
     });
   }

@@ -116,7 +116,7 @@ export class LinkRules {
 
   /** Why the command is not carried out; null when it may be. */
   refusalOf(command: ClientCommand, clientId: ClientId, queue: CommandQueue): Promise<CfsError | null> | null {
-    const [ofAccess, ofQuota] = [this.#refusalOfAccess(command, clientId, queue), this.#quotas.refusalOf(command)];
+    const [ofAccess, ofQuota] = [this.#refusalOfAccess(command, clientId, queue), this.#quotas.refusalOf(command, queue)];
     return ofAccess === null || ofQuota === null ? (ofAccess ?? ofQuota) : ofAccess.then((refusal) => refusal ?? ofQuota);
   }
 

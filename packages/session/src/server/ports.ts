@@ -228,6 +228,8 @@ export interface QuotaPort {
   report(accounts: readonly Account[]): Promise<QuotaReport[]>;
   /** Of a tree with its nested trees, also without a quota. */
   usageOf(tree: InodeNumber): Promise<Amount>;
+  /** One of the accounts that has no room for so many bytes, or null. Any node can ask. */
+  tooFullFor(accounts: readonly Account[], bytes: number): Promise<Account | null>;
 }
 
 interface Durations {
@@ -247,4 +249,4 @@ export interface SessionFigures {
 /**
  * Hears of each command of a client that has taken effect, with the index of its entry in the log.
  */
-export type OnApplied = (command: ClientCommand, entryIndex: number) => void;
+export type OnApplied = (command: ClientCommand, entryIndex: number, clientId: ClientId) => void;

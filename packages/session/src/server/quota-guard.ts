@@ -8,7 +8,8 @@
 import { CfsError, RecentMap } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { accountName, fileSizeMax, groupOfNew, measures, unallocatedBytes } from "@cfs/namespace";
-import type { Account, ClientCommand, Inode, KvState, Measure } from "@cfs/namespace";
+import type { Account, Allocate, ClientCommand, CopyRange, Inode, KvState, Measure } from "@cfs/namespace";
+import type { CommandQueue } from "./command-queue.ts";
 import type { OtherServers, QuotaPort, ShardLogs } from "./ports.ts";
 import { placeOfTree } from "./quota-requests.ts";
 import { findLog } from "./shard-logs.ts";
@@ -16,7 +17,7 @@ import { findLog } from "./shard-logs.ts";
 export interface QuotaGuardParts {
   readonly shards: ShardLogs;
   readonly others: Pick<OtherServers, "read">;
-  readonly quotas?: Pick<QuotaPort, "bars">;
+  readonly quotas?: Pick<QuotaPort, "bars" | "tooFullFor">;
 }
 
 type Charged = Pick<Inode, "tree" | "uid" | "gid" | "mode">;
@@ -41,7 +42,10 @@ export class QuotaGuard {
   }
 
   /** Why the command is not carried out; null when it may be. */
-  refusalOf(command: ClientCommand): Promise<CfsError | null> | null {
+  refusalOf(command: ClientCommand, queue: Pick<CommandQueue, "waitFor">): Promise<CfsError | null> | null {
+    // One such command can take any amount at once, so a bar would come too late for it.
+    if (!this.knowsQuotas && (command.type === "copyRange" || (command.type === "allocate" && command.action !== "punch")))
+      return this.#mayHaveQuotas ? new Promise((resolve) => queue.waitFor(() => this.#measure(command).then(resolve))) : null;
     const bars = this.#parts.quotas?.bars[this.knowsQuotas ? "overdrawn" : "full"];
     if (bars === undefined || bars.size === 0) return null;
     // The server has the inode that a command names first.
@@ -56,6 +60,28 @@ export class QuotaGuard {
       (copy) => this.#judge(command, bars, (ino) => (ino === elsewhere && copy.kind === "inode" ? copy.inode : null) ?? this.#known(ino)),
       (reason: unknown) => CfsError.from(reason),
     );
+  }
+
+  /** Without this, nodes of older releases may be there, which would not answer. */
+  get #mayHaveQuotas(): boolean {
+    return this.#parts.shards.list.some((log) => log !== null && (log.state.trees.number > 0 || log.state.quotas.ownerCount !== null));
+  }
+
+  /** A copy ends with its source, and has its holes. */
+  #bytesOfCopy({ source, sourceOffsetBytes, target, targetOffsetBytes, lengthBytes, cut }: CopyRange): number {
+    const from = cut === undefined ? findLog(this.#parts.shards, source)?.state.inode(source) : null;
+    const copiedBytes = Math.min(lengthBytes, (from?.sizeBytes ?? Infinity) - sourceOffsetBytes);
+    return copiedBytes <= 0 ? 0 : Math.min(this.#unallocated(target, targetOffsetBytes, copiedBytes), from?.allocatedBytes ?? Infinity);
+  }
+
+  /** All earlier commands of the mount are applied. */
+  async #measure(command: Allocate | CopyRange): Promise<CfsError | null> {
+    const [ino, bytes] =
+      command.type === "copyRange"
+        ? [command.target, this.#bytesOfCopy(command)]
+        : [command.ino, this.#unallocated(command.ino, command.offsetBytes, command.lengthBytes)];
+    const full = bytes === 0 ? null : await this.#parts.quotas?.tooFullFor(this.#accounts(this.#known(ino)), bytes);
+    return full ? new CfsError("QUOTA", `the quota of ${accountName(full)} does not allow ${bytes} more bytes`) : null;
   }
 
   #known(ino: InodeNumber): Charged | undefined {
@@ -109,12 +135,15 @@ export class QuotaGuard {
     }
   }
 
-  #filling(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Growth | null {
+  #unallocated(ino: InodeNumber, offsetBytes: number, lengthBytes: number): number {
     const state = findLog(this.#parts.shards, ino)?.state;
     const inode = state?.inode(ino);
     // The state machine refuses a range that no file can have.
-    if (offsetBytes + lengthBytes > fileSizeMax) return null;
-    if (state && inode && unallocatedBytes(state, inode, offsetBytes, lengthBytes) === 0) return null;
-    return [this.#accounts(this.#known(ino)), ["bytes"]];
+    if (offsetBytes + lengthBytes > fileSizeMax) return 0;
+    return state && inode ? unallocatedBytes(state, inode, offsetBytes, lengthBytes) : lengthBytes;
+  }
+
+  #filling(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Growth | null {
+    return this.#unallocated(ino, offsetBytes, lengthBytes) === 0 ? null : [this.#accounts(this.#known(ino)), ["bytes"]];
   }
 }

@@ -98,6 +98,9 @@ test("the call that crosses a limit fails, and what needs no space still works",
   ]);
   expect([await mount.write(sparse, 50 * mebi, kibi), await mount.write(sparse, 0, kibi)]).toEqual(["ok", "QUOTA"]);
   expect(await mount.copy(old, clone, mebi)).toBe("QUOTA");
+  const tooFull = (bytes: number): Promise<Account | null> =>
+    bed.engine.quotas.tooFullFor([{ kind: "user", id: 0 }, directory(team)], bytes);
+  expect([await tooFull(0), await tooFull(1)]).toEqual([null, directory(team)]);
   expect(await codeOf(() => mount.withFile(clone, (handle) => vfs.allocate(handle, 0, 0, mebi, root)))).toBe("QUOTA");
   expect([await codeOf(() => mount.make(team, "more")), await codeOf(() => mount.make(team, "old"))]).toEqual(["QUOTA", "EXISTS"]);
   expect(await vfs.statistics(old)).toMatchObject({ blocks: 512, blocksAvailable: 0, files: 4, filesFree: 0 });
@@ -163,6 +166,18 @@ test("the server refuses the growth of a mount that ignores a barred quota", pat
   expect(await synced(async () => [await mount.write(file, 0, kibi), await mount.write(outside, 0, mebi)])).toBe("ok");
   expect(await usedBy(bed, directory(team))).toEqual({ bytes: mebi, inodes: 3 });
   expect(await synced(() => vfs.unlink(team, "file" as Name, root))).toBe("ok");
+});
+
+test("a quota ends with its directory, although a file of it has a name outside", patient, async () => {
+  await using bed = await EngineBed.start({ driveCount: 1 });
+  await using mount = new Mount(await bed.connect());
+  const team = await mount.make(rootInode, "team");
+  await mount.vfs.link(await mount.make(team, "file", newFile), rootInode, "outside" as Name, root);
+  await setQuota(bed, directory(team), { bytes: mebi });
+  await mount.vfs.unlink(team, "file" as Name, root);
+  await mount.vfs.removeDirectory(rootInode, "team" as Name, root);
+  await mount.vfs.statistics();
+  await expect.poll(() => bed.engine.quotas.list(), { timeout: 20_000 }).toEqual([]);
 });
 
 test("fsck finds a wrong sum, and mends it", patient, async () => {
