@@ -4,6 +4,11 @@
  */
 import { CfsError, shownText } from "@cfs/core";
 
+/** What a path in this mount lacks to begin at the root of the file system. */
+export function tenantPrefix(top: { readonly path: string } | undefined, subdir: string = "/"): string {
+  return top === undefined || subdir !== "/" ? "/" : Buffer.from(top.path, "latin1").toString();
+}
+
 /** How many names at the start of a path in this mount lead to the directory of the tenant. */
 export function tenantDepth(top: { readonly path: string } | undefined, subdir: string = "/"): number {
   if (top === undefined || subdir === "/") return 0;

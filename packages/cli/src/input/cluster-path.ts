@@ -5,8 +5,9 @@
 import { readFileSync } from "node:fs";
 import { realpath } from "node:fs/promises";
 import { join, normalize, relative, resolve } from "node:path";
-import { placeOf } from "@cfs/core";
+import { CfsError, placeOf } from "@cfs/core";
 import type { MountEntry } from "@cfs/core";
+import { callMount } from "@cfs/mount";
 import { serversOfMount } from "../admin/mount-servers.ts";
 import { parsePath, UsageError } from "./parse.ts";
 import type { ServerAddress } from "./parse.ts";
@@ -18,6 +19,8 @@ export interface ClusterPath {
 }
 
 export const clusterPathHelp = "a path inside a cfs mount of this machine, or one from the root of the file system";
+
+const prefixTimeoutMs = 30_000;
 
 /** A bind mount shows a directory below the root (proc_pid_mountinfo(5), fields 4 and 5). */
 function rootOf({ mountpoint, subdir = "/" }: MountEntry): string {
@@ -44,10 +47,29 @@ export async function pathInMount(local: string): Promise<{ readonly path: strin
   return { path: join(rootOf(mount), relative(mount.mountpoint, path)), mount };
 }
 
+/**
+ * The mount table does not show that a tenant's mount begins at its directory. Without an answer
+ * the command fails, because it might lock or limit the wrong place.
+ */
+async function prefixOf(mount: MountEntry): Promise<string> {
+  const signal = AbortSignal.timeout(prefixTimeoutMs);
+  try {
+    return (await callMount<{ path: string }>(mount, { method: "prefix", args: {} }, { signal })).path;
+  } catch (cause) {
+    // A mount of release 0.1.0, a bind mount, or one of another user.
+    if (cause instanceof CfsError && ["NOT_SUPPORTED", "ACCESS_DENIED"].includes(cause.code)) return "/";
+    const details = { next: "give the path from the root of the file system" };
+    throw new CfsError("IO", `the mount at ${mount.mountpoint} does not say which directory it shows`, { cause, details });
+  }
+}
+
 /** A path inside a mount goes to the servers of that mount, and any other to `server`. */
 export async function clusterPath(text: string, server: ServerAddress): Promise<ClusterPath> {
   const inMount = await pathInMount(parsePath(text));
-  if (inMount !== null) return { server: await serversOfMount(inMount.mount), path: inMount.path };
+  if (inMount !== null) {
+    const [servers, prefix] = await Promise.all([serversOfMount(inMount.mount), prefixOf(inMount.mount)]);
+    return { server: servers, path: resolve(prefix, `.${inMount.path}`) };
+  }
   if (text.startsWith("/")) return { server, path: normalize(text) };
   throw new UsageError(`${text} is not in a cfs mount; a path from the root of the file system begins with /`);
 }

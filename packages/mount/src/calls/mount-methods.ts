@@ -4,7 +4,7 @@ import type { ConnectedVfs } from "@cfs/client";
 import { CfsError, mountAt } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { ownCallSocket } from "../control-socket.ts";
-import { tenantDepth } from "../tenant-paths.ts";
+import { tenantDepth, tenantPrefix } from "../tenant-paths.ts";
 import { trashMethods } from "../trash/trash-methods.ts";
 import { pathOf } from "../trash/user-trash.ts";
 import type { CallAccess } from "./call-access.ts";
@@ -14,7 +14,8 @@ import type { CallMethods } from "./mount-call.ts";
 import { quotaMethod } from "./quota-method.ts";
 import { usageMethod } from "./usage-method.ts";
 
-function mountMethods(connected: ConnectedVfs, isReadOnly: boolean, depth: number): CallMethods {
+function mountMethods(connected: ConnectedVfs, isReadOnly: boolean, subdir: string | undefined): CallMethods {
+  const depth = tenantDepth(connected.remote.top, subdir);
   return {
     ...trashMethods(connected, isReadOnly),
     usage: usageMethod(connected),
@@ -26,6 +27,7 @@ function mountMethods(connected: ConnectedVfs, isReadOnly: boolean, depth: numbe
       return connected.remote.watch({ caller, path: pathOf(args.path("path")), since });
     },
     servers: () => Promise.resolve(connected.ways.servers.all),
+    prefix: () => Promise.resolve({ path: tenantPrefix(connected.remote.top, subdir) }),
     caller: ({ caller }) => Promise.resolve(caller),
     async clone({ args, caller, signal, progress }) {
       if (isReadOnly) throw new CfsError("READ_ONLY", "this mount is read-only");
@@ -45,11 +47,7 @@ export async function serveMountCalls(
   const allowsOthers = mountAt(mountpoint)?.options.split(",").includes("allow_other") === true;
   const access = { mountpoint, uid, gid, allowsOthers, ownerUid: process.getuid?.() ?? 0, ids: connected.ids };
   try {
-    return await serveCalls(
-      await ownCallSocket(mountpoint),
-      access,
-      mountMethods(connected, mount.readOnly, tenantDepth(connected.remote.top, mount.subdir)),
-    );
+    return await serveCalls(await ownCallSocket(mountpoint), access, mountMethods(connected, mount.readOnly, mount.subdir));
   } catch (reason) {
     logger.warn("the mount takes no commands of users", { reason: CfsError.from(reason).text });
     return null;
