@@ -137,12 +137,16 @@ function printWaitsOf({ status: own }: MountReport, servers: readonly ServerRepo
   if (status !== null) printWaits(status.waits.filter(concerns), detailsOf(status).sessions, ui);
 }
 
-function printServer({ server, answeredBy, status, error }: ServerReport, ui: Ui): void {
+/** The server answers, but keeps its health from a tenant. */
+const isHidden = ({ error }: ServerReport): boolean => error?.code === "NOT_PERMITTED" && error.message.includes("belongs to a tenant");
+
+function printServer(report: ServerReport, ui: Ui): void {
+  const { server, answeredBy, status, error } = report;
+  const line = (word: string, rest = error?.message ?? ""): void => ui.print(`server ${server}  ${word}  ${rest}`);
   if (status !== null) printServerLine(answeredBy ?? server, status, ui);
-  else
-    ui.print(
-      `server ${server}  ${error?.code === "BUSY" ? ui.paint("yellow", "busy") : ui.paint("red", "no answer")}  ${error?.message ?? ""}`,
-    );
+  else if (isHidden(report)) line(ui.paint("dim", "not visible"), "it answers, but does not show its health to a tenant");
+  else if (error?.code === "BUSY") line(ui.paint("yellow", "busy"));
+  else line(ui.paint("red", error?.code.startsWith("KEY_") === true ? "refuses" : "no answer"));
 }
 
 export async function runStatus(named: ServerAddress | undefined, ui: Ui): Promise<boolean> {
@@ -162,7 +166,7 @@ export async function runStatus(named: ServerAddress | undefined, ui: Ui): Promi
   return (
     mounts.every(({ answer, status }) => answer === "hidden" || status?.state === "connected") &&
     pools.every(({ answer, status }) => answer === "hidden" || status?.health === "ok") &&
-    servers.every(({ status }) => status !== null && detailsOf(status).health.level === "ok")
+    servers.every((one) => (one.status === null ? isHidden(one) : detailsOf(one.status).health.level === "ok"))
   );
 }
 
