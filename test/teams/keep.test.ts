@@ -59,7 +59,7 @@ test.skipIf(why !== null)("new files are locked when they are closed, and stay u
     const untilOf = async (path: string): Promise<number> =>
       (await vi.waitFor(() => admin.call(adminService.retentionShow, { path, snapshot: "" }, limit), patiently)).untilMs;
     for (const name of ["records/old", "batch/deep/moved", "loose"]) await bed.write(name, Buffer.from(name));
-    expect(await bed.must("admin", "retention", "set", records, "--for", "7y", "--after", "1s")).toContain("locked for 2557 d");
+    expect(await bed.must("admin", "retention", "set", records, "--for", "7y", "--after", "1s")).toContain("locked for 7 y,");
 
     await using writing = await open(join(records, "open"), "w");
     await writing.write("first");

@@ -39,13 +39,18 @@ export function formatLatency(microseconds: number): string {
   return `${threeDigits(microseconds / 1e6)} s`;
 }
 
-/** The two largest units: 45 s, 3 min 20 s, 2 h 05 min, 3 d 4 h. */
+/** The two largest units: 45 s, 3 min 20 s, 2 h 05 min, 3 d 4 h, 7 y, 1 y 35 d. */
 export function formatDuration(seconds: number): string {
   const whole = Math.max(0, Math.round(seconds));
   if (whole < 60) return `${whole} s`;
   if (whole < 3_600) return `${Math.floor(whole / 60)} min ${pad(whole % 60)} s`;
   if (whole < 86_400) return `${Math.floor(whole / 3_600)} h ${pad(Math.floor((whole % 3_600) / 60))} min`;
-  return `${Math.floor(whole / 86_400)} d ${Math.floor((whole % 86_400) / 3_600)} h`;
+  const days = Math.floor(whole / 86_400);
+  if (days < 365) return `${days} d ${Math.floor((whole % 86_400) / 3_600)} h`;
+  // Years have up to as many leap days as a period of retention gives them.
+  const years = Math.floor((days + 1) / 365.25);
+  const restDays = days - Math.ceil(years * 365.25);
+  return restDays > 0 ? `${years} y ${restDays} d` : `${years} y`;
 }
 
 function pad(value: number): string {

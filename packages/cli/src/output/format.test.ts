@@ -25,6 +25,9 @@ test("a formatted size reads back within the three digits that it shows", () => 
 
 test("durations show their two largest units", () => {
   expect([0, 59.4, 61, 3_661, 90_000].map(formatDuration)).toEqual(["0 s", "59 s", "1 min 01 s", "1 h 01 min", "1 d 1 h"]);
+  const days = [364, 365, 366, 400, 729, 730, 2_557, 36_525];
+  const shown = ["364 d 0 h", "1 y", "1 y", "1 y 34 d", "1 y 363 d", "2 y", "7 y", "100 y"];
+  expect(days.map((count) => formatDuration(count * 86_400))).toEqual(shown);
 });
 
 test("rates, latencies and counts", () => {
