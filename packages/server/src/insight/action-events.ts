@@ -8,11 +8,13 @@ import type { Happening } from "./chronicle.ts";
 const toldElsewhere: ReadonlySet<string> = new Set(["create snapshot", "delete snapshot", "evict client"]);
 
 /** "number 2, force". What has its default is left out, and so is each key. */
-function wordsOf(request: unknown): string[] {
+function wordsOf(request: unknown, outer = ""): string[] {
   return Object.entries(request ?? {}).flatMap(([field, value]: [string, unknown]) => {
+    // A wrapped number has the name of its wrapper, and its 0 was given on purpose.
+    if (field === "value" && outer !== "" && typeof value === "number") return [`${outer} ${value}`];
     if (field === "key" || value === undefined || value === null || value === "" || value === 0 || value === false) return [];
     const name = field.replaceAll(/[A-Z]/g, (letter) => ` ${letter.toLowerCase()}`);
-    if (typeof value === "object") return wordsOf(value);
+    if (typeof value === "object") return wordsOf(value, name);
     // An address can have a password in it.
     if (typeof value === "string") return [`${name} ${value.replace(/(?<=:\/\/)[^/]*@/, "")}`];
     return [typeof value === "number" ? `${name} ${value}` : name];

@@ -94,6 +94,8 @@ test("an action names its arguments but no secret, and a check its findings", ()
   expect(actionEvent({ who: "x", did: "set tier", request, reply: {} }, 1)?.text).toBe(
     "an administrator (x) has asked to set tier: url s3://b, endpoint https://s3.example, is paused, age ms 5",
   );
+  const limits = { bytes: { value: 9 }, inodes: null, softBytes: { value: 0 } };
+  expect(actionEvent({ who: "x", did: "set quota", request: limits, reply: {} }, 1)?.text).toMatch(/quota: bytes 9, soft bytes 0$/);
   const reply = { bytesChecked: 1_024, fragmentsBad: 3, fragmentsRepaired: 2 };
   expect(actionEvent({ who: "x", did: "scrub", request: {}, reply }, 1)).toMatchObject({ kind: "scrub", level: "critical" });
 });
