@@ -268,6 +268,14 @@ test.skipIf(why !== null)("a tenant reaches its directory only, until it is remo
     await json("quota set --path /a --bytes 3M");
     await expect.poll(() => admin("status"), { timeout: 60_000 }).toMatch(/tenant a uses \d+ % of its quota/);
 
+    expect(await admin("client list")).toContain("root,tenant:a ");
+    expect(await cfs(`status --server ${node.address}`, teamHome)).toContain(`server ${node.address}  not visible`);
+    // A path in the mount of a tenant means the same with --subdir and without it.
+    expect(await admin(`retention show ${team}/large`)).toMatch(/^\/a\/large is not locked/);
+    await cfs(`umount ${team}`);
+    expect(await cfs(`mount --server ${node.address} ${team}`, teamHome)).toContain("is mounted");
+    expect(await json(`quota set --path ${team} --bytes 9M`)).toMatchObject({ quota: { path: "/a" } });
+
     await json("tenant remove a");
     expect(await json("tenant create a --path /a")).toMatchObject({ tenant: { machineCount: 0 } });
     expect(await admin("status", teamHome)).toContain("revoked");

@@ -145,7 +145,7 @@ async function shownVfs(connected: ConnectedVfs, clock: SteadyClock, { subdir = 
   const { vfs, remote } = connected;
   try {
     const below = subdir.split("/").slice(1 + tenantDepth(remote.top, subdir));
-    return await subtreeVfs(new BrowsingVfs(vfs, new SnapshotFiles(remote, clock, vfs)), `/${below.join("/")}`, vfs.root);
+    return await subtreeVfs(new BrowsingVfs(vfs, new SnapshotFiles(remote, clock, vfs)), `/${below.join("/")}`, vfs.root, subdir);
   } catch (reason) {
     await connected.close();
     throw reason;

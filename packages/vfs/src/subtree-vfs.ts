@@ -25,7 +25,7 @@ const inodeArguments: Readonly<Record<Exclude<keyof Vfs, "onInvalidate">, readon
 const mounter: Caller = { uid: 0, gid: 0, pid: 0, groups: null };
 
 /** The directory keeps one lookup for good, as the root of a kernel does. */
-async function findTop(vfs: Vfs, path: string, root: InodeNumber): Promise<InodeNumber> {
+async function findTop(vfs: Vfs, path: string, root: InodeNumber, named: string): Promise<InodeNumber> {
   const details = { next: "give --subdir the path of a directory from the root of the file system, without symbolic links" };
   const names = Buffer.from(path).toString("latin1").split("/").filter(Boolean);
   let at = root;
@@ -39,7 +39,7 @@ async function findTop(vfs: Vfs, path: string, root: InodeNumber): Promise<Inode
     } catch (cause) {
       const { code, text } = CfsError.from(cause);
       const why = code === "NOT_FOUND" ? "it does not exist" : text;
-      throw new CfsError(code, `${shownText(path)} cannot be mounted: ${why}`, { cause, details });
+      throw new CfsError(code, `${shownText(named)} cannot be mounted: ${why}`, { cause, details });
     }
   }
   return at;
@@ -73,9 +73,12 @@ function forwarded(vfs: Vfs, top: InodeNumber): Vfs {
   return methods as unknown as Vfs;
 }
 
-/** `path` begins at `root`. Returns the same object for the root of the file system. */
-export async function subtreeVfs(vfs: Vfs, path: string, root: InodeNumber): Promise<Vfs> {
-  const top = await findTop(vfs, path, root);
+/**
+ * `path` begins at `root`, and the user knows it as `named`. Returns the same object for the root
+ * of the file system.
+ */
+export async function subtreeVfs(vfs: Vfs, path: string, root: InodeNumber, named: string): Promise<Vfs> {
+  const top = await findTop(vfs, path, root, named);
   if (top === rootInode) return vfs;
   const inner = forwarded(vfs, top);
   const above = (entry: Awaitable<Entry>): Awaitable<Entry> =>
@@ -84,7 +87,7 @@ export async function subtreeVfs(vfs: Vfs, path: string, root: InodeNumber): Pro
     const entry = await inner.lookup(directory, (directory === rootInode ? "." : "..") as Name, caller);
     if (entry.attributes.ino !== rootInode) return entryAbove(entry, top);
     vfs.forget(rootInode, 1);
-    throw new CfsError("STALE_HANDLE", `directory ${directory} was moved out of ${shownText(path)}`);
+    throw new CfsError("STALE_HANDLE", `directory ${directory} was moved out of ${shownText(named)}`);
   };
   let listener: Vfs["onInvalidate"] = null;
   return {

@@ -1,6 +1,6 @@
 /** Tokens and certificates as tables for people. */
-import type { EnrolmentRecord, Token, WireRole } from "@cfs/api";
-import { shownText } from "@cfs/core";
+import type { EnrolmentRecord, Tenant, Token, WireRole } from "@cfs/api";
+import { shownText, tenantGrant } from "@cfs/core";
 import type { Ui } from "../output/output.ts";
 
 const wordByRole: Readonly<Record<WireRole, string>> = { ROLE_UNSPECIFIED: "unknown", ROLE_NODE: "node", ROLE_CLIENT: "client" };
@@ -12,26 +12,35 @@ function dateText(sec: number): string {
   return `${date.getFullYear()}-${two(date.getMonth() + 1)}-${two(date.getDate())} ${two(date.getHours())}:${two(date.getMinutes())}`;
 }
 
-export function printTokens(tokens: readonly Token[], nowSec: number, ui: Ui): void {
+/** A tenant that was removed keeps its id. */
+function grantsText(grants: readonly string[], tenants: readonly Tenant[]): string {
+  const named = (grant: string): string => {
+    const tenant = tenants.find(({ id }) => tenantGrant(id) === grant);
+    return tenant === undefined ? grant : `tenant:${tenant.name}`;
+  };
+  return grants.map(named).join(",");
+}
+
+export function printTokens(tokens: readonly Token[], tenants: readonly Tenant[], nowSec: number, ui: Ui): void {
   ui.table(
     [{ title: "token" }, { title: "for" }, { title: "grants" }, { title: "until" }, { title: "state" }],
     tokens.map(({ id, role, grants, until, usedBy }) => [
       id,
       wordByRole[role],
-      grants.join(","),
+      grantsText(grants, tenants),
       dateText(until),
       usedBy === "" ? (until <= nowSec ? "expired" : "unused") : `used by ${usedBy.slice(0, 8)}`,
     ]),
   );
 }
 
-export function printEnrolments(enrolments: readonly EnrolmentRecord[], ui: Ui): void {
+export function printEnrolments(enrolments: readonly EnrolmentRecord[], tenants: readonly Tenant[], ui: Ui): void {
   ui.table(
     [{ title: "certificate" }, { title: "for" }, { title: "grants" }, { title: "since" }, { title: "machine" }, { title: "" }],
     enrolments.map(({ id, role, grants, since, name, revoked }) => [
       id.slice(0, 8),
       wordByRole[role],
-      grants.join(","),
+      grantsText(grants, tenants),
       dateText(since),
       shownText(name),
       revoked === 0 ? "" : ui.paint("red", `revoked ${dateText(revoked)}`),

@@ -8,19 +8,21 @@ import { printEnrolments } from "../admin/trust-tables.ts";
 import { formatAddress } from "../input/parse.ts";
 import { printWaits } from "../mount/mount-waits.ts";
 import type { Ui } from "../output/output.ts";
+import { tenantsBehind } from "./admin-tenant.ts";
 import { newCommand } from "./command.ts";
 
 export async function runClientList({ server }: ServerFlags, ui: Ui): Promise<void> {
   const [{ clients, waits }, certificates] = await withAdmin(server, ui, (admin) =>
     Promise.all([admin.clientList(), unlessAlone(admin.enrolmentList())]),
   );
+  const tenants = await tenantsBehind(certificates, { server }, ui);
   ui.result({ clients, waits, certificates }, () => {
     if (clients.length === 0) ui.print(`nobody has mounted ${formatAddress(server)}`);
     else printClients(clients, ui);
     printWaits(waits, clients, ui);
     if (certificates.length === 0) return;
     ui.print();
-    printEnrolments(certificates, ui);
+    printEnrolments(certificates, tenants, ui);
   });
 }
 

@@ -11,7 +11,7 @@ import type { ServerAddress } from "../input/parse.ts";
 import { ownerId, parseCount } from "../input/quota-values.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
-import { printQuotas, quotaName } from "../output/quota-table.ts";
+import { quotaName, showQuotas } from "../output/quota-table.ts";
 import { newCommand } from "./command.ts";
 
 interface TargetFlags extends ServerFlags {
@@ -80,7 +80,7 @@ async function runSet(flags: SetFlags, ui: Ui): Promise<void> {
     [quota = null] = await listed({ server, target }, ui);
   }
   progress.end();
-  ui.result({ quota }, () => printQuotas(quota ? [quota] : [], ui));
+  await showQuotas({ quota }, quota ? [quota] : [], ui);
 }
 
 async function runRemove(flags: TargetFlags, ui: Ui): Promise<void> {
@@ -120,9 +120,8 @@ export function adminQuotaCommand(ui: Ui): Command {
   });
   withTarget(list).action(async (flags: TargetFlags) => {
     const quotas = await listed(await aimOf(flags, ui), ui);
-    ui.result({ quotas }, () =>
-      quotas.length === 0 ? ui.print("there are no quotas; see: cfs admin quota set --help") : printQuotas(quotas, ui),
-    );
+    if (quotas.length > 0) await showQuotas({ quotas }, quotas, ui);
+    else ui.result({ quotas }, () => ui.print("there are no quotas; see: cfs admin quota set --help"));
   });
   const remove = newCommand({
     name: "remove",

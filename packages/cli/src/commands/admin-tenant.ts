@@ -1,6 +1,6 @@
 /** `cfs admin tenant`: teams whose machines reach one directory only. */
 import type { Tenant, TenantLimits } from "@cfs/api";
-import { CfsError, formatBytes, formatCount, shownText } from "@cfs/core";
+import { CfsError, formatBytes, formatCount, shownText, tenantIdOf } from "@cfs/core";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { ServerFlags } from "../admin/admin-client.ts";
@@ -25,6 +25,19 @@ export async function tenantNamed(name: string, { server }: ServerFlags, ui: Ui)
   const found = (await insist(() => withAdmin(server, ui, (admin) => admin.tenantList()))).find((tenant) => tenant.name === name);
   if (found !== undefined) return found;
   throw new CfsError("NOT_FOUND", `there is no tenant called ${shownText(name)}`, { details: { next: "see: cfs admin tenant list" } });
+}
+
+/** For the names in a table of grants, which is of use without them too. */
+export async function tenantsBehind(
+  holders: readonly { readonly grants: readonly string[] }[],
+  { server }: ServerFlags,
+  ui: Ui,
+): Promise<readonly Tenant[]> {
+  if (holders.every(({ grants }) => tenantIdOf(grants) === "")) return [];
+  return withAdmin(server, ui, (admin) => admin.tenantList()).catch(() => {
+    ui.signal.throwIfAborted();
+    return [];
+  });
 }
 
 async function runCreate(name: string, flags: LimitFlags & { readonly path: string }, ui: Ui): Promise<void> {

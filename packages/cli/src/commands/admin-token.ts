@@ -7,13 +7,13 @@ import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client
 import { printTokens } from "../admin/trust-tables.ts";
 import { flag, parseDuration, repeatedFlag, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
-import { tenantNamed } from "./admin-tenant.ts";
+import { tenantNamed, tenantsBehind } from "./admin-tenant.ts";
 import { newCommand } from "./command.ts";
 
 interface CreateFlags extends ServerFlags {
   readonly client?: true;
   readonly node?: true;
-  readonly ttl: number;
+  readonly ttl?: number;
   readonly tenant?: string;
   readonly grant?: readonly Grant[];
 }
@@ -26,7 +26,7 @@ function parseGrant(text: string): Grant {
 export async function runTokenCreate({ server, client, node, ttl, grant = [], tenant }: CreateFlags, ui: Ui): Promise<void> {
   if (client === node) throw new UsageError("say what the token is for: either --client or --node");
   const grants = tenant === undefined ? grant : [...grant, tenantGrant((await tenantNamed(tenant, { server }, ui)).id)];
-  const ttlSeconds = Math.ceil(ttl / 1000);
+  const ttlSeconds = ttl === undefined ? lifetimes.token : Math.ceil(ttl / 1000);
   const { token, record } = await withAdmin(server, ui, (admin) =>
     admin.tokenCreate({ role: node === true ? "ROLE_NODE" : "ROLE_CLIENT", grants, ttlSeconds }),
   );
@@ -35,14 +35,17 @@ export async function runTokenCreate({ server, client, node, ttl, grant = [], te
     ui.note(
       `good for one machine and for ${formatDuration(ttlSeconds)}; use it there: ${node === true ? "cfs server join --token TOKEN --data DIR" : "cfs mount --token TOKEN DIR"}`,
     );
+    if (tenant !== undefined && !grant.includes("root"))
+      ui.note("root of that machine is nobody in the file system: give the directory to a user of the team, or add --grant root");
   });
 }
 
 export async function runTokenList({ server }: ServerFlags, ui: Ui): Promise<void> {
   const tokens = await withAdmin(server, ui, (admin) => admin.tokenList());
+  const tenants = await tenantsBehind(tokens, { server }, ui);
   ui.result({ tokens }, () => {
     if (tokens.length === 0) ui.print("there are no tokens; make one: cfs admin token create --client");
-    else printTokens(tokens, Date.now() / 1000, ui);
+    else printTokens(tokens, tenants, Date.now() / 1000, ui);
   });
 }
 
@@ -60,6 +63,7 @@ function createCommand(ui: Ui): Command {
       ["cfs admin token create --client --grant root --ttl 10m", "its root user is root there, too"],
       ["cfs admin token create --client --grant admin", "for a machine from which the cluster is managed"],
       ["cfs admin token create --client --grant ids:1000-1999", "all its other users and groups are nobody"],
+      ["cfs admin token create --client --tenant a --grant root", "for a machine of a team"],
       ["cfs admin token create --node", "for a server that joins"],
     ],
   })
@@ -67,7 +71,7 @@ function createCommand(ui: Ui): Command {
     .option("--client", "for a machine that mounts the file system")
     .option("--tenant <name>", "the machine reaches only the directory of this tenant")
     .option("--node", "for a server that joins the cluster")
-    .option("--ttl <duration>", "for how long it can be used, up to 7d", flag(parseDuration), lifetimes.token * 1000)
+    .option("--ttl <duration>", "for how long it can be used, up to 7d (default: 1h)", flag(parseDuration))
     .option(
       "--grant <name>",
       "root: its root user is root in the file system; admin: it may manage the cluster; ids:FIRST-LAST: it has only these users and groups",

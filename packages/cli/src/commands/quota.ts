@@ -6,7 +6,7 @@ import type { Command } from "commander";
 import { pathInMount } from "../input/cluster-path.ts";
 import { parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
-import { printQuotas } from "../output/quota-table.ts";
+import { showQuotas } from "../output/quota-table.ts";
 import { newCommand } from "./command.ts";
 
 export async function runQuota(text: string, ui: Ui): Promise<void> {
@@ -14,7 +14,8 @@ export async function runQuota(text: string, ui: Ui): Promise<void> {
   const place = await pathInMount(local);
   if (place === null) throw new UsageError(`${local} is not in a cfs mount; name a path in one`);
   const reply = await callMount<{ quotas: Quota[] }>(place.mount, { method: "quota", args: { path: place.path } }, ui);
-  ui.result(reply, () => (reply.quotas.length === 0 ? ui.print("no quota limits you here") : printQuotas(reply.quotas, ui)));
+  if (reply.quotas.length > 0) await showQuotas(reply, reply.quotas, ui);
+  else ui.result(reply, () => ui.print("no quota limits you here"));
 }
 
 export function quotaCommand(ui: Ui): Command {

@@ -1,6 +1,6 @@
 /** What `cfs admin quota` takes as a number and as a user. */
 import { expect, test } from "vitest";
-import { ownerId, parseCount } from "./quota-values.ts";
+import { ownerId, ownerNames, parseCount } from "./quota-values.ts";
 
 test("a number of inodes is whole, and its units are decimal", () => {
   expect(["0", "7", "50M", "1.1k", "2G"].map(parseCount)).toEqual([0, 7, 50_000_000, 1_100, 2_000_000_000]);
@@ -12,4 +12,5 @@ test("an owner is a number or a known name", async () => {
   expect([await ownerId("user", "root", signal), await ownerId("group", "4000", signal)]).toEqual([0, 4000]);
   for (const text of ["", "-1", "+0", "no such user"]) await expect(ownerId("user", text, signal)).rejects.toThrow(/knows no user/);
   await expect(ownerId("group", "4294967295", signal)).rejects.toThrow(/largest/);
+  for (const kind of ["user", "group"] as const) expect([...(await ownerNames(kind, [4_000_000_123, 0], signal))]).toEqual([[0, "root"]]);
 });

@@ -14,6 +14,19 @@ export function parseCount(text: string): number {
   throw new UsageError(`"${text}" is not a number of inodes; expected a whole number, also with K, M or G, such as 50M`);
 }
 
+/** The names that this machine has for the first thousand ids. */
+export async function ownerNames(
+  kind: "user" | "group",
+  ids: readonly number[],
+  signal: AbortSignal,
+): Promise<ReadonlyMap<number, string>> {
+  if (ids.length === 0) return new Map();
+  const lookUp = ["getent", kind === "user" ? "passwd" : "group", ...ids.slice(0, 1_000).map(String)];
+  // It also fails when it knows only some of them.
+  const { out } = await runProgram(lookUp, { signal, timeoutMs: 2_000 });
+  return new Map([...out.matchAll(/^([^:\n]+):[^:\n]*:(\d+):/gm)].map(([, name = "", id]) => [Number(id), name]));
+}
+
 /** A number, or a name that this machine knows. */
 export async function ownerId(kind: "user" | "group", text: string, signal: AbortSignal): Promise<number> {
   if (/^\d+$/.test(text)) {

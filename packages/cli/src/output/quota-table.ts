@@ -1,6 +1,7 @@
 /** Quotas as a table, for administrators and for users. */
 import type { Quota, QuotaLimit } from "@cfs/api";
 import { formatBytes, formatCount, formatDuration, shownText } from "@cfs/core";
+import { ownerNames } from "../input/quota-values.ts";
 import type { Ui } from "./output.ts";
 
 export function quotaName({ kind, id, path }: Quota): string {
@@ -19,13 +20,25 @@ function cellsOf(used: number, limit: QuotaLimit | null | undefined, format: (va
   return [format(used), ...[limit?.soft ?? 0, limit?.hard ?? 0].map((value) => (value === 0 ? "-" : format(value)))];
 }
 
-export function printQuotas(quotas: readonly Quota[], ui: Ui): void {
+/** `reply` is what --json prints instead of the table. */
+export async function showQuotas(reply: object, quotas: readonly Quota[], ui: Ui): Promise<void> {
+  const namesOf = (wanted: "user" | "group"): Promise<ReadonlyMap<number, string>> =>
+    ownerNames(
+      wanted,
+      quotas.filter(({ kind }) => kind === wanted).map(({ id }) => id),
+      ui.signal,
+    );
+  const [users, groups] = await Promise.all([namesOf("user"), namesOf("group")]);
+  const titleOf = (quota: Quota): string => {
+    const name = quota.kind === "directory" ? undefined : (quota.kind === "user" ? users : groups).get(quota.id);
+    return name === undefined ? quotaName(quota) : `${quotaName(quota)} (${shownText(name)})`;
+  };
   const columns = ["quota of", "used", "soft", "limit", "inodes", "soft", "limit", "state"].map((title) => ({ title }));
   const rows = quotas.map((quota) => [
-    quotaName(quota),
+    titleOf(quota),
     ...cellsOf(quota.used?.bytes ?? 0, quota.bytes, formatBytes),
     ...cellsOf(quota.used?.inodes ?? 0, quota.inodes, formatCount),
     stateOf(quota),
   ]);
-  ui.table(columns, rows);
+  ui.result(reply, () => ui.table(columns, rows));
 }

@@ -67,7 +67,7 @@ export function machineNamed(
       .map(({ id, name }) => ({ key: clientKey(id), name })),
     ...[...rates.values()].filter(({ key, name }) => isClientKey(key) && (name === named || begins(ownerOfKey(key).id))),
   ];
-  const [last, details] = [found.at(-1), { next: "see: cfs admin client list" }];
+  const [last, details] = [found.at(-1), { next: "see: cfs admin client list; to limit a tenant: cfs admin tenant set" }];
   if (last === undefined) throw new CfsError("NOT_FOUND", `no machine or mount is called ${shownText(named)}`, { details });
   if (found.some(({ key }) => key !== last.key))
     throw new CfsError("INVALID", `several machines are called ${shownText(named)}: use the id of a certificate or of a mount`, {

@@ -76,8 +76,10 @@ async function changeLock(engine: Engine, target: Target, step: LockStep): Promi
   if (target.kind === "directory")
     invalid(`${shownTarget(target)} is a directory, and only files and snapshots have a legal hold`, "hold a snapshot of it");
   const { untilMs } = await infoOf(engine, target);
-  if (step.kind === "date" && step.untilSec * 1000 < untilMs)
-    throw new CfsError("NOT_PERMITTED", `${shownTarget(target)} is locked until ${shownDate(untilMs / 1000)}, and a date can only grow`);
+  if (step.kind === "date" && step.untilSec * 1000 < untilMs) {
+    const text = `${shownTarget(target)} is locked until ${shownDate(untilMs / 1000)}, and a date can only grow`;
+    throw new CfsError("NOT_PERMITTED", text, { details: { next: "give a later date; --for counts from now" } });
+  }
   if (target.kind === "snapshot") await engine.snapshots.changeLock(target.name, step);
   else if (await isInCache(engine, target)) invalid(`${shownTarget(target)} belongs to a cache, whose files cannot be locked`);
   else await engine.keep.retention.file(target.ino, step);

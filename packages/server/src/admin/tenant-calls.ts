@@ -37,7 +37,9 @@ function mustFit({ tenants }: TrustBook, { name, root }: Tenant): void {
   if (root === rootInode) throw new CfsError("INVALID", "the directory of a tenant lies below the root of the file system");
   if (tenants.size >= tenantsMax) throw new CfsError("NO_SPACE", `a cluster has ${tenantsMax} tenants at most`);
   const other = [...tenants.values()].find((one) => one.name === name || one.root === root);
-  if (other !== undefined) throw new CfsError("EXISTS", `tenant ${other.name} exists, and has ${shownName(other.path)}`);
+  if (other === undefined) return;
+  const next = other.name === name ? "choose another name, or change its limits with: cfs admin tenant set" : "choose another directory";
+  throw new CfsError("EXISTS", `tenant ${other.name} exists, and has ${shownName(other.path)}`, { details: { next } });
 }
 
 /** `isWithin`: whether the directory of the first one is in that of the second. */

@@ -68,7 +68,7 @@ export class LinkRules {
     const tenant = tenants?.().get(this.#tenantId);
     if (tenant === undefined) throw new CfsError("KEY_REVOKED", "the tenant of this machine was removed");
     if (version < sessionVersionWithTenants) throw new CfsError("NOT_SUPPORTED", "this cfs knows no tenants; upgrade cfs on this machine");
-    if (isAlone) throw new CfsError("NOT_PERMITTED", "a tenant may not mount with a write-back cache, which keeps all other mounts out");
+    if (isAlone) throw new CfsError("INVALID", "a write-back cache keeps all other mounts out; a tenant mounts without --cache-mode");
     this.tenant = tenant;
     const parts: ConfinementParts = {
       root: tenant.root,
