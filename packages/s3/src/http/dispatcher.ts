@@ -104,6 +104,7 @@ export class Dispatcher {
     const { keys } = this.#parts;
     const { connection, responseHeaders } = exchange;
     facts.accessKey = signed?.accessKey ?? null;
+    exchange.sender = facts.accessKey;
     const found = this.#served.get(operation);
     if (found === undefined) throw new S3Error("NotImplemented", `The gateway does not implement ${operation}.`);
     refuseIgnoredHeaders(head.method, headers, found.headers);

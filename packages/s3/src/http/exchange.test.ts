@@ -5,7 +5,7 @@ import { assert, expect, onTestFinished, test, vi } from "vitest";
 import { MapService } from "../testing/map-service.ts";
 import type { RawRequest } from "../testing/signed-requests.ts";
 import { TestGateway } from "../testing/test-gateway.ts";
-import { pipelinedMax } from "./limits.ts";
+import { pipelinedMax, senderHeldBytesMax, xmlBytesMax } from "./limits.ts";
 import type { Operation, StreamedBody } from "./operation.ts";
 import { S3Error } from "./s3-error.ts";
 
@@ -180,4 +180,19 @@ test("closing lets a request end, and breaks one that takes too long", async () 
   await closed;
   await slow.closes();
   expect(gateway.answers.map(({ code }) => code)).toEqual([null, "IncompleteBody"]);
+});
+
+test("a key with many slow XML bodies takes only its share of the memory, and gets it back", async () => {
+  const read: Operation = { name: "DeleteObjects", handle: ({ body }) => body.bytes().then(() => ({})) };
+  await using gateway = await TestGateway.start({ service: () => new MapService([read]), clock: new ManualClock() });
+  const raw = { method: "POST", path: "/box", query: { delete: "" } };
+  const head = await headOf(gateway, { ...raw, headers: { "content-length": String(xmlBytesMax) } });
+  const lines = Array.from({ length: senderHeldBytesMax / xmlBytesMax + 1 }, () => new Line(gateway));
+  const body = Buffer.alloc(xmlBytesMax);
+  for (const { socket } of lines) for (const piece of [head, body.subarray(1)]) socket.write(piece);
+  await until(() => assert.include(lines.map(({ text }) => text).join(), "SlowDown"));
+  expect((await gateway.send({ ...raw, body }, gateway.addKey())).status).toBe(200);
+  for (const { socket } of lines) socket.destroy();
+  await until(() => assert.equal(gateway.server.connectionCount, 0));
+  expect((await gateway.send({ ...raw, body })).status).toBe(200);
 });

@@ -8,7 +8,8 @@ import type { IncomingMessage, ServerResponse } from "node:http";
 import { assert, type Clock } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
 import type { Connection } from "./connections.ts";
-import { bodyWaitMs, discardWaitMs, heldBytesMax, progressBytesMin, responseWaitMs } from "./limits.ts";
+import type { HeldMemory, Sender } from "./held-memory.ts";
+import { bodyWaitMs, discardWaitMs, progressBytesMin, responseWaitMs } from "./limits.ts";
 import type { S3Response, StreamedBody } from "./operation.ts";
 import { S3Error } from "./s3-error.ts";
 import type { ByteSource } from "./verified-body.ts";
@@ -17,7 +18,7 @@ export interface ExchangeParts {
   readonly clock: Clock;
   readonly connection: Connection;
   /** Shared by all requests. */
-  readonly memory: { heldBytes: number };
+  readonly memory: HeldMemory;
 }
 
 function gone(): S3Error {
@@ -40,6 +41,8 @@ export class Exchange implements ByteSource {
   readonly connection: Connection;
   /** They are sent with every response. */
   readonly responseHeaders: Record<string, string> = {};
+  /** It is set before an operation reads the body. */
+  sender: Sender = null;
   receivedBytes = 0;
   sentBytes = 0;
   readonly #outgoing: ServerResponse;
@@ -124,9 +127,7 @@ export class Exchange implements ByteSource {
   }
 
   hold(sizeBytes: number): void {
-    const { memory } = this.#parts;
-    if (memory.heldBytes + sizeBytes > heldBytesMax) throw new S3Error("SlowDown", "Too many large requests are in progress. Try again.");
-    memory.heldBytes += sizeBytes;
+    this.#parts.memory.hold(this.sender, sizeBytes);
     this.#heldBytes += sizeBytes;
   }
 
@@ -191,7 +192,7 @@ export class Exchange implements ByteSource {
     const { incoming } = this;
     this.#isAnswered = true;
     this.#notify();
-    this.#parts.memory.heldBytes -= this.#heldBytes;
+    this.#parts.memory.release(this.sender, this.#heldBytes);
     incoming.off("readable", this.#notify).on("end", this.#notify).resume();
     await this.#waitUntil(() => this.#outgoing.writableFinished, responseWaitMs);
     for (const release of this.#unsent) release();

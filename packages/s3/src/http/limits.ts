@@ -15,6 +15,7 @@ export const headerCountMax = 256;
 export const formFieldBytesMax: number = 64 * 1024;
 /** Small bodies of all requests together, while they are in memory. */
 export const heldBytesMax: number = 128 * 2 ** 20;
+export const senderHeldBytesMax: number = heldBytesMax / 4;
 export const connectionsMax = 2048;
 /** Requests that wait on one connection for the answer to an earlier one. */
 export const pipelinedMax = 16;

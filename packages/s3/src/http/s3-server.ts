@@ -9,6 +9,7 @@ import { xmlDocument, xmlResponse } from "../xml/xml-writer.ts";
 import { type Connection, Connections } from "./connections.ts";
 import { Dispatcher, type DispatcherParts, type RequestFacts } from "./dispatcher.ts";
 import { Exchange } from "./exchange.ts";
+import { HeldMemory } from "./held-memory.ts";
 import { bufferedBytesMax, connectionsMax, headerBytesMax, headerCountMax, headersWaitMs, idleConnectionMs } from "./limits.ts";
 import type { S3Response } from "./operation.ts";
 import type { OperationName } from "./routes.ts";
@@ -91,7 +92,7 @@ export class S3Server {
   readonly #server: Server;
   readonly #dispatcher: Dispatcher;
   readonly #connections: Connections;
-  readonly #memory = { heldBytes: 0 };
+  readonly #memory = new HeldMemory();
   readonly #idPrefix: string;
   #requestCount = 0;
   #loggedMs = -Infinity;
