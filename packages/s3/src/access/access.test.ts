@@ -104,3 +104,37 @@ test("canned ACLs of objects and buckets", async () => {
     200, 403, 403, 200, 403,
   ]);
 });
+
+test("a Deny is not evaded by naming a version, and holds for attributes", async () => {
+  await using bed = await FeatureBed.start();
+  for (const key of ["k", "other"]) await bed.put(key, key);
+  const denied = ["s3:GetObject", "s3:DeleteObject"].map((action) => statement("Deny", action, "/k"));
+  await setPolicy(bed, ...denied, statement("Deny", "s3:GetObjectAttributes", "/other"));
+  const calls = [
+    bed.s3.getObject({ Bucket, Key: "k", VersionId: "null" }),
+    bed.s3.copyObject({ Bucket, Key: "c", CopySource: "box/k?versionId=null" }),
+    bed.s3.deleteObject({ Bucket, Key: "k", VersionId: "null" }),
+    bed.s3.getObjectAttributes({ Bucket, Key: "other", ObjectAttributes: ["ETag"] }),
+  ];
+  expect(await Promise.all(calls.map(outcome))).toEqual(calls.map(() => "AccessDenied"));
+  expect(await bed.get("other")).toBe("other");
+});
+
+test("who cannot enter a bucket reads none of its settings", async () => {
+  await using bed = await FeatureBed.start("lock");
+  const stranger = bed.as({ uid: 2000 });
+  const read = () => Promise.all([stranger.getBucketVersioning({ Bucket }), stranger.getObjectLockConfiguration({ Bucket })].map(outcome));
+  expect(await read()).toEqual(["AccessDenied", "AccessDenied"]);
+  await bed.gateway.vfs.setAttributes((await bed.bucket()).ino, { mode: 0o711 }, superuser);
+  expect(await read()).toEqual(["ok", "ok"]);
+});
+
+test("the longest patterns can be matched, and longer ones are refused", async () => {
+  await using bed = await FeatureBed.start();
+  const deny = (pattern: string) => outcome(setPolicy(bed, statement("Deny", "s3:GetObject", `/${pattern}`)));
+  const allow = (origin: string) =>
+    outcome(bed.s3.putBucketCors({ Bucket, CORSConfiguration: { CORSRules: [{ AllowedMethods: ["GET"], AllowedOrigins: [origin] }] } }));
+  expect([await deny("?".repeat(2031)), await allow(`${"a".repeat(2047)}*`)]).toEqual(["ok", "ok"]);
+  expect([await deny("?".repeat(20_000)), await allow(`${"a".repeat(45_000)}*`)]).toEqual(["MalformedPolicy", "InvalidRequest"]);
+  expect((await bed.gateway.send({ path: "/box/k", headers: { origin: "a" } })).code).toBe("NoSuchKey");
+});

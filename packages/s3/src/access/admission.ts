@@ -49,6 +49,16 @@ function actionsOf({ action, versionId }: Access, request: S3Request): string[] 
   return actions;
 }
 
+/**
+ * A Deny of these refuses the request too. A user may do what the files permit, so a Deny must not
+ * end where a request names a version.
+ */
+function alsoDeniedBy({ action, versionId }: Access, { operation }: S3Request): string[] {
+  const actions = versionId === null ? [] : [`s3:${action}`];
+  if (operation !== "GetObjectAttributes") return actions;
+  return [...actions, "s3:GetObjectAttributes", ...(versionId === null ? [] : ["s3:GetObjectVersionAttributes"])];
+}
+
 export class Admission {
   readonly #store: Store;
   readonly #clock: Pick<Clock, "wallTime">;
@@ -122,8 +132,10 @@ export class Admission {
     const uid = request.caller.accessKey === null ? null : request.caller.user.uid;
     const actions = actionsOf(access, request);
     const facts = (name: ConditionKey): string | undefined => this.#fact(request, access, name);
-    const verdicts = actions.map((action) => policy && judge(policy.value, { uid, action, key: access.key, facts }));
-    if (verdicts.includes("deny")) throw new S3Error("AccessDenied", "The policy of the bucket denies this.");
+    const verdictOf = (action: string): string | null => policy && judge(policy.value, { uid, action, key: access.key, facts });
+    const verdicts = actions.map(verdictOf);
+    if ([...verdicts, ...alsoDeniedBy(access, request).map(verdictOf)].includes("deny"))
+      throw new S3Error("AccessDenied", "The policy of the bucket denies this.");
     // Who could change the policy could grant itself all the rest.
     if (isOwner || policyActions.includes(access.action)) return null;
     if (policy !== null && verdicts.every((verdict) => verdict === "allow")) return policy.author;

@@ -3,7 +3,7 @@
  */
 import { BlockList, isIP } from "node:net";
 import { S3Error } from "../http/s3-error.ts";
-import { wildcard } from "./wildcard.ts";
+import { patternLengthMax, wildcard } from "./wildcard.ts";
 import type { Matcher } from "./wildcard.ts";
 
 type ValueKind = "String" | "Bool" | "Ip" | "Date";
@@ -38,6 +38,7 @@ export function textsOf(value: unknown, what: string): string[] {
   if (list.length === 0) throw malformedPolicy(`${what} is empty.`);
   return list.map((item) => {
     if (typeof item !== "string" && typeof item !== "boolean") throw malformedPolicy(`${what} must be a string or a list of strings.`);
+    if (String(item).length > patternLengthMax) throw malformedPolicy(`A value of ${what} has ${patternLengthMax} characters at most.`);
     if (String(item).includes("${")) throw malformedPolicy(`${what} has a policy variable. This gateway has none.`);
     return String(item);
   });

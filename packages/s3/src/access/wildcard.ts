@@ -5,6 +5,9 @@
  */
 export type Matcher = (text: string) => boolean;
 
+/** V8 cannot compile much longer ones, and says so only at the first match. */
+export const patternLengthMax = 2048;
+
 export function wildcard(pattern: string): Matcher {
   if (!/[*?]/.test(pattern)) return (text) => text === pattern;
   const pieces = pattern.split("*").map((piece) => piece.replace(/[\\^$.+()[\]{}|/]/g, "\\$&").replaceAll("?", "."));

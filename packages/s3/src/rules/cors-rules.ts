@@ -1,5 +1,5 @@
 /** The CORS rules of a bucket, and the headers with which they answer a browser. */
-import { wildcard } from "../access/wildcard.ts";
+import { patternLengthMax, wildcard } from "../access/wildcard.ts";
 import type { Matcher } from "../access/wildcard.ts";
 import { S3Error } from "../http/s3-error.ts";
 import type { XmlNode } from "../xml/xml-reader.ts";
@@ -20,6 +20,8 @@ const knownMethods = ["GET", "HEAD", "PUT", "POST", "DELETE"];
 const headerName = /^[\w!#$%&'*+.^`|~-]+$/;
 
 function patternOf(text: string): Matcher {
+  if (text.length > patternLengthMax)
+    throw new S3Error("InvalidRequest", `An origin or a header has ${patternLengthMax} characters at most.`);
   if (text.split("*").length > 2 || text.includes("?"))
     throw new S3Error("InvalidRequest", `"${text}" cannot have more than one wildcard, which is *.`);
   return wildcard(text);

@@ -1,5 +1,6 @@
 /** The operations that read, store and remove a setting. All settings behave alike. */
 import { isUtf8 } from "node:buffer";
+import { mayExecute } from "@cfs/namespace";
 import type { Awaitable } from "@cfs/vfs";
 import type { Operation, S3Request, S3Response } from "../http/operation.ts";
 import type { OperationName } from "../http/routes.ts";
@@ -17,7 +18,7 @@ export interface SettingApi<Value extends object | string> {
   /** Runs before the setting is stored. It may throw. */
   readonly prepare?: (bucket: Bucket, value: Value, request: S3Request, text: string) => Awaitable<unknown>;
   readonly headers?: readonly string[];
-  /** Each user with a key may read it. */
+  /** Each user who may enter the bucket may read it. */
   readonly isForAll?: boolean;
   readonly isJson?: boolean;
 }
@@ -31,9 +32,10 @@ export async function ownBucket(store: Store, request: S3Request): Promise<Bucke
 export function settingOperations<Value extends object | string>(store: Store, api: SettingApi<Value>): Operation[] {
   const { setting, names, isJson = false } = api;
   const get = async (request: S3Request): Promise<S3Response> => {
-    const stored = await setting.read(
-      await (api.isForAll === true ? store.bucket(request.caller, request.bucket) : ownBucket(store, request)),
-    );
+    const bucket = await store.bucket(request.caller, request.bucket);
+    if (api.isForAll === true) await bucket.vfs.access(bucket.ino, mayExecute, bucket.caller);
+    else mustOwn(bucket);
+    const stored = await setting.read(bucket);
     return stored === null ? api.missing() : { headers: { "content-type": `application/${isJson ? "json" : "xml"}` }, body: stored.text };
   };
   const put = async (request: S3Request): Promise<S3Response> => {
