@@ -23,6 +23,7 @@ import { describe } from "../store/stored-object.ts";
 import type { StoredObject } from "../store/stored-object.ts";
 import { despiteRaces, findDirectory, findEntry, isGone, superuser } from "../store/walk.ts";
 import { readStored, writeStored } from "../store/xattrs.ts";
+import { lockSetting } from "../versions/lock-rules.ts";
 import { readXml } from "../xml/xml-reader.ts";
 import { xmlResponse } from "../xml/xml-writer.ts";
 import { checksumOfParts, chosenParts, etagOfParts, namedPartsOf } from "./part-list.ts";
@@ -72,7 +73,10 @@ async function assemble(bucket: Bucket, request: S3Request, named: readonly Name
   const checksum = checksumOfParts(parts, upload.checksum, request.headers);
   await using file = await stage(bucket, upload.key, { beside: upload.ino });
   await appendParts(bucket, file, parts);
-  await writeStored(bucket.vfs, file.ino, originName, upload.id);
+  const writeOrigin = (): Promise<void> => writeStored(bucket.vfs, file.ino, originName, upload.id);
+  // A lock follows the name. An object that lacks its lock must not answer a repeated request.
+  const mayLock = (await lockSetting.read(bucket)) !== null;
+  if (!mayLock) await writeOrigin();
   const description = {
     etag: etagOfParts(parts),
     headers: upload.headers,
@@ -82,7 +86,9 @@ async function assemble(bucket: Bucket, request: S3Request, named: readonly Name
     parts: parts.map((part) => ({ sizeBytes: part.sizeBytes, checksum: checksum && (part.checksum?.value ?? null) })),
   };
   const later = { headers: new Map(upload.laterHeaders), responseHeaders: request.responseHeaders };
-  return await publish(bucket, upload.key, file, description, { conditions, request: later });
+  const object = await publish(bucket, upload.key, file, description, { conditions, request: later });
+  if (mayLock) await durably(bucket.vfs, writeOrigin);
+  return object;
 }
 
 async function completed(bucket: Bucket, request: S3Request, named: readonly NamedPart[]): Promise<StoredObject> {

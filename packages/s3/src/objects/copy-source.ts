@@ -38,7 +38,8 @@ export function copySourceOf({ headers }: Pick<S3Request, "headers">): CopySourc
 export async function openCopySource(store: Store, request: S3Request): Promise<OpenObject> {
   const { bucket, key, versionId } = copySourceOf(request);
   const source = await store.hooks.authorize(request, bucket, { action: "GetObject", key, versionId }, store);
-  const open = await store.hooks.open(source, key, versionId);
+  const shown: Record<string, string> = {};
+  const open = await store.hooks.open(source, key, versionId, shown);
   try {
     if (!isWanted(request, open.object, `${sourceHeader}-`))
       throw preconditionFailed(`${sourceHeader}-If-None-Match or -If-Modified-Since`);
@@ -46,6 +47,7 @@ export async function openCopySource(store: Store, request: S3Request): Promise<
     await open.close();
     throw reason;
   }
-  if (open.object.versionId !== null) request.responseHeaders["x-amz-copy-source-version-id"] = open.object.versionId;
+  const foundId = shown["x-amz-version-id"];
+  if (foundId !== undefined) request.responseHeaders["x-amz-copy-source-version-id"] = foundId;
   return open;
 }

@@ -10,7 +10,7 @@ import { readParts } from "../store/stored-parts.ts";
 import { despiteRaces } from "../store/walk.ts";
 import { rangeOf } from "./byte-range.ts";
 import type { ByteRange } from "./byte-range.ts";
-import { checksumHeaders, checksumTypeOf, dateOf, versionHeader } from "./object-headers.ts";
+import { checksumHeaders, checksumTypeOf, dateOf } from "./object-headers.ts";
 import type { Headers } from "./object-headers.ts";
 import { isWanted, secondsOf } from "./preconditions.ts";
 import { metadataPrefix } from "./request-labels.ts";
@@ -94,7 +94,7 @@ function bodyOf(open: OpenObject, { offsetBytes, lengthBytes }: ByteRange): Stre
 async function respond(bucket: Bucket, request: S3Request, open: OpenObject): Promise<S3Response> {
   const { object } = open;
   const labels = labelHeadersOf(request, object);
-  const identity = { etag: `"${object.etag}"`, "last-modified": dateOf(object.modified).toUTCString(), ...versionHeader(object) };
+  const identity = { etag: `"${object.etag}"`, "last-modified": dateOf(object.modified).toUTCString() };
   if (!isWanted(request, object))
     return { status: 304, headers: { ...identity, "cache-control": labels["cache-control"], expires: labels["expires"] } };
   const { range, checksum, partCount } = await select(bucket, request, object);

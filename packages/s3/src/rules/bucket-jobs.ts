@@ -117,7 +117,7 @@ export class BucketJobs {
       const page = await vfs.sorted.page(root, { from, limit: 1024, xattrName: storedName(setting) }, superuser);
       for (const { name, attributes, xattr } of page.entries)
         if (xattr !== null && attributes.kind === "directory" && isBucketName(name))
-          buckets.push({ store: this.#parts.store, vfs, name, ino: attributes.ino, attributes, caller: superuser });
+          buckets.push({ store: this.#parts.store, vfs, name, ino: attributes.ino, attributes, caller: superuser, tenant: null });
       from = page.next;
     }
     return buckets;

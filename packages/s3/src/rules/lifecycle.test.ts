@@ -1,5 +1,7 @@
 import type { LifecycleRule } from "@aws-sdk/client-s3";
 import { silentLogger, systemRandom } from "@cfs/core";
+import type { Name } from "@cfs/core";
+import { retainUntil } from "@cfs/vfs";
 import { expect, test, vi } from "vitest";
 import { superuser } from "../store/walk.ts";
 import { Bucket, clockAhead, FeatureBed, outcome } from "../testing/feature-bed.ts";
@@ -105,4 +107,38 @@ test("two gateways apply the rules by themselves, with the rights of their autho
   const locks = async () => bed.gateway.vfs.listXattr((await bed.find(".cfs-s3/locks"))!, superuser);
   await vi.waitFor(async () => expect(await locks()).toContain("trusted.cfs.s3.swept"), { timeout: 20_000 });
   expect(await bed.versions()).toEqual(["a-roots/k=x*", "k=x", "k deleted*"]);
+});
+
+test("an old file that a mount moves onto a key does not age the versions before it", async () => {
+  await using bed = await FeatureBed.start("versions");
+  for (const text of ["1", "2"]) await bed.put("k", text);
+  await bed.writeFile("old", "moved");
+  const { vfs } = bed.gateway;
+  const [{ ino }, old] = [await bed.bucket(), (await bed.find("old"))!];
+  await setRules(bed, { NoncurrentVersionExpiration: { NoncurrentDays: 3 } });
+  await vfs.rename(ino, "old" as Name, ino, "k" as Name, 0, superuser);
+  // No call sets the birth of a file.
+  const lookup = vfs.lookup.bind(vfs);
+  vi.spyOn(vfs, "lookup").mockImplementation(async (...values) => {
+    const entry = await lookup(...values);
+    const long = { sec: 1, nsec: 0 };
+    return entry.attributes.ino === old ? { ...entry, attributes: { ...entry.attributes, birth: long, mtime: long } } : entry;
+  });
+  await sweep(bed, 1);
+  expect(await bed.versions()).toEqual(["k=moved*", "k=1"]);
+  await sweep(bed, 5);
+  expect(await bed.versions()).toEqual(["k=moved*"]);
+});
+
+test("an upload that cannot be removed does not stop the other rules", async () => {
+  await using bed = await FeatureBed.start();
+  const { UploadId } = await bed.s3.createMultipartUpload({ Bucket, Key: "part" });
+  await bed.s3.uploadPart({ Bucket, Key: "part", UploadId, PartNumber: 1, Body: "x" });
+  await retainUntil(bed.gateway.vfs, (await bed.find(`.cfs-s3/uploads/${UploadId}/00001`))!, 4_000_000_000, superuser);
+  await setRules(bed, { Expiration: { Days: 1 }, AbortIncompleteMultipartUpload: { DaysAfterInitiation: 1 } });
+  for (const aheadDays of [3, 4]) {
+    await bed.put("k", "x");
+    await sweep(bed, aheadDays);
+    expect(await bed.get("k")).toBe("NoSuchKey");
+  }
 });

@@ -60,6 +60,11 @@ function createdMs({ modified, attributes }: StoredObject): number {
   return Math.max(msOf(modified), msOf(attributes.birth));
 }
 
+/** When the object took its key, or later. A mount can have moved an old file there. */
+function arrivedMs(object: StoredObject): number {
+  return Math.max(createdMs(object), object.versionId === null ? msOf(object.attributes.ctime) : 0);
+}
+
 /** No prefix of the result begins with another one. */
 function prefixesOf(rules: readonly LifecycleRule[]): string[] {
   const useful = rules.filter((rule) => (rule.days ?? rule.dateMs ?? rule.noncurrentDays) !== null || rule.removesLoneMarkers);
@@ -88,15 +93,17 @@ class Sweep {
   }
 
   async run(): Promise<void> {
-    await sweepUploads(this.#bucket, this.#parts.clock);
+    await this.#attempt("an ended upload", () => sweepUploads(this.#bucket, this.#parts.clock));
     for await (const upload of listUploads(this.#bucket)) {
       if (!isUploadDue(this.#rules, upload.key, upload.startMs, this.#nowMs)) continue;
-      await this.#mustGoOn();
-      if (await abortUpload(this.#bucket, upload)) this.removedCount++;
+      await this.#attempt(upload.key, async () => {
+        if (await abortUpload(this.#bucket, upload)) this.removedCount++;
+      });
     }
     for (const prefix of prefixesOf(this.#rules)) {
       const keys: string[] = [];
-      const flush = async (): Promise<void> => inParallel(keys.splice(0), keysAtOnce, (key) => this.#attempt(key));
+      const flush = async (): Promise<void> =>
+        inParallel(keys.splice(0), keysAtOnce, (key) => this.#attempt(key, () => this.#sweepKey(key)));
       // Root walks, so that one closed directory does not end the sweep. The author removes.
       for await (const found of keysWithVersions(
         { ...this.#bucket, caller: superuser },
@@ -117,10 +124,11 @@ class Sweep {
     if ((await lifecycleSetting.read(this.#bucket))?.text !== this.#text) throw new S3Error("OperationAborted", "The rules have changed.");
   }
 
-  async #attempt(key: string): Promise<void> {
+  /** What cannot be removed is counted, and holds up nothing else. */
+  async #attempt(key: string, work: () => Promise<void>): Promise<void> {
     await this.#mustGoOn();
     try {
-      await this.#sweepKey(key);
+      await work();
     } catch (reason) {
       if (isDefect(reason)) throw reason;
       const { code, status, message } = S3Error.from(reason);
@@ -170,7 +178,7 @@ class Sweep {
       const object = await history.objectOf(version);
       const newerCount = versions[0]?.isLatest === true ? at - 1 : at;
       const isDue = isNoncurrentDue(this.#rules, { ...(await this.#candidate(key, object)), replacedMs, newerCount }, this.#nowMs);
-      replacedMs = createdMs(object);
+      replacedMs = arrivedMs(object);
       if (isDue && !(await isLocked(this.#bucket, version, false, this.#nowMs))) await this.#remove(history, version);
       else left.push(version);
     }

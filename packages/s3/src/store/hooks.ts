@@ -29,7 +29,7 @@ export interface Removal {
   readonly isDeleteMarker: boolean;
 }
 
-/** `prepare`, `keep` and `published` run inside `around`, and are durable with the change. */
+/** `prepare`, `keep` and `published` run inside `around`. */
 export interface ObjectHooks {
   /** Surrounds each `publish`, for a lock. */
   around(change: Change, run: () => Promise<StoredObject>): Promise<StoredObject>;
@@ -41,8 +41,9 @@ export interface ObjectHooks {
    * Before each attempt to replace a file, which succeeds only if `old` still has the key.
    */
   keep(change: Change, old: StoredObject): Promise<void>;
+  /** The server has accepted the new name. `around` makes durable what this changes. */
   published(change: Change, object: StoredObject): Promise<void>;
-  /** For every read. It throws if there is no such object. It adds its lock to `headers`. */
+  /** For every read. It throws if there is no such object. It adds id and lock to `headers`. */
   open(bucket: Bucket, key: string, versionId: string | null, headers?: Record<string, string>): Promise<OpenObject>;
   /** For every delete. */
   remove(change: Change, versionId: string | null): Promise<Removal>;

@@ -106,16 +106,17 @@ export async function publish(
     if (path.name === null) return tryToMark(change, directory, description, file);
     return (await tryToName(change, directory.ino, path.name, file)) && file;
   };
-  return store.hooks.around(change, () =>
-    store.change(bucket, key, async () => {
-      const file = await staged.seal(description, path.name === null ? null : await store.hooks.newVersionId(change));
-      if (path.name !== null) await store.hooks.prepare(change, staged.ino);
-      const object = await despiteRaces(() => place(file)).catch(async (reason: unknown) => {
-        await pruneDirectories(bucket, path.directories);
-        throw reason;
-      });
-      await store.hooks.published(change, object);
-      return object;
-    }),
-  );
+  const sealAndPlace = async (): Promise<StoredObject> => {
+    const file = await staged.seal(description, path.name === null ? null : await store.hooks.newVersionId(change));
+    if (path.name !== null) await store.hooks.prepare(change, staged.ino);
+    return despiteRaces(() => place(file)).catch(async (reason: unknown) => {
+      await pruneDirectories(bucket, path.directories);
+      throw reason;
+    });
+  };
+  return store.hooks.around(change, async () => {
+    const object = await store.change(bucket, key, sealAndPlace);
+    await store.hooks.published(change, object);
+    return object;
+  });
 }

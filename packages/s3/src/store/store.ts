@@ -22,6 +22,8 @@ export interface Bucket {
   readonly attributes: Attributes;
   /** Whose permissions and quotas count. */
   readonly caller: Caller;
+  /** Of the key that asks. Root of a tenant's mount can forge all that the gateway stores there. */
+  readonly tenant: string | null;
 }
 
 /** Wider than the rules for new buckets, so that more directories of a mount are buckets. */
@@ -40,10 +42,10 @@ export class Store {
   /** How many changes of each key are under way. It has one entry for a request at most. */
   readonly #changing: Map<string, number> = new Map();
 
-  async bucket({ vfs, root, user }: Pick<S3Caller, "vfs" | "root" | "user">, name: string): Promise<Bucket> {
+  async bucket({ vfs, root, user, tenant }: S3Caller, name: string): Promise<Bucket> {
     const attributes = isBucketName(name) ? await findEntry(vfs, root, name as Name, user) : null;
     if (attributes?.kind !== "directory") throw noSuchBucket(name);
-    return { store: this, vfs, name, ino: attributes.ino, attributes, caller: user };
+    return { store: this, vfs, name, ino: attributes.ino, attributes, caller: user, tenant };
   }
 
   /** Runs a change of the key, and returns when it is durable. */

@@ -84,8 +84,8 @@ export class FeatureBed {
     return [...(await Promise.all(texts)), ...DeleteMarkers.map(({ Key, IsLatest }) => `${Key} deleted${star(IsLatest)}`)];
   }
 
-  bucket(): Promise<StoreBucket> {
-    return new Store().bucket(this.gateway.callerOf({ uid: 0 }), Bucket);
+  bucket(name: string = Bucket): Promise<StoreBucket> {
+    return new Store().bucket(this.gateway.callerOf({ uid: 0 }), name);
   }
 
   /** The inode of a path in the bucket. */

@@ -49,6 +49,11 @@ const nameOf = ({ stem, isMarker }: Kept): Name => `${stem}.${isMarker ? "marker
 
 export const msOf = ({ sec, nsec }: Time): number => sec * 1000 + Math.floor(nsec / 1e6);
 
+/** A clone has that of its source. */
+function derivedIdOf({ etag, modified }: StoredObject): string {
+  return hash("sha256", `${etag} ${modified.sec} ${modified.nsec}`).slice(0, 32);
+}
+
 export class History {
   readonly bucket: Bucket;
   readonly key: string;
@@ -95,8 +100,7 @@ export class History {
   /** A locked version is read from its own file, which no mount can have changed. */
   async objectOf({ current, kept }: Version): Promise<StoredObject> {
     if (current !== null && (kept?.lockIno ?? null) === null) return current;
-    const { vfs } = this.bucket;
-    return describe(vfs, (await vfs.getAttributes((kept as Kept).ino, false)).attributes);
+    return this.#describe(kept as Kept);
   }
 
   /** Keeps the current version, as a hard link where that is safe. */
@@ -172,16 +176,21 @@ export class History {
 
   /**
    * A file that a mount has written has the id "null". If an older version has that id, the file
-   * gets one from its size and time. So it never pushes that version out.
+   * gets one from its ETag and time. So it never pushes that version out. Size and time would not
+   * do: archives give all their files one mtime.
    */
-  async #idOf({ versionId, attributes: { sizeBytes, mtime } }: StoredObject): Promise<string> {
+  async #idOf(current: StoredObject): Promise<string> {
+    const { versionId } = current;
     if (versionId !== null && versionId !== "null" && versionIdForm.test(versionId)) return versionId;
-    const derived = hash("sha256", `${sizeBytes} ${mtime.sec} ${mtime.nsec}`).slice(0, 32);
+    const derived = derivedIdOf(current);
     const old = this.#kept.find(({ id }) => id === "null");
     if (old === undefined) return this.#kept.some(({ id }) => id === derived) ? derived : "null";
-    const { attributes } = await this.bucket.vfs.getAttributes(old.ino, false);
-    const isSame = attributes.sizeBytes === sizeBytes && attributes.mtime.sec === mtime.sec && attributes.mtime.nsec === mtime.nsec;
-    return isSame && !old.isMarker ? "null" : derived;
+    return !old.isMarker && derivedIdOf(await this.#describe(old)) === derived ? "null" : derived;
+  }
+
+  async #describe({ ino }: Kept): Promise<StoredObject> {
+    const { vfs } = this.bucket;
+    return describe(vfs, (await vfs.getAttributes(ino, false)).attributes);
   }
 
   async #newStem(id: string): Promise<string> {

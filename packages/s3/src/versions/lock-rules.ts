@@ -75,6 +75,12 @@ export function lockOfNew(headers: ReadonlyMap<string, string>, setting: BucketL
   return { retention: byDefault && { mode: byDefault.mode, untilMs: nowMs + byDefault.days * dayMs }, isHeld };
 }
 
+/** Nobody can end a retention, so no administrator could free the space of that tenant again. */
+export function checkLockOfTenant(retention: { readonly mode: LockMode } | null, tenant: string | null): void {
+  if (tenant !== null && retention?.mode === "COMPLIANCE")
+    throw new S3Error("AccessDenied", "A tenant cannot lock in the mode COMPLIANCE.");
+}
+
 export function protectedByLock(): S3Error {
   return new S3Error("AccessDenied", "Access Denied because object protected by object lock.");
 }

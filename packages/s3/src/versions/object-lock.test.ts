@@ -1,8 +1,12 @@
+import { CfsError } from "@cfs/core";
 import type { Name } from "@cfs/core";
-import { expect, test } from "vitest";
+import { expect, test, vi } from "vitest";
 import { firstEntries } from "../store/directories.ts";
 import { superuser } from "../store/walk.ts";
 import { Bucket, FeatureBed, outcome } from "../testing/feature-bed.ts";
+import { xmlDocument } from "../xml/xml-writer.ts";
+import { History } from "./history.ts";
+import { lockSetting } from "./lock-rules.ts";
 
 const Key = "k";
 const dayMs = 86_400_000;
@@ -102,4 +106,36 @@ test("a lock that cannot hold is refused, and a refused put leaves none", async 
     "InvalidRequest InvalidRequest InvalidArgument InvalidArgument PreconditionFailed AccessDenied InvalidBucketState InvalidBucketState",
   );
   expect(await bed.versions()).toEqual(["k=first*"]);
+});
+
+test("a completion whose lock failed is not acknowledged, and its repetition locks", async () => {
+  await using bed = await FeatureBed.start("lock");
+  const { UploadId } = await bed.s3.createMultipartUpload({ Bucket, Key, ObjectLockLegalHoldStatus: "ON" });
+  const { ETag } = await bed.s3.uploadPart({ Bucket, Key, UploadId, PartNumber: 1, Body: "part" });
+  const complete = () => bed.s3.completeMultipartUpload({ Bucket, Key, UploadId, MultipartUpload: { Parts: [{ PartNumber: 1, ETag }] } });
+  vi.spyOn(History.prototype, "keepApart").mockRejectedValueOnce(new CfsError("QUOTA", "the clone does not fit"));
+  expect(await outcome(complete())).toBe("QuotaExceeded");
+  const { VersionId } = await complete();
+  expect((await bed.s3.headObject({ Bucket, Key, VersionId })).ObjectLockLegalHoldStatus).toBe("ON");
+  expect((await complete()).VersionId).toBe(VersionId);
+});
+
+test("root of a tenant's mount gets no retention by forging a setting", async () => {
+  await using bed = await FeatureBed.start("lock");
+  const Rule = { DefaultRetention: { Mode: "COMPLIANCE", Years: 100 } };
+  await lockSetting.write(await bed.bucket(), xmlDocument("ObjectLockConfiguration", { ObjectLockEnabled: "Enabled", Rule }));
+  expect([await outcome(bed.as({ tenant: "a" }).putObject({ Bucket, Key, Body: "x" })), await bed.versions()]).toEqual([
+    "AccessDenied",
+    [],
+  ]);
+});
+
+test("a lock does not keep a version readable for those whom its file shuts out", async () => {
+  await using bed = await FeatureBed.start("lock");
+  const { VersionId } = await bed.s3.putObject({ Bucket, Key, Body: "x", ObjectLockLegalHoldStatus: "ON" });
+  const { vfs } = bed.gateway;
+  await vfs.setAttributes((await bed.bucket()).ino, { mode: 0o755 }, superuser);
+  expect(await bed.get(Key, VersionId, bed.as({ uid: 2000 }))).toBe("x");
+  await vfs.setAttributes((await bed.find(Key))!, { mode: 0o600 }, superuser);
+  expect([await bed.get(Key, VersionId, bed.as({ uid: 2000 })), await bed.get(Key, VersionId)]).toEqual(["AccessDenied", "x"]);
 });

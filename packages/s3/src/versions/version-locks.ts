@@ -11,7 +11,7 @@ import type { Bucket } from "../store/store.ts";
 import { superuser } from "../store/walk.ts";
 import { damaged, readStored, writeStored } from "../store/xattrs.ts";
 import type { History, Version } from "./history.ts";
-import { binds, noLock } from "./lock-rules.ts";
+import { binds, checkLockOfTenant, noLock } from "./lock-rules.ts";
 import type { ObjectLock } from "./lock-rules.ts";
 
 function isLock(value: unknown): value is ObjectLock {
@@ -37,10 +37,12 @@ export async function readLock({ vfs }: Bucket, { kept }: Version): Promise<Obje
 
 /** The caller holds the key's lock, and has judged the change. */
 export async function writeLock(history: History, version: Version, lock: ObjectLock, nowMs: number): Promise<void> {
-  const { vfs } = history.bucket;
+  const { vfs, tenant } = history.bucket;
+  const { retention } = lock;
+  const retainedSec = version.kept === null ? 0 : (await retentionOf(vfs, version.kept.ino)).untilSec;
+  if (retention !== null && retention.untilMs > Math.max(nowMs, retainedSec * 1000)) checkLockOfTenant(retention, tenant);
   const kept = await history.keepApart(version);
   const lockIno = await history.lockFileOf(kept);
-  const { retention } = lock;
   if (retention?.mode === "COMPLIANCE" && retention.untilMs > nowMs)
     await retainUntil(vfs, kept.ino, Math.ceil(retention.untilMs / 1000), superuser);
   await writeStored(vfs, lockIno, "lock", lock);

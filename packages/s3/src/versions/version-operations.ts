@@ -12,6 +12,7 @@ import { History, msOf } from "./history.ts";
 import type { Version } from "./history.ts";
 import {
   bypassHeader,
+  checkLockOfTenant,
   checkRetentionChange,
   holdOf,
   lacksLockSetting,
@@ -24,7 +25,7 @@ import {
 import type { BucketLock, ObjectLock } from "./lock-rules.ts";
 import { listVersions } from "./version-listing.ts";
 import { readLock, writeLock } from "./version-locks.ts";
-import { asksToBypass, checkLockOfTenant, findVersion, mustOwnVersion, versioningOfKey } from "./versioned-objects.ts";
+import { asksToBypass, findVersion, mustOwnVersion, versioningOfKey } from "./versioned-objects.ts";
 import type { VersionsParts } from "./versioned-objects.ts";
 import { versioningOf, versioningSetting } from "./versioning-state.ts";
 
@@ -84,7 +85,6 @@ async function putRetention(parts: Parts, request: S3Request): Promise<S3Respons
         : { mode: modeOf(node.requiredText("Mode"), "MalformedXML"), untilMs: untilMsOf(node.requiredText("RetainUntilDate"), nowMs) };
     if (asksToBypass(request)) mustOwn(bucket);
     checkRetentionChange(old.retention, retention, asksToBypass(request), nowMs);
-    checkLockOfTenant(retention, request.caller.tenant);
     return { ...old, retention };
   });
 }

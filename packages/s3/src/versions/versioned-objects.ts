@@ -5,6 +5,7 @@
  * of the bucket, and the owner of the version, may read it.
  */
 import type { Clock } from "@cfs/core";
+import { mayRead } from "@cfs/namespace";
 import { S3Error } from "../http/s3-error.ts";
 import { checkConditions } from "../store/conditions.ts";
 import type { Change, Removal } from "../store/hooks.ts";
@@ -19,8 +20,8 @@ import { despiteRaces } from "../store/walk.ts";
 import { withKey } from "./bucket-locks.ts";
 import { History, msOf, versionIdForm } from "./history.ts";
 import type { Version } from "./history.ts";
-import { bypassHeader, lockOfNew, lockSetting, noLock, protectedByLock } from "./lock-rules.ts";
-import type { LockMode, ObjectLock } from "./lock-rules.ts";
+import { bypassHeader, checkLockOfTenant, lockOfNew, lockSetting, noLock, protectedByLock } from "./lock-rules.ts";
+import type { ObjectLock } from "./lock-rules.ts";
 import { addDeleteMarker, dropOldNull, keepReplaced, removeVersion } from "./remove-version.ts";
 import { headersOfLock, isLocked, readLock, writeLock } from "./version-locks.ts";
 import { versioningOf } from "./versioning-state.ts";
@@ -39,12 +40,6 @@ export async function versioningOfKey(bucket: Bucket, key: string): Promise<Vers
 
 export function asksToBypass(request: Change["request"]): boolean {
   return request?.headers.get(bypassHeader)?.toLowerCase() === "true";
-}
-
-/** Nobody can end a retention, so no administrator could free the space of that tenant again. */
-export function checkLockOfTenant(retention: { readonly mode: LockMode } | null, tenant: string | null): void {
-  if (tenant !== null && retention?.mode === "COMPLIANCE")
-    throw new S3Error("AccessDenied", "A tenant cannot lock in the mode COMPLIANCE.");
 }
 
 function markerHeaders({ id }: Version): Record<string, string> {
@@ -73,6 +68,11 @@ export function mustOwnVersion(bucket: Bucket, { attributes }: StoredObject): vo
   if (attributes.uid !== bucket.caller.uid) mustOwn(bucket);
 }
 
+/** The clone of a locked version keeps its first mode, so the file at the key decides too. */
+async function mustReadOrOwn({ vfs, caller, attributes }: Bucket, current: StoredObject): Promise<void> {
+  if (caller.uid !== attributes.uid) await vfs.access(current.attributes.ino, mayRead, caller);
+}
+
 export class VersionedObjects {
   readonly #parts: VersionsParts;
   /** The puts under way that hold the lock of their key. */
@@ -87,6 +87,7 @@ export class VersionedObjects {
     const state = await versioningOfKey(bucket, key);
     if (state === "Off") return run();
     const lock = lockOfNew(request?.headers ?? new Map(), (await lockSetting.read(bucket))?.value ?? null, this.#nowMs());
+    checkLockOfTenant(lock.retention, bucket.tenant);
     this.#puts.set(change, { id: this.#newId(state), lock, history: new History(bucket, key) });
     return withKey(bucket, key, run);
   }
@@ -115,12 +116,16 @@ export class VersionedObjects {
     if ((await versioningOfKey(bucket, key)) === "Off") return plainHooks.open(bucket, key, versionId);
     // Most reads need no history.
     const plain = versionId === null && (await lockSetting.read(bucket)) === null ? await openObject(bucket, key) : null;
-    if (plain !== null) return plain;
+    if (plain !== null) {
+      if (plain.object.versionId !== null) headers["x-amz-version-id"] = plain.object.versionId;
+      return plain;
+    }
     return despiteRaces(async () => {
       const history = new History(bucket, key);
       const version = await findVersion(history, versionId);
       const object = versionId === null ? (version.current as StoredObject) : await history.objectOf(version);
       if (version.current === null) mustOwnVersion(bucket, object);
+      else if (object !== version.current) await mustReadOrOwn(bucket, version.current);
       const lock = version.kept === null ? noLock : await readLock(bucket, version);
       const open = await openInode(bucket, object.attributes.ino);
       Object.assign(headers, { "x-amz-version-id": version.id }, headersOfLock(lock));

@@ -1,3 +1,4 @@
+import type { HeadObjectRequest } from "@aws-sdk/client-s3";
 import { CfsError, errnoByCode, type Name } from "@cfs/core";
 import { expect, test, vi } from "vitest";
 import { firstEntries } from "../store/directories.ts";
@@ -161,4 +162,39 @@ test.each(["put", "delete", "delete the latest"])("a gateway that dies at any st
     const mayGo = what === "delete the latest" ? "two" : "lost";
     expect(texts.filter((text) => text !== mayGo)).toEqual(["three*", "two", "one"].filter((text) => text !== mayGo));
   }
+});
+
+test("a put that the server rejects does not replace the version null", async () => {
+  await using bed = await FeatureBed.start();
+  await bed.put("k", "only copy");
+  await bed.setVersioning("Enabled");
+  await bed.s3.deleteObject({ Bucket, Key: "k" });
+  await bed.setVersioning("Suspended");
+  const { memory, vfs } = bed.gateway;
+  memory.refuse = (command) => (command.type === "link" && command.name === "k" ? errnoByCode.NO_SPACE : 0);
+  expect(await outcome(bed.put("k", "new"))).not.toBe("ok");
+  expect(await (await bed.another()).versions()).toEqual(["k=only copy", "k deleted*"]);
+  await Promise.allSettled([vfs.syncAll()]);
+});
+
+test("files of a mount with one size and mtime are different versions", async () => {
+  await using bed = await FeatureBed.start("versions");
+  const { vfs } = bed.gateway;
+  for (const text of ["one", "two", "six"]) {
+    await bed.writeFile("k", text);
+    await vfs.setAttributes((await bed.find("k"))!, { mtime: { sec: 0, nsec: 0 } }, superuser);
+    await bed.s3.deleteObject({ Bucket, Key: "k" });
+  }
+  expect((await bed.versions()).filter((line) => line.includes("="))).toEqual(["k=six", "k=two", "k=one"]);
+});
+
+test("a read reports only a version id that can be asked for", async () => {
+  await using bed = await FeatureBed.start("versions");
+  await bed.writeFile("old", "x");
+  const VersionId = await bed.put("k", "x");
+  const idOf = async (input: HeadObjectRequest) => (await bed.s3.headObject(input)).VersionId;
+  expect([await idOf({ Bucket, Key: "old", VersionId: "null" }), await idOf({ Bucket, Key: "k" })]).toEqual(["null", VersionId]);
+  await bed.s3.createBucket({ Bucket: "plain" });
+  await bed.gateway.vfs.rename((await bed.bucket()).ino, "k" as Name, (await bed.bucket("plain")).ino, "k" as Name, 0, superuser);
+  expect(await idOf({ Bucket: "plain", Key: "k" })).toBeUndefined();
 });
