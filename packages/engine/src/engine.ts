@@ -241,8 +241,8 @@ export class Engine {
     this.heldSpace = new HeldSpace({ shards, views, snapshots: this.snapshots, clock });
     this.trashPurger = new TrashPurger({ shards, views, capacity, hasTier: () => this.trash.hasTier(), clock, logger });
     this.trash = new Trash({ shards, views, purger: this.trashPurger });
-    this.trees = new Trees({ shards, views });
     this.keep = new Keep({ shards, views, sharing: this.sharing, snapshots: this.snapshots, usage: () => this.overview.usage, clock });
+    this.trees = new Trees({ shards, views, leases: this.keep.leases });
     this.quotas = new Quotas({ shards, trees: this.trees, views, sharing: this.sharing, sessions: () => this.sessions, clock, logger });
     this.diffs = new Diffs({ shards, views, clock });
     this.schedules = this.#openSchedules();

@@ -26,13 +26,13 @@ export class Keep {
   readonly defaults: DefaultLocks;
   readonly cacheFiles: CacheFiles;
   readonly caches: Caches;
+  readonly leases: ServerLeases;
   readonly #shards: Shards;
-  readonly #leases: ServerLeases;
 
   constructor(given: KeepParts) {
     const parts = { ...given, leases: new ServerLeases(given) };
     this.#shards = parts.shards;
-    this.#leases = parts.leases;
+    this.leases = parts.leases;
     this.directories = new KeptDirectories(parts);
     this.retention = new Retention(parts);
     this.defaults = new DefaultLocks({ ...parts, retention: this.retention });
@@ -54,6 +54,6 @@ export class Keep {
   close(): void {
     this.defaults.close();
     this.caches.close();
-    this.#leases.close();
+    this.leases.close();
   }
 }

@@ -5,7 +5,7 @@
  * Invariant: a node drops a step of a walk when it has seen a later turn, so a call that was
  * repeated cannot undo newer work.
  */
-import { Serial } from "@cfs/core";
+import { Serial, slotOfKey } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { listDirectory, shardOf, treeItemsMax } from "@cfs/namespace";
 import type { KvState, TableChange, Tree, TreeChange, Amount } from "@cfs/namespace";
@@ -28,6 +28,7 @@ interface TreeCalls {
   treesPage(after: InodeNumber | 0): Promise<Tree[]>;
   treesCopy(change: TableChange, isWhole: boolean): Promise<void>;
   treesStep(turn: number, shard: number, change: TreeChange): Promise<void>;
+  treesCrossing(inos: readonly InodeNumber[], tree: InodeNumber | 0): number[];
   treesWalks(): Promise<WalkPage[]>;
   treesUsage(trees: readonly InodeNumber[]): Amount;
   treeOf(ino: InodeNumber): InodeNumber | 0 | null;
@@ -63,6 +64,16 @@ async function walkPage(state: KvState, directory: InodeNumber): Promise<WalkPag
   return [{ directory, parent, tree, round: walk.round, inos: entries.map(({ ino }) => ino), cookie }];
 }
 
+/** A tenant has no machines before its first walk has ended. */
+function tenantOf({ trees }: KvState, tree: InodeNumber | 0 | undefined): InodeNumber | undefined {
+  return trees.chainOf(tree).find(({ uses, isCounted }) => isCounted && uses.includes("tenant"))?.root;
+}
+
+function changesTenant(state: KvState, ino: InodeNumber, tree: InodeNumber | 0): boolean {
+  const inode = state.inode(ino);
+  return inode !== null && inode.tree !== ino && tenantOf(state, inode.tree) !== tenantOf(state, tree);
+}
+
 export function sumOfUsages(usages: readonly Amount[]): Amount {
   return usages.reduce((sum, { bytes, inodes }) => ({ bytes: sum.bytes + bytes, inodes: sum.inodes + inodes }), { bytes: 0, inodes: 0 });
 }
@@ -83,6 +94,7 @@ export class TreeShards {
         this.#latestTurn = turn;
         await changeTreesIn(shards.at(shard), change);
       },
+      treesCrossing: (inos, tree) => inos.filter((ino) => changesTenant(shards.ofInode(ino).state, ino, tree)).map(slotOfKey),
       treesWalks: async () => {
         const pages: WalkPage[] = [];
         for (const { state } of shards.list)
@@ -144,6 +156,11 @@ export class TreeShards {
 
   step(turn: number, shard: number, change: TreeChange): Promise<void> {
     return this.#of(shard).treesStep(turn, shard, change);
+  }
+
+  /** The slots of those inodes that would have another tenant in `tree`. All are of this shard. */
+  async crossing(shard: number, inos: readonly InodeNumber[], tree: InodeNumber | 0): Promise<number[]> {
+    return this.#shards.first.state.trust().tenants.size === 0 ? [] : this.#of(shard).treesCrossing(inos, tree);
   }
 
   async walks(): Promise<WalkPage[]> {

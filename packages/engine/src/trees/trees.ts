@@ -9,6 +9,7 @@ import { CfsError, rootInode, Serial } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { live, rulesWithSnapshots, treeItemsMax, treesMax } from "@cfs/namespace";
 import type { Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
+import type { ServerLeases } from "../keep/server-leases.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Views } from "../snapshots/views.ts";
 import { changeTreesIn, tableOf, TreeShards } from "./tree-shards.ts";
@@ -17,12 +18,18 @@ import type { WalkPage } from "./tree-shards.ts";
 export interface TreesParts {
   readonly shards: Shards;
   readonly views: Pick<Views, "inode">;
+  readonly leases: Pick<ServerLeases, "during">;
 }
 
 /** Trees in one change of the table. */
 const changedMax = 64;
 /** Of one step of the worker. */
 const turnsMax = 64;
+
+/** No step may still run when the next turn begins. */
+async function allEnded(steps: readonly Promise<void>[]): Promise<void> {
+  for (const result of await Promise.allSettled(steps)) if (result.status === "rejected") throw result.reason;
+}
 
 export class Trees {
   readonly #parts: TreesParts;
@@ -192,19 +199,25 @@ export class Trees {
       const outer = (await this.#all.treeOf(parent)) ?? tree.outer;
       if (outer !== tree.outer) await this.#change([{ ...tree, outer }]);
     }
-    // No step may still run when the next turn begins.
-    for (const result of await Promise.allSettled(pages.map((page) => this.#adopt(page))))
-      if (result.status === "rejected") throw result.reason;
+    await allEnded(pages.map((page) => this.#adopt(page)));
     return true;
   }
 
   async #adopt({ directory, tree, round, inos, cookie }: WalkPage): Promise<void> {
     const steps: Promise<void>[] = [];
-    for (const own of Map.groupBy(inos, (ino) => this.#all.shardOf(ino)).values())
-      for (let first = own[0]; first !== undefined; first = own[0])
-        steps.push(this.#step(first, { kind: "adopt", directory, tree, inos: own.splice(0, treeItemsMax) }));
-    await Promise.all(steps);
+    for (const [shard, own] of Map.groupBy(inos, (ino) => this.#all.shardOf(ino)))
+      while (own.length > 0) steps.push(this.#adoptIn(shard, { kind: "adopt", directory, tree, inos: own.splice(0, treeItemsMax) }));
+    await allEnded(steps);
     await this.#step(directory, { kind: "advance", directory, round, cookie });
+  }
+
+  /**
+   * An older mount can move a directory across the border of a tenant. What lies in it changes its
+   * tenant under leases on whole slots, because only these end the leases of all tenants.
+   */
+  async #adoptIn(shard: number, change: TreeChange & { readonly kind: "adopt" }): Promise<void> {
+    const slots = await this.#all.crossing(shard, change.inos, change.tree);
+    await this.#parts.leases.during(slots as InodeNumber[], () => this.#all.step(this.#turn, shard, change));
   }
 
   /** Looks at one tree without a use. It goes when its directory and all its inodes are gone. */

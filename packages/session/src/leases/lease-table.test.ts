@@ -182,13 +182,14 @@ test("a tenant that gives nothing back delays other mounts only inside its tree"
   expect(inside).toHaveLength(1);
 });
 
-test("the requests of a tenant take no file from others, and nobody outside waits behind them", () => {
+test("a tenant waits for a mount without one on any inode, and nobody outside waits behind it", () => {
   const bed = withTenants();
   bed.ask(old, file(3), "write");
-  for (let number = 3; number < 40; number++) expect(bed.ask(ada, file(number), "write")).toMatchObject([{ key: file(number) }]);
-  expect(bed.recalls()).toEqual([]);
-  bed.table.drop(old);
-  bed.ask(old, file(3), "write");
+  const outside = bed.ask(ada, file(3), "read");
+  expect([outside, bed.recalls()]).toMatchObject([[], [{ session: old, key: slot, kind: "split" }]]);
+  bed.table.keep(old, [{ key: file(4), mode: "write", number: 1 }]);
+  bed.release(old, slot);
+  expect(outside).toMatchObject([{ key: file(3), mode: "read" }]);
   expect(bed.ask(ada, slot, "write")).toEqual([]);
   expect(bed.ask(old, file(50), "write")).toHaveLength(1);
   expect(bed.ask(bob, file(2), "write")).toHaveLength(1);

@@ -271,8 +271,8 @@ export class LeaseTable {
   }
 
   /**
-   * A session of no tenant can move an inode into the tree of one. So tenants hear of all that it
-   * wants, also where nobody waits for their answer.
+   * Tenants hear of all that a session without one wants, also where nobody waits for their answer.
+   * They may have cached the attributes of a hard link to another tree.
    */
   #recall({ leases }: Slot, { session, key, mode }: Wanted): void {
     for (const other of this.reaches.isConfined(session) ? leases.inTheWay(session, key, mode) : leases.overlapping(session, key, mode))
@@ -289,7 +289,7 @@ export class LeaseTable {
         (waiting) =>
           waiting.session === session ||
           (whole === "read" && waiting.mode === "read") ||
-          !this.reaches.meet(session, waiting.session, slot.number),
+          !this.reaches.waitsFor(session, waiting.session, slot.number),
       );
     if (!this.isReadOnly && allows("write")) return this.#number(slot, session, { key: slot.number, mode: "write" });
     const isWhole = allows(mode) && slot.leases.foreignInodeCount(session) === 0;
@@ -336,9 +336,10 @@ function leftBy(mode: HeldMode): LeaseMode {
   return mode === "read" ? "read" : "none";
 }
 
+/** `one` has come before `other`. */
 function overlap(reaches: Reaches, one: Wanted, other: Wanted): boolean {
   if (one.key !== other.key && !isSlotKey(one.key) && !isSlotKey(other.key)) return false;
-  return reaches.meet(one.session, other.session, isSlotKey(one.key) ? other.key : one.key);
+  return reaches.waitsFor(other.session, one.session, isSlotKey(one.key) ? other.key : one.key);
 }
 
 /** No lease and no request stands in the way. */

@@ -3,6 +3,8 @@
  *
  * Trees share slots, so the lease of a tenant can cover inodes of others. But the server shows it
  * no such inode, and lets it change none. So there its lease counts for nothing.
+ * Invariant: an inode changes its tenant only while no tenant has a lease on it. The session that
+ * moves it takes the whole slot, and a tenant always waits for a session without one.
  */
 import { isSlotKey } from "@cfs/core";
 import type { ClientId, InodeNumber, LeaseKey } from "@cfs/core";
@@ -37,11 +39,13 @@ export class Reaches {
     return isSlotKey(key) || this.#bySession.get(session)?.has(key as InodeNumber) !== false;
   }
 
-  /** Whether both sessions may use an inode that the key covers. Any slot may have one. */
-  meet(session: ClientId, other: ClientId, key: LeaseKey): boolean {
-    if (this.isEmpty) return true;
+  /**
+   * Whether the session must wait for the other one's lease or request on the key. Any slot may
+   * have an inode of any tenant.
+   */
+  waitsFor(session: ClientId, other: ClientId, key: LeaseKey): boolean {
     const [one, another] = [this.#bySession.get(session), this.#bySession.get(other)];
-    if (one !== undefined && another !== undefined) return one.isRelated(another.root);
-    return this.covers(session, key) && this.covers(other, key);
+    if (another === undefined) return true;
+    return one === undefined ? this.covers(other, key) : one.isRelated(another.root);
   }
 }

@@ -64,17 +64,17 @@ export class SlotLeases {
   foreignInodeCount(session: ClientId): number {
     let count = 0;
     for (const [other, { leases }] of this.#holders)
-      if (other !== session && this.#reaches.meet(session, other, this.#slot)) count += leases.size - Number(leases.has(this.#slot));
+      if (other !== session && this.#reaches.waitsFor(session, other, this.#slot)) count += leases.size - Number(leases.has(this.#slot));
     return count;
   }
 
   /** The other sessions whose leases conflict with this one. */
   inTheWay(session: ClientId, key: LeaseKey, mode: HeldMode): ClientId[] {
     const others = this.overlapping(session, key, mode);
-    return this.#reaches.isEmpty ? others : others.filter((other) => this.#reaches.meet(session, other, key));
+    return this.#reaches.isEmpty ? others : others.filter((other) => this.#reaches.waitsFor(session, other, key));
   }
 
-  /** Also those that have no inode in common with the session. */
+  /** Also those that the session need not wait for. */
   overlapping(session: ClientId, key: LeaseKey, mode: HeldMode): ClientId[] {
     const others: ClientId[] = [];
     for (const [other, { writeCount }] of this.#holders) {

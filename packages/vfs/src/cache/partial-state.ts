@@ -10,7 +10,7 @@
  *  4. Records of an inode are here only while a lease covers it (leases.ts): every getter asks.
  * Content (extents) lives on the server only: `content` is null.
  */
-import { isSlotKey, rootInode } from "@cfs/core";
+import { isSlotKey, rootInode, slotOfKey } from "@cfs/core";
 import type { ClientId, InodeNumber, LeaseKey, Name } from "@cfs/core";
 import { NotCached } from "@cfs/namespace";
 import type { Dirent, Inode, Missing, NamedDirent, State } from "@cfs/namespace";
@@ -102,6 +102,12 @@ export class PartialState implements State {
     const inode = this.#inodes.get(ino, this.isChanging ? this.stampSeq : 0);
     // Another mount has unlinked it, and needs no lease to reap it.
     return inode?.nlink === 0 && !this.orphans.has(ino) && !this.isOpen(ino) ? null : inode;
+  }
+
+  /** Inside a step: it needs the lease to write the whole slot of the inode. */
+  mustHoldSlotOf(ino: InodeNumber): void {
+    const slot = slotOfKey(ino) as InodeNumber;
+    if (!this.#leases.allows(slot, true)) throw new NotLeased("write", { kind: "inode", ino: slot, withInline: false });
   }
 
   parentOf(directory: InodeNumber): InodeNumber | 0 {

@@ -30,7 +30,7 @@ export class Operation {
     const key = this.needs.has(slot) ? slot : ino;
     if (leaseStrength[this.needs.get(key) ?? "none"] < leaseStrength[mode]) this.needs.set(key, mode);
     const inSlot = [...this.needs].filter(([other]) => slotOfKey(other) === slot);
-    if (inSlot.length <= inodesPerSlotMax) return key;
+    if (key !== slot && inSlot.length <= inodesPerSlotMax) return key;
     for (const [other] of inSlot) this.needs.delete(other);
     this.needs.set(slot, inSlot.some(([, wanted]) => wanted === "write") ? "write" : "read");
     return slot;

@@ -13,7 +13,7 @@
  * An operation that has leases pinned waits for no turn, and for other leases only in their order:
  * other mounts may wait for what it has.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, isSlotKey } from "@cfs/core";
 import { NotCached } from "@cfs/namespace";
 import type { Missing } from "@cfs/namespace";
 import { Operation } from "../cache/pins.ts";
@@ -132,7 +132,7 @@ export class Attempts {
    * for, or that somebody else was faster than.
    */
   #comesAlong({ missing, mode, ino }: NotLeased, { pinned }: Operation, attempt: number): boolean {
-    const isFetched = mode === "read" || missing.kind !== "xattr";
+    const isFetched = !isSlotKey(ino) && (mode === "read" || missing.kind !== "xattr");
     return isFetched && pinned.size === 0 && attempt < attemptsBeforePin && !this.#leases.isRecalled(ino);
   }
 

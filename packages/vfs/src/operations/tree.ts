@@ -234,9 +234,15 @@ export class Tree {
 
   /** Gives an inode of the trash a name. No kernel has asked, so it counts no lookup. */
   restore({ ino, ...restores }: TrashId, parent: InodeNumber, name: Name, caller: Caller): Awaitable<void> {
-    // This mount has reaped the inode, and does not know that the server has kept it.
-    if (this.#state.peekInode(ino)?.inode === null) this.#state.voidInode(ino, this.#durability.lastSeq);
+    let hasAsked = false;
     return this.#commands.change(() => {
+      // The inode may change its tenant. Only a lease on the slot ends the leases of all tenants.
+      if (this.#quotas.hasTrees) this.#state.mustHoldSlotOf(ino);
+      // This mount has reaped the inode, perhaps while this call waited. The server has kept it.
+      if (!hasAsked && this.#state.peekInode(ino)?.inode === null) {
+        hasAsked = true;
+        this.#state.voidInode(ino, this.#durability.lastSeq);
+      }
       const { orphans } = this.#state;
       const isOwnOrphan = orphans.has(ino);
       // The state hides other inodes without links.

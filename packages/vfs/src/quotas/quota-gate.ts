@@ -59,6 +59,10 @@ export class QuotaGate {
     return this.#parts.remote.quotaNews?.hasQuotas === true;
   }
 
+  get hasTrees(): boolean {
+    return this.#parts.remote.quotaNews?.hasTrees === true;
+  }
+
   /** No link or rename changes the place of an inode, because none crosses a border. */
   #knownPlace(ino: InodeNumber): TreePlace | undefined {
     const news = this.#parts.remote.quotaNews;

@@ -1,6 +1,7 @@
 /** Simulated servers with three mounts, on each of which several programs can run. */
 import { rootInode, shardKeyOf, silentLogger } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import type { PeerIdentity } from "@cfs/rpc";
 
 import { Simulation } from "../engine/simulation.ts";
 import { SafetyViolation } from "../violation.ts";
@@ -23,7 +24,8 @@ export class Crowd {
   readonly programs: CrowdProgram[] = [];
   isStopped = false;
   readonly #readRate: number;
-  readonly #mounts: readonly MountNode[];
+  readonly #mounts: MountNode[];
+  readonly #newMount: (id: number) => MountNode;
 
   constructor(seed: number, keepsSessions = true, serverCounts: readonly number[] = [1, 3], rules: MountRules = standardMountRules) {
     const sim = (this.sim = new Simulation({ seed }));
@@ -37,7 +39,8 @@ export class Crowd {
     const parts = { sim, wires, rules, logger: () => silentLogger, plan };
     const history = { submitted: nothing, promised: nothing };
     this.servers = new ServerGroup({ ...parts, onApplied: nothing, observe: nothing });
-    this.#mounts = [4, 5, 6].map((id) => new MountNode({ ...parts, random: random.fork(`${id}`), history, onMounted: nothing }, id));
+    this.#newMount = (id) => new MountNode({ ...parts, random: random.fork(`${id}`), history, onMounted: nothing }, id);
+    this.#mounts = [4, 5, 6].map(this.#newMount);
   }
 
   /** Runs until `look` finds nothing, for a simulated minute at most. */
@@ -76,6 +79,16 @@ export class Crowd {
     await this.untilNone(() => this.#mounts.filter(({ mounted }) => mounted === null).map(() => "a mount"));
   }
 
+  /** One more mount, which shows this certificate. */
+  async addMount(identity: PeerIdentity): Promise<Mounted> {
+    const node = this.#newMount(4 + this.#mounts.length);
+    this.wires.identities.set(node.process.id, identity);
+    this.#mounts.push(node);
+    node.start();
+    await this.untilNone(() => (node.mounted === null ? ["a mount"] : []));
+    return node.mounted as Mounted;
+  }
+
   async runPrograms(): Promise<void> {
     const { sim } = this;
     const shared: InodeNumber[] = [];
@@ -84,8 +97,12 @@ export class Crowd {
       // The commands of a program that works alone are on their way when the server fails.
       const own = [await this.#newDirectory(mount, "own")];
       for (const directories of [own, ...Array.from({ length: sim.random.between(1, 5) }, () => shared)])
-        this.#work(mount, directories).catch((reason: unknown) => sim.fail(reason));
+        this.runProgram(mount, directories);
     }
+  }
+
+  runProgram(mount: Mounted, directories: readonly InodeNumber[]): void {
+    this.#work(mount, directories).catch((reason: unknown) => this.sim.fail(reason));
   }
 
   async #newDirectory({ vfs, node }: Mounted, name: string): Promise<InodeNumber> {

@@ -14,14 +14,16 @@ const plain = { killSetId: false, fromPageCache: false } as const;
 export class PathShell {
   readonly vfs: Vfs;
   readonly #caller: Caller;
+  readonly #root: InodeNumber;
 
-  constructor(vfs: Vfs, caller: Caller = superuser) {
+  constructor(vfs: Vfs & { readonly root?: InodeNumber }, caller: Caller = superuser) {
     this.vfs = vfs;
     this.#caller = caller;
+    this.#root = vfs.root ?? rootInode;
   }
 
   async stat(path: string): Promise<Attributes> {
-    if (path === "") return (await this.vfs.getAttributes(rootInode, false)).attributes;
+    if (path === "") return (await this.vfs.getAttributes(this.#root, false)).attributes;
     const { attributes } = await this.vfs.lookup(...(await this.place(path)), this.#caller);
     this.vfs.forget(attributes.ino, 1);
     return attributes;
@@ -29,7 +31,7 @@ export class PathShell {
 
   async place(path: string): Promise<[InodeNumber, Name]> {
     const at = path.lastIndexOf("/");
-    return [at < 0 ? rootInode : (await this.stat(path.slice(0, at))).ino, path.slice(at + 1) as Name];
+    return [at < 0 ? this.#root : (await this.stat(path.slice(0, at))).ino, path.slice(at + 1) as Name];
   }
 
   /** Creates the file if it is missing. */

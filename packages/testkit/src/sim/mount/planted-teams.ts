@@ -1,4 +1,5 @@
-/** Bugs to plant in quotas and retention: proof that teams.test.ts notices them. */
+/** Bugs to plant in quotas, retention and tenants: proof that the tests here notice them. */
+import { isSlotKey } from "@cfs/core";
 import type { Shards } from "@cfs/engine";
 import { decodeEntry } from "@cfs/replication";
 import type { Sharing } from "@cfs/session/server";
@@ -57,6 +58,22 @@ export function trustMountTime(): Partial<MountRules> {
         command.type === "changeKeep" && command.change.kind === "date"
           ? commit(shard, { ...command, change: { ...command.change, time: { sec: newestSec, nsec: 0 } } }, why)
           : commit(shard, command, why);
+    },
+  };
+}
+
+/** A mount without a tenant waits for a tenant only to get a whole slot. */
+export function othersPassTenants(): Partial<MountRules> {
+  return { sharing: ({ leases: { reaches } }) => void (reaches.covers = (_session, key) => isSlotKey(key)) };
+}
+
+/** A tenant gets its lease on an inode of another tree at once, whoever is about to move that. */
+export function tenantsPassOthers(): Partial<MountRules> {
+  return {
+    sharing: ({ leases: { reaches } }) => {
+      const waitsFor = reaches.waitsFor.bind(reaches);
+      reaches.waitsFor = (session, other, key) =>
+        waitsFor(session, other, key) && (reaches.isConfined(other) || reaches.covers(session, key));
     },
   };
 }

@@ -7,7 +7,7 @@
  * on a new connection. What one life of a process opened never reaches the next one.
  */
 import { CfsError } from "@cfs/core";
-import type { Connection, Frame, ReceivedFrame, StreamService } from "@cfs/rpc";
+import type { Connection, Frame, PeerIdentity, ReceivedFrame, StreamService } from "@cfs/rpc";
 
 import type { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
@@ -33,6 +33,8 @@ export class SimWires {
   readonly sim: Simulation;
   /** Of what clients send. */
   readonly reorder: Reorder | null;
+  /** The certificates of the processes that show one. */
+  readonly identities: Map<number, PeerIdentity> = new Map();
   readonly #random: SimRandom;
   readonly #open: Set<SimEnd> = new Set();
   readonly #listening: Map<number, Listening> = new Map();
@@ -112,7 +114,6 @@ interface Message {
 }
 
 class SimEnd implements Connection {
-  readonly identity = null;
   readonly peer: string;
   queuedBytes = 0;
   readonly #wires: SimWires;
@@ -149,6 +150,10 @@ class SimEnd implements Connection {
     own.#other = other;
     other.#other = own;
     return [own, other];
+  }
+
+  get identity(): PeerIdentity | null {
+    return this.#wires.identities.get(this.#other.#process.id) ?? null;
   }
 
   get ids(): readonly [number, number] {
