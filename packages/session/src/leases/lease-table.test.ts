@@ -207,3 +207,13 @@ test("the claim of a tenant takes nothing from a mount that comes back later", (
   for (const session of [ada, old]) table.claim(session, [{ key: slot, mode: "write" }], () => undefined);
   expect(table.held(old, slot)).toBe("write");
 });
+
+test("a listing without leases mistrusts the inodes that another session can change", () => {
+  const bed = withTenants();
+  bed.ask(ada, file(1), "write");
+  expect(bed.table.held(ada, slot)).toBe("write");
+  const written = (session: ClientId): boolean[] => [1, 2].map((number) => bed.table.isWrittenByOther(session, file(number)));
+  expect(written(old)).toEqual([true, false]);
+  bed.ask(old, file(2), "write");
+  expect([written(old)[0], written(bob)[1], written(ada)[0]]).toEqual([true, true, false]);
+});
