@@ -89,4 +89,9 @@ test("writers lose no update, readers get whole objects, and a killed upload lea
   // The bytes of the killed upload leave the quota with its session.
   await site.cfs("admin", "client", "evict", `s3 gateway on 127.0.0.1:${first.port}`, "--server", site.address);
   await expect.poll(() => other.put("/again/small", Buffer.alloc(100_000)), patiently).toBe("200");
+
+  // The session of a gateway that was only cut off ends in the same way.
+  await site.cfs("admin", "client", "evict", `s3 gateway on 127.0.0.1:${second.port}`, "--server", site.address);
+  await expect.poll(() => other.put("/again/small", "later"), patiently).toBe("200");
+  expect((await other.ask({ path: "/again/small" })).text).toBe("later");
 });

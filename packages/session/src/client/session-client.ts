@@ -169,10 +169,10 @@ export class SessionClient extends ClusterFacts implements Remote {
 
   #connect(): Promise<void> {
     const session = { clientId: this.#clientId, durableSeq: this.#durableSeq, isReturning: this.#isReturning };
-    const { host, mountpoint, isAlone } = this.#options;
+    const { host, mountpoint, isAlone, isRepeatable } = this.#options;
     this.#connections = new Connections(
       this.#parts,
-      { type: "hello", version: sessionVersion, ...session, host, mountpoint, isAlone },
+      { type: "hello", version: sessionVersion, ...session, host, mountpoint, isAlone, isRepeatable },
       {
         onMessage: (lane, message, payload) => this.#take(lane, message, payload),
         onOpen: (lanes, welcome) => this.#welcome(lanes, welcome),

@@ -73,6 +73,8 @@ export type ClientMessage =
       readonly mountpoint: string;
       /** It has a kernel with a write-back cache, and must be the only one. */
       readonly isAlone: boolean;
+      /** Its users repeat what it loses, so a suspended session need not wait long for it. */
+      readonly isRepeatable?: boolean | undefined;
       /** Of the map that has led the client here; 0 when it looks for the coordinator. */
       readonly epoch: number;
     }
@@ -130,6 +132,14 @@ export type ClientMessage =
  */
 const shared = new ByteWriter(8192);
 
+/** They share a byte of the hello, so that an older server still gets as far as the version. */
+const aloneFlag = 1;
+const repeatableFlag = 2;
+
+function kindOfClient(flags: number): { readonly isAlone: boolean; readonly isRepeatable?: true } {
+  return { isAlone: (flags & aloneFlag) !== 0, ...((flags & repeatableFlag) !== 0 && { isRepeatable: true }) };
+}
+
 export function encodeClientMessage(message: ClientMessage): Uint8Array {
   const writer = shared.begin();
   switch (message.type) {
@@ -142,7 +152,7 @@ export function encodeClientMessage(message: ClientMessage): Uint8Array {
         .u8(message.isReturning ? 1 : 0)
         .utf8(message.host)
         .utf8(message.mountpoint)
-        .u8(message.isAlone ? 1 : 0)
+        .u8((message.isAlone ? aloneFlag : 0) | (message.isRepeatable === true ? repeatableFlag : 0))
         .varint(message.epoch)
         .take();
     case "command":
@@ -203,7 +213,7 @@ export function decodeClientMessage(head: Uint8Array): ClientMessage {
         isReturning: reader.u8() === 1,
         host: reader.utf8(),
         mountpoint: reader.utf8(),
-        isAlone: reader.u8() === 1,
+        ...kindOfClient(reader.u8()),
         // An older client must get as far as the check of its version.
         epoch: reader.remaining === 0 ? 0 : reader.varint(),
       };

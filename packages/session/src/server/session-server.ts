@@ -64,7 +64,7 @@ export interface SessionServerParts extends Omit<SessionLinkParts, "handler" | "
 
 interface ActiveSession {
   readonly clientId: ClientId;
-  readonly hello: Pick<Hello, "host" | "mountpoint" | "isAlone" | "version">;
+  readonly hello: Pick<Hello, "host" | "mountpoint" | "isAlone" | "isRepeatable" | "version">;
   readonly tenantId: string;
   /** From the fence until the next hello. The log says so for longer: until the client resumes. */
   isSuspended: boolean;
@@ -121,7 +121,7 @@ export class SessionServer {
     this.suspensions = new Suspensions({
       ...parts,
       keepMs: parts.sessionKeepMs ?? keepMsDefault,
-      away: () => this.sessions.filter(({ isSuspended }) => isSuspended).map(({ clientId }) => clientId),
+      away: () => [...this.#active.values()].filter(({ isSuspended }) => isSuspended),
       end: (clientId, why) => this.#evict(clientId, why),
     });
     parts.sharing.suspendedLocks.record = (clientIds, file, recorded) => {

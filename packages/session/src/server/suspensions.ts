@@ -9,6 +9,7 @@ import type { Suspension } from "@cfs/namespace";
 import { fileKey } from "../locks/lock-table.ts";
 import type { LockedFile } from "../locks/lock-table.ts";
 import { takenLocksMax } from "../locks/suspended-locks.ts";
+import type { Hello } from "./link-owner.ts";
 import type { ShardLogs } from "./ports.ts";
 import { logAt } from "./shard-logs.ts";
 
@@ -16,6 +17,8 @@ export const keepMsDefault: number = 24 * 3_600_000;
 /** With the sessions that are not suspended, they must fit the list that begins an epoch. */
 const suspendedMax = 2_048;
 const expiryCheckMs = 60_000;
+/** Such a session holds no work, but its unnamed files take space and quota. */
+const repeatableKeepMs = 60_000;
 
 export interface SuspensionsParts {
   readonly shards: ShardLogs;
@@ -24,7 +27,7 @@ export interface SuspensionsParts {
   /** For so long a suspended session waits for its mount. */
   readonly keepMs: number;
   /** The suspended sessions whose mounts are still away. */
-  readonly away: () => readonly ClientId[];
+  readonly away: () => readonly { readonly clientId: ClientId; readonly hello: Pick<Hello, "isRepeatable"> }[];
   readonly end: (clientId: ClientId, why: string) => void;
 }
 
@@ -77,9 +80,15 @@ export class Suspensions {
   #expire(): void | "done" {
     const { clock, keepMs, away, end } = this.#parts;
     const nowSec = clock.wallTime().sec;
-    const all = away().map((clientId) => ({ clientId, awayMs: (nowSec - (this.of(clientId)?.sinceSec ?? nowSec)) * 1000 }));
-    for (const [rank, { clientId, awayMs }] of all.toSorted((one, other) => one.awayMs - other.awayMs).entries()) {
+    const all = away().map(({ clientId, hello }) => ({
+      clientId,
+      hello,
+      awayMs: (nowSec - (this.of(clientId)?.sinceSec ?? nowSec)) * 1000,
+    }));
+    for (const [rank, { clientId, hello, awayMs }] of all.toSorted((one, other) => one.awayMs - other.awayMs).entries()) {
       if (awayMs >= keepMs) end(clientId, `this client was away for ${formatDuration(awayMs / 1000)}, which is longer than --evict-after`);
+      else if (hello.isRepeatable === true && awayMs >= repeatableKeepMs)
+        end(clientId, `this client was away for ${formatDuration(awayMs / 1000)}, and has no changes to bring`);
       else if (rank >= suspendedMax) end(clientId, `more than ${suspendedMax} clients were away, and this one for the longest time`);
     }
     return all.length === 0 ? "done" : undefined;
