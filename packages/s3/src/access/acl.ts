@@ -4,6 +4,7 @@
  */
 import type { InodeNumber } from "@cfs/core";
 import { S3Error } from "../http/s3-error.ts";
+import { ownerOf } from "../listing/list-query.ts";
 import { Setting } from "../rules/setting.ts";
 import type { Stored } from "../rules/setting.ts";
 import type { Bucket } from "../store/store.ts";
@@ -54,7 +55,7 @@ export function writeObjectAcl({ vfs, caller }: Bucket, ino: InodeNumber, acl: A
 }
 
 export function xmlOfAcl(acl: Acl, uid: number): XmlContent {
-  const Owner = { ID: String(uid), DisplayName: String(uid) };
+  const Owner = ownerOf(uid);
   const grantee = (type: string, content: XmlContent): XmlContent => ({
     "@xmlns:xsi": "http://www.w3.org/2001/XMLSchema-instance",
     "@xsi:type": type,

@@ -5,6 +5,7 @@ import type { Attributes } from "@cfs/vfs";
 import type { S3Caller } from "../auth/caller.ts";
 import type { S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
+import { ownerOf } from "../listing/list-query.ts";
 import { dateOf } from "../objects/object-headers.ts";
 import { isBucketName } from "../store/store.ts";
 import { findEntry, hasCode, isGone } from "../store/walk.ts";
@@ -37,7 +38,7 @@ export async function listBuckets({ caller, query }: S3Request, region: string):
     if (buckets.push({ Name: name, CreationDate: dateOf(found.birth), BucketRegion: region }) > countMax) break;
   }
   return xmlResponse("ListAllMyBucketsResult", {
-    Owner: { ID: String(user.uid), DisplayName: String(user.uid) },
+    Owner: ownerOf(user.uid),
     Buckets: { Bucket: buckets.slice(0, countMax) },
     ContinuationToken: buckets.length > countMax ? buckets[countMax - 1]?.Name : null,
     Prefix: prefix,

@@ -6,10 +6,9 @@
  */
 import { CfsError, shownText } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Caller, Entry, Vfs } from "@cfs/vfs";
-import { findEntry } from "../store/walk.ts";
+import type { Entry, Vfs } from "@cfs/vfs";
+import { findEntry, superuser } from "../store/walk.ts";
 
-const superuser: Caller = { uid: 0, gid: 0, pid: 0, groups: [] };
 /** As /tmp: each user can make buckets, and remove only the own ones. */
 const rootMode = 0o1777;
 const parentMode = 0o755;

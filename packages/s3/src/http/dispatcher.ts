@@ -8,6 +8,7 @@ import { assert, type Clock } from "@cfs/core";
 import type { AccessKey, KeyRing } from "../auth/caller.ts";
 import { claimOf, verifySignature } from "../auth/request-signature.ts";
 import { findKey } from "../auth/signer.ts";
+import { msOf } from "../store/times.ts";
 import { bodyClaimsOf } from "./body-claims.ts";
 import type { Exchange } from "./exchange.ts";
 import { readFormUpload } from "./form-upload.ts";
@@ -71,10 +72,7 @@ export class Dispatcher {
     }
   }
 
-  readonly #nowMs = (): number => {
-    const { sec, nsec } = this.#parts.clock.wallTime();
-    return sec * 1000 + Math.floor(nsec / 1e6);
-  };
+  readonly #nowMs = (): number => msOf(this.#parts.clock.wallTime());
 
   async dispatch(exchange: Exchange, facts: RequestFacts): Promise<S3Response> {
     const { method = "", url = "", rawHeaders } = exchange.incoming;

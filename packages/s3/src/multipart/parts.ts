@@ -12,6 +12,7 @@ import type { Checksum, ChecksumAlgorithm } from "../http/checksums.ts";
 import type { S3Request } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
 import { invalidParameter } from "../listing/list-query.ts";
+import type { ByteRange } from "../objects/byte-range.ts";
 import type { OpenObject } from "../store/open-object.ts";
 import { stageIn } from "../store/staged-file.ts";
 import type { StagedFile } from "../store/staged-file.ts";
@@ -33,11 +34,6 @@ export interface PartSums {
   /** In hexadecimal. */
   readonly md5: string;
   readonly checksum: Checksum | null;
-}
-
-export interface ByteRange {
-  readonly offsetBytes: number;
-  readonly lengthBytes: number;
 }
 
 export function partNumberOf({ query }: Pick<S3Request, "query">): number {

@@ -7,10 +7,10 @@ import { mayExecute, mayWrite } from "@cfs/namespace";
 import type { Attributes } from "@cfs/vfs";
 import type { S3Request } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
-import { mustExist, parentIsObject } from "../store/directories.ts";
+import { walkToMake } from "../store/directories.ts";
 import { pathOfKey } from "../store/key-paths.ts";
 import type { Bucket } from "../store/store.ts";
-import { despiteRaces, walk } from "../store/walk.ts";
+import { despiteRaces } from "../store/walk.ts";
 import { findUpload, noSuchUpload } from "./uploads.ts";
 import type { Upload } from "./uploads.ts";
 
@@ -35,9 +35,7 @@ export async function uploadOf(bucket: Bucket, request: S3Request, use: UploadUs
 export function placeOfKey(bucket: Bucket, key: string): Promise<Attributes> {
   const { directories } = pathOfKey(key);
   return despiteRaces(async () => {
-    await mustExist(bucket);
-    const { last, isBlocked } = await walk(bucket, directories);
-    if (isBlocked) throw parentIsObject();
+    const { last } = await walkToMake(bucket, directories);
     await bucket.vfs.access(last.ino, mayWrite | mayExecute, bucket.caller);
     return last;
   });

@@ -12,12 +12,13 @@
  */
 import { CfsError, inParallel } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Name, Random } from "@cfs/core";
-import type { Attributes, NewNode, SortedEntry } from "@cfs/vfs";
+import type { Attributes, SortedEntry } from "@cfs/vfs";
 import { S3Error } from "../http/s3-error.ts";
 import { durably } from "../store/durably.ts";
-import { findHidden, makeHidden } from "../store/hidden.ts";
+import { findHidden, makeHidden, privateDirectory } from "../store/hidden.ts";
 import type { Bucket } from "../store/store.ts";
 import { recordName } from "../store/stored-object.ts";
+import { msOf } from "../store/times.ts";
 import { despiteRaces, findEntry, hasCode, isGone, superuser } from "../store/walk.ts";
 import { damaged, decodeStored, storedBytes, storedName, writeStored } from "../store/xattrs.ts";
 import { isUploadRecord } from "./upload-record.ts";
@@ -41,7 +42,6 @@ const endedMark = "!";
 /** Until then the gateway that gave the name is probably at work on it. */
 const abandonedAfterSec = 60;
 const sweptAtOnceMax = 4;
-const privateDirectory: NewNode = { kind: "directory", mode: 0o700, umask: 0, rdev: 0, target: null };
 
 export function noSuchUpload(id: string): S3Error {
   return new S3Error("NoSuchUpload", "The upload does not exist. It may have been completed or aborted.", { fields: { UploadId: id } });
@@ -122,8 +122,7 @@ export function createUpload(
 ): Promise<string> {
   const { vfs } = bucket;
   const create = async (): Promise<string> => {
-    const { sec, nsec } = clock.wallTime();
-    const record: UploadRecord = { ...wanted, startMs: sec * 1000 + Math.floor(nsec / 1e6) };
+    const record: UploadRecord = { ...wanted, startMs: msOf(clock.wallTime()) };
     const id = newId(record.startMs, random);
     const parent = await makeHidden(bucket, folder);
     if ((await vfs.getAttributes(parent, false)).attributes.nlink - 2 >= uploadsMax)

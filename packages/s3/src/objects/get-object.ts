@@ -2,6 +2,7 @@
 import type { Checksum } from "../http/checksums.ts";
 import type { Operation, S3Request, S3Response, StreamedBody } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
+import { partNumberOf } from "../multipart/parts.ts";
 import type { OpenObject } from "../store/open-object.ts";
 import type { Bucket, Store } from "../store/store.ts";
 import { isHeaderValue, keptHeaders } from "../store/stored-object.ts";
@@ -25,11 +26,7 @@ interface Selection {
   readonly partCount?: number;
 }
 
-const partNumberMax = 10_000;
-
-async function selectPart({ vfs }: Bucket, object: StoredObject, text: string): Promise<Selection> {
-  const number = /^\d{1,5}$/.test(text) ? Number(text) : 0;
-  if (number < 1 || number > partNumberMax) throw new S3Error("InvalidArgument", `A part number is an integer from 1 to ${partNumberMax}.`);
+async function selectPart({ vfs }: Bucket, object: StoredObject, number: number): Promise<Selection> {
   const { sizeBytes, checksum } = object;
   if (object.partCount === 0 && number === 1)
     return { range: sizeBytes === 0 ? null : { offsetBytes: 0, lengthBytes: sizeBytes }, checksum };
@@ -46,7 +43,7 @@ async function selectPart({ vfs }: Bucket, object: StoredObject, text: string): 
 function select(bucket: Bucket, { query, headers }: S3Request, object: StoredObject): Selection | Promise<Selection> {
   const partNumber = query.get("partNumber");
   if (partNumber !== undefined && headers.has("range")) throw new S3Error("InvalidRequest", "Give a range or a part number, not both.");
-  if (partNumber !== undefined) return selectPart(bucket, object, partNumber);
+  if (partNumber !== undefined) return selectPart(bucket, object, partNumberOf({ query }));
   const ifRange = headers.get("if-range");
   const isSame = ifRange === undefined || ifRange === `"${object.etag}"` || secondsOf(ifRange) === object.modified.sec;
   const range = isSame ? rangeOf(headers.get("range"), object.sizeBytes) : null;

@@ -2,6 +2,7 @@
 import { patternLengthMax, wildcard } from "../access/wildcard.ts";
 import type { Matcher } from "../access/wildcard.ts";
 import { S3Error } from "../http/s3-error.ts";
+import { isHeaderName } from "../store/stored-object.ts";
 import type { XmlNode } from "../xml/xml-reader.ts";
 
 export interface CorsRule {
@@ -16,8 +17,6 @@ export interface CorsRule {
 
 const rulesMax = 100;
 const knownMethods = ["GET", "HEAD", "PUT", "POST", "DELETE"];
-/** RFC 9110, section 5.6.2. */
-const headerName = /^[\w!#$%&'*+.^`|~-]+$/;
 
 function patternOf(text: string): Matcher {
   if (text.length > patternLengthMax)
@@ -35,7 +34,7 @@ function ruleOf(node: XmlNode): CorsRule {
     throw new S3Error("MalformedXML", "A rule needs an AllowedOrigin and an AllowedMethod.");
   const method = methods.find((each) => !knownMethods.includes(each));
   if (method !== undefined) throw new S3Error("InvalidRequest", `Found unsupported HTTP method in CORS config: ${method}.`);
-  const header = exposed.find((each) => !headerName.test(each));
+  const header = exposed.find((each) => !isHeaderName(each.toLowerCase()));
   if (header !== undefined) throw new S3Error("InvalidRequest", `ExposeHeader "${header}" is not the name of a header.`);
   const ageSecMax = node.integer("MaxAgeSeconds");
   if (ageSecMax !== null && ageSecMax < 0) throw new S3Error("InvalidRequest", "MaxAgeSeconds must not be negative.");

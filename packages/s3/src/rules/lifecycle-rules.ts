@@ -4,6 +4,7 @@
  * These rules delete data. So an element that is not understood is refused, and never skipped.
  */
 import { S3Error } from "../http/s3-error.ts";
+import { dayMs } from "../store/times.ts";
 import type { XmlNode } from "../xml/xml-reader.ts";
 
 interface Filter {
@@ -33,7 +34,6 @@ export interface Candidate {
 }
 
 const rulesMax = 1_000;
-const dayMs = 86_400_000;
 const daysMax = 1_000_000;
 
 const invalid = (message: string): S3Error => new S3Error("InvalidArgument", message);

@@ -3,12 +3,12 @@ import { silentLogger, systemRandom } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { retainUntil } from "@cfs/vfs";
 import { expect, test, vi } from "vitest";
+import { dayMs } from "../store/times.ts";
 import { superuser } from "../store/walk.ts";
 import { Bucket, clockAhead, FeatureBed, outcome } from "../testing/feature-bed.ts";
 import { expiryOf } from "./lifecycle-rules.ts";
 import { lifecycleSetting, sweepBucket } from "./lifecycle.ts";
 
-const dayMs = 86_400_000;
 const parse = (rule: string) =>
   lifecycleSetting.parse(`<LifecycleConfiguration><Rule><Status>Enabled</Status>${rule}</Rule></LifecycleConfiguration>`);
 const expires = "<Expiration><Days>3</Days></Expiration>";

@@ -17,10 +17,11 @@ import { removeObject } from "../store/remove.ts";
 import type { Bucket, Store } from "../store/store.ts";
 import { objectOf } from "../store/stored-object.ts";
 import type { StoredObject } from "../store/stored-object.ts";
+import { dayMs, msOf } from "../store/times.ts";
 import { superuser } from "../store/walk.ts";
 import { readStored, writeStored } from "../store/xattrs.ts";
 import { asOnlyRunner, lockFile, withKey } from "../versions/bucket-locks.ts";
-import { History, msOf } from "../versions/history.ts";
+import { History } from "../versions/history.ts";
 import type { Version } from "../versions/history.ts";
 import { addDeleteMarker, removeVersion, replacedMeanwhile } from "../versions/remove-version.ts";
 import { keysWithVersions } from "../versions/version-listing.ts";
@@ -39,7 +40,6 @@ export interface SweepParts extends VersionsParts {
 
 export const lifecycleSetting: Setting<LifecycleRule[]> = Setting.ofXml("lifecycle", "LifecycleConfiguration", parseLifecycle);
 
-const dayMs = 86_400_000;
 /** Removals that run together share a sync. */
 const keysAtOnce = 32;
 

@@ -13,6 +13,7 @@ import { S3Error } from "../http/s3-error.ts";
 import type { Bucket } from "./store.ts";
 import { recordName } from "./stored-object.ts";
 import { findEntry, hasCode, isGone, superuser, walk } from "./walk.ts";
+import type { Walk } from "./walk.ts";
 import { decodeStored, storedBytes, writeStored } from "./xattrs.ts";
 
 const madeName = "made";
@@ -26,7 +27,7 @@ export function noSuchBucket(name: string): S3Error {
   return new S3Error("NoSuchBucket", "The specified bucket does not exist.", { fields: { BucketName: name } });
 }
 
-export function parentIsObject(): S3Error {
+function parentIsObject(): S3Error {
   return new S3Error("KeyConflict", "A part of this key before a slash is a file. Delete that object, or choose another key.");
 }
 
@@ -53,13 +54,21 @@ export async function firstEntries(vfs: Vfs, directory: InodeNumber, countMax: n
 }
 
 /** A walk begins at the bucket's inode, so it cannot tell that the bucket is gone. */
-export async function mustExist({ vfs, ino, name }: Bucket): Promise<void> {
+async function mustExist({ vfs, ino, name }: Bucket): Promise<void> {
   try {
     if ((await vfs.getAttributes(ino, false)).attributes.nlink > 0) return;
   } catch (reason) {
     if (!isGone(reason)) throw reason;
   }
   throw noSuchBucket(name);
+}
+
+/** Goes as far as there are directories. It throws if the rest of them cannot be made. */
+export async function walkToMake(bucket: Bucket, names: readonly Name[]): Promise<Walk> {
+  await mustExist(bucket);
+  const found = await walk(bucket, names);
+  if (found.isBlocked) throw parentIsObject();
+  return found;
 }
 
 function permissionsOf({ uid, gid, mode }: Attributes, xattrNames: readonly string[]): string {
@@ -69,9 +78,7 @@ function permissionsOf({ uid, gid, mode }: Attributes, xattrNames: readonly stri
 /** Returns the last directory, or undefined after a race. */
 export async function makeDirectories(bucket: Bucket, names: readonly Name[]): Promise<Attributes | undefined> {
   const { vfs, caller } = bucket;
-  await mustExist(bucket);
-  const { chain, last, isBlocked } = await walk(bucket, names);
-  if (isBlocked) throw parentIsObject();
+  const { chain, last } = await walkToMake(bucket, names);
   let at = last;
   for (const name of names.slice(chain.length - 1)) {
     try {

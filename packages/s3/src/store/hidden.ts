@@ -16,7 +16,8 @@ import { storedBytes, writeStored } from "./xattrs.ts";
 export const hiddenName = hiddenPrefix as Name;
 
 const markName = "hidden";
-const privateDirectory: NewNode = { kind: "directory", mode: 0o700, umask: 0, rdev: 0, target: null };
+export const privateDirectory: NewNode = { kind: "directory", mode: 0o700, umask: 0, rdev: 0, target: null };
+const privateFile: NewNode = { ...privateDirectory, kind: "file", mode: 0o600 };
 
 async function isMarked(vfs: Vfs, { kind, ino }: Attributes): Promise<boolean> {
   return kind === "directory" && (await storedBytes(vfs, ino, markName)) !== null;
@@ -29,17 +30,22 @@ export async function findHidden(bucket: Bucket, names: readonly string[]): Prom
   return (await findDirectory({ ...bucket, attributes: top, caller: superuser }, names as Name[]))?.ino ?? null;
 }
 
-async function ensure(vfs: Vfs, parent: InodeNumber, name: Name): Promise<Attributes> {
+async function ensure(vfs: Vfs, parent: InodeNumber, name: Name, node: NewNode = privateDirectory): Promise<Attributes> {
   const found = await findEntry(vfs, parent, name, superuser);
   if (found !== null) return found;
   try {
-    const { attributes } = await vfs.makeNode(parent, name, privateDirectory, superuser);
+    const { attributes } = await vfs.makeNode(parent, name, node, superuser);
     vfs.forget(attributes.ino, 1);
     return attributes;
   } catch (reason) {
-    if (hasCode(reason, "EXISTS")) return ensure(vfs, parent, name);
+    if (hasCode(reason, "EXISTS")) return ensure(vfs, parent, name, node);
     throw reason;
   }
+}
+
+/** An empty file of the gateway. It may exist already. */
+export async function ensureFile(vfs: Vfs, parent: InodeNumber, name: Name): Promise<InodeNumber> {
+  return (await ensure(vfs, parent, name, privateFile)).ino;
 }
 
 /** Makes what is missing. It does not wait for the server. */

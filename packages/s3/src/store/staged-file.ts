@@ -8,7 +8,7 @@ import { constants } from "node:fs";
 import type { InodeNumber, Name } from "@cfs/core";
 import { inlineBytesMax } from "@cfs/namespace";
 import type { Attributes, Awaitable, Time } from "@cfs/vfs";
-import { mustExist, newNodeIn, parentIsObject } from "./directories.ts";
+import { newNodeIn, walkToMake } from "./directories.ts";
 import { durably } from "./durably.ts";
 import { pathOfKey } from "./key-paths.ts";
 import { changedMeanwhile } from "./open-object.ts";
@@ -17,7 +17,7 @@ import type { Bucket } from "./store.ts";
 import { writeParts } from "./stored-parts.ts";
 import { encodeRecord, objectOf, recordName } from "./stored-object.ts";
 import type { Description, StoredObject } from "./stored-object.ts";
-import { despiteRaces, hasCode, superuser, walk } from "./walk.ts";
+import { despiteRaces, hasCode, superuser } from "./walk.ts";
 import { writeStored } from "./xattrs.ts";
 
 const plainWrite = { killSetId: false, fromPageCache: false };
@@ -135,9 +135,7 @@ export async function stageIn(bucket: Bucket, directory: Attributes, options: St
 export function stage(bucket: Bucket, key: string, options: StageOptions = {}): Promise<StagedFile> {
   const { directories } = pathOfKey(key);
   return despiteRaces(async () => {
-    await mustExist(bucket);
-    const { last, isBlocked } = await walk(bucket, directories);
-    if (isBlocked) throw parentIsObject();
+    const { last } = await walkToMake(bucket, directories);
     return stageIn(bucket, last, options);
   });
 }

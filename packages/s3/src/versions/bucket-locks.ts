@@ -7,26 +7,9 @@
 import { hash } from "node:crypto";
 import { constants } from "node:fs";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { NewNode, Vfs } from "@cfs/vfs";
-import { makeHidden } from "../store/hidden.ts";
+import { ensureFile, makeHidden } from "../store/hidden.ts";
 import type { Bucket } from "../store/store.ts";
-import { despiteRaces, findEntry, hasCode, superuser } from "../store/walk.ts";
-
-const privateFile: NewNode = { kind: "file", mode: 0o600, umask: 0, rdev: 0, target: null };
-
-/** An empty file of the gateway. It may exist already. */
-export async function ensureFile(vfs: Vfs, parent: InodeNumber, name: Name): Promise<InodeNumber> {
-  const found = await findEntry(vfs, parent, name, superuser);
-  if (found !== null) return found.ino;
-  try {
-    const { ino } = (await vfs.makeNode(parent, name, privateFile, superuser)).attributes;
-    vfs.forget(ino, 1);
-    return ino;
-  } catch (reason) {
-    if (hasCode(reason, "EXISTS")) return ensureFile(vfs, parent, name);
-    throw reason;
-  }
-}
+import { despiteRaces, hasCode, superuser } from "../store/walk.ts";
 
 export async function lockFile(bucket: Bucket): Promise<InodeNumber> {
   return ensureFile(bucket.vfs, await makeHidden(bucket, []), "locks" as Name);

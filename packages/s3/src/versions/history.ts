@@ -9,17 +9,15 @@
  */
 import { hash } from "node:crypto";
 import type { InodeNumber, Name } from "@cfs/core";
-import type { Time } from "@cfs/vfs";
 import { S3Error } from "../http/s3-error.ts";
 import { firstEntries, removeIfEmpty } from "../store/directories.ts";
 import { durably } from "../store/durably.ts";
-import { findHidden, makeHidden } from "../store/hidden.ts";
+import { ensureFile, findHidden, makeHidden } from "../store/hidden.ts";
 import { pathOfKey } from "../store/key-paths.ts";
 import type { Bucket } from "../store/store.ts";
 import { describe } from "../store/stored-object.ts";
 import type { StoredObject } from "../store/stored-object.ts";
 import { findDirectory, findEntry, hasCode, superuser } from "../store/walk.ts";
-import { ensureFile } from "./bucket-locks.ts";
 import { cloneObject } from "./clone-object.ts";
 import { addToIndex, removeFromIndex } from "./key-index.ts";
 
@@ -46,8 +44,6 @@ export const versionIdForm: RegExp = /^(?:null|[0-9a-f]{32})$/;
 
 const nameForm = /^(\d{12}\.(null|[0-9a-f]{32}))\.(file|marker|lock)$/;
 const nameOf = ({ stem, isMarker }: Kept): Name => `${stem}.${isMarker ? "marker" : "file"}` as Name;
-
-export const msOf = ({ sec, nsec }: Time): number => sec * 1000 + Math.floor(nsec / 1e6);
 
 /** A clone has that of its source. */
 function derivedIdOf({ etag, modified }: StoredObject): string {

@@ -8,11 +8,10 @@
 import type { Name } from "@cfs/core";
 import { S3Error } from "../http/s3-error.ts";
 import { makeDirectories, pruneDirectories } from "../store/directories.ts";
-import { findHidden, makeHidden } from "../store/hidden.ts";
+import { ensureFile, findHidden, makeHidden } from "../store/hidden.ts";
 import { pathOfKey } from "../store/key-paths.ts";
 import type { Bucket } from "../store/store.ts";
 import { despiteRaces, findDirectory, findEntry, superuser } from "../store/walk.ts";
-import { ensureFile } from "./bucket-locks.ts";
 
 async function asBucket(bucket: Bucket, ino: Bucket["ino"]): Promise<Bucket> {
   return { ...bucket, ino, attributes: (await bucket.vfs.getAttributes(ino, false)).attributes, caller: superuser };

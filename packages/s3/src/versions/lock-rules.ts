@@ -1,6 +1,7 @@
 /** Object lock as clients state it, and which change of a lock makes it weaker. */
 import { S3Error } from "../http/s3-error.ts";
 import { Setting } from "../rules/setting.ts";
+import { dayMs } from "../store/times.ts";
 import type { XmlNode } from "../xml/xml-reader.ts";
 
 export type LockMode = "GOVERNANCE" | "COMPLIANCE";
@@ -24,7 +25,6 @@ export const noLock: ObjectLock = { retention: null, isHeld: null };
 export const lockHeaders: readonly string[] = ["mode", "retain-until-date", "legal-hold"].map((name) => `x-amz-object-lock-${name}`);
 export const bypassHeader = "x-amz-bypass-governance-retention";
 
-const dayMs = 86_400_000;
 const daysMax = 36_525;
 
 export function modeOf(text: string, code: "MalformedXML" | "InvalidArgument"): LockMode {

@@ -2,6 +2,7 @@ import { CfsError } from "@cfs/core";
 import type { Name } from "@cfs/core";
 import { expect, test, vi } from "vitest";
 import { firstEntries } from "../store/directories.ts";
+import { dayMs } from "../store/times.ts";
 import { superuser } from "../store/walk.ts";
 import { Bucket, FeatureBed, outcome } from "../testing/feature-bed.ts";
 import { xmlDocument } from "../xml/xml-writer.ts";
@@ -9,7 +10,6 @@ import { History } from "./history.ts";
 import { lockSetting } from "./lock-rules.ts";
 
 const Key = "k";
-const dayMs = 86_400_000;
 const startMs = Date.now();
 const inDays = (days: number): Date => new Date(startMs + days * dayMs);
 
@@ -138,4 +138,39 @@ test("a lock does not keep a version readable for those whom its file shuts out"
   expect(await bed.get(Key, VersionId, bed.as({ uid: 2000 }))).toBe("x");
   await vfs.setAttributes((await bed.find(Key))!, { mode: 0o600 }, superuser);
   expect([await bed.get(Key, VersionId, bed.as({ uid: 2000 })), await bed.get(Key, VersionId)]).toEqual(["AccessDenied", "x"]);
+});
+
+test("requests that succeed and that fail leave no handle, lookup or file without a name", async () => {
+  await using bed = await FeatureBed.start("lock");
+  const { s3, gateway } = bed;
+  const counts = async () => {
+    await gateway.vfs.syncAll();
+    const { openFiles, lookedUpInodes } = gateway.vfs.holdings;
+    return { openFiles, lookedUpInodes, inodeCount: gateway.memory.inodeCount };
+  };
+  const before = await counts();
+  const Body = "x".repeat(100_000);
+  const held = await s3.putObject({ Bucket, Key: "a/b/k", Body, ObjectLockLegalHoldStatus: "ON", ACL: "public-read" });
+  const version = { Bucket, Key: "a/b/k", VersionId: held.VersionId };
+  const upload = { Bucket, Key, UploadId: (await s3.createMultipartUpload({ Bucket, Key })).UploadId };
+  const CopySource = `box/a/b/k?versionId=${held.VersionId}`;
+  const { CopyPartResult } = await s3.uploadPartCopy({ ...upload, PartNumber: 1, CopySource });
+  const parts = { ...upload, MultipartUpload: { Parts: [{ PartNumber: 1, ETag: CopyPartResult?.ETag }] } };
+  const refused = [
+    s3.completeMultipartUpload({ ...parts, IfMatch: "other" }),
+    s3.uploadPartCopy({ ...upload, PartNumber: 2, CopySource, CopySourceRange: "bytes=0-100000" }),
+    s3.copyObject({ Bucket, Key: "a/b/k/c", CopySource }),
+    s3.getObject({ ...version, Range: "bytes=100000-" }),
+    s3.deleteObject(version),
+  ];
+  expect(await Promise.all(refused.map(outcome))).not.toContain("ok");
+  expect(await bed.get("a/b/k", undefined, bed.as({ uid: 2000 }))).toBe(Body);
+  await s3.completeMultipartUpload(parts);
+  await s3.deleteObject({ Bucket, Key });
+  await s3.putObjectLegalHold({ ...version, LegalHold: { Status: "OFF" } });
+  const { Versions = [], DeleteMarkers = [] } = await s3.listObjectVersions({ Bucket });
+  const Objects = [...DeleteMarkers, ...Versions].map((each) => ({ Key: each.Key, VersionId: each.VersionId }));
+  expect((await s3.deleteObjects({ Bucket, Delete: { Objects } })).Deleted).toHaveLength(3);
+  await s3.deleteBucket({ Bucket });
+  await expect.poll(counts, { timeout: 20_000 }).toEqual({ ...before, inodeCount: before.inodeCount - 1 });
 });

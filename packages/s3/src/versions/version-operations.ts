@@ -4,11 +4,12 @@ import { S3Error } from "../http/s3-error.ts";
 import { ownBucket, settingOperations } from "../rules/setting-operations.ts";
 import { mustOwn } from "../store/store.ts";
 import type { Bucket, Store } from "../store/store.ts";
+import { msOf } from "../store/times.ts";
 import { despiteRaces } from "../store/walk.ts";
 import { readXml } from "../xml/xml-reader.ts";
 import { xmlDocument, xmlResponse } from "../xml/xml-writer.ts";
 import { withKey } from "./bucket-locks.ts";
-import { History, msOf } from "./history.ts";
+import { History } from "./history.ts";
 import type { Version } from "./history.ts";
 import {
   bypassHeader,
