@@ -9,7 +9,7 @@ import { inParallel, slicesOf } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { S3Request, S3Response } from "../http/operation.ts";
 import { S3Error } from "../http/s3-error.ts";
-import { checksumElements, versionHeader } from "../objects/object-headers.ts";
+import { checksumElements, newVersionHeader } from "../objects/object-headers.ts";
 import { writeConditionsOf } from "../objects/preconditions.ts";
 import { durably } from "../store/durably.ts";
 import { possiblePath } from "../store/key-paths.ts";
@@ -116,5 +116,5 @@ export async function completeUpload(bucket: Bucket, request: S3Request, logger:
     ETag: `"${etag}"`,
     ...checksumElements(checksum),
   };
-  return xmlResponse("CompleteMultipartUploadResult", result, versionHeader({ versionId }));
+  return xmlResponse("CompleteMultipartUploadResult", result, newVersionHeader({ versionId }));
 }

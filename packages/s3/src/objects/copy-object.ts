@@ -11,7 +11,7 @@ import type { Description } from "../store/stored-object.ts";
 import { readParts } from "../store/stored-parts.ts";
 import { xmlResponse } from "../xml/xml-writer.ts";
 import { copySourceHeaders, copySourceOf, openCopySource } from "./copy-source.ts";
-import { checksumElements, dateOf, versionHeader } from "./object-headers.ts";
+import { checksumElements, dateOf, newVersionHeader } from "./object-headers.ts";
 import { writeConditionHeaders, writeConditionsOf } from "./preconditions.ts";
 import { labelHeaders, labelsOf, mustBeStandardClass } from "./request-labels.ts";
 import { readTags, tagsOfHeader } from "./tags.ts";
@@ -70,7 +70,7 @@ async function copy(store: Store, request: S3Request): Promise<S3Response> {
   await staged.appendFrom(source, 0, source.object.sizeBytes);
   const object = await publish(bucket, request.key, staged, description, { conditions, request });
   const result = { LastModified: dateOf(object.modified), ETag: `"${object.etag}"`, ...checksumElements(object.checksum) };
-  return xmlResponse("CopyObjectResult", result, versionHeader(object));
+  return xmlResponse("CopyObjectResult", result, newVersionHeader(object));
 }
 
 export function copyObject(store: Store): Operation {

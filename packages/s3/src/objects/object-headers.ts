@@ -29,3 +29,8 @@ export function checksumElements(checksum: Checksum | null): Headers {
 export function versionHeader({ versionId }: Pick<StoredObject, "versionId">): Headers {
   return { "x-amz-version-id": versionId ?? undefined };
 }
+
+/** As at AWS, a write does not report the version "null" that it has made. */
+export function newVersionHeader({ versionId }: Pick<StoredObject, "versionId">): Headers {
+  return versionId === "null" ? {} : versionHeader({ versionId });
+}

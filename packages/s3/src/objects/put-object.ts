@@ -4,7 +4,7 @@ import { pathOfKey } from "../store/key-paths.ts";
 import { folderHasBytes, publish } from "../store/publish.ts";
 import { stage } from "../store/staged-file.ts";
 import type { Store } from "../store/store.ts";
-import { checksumHeaders, versionHeader } from "./object-headers.ts";
+import { checksumHeaders, newVersionHeader } from "./object-headers.ts";
 import { writeConditionHeaders, writeConditionsOf } from "./preconditions.ts";
 import { labelHeaders, labelsOf } from "./request-labels.ts";
 import { tagsOfHeader } from "./tags.ts";
@@ -17,7 +17,7 @@ async function put(store: Store, request: S3Request): Promise<S3Response> {
   await using staged = await stage(bucket, key);
   const { md5, checksum } = await body.pour((bytes) => staged.append(bytes));
   const object = await publish(bucket, key, staged, { ...labels, tags, etag: md5, checksum }, { conditions, request });
-  return { headers: { etag: `"${object.etag}"`, ...checksumHeaders(checksum), ...versionHeader(object) } };
+  return { headers: { etag: `"${object.etag}"`, ...checksumHeaders(checksum), ...newVersionHeader(object) } };
 }
 
 export function putObject(store: Store): Operation {

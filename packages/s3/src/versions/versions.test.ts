@@ -197,4 +197,9 @@ test("a read reports only a version id that can be asked for", async () => {
   await bed.s3.createBucket({ Bucket: "plain" });
   await bed.gateway.vfs.rename((await bed.bucket()).ino, "k" as Name, (await bed.bucket("plain")).ino, "k" as Name, 0, superuser);
   expect(await idOf({ Bucket: "plain", Key: "k" })).toBeUndefined();
+  await bed.setVersioning("Suspended");
+  expect([(await bed.s3.putObject({ Bucket, Key: "k", Body: "x" })).VersionId, await idOf({ Bucket, Key: "k" })]).toEqual([
+    undefined,
+    "null",
+  ]);
 });
