@@ -170,7 +170,6 @@ export class S3Server {
     const id = `${this.#idPrefix}${(this.#requestCount++).toString(16).padStart(8, "0")}`.toUpperCase();
     const facts: RequestFacts = { id, operation: null, accessKey: null, resource: "" };
     exchange.responseHeaders["x-amz-request-id"] = id;
-    if (incoming.method === "HEAD") exchange.responseHeaders["x-amz-bucket-region"] = this.#region;
     let error: S3Error | null = null;
     try {
       const response = await this.#dispatcher.dispatch(exchange, facts);
@@ -179,6 +178,7 @@ export class S3Server {
     } catch (reason) {
       error = S3Error.from(reason);
       if (error.status === 500) this.#log(error, facts);
+      if (facts.operation === "HeadBucket") exchange.responseHeaders["x-amz-bucket-region"] = this.#region;
       // Only a broken connection shows the client that a body is not whole.
       if (exchange.hasBegunResponse) connection.destroy();
       else await exchange.respond(errorResponse(error, facts)).catch(() => connection.destroy());

@@ -18,6 +18,7 @@ import { readTags, tagsOfHeader } from "./tags.ts";
 
 const metadataDirective = "x-amz-metadata-directive";
 const taggingDirective = "x-amz-tagging-directive";
+const annotationDirective = "x-amz-object-annotation-directive";
 const algorithmHeader = "x-amz-checksum-algorithm";
 
 function replaces({ headers }: S3Request, directive: string): boolean {
@@ -52,6 +53,12 @@ async function descriptionOf(request: S3Request, source: OpenObject): Promise<De
   return { ...kept, checksum, parts: parts.map(({ sizeBytes }) => ({ sizeBytes, checksum: null })) };
 }
 
+/** No object has annotations, so copying them and leaving them out come to the same. */
+function checkAnnotationDirective({ headers }: S3Request): void {
+  const value = headers.get(annotationDirective) ?? "COPY";
+  if (value !== "COPY" && value !== "EXCLUDE") throw new S3Error("InvalidArgument", `${annotationDirective} must be COPY or EXCLUDE.`);
+}
+
 function mustChangeSomething(request: S3Request): void {
   const { bucket, key, versionId } = copySourceOf(request);
   if (bucket !== request.bucket || key !== request.key || versionId !== null || replaces(request, metadataDirective)) return;
@@ -63,6 +70,7 @@ async function copy(store: Store, request: S3Request): Promise<S3Response> {
   const bucket = await store.bucket(request.caller, request.bucket);
   const conditions = writeConditionsOf(request);
   mustBeStandardClass(request);
+  checkAnnotationDirective(request);
   mustChangeSomething(request);
   await using source = await openCopySource(store, request);
   await using staged = await stage(bucket, request.key, { beside: source.object.attributes.ino });
@@ -74,6 +82,8 @@ async function copy(store: Store, request: S3Request): Promise<S3Response> {
 }
 
 export function copyObject(store: Store): Operation {
-  const headers = [...labelHeaders, ...writeConditionHeaders, ...copySourceHeaders, metadataDirective, taggingDirective, algorithmHeader];
+  const own = [metadataDirective, taggingDirective, annotationDirective, algorithmHeader];
+  // `s3cmd modify` sends back what HeadObject has answered. This one asks for nothing.
+  const headers = [...labelHeaders, ...writeConditionHeaders, ...copySourceHeaders, ...own, "x-amz-tagging-count"];
   return { name: "CopyObject", headers, handle: (request) => copy(store, request) };
 }

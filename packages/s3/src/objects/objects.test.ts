@@ -160,3 +160,16 @@ test("the parts of an object are read by number and listed in its attributes", a
     ObjectParts: { TotalPartsCount: 10_000, IsTruncated: true, Parts: [{ PartNumber: 1501, Size: 2, ChecksumSHA256: value }] },
   });
 });
+
+test("copies take the headers that the AWS command line and s3cmd add", async () => {
+  await put("headers", { Tagging: "a=1" });
+  const send = async (headers: Record<string, string>): Promise<string | null> =>
+    (await gateway.send({ method: "PUT", path: "/box/headers-2", headers: { "x-amz-copy-source": "box/headers", ...headers } })).code;
+  const codes = ["EXCLUDE", "COPY", "OTHER"].map((value) => send({ "x-amz-object-annotation-directive": value }));
+  expect(await Promise.all(codes)).toEqual([null, null, "InvalidArgument"]);
+  const { headers } = await gateway.send({ method: "HEAD", path: "/box/headers" });
+  const echoed = Object.entries(headers).filter(([name]) => name.startsWith("x-amz-") && name !== "x-amz-request-id");
+  expect(await send(Object.fromEntries(echoed.map(([name, value]) => [name, String(value)])))).toBeNull();
+  for (const path of ["/box", "/missing"])
+    expect((await gateway.send({ method: "HEAD", path })).headers["x-amz-bucket-region"]).toBe("us-east-1");
+});
