@@ -31,7 +31,8 @@ export const policySetting: Setting<Policy> = new Setting("policy", (text) => pa
 
 const policyActions = ["GetBucketPolicy", "PutBucketPolicy", "DeleteBucketPolicy"];
 
-const accessDenied = (): S3Error => new S3Error("AccessDenied", "Access Denied");
+const accessDenied = (): S3Error =>
+  new S3Error("AccessDenied", "Access Denied. The request has no signature, and no policy or ACL allows it. Use an access key.");
 const isDenied = (reason: unknown): boolean => S3Error.from(reason).code === "AccessDenied";
 
 /** Some headers do what other operations do, and need their actions too. */

@@ -94,3 +94,14 @@ test("a checksum in a presigned URL is verified, unless it is the SDK's placehol
   }
   expect(codes).toEqual([null, "BadDigest"]);
 });
+
+test("a refusal for the version or the time says what to do", async () => {
+  const textOf = async (wire: WireRequest): Promise<string> => (await gateway.sendWire(wire)).body.toString();
+  const wire = await gateway.sign(put);
+  expect(await textOf({ method: "GET", url: "/b/k?AWSAccessKeyId=KEY&Signature=c2ln&Expires=1", headers: {} })).toContain(
+    "Config(signature_version='s3v4')",
+  );
+  expect(await textOf(withHeader(wire, "authorization", "AWS KEY:c2ln"))).toContain("Please use AWS4-HMAC-SHA256.</Message>");
+  clock.advance(3_600_000);
+  expect(await textOf(wire)).toMatch(/signed at \S+Z, and the gateway's clock shows \S+Z. Set the clock/);
+});

@@ -6,7 +6,7 @@
  */
 import { clockSkewMsMax, presignedSecondsMax } from "../http/limits.ts";
 import { type RequestHead, uriEncoded, uriEncodedPath } from "../http/request-head.ts";
-import { S3Error } from "../http/s3-error.ts";
+import { S3Error, type S3ErrorCode } from "../http/s3-error.ts";
 import type { AccessKey } from "./caller.ts";
 import { type Credential, parseCredential, sha256Of, signatureAlgorithm, signatureMismatch, Signer, timestampOf } from "./signer.ts";
 
@@ -20,9 +20,14 @@ export interface SignatureClaim {
   readonly lifeSeconds: number | null;
 }
 
-/** Clients look for this sentence, and then change to version 4. */
+/** s3cmd changes to version 4 if a message is exactly this. */
+const useVersion4 = "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.";
+
+/** Of a URL or a form. A person reads this one. */
 export function unsupportedSignature(): S3Error {
-  return new S3Error("InvalidRequest", "The authorization mechanism you have provided is not supported. Please use AWS4-HMAC-SHA256.");
+  const boto = "In boto3, pass config=botocore.config.Config(signature_version='s3v4').";
+  const command = "For the AWS command line 1, run: aws configure set s3.signature_version s3v4";
+  return new S3Error("InvalidRequest", `${useVersion4} ${boto} ${command}`);
 }
 
 export function unsupportedToken(): S3Error {
@@ -30,7 +35,7 @@ export function unsupportedToken(): S3Error {
 }
 
 function claimOfHeader({ headers }: RequestHead, authorization: string): SignatureClaim {
-  if (!authorization.startsWith(`${signatureAlgorithm} `)) throw unsupportedSignature();
+  if (!authorization.startsWith(`${signatureAlgorithm} `)) throw new S3Error("InvalidRequest", useVersion4);
   const parts = authorization.slice(signatureAlgorithm.length).split(",");
   const part = (name: string): string => {
     const found = parts.find((each) => each.trimStart().startsWith(name));
@@ -79,15 +84,21 @@ export function claimOf(head: RequestHead): SignatureClaim | null {
 }
 
 function checkTime({ credential: { signedAtMs, timestamp }, lifeSeconds }: SignatureClaim, nowMs: number): void {
-  const times = (): Record<string, string> => ({ RequestTime: timestamp, ServerTime: new Date(nowMs).toISOString() });
+  const refusal = (code: S3ErrorCode, problem: string, cure: string, fields: Record<string, number> = {}): S3Error => {
+    // Most clients show only the message.
+    const [signed, now] = [signedAtMs, nowMs].map((ms) => new Date(ms).toISOString()) as [string, string];
+    const message = `${problem}. It was signed at ${signed}, and the gateway's clock shows ${now}. ${cure}`;
+    return new S3Error(code, message, { fields: { RequestTime: timestamp, ServerTime: now, ...fields } });
+  };
+  const setClock = "Set the clock that is wrong.";
   if (lifeSeconds === null) {
     if (Math.abs(nowMs - signedAtMs) <= clockSkewMsMax) return;
-    throw new S3Error("RequestTimeTooSkewed", "The difference between the request time and the current time is too large.", {
-      fields: { ...times(), MaxAllowedSkewMilliseconds: clockSkewMsMax },
-    });
+    const problem = "The difference between the request time and the current time is too large";
+    throw refusal("RequestTimeTooSkewed", problem, setClock, { MaxAllowedSkewMilliseconds: clockSkewMsMax });
   }
-  if (signedAtMs > nowMs + clockSkewMsMax) throw new S3Error("AccessDenied", "Request is not valid yet", { fields: times() });
-  if (nowMs > signedAtMs + lifeSeconds * 1000) throw new S3Error("AccessDenied", "Request has expired", { fields: times() });
+  if (signedAtMs > nowMs + clockSkewMsMax) throw refusal("AccessDenied", "Request is not valid yet", setClock);
+  if (nowMs > signedAtMs + lifeSeconds * 1000)
+    throw refusal("AccessDenied", "Request has expired", `The URL was valid for ${lifeSeconds} seconds. Ask for a new one.`);
 }
 
 function checkCoverage({ headers }: RequestHead, { signedHeaders }: SignatureClaim): void {

@@ -128,6 +128,20 @@ const s3CodeByCode: Readonly<Record<ErrorCode, S3ErrorCode>> = {
   KEY_REJECTED: "ServiceUnavailable",
 };
 
+const noAnswer = "The cluster does not answer the gateway. Try again; `cfs admin status` shows the cause.";
+
+/** The text of such an error names a step and inode numbers, which tell an S3 client nothing. */
+const messageByCode: Readonly<Partial<Record<ErrorCode, string>>> = {
+  ACCESS_DENIED:
+    "Access Denied. The permissions of the files do not allow this to the user of the access key. Use another key, or change their owner or mode on a mount.",
+  NOT_PERMITTED:
+    "Access Denied. The file or its directory is locked, or belongs to another user. Check its retention and its owner on a mount.",
+  QUOTA: "A quota is reached. Delete objects, versions or unfinished uploads, or raise it; `cfs admin quota list` shows the quotas.",
+  NO_SPACE: "The cluster has no space for this. Delete data or add drives; `cfs admin status` shows the space.",
+  TIMED_OUT: noAnswer,
+  UNREACHABLE: noAnswer,
+};
+
 export interface S3ErrorOptions {
   /** Further elements of the XML, such as `Key` or `ArgumentName`. */
   readonly fields?: Readonly<Record<string, string | number>>;
@@ -155,6 +169,8 @@ export class S3Error extends Error {
   static from(reason: unknown): S3Error {
     if (reason instanceof S3Error) return reason;
     const error = CfsError.from(reason);
-    return new S3Error(s3CodeByCode[error.code], error.text, { cause: reason });
+    const message = messageByCode[error.code];
+    const fields = message === undefined ? {} : { Detail: error.text };
+    return new S3Error(s3CodeByCode[error.code], message ?? error.text, { cause: reason, fields });
   }
 }

@@ -173,3 +173,11 @@ test("copies take the headers that the AWS command line and s3cmd add", async ()
   for (const path of ["/box", "/missing"])
     expect((await gateway.send({ method: "HEAD", path })).headers["x-amz-bucket-region"]).toBe("us-east-1");
 });
+
+test("a refusal names its cause and the next step", async () => {
+  const foreign = gateway.clientOf({ uid: 2000 }).send(new sdk.PutObjectCommand({ Bucket, Key: "k", Body: "" }));
+  await expect(foreign).rejects.toThrow(/^Access Denied. The permissions of the files .* on a mount.$/);
+  expect((await gateway.send({ path: "/box/k" }, null)).body.toString()).toContain("no signature, and no policy or ACL");
+  const Delete = { Objects: [{ Key: "a\u0001" }] };
+  await expect(gateway.client.send(new sdk.DeleteObjectsCommand({ Bucket, Delete }))).rejects.toThrow("delete that object by itself");
+});

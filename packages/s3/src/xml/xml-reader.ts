@@ -87,9 +87,13 @@ function tagCountOf(bytes: Buffer): number {
 export function parseXmlBytes(bytes: Buffer, root: string): XmlNode {
   if (!isUtf8(bytes)) throw malformed("it is not UTF-8");
   if (tagCountOf(bytes) > xmlTagsMax) throw malformed(`it has more than ${xmlTagsMax} tags`);
+  const text = bytes.toString();
+  // oxlint-disable-next-line no-control-regex -- Clients put keys with these into DeleteObjects.
+  if (/[\u0000-\u0008\v\f\u000e-\u001f]/.test(text))
+    throw malformed("it has a control character. If that is part of a key, delete that object by itself");
   let document;
   try {
-    document = parseXml(bytes.toString(), { preserveDocumentType: true });
+    document = parseXml(text, { preserveDocumentType: true });
   } catch (reason) {
     // The library recurses, so very deep nesting ends here too.
     throw malformed(reason instanceof Error ? (reason.message.split("\n")[0] ?? "").slice(0, 200) : "it cannot be parsed", reason);
