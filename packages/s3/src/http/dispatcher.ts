@@ -13,7 +13,7 @@ import { bodyClaimsOf } from "./body-claims.ts";
 import type { Exchange } from "./exchange.ts";
 import { readFormUpload } from "./form-upload.ts";
 import type { Interceptor, Operation, S3Request, S3Response } from "./operation.ts";
-import { parseHead, type RequestHead } from "./request-head.ts";
+import { parseHead, type RequestHead, uriEncodedPath } from "./request-head.ts";
 import { headersOf, isChange, refuseIgnoredHeaders } from "./request-headers.ts";
 import { type OperationName, operationOf } from "./routes.ts";
 import { S3Error } from "./s3-error.ts";
@@ -42,6 +42,9 @@ interface Served {
 interface Verified extends Pick<S3Request, "operation" | "key" | "headers" | "body"> {
   readonly signed: { readonly accessKey: string; readonly key: AccessKey } | null;
 }
+
+/** Their time grows with the object, and clients expect an error in the body of their answer. */
+const slowOperations: ReadonlySet<OperationName> = new Set(["CopyObject", "UploadPartCopy", "CompleteMultipartUpload"]);
 
 function served(operation: Operation, interceptors: readonly Interceptor[]): Served {
   let run = async (request: S3Request): Promise<S3Response> => {
@@ -109,7 +112,7 @@ export class Dispatcher {
     const caller = await (signed === null ? keys.anonymous() : signed.key.caller());
     if (caller.isReadOnly && isChange(head.method)) throw new S3Error("AccessDenied", "Access Denied. The access key is read-only.");
     if (signed !== null) connection.setAdmitted(true);
-    return found.run({
+    const answer = found.run({
       id: facts.id,
       operation,
       method: head.method,
@@ -124,6 +127,8 @@ export class Dispatcher {
       isSecure: this.#isSecure,
       responseHeaders,
       isAbandoned: () => connection.isClosed,
+      url: () => `${this.#isSecure ? "https" : "http"}://${head.headers.get("host") ?? ""}${uriEncodedPath(head.path)}`,
     });
+    return slowOperations.has(operation) ? exchange.keepAliveUntil(answer) : answer;
   }
 }

@@ -1,12 +1,14 @@
 /** Clients that are slow, stop halfway or hold connections. A test moves the server's clock. */
 import { connect, type Socket } from "node:net";
+import { CopyObjectCommand } from "@aws-sdk/client-s3";
 import { ManualClock } from "@cfs/core/testing";
 import { assert, expect, onTestFinished, test, vi } from "vitest";
 import { MapService } from "../testing/map-service.ts";
 import type { RawRequest } from "../testing/signed-requests.ts";
 import { TestGateway } from "../testing/test-gateway.ts";
-import { pipelinedMax, senderHeldBytesMax, xmlBytesMax } from "./limits.ts";
-import type { Operation, StreamedBody } from "./operation.ts";
+import { xmlResponse } from "../xml/xml-writer.ts";
+import { keepAliveMs, pipelinedMax, senderHeldBytesMax, xmlBytesMax } from "./limits.ts";
+import type { Operation, S3Response, StreamedBody } from "./operation.ts";
 import { S3Error } from "./s3-error.ts";
 
 const until = (check: () => void): Promise<void> => vi.waitFor(check, { timeout: 20_000, interval: 2 });
@@ -195,4 +197,42 @@ test("a key with many slow XML bodies takes only its share of the memory, and ge
   for (const { socket } of lines) socket.destroy();
   await until(() => assert.equal(gateway.server.connectionCount, 0));
   expect((await gateway.send({ ...raw, body })).status).toBe(200);
+});
+
+test("a slow copy sends white space, and the SDK then finds its result or its error", async () => {
+  const running: PromiseWithResolvers<S3Response>[] = [];
+  const handle = (): Promise<S3Response> => {
+    const answer = Promise.withResolvers<S3Response>();
+    running.push(answer);
+    return answer.promise;
+  };
+  const { gateway, clock } = await start({ name: "CopyObject", headers: ["x-amz-copy-source"], handle });
+  // The gateway closes only when its operations have ended.
+  onTestFinished(() => {
+    for (const { reject } of running) reject(new S3Error("InternalError", "The test has ended."));
+  });
+  const begun = async (count: number): Promise<void> => {
+    await until(() => assert.lengthOf(running, count));
+    clock.advance(keepAliveMs);
+  };
+  const result = xmlResponse("CopyObjectResult", { ETag: "tag" });
+  const line = new Line(gateway);
+  line.socket.write(await headOf(gateway, { method: "PUT", path: "/b/k", headers: { "x-amz-copy-source": "b/s" } }));
+  await begun(1);
+  await line.sees("?>");
+  clock.advance(keepAliveMs);
+  await line.sees("\r\n1\r\n \r\n");
+  running[0]?.resolve(result);
+  await line.sees("</CopyObjectResult>\r\n0\r\n\r\n");
+  expect(line.text.match(/HTTP\/1.1 \d+|<\?xml/g)).toEqual(["HTTP/1.1 200", "<?xml"]);
+
+  const copy = (): Promise<unknown> => gateway.clientOf({}).send(new CopyObjectCommand({ Bucket: "b", Key: "k", CopySource: "b/s" }));
+  const copied = copy();
+  await begun(2);
+  running[1]?.resolve(result);
+  expect(await copied).toMatchObject({ CopyObjectResult: { ETag: "tag" } });
+  const failed = copy();
+  await begun(3);
+  running[2]?.reject(new S3Error("QuotaExceeded", "Full."));
+  await expect(failed).rejects.toMatchObject({ name: "QuotaExceeded" });
 });

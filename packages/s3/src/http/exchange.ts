@@ -7,9 +7,10 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
 import { assert, type Clock } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
+import { xmlDeclaration } from "../xml/xml-writer.ts";
 import type { Connection } from "./connections.ts";
 import type { HeldMemory, Sender } from "./held-memory.ts";
-import { bodyWaitMs, discardWaitMs, progressBytesMin, responseWaitMs } from "./limits.ts";
+import { bodyWaitMs, discardWaitMs, keepAliveMs, keepAliveMsMax, progressBytesMin, responseWaitMs } from "./limits.ts";
 import type { S3Response, StreamedBody } from "./operation.ts";
 import { S3Error } from "./s3-error.ts";
 import type { ByteSource } from "./verified-body.ts";
@@ -50,6 +51,8 @@ export class Exchange implements ByteSource {
   #mustContinue: boolean;
   #isListening = false;
   #isAnswered = false;
+  /** The status 200 and the start of a document are sent. Any document can still follow. */
+  #isKeptAlive = false;
   #wake: (() => void) | null = null;
   #heldBytes = 0;
   /** One for each write whose bytes the socket may still need. */
@@ -70,7 +73,7 @@ export class Exchange implements ByteSource {
   }
 
   get hasBegunResponse(): boolean {
-    return this.#outgoing.headersSent;
+    return this.#outgoing.headersSent && !this.#isKeptAlive;
   }
 
   readonly #notify = (): void => {
@@ -165,9 +168,38 @@ export class Exchange implements ByteSource {
     if (this.sentBytes < body.sizeBytes) throw new S3Error("InternalError", "The object became shorter while it was read.");
   }
 
+  /**
+   * Sends white space while a slow answer is made, as AWS does. Such an answer loses its status and
+   * its own headers, so it must be an XML document in which clients look for an error.
+   */
+  async keepAliveUntil(answer: Promise<S3Response>): Promise<S3Response> {
+    const { clock } = this.#parts;
+    let waitedMs = 0;
+    const showLife = (): void => {
+      waitedMs += keepAliveMs;
+      if (this.connection.isClosed || waitedMs > keepAliveMsMax) return;
+      cancel = clock.after(keepAliveMs, showLife);
+      if (!this.incoming.complete) return;
+      if (!this.#isKeptAlive) this.#outgoing.writeHead(200, { ...this.responseHeaders, "content-type": "application/xml" });
+      this.#outgoing.write(Buffer.from(this.#isKeptAlive ? " " : xmlDeclaration));
+      this.#isKeptAlive = true;
+    };
+    let cancel = clock.after(keepAliveMs, showLife);
+    try {
+      return await answer;
+    } finally {
+      cancel();
+    }
+  }
+
   /** If it fails before `hasBegunResponse`, another response may follow. */
   async respond(response: S3Response): Promise<void> {
     const { body } = response;
+    if (this.#isKeptAlive) {
+      assert(typeof body === "string" && body.startsWith(xmlDeclaration), "a slow answer is an XML document");
+      this.sentBytes = Buffer.byteLength(body);
+      return void this.#outgoing.end(body.slice(xmlDeclaration.length), this.#notify);
+    }
     const isHead = this.incoming.method === "HEAD";
     if (isStreamed(body)) {
       try {

@@ -32,6 +32,10 @@ export const progressBytesMin: number = 16 * 1024;
 export const responseWaitMs = 60_000;
 /** Many clients read a refusal only after they have sent the whole body. */
 export const discardWaitMs = 10_000;
+/** A slow answer shows life this often. Clients wait 30 s or more for the next byte. */
+export const keepAliveMs = 20_000;
+/** Then the gateway falls silent, so that a client does not wait for ever for a lost cluster. */
+export const keepAliveMsMax: number = 30 * 60_000;
 
 export const clockSkewMsMax: number = 15 * 60_000;
 export const presignedSecondsMax: number = 7 * 86_400;

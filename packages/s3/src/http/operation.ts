@@ -33,6 +33,8 @@ export interface S3Request {
   readonly responseHeaders: Record<string, string>;
   /** Whether the connection has ended, so that nobody waits for the answer. */
   isAbandoned(): boolean;
+  /** Where the client has sent it, without the query. */
+  url(): string;
 }
 
 /** A body that is too large for memory. */

@@ -108,9 +108,8 @@ export async function completeUpload(bucket: Bucket, request: S3Request, logger:
   await findUpload(bucket, request.key, uploadIdOf(request))
     .then((upload) => upload && abortUpload(bucket, upload))
     .catch(warnOfLeftovers(bucket, logger));
-  const path = `${request.bucket}/${encodeURIComponent(request.key).replaceAll("%2F", "/")}`;
   const result = {
-    Location: `/${path}`,
+    Location: request.url(),
     Bucket: request.bucket,
     Key: request.key,
     ETag: `"${etag}"`,

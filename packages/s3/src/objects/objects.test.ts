@@ -181,3 +181,12 @@ test("a refusal names its cause and the next step", async () => {
   const Delete = { Objects: [{ Key: "a\u0001" }] };
   await expect(gateway.client.send(new sdk.DeleteObjectsCommand({ Bucket, Delete }))).rejects.toThrow("delete that object by itself");
 });
+
+test("a completed upload has a whole URL as its location", async () => {
+  const object = { Bucket, Key: "located/ä +" };
+  const { UploadId } = await gateway.client.send(new sdk.CreateMultipartUploadCommand(object));
+  const { ETag } = await gateway.client.send(new sdk.UploadPartCommand({ ...object, UploadId, PartNumber: 1, Body: "x" }));
+  const completion = { ...object, UploadId, MultipartUpload: { Parts: [{ PartNumber: 1, ETag }] } };
+  const { Location } = await gateway.client.send(new sdk.CompleteMultipartUploadCommand(completion));
+  expect(Location).toBe(`${gateway.endpoint}/box/located/%C3%A4%20%2B`);
+});

@@ -110,6 +110,7 @@ export class DirectGateway {
       isSecure: false,
       responseHeaders: {},
       isAbandoned: () => false,
+      url: () => "http://gateway/",
     };
     try {
       const response = await (this.#operations.find(({ name }) => name === operation) as Operation).handle(request);

@@ -12,6 +12,7 @@ export interface XmlContent {
   readonly [name: string]: XmlValue;
 }
 
+export const xmlDeclaration = '<?xml version="1.0" encoding="UTF-8"?>\n';
 const s3Namespace = "http://s3.amazonaws.com/doc/2006-03-01/";
 const entities: Readonly<Record<string, string>> = { "&": "&amp;", "<": "&lt;", ">": "&gt;", '"': "&quot;" };
 // oxlint-disable-next-line no-control-regex -- Parsers change or refuse these unless they are escaped.
@@ -40,9 +41,8 @@ function element(name: string, value: XmlValue): string {
 
 /** Clients expect `Error` without a namespace, and all other documents with that of S3. */
 export function xmlDocument(root: string, content: XmlContent | string): string {
-  const declaration = '<?xml version="1.0" encoding="UTF-8"?>\n';
-  if (typeof content === "string") return `${declaration}<${root} xmlns="${s3Namespace}">${escaped(content)}</${root}>`;
-  return declaration + element(root, root === "Error" ? content : { "@xmlns": s3Namespace, ...content });
+  if (typeof content === "string") return `${xmlDeclaration}<${root} xmlns="${s3Namespace}">${escaped(content)}</${root}>`;
+  return xmlDeclaration + element(root, root === "Error" ? content : { "@xmlns": s3Namespace, ...content });
 }
 
 export function xmlResponse(root: string, content: XmlContent | string, headers: S3Response["headers"] = {}): S3Response {
