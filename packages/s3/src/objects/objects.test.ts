@@ -175,7 +175,7 @@ test("copies take the headers that the AWS command line and s3cmd add", async ()
 });
 
 test("a refusal names its cause and the next step", async () => {
-  const foreign = gateway.clientOf({ uid: 2000 }).send(new sdk.PutObjectCommand({ Bucket, Key: "k", Body: "" }));
+  const foreign = gateway.clientOf({ uid: 2000 }).send(new sdk.PutObjectCommand({ Bucket, Key: "k", Body: "x" }));
   await expect(foreign).rejects.toThrow(/^Access Denied. The permissions of the files .* on a mount.$/);
   expect((await gateway.send({ path: "/box/k" }, null)).body.toString()).toContain("no signature, and no policy or ACL");
   const Delete = { Objects: [{ Key: "a\u0001" }] };
