@@ -41,7 +41,14 @@ async function visitUsage(page: Page): Promise<void> {
 async function visitTeams(page: Page): Promise<void> {
   for (const [name, panels] of [
     ["Space", { "Fullest quotas": /\/team[^]*10.0 GiB/, "Cache directories": /\/kv[^]*2.00 GiB/ }],
-    ["Mounts", { Tenants: /a\s+\/team\s+0\s+500 MiB\/s/, "Rate limits": /tenant a[^]*500 MiB/ }],
+    [
+      "Mounts",
+      {
+        Tenants: /a\s+\/team\s+0\s+500 MiB\/s/,
+        "Rate limits": /tenant a[^]*500 MiB/,
+        "Access keys of the S3 API": /CFS\w{17}\s+backup\s+1000\s+read/,
+      },
+    ],
     ["Snapshots", { Retention: /\/records\s+\d/ }],
   ] as const) {
     await open(page, name);
@@ -64,6 +71,7 @@ async function setUpTeams(node: TestNode, home: string, admin: (line: string) =>
   const lines = [
     "tenant create a --path /team --rate 500M --ops 20000",
     "quota set --path /team --bytes 10G --inodes 1000",
+    "key create --user 1000 --name backup --read-only",
     "retention set /records --for 7y",
     "cache set /kv --ttl 1h --size 2G",
   ];
