@@ -15,8 +15,8 @@ import { existsSync, readFileSync } from "node:fs";
 import { join } from "node:path";
 import { buildDashboard } from "./setup/dashboard.mjs";
 import { installPackages } from "./setup/packages.mjs";
-import { installMoto } from "./setup/moto.mjs";
 import { buildNative } from "./setup/native.mjs";
+import { installMoto, installS3Clients } from "./setup/python.mjs";
 import { checkSystem } from "./setup/system.mjs";
 import { installToolchain } from "./setup/toolchain.mjs";
 import { generateTypes } from "./setup/types.mjs";
@@ -39,7 +39,7 @@ async function setUp() {
     await installPackages();
     await generateTypes();
     // pip waits for the network while cargo compiles. The lock stays until both have ended.
-    const steps = [buildNative(), buildDashboard(), ...(isTest ? [installMoto()] : [])];
+    const steps = [buildNative(), buildDashboard(), ...(isTest ? [installMoto(), installS3Clients()] : [])];
     await Promise.allSettled(steps);
     await Promise.all(steps);
   } finally {

@@ -1,0 +1,43 @@
+"""Round trips of boto3 and pyarrow. The arguments are the client, and the buckets on a mount."""
+import io
+import os
+import sys
+import urllib.request
+from pathlib import Path
+
+
+def with_boto3(buckets):
+    import boto3
+    from botocore.config import Config
+
+    s3 = boto3.client("s3")
+    s3.create_bucket(Bucket="boto")
+    s3.put_bucket_versioning(Bucket="boto", VersioningConfiguration={"Status": "Enabled"})
+    key = {"Bucket": "boto", "Key": "a b/ü+%"}
+    first = s3.put_object(**key, Body=b"first")["VersionId"]
+    large = os.urandom(9 << 20)
+    s3.upload_fileobj(io.BytesIO(large), **key)
+    assert (buckets / "boto" / key["Key"]).read_bytes() == large
+    assert s3.get_object(**key)["Body"].read() == large
+    signer = boto3.client("s3", config=Config(signature_version="s3v4"))
+    url = signer.generate_presigned_url("get_object", {**key, "VersionId": first})
+    assert urllib.request.urlopen(url).read() == b"first"
+    bucket = boto3.resource("s3").Bucket("boto")
+    bucket.object_versions.delete()
+    bucket.delete()
+
+
+def with_pyarrow(buckets):
+    import pyarrow
+    from pyarrow import dataset, fs, parquet
+
+    s3 = fs.S3FileSystem(endpoint_override=os.environ["AWS_ENDPOINT_URL"], region="us-east-1", allow_bucket_creation=True)
+    s3.create_dir("arrow")
+    table = pyarrow.table({"number": range(1000), "group": ["x y", "z"] * 500})
+    dataset.write_dataset(table, "arrow/set", format="parquet", partitioning=["group"], partitioning_flavor="hive", filesystem=s3)
+    assert parquet.read_table(buckets / "arrow/set").sort_by("number")["number"] == table["number"]
+    parquet.write_table(table, buckets / "arrow/mount.parquet")
+    assert parquet.read_table("arrow/mount.parquet", filesystem=s3) == table
+
+
+{"boto3": with_boto3, "pyarrow": with_pyarrow}[sys.argv[1]](Path(sys.argv[2]))
