@@ -4,9 +4,9 @@
  */
 import { randomBytes } from "node:crypto";
 import { globSync, readFileSync, writeFileSync } from "node:fs";
-import { readFile, stat, writeFile } from "node:fs/promises";
+import { mkdir, readFile, stat, writeFile } from "node:fs/promises";
 import { join } from "node:path";
-import { freePort, run } from "@cfs/testkit";
+import { freePort, programArguments, run } from "@cfs/testkit";
 import type { TestNode } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { RawClient } from "../nfs/raw-client.ts";
@@ -73,6 +73,19 @@ async function startFrontEnds(bed: TierBed, site: Site, http: Addresses): Promis
   };
 }
 
+/** Some series exist only with a tenant or a cache directory. A tenant needs certificates. */
+async function startSecured(site: Site, http: string): Promise<void> {
+  const [port, home, mnt] = [await freePort(), `HOME=${site.directory("home")}`, site.directory("secured")];
+  const server = `127.0.0.1:${port}`;
+  const cfs = (...words: string[]) => site.must(home, process.execPath, ...programArguments([...words, "--server", server]));
+  await site.start(["server", "init", "--data", site.directory("drive"), "--listen", server, "--http", http], port, [home]);
+  await cfs("mount", mnt);
+  for (const name of ["team", "kv"]) await mkdir(join(mnt, name));
+  await cfs("admin", "tenant", "create", "a", "--path", "/team", "--latency", "20s");
+  await cfs("admin", "cache", "set", "/kv", "--size", "1G");
+  await expect.poll(() => scrape(http), patiently).toMatch(/^cfs_rate_latency_missed/m);
+}
+
 /** The queries that give no number, with the first value of each variable, as Grafana begins. */
 async function emptyPanels(prometheus: Prometheus, path: string): Promise<string[]> {
   const { templating, panels } = JSON.parse(readFileSync(path, "utf8")) as Dashboard;
@@ -120,13 +133,8 @@ test.skipIf(reason !== null)("all panels have data, all rules have their metrics
     await using site = new Site();
     const prometheus = await Prometheus.start(site, servers, Object.values(http));
     // Only a server with certificates has their dates.
-    const [secured, port] = [await newAddress(), await freePort()];
-    const init = ["server", "init", "--data", site.directory("drive"), "--listen", `127.0.0.1:${port}`, "--http", secured];
-    const [work] = await Promise.all([
-      startFrontEnds(bed, site, http),
-      bed.setTier(),
-      site.start(init, port, [`HOME=${site.directory("home")}`]),
-    ]);
+    const secured = await newAddress();
+    const [work] = await Promise.all([startFrontEnds(bed, site, http), bed.setTier(), startSecured(site, secured)]);
 
     await work();
     for (const [kind, address] of Object.entries(http)) {
