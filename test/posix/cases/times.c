@@ -45,14 +45,21 @@ CASE("utimensat/beyond-what-can-be-held-is-as-far-as-it-goes") {
   TRUE(stat_of("file").st_mtim.tv_sec > UINT32_MAX);
 }
 
+/* Any time may have passed since `began`. The clock of a file system may be a little off. */
+static int is_now(struct timespec time, struct timespec began) {
+  struct timespec now;
+  clock_gettime(CLOCK_REALTIME, &now);
+  return time.tv_sec >= began.tv_sec - 2 && time.tv_sec <= now.tv_sec + 2;
+}
+
 CASE("utimensat/now") {
   make_file("file", 0644);
   OK(set_times("file", at(1, 0), at(1, 0)));
-  struct timespec now;
-  clock_gettime(CLOCK_REALTIME, &now);
+  struct timespec began;
+  clock_gettime(CLOCK_REALTIME, &began);
   OK(set_times("file", at(0, UTIME_NOW), at(0, UTIME_NOW)));
-  TRUE(labs(stat_of("file").st_atim.tv_sec - now.tv_sec) <= 2);
-  TRUE(labs(stat_of("file").st_mtim.tv_sec - now.tv_sec) <= 2);
+  TRUE(is_now(stat_of("file").st_atim, began));
+  TRUE(is_now(stat_of("file").st_mtim, began));
 }
 
 CASE("utimensat/null-is-now") {
@@ -166,16 +173,16 @@ CASE("atime/recent-one-stays-under-relatime") {
   tick();
   OK(set_times("file", at(0, UTIME_NOW), at(1000, 0)));
   struct timespec before = stat_of("file").st_atim;
-  sleep_ms(30);
+  tick();
   OK(chmod("file", 0600));
   tick();
   OK(set_times("file", at(0, UTIME_NOW), at(0, UTIME_OMIT)));
   before = stat_of("file").st_atim;
-  sleep_ms(30);
+  tick();
   /* atime equals ctime now: the first read may move it, the second may not. */
   read_some("file");
   before = stat_of("file").st_atim;
-  sleep_ms(30);
+  tick();
   read_some("file");
   check_time(stat_of("file").st_atim, before);
 }
@@ -228,13 +235,13 @@ CASE("atime/write-does-not-move-it") {
 CASE("time/of-a-new-file-is-now-and-moves-its-directory") {
   make_dir("d", 0755);
   OK(set_times("d", at(1, 0), at(1, 0)));
-  struct timespec now;
-  clock_gettime(CLOCK_REALTIME, &now);
+  struct timespec began;
+  clock_gettime(CLOCK_REALTIME, &began);
   make_file("d/file", 0644);
   struct stat file = stat_of("d/file");
-  TRUE(labs(file.st_mtim.tv_sec - now.tv_sec) <= 2);
-  TRUE(labs(file.st_atim.tv_sec - now.tv_sec) <= 2);
-  TRUE(labs(stat_of("d").st_mtim.tv_sec - now.tv_sec) <= 2);
+  TRUE(is_now(file.st_mtim, began));
+  TRUE(is_now(file.st_atim, began));
+  TRUE(is_now(stat_of("d").st_mtim, began));
 }
 
 CASE("time/never-goes-back") {
