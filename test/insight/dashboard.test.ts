@@ -91,6 +91,7 @@ describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
       await writeFile(path, Buffer.alloc(8 << 20, "data"));
       await rename(join(operator.mount.path, "small/large"), join(operator.mount.path, "small/home/alice/large"));
       await chown(path, 54_321, 0);
+      await operator.cluster.whenSpread();
       await operator.must("admin snapshot create /small --name monday");
       const url = urlOf(await operator.must("admin dashboard --json", operator.node(1)));
       const browser = await openBrowser();
@@ -126,7 +127,7 @@ describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
 
       await operator.node(1).end("SIGKILL");
       await expectHeading(page, "This server does not answer");
-      await expect(page.title()).resolves.toContain("Health unknown");
+      await expect.poll(() => page.title()).toContain("Health unknown");
       await open(page, "Servers");
       await expectText(page, "All servers", "Not known");
       await open(page, "Overview");

@@ -55,7 +55,7 @@ test.skipIf(why !== null)("new files are locked when they are closed, and stay u
   withTierBed({ nodes: 3, drives: 1, shards: 3 }, async (bed) => {
     const [records, other] = [join(bed.mnt, "records"), join((await bed.cluster.mount("other")).path, "records")];
     await using admin = await adminOf(bed);
-    // The leaders of a young cluster still move, and that interrupts calls.
+    // A change of leaders interrupts calls.
     const untilOf = async (path: string): Promise<number> =>
       (await vi.waitFor(() => admin.call(adminService.retentionShow, { path, snapshot: "" }, limit), patiently)).untilMs;
     for (const name of ["records/old", "batch/deep/moved", "loose"]) await bed.write(name, Buffer.from(name));

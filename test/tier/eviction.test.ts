@@ -74,7 +74,6 @@ test.skipIf(why !== null)("garbage leaves the bucket, thin blobs shrink, and los
 test.skipIf(why !== null)("three servers evict, continue their set after a fail-over, and write through when nearly full", () =>
   withTierBed({ nodes: 3, drives: 1, shards: 6, driveMiB: 128 }, async (bed) => {
     const { cluster } = bed;
-    await cluster.until((nodes) => nodes.every(({ leads }) => leads > 0));
     await vi.waitFor(() => bed.setTier(), patiently);
     for (let at = 0; at < 100; at++) await bed.write(`d${at % 12}/inline${at}`, randomBytes(4_000));
     const large = randomBytes(8 * MiB);

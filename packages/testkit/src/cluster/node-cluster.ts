@@ -6,7 +6,7 @@
  */
 import type { ChildProcess } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, realpathSync } from "node:fs";
+import { mkdtempSync, readFileSync, realpathSync } from "node:fs";
 import { mkdir } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
@@ -181,6 +181,16 @@ export class NodeCluster implements AsyncDisposable {
     const node = this.nodes.find((one) => one.address === address);
     if (node === undefined) throw new Error(`an unknown node serves: ${address}`);
     return node;
+  }
+
+  /**
+   * Resolves when each node of a new cluster serves, and no shard waits for another leader. That
+   * move comes some seconds after the start and ends an epoch, which an admin call may not outlast.
+   * The file system must have a shard for each node.
+   */
+  async whenSpread(): Promise<void> {
+    const line = new RegExp(String.raw`"all shards have their replicas".*"serving":"\d+(,\d+){${this.nodes.length - 1}}"`);
+    await this.until(() => this.nodes.some(({ logPath }) => line.test(readFileSync(logPath, "utf8"))));
   }
 
   /** One more node, which joins by way of another. */
