@@ -12,11 +12,17 @@ test("a CRC can be extended at any place", () => {
   }
 });
 
-test.for([0, 1, 8, 51])("MD5 of %i pieces from one buffer that changes", async (count) => {
+test.for([0, 1, 8, 51, 73])("MD5 of %i pieces from one buffer that changes", async (count) => {
   const [threaded, plain, piece] = [new ThreadedMd5(), createHash("md5"), Buffer.alloc(65_537)];
   for (let at = 0; at < count; at++) {
     plain.update(piece.fill(at));
     await threaded.update(piece);
   }
   expect(await threaded.finish()).toBe(plain.digest("hex"));
+});
+
+test("MD5 keeps the zeros at its front", async () => {
+  const threaded = new ThreadedMd5();
+  await threaded.update(Buffer.from("a"));
+  expect(await threaded.finish()).toBe("0cc175b9c0f1b6a831c399e269772661");
 });
