@@ -22,6 +22,8 @@ export interface ExchangeParts {
   readonly memory: HeldMemory;
 }
 
+const freedBytesMin = 16 * 1024;
+
 function gone(): S3Error {
   return new S3Error("IncompleteBody", "The connection ended before the request was complete.");
 }
@@ -127,6 +129,11 @@ export class Exchange implements ByteSource {
       }
       this.#waitedMs += clock.monotonicMs() - beginMs;
     }
+  }
+
+  /** Node allocates each piece. Left to V8, they cost a full collection for every few MiB. */
+  free({ buffer, length }: Buffer): void {
+    if (length >= freedBytesMin && length === buffer.byteLength) (buffer as ArrayBuffer).transfer(0);
   }
 
   hold(sizeBytes: number): void {

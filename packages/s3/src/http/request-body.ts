@@ -21,7 +21,7 @@ export interface RequestBody {
   readonly sizeBytes: number | null;
   /** The algorithm of the checksum that the client sends or names. */
   readonly algorithm: ChecksumAlgorithm | null;
-  /** Passes the bytes to `sink` in order, and awaits each call. The sink may keep them. */
+  /** Passes the bytes to `sink` in order, and awaits each call. They are borrowed until then. */
   pour(sink: (bytes: Buffer) => Awaitable<void>, algorithm?: ChecksumAlgorithm | null): Promise<PouredBody>;
   /** The whole of a small body. The default limit is that of XML bodies. */
   bytes(bytesMax?: number): Promise<Buffer>;

@@ -17,7 +17,7 @@ test("the server speaks TLS with its latest usable certificate", async () => {
   await using gateway = await TestGateway.start({ service: () => service, server: { tls: { cert: first, key: first } } });
   const putTrusting = (ca: string): Promise<unknown> => {
     const config = { endpoint: gateway.endpoint.replace("http", "https"), requestHandler: { httpsAgent: new Agent({ ca }) } };
-    return gateway.clientOf({}, config).send(new PutObjectCommand({ Bucket: "b", Key: "k", Body: "data" }));
+    return gateway.clientOf({}, config).send(new PutObjectCommand({ Bucket: "b", Key: "k", Body: "data".repeat(100_000) }));
   };
   expect(() => gateway.server.setCertificate({ cert: second, key: first })).toThrow("cannot use the TLS certificate");
   await putTrusting(first);

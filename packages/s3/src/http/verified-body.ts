@@ -12,6 +12,8 @@ import { S3Error } from "./s3-error.ts";
 export interface ByteSource {
   /** Null at the end. It fails if the bytes break off. */
   next(): Awaitable<Buffer | null>;
+  /** Nothing uses these bytes of `next` any more. */
+  free?(bytes: Buffer): void;
   /** Counts bytes that stay in memory until the request ends. It fails if there are too many. */
   hold(sizeBytes: number): void;
 }
@@ -61,6 +63,7 @@ export class VerifiedBody implements RequestBody {
           await md5Hash.update(piece);
           await sink(piece);
         }
+        this.#source.free?.(bytes);
       }
     } finally {
       md5 = await md5Hash.finish();

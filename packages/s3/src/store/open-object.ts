@@ -23,6 +23,12 @@ const piecesAheadMax = 4;
 /** Beyond this for all readers together, each holds one small piece. Slow clients keep theirs. */
 const heldBytesMax = 256 << 20;
 const smallPieceBytes = 64 << 10;
+/** A server that has much more to send copies it to its heap, which takes four times the CPU. */
+const readingBytesMax = 8 << 20;
+
+function mayReadAhead({ heldBytes, readingBytes }: Store): boolean {
+  return heldBytes < heldBytesMax && readingBytes < readingBytesMax;
+}
 
 export function noSuchKey(key: string): S3Error {
   return new S3Error("NoSuchKey", "The specified key does not exist.", { fields: { Key: key } });
@@ -50,7 +56,7 @@ export class OpenObject {
     let [askedBytes, givenBytes] = [offsetBytes, offsetBytes];
     try {
       while (givenBytes < endBytes) {
-        while (askedBytes < endBytes && ahead.length < (store.heldBytes < heldBytesMax ? piecesAheadMax : 1)) {
+        while (askedBytes < endBytes && ahead.length < (mayReadAhead(store) ? piecesAheadMax : 1)) {
           const stepBytes = store.heldBytes < heldBytesMax ? pieceBytes : smallPieceBytes;
           const wantedBytes = Math.min(endBytes - askedBytes, stepBytes - (askedBytes % stepBytes));
           const reading = this.#read(askedBytes, wantedBytes);
@@ -87,10 +93,15 @@ export class OpenObject {
   }
 
   async #read(offsetBytes: number, lengthBytes: number): Promise<ReadResult> {
-    const result = await this.#vfs.read(this.handle as number, offsetBytes, lengthBytes);
-    if (result.lengthBytes === lengthBytes) return result;
-    result.release();
-    throw changedMeanwhile();
+    this.#store.readingBytes += lengthBytes;
+    try {
+      const result = await this.#vfs.read(this.handle as number, offsetBytes, lengthBytes);
+      if (result.lengthBytes === lengthBytes) return result;
+      result.release();
+      throw changedMeanwhile();
+    } finally {
+      this.#store.readingBytes -= lengthBytes;
+    }
   }
 }
 

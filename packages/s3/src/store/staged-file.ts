@@ -18,11 +18,10 @@ import { writeParts } from "./stored-parts.ts";
 import { encodeRecord, objectOf, recordName } from "./stored-object.ts";
 import type { Description, StoredObject } from "./stored-object.ts";
 import { despiteRaces, hasCode, superuser } from "./walk.ts";
+import { batchBytes } from "./write-batches.ts";
 import { writeStored } from "./xattrs.ts";
 
 const plainWrite = { killSetId: false, fromPageCache: false };
-/** The vfs copies a longer write once more. */
-const writeBytesMax = 1 << 20;
 /** Sharing is one command, during which its shard does nothing else. */
 const shareBytesMax = 256 << 20;
 
@@ -37,6 +36,9 @@ export class StagedFile {
   sizeBytes = 0;
   readonly #bucket: Bucket;
   #hasShared = false;
+  /** The last `#batchedBytes` of the file, which the vfs does not have yet. */
+  #batch: Buffer | null = null;
+  #batchedBytes = 0;
 
   constructor(bucket: Bucket, ino: InodeNumber, handle: number) {
     this.#bucket = bucket;
@@ -44,22 +46,40 @@ export class StagedFile {
     this.handle = handle;
   }
 
-  /** Await each call before the next one. */
+  /** The bytes are borrowed. Await each call before the next one. */
   append(bytes: Uint8Array): Awaitable<void> {
-    if (bytes.length > writeBytesMax) return this.#appendLong(bytes);
-    const written = this.#bucket.vfs.write(this.handle, this.sizeBytes, bytes, plainWrite);
+    const roomBytes = batchBytes - this.#batchedBytes;
+    if (bytes.length > roomBytes) return this.#appendLong(bytes, roomBytes);
+    if (this.sizeBytes + bytes.length > inlineBytesMax) this.#batch ??= this.#bucket.store.batches.take();
     this.sizeBytes += bytes.length;
-    return written instanceof Promise ? written.then(() => undefined) : undefined;
+    if (this.#batch === null) return this.#writeEnd(bytes);
+    this.#batch.set(bytes, this.#batchedBytes);
+    this.#batchedBytes += bytes.length;
+    return this.#batchedBytes === batchBytes ? this.#writeBatch() : undefined;
   }
 
-  async #appendLong(bytes: Uint8Array): Promise<void> {
-    for (let at = 0; at < bytes.length; at += writeBytesMax) await this.append(bytes.subarray(at, at + writeBytesMax));
+  async #appendLong(bytes: Uint8Array, firstBytes: number): Promise<void> {
+    await this.append(bytes.subarray(0, firstBytes));
+    for (let at = firstBytes; at < bytes.length; at += batchBytes) await this.append(bytes.subarray(at, at + batchBytes));
+  }
+
+  #writeBatch(): Awaitable<void> {
+    if (this.#batch === null || this.#batchedBytes === 0) return undefined;
+    const bytes = this.#batch.subarray(0, this.#batchedBytes);
+    this.#batchedBytes = 0;
+    return this.#writeEnd(bytes);
+  }
+
+  #writeEnd(bytes: Uint8Array): Awaitable<void> {
+    const written = this.#bucket.vfs.write(this.handle, this.sizeBytes - bytes.length, bytes, plainWrite);
+    return written instanceof Promise ? written.then(() => undefined) : undefined;
   }
 
   /** It shares the extents of the source. Bytes move only if the source is in another shard. */
   async appendFrom(source: OpenObject, offsetBytes: number, lengthBytes: number): Promise<void> {
     const { vfs, caller } = this.#bucket;
     if (source.handle === null || lengthBytes === 0) return;
+    await this.#writeBatch();
     this.#hasShared = true;
     let doneBytes = 0;
     try {
@@ -86,6 +106,7 @@ export class StagedFile {
   /** Ends the writing, and stores the description. After this the file may get a name. */
   async seal(description: Description, versionId: string | null = null): Promise<StoredObject> {
     const { vfs } = this.#bucket;
+    await this.#writeBatch();
     const mtime = justBefore((await vfs.getAttributes(this.ino, false)).attributes.mtime);
     const { attributes } = await vfs.setAttributes(this.ino, { mtime }, superuser);
     const record = encodeRecord(description, attributes.sizeBytes, mtime, versionId);
@@ -107,6 +128,8 @@ export class StagedFile {
 
   /** It may be called twice. */
   async close(): Promise<void> {
+    if (this.#batch !== null) this.#bucket.store.batches.giveBack(this.#batch);
+    this.#batch = null;
     await this.#bucket.vfs.release(this.handle);
   }
 

@@ -13,6 +13,7 @@ import { durably } from "./durably.ts";
 import { plainHooks } from "./hooks.ts";
 import type { ObjectHooks } from "./hooks.ts";
 import { findEntry } from "./walk.ts";
+import { WriteBatches } from "./write-batches.ts";
 
 export interface Bucket {
   readonly store: Store;
@@ -39,6 +40,9 @@ export class Store {
   hooks: ObjectHooks = plainHooks;
   /** Bytes that readers have asked for, and that their clients have not taken yet. */
   heldBytes = 0;
+  /** The part of them that the servers have not sent yet. */
+  readingBytes = 0;
+  readonly batches: WriteBatches = new WriteBatches();
   /** How many changes of each key are under way. It has one entry for a request at most. */
   readonly #changing: Map<string, number> = new Map();
 

@@ -17,7 +17,7 @@ export class MapService implements S3Service {
       headers: ["x-amz-meta-", "x-amz-tagging", "x-amz-acl"],
       handle: async (request) => {
         const pieces: Buffer[] = [];
-        const { md5, checksum } = await request.body.pour((piece) => void pieces.push(piece));
+        const { md5, checksum } = await request.body.pour((piece) => void pieces.push(Buffer.from(piece)));
         this.objects.set(`${request.bucket}/${request.key}`, { bytes: Buffer.concat(pieces), request });
         return { headers: { etag: `"${md5}"`, ...(checksum && { [checksumHeader(checksum.algorithm)]: checksum.value }) } };
       },
