@@ -43,6 +43,8 @@ const patienceMs = 3_000;
 const lookMs = 100;
 /** These calls begin again when the end of an epoch interrupts them. */
 const repeatable: ReadonlySet<string> = new Set(["fsck", "scrub", "rebalance", "nodeJoin", "nodeDrain"]);
+/** So do these, because they change nothing and give one answer. */
+const reading = /^(status|health|space|top|fileInfo|feedRead|keyFetch|index(Users|Usage|Ages)|\w+(List|Show|Status))$/;
 /** Dashboards and gateways repeat these all the time, so they must not hold up a new epoch. */
 const watching: ReadonlySet<string> = new Set(["status", "health", "space", "top", "keyFetch"]);
 const attemptsMax = 3;
@@ -148,7 +150,8 @@ export function callsOfNode(parts: ServingCallsParts, own: OwnCalls): Handlers<A
             else yield* answer as AsyncIterable<unknown>;
             return;
           } catch (reason) {
-            if (!isPassing(reason) || parts.serving() === target.own || !repeatable.has(name) || attempt === attemptsMax) throw reason;
+            const mayRepeat = repeatable.has(name) || reading.test(name);
+            if (!isPassing(reason) || parts.serving() === target.own || !mayRepeat || attempt === attemptsMax) throw reason;
           } finally {
             parts.onBusy(-change);
           }
