@@ -69,7 +69,9 @@ test.skipIf(reason !== null)("a drain of the serving server keeps the redundancy
       expect(protection).toMatchObject({ degradedBytes: 0, domainRiskBytes: 0 });
       return drains[0]?.isSafe === true;
     });
-    expect([bytesOn(drained, 1), drained.nodes[0]?.role]).toEqual([0, "ROLE_LEARNS"]);
+    expect(bytesOn(drained, 1)).toBe(0);
+    // The roles come from the coordinator's last report, which may be older than the drain's end.
+    await operator.until(({ nodes }) => nodes[0]?.role === "ROLE_LEARNS");
     expect(await drain).toContain("you can switch it off");
     await first.end("SIGKILL");
     await operator.settled(({ nodes, protection }) => nodes[0]?.state === "NODE_DOWN" && protection.nodes === 1);
