@@ -3,6 +3,7 @@
  */
 import { mkdir, open, readdir, rename, rm } from "node:fs/promises";
 import { join } from "node:path";
+import type { FileInfoReply } from "@cfs/api";
 import { nativeCodec, seededRandom } from "@cfs/storage";
 import { expect, test } from "vitest";
 import { flipDrive } from "../drives/bit-flips.ts";
@@ -13,10 +14,16 @@ const reason = whySkipped("the drives of a cluster");
 const pageBytes = 4096;
 
 /**
- * It takes the newest large fragment, and returns its segment. A write that was given up under load
- * leaves a hole.
+ * Under load the drives also have fragments that nothing checks: those of a write that was given
+ * up, and those of a narrow segment that is about to be stored again.
  */
-async function flipBit(drive: string, offsetBytes: number, sparedSegment?: number): Promise<number> {
+async function lastingSegments(operator: Operator, path: string): Promise<Set<number>> {
+  const { segments } = JSON.parse(await operator.must(`info ${path} --json`)) as FileInfoReply;
+  return new Set(segments.filter(({ dataFragments }) => dataFragments === 4).map(({ id }) => id));
+}
+
+/** It takes the newest large fragment of one of the segments, and removes that one from them. */
+async function flipBit(drive: string, offsetBytes: number, segments: Set<number>): Promise<void> {
   const names = (await readdir(join(drive, "segments"))).filter((name) => /^c\d+\.cfs$/.test(name));
   for (const name of names.sort().reverse()) {
     await using file = await open(join(drive, "segments", name), "r+");
@@ -27,13 +34,13 @@ async function flipBit(drive: string, offsetBytes: number, sparedSegment?: numbe
       const { segment, index, k, fragmentBytes } = nativeCodec.decodeHeader(page);
       // fsck reads the chunk table to name the files, and every read mends the fragments it needs.
       const hasTable = index === k - 1;
-      if (fragmentBytes < 64 << 10 || segment === sparedSegment || hasTable) continue;
+      if (fragmentBytes < 64 << 10 || hasTable || !segments.delete(segment)) continue;
       await file.write(Buffer.of(bytes.readUInt8(at + offsetBytes) ^ 1), 0, 1, at + offsetBytes);
       await file.sync();
-      return segment;
+      return;
     }
   }
-  return expect.unreachable(`${drive} has no large fragment`);
+  expect.unreachable(`${drive} has no large fragment`);
 }
 
 test.skipIf(reason !== null)("any server checks, replaces, adds and removes the drives of any other", async () => {
@@ -49,7 +56,9 @@ test.skipIf(reason !== null)("any server checks, replaces, adds and removes the 
     expect(await operator.metrics(await cluster.serving())).toMatch(/^cfs_drive_up\{node="3",.*n3d2"\} 1$/m);
 
     // In one segment, the repair of the first could mend the second before the scrub gets there.
-    await flipBit(three, 20_000, await flipBit(two, 10));
+    const segments = await lastingSegments(operator, "/docs/large");
+    await flipBit(two, 10, segments);
+    await flipBit(three, 20_000, segments);
     expect((await operator.cfs("fsck")).stdout).toMatch(/n2d1\) of server 2: .*holds parts of \/docs\/large/);
     const found = await operator.must("admin scrub");
     expect(found).toMatch(/n3d1\) of server 3: .*; repaired; holds parts of \/docs\/large/);
