@@ -282,9 +282,18 @@ test.skipIf(isSkipped)("a drive inside a mount is refused, also while the server
   expect(await cluster.stopServer()).toBe(0);
   const link = join(cluster.base, "link to drive");
   symlinkSync(drive, link);
-  for (const path of [drive, link]) {
-    const started = await cluster.cfs(["server", "start", "--data", path, "--listen", "127.0.0.1:0"], 20_000);
-    expect([started.code, started.stderr]).toEqual([1, expect.stringMatching(/^cfs: INVALID: .* is inside the cfs mount at .*home;/)]);
+  // Otherwise the mount answers from its cache, until its leases end.
+  process.kill(mount.pid, "SIGSTOP");
+  try {
+    for (const words of [
+      ["start", "--data", drive],
+      ["init", "--data", link],
+    ]) {
+      const started = await cluster.cfs(["server", ...words], 60_000);
+      expect([started.code, started.stderr]).toEqual([1, expect.stringMatching(/^cfs: INVALID: .* is inside the cfs mount at .*home;/)]);
+    }
+  } finally {
+    process.kill(mount.pid, "SIGCONT");
   }
   rmSync(link);
   await cluster.startServer();

@@ -16,7 +16,7 @@ export { ByteReader, ByteWriter } from "./codec.ts";
 export { CfsError, errnoByCode } from "./errors.ts";
 export type { ErrorCode, ErrorDetails } from "./errors.ts";
 export { hasEnded } from "./process-end.ts";
-export { listCfsMounts, listMounts, mountAt, placeOf, splitSource } from "./mount-table.ts";
+export { listCfsMounts, listMounts, mountAt, mustBeOutsideCfs, placeOf, splitSource } from "./mount-table.ts";
 export type { MountEntry, Place } from "./mount-table.ts";
 export { mountName, shellWord, shownText } from "./shown-text.ts";
 export { silentLogger } from "./ports.ts";

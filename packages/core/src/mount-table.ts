@@ -91,6 +91,18 @@ export function placeOf(path: string, mounts: readonly MountEntry[] = listMounts
   return { path: at, mount: null };
 }
 
+/**
+ * A drive inside a mount of cfs would wait for a server that waits for the drive. Says so without
+ * touching the mount.
+ */
+export function mustBeOutsideCfs(paths: readonly string[], mounts?: readonly MountEntry[]): void {
+  for (const path of paths) {
+    const { mount } = placeOf(path, mounts);
+    if (mount === null) continue;
+    throw new CfsError("INVALID", `${path} is inside the cfs mount at ${mount.mountpoint}; a drive must be on a local file system`);
+  }
+}
+
 function namesOf(path: string): string[] {
   return path.split("/").filter((name) => name !== "" && name !== ".");
 }

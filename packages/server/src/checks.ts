@@ -4,8 +4,8 @@
  */
 import { existsSync } from "node:fs";
 import { readdir } from "node:fs/promises";
-import { SteadyClock, systemClock, systemRandom } from "@cfs/core";
-import { directoryError, mustBeFit, mustBeOutsideCfs, mustBePrivate } from "@cfs/drives";
+import { mustBeOutsideCfs, SteadyClock, systemClock, systemRandom } from "@cfs/core";
+import { directoryError, mustBeFit, mustBePrivate } from "@cfs/drives";
 import { checkNew, readIdentity, RingIo } from "@cfs/storage";
 import type { BucketAddress } from "@cfs/tier";
 

@@ -8,18 +8,9 @@ import { trustService } from "@cfs/api";
 import { Catalog } from "@cfs/catalog";
 import type { IndexOptions } from "@cfs/catalog";
 import type { JoinOptions } from "@cfs/cluster";
-import { CfsError, jsonLogger, SteadyClock, stopStep, systemClock, systemRandom, waitAtMost } from "@cfs/core";
+import { CfsError, jsonLogger, mustBeOutsideCfs, SteadyClock, stopStep, systemClock, systemRandom, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, LogLevel } from "@cfs/core";
-import {
-  BlockThreads,
-  keepScrubbed,
-  keepStateFiles,
-  mustBeOutsideCfs,
-  mustBePrivate,
-  payloadPool,
-  stateDirectories,
-  Tickets,
-} from "@cfs/drives";
+import { BlockThreads, keepScrubbed, keepStateFiles, mustBePrivate, payloadPool, stateDirectories, Tickets } from "@cfs/drives";
 import type { DrivePresence, OpenDrives } from "@cfs/drives";
 import { shardCountMax } from "@cfs/namespace";
 import { fileTime, trimMemory } from "@cfs/native";

@@ -9,7 +9,16 @@
 import { flushCompileCache } from "node:module";
 import { homedir } from "node:os";
 import { resolve } from "node:path";
-import { CfsError, type ErrorCode, type LogLevel, logLevels, mustNotAbandon, parseAdvertised, parseLabel } from "@cfs/core";
+import {
+  CfsError,
+  type ErrorCode,
+  type LogLevel,
+  logLevels,
+  mustBeOutsideCfs,
+  mustNotAbandon,
+  parseAdvertised,
+  parseLabel,
+} from "@cfs/core";
 import type { RunningServer, ServerOptions } from "@cfs/server";
 import type { TraceOptions } from "@cfs/traces";
 import { belongToCluster, holdFileSystem, parseToken } from "@cfs/trust";
@@ -113,6 +122,8 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
   if (data.length === 0) throw new UsageError("no drive is given; use --data DIR, or the key `data` in the configuration file");
   const twice = data.find((path, index) => data.indexOf(path) !== index);
   if (twice !== undefined) throw new UsageError(`${twice} is given twice; each drive needs its own directory`);
+  // A start looks at its drives right here.
+  if (kind === "start") mustBeOutsideCfs(data);
   if (flags.create === false && !holdFileSystem(data)) {
     throw new CfsError("NOT_FOUND", `there is no file system of cfs on ${data.join(", ")}`, {
       details: { next: "mount the drives; for a new server, see: cfs setup --help" },
@@ -195,6 +206,7 @@ interface StartExtras extends Pick<ServerStartFlags, "thenStop"> {
 }
 
 export async function runServerStart(options: ServerOptions, ui: Ui, { keyFile = "", thenStop }: StartExtras = {}): Promise<void> {
+  mustBeOutsideCfs(options.data);
   mustBeFinished(options.data);
   sizeThreadPool();
   // Loaded here, because no other command needs a server's parts.

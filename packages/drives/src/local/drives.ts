@@ -8,13 +8,13 @@
  */
 import { readdir } from "node:fs/promises";
 import { resolve } from "node:path";
-import { CfsError, shellWord } from "@cfs/core";
+import { CfsError, mustBeOutsideCfs, shellWord } from "@cfs/core";
 import type { ClusterId, Logger, NodeId, Random } from "@cfs/core";
 import { checkNew, Drive, finishFormat, openDrives as openExisting, readIdentity } from "@cfs/storage";
 import type { DriveIdentity, DriveOwner, DriveParts, PreparedDrive } from "@cfs/storage";
 import { readRegistry } from "./drive-registry.ts";
 import type { RegisteredDrive } from "./drive-registry.ts";
-import { mustBeFit, mustBeOutsideCfs } from "./new-drives.ts";
+import { mustBeFit } from "./new-drives.ts";
 
 export interface UnusableDrive {
   readonly path: string;

@@ -2,8 +2,9 @@ import { execFileSync } from "node:child_process";
 import { chmodSync, mkdirSync, mkdtempSync, readdirSync, rmSync, symlinkSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
+import { mustBeOutsideCfs } from "@cfs/core";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { mustBeFit, mustBeOutsideCfs, mustBePrivate } from "./new-drives.ts";
+import { mustBeFit, mustBePrivate } from "./new-drives.ts";
 
 let base: string;
 beforeEach(() => {

@@ -6,25 +6,12 @@
  */
 import { access, constants, realpath, stat, statfs } from "node:fs/promises";
 import { dirname } from "node:path";
-import { CfsError, placeOf, shellWord } from "@cfs/core";
-import type { MountEntry } from "@cfs/core";
+import { CfsError, mustBeOutsideCfs, shellWord } from "@cfs/core";
 import { checkNew, Drive, readIdentity } from "@cfs/storage";
 import type { DriveOwner, DriveParts } from "@cfs/storage";
 
 /** Room for a container, a journal file and the state, twice over. */
 export const driveBytesMin: number = 128 << 20;
-
-/**
- * A drive inside a mount of cfs would wait for a server that waits for the drive. Says so without
- * touching the mount.
- */
-export function mustBeOutsideCfs(paths: readonly string[], mounts?: readonly MountEntry[]): void {
-  for (const path of paths) {
-    const { mount } = placeOf(path, mounts);
-    if (mount === null) continue;
-    throw new CfsError("INVALID", `${path} is inside the cfs mount at ${mount.mountpoint}; a drive must be on a local file system`);
-  }
-}
 
 /**
  * `paths` exist and hold no identity. Throws INVALID for one directory under two names, READ_ONLY,
