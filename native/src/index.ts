@@ -40,6 +40,7 @@ export {
   crc32cBatch,
   decodeFragmentHeader,
   decompressChunk,
+  decompressDelta,
   encodeFragmentHeader,
   encodeParity,
   fragmentBlockBytes,
@@ -63,5 +64,7 @@ export {
   verifyJobs,
 } from "./pack.ts";
 export type { CodecPreference, NativeFragmentHeader, PackedChunk, PackedSegment, PackOptions, Piece, RebuildRequest } from "./pack.ts";
+export { surveyChunks, surveyChunksSync } from "./survey.ts";
+export type { Sketch, SurveyedChunk, SurveyOptions } from "./survey.ts";
 export { FabricEndpoint, loadFabric } from "./fabric.ts";
 export { pollBeforeSleep } from "./awake.ts";

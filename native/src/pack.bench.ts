@@ -76,7 +76,7 @@ async function benchPack(): Promise<void> {
     const pieces: Piece[][] = views.map((view) => [{ views: [view], phase: 0, origin: none }]);
     let turn = 0;
     const next = (): Piece[] => pieces[turn++ % pieces.length] as Piece[];
-    for (const codec of ["none", "lz4", "zstd1"] as const) {
+    for (const codec of ["none", "lz4", "zstd"] as const) {
       timed(`pack 2 MiB ${kind}, 4+2, ${codec}, same thread`, segmentBytes, 60, () =>
         packSegmentSync(next(), optionsFor(out, 4, 2, codec)),
       );
@@ -133,7 +133,7 @@ function benchRead(): void {
 
 function benchDecompress(): void {
   const out = new Uint8Array(packOutputBytesMax(1, 0));
-  for (const codec of ["lz4", "zstd1"] as const) {
+  for (const codec of ["lz4", "zstd"] as const) {
     const packed = packSegmentSync([{ views: [textBytes(segmentBytes)], phase: 0, origin: none }], optionsFor(out, 1, 0, codec));
     const chunks = Array.from({ length: packedChunkCount(packed) }, (_, index) => packedChunkAt(packed, index));
     const raw = new Uint8Array(256 * 1024).fill(1);

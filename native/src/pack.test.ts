@@ -218,7 +218,7 @@ describe("malformed input", () => {
   test("chunks of any bytes are CORRUPT, or other bytes, never a crash", async () => {
     const text = Buffer.from("all work and no play makes a dull file. ".repeat(400));
     const out = new Uint8Array(packOutputBytesMax(1, 0));
-    for (const codec of ["lz4", "zstd1"] as const) {
+    for (const codec of ["lz4", "zstd"] as const) {
       const packed = packSegmentSync([piece(text)], options(out, { dataCount: 1, parityCount: 0, codec }));
       const chunk = packedChunkAt(packed, 0);
       const stored = Uint8Array.from(out.subarray(4096 + chunk.storedOffset, 4096 + chunk.storedOffset + chunk.storedBytes));
@@ -258,7 +258,7 @@ describe("life cycle", () => {
   const script = (rest: string): string => `
     const { packSegment, packOutputBytesMax } = await import(${JSON.stringify(module)});
     const pack = () => packSegment([{ views: [new Uint8Array(2000000).fill(7)], phase: 0, origin: new Uint8Array(0) }],
-      { dataCount: 4, parityCount: 2, clusterId: "22".repeat(16), segmentId: 1, generation: 0, codec: "zstd1", out: new Uint8Array(packOutputBytesMax(4, 2)) });
+      { dataCount: 4, parityCount: 2, clusterId: "22".repeat(16), segmentId: 1, generation: 0, codec: "zstd", out: new Uint8Array(packOutputBytesMax(4, 2)) });
     ${rest}`;
 
   test("the process may exit with packs under way", () => {

@@ -30,13 +30,13 @@ export const pieceOriginBytesMax = 64;
 export const packsInFlightMax = 32;
 
 /** How a stored chunk is read back; numbers are part of the stored format. */
-export const chunkCodec = { none: 0, lz4: 1, zstd: 2 } as const;
+export const chunkCodec = { none: 0, lz4: 1, zstd: 2, delta: 3 } as const;
 /**
  * What is tried on each chunk; a chunk that would not shrink by a sixteenth is stored raw whatever
- * this says.
+ * this says. With "zstd", a chunk that is similar to the last one that is no delta becomes a delta.
  */
-export type CodecPreference = "none" | "lz4" | "zstd1";
-const preferenceNumber: Readonly<Record<CodecPreference, number>> = { none: 0, lz4: 1, zstd1: 2 };
+export type CodecPreference = "none" | "lz4" | "zstd";
+const preferenceNumber: Readonly<Record<CodecPreference, number>> = { none: 0, lz4: 1, zstd: 2 };
 
 /** One contiguous range of a file: 1 byte to 2 MiB. */
 export interface Piece {
@@ -177,6 +177,7 @@ interface PackAddon {
   crc32c(bytes: Uint8Array): number;
   crc32cBatch(bytes: Uint8Array, ranges: Uint32Array, out: Uint32Array): void;
   blake3(bytes: Uint8Array, out: Uint8Array): void;
+  decompressDelta(stored: Uint8Array, base: Uint8Array, out: Uint8Array): void;
   decompressChunk(codec: number, stored: Uint8Array, out: Uint8Array): void;
 }
 
@@ -430,5 +431,14 @@ export function decompressChunk(codec: number, stored: Uint8Array, rawBytes: num
     addon().decompressChunk(codec, stored, rawBytes === out.length ? out : out.subarray(0, rawBytes));
   } catch (reason) {
     throw nativeError(reason, `chunk of ${stored.length} stored and ${rawBytes} raw bytes`);
+  }
+}
+
+/** Fills all of `out` from a delta and the raw bytes of its base. */
+export function decompressDelta(stored: Uint8Array, base: Uint8Array, out: Uint8Array): void {
+  try {
+    addon().decompressDelta(stored, base, out);
+  } catch (reason) {
+    throw nativeError(reason, `delta of ${stored.length} stored and ${out.length} raw bytes`);
   }
 }

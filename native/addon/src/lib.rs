@@ -22,6 +22,8 @@ mod planned;
 mod ring;
 mod rocks;
 mod shared;
+#[cfg(not(test))]
+mod survey;
 mod uv;
 mod views;
 mod watch;

@@ -132,7 +132,7 @@ pub struct NativePackOptions {
     pub cluster_id: Uint8Array,
     pub segment_id: i64,
     pub generation: u32,
-    /// 0 none, 1 LZ4, 2 zstd level 1.
+    /// 0 none, 1 LZ4, 2 zstd and deltas.
     pub codec: u32,
     pub is_hashed: bool,
 }
@@ -142,7 +142,7 @@ impl NativePackOptions {
         let codec = match self.codec {
             0 => Preference::None,
             1 => Preference::Lz4,
-            2 => Preference::Zstd1,
+            2 => Preference::Zstd,
             other => return Err(invalid(format!("codec {other}"))),
         };
         Ok(PackOptions {
@@ -432,6 +432,11 @@ pub fn blake3(bytes: &[u8], out: Target<'_, u8>) -> Result<()> {
     }
     out.copy_from_slice(&cfs_reduce::hash(bytes));
     Ok(())
+}
+
+#[napi(catch_unwind)]
+pub fn decompress_delta(stored: &[u8], base: &[u8], out: Target<'_, u8>) -> Result<()> {
+    cfs_reduce::decompress_delta(stored, base, out.beside([stored.into(), base.into()])?).map_err(|error| refusal(error.into()))
 }
 
 /// Fills `out`, whose length is the chunk's raw length.

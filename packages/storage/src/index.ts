@@ -25,6 +25,7 @@ export { SegmentStore } from "./segment/segment-store.ts";
 export { blockBytes as fragmentBlockBytes } from "./segment/fragment-source.ts";
 export { ByteBudget } from "./segment/byte-budget.ts";
 export { cutViews } from "./segment/stored-range.ts";
+export { baseOf, isCold, isDelta, storedSpanOf } from "./segment/deltas.ts";
 export { nativeCodec } from "./segment/native-codec.ts";
 export { decodeOrigin, NativePacker } from "./segment/native-packer.ts";
 export { crc32cTable } from "./journal/crc32c.ts";

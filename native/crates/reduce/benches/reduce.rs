@@ -43,7 +43,7 @@ fn main() {
         let mut compressor = Compressor::default();
         let mut out = vec![0; compress_bound(65_536)];
         let mut back = vec![0; 65_536];
-        for (codec, preference) in [("lz4", Preference::Lz4), ("zstd1", Preference::Zstd1)] {
+        for (codec, preference) in [("lz4", Preference::Lz4), ("zstd", Preference::Zstd)] {
             rate(&format!("{codec} compress {name}"), data.len(), || {
                 data.chunks(65_536).for_each(|chunk| {
                     black_box(compressor.compress(preference, chunk, &mut out).unwrap());

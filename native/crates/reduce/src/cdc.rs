@@ -48,7 +48,7 @@ const fn gear_tables(seed: u64) -> [u64; 1024] {
 }
 
 /// The hash after one more byte.
-fn gear(hash: u64, byte: u8) -> u64 {
+pub(crate) fn gear(hash: u64, byte: u8) -> u64 {
     (hash << 1).wrapping_add(GEARS[PLAIN + usize::from(byte)])
 }
 

@@ -16,6 +16,8 @@ pub enum Codec {
     Lz4 = 1,
     /// One zstd frame.
     Zstd = 2,
+    /// One zstd frame whose dictionary is the raw bytes of another chunk, its base.
+    Delta = 3,
 }
 
 impl TryFrom<u8> for Codec {
@@ -25,6 +27,7 @@ impl TryFrom<u8> for Codec {
             0 => Ok(Codec::None),
             1 => Ok(Codec::Lz4),
             2 => Ok(Codec::Zstd),
+            3 => Ok(Codec::Delta),
             _ => Err(Error::Corrupt(format!("codec {number} is not known"))),
         }
     }
@@ -35,7 +38,8 @@ impl TryFrom<u8> for Codec {
 pub enum Preference {
     None,
     Lz4,
-    Zstd1,
+    /// For cold data: slow to write. The packer also tries deltas.
+    Zstd,
 }
 
 /// Chunks below this gain too little to be worth a codec.
@@ -43,7 +47,9 @@ const COMPRESS_MIN_BYTES: usize = 64;
 /// The probe compresses this much of a large chunk, taken from three places, before the whole is tried with zstd.
 const PROBE_BYTES: usize = 4096;
 const PROBE_CHUNK_MIN_BYTES: usize = 8 * PROBE_BYTES;
-const ZSTD_LEVEL: i32 = 1;
+const ZSTD_LEVEL: i32 = 7;
+/// zstd would take a base that begins so for a trained dictionary.
+const DICTIONARY_MAGIC: [u8; 4] = [0x37, 0xa4, 0x30, 0xec];
 
 /// Room that `Compressor::compress` needs for a chunk of `raw_bytes`, whatever the codec.
 pub const fn compress_bound(raw_bytes: usize) -> usize {
@@ -74,24 +80,45 @@ impl Compressor {
             return Err(Error::Invalid(format!("{} bytes of room for a chunk of {}", out.len(), raw.len())));
         }
         let tried = match preference {
-            Preference::Zstd1 if self.looks_random(raw)? => None,
-            Preference::Zstd1 => Some((Codec::Zstd, self.zstd(raw, out)?)),
+            Preference::Zstd if self.looks_random(raw)? => None,
+            Preference::Zstd => Some((Codec::Zstd, self.checked_zstd(raw, &[], out)?)),
             // LZ4 strides over incompressible bytes so fast that it is its own probe.
             _ => Some((Codec::Lz4, self.lz4(raw, out)?)),
         };
         Ok(tried.filter(|(_, stored)| *stored <= raw.len() - raw.len().div_ceil(16)))
     }
 
+    /// Writes the chunk as a delta against `base` and returns its length, or None when `base` cannot be one.
+    pub fn compress_delta(&mut self, raw: &[u8], base: &[u8], out: &mut [u8]) -> Result<Option<usize>, Error> {
+        if base.starts_with(&DICTIONARY_MAGIC) {
+            return Ok(None);
+        }
+        self.checked_zstd(raw, base, out).map(Some)
+    }
+
+    /// The frame will replace the only copy, and unpacking costs a tenth of packing. So it is tried.
+    fn checked_zstd(&mut self, raw: &[u8], base: &[u8], out: &mut [u8]) -> Result<usize, Error> {
+        let stored_bytes = self.zstd(raw, base, out)?;
+        self.probe.resize(raw.len(), 0);
+        decompress_delta(&out[..stored_bytes], base, &mut self.probe)?;
+        if self.probe != raw {
+            return Err(Error::Corrupt("a chunk that was just compressed unpacks to other bytes".into()));
+        }
+        Ok(stored_bytes)
+    }
+
     fn lz4(&mut self, raw: &[u8], out: &mut [u8]) -> Result<usize, Error> {
         lz4_flex::block::compress_into_with_table(raw, out, &mut self.lz4).map_err(|error| Error::Invalid(format!("lz4: {error}")))
     }
 
-    fn zstd(&mut self, raw: &[u8], out: &mut [u8]) -> Result<usize, Error> {
+    fn zstd(&mut self, raw: &[u8], base: &[u8], out: &mut [u8]) -> Result<usize, Error> {
         let context = match &mut self.zstd {
             Some(context) => context,
             empty => empty.insert(zstd_safe::CCtx::try_create().ok_or_else(|| Error::Invalid("no memory for zstd".into()))?),
         };
-        context.compress(out, raw, ZSTD_LEVEL).map_err(|code| Error::Invalid(format!("zstd: {}", zstd_safe::get_error_name(code))))
+        context
+            .compress_using_dict(out, raw, base, ZSTD_LEVEL)
+            .map_err(|code| Error::Invalid(format!("zstd: {}", zstd_safe::get_error_name(code))))
     }
 
     /// True when three samples of a large chunk do not shrink: entropy coding is tried on the samples too, so base64 passes.
@@ -104,7 +131,7 @@ impl Compressor {
         let mut stored = 0;
         for sixth in [1, 3, 5] {
             let at = raw.len() / 6 * sixth - PROBE_BYTES / 2;
-            stored += self.zstd(&raw[at..at + PROBE_BYTES], &mut probe)?;
+            stored += self.zstd(&raw[at..at + PROBE_BYTES], &[], &mut probe)?;
         }
         self.probe = probe;
         Ok(stored >= 3 * PROBE_BYTES - PROBE_BYTES / 16)
@@ -126,16 +153,27 @@ pub fn decompress(codec: Codec, stored: &[u8], out: &mut [u8]) -> Result<(), Err
         }
         Codec::Lz4 => lz4_flex::block::decompress_into(stored, out)
             .map_err(|error| Error::Corrupt(format!("lz4 chunk of {} bytes: {error}", stored.len())))?,
-        Codec::Zstd => ZSTD.with_borrow_mut(|kept| {
-            let context = match kept {
-                Some(context) => context,
-                empty => empty.insert(zstd_safe::DCtx::try_create().ok_or_else(|| Error::Invalid("no memory for zstd".into()))?),
-            };
-            context
-                .decompress(out, stored)
-                .map_err(|code| Error::Corrupt(format!("zstd chunk of {} bytes: {}", stored.len(), zstd_safe::get_error_name(code))))
-        })?,
+        Codec::Zstd => return decompress_delta(stored, &[], out),
+        Codec::Delta => return Err(Error::Corrupt("a delta has no base".into())),
     };
+    must_fill(out, got)
+}
+
+/// The same for a delta. `base` is the raw bytes of its base.
+pub fn decompress_delta(stored: &[u8], base: &[u8], out: &mut [u8]) -> Result<(), Error> {
+    let got = ZSTD.with_borrow_mut(|kept| {
+        let context = match kept {
+            Some(context) => context,
+            empty => empty.insert(zstd_safe::DCtx::try_create().ok_or_else(|| Error::Invalid("no memory for zstd".into()))?),
+        };
+        context
+            .decompress_using_dict(out, stored, base)
+            .map_err(|code| Error::Corrupt(format!("zstd chunk of {} bytes: {}", stored.len(), zstd_safe::get_error_name(code))))
+    })?;
+    must_fill(out, got)
+}
+
+fn must_fill(out: &[u8], got: usize) -> Result<(), Error> {
     if got == out.len() {
         return Ok(());
     }
@@ -172,7 +210,7 @@ mod tests {
 
     #[test]
     fn text_shrinks_and_comes_back() {
-        for preference in [Preference::Lz4, Preference::Zstd1] {
+        for preference in [Preference::Lz4, Preference::Zstd] {
             for count in [64, 65, 1000, 16_384, 65_537, 262_144] {
                 let raw = if count < 1000 { vec![7; count] } else { text(count) };
                 let (codec, stored) = compressed(preference, &raw).expect("text is compressible");
@@ -199,7 +237,7 @@ mod tests {
 
     #[test]
     fn noise_and_tiny_chunks_are_kept_as_they_are() {
-        for preference in [Preference::None, Preference::Lz4, Preference::Zstd1] {
+        for preference in [Preference::None, Preference::Lz4, Preference::Zstd] {
             assert_eq!(compressed(preference, &noise(100_000, 1)), None);
             assert_eq!(compressed(preference, &[0; COMPRESS_MIN_BYTES - 1]), None);
         }
@@ -209,12 +247,12 @@ mod tests {
     #[test]
     fn entropy_without_repeats_passes_the_probe() {
         let base64: Vec<u8> = noise(100_000, 2).into_iter().map(|byte| b'0' + (byte & 63)).collect();
-        assert!(matches!(compressed(Preference::Zstd1, &base64), Some((Codec::Zstd, _))));
+        assert!(matches!(compressed(Preference::Zstd, &base64), Some((Codec::Zstd, _))));
     }
 
     #[test]
     fn malformed_chunks_are_corrupt_and_stay_inside_their_buffer() {
-        for preference in [Preference::Lz4, Preference::Zstd1] {
+        for preference in [Preference::Lz4, Preference::Zstd] {
             let raw = text(5_000);
             let (codec, stored) = compressed(preference, &raw).unwrap();
             for at in 0..stored.len() {
@@ -232,7 +270,7 @@ mod tests {
                 let _ = decompress(codec, &noise(1 + (seed % 300) as usize, seed), &mut [0; 4096]);
             }
         }
-        assert!(Codec::try_from(3).is_err());
+        assert!(Codec::try_from(4).is_err());
         assert!(matches!(decompress(Codec::None, &[1, 2], &mut [0; 3]), Err(Error::Corrupt(_))));
     }
 }

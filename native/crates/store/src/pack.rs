@@ -12,6 +12,7 @@ use crate::stripe::{Extent, Fragment, split_fragments, write_payloads};
 use crate::table::{ChunkEntry, NO_HASH, PieceEntry, SegmentTable};
 use cfs_erasure::Code;
 use cfs_reduce::{CHUNK_AVERAGE_BYTES, CHUNK_MAX_BYTES, Codec, Compressor, Preference, compress_bound, hash, next_chunk_bytes};
+use cfs_reduce::{NO_SKETCH, Sketch, are_similar, sketch};
 use std::ops::Range;
 
 /// One contiguous range of a file.
@@ -79,7 +80,7 @@ impl Packer {
         check_pieces(pieces)?;
         let Packer { compressor, gathered, compressed } = self;
         gather(pieces, gathered);
-        let mut reducer = Reducer { compressor, compressed, used: 0, codec: options.codec, is_hashed: options.is_hashed };
+        let mut reducer = Reducer { compressor, compressed, used: 0, codec: options.codec, is_hashed: options.is_hashed, base: None };
         let mut planned = Vec::new();
         let mut entries = Vec::with_capacity(pieces.len());
         let mut gathered_at = 0;
@@ -157,17 +158,40 @@ fn gather(pieces: &[Piece<'_>], gathered: &mut Vec<u8>) {
     }
 }
 
-struct Reducer<'a> {
+/// The last chunk that is no delta.
+#[derive(Clone, Copy)]
+struct Base<'a> {
+    raw: &'a [u8],
+    sketch: Sketch,
+}
+
+struct Reducer<'a, 'raw> {
     compressor: &'a mut Compressor,
     /// Compressed chunks, one after another up to `used`.
     compressed: &'a mut Vec<u8>,
     used: usize,
     codec: Preference,
     is_hashed: bool,
+    base: Option<Base<'raw>>,
 }
 
-impl Reducer<'_> {
-    fn reduce<'a>(&mut self, raw: &'a [u8], piece_phase: usize, planned: &mut Vec<Planned<'a>>) -> Result<(), Error> {
+impl<'a> Reducer<'_, 'a> {
+    /// Leaves the stored bytes behind `used`, unless the chunk stays raw.
+    fn compress(&mut self, chunk: &[u8], sketch: &Sketch) -> Result<(Codec, usize), Error> {
+        let (out, spare) = self.compressed[self.used..].split_at_mut(compress_bound(CHUNK_MAX_BYTES));
+        let alone = self.compressor.compress(self.codec, chunk, out)?.unwrap_or((Codec::None, chunk.len()));
+        let Some(base) = self.base.filter(|base| are_similar(&base.sketch, sketch)) else { return Ok(alone) };
+        // A reader of a delta unpacks two chunks, so it has to save a quarter.
+        match self.compressor.compress_delta(chunk, base.raw, spare)? {
+            Some(delta_bytes) if 4 * delta_bytes <= 3 * alone.1 => {
+                out[..delta_bytes].copy_from_slice(&spare[..delta_bytes]);
+                Ok((Codec::Delta, delta_bytes))
+            }
+            _ => Ok(alone),
+        }
+    }
+
+    fn reduce(&mut self, raw: &'a [u8], piece_phase: usize, planned: &mut Vec<Planned<'a>>) -> Result<(), Error> {
         let raw_class = if piece_phase == 0 && raw.len().is_multiple_of(BLOCK_BYTES) { Class::RawAligned } else { Class::Raw };
         let mut at = 0;
         while at < raw.len() {
@@ -175,12 +199,16 @@ impl Reducer<'_> {
             let chunk = &raw[at..at + chunk_bytes];
             let phase = (piece_phase + at) % BLOCK_BYTES;
             at += chunk.len();
-            let room = self.used + compress_bound(CHUNK_MAX_BYTES);
+            let room = self.used + 2 * compress_bound(CHUNK_MAX_BYTES);
             if self.compressed.len() < room {
                 self.compressed.resize(room, 0);
             }
-            let smaller = self.compressor.compress(self.codec, chunk, &mut self.compressed[self.used..])?;
-            let (codec, stored_bytes) = smaller.unwrap_or((Codec::None, chunk.len()));
+            let sketch = if self.codec == Preference::Zstd { sketch(chunk) } else { NO_SKETCH };
+            let (codec, stored_bytes) = self.compress(chunk, &sketch)?;
+            if codec != Codec::Delta {
+                // The record of the segment joins the raw chunks of a piece, and readers take the base from there.
+                self.base = (codec != Codec::None || chunk.len() == raw.len()).then_some(Base { raw: chunk, sketch });
+            }
             let entry = ChunkEntry {
                 hash: if self.is_hashed { hash(chunk) } else { NO_HASH },
                 stored_offset: 0,
@@ -189,7 +217,7 @@ impl Reducer<'_> {
                 codec: codec as u8,
                 flags: 0,
                 key_id: 0,
-                nonce: [0; 12],
+                sketch,
             };
             let (source, class) = match codec {
                 Codec::None => (Source::Raw(chunk), raw_class),
@@ -197,6 +225,10 @@ impl Reducer<'_> {
             };
             if let Source::Compressed(range) = &source {
                 self.used = range.end;
+            }
+            if let (Codec::Delta, Some(before)) = (codec, planned.last_mut()) {
+                // Also a raw base lies right before its deltas, so that one read gets both.
+                before.class = Class::Compressed;
             }
             planned.push(Planned { source, class, phase, entry });
         }

@@ -3,7 +3,7 @@
 use super::*;
 use crate::header::{CRCS_OFFSET, FragmentHeader};
 use crate::verify::first_bad_block;
-use cfs_reduce::decompress;
+use cfs_reduce::{decompress, decompress_delta};
 
 fn noise(count: usize, mut state: u64) -> Vec<u8> {
     (0..count)
@@ -49,13 +49,19 @@ fn unpack(packed: &Packed, payload: &[u8]) -> Vec<Vec<u8>> {
     let table = SegmentTable::decode(&payload[packed.segment_bytes - packed.table_bytes..packed.segment_bytes]).unwrap();
     assert_eq!(table, packed.table);
     let mut chunks = table.chunks.iter();
+    let mut base = Vec::new();
     let mut pieces = Vec::new();
     for piece in &table.pieces {
         let mut bytes = Vec::new();
         for chunk in chunks.by_ref().take(piece.chunk_count.into()) {
             let stored = &payload[chunk.stored_offset as usize..][..chunk.stored_bytes as usize];
             let mut raw = vec![0; chunk.raw_bytes as usize];
-            decompress(Codec::try_from(chunk.codec).unwrap(), stored, &mut raw).unwrap();
+            if chunk.codec == Codec::Delta as u8 {
+                decompress_delta(stored, &base, &mut raw).unwrap();
+            } else {
+                decompress(Codec::try_from(chunk.codec).unwrap(), stored, &mut raw).unwrap();
+                base.clone_from(&raw);
+            }
             assert_eq!(hash(&raw), chunk.hash);
             bytes.extend(raw);
         }
@@ -64,11 +70,34 @@ fn unpack(packed: &Packed, payload: &[u8]) -> Vec<Vec<u8>> {
     pieces
 }
 
+/// The codecs of these pieces, which must come back.
+fn cold_codecs(contents: &[&[u8]]) -> Vec<u8> {
+    let pieces: Vec<_> = contents.iter().map(|bytes| Piece { views: vec![bytes], phase: 0, origin: &[] }).collect();
+    let (packed, payload) = pack(&pieces, &options(4, 2, Preference::Zstd));
+    assert_eq!(unpack(&packed, &payload), contents);
+    packed.table.chunks.iter().map(|chunk| chunk.codec).collect()
+}
+
+#[test]
+fn similar_neighbours_become_deltas() {
+    let (random, prose) = (noise(16_000, 1), text(16_000, 2));
+    assert_eq!(cold_codecs(&[&prose, &prose[100..], &prose[..15_000], &random, &random[7..], &prose]), [2, 3, 3, 0, 3, 2]);
+}
+
+#[test]
+fn dictionaries_and_joined_chunks_are_no_bases() {
+    let dictionary = [&[0x37, 0xa4, 0x30, 0xec], text(16_000, 2).as_slice()].concat();
+    assert_eq!(cold_codecs(&[&dictionary, &dictionary]), [2, 2]);
+    let random = noise(400_000, 1);
+    let cut = next_chunk_bytes(&random);
+    assert_eq!(cold_codecs(&[&random[..cut + 16_000], &random[cut..cut + 16_000]]), [0, 0, 0]);
+}
+
 #[test]
 fn pieces_come_back_for_every_code_and_codec() {
     let (random, prose) = (noise(700_000, 1), text(500_000, 2));
     for (k, m) in [(1, 0), (1, 1), (2, 1), (2, 2), (3, 2), (4, 2), (8, 3)] {
-        for codec in [Preference::None, Preference::Lz4, Preference::Zstd1] {
+        for codec in [Preference::None, Preference::Lz4, Preference::Zstd] {
             let pieces = [
                 Piece { views: vec![&random[..1]], phase: 4095, origin: b"one byte" },
                 Piece { views: vec![&random[1..300_000]], phase: 1, origin: &[] },

@@ -6,15 +6,17 @@
 //!               | origin bytes u32 | data bytes u32 (what precedes the table)
 //!   piece 8:    raw bytes u32 | chunk count u16 | origin bytes u16                              one per piece
 //!   chunk 64:   BLAKE3 of the raw bytes 32 | stored offset u32 | stored bytes u32 | raw bytes u32 | codec u8 | flags u8
-//!               | zero 2 | key id u32 | nonce 12                                                one per chunk, in piece order
+//!               | zero 2 | key id u32 | sketch 3 × u32                                          one per chunk, in piece order
 //!   origins:    the bytes that the caller gave with each piece, one after another
 //!   tail 4:     CRC32C of everything before it
 //! A hash of 32 zeros says that the chunk was not hashed, and that its content did not choose its borders.
-//! Key id 0 is "not encrypted". Flags, key id and nonce are zero in version 1; who reads a chunk refuses one that has any.
+//! Only segments that were packed with zstd have sketches. The base of a delta is the nearest chunk before it that is no delta.
+//! Flags and key id are zero in version 1; who reads a chunk refuses one that has any.
 
 use crate::error::Error;
 use crate::header::{array_at, u32_at};
 use cfs_erasure::crc32c;
+use cfs_reduce::Sketch;
 
 const MAGIC: &[u8; 4] = b"CFST";
 const VERSION: u16 = 1;
@@ -40,7 +42,7 @@ pub struct ChunkEntry {
     pub codec: u8,
     pub flags: u8,
     pub key_id: u32,
-    pub nonce: [u8; 12],
+    pub sketch: Sketch,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -79,7 +81,7 @@ impl SegmentTable {
             }
             out.extend([chunk.codec, chunk.flags, 0, 0]);
             out.extend(chunk.key_id.to_le_bytes());
-            out.extend(chunk.nonce);
+            out.extend(chunk.sketch.into_iter().flat_map(u32::to_le_bytes));
         }
         for piece in &self.pieces {
             out.extend(&piece.origin);
@@ -151,7 +153,7 @@ fn chunk_entry(record: &[u8]) -> ChunkEntry {
         codec: record[44],
         flags: record[45],
         key_id: u32_at(record, 48),
-        nonce: array_at(record, 52),
+        sketch: [52, 56, 60].map(|at| u32_at(record, at)),
     }
 }
 
@@ -168,7 +170,7 @@ mod tests {
             codec: 1,
             flags: 0,
             key_id: 0,
-            nonce: [0; 12],
+            sketch: [1, 2, 3],
         };
         SegmentTable {
             segment_id: 99,

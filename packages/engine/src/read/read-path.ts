@@ -10,7 +10,7 @@ import type { InodeNumber } from "@cfs/core";
 import { live, locate } from "@cfs/namespace";
 import type { ChunkRecord, ExtentSource, Piece, Segment } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
-import { ByteBudget, cutViews } from "@cfs/storage";
+import { baseOf, ByteBudget, cutViews, isDelta, storedSpanOf } from "@cfs/storage";
 import type { BufferPool, SegmentPacker, SegmentStore } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
 import { ScatteredReads } from "./scattered-reads.ts";
@@ -43,6 +43,7 @@ const scatteredPieceBytes = 32 << 10;
 const busyBytesMax = 16 << 20;
 /** Takes the longest chunk. One for the process: unpacking is synchronous. */
 const scratch = Buffer.allocUnsafeSlow(256 << 10);
+const baseScratch = Buffer.allocUnsafeSlow(scratch.length);
 
 /** Pieces that one access to the store serves. */
 interface Run {
@@ -66,7 +67,7 @@ export class ReadPath {
     this.#scattered = new ScatteredReads({
       store: parts.store,
       budget: this.#budget,
-      unpack: (chunk, stored) => this.#unpack(chunk, stored),
+      unpack: (segment, chunk, stored) => this.#unpack(segment, chunk, stored),
     });
   }
 
@@ -138,10 +139,21 @@ export class ReadPath {
   }
 
   /** The result is borrowed until the next call. */
-  #unpack({ codec, rawBytes }: ChunkRecord, stored: readonly Uint8Array[]): Uint8Array {
+  #unpack(segment: Segment, chunk: ChunkRecord, stored: readonly Uint8Array[]): Uint8Array {
+    const { rawBytes } = chunk;
     const whole = rawBytes <= scratch.length ? scratch.subarray(0, rawBytes) : Buffer.allocUnsafeSlow(rawBytes);
-    this.#parts.packer.unpackChunk(codec, stored, whole);
+    this.#unpackInto(segment, chunk, stored, whole);
     return whole;
+  }
+
+  /** `stored` is the `storedSpanOf` the chunk. */
+  #unpackInto(segment: Segment, chunk: ChunkRecord, stored: readonly Uint8Array[], target: Uint8Array): void {
+    const { packer } = this.#parts;
+    if (!isDelta(chunk)) return packer.unpackChunk(chunk.codec, stored, target);
+    const base = baseOf(segment, chunk);
+    const raw = baseScratch.subarray(0, base.rawBytes);
+    packer.unpackChunk(base.codec, cutViews(stored, 0, base.storedBytes), raw);
+    packer.unpackDelta(cutViews(stored, chunk.storedOffsetBytes - base.storedOffsetBytes, chunk.storedBytes), raw, target);
   }
 
   #runs(pieces: readonly Piece[]): Run[] {
@@ -199,8 +211,8 @@ export class ReadPath {
     let costBytes = 0;
     for (const { source, range } of runs) {
       if (source.kind !== "chunk") continue;
-      const { chunk } = this.#chunk(source);
-      costBytes += 4096 + (range ? lastEnd(range.views) - range.beginBytes : chunk.storedBytes + chunk.rawBytes);
+      const { segment, chunk } = this.#chunk(source);
+      costBytes += 4096 + (range ? lastEnd(range.views) - range.beginBytes : storedSpanOf(segment, chunk).lengthBytes + chunk.rawBytes);
     }
     // One read of very many pieces leaves room for others.
     return Math.min(costBytes, busyBytesMax / 2);
@@ -246,14 +258,15 @@ export class ReadPath {
 
   /** A compressed chunk is read and unpacked as a whole. */
   async #fetchPacked(source: ExtentSource & { kind: "chunk" }, lengthBytes: number): Promise<FileRange> {
-    const { pool, packer, store } = this.#parts;
+    const { pool, store } = this.#parts;
     const { segment, chunk } = this.#chunk(source);
-    const reading = store.read(segment, chunk.storedOffsetBytes, chunk.storedBytes);
+    const span = storedSpanOf(segment, chunk);
+    const reading = store.read(segment, span.beginBytes, span.lengthBytes);
     // Small pieces are copied. With a whole chunk for each, one read could use up the pool.
     if (4 * lengthBytes <= chunk.rawBytes || segment.places.length === 0) {
       const stored = await reading;
       try {
-        const part = this.#unpack(chunk, stored.parts).subarray(source.rawOffsetBytes, source.rawOffsetBytes + lengthBytes);
+        const part = this.#unpack(segment, chunk, stored.parts).subarray(source.rawOffsetBytes, source.rawOffsetBytes + lengthBytes);
         return { lengthBytes, parts: [Buffer.from(part)], release: nothing };
       } finally {
         stored.release();
@@ -266,7 +279,7 @@ export class ReadPath {
       if (stored.status === "rejected") throw stored.reason;
       if (taken.status === "rejected") throw taken.reason;
       const raw = taken.value;
-      packer.unpackChunk(chunk.codec, stored.value.parts, raw);
+      this.#unpackInto(segment, chunk, stored.value.parts, raw);
       const parts = [raw.subarray(source.rawOffsetBytes, source.rawOffsetBytes + lengthBytes)];
       return { lengthBytes, parts, release: () => pool.give(raw) };
     } catch (reason) {

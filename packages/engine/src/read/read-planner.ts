@@ -12,7 +12,7 @@ import { locate } from "@cfs/namespace";
 import type { ExtentSource, FragmentPlace, Segment } from "@cfs/namespace";
 import type { PlannedPlace, PlannedSegment, PlanPiece } from "@cfs/session";
 import type { PlanRequest } from "@cfs/session/server";
-import { fragmentBlockBytes } from "@cfs/storage";
+import { fragmentBlockBytes, isDelta } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import type { Shards } from "../shards/shards.ts";
 import { segmentRawBytesMax } from "../write/segment-writer.ts";
@@ -75,8 +75,10 @@ export class ReadPlanner {
   ): PlanPiece | null {
     const record = this.#parts.shards.segment(source.segment);
     const chunk = record?.chunks[source.chunkIndex];
+    // A plan has no place for the base, and mounts of release 0.1.0 do not know the codec.
+    if (chunk === undefined || isDelta(chunk)) return null;
     const segment = record === null || record.places.length === 0 ? null : open(record);
-    if (segment === null || chunk === undefined) return null;
+    if (segment === null) return null;
     const { storedOffsetBytes, storedBytes, rawBytes, codec } = chunk;
     const { rawOffsetBytes } = source;
     if (codec === 0) return { kind: "plain", lengthBytes, segment, storedOffsetBytes: storedOffsetBytes + rawOffsetBytes };

@@ -7,7 +7,7 @@
  */
 import { allEnded } from "@cfs/core";
 import type { ChunkRecord, Segment } from "@cfs/namespace";
-import { ByteBudget, cutViews } from "@cfs/storage";
+import { ByteBudget, cutViews, storedSpanOf } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 
 /** The bytes from `fromBytes` on of a chunk or a payload, and their place in the result. */
@@ -38,7 +38,7 @@ export interface ScatteredReadsParts {
   /** Limits what all reads take of the pool. */
   readonly budget: ByteBudget;
   /** The result is borrowed until the next call. */
-  readonly unpack: (chunk: ChunkRecord, stored: readonly Uint8Array[]) => Uint8Array;
+  readonly unpack: (segment: Segment, chunk: ChunkRecord, stored: readonly Uint8Array[]) => Uint8Array;
 }
 
 /** One request to the store. */
@@ -97,7 +97,7 @@ export class ScatteredReads {
             at += view.length;
           }
         } else {
-          if (unpacked === null || unpacked.chunk !== chunk) unpacked = { chunk, bytes: this.#parts.unpack(chunk, views) };
+          if (unpacked === null || unpacked.chunk !== chunk) unpacked = { chunk, bytes: this.#parts.unpack(part.segment, chunk, views) };
           copyPart(unpacked.bytes, part, result);
         }
       }
@@ -121,12 +121,12 @@ function spansOf(chunks: readonly ChunkPart[]): Span[] {
 }
 
 /** A compressed chunk is read as a whole. */
-function beginOf({ chunk, fromBytes }: ChunkPart): number {
-  return chunk.storedOffsetBytes + (chunk.codec === 0 ? fromBytes : 0);
+function beginOf({ segment, chunk, fromBytes }: ChunkPart): number {
+  return chunk.codec === 0 ? chunk.storedOffsetBytes + fromBytes : storedSpanOf(segment, chunk).beginBytes;
 }
 
-function storedBytesOf({ chunk, lengthBytes }: ChunkPart): number {
-  return chunk.codec === 0 ? lengthBytes : chunk.storedBytes;
+function storedBytesOf({ segment, chunk, lengthBytes }: ChunkPart): number {
+  return chunk.codec === 0 ? lengthBytes : storedSpanOf(segment, chunk).lengthBytes;
 }
 
 function copyPart(source: Uint8Array, { fromBytes, lengthBytes, atBytes }: Part, result: Uint8Array): void {

@@ -5,7 +5,7 @@
  */
 import { ByteReader, ByteWriter, CfsError } from "@cfs/core";
 import type { ClusterId, SegmentId } from "@cfs/core";
-import { decompressChunk, packedChunkAt, packedChunkCount, packOutputBytes, packSegment } from "@cfs/native";
+import { decompressChunk, decompressDelta, packedChunkAt, packedChunkCount, packOutputBytes, packSegment, surveyChunks } from "@cfs/native";
 import { bufferBytesMax } from "../device/buffer-pool.ts";
 import type { BufferPool } from "../device/buffer-pool.ts";
 import type { PackedChunk, PackedSegment, PackPiece, PackTarget, SegmentPacker } from "./segment-packer.ts";
@@ -34,9 +34,16 @@ export class NativePacker implements SegmentPacker {
   readonly #clusterId: string;
 
   readonly #pack: typeof packSegment;
+  readonly survey: typeof surveyChunks;
 
-  /** The simulator gives a `pack` that uses no other thread. */
-  constructor(pool: Pick<BufferPool, "takeOrWait" | "give">, clusterId: string, pack: typeof packSegment = packSegment) {
+  /** The simulator gives a `pack` and a `survey` that use no other thread. */
+  constructor(
+    pool: Pick<BufferPool, "takeOrWait" | "give">,
+    clusterId: string,
+    pack: typeof packSegment = packSegment,
+    survey: typeof surveyChunks = surveyChunks,
+  ) {
+    this.survey = survey;
     this.#pack = pack;
     this.#pool = pool;
     this.#clusterId = clusterId;
@@ -60,6 +67,7 @@ export class NativePacker implements SegmentPacker {
         segmentId: target.id as SegmentId,
         generation: target.generation,
         isHashed: target.isHashed ?? true,
+        codec: target.isCold === true ? "zstd" : "lz4",
         out,
       });
       const chunks: PackedChunk[] = [];
@@ -72,6 +80,10 @@ export class NativePacker implements SegmentPacker {
       this.#pool.give(out);
       throw reason;
     }
+  }
+
+  unpackDelta(stored: readonly Uint8Array[], base: Uint8Array, target: Uint8Array): void {
+    decompressDelta(Buffer.concat(stored), base, target);
   }
 
   unpackChunk(codec: number, stored: readonly Uint8Array[], target: Uint8Array): void {

@@ -1,6 +1,8 @@
 /**
  * The port that turns pieces of files into the fragments of a segment; the native addon implements it (native-packer.ts).
  */
+import type { SurveyedChunk, SurveyOptions } from "@cfs/native";
+
 export interface PackPiece {
   readonly views: readonly Uint8Array[];
   readonly lengthBytes: number;
@@ -32,6 +34,8 @@ export interface PackTarget {
   readonly m: number;
   /** Default: true. Hashes, and borders that follow the content, are most of the work for a byte. */
   readonly isHashed?: boolean;
+  /** Default: false, which is LZ4. True: zstd, and deltas between similar neighbours. */
+  readonly isCold?: boolean;
 }
 
 export interface SegmentPacker {
@@ -41,4 +45,8 @@ export interface SegmentPacker {
   pack(pieces: readonly PackPiece[], target: PackTarget): Promise<PackedSegment>;
   /** Undoes a chunk's codec into `target`, which is exactly `rawBytes` long. CORRUPT when it does not come out so. */
   unpackChunk(codec: number, stored: readonly Uint8Array[], target: Uint8Array): void;
+  /** The same for a delta, with the raw bytes of its base. */
+  unpackDelta(stored: readonly Uint8Array[], base: Uint8Array, target: Uint8Array): void;
+  /** The chunks that a hashed `pack` would cut from a piece. */
+  survey(bytes: Uint8Array, options?: SurveyOptions): Promise<SurveyedChunk[]>;
 }

@@ -8,13 +8,14 @@
  *               | origin bytes u32 | data bytes u32 (what precedes the table)
  *   piece 8:    raw bytes u32 | chunk count u16 | origin bytes u16                              one per piece
  *   chunk 64:   BLAKE3 of the raw bytes 32 | stored offset u32 | stored bytes u32 | raw bytes u32 | codec u8 | flags u8
- *               | zero 2 | key id u32 | nonce 12                                                one per chunk, in piece order
+ *               | zero 2 | key id u32 | sketch 3 × u32                                          one per chunk, in piece order
  *   origins:    the bytes that the caller gave with each piece, one after another
  *   tail 4:     CRC32C of everything before it
- * Key id 0 is "not encrypted". Flags, key id and nonce are zero in version 1; who reads a chunk refuses one that has any.
+ * Flags and key id are zero in version 1; who reads a chunk refuses one that has any.
  */
 import { ByteReader, CfsError } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
+import type { Sketch } from "@cfs/native";
 import type { Checksum } from "./fragment-format.ts";
 
 const magic = 0x5453_4643;
@@ -30,11 +31,13 @@ export interface TableChunk {
   readonly storedOffset: number;
   readonly storedBytes: number;
   readonly rawBytes: number;
-  /** 0 raw, 1 LZ4, 2 zstd; see chunkCodec of @cfs/native. */
+  /** 0 raw, 1 LZ4, 2 zstd, 3 delta; see chunkCodec of @cfs/native. */
   readonly codec: number;
   /** Zero in version 1, like keyId: whoever reads the chunk refuses any other value. */
   readonly flags: number;
   readonly keyId: number;
+  /** Zeros unless the segment was packed as cold. */
+  readonly sketch: Sketch;
   /** Where the chunk begins in its piece. */
   readonly rawOffset: number;
 }
@@ -98,9 +101,9 @@ function readChunks(reader: ByteReader, head: PieceHead, dataBytes: number, tabl
     const [codec, flags] = [reader.u8(), reader.u8()];
     reader.u16();
     const keyId = reader.u32();
-    reader.raw(12);
+    const sketch = [reader.u32(), reader.u32(), reader.u32()];
     if (storedOffset + storedBytes > dataBytes || rawBytes === 0) throw corrupt(table, "has a chunk outside the data");
-    chunks.push({ hash, storedOffset, storedBytes, rawBytes, codec, flags, keyId, rawOffset });
+    chunks.push({ hash, storedOffset, storedBytes, rawBytes, codec, flags, keyId, sketch, rawOffset });
     rawOffset += rawBytes;
   }
   if (rawOffset !== head.rawBytes) throw corrupt(table, "contradicts itself");

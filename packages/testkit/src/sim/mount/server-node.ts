@@ -15,7 +15,7 @@ import { Engine, OperationFigures, Rebuilder, Replicas } from "@cfs/engine";
 import type { EngineParts, Shards } from "@cfs/engine";
 import { rulesVersionMax } from "@cfs/namespace";
 import type { Entry, Outcome } from "@cfs/namespace";
-import { crc32c, packSegmentSync } from "@cfs/native";
+import { crc32c, packSegmentSync, surveyChunksSync } from "@cfs/native";
 import { decodeEntry, FileGroupLog } from "@cfs/replication";
 import type { NamespaceMachine } from "@cfs/replication";
 import type { Address } from "@cfs/rpc";
@@ -148,7 +148,12 @@ export class ServerNode {
     this.replicas = replicas;
     const parts: NodeParts = {
       ...{ io, log, replicas, drives, own, clock, random, logger },
-      packer: new NativePacker(io.pool, clusterId, async (...what) => packSegmentSync(...what)),
+      packer: new NativePacker(
+        io.pool,
+        clusterId,
+        async (...what) => packSegmentSync(...what),
+        async (...what) => surveyChunksSync(...what),
+      ),
       directReads: { tickets: { issue: () => new Uint8Array(0) }, addressOf },
       connectDrives: (node, signal) => wires.connect(process, node, "Drives", signal),
       rebuildAt: (node, request) => this.#call(node, (other) => other.#rebuilder?.rebuild(request)),
