@@ -19,6 +19,8 @@ import { SessionServer, Sharing } from "@cfs/session/server";
 import type { ConflictReport } from "@cfs/session/server";
 import { NativePacker } from "@cfs/storage";
 import type { DrivePresence, FragmentDrive, Io, SegmentPacker, SegmentStore } from "@cfs/storage";
+import { Deduper } from "./dedupe/deduper.ts";
+import { ReduceSettings } from "./dedupe/reduce-settings.ts";
 import { DriveTable } from "./drive-table.ts";
 import { Feed } from "./feed/feed.ts";
 import { formatOrCheck } from "./format.ts";
@@ -152,6 +154,8 @@ export class Engine {
   readonly packer: Packer;
   readonly compactor: Compactor;
   readonly defragmenter: Defragmenter;
+  readonly deduper: Deduper;
+  readonly reduction: ReduceSettings;
   readonly references: ReferenceWalk;
   readonly reclaimer: Reclaimer;
   readonly repairer: Repairer;
@@ -244,6 +248,8 @@ export class Engine {
     this.keep = new Keep({ shards, views, sharing: this.sharing, snapshots: this.snapshots, usage: () => this.overview.usage, clock });
     this.trees = new Trees({ shards, views, leases: this.keep.leases });
     this.quotas = new Quotas({ shards, trees: this.trees, views, sharing: this.sharing, sessions: () => this.sessions, clock, logger });
+    this.deduper = new Deduper({ engine: this, packer: packerOfBytes, clock, logger });
+    this.reduction = new ReduceSettings(this);
     this.diffs = new Diffs({ shards, views, clock });
     this.schedules = this.#openSchedules();
     this.feed = new Feed({ shards, inspection: this.inspection, paths: this.paths, clock });

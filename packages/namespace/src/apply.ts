@@ -11,6 +11,7 @@ import { unreachable } from "@cfs/core";
 import { setFlags } from "./access/inode-flags.ts";
 import type { ClientCommand, Command } from "./commands.ts";
 import { dropSegment, publish, relocate } from "./content/segments.ts";
+import { changeDedupe } from "./dedupe/change-dedupe.ts";
 import { changeFeed } from "./feed/change-feed.ts";
 import { changeKeep } from "./keep/change-keep.ts";
 import { allocate } from "./operations/allocate.ts";
@@ -107,6 +108,8 @@ function applyServerCommand(state: State, command: Exclude<Command, ClientComman
       return changeFeed(state, command);
     case "changeQuotas":
       return changeQuotas(state, command);
+    case "changeDedupe":
+      return changeDedupe(state, command);
     case "changeTrees":
       return changeTrees(state, command);
     case "format":

@@ -136,6 +136,9 @@ export { listDirectoryAt, listSchedules, listSnapshots, listVersionedKeys, listV
 export type { DirectoryPage } from "./snapshots/snapshot-scans.ts";
 export type { ReadableState } from "./snapshots/view.ts";
 export { keepSettingsKey } from "./format/keys.ts";
+export { coldProgressMax, dedupeFilesMax } from "./dedupe/dedupe-records.ts";
+export type { BackReference, ChunkId, DedupeChange, Fingerprint, QueuedFile } from "./dedupe/dedupe-records.ts";
+export { visitExtents } from "./content/file-ranges.ts";
 export { cacheName, isCached, isCacheOnly, isKeptTop } from "./keep/cache-marks.ts";
 export { keepSettingsCodec } from "./keep/keep-format.ts";
 export { dateSecMax, isNoLock, keepItemsMax, keepRootsMax, noLock } from "./keep/keep-records.ts";
@@ -158,8 +161,8 @@ export { feedDropBatchesMax, feedEventKinds, webhooksMax } from "./feed/feed-rec
 export type { FeedBatch, FeedChange, FeedEvent, FeedEventKind, FeedSettings, Webhook } from "./feed/feed-records.ts";
 export { unknownUid, watchEventOf } from "./feed/watch-events.ts";
 export type { FeedPage, WatchEvent, WatchQuery } from "./feed/watch-events.ts";
-export { treeItemsMax, treesMax } from "./trees/tree-records.ts";
-export type { TableChange, Tree, TreeChange, TreeUse, TreeWalk } from "./trees/tree-records.ts";
+export { compressions, reduceDefaults, treeItemsMax, treesMax } from "./trees/tree-records.ts";
+export type { ReduceSetting, Reduction, TableChange, Tree, TreeChange, TreeUse, TreeWalk } from "./trees/tree-records.ts";
 export { readAccount, readAmount, writeAccount, writeAmount } from "./quotas/quota-format.ts";
 export { accountKinds, accountName, limitInForce, measures, noAmount, quotasMax } from "./quotas/quota-records.ts";
 export type { Account, Amount, CreditAnswer, CreditWish, Limit, Measure } from "./quotas/quota-records.ts";

@@ -78,8 +78,9 @@ export class Quotas implements QuotaPort {
   get news(): QuotaNews | null {
     const { shards } = this.#parts;
     if (!shards.team.isCoordinator) return null;
-    const { quotas, trees } = shards.first.state;
-    return quotas.count === null && trees.number === 0 ? null : { hasQuotas: (quotas.count ?? 0) > 0, hasTrees: trees.number > 0 };
+    const { quotas, trees, dedupe } = shards.first.state;
+    if (quotas.count === null && trees.number === 0) return null;
+    return { hasQuotas: (quotas.count ?? 0) > 0, hasTrees: trees.number > 0, ...(dedupe.wasEverSet && { hasDedupe: true }) };
   }
 
   get #now(): Now {

@@ -6,6 +6,7 @@
  * extents still are there. The chunk's count of bytes (ChunkRecord.extentBytes) says whether those
  * are all. When not, because copy_file_range shared it, a walk over all files looks for the rest
  * (reference-walk.ts) and the segment waits. Chunks are copied once for all references (moves.ts).
+ * A deduplicated segment needs no walk (back-references.ts).
  *
  * Nothing depends on having found them all: a swap holds only where the extent is still the same,
  * and a segment goes only when its count of references, which the state machine keeps, is zero. So
@@ -23,7 +24,8 @@ import { NarrowSegments } from "../repair/narrow-segments.ts";
 import type { RateLimit } from "../repair/rate-limit.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Piece, SegmentWriter } from "../write/segment-writer.ts";
-import { planPieces, swapsOf } from "./moves.ts";
+import { referencesByIndex } from "./back-references.ts";
+import { joinReferences, planPieces, swapsOf } from "./moves.ts";
 import type { MovedPiece, Reference } from "./moves.ts";
 import type { ReferenceWalk } from "./reference-walk.ts";
 import { RestingSegments } from "./resting-segments.ts";
@@ -162,7 +164,8 @@ export class Compactor {
   /** All references as far as they are known; empty when nothing can be done for a while. */
   async #references(segment: Segment): Promise<readonly Reference[] | "later"> {
     const { walk, store, logger } = this.#parts;
-    const walked = walk.take(segment.id);
+    const indexed = segment.isIndexed ? await referencesByIndex(this.#parts.shards.ofSegment(segment.id).state, segment.id) : undefined;
+    const walked = indexed === undefined ? walk.take(segment.id) : indexed;
     if (walked === null) logger.info("too many extents share a segment, so it is not compacted", { segment: segment.id });
     if (walked !== undefined) return walked ?? [];
     try {
@@ -206,7 +209,7 @@ export class Compactor {
   /** Takes the pieces of one chunk in; what is full meanwhile goes to a segment of its own. */
   async #add(before: Load, references: readonly Reference[]): Promise<Load> {
     let load = before;
-    const pieces = planPieces(references);
+    const pieces = planPieces(joinReferences(references));
     const chunk = await this.#readPieces(pieces).catch((reason: unknown) => {
       // A mount may have packed a chunk that does not unpack. It must not hold up other data.
       if (CfsError.from(reason).code !== "CORRUPT") throw reason;

@@ -157,13 +157,14 @@ export class Defragmenter {
   }
 
   /**
-   * Null for a segment that clones share, that only the bucket has, or whose copy would have less
-   * parity.
+   * Null for a segment that clones share, that is deduplicated, that only the bucket has, or whose
+   * copy would have less parity.
    */
   #movable(id: SegmentId): Segment | null {
     const { shards, store } = this.#parts;
     const segment = shards.segment(id);
-    return segment !== null && !segment.isShared && segment.places.length > 0 && segment.m <= (store.layout?.m ?? -1) ? segment : null;
+    if (segment === null || segment.isShared || segment.isIndexed) return null;
+    return segment.places.length > 0 && segment.m <= (store.layout?.m ?? -1) ? segment : null;
   }
 
   /** Copies, so that no buffer of the pool is held while others are waited for. */

@@ -39,6 +39,21 @@ function endOf({ lengthBytes, source }: Reference): number {
   return source.rawOffsetBytes + lengthBytes;
 }
 
+/**
+ * Joins references to one chunk that continue or overlap each other in their file. The border of a
+ * region would otherwise split the copy of the chunk, and the halves would have no fingerprint.
+ */
+export function joinReferences(references: readonly Reference[]): Reference[] {
+  const beginOf = ({ offsetBytes, source }: Reference): number => offsetBytes - source.rawOffsetBytes;
+  const joined: Reference[] = [];
+  for (const next of references.toSorted((a, b) => a.ino - b.ino || beginOf(a) - beginOf(b) || a.offsetBytes - b.offsetBytes)) {
+    const last = joined.at(-1);
+    if (last?.ino !== next.ino || beginOf(last) !== beginOf(next) || endOf(last) < next.source.rawOffsetBytes) joined.push(next);
+    else joined[joined.length - 1] = { ...last, lengthBytes: Math.max(endOf(last), endOf(next)) - last.source.rawOffsetBytes };
+  }
+  return joined;
+}
+
 /** The pieces of one chunk that all its references together need, in order. */
 export function planPieces(references: readonly Reference[]): MovedPiece[] {
   const sorted = references.toSorted((a, b) => a.source.rawOffsetBytes - b.source.rawOffsetBytes);

@@ -1,6 +1,6 @@
 /**
  * Finds the files that lie in segments. The table of a segment says whose bytes it has. Where the
- * table is lost too, all extents of the shard are searched.
+ * table is lost too, or other files share the segment, all extents of the shard are searched.
  */
 import { CfsError } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
@@ -36,7 +36,7 @@ export async function usersOf(parts: SegmentUsersParts, ids: readonly SegmentId[
   const withoutTable = new Set<SegmentId>();
   for (const segment of ids.flatMap((id) => shards.segment(id) ?? [])) {
     shards.team.mustLast();
-    const found = await inodesByTable(parts, segment);
+    const found = segment.isShared ? null : await inodesByTable(parts, segment);
     if (found === null) withoutTable.add(segment.id);
     else inodes.set(segment.id, found);
   }

@@ -8,7 +8,7 @@
 import { CfsError, rootInode, Serial } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
 import { live, rulesWithSnapshots, treeItemsMax, treesMax } from "@cfs/namespace";
-import type { Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
+import type { ReduceSetting, Tree, TreeChange, Amount, TreeUse } from "@cfs/namespace";
 import type { ServerLeases } from "../keep/server-leases.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Views } from "../snapshots/views.ts";
@@ -118,7 +118,16 @@ export class Trees {
   }
 
   /** All shards know the tree when this resolves. Its walk goes on in the background. */
-  async make(root: InodeNumber, path: string, use: TreeUse): Promise<void> {
+  make(root: InodeNumber, path: string, use: TreeUse): Promise<void> {
+    return this.#make(root, (tree) => ({ ...tree, path, uses: [...new Set([...tree.uses, use])] }));
+  }
+
+  /** As `make`. The setting replaces that of the directory, and an empty one removes it. */
+  setReduce(root: InodeNumber, path: string, reduce: ReduceSetting): Promise<void> {
+    return this.#make(root, ({ reduce: _old, ...tree }) => ({ ...tree, path, ...(Object.keys(reduce).length > 0 && { reduce }) }));
+  }
+
+  async #make(root: InodeNumber, changed: (tree: Tree) => Tree): Promise<void> {
     const { shards, views } = this.#parts;
     if ((shards.first.state.superblock()?.rulesVersion ?? 1) < rulesWithSnapshots) {
       throw new CfsError("NOT_SUPPORTED", "a server of this cluster still runs an older release", {
@@ -135,9 +144,10 @@ export class Trees {
           details: { next: "remove some of these settings, and their directories" },
         });
       }
-      if (old?.uses.includes(use) === true && old.path === path) return;
       const outer = old?.outer ?? (root === rootInode || top.parent === 0 ? 0 : ((await this.#all.treeOf(top.parent)) ?? 0));
-      await this.#change([{ root, outer, path, uses: [...new Set([...(old?.uses ?? []), use])], isCounted: old?.isCounted ?? false }]);
+      const tree = changed(old ?? { root, outer, path: "", uses: [], isCounted: false });
+      if (JSON.stringify(tree) === JSON.stringify(old)) return;
+      await this.#change([tree]);
       if (old !== undefined) return;
       await this.#plant(root);
       this.onChange();
@@ -165,6 +175,11 @@ export class Trees {
   /** Those that have a use. */
   list(): Promise<Tree[]> {
     return this.#inTurn((table) => [...table.values()].filter(({ uses }) => uses.length > 0));
+  }
+
+  /** Also those without a use. */
+  listAll(): Promise<Tree[]> {
+    return this.#inTurn((table) => [...table.values()]);
   }
 
   /** With the trees that are nested in it. */

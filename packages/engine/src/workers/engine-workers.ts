@@ -9,7 +9,17 @@ type HistoryWorkers = Readonly<Record<"retention" | "caches" | "feed" | "trash" 
 export type EngineWorkers = HistoryWorkers &
   Readonly<
     Record<
-      "quotas" | "trees" | "repairer" | "healer" | "sweeper" | "reclaimer" | "defragmenter" | "compactor" | "references" | "packer",
+      | "deduper"
+      | "quotas"
+      | "trees"
+      | "repairer"
+      | "healer"
+      | "sweeper"
+      | "reclaimer"
+      | "defragmenter"
+      | "compactor"
+      | "references"
+      | "packer",
       Worker
     >
   >;
@@ -70,8 +80,15 @@ function addHistoryWorkers(add: Add, engine: Engine): HistoryWorkers {
   };
 }
 
-function addTreeWorkers(add: Add, engine: Engine): Pick<EngineWorkers, "quotas" | "trees"> {
+function addTreeWorkers(add: Add, engine: Engine): Pick<EngineWorkers, "deduper" | "quotas" | "trees"> {
   return {
+    deduper: add("deduper", {
+      task: "stores equal chunks only once",
+      intervalMs: 500,
+      step: () => engine.deduper.step(),
+      progress: () => ({ doneBytes: engine.deduper.bytesExamined, remainingBytes: engine.deduper.waitingBytes }),
+      close: async () => engine.deduper.close(),
+    }),
     quotas: add("quotas", {
       task: "follows grace periods, and stops mounts that ignore a quota",
       intervalMs: 250,

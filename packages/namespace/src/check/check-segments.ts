@@ -3,11 +3,12 @@ import type { SegmentId } from "@cfs/core";
 import { isCandidate, liveBytesOf } from "../content/accounting.ts";
 import { fragmentHeaderBytes } from "../content/segments.ts";
 import { decodeRegion, decodeSegment } from "../format/content-format.ts";
-import { candidateKey, parseNumberKey, parseRegionKey, segmentKey } from "../format/keys.ts";
+import { backReferenceKey, candidateKey, parseNumberKey, parseRegionKey, segmentKey } from "../format/keys.ts";
 import type { KvEntry } from "../kv/ordered-kv.ts";
 import type { ChunkDelta } from "../operations/mend.ts";
 import { regionBytes } from "../state/records.ts";
 import type { Segment } from "../state/records.ts";
+import { reportBackReference } from "./check-dedupe.ts";
 import { versionedRegionPages } from "./check-versions.ts";
 import type { CheckRun, ProblemMend } from "./check.ts";
 import { decodeOr, pagesOf } from "./stream.ts";
@@ -40,6 +41,7 @@ async function countReferences(run: CheckRun, batch: Batch, pages: AsyncIterable
   for await (const page of pages) {
     for (const entry of page) {
       const { ino, index } = parseRegionKey(entry.key);
+      const indexed = new Set<SegmentId>();
       for (const { offsetBytes, source, lengthBytes } of decodeOr(run, entry, decodeRegion)?.extents ?? []) {
         if (source.kind !== "chunk" || source.segment < batch.first || source.segment >= batch.end) continue;
         const found = batch.segments.get(source.segment);
@@ -55,7 +57,10 @@ async function countReferences(run: CheckRun, batch: Batch, pages: AsyncIterable
         (found.refs[source.chunkIndex] as number) += 1;
         (found.extentBytes[source.chunkIndex] as number) += lengthBytes;
         noteHome(found, source.chunkIndex, ino, index * regionBytes + offsetBytes - source.rawOffsetBytes);
+        if (found.segment.isIndexed) indexed.add(source.segment);
       }
+      for (const segment of indexed)
+        if (run.kv.get(backReferenceKey({ segment, ino, index })) === null) reportBackReference(run, { segment, ino, index }, "is missing");
     }
   }
 }

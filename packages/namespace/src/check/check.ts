@@ -14,6 +14,7 @@ import type { KvKey, KvReader } from "../kv/ordered-kv.ts";
 import type { MendItem } from "../operations/mend.ts";
 import type { Superblock, Usage } from "../state/records.ts";
 import { checkContent } from "./check-content.ts";
+import { checkDedupe } from "./check-dedupe.ts";
 import { checkKeep } from "./check-keep.ts";
 import { checkLinks, checkRooted } from "./check-links.ts";
 import { checkQuotas } from "./check-quotas.ts";
@@ -123,6 +124,7 @@ export function checkedShard(kv: KvReader, shard: number, shardCount: number, li
       await checkContent(run);
       await checkSegments(run);
       await checkVersions(run);
+      await checkDedupe(run);
       await checkTrash(run);
       await checkKeep(run);
       await checkQuotas(run);

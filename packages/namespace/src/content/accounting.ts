@@ -13,7 +13,8 @@
  * noted for fsck, and stays on the safe side. References and the bytes behind them are two
  * witnesses; only when both say that nothing is left is something given back.
  */
-import type { SegmentId } from "@cfs/core";
+import { assert } from "@cfs/core";
+import type { InodeNumber, SegmentId } from "@cfs/core";
 import { lessen, sums } from "../state/counters.ts";
 import { runOf } from "../state/records.ts";
 import type { ChunkRecord, ExtentSource, Inode, Segment, Usage } from "../state/records.ts";
@@ -53,9 +54,17 @@ export class Accounts {
   #allocatedBytes = 0;
   #reservedBytes = 0;
   #logBytes = 0;
+  #ino: InodeNumber | 0 = 0;
+  #index = 0;
 
   constructor(content: ContentState) {
     this.#content = content;
+  }
+
+  /** The extents that come and go from now on are of this region, or of a version of it. */
+  enter(ino: InodeNumber, index: number): void {
+    this.#ino = ino;
+    this.#index = index;
   }
 
   acquire(source: ExtentSource, lengthBytes: number): void {
@@ -101,7 +110,15 @@ export class Accounts {
       delta.bytes += bytes;
     } else {
       this.#reference(source.segment, source.chunkIndex, sign, bytes);
+      if (this.#segment(source.segment)?.isIndexed === true) this.#referBack(source.segment, sign);
     }
+  }
+
+  #referBack(segment: SegmentId, sign: 1 | -1): void {
+    assert(this.#ino !== 0, "extents change in a region that was entered");
+    const { dedupe } = this.#content;
+    const reference = { segment, ino: this.#ino, index: this.#index };
+    dedupe.setExtentCount(reference, dedupe.extentCount(reference) + sign);
   }
 
   #run(run: number): LogDelta {

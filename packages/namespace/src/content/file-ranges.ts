@@ -41,6 +41,7 @@ function spliceRegion(
   if (known === null && source === null) return;
   const region: Region = known ?? { extents: [] };
   content.setRegion(ino, index, region);
+  accounts.enter(ino, index);
   spliceExtents(region.extents, begin, end, source, accounts);
   if (region.extents.length === 0) content.setRegion(ino, index, null);
 }
@@ -104,6 +105,7 @@ export function dropRegions(content: ContentState, accounts: Accounts, ino: Inod
     const [index] = lastRegions(content, ino, 1);
     if (index === undefined) return true;
     saveRegion(content, accounts, ino, index);
+    accounts.enter(ino, index);
     for (const extent of content.region(ino, index)?.extents ?? []) accounts.release(extent.source, extent.lengthBytes);
     content.setRegion(ino, index, null);
   }

@@ -6,6 +6,7 @@
  */
 import type { ErrorCode, InodeNumber } from "@cfs/core";
 import type { DropSegment, NewSegment, Publish, Relocate, Swap } from "../commands.ts";
+import { carryFingerprints, forgetChunks } from "../dedupe/chunk-index.ts";
 import { isCached } from "../keep/cache-marks.ts";
 import { shardOfSegment } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
@@ -89,7 +90,7 @@ function areOfCaches(state: State, references: readonly NewReference[]): boolean
 }
 
 /** Without references yet, so it is a candidate until the extents of the same command, `references`, point at it. */
-export function addSegment(state: State, content: ContentState, added: NewSegment, references: readonly NewReference[]): void {
+export function addSegment(state: State, content: ContentState, added: NewSegment, references: readonly NewReference[]): Segment {
   const { id, k, m, fragmentBytes, segmentBytes } = added;
   const chunks = added.chunks.map((chunk) => ({ ...chunk, refs: 0, extentBytes: 0 }));
   const places = added.places.slice();
@@ -104,6 +105,7 @@ export function addSegment(state: State, content: ContentState, added: NewSegmen
     content.setSuperblock(superblock);
     superblock.nextSegment = id + 1;
   }
+  return segment;
 }
 
 export function countSegment(content: ContentState, segment: Segment, sign: 1 | -1): void {
@@ -117,7 +119,7 @@ export function countSegment(content: ContentState, segment: Segment, sign: 1 | 
   add("fragmentBytes", segment.places.length * (segment.fragmentBytes + fragmentHeaderBytes));
 }
 
-function swapError(content: ContentState, swap: Swap, added: NewSegment): ErrorCode | null {
+export function swapError(content: ContentState, swap: Swap, added: NewSegment | null): ErrorCode | null {
   const isRangeGood = swap.lengthBytes > 0 && swap.offsetBytes + swap.lengthBytes <= fileEndMax;
   const isGood =
     isRangeGood && swap.from.kind !== "reserved" && isPlaceable(content, { lengthBytes: swap.lengthBytes, source: swap.to }, added);
@@ -142,6 +144,7 @@ function swapInVersions(content: ContentState, accounts: Accounts, { ino, offset
       const current = extentsWithin(region, begin, end).filter((extent) => isSourceAt(from, deltaOf(extent), extent.source));
       if (current.length === 0) continue;
       const extents = [...region.extents];
+      accounts.enter(ino, index);
       for (const extent of current)
         spliceExtents(extents, extent.offsetBytes, extentEnd(extent), shiftSource(to, deltaOf(extent)), accounts);
       setRegionVersion(content.versions, id, { extents });
@@ -149,21 +152,30 @@ function swapInVersions(content: ContentState, accounts: Accounts, { ino, offset
   });
 }
 
+export function applySwaps(content: ContentState, swaps: readonly Swap[]): void {
+  const accounts = new Accounts(content);
+  for (const swap of swaps) applySwap(content, accounts, swap);
+  accounts.finish(null);
+}
+
+export function publishError(content: ContentState, { segment, swaps }: Omit<Publish, "type">): ErrorCode | null {
+  let error = segmentError(content, segment);
+  for (const swap of swaps) error ??= swapError(content, swap, segment);
+  return error;
+}
+
+export function addPublished(state: State, content: ContentState, { segment, swaps }: Omit<Publish, "type">): Segment {
+  const references = swaps.map(({ ino, offsetBytes, to }) => ({ ino, offsetBytes, source: to }));
+  return addSegment(state, content, segment, references);
+}
+
 export function publish(state: State, command: Publish): Outcome {
   const { content } = state;
   if (content === null) return fail("INVALID");
-  let error = segmentError(content, command.segment);
-  for (const swap of command.swaps) error ??= swapError(content, swap, command.segment);
+  const error = publishError(content, command);
   if (error !== null) return fail(error);
-  addSegment(
-    state,
-    content,
-    command.segment,
-    command.swaps.map(({ ino, offsetBytes, to }) => ({ ino, offsetBytes, source: to })),
-  );
-  const accounts = new Accounts(content);
-  for (const swap of command.swaps) applySwap(content, accounts, swap);
-  accounts.finish(null);
+  carryFingerprints(content, addPublished(state, content, command), command.swaps);
+  applySwaps(content, command.swaps);
   return done;
 }
 
@@ -197,6 +209,7 @@ export function dropSegment(state: State, command: DropSegment): Outcome {
   if (segment.liveBytes > 0 || segment.chunks.some((chunk) => chunk.refs > 0)) return fail("BUSY");
   if (isCandidate(segment.liveBytes, storedBytesOf(segment))) content.setCandidate(segment.id, false);
   countSegment(content, segment, -1);
+  forgetChunks(content, segment);
   content.setSegment(segment.id, null);
   return done;
 }

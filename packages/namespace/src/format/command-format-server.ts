@@ -4,7 +4,8 @@
  * system-format.ts (drive, node).
  */
 import type { ByteReader, ByteWriter } from "@cfs/core";
-import type { ClientCommand, Command, Format, NewSegment, Publish, Relocate, Swap, WriteSegment } from "../commands.ts";
+import type { ClientCommand, Command, Format, Publish, Relocate, WriteSegment } from "../commands.ts";
+import { readChangeDedupe, writeChangeDedupe } from "../dedupe/dedupe-format.ts";
 import { readChangeFeed, writeChangeFeed } from "../feed/feed-format.ts";
 import { readChangeKeep, writeChangeKeep } from "../keep/keep-format.ts";
 import { readChangeQuotas, writeChangeQuotas } from "../quotas/quota-format.ts";
@@ -23,17 +24,9 @@ import { readChangeTrash, writeChangeTrash } from "../trash/trash-format.ts";
 import { readChangeTrees, writeChangeTrees } from "../trees/tree-format.ts";
 import { readChangeTrust, writeChangeTrust } from "../trust/trust-format.ts";
 import { readMoment, readWrite, writeMoment, writeWrite } from "./command-parts.ts";
-import {
-  readChunkShape,
-  readList,
-  readPlace,
-  readSegmentId,
-  readSource,
-  writeChunkShape,
-  writePlace,
-  writeSource,
-} from "./content-format.ts";
+import { readList, readPlace, readSegmentId, writePlace } from "./content-format.ts";
 import { readMend, writeMend } from "./mend-format.ts";
+import { readNewSegment, readSwap, writeNewSegment, writeSwap } from "./publish-format.ts";
 import { corrupt, readClientId, readId, readInodeNumber } from "./record-format.ts";
 import { readDrive, readLoneDrive, readNode, readSuspension, writeDrive, writeNode, writeSuspension } from "./system-format.ts";
 
@@ -69,6 +62,7 @@ const typeNumbers = {
   changeFeed: 66,
   changeTrees: 70,
   changeQuotas: 71,
+  changeDedupe: 86,
   changeKeep: 90,
 } as const;
 /** As `setDrive` and `format`, of before there were several nodes. */
@@ -76,46 +70,6 @@ const setDriveOfOneNode = 40;
 const formatOfOneNode = 50;
 /** As that, without a word on shards: there is one. */
 const formatOfOneShard = 41;
-
-function writeNewSegment(writer: ByteWriter, segment: NewSegment): void {
-  writer.varint(segment.id).u8(segment.k).u8(segment.m).varint(segment.fragmentBytes).varint(segment.segmentBytes);
-  writer.varint(segment.places.length);
-  for (const place of segment.places) writePlace(writer, place);
-  writer.varint(segment.chunks.length);
-  // The references of a new segment, always 0, have their place in the format.
-  for (const chunk of segment.chunks) writeChunkShape(writer, chunk).varint(0);
-}
-
-function readNewSegment(reader: ByteReader): NewSegment {
-  const id = readSegmentId(reader);
-  const k = reader.u8();
-  const m = reader.u8();
-  const fragmentBytes = reader.varint();
-  const segmentBytes = reader.varint();
-  const places = readList(reader, reader.varint(), readPlace);
-  const chunks = readList(reader, reader.varint(), () => {
-    const shape = readChunkShape(reader);
-    if (reader.varint() !== 0) corrupt("a new segment has references");
-    return shape;
-  });
-  return { id, k, m, fragmentBytes, segmentBytes, places, chunks };
-}
-
-function writeSwap(writer: ByteWriter, swap: Swap): void {
-  writer.varint(swap.ino).varint(swap.offsetBytes).varint(swap.lengthBytes);
-  writeSource(writer, swap.from);
-  writeSource(writer, swap.to);
-}
-
-function readSwap(reader: ByteReader): Swap {
-  return {
-    ino: readInodeNumber(reader),
-    offsetBytes: reader.varint(),
-    lengthBytes: reader.varint(),
-    from: readSource(reader),
-    to: readSource(reader),
-  };
-}
 
 function writeWriteSegment(writer: ByteWriter, command: WriteSegment): void {
   writeNewSegment(writer, command.segment);
@@ -224,6 +178,8 @@ export function writeServerCommand(writer: ByteWriter, command: ServerCommand): 
       return writeChangeTrash(writer, command);
     case "changeQuotas":
       return writeChangeQuotas(writer, command);
+    case "changeDedupe":
+      return writeChangeDedupe(writer, command);
     case "changeTrees":
       return writeChangeTrees(writer, command);
     case "format":
@@ -304,6 +260,8 @@ export function readServerCommand(reader: ByteReader, type: number): ServerComma
       return readChangeTrash(reader);
     case typeNumbers.changeQuotas:
       return readChangeQuotas(reader);
+    case typeNumbers.changeDedupe:
+      return readChangeDedupe(reader);
     case typeNumbers.changeTrees:
       return readChangeTrees(reader);
     case formatOfOneShard:

@@ -11,7 +11,8 @@
  *              version 2 has nothing more: the file has bitmaps
  *     bitmap   | 256 bytes, the lowest bit first |
  *     segment  | id v | generation v | k 1 | m 1 | fragmentBytes v | segmentBytes v | k+m places | chunk count v | chunks | liveBytes v |
- *              | 1 isShared + 2 isOfCache, from version 3 on |
+ *              | 1 isShared + 2 isOfCache + 4 isIndexed, from version 3 on |
+ *              if it is indexed, for each chunk | 0 | or | 1 | tenant v | hash v |
  *              version 4 has | isEvicted 1 | before the places, and | hasCopy 1 | copy | at its end
  *     copy     | blob | offset v | tableBytes v |
  *     place    | drive v | container v | offset/4096 v |
@@ -23,7 +24,8 @@
  * A segment before version 3 may be shared. One of version 1 counts each reference as one to the whole chunk: as many live bytes as it says, until fsck has counted them.
  */
 import { ByteReader, ByteWriter, assert } from "@cfs/core";
-import type { SegmentId } from "@cfs/core";
+import type { InodeNumber, SegmentId } from "@cfs/core";
+import type { Fingerprint } from "../dedupe/dedupe-records.ts";
 import { bitmapBits, regionBytes } from "../state/records.ts";
 import type {
   BlobCopy,
@@ -190,6 +192,14 @@ export function readCopy(reader: ByteReader): BlobCopy | null {
   return readMark(reader) ? { blob: reader.latin1(), offsetBytes: reader.varint(), tableBytes: reader.varint() } : null;
 }
 
+export function writeFingerprint(writer: ByteWriter, { tenant, hash }: Fingerprint): void {
+  writer.varint(tenant).varint(hash);
+}
+
+export function readFingerprint(reader: ByteReader): Fingerprint {
+  return { tenant: reader.varint() as InodeNumber | 0, hash: reader.varint() };
+}
+
 export function encodeSegment(segment: Segment): Uint8Array {
   const isTiered = segment.copy !== undefined || segment.places.length === 0;
   shared
@@ -203,7 +213,11 @@ export function encodeSegment(segment: Segment): Uint8Array {
   for (const place of segment.places) writePlace(shared, place);
   shared.varint(segment.chunks.length);
   for (const chunk of segment.chunks) writeChunkShape(shared, chunk).varint(chunk.refs).varint(chunk.extentBytes);
-  shared.varint(segment.liveBytes).u8(Number(segment.isShared) + (segment.isOfCache ? 2 : 0));
+  shared.varint(segment.liveBytes).u8(Number(segment.isShared) + (segment.isOfCache ? 2 : 0) + (segment.isIndexed ? 4 : 0));
+  for (const { fingerprint } of segment.isIndexed ? segment.chunks : []) {
+    shared.u8(Number(fingerprint !== undefined));
+    if (fingerprint !== undefined) writeFingerprint(shared, fingerprint);
+  }
   if (isTiered) writeCopy(shared, segment.copy ?? null);
   return shared.take();
 }
@@ -222,12 +236,15 @@ export function decodeSegment(bytes: Uint8Array): Segment {
   const chunks = readList(reader, reader.varint(), () => readChunk(reader, found));
   const liveBytes = reader.varint();
   const flags = found < 3 ? 1 : reader.u8();
-  if (flags > 3) corrupt("a segment has unknown flags");
+  if (flags > 7) corrupt("a segment has unknown flags");
   const isShared = (flags & 1) !== 0;
+  const isIndexed = (flags & 4) !== 0;
+  if (isIndexed) for (const chunk of chunks) if (readMark(reader)) chunk.fingerprint = readFingerprint(reader);
   const copy = found === tieredVersion ? readCopy(reader) : null;
   reader.end();
   const plain = { id, generation, k, m, fragmentBytes, segmentBytes, places, chunks, liveBytes, isShared };
-  const segment: Segment = flags < 2 ? plain : { ...plain, isOfCache: true };
+  const segment: Segment = (flags & 2) === 0 ? plain : { ...plain, isOfCache: true };
+  if (isIndexed) segment.isIndexed = true;
   return copy === null ? segment : { ...segment, copy };
 }
 

@@ -21,6 +21,8 @@
  *     W|0, W|1|page8       feed: its head, its items      W|3|id8, W|4   a batch, the newest one
  *     W|2|ino8|number8     a directory before that item   f|0, f|1       its settings, the webhooks
  *     x|0, x|1|ino8        table of trees: head, a tree   x|2|ino8       the walk of a directory
+ *     h|0, h|1|ino8        dedupe: head, a waiting file   h|2|tenant8|hash8  index of chunks
+ *     h|3|segment8|ino8|region4  back reference           h|4            progress of recompression
  *     q|0|kind1|id8        usage of an account            q|1|kind1|id8  its quota
  *     q|2                  the number of quotas           q|3            the count for owners
  *     y|0, y|1             retention: settings, sums      y|2, y|3 + due8|ino8  locked, waiting files
@@ -29,6 +31,7 @@
  */
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { BackReference, Fingerprint } from "../dedupe/dedupe-records.ts";
 import type { Due } from "../keep/keep-records.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
 import { accountKinds } from "../quotas/quota-records.ts";
@@ -275,6 +278,36 @@ export function treeKey(root: InodeNumber): KvKey {
 
 export function treeWalkKey(directory: InodeNumber): KvKey {
   return `x\x02${big8(directory)}`;
+}
+
+export const dedupeHeadKey: KvKey = "h\x00";
+export const waitingFileRange: { begin: KvKey; end: KvKey } = { begin: "h\x01", end: "h\x02" };
+export const fingerprintRange: { begin: KvKey; end: KvKey } = { begin: "h\x02", end: "h\x03" };
+export const backReferenceRange: { begin: KvKey; end: KvKey } = { begin: "h\x03", end: "h\x04" };
+export const coldProgressKey: KvKey = "h\x04";
+
+export function waitingFileKey(ino: InodeNumber): KvKey {
+  return `h\x01${big8(ino)}`;
+}
+
+export function fingerprintKey({ tenant, hash }: Fingerprint): KvKey {
+  return `h\x02${big8(tenant)}${big8(hash)}`;
+}
+
+export function parseFingerprintKey(key: KvKey): Fingerprint {
+  return { tenant: number8(key, 2) as InodeNumber, hash: number8(key, 10) };
+}
+
+export function backReferenceKey({ segment, ino, index }: BackReference): KvKey {
+  return `h\x03${big8(segment)}${big8(ino)}${big4(index)}`;
+}
+
+export function parseBackReferenceKey(key: KvKey): BackReference {
+  return { segment: number8(key, 2) as SegmentId, ino: number8(key, 10) as InodeNumber, index: number4(key, 18) };
+}
+
+export function backReferenceRangeOf(segment: SegmentId): { begin: KvKey; end: KvKey } {
+  return { begin: `h\x03${big8(segment)}`, end: `h\x03${big8(segment + 1)}` };
 }
 
 export const quotaUsageRange: { begin: KvKey; end: KvKey } = { begin: "q\x00", end: "q\x01" };

@@ -12,12 +12,15 @@
  *     counters  | nextInodeCount v | nextSegment v |
  *     extentBytes   as segment
  *     quota     | account | bytes s | inodes s |
+ *     indexEntry      | tenant v | hash v |
+ *     backReference   | segment v | ino v | region v |
+ *     waitingFiles    | delta s |
  */
 import type { ByteReader, ByteWriter, InodeNumber } from "@cfs/core";
 import type { ChunkDelta, Mend, MendItem } from "../operations/mend.ts";
 import { usageNames } from "../operations/mend.ts";
 import { readAccount, writeAccount } from "../quotas/quota-format.ts";
-import { readList, readSegmentId } from "./content-format.ts";
+import { readFingerprint, readList, readSegmentId, writeFingerprint } from "./content-format.ts";
 import { corrupt, readInodeNumber } from "./record-format.ts";
 
 /** The numbers are on disk: never changed. */
@@ -33,6 +36,9 @@ const kinds = [
   "reconnect",
   "extentBytes",
   "quota",
+  "indexEntry",
+  "backReference",
+  "waitingFiles",
 ] as const satisfies readonly MendItem["kind"][];
 
 function writeSigned(writer: ByteWriter, value: number): ByteWriter {
@@ -81,6 +87,12 @@ function writeItem(writer: ByteWriter, item: MendItem): unknown {
       return undefined;
     case "quota":
       return writeSigned(writeSigned(writeAccount(writer, item.account), item.difference.bytes), item.difference.inodes);
+    case "indexEntry":
+      return writeFingerprint(writer, item);
+    case "backReference":
+      return writer.varint(item.segment).varint(item.ino).varint(item.index);
+    case "waitingFiles":
+      return writeSigned(writer, item.delta);
     case "counters":
       return writer.varint(item.nextInodeCount).varint(item.nextSegment);
   }
@@ -117,6 +129,12 @@ function readItem(reader: ByteReader): MendItem {
       return { kind, ino: readInodeNumber(reader), names: readList(reader, reader.varint(), () => reader.utf8()) };
     case "quota":
       return { kind, account: readAccount(reader), difference: { bytes: readSigned(reader), inodes: readSigned(reader) } };
+    case "indexEntry":
+      return { kind, ...readFingerprint(reader) };
+    case "backReference":
+      return { kind, segment: readSegmentId(reader), ino: readInodeNumber(reader), index: reader.varint() };
+    case "waitingFiles":
+      return { kind, delta: readSigned(reader) };
     case "counters":
       return { kind, nextInodeCount: reader.varint(), nextSegment: reader.varint() };
   }

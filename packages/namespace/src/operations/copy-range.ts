@@ -47,6 +47,7 @@ function shareExtents(content: ContentState, target: Inode, command: CopyRange, 
     }
   }
   accounts.finish(target);
+  content.dedupe.enqueue(target, targetOffsetBytes, targetOffsetBytes + lengthBytes);
 }
 
 /** For a cut, a mount takes the word of the command that the range is there. */

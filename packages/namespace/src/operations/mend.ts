@@ -10,6 +10,8 @@ import { rootInode } from "@cfs/core";
 import type { InodeNumber, Name, SegmentId } from "@cfs/core";
 import { isCandidate, liveBytesOf, storedBytesOf } from "../content/accounting.ts";
 import { lastRegions } from "../content/file-ranges.ts";
+import { mendDedupe } from "../dedupe/mend-dedupe.ts";
+import type { DedupeMend } from "../dedupe/mend-dedupe.ts";
 import { setHome } from "../names/homes.ts";
 import { isOwnInode } from "../names/placement.ts";
 import { done, fail } from "../outcome.ts";
@@ -36,6 +38,7 @@ export interface ChunkDelta {
 }
 
 export type MendItem =
+  | DedupeMend
   | { readonly kind: "usage"; readonly name: keyof Usage; readonly delta: number }
   | {
       readonly kind: "inode";
@@ -112,6 +115,10 @@ function mendOne(state: State, content: ContentState, item: MendItem): void {
       return mendXattrs(state, item);
     case "quota":
       return content.quotas.mend(item.account, item.difference);
+    case "indexEntry":
+    case "backReference":
+    case "waitingFiles":
+      return mendDedupe(content, item);
     case "counters":
       return mendCounters(content, item);
     case "reconnect":

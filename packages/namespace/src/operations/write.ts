@@ -124,6 +124,7 @@ export function applyWrite(state: State, inode: Inode, command: Write, context: 
     inode.hasExtents = true;
     if (state.content === null) guessAllocated(inode, lengthBytes, end);
     else placeExtents(state.content, inode, offsetBytes, extentsOf(command, context));
+    state.content?.dedupe.enqueue(inode, offsetBytes, end);
   }
   if (command.spill) return;
   noteChange(state, "written", command, inode);

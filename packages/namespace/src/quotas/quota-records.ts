@@ -100,6 +100,8 @@ export interface CreditAnswer {
 export interface TreePlace {
   /** The innermost tree that has a use. Links and renames stay inside it. */
   readonly border: InodeNumber | 0;
+  /** `Reduction.home`, where dedupe is on. */
+  readonly dedupeHome?: InodeNumber;
   /** The directories around it that have a quota. */
   readonly quotas: readonly InodeNumber[];
 }
@@ -108,4 +110,6 @@ export interface TreePlace {
 export interface QuotaNews {
   readonly hasQuotas: boolean;
   readonly hasTrees: boolean;
+  /** A place may have a `dedupeHome`. */
+  readonly hasDedupe?: boolean;
 }

@@ -6,7 +6,7 @@
  */
 import { unreachable } from "@cfs/core";
 import { Accounts } from "../content/accounting.ts";
-import { inodeKey, ownerOfKey } from "../format/keys.ts";
+import { inodeKey, ownerOfKey, parseRegionKey } from "../format/keys.ts";
 import { decodeInode } from "../format/record-format.ts";
 import { setHome } from "../names/homes.ts";
 import { isOwnInode } from "../names/placement.ts";
@@ -33,6 +33,7 @@ function giveUp(content: ContentState, ids: readonly VersionId[], mark: "trimmed
   for (const id of ids) {
     if (!versions.marksOf(id.key).some(({ cut }) => cut === id.cut) || !isDue(id)) continue;
     const extents = id.key.startsWith("E") ? regionOf(versions.get(id)).extents : [];
+    if (extents.length > 0) accounts.enter(ownerOfKey(id.key), parseRegionKey(id.key).index);
     for (const { source, lengthBytes } of extents) accounts.release(source, lengthBytes);
     versions.set(id, mark);
   }

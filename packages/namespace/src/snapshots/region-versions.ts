@@ -50,6 +50,7 @@ export function saveRegion(content: Regions, accounts: Accounts, ino: InodeNumbe
   const key = regionKey(ino, index);
   if (!versions.isUnsaved(key)) return;
   const extents = (content.region(ino, index)?.extents ?? []).filter(({ source }) => source.kind !== "reserved");
+  accounts.enter(ino, index);
   for (const { source, lengthBytes } of extents) accounts.keep(source, lengthBytes);
   setRegionVersion(versions, { cut: versions.newest, key }, { extents });
 }

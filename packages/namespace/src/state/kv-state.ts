@@ -12,6 +12,7 @@
 import { assert } from "@cfs/core";
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
 import { RegionLists } from "../content/region-lists.ts";
+import { DedupeState } from "../dedupe/dedupe-state.ts";
 import { FeedState } from "../feed/feed-state.ts";
 import { corrupt, encodeDirent, encodeInode } from "../format/record-format.ts";
 import { isCached } from "../keep/cache-marks.ts";
@@ -67,6 +68,7 @@ export class KvState implements State, ContentState {
   readonly keep: KeepState;
   readonly trash: TrashState;
   readonly trees: TreeState;
+  readonly dedupe: DedupeState;
   readonly quotas: QuotaState;
   readonly feed: FeedState;
   readonly #kv: OrderedKv;
@@ -87,10 +89,12 @@ export class KvState implements State, ContentState {
     this.trash = new TrashState({ kv, windows: this.windows }, max.others);
     this.feed = new FeedState({ kv, windows: this.windows });
     this.trees = new TreeState({ kv, state: this }, max.others);
+    this.dedupe = new DedupeState({ kv, state: this }, max.others);
     this.quotas = new QuotaState({ kv, state: this }, max.others);
     this.#caches = [
       this.quotas,
       this.trees,
+      ...this.dedupe.caches,
       ...this.versions.caches,
       ...this.keep.caches,
       ...this.trash.caches,

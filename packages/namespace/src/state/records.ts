@@ -7,6 +7,7 @@
  * or encode them.
  */
 import type { ClientId, FileLock, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { Fingerprint } from "../dedupe/dedupe-records.ts";
 
 /** The numbers are on disk: never changed. */
 export const fileKinds = ["file", "directory", "symlink", "character", "block", "fifo", "socket"] as const;
@@ -137,6 +138,8 @@ export interface ChunkRecord extends ChunkShape {
   refs: number;
   /** Sum of their lengths: bytes that several share count as often. 0 without refs. */
   extentBytes: number;
+  /** Only in an indexed segment. */
+  fingerprint?: Fingerprint;
 }
 
 /** Where the bucket of the S3 tier has a segment. */
@@ -170,6 +173,8 @@ export interface Segment {
    * some time, for all that is known.
    */
   isShared: boolean;
+  /** It has deduplicated data, and back references. Set before its first extent, or never. */
+  isIndexed?: true;
   /** All its data was that of caches when it was made. */
   readonly isOfCache?: true;
   /** Present when the store has confirmed an upload. */

@@ -6,6 +6,7 @@
  * Invariant: applyCommand reads everything that it may need before its first change, so NotCached never leaves half a change.
  */
 import type { ClientId, InodeNumber, Name, SegmentId } from "@cfs/core";
+import type { DedupeState } from "../dedupe/dedupe-state.ts";
 import type { FeedState } from "../feed/feed-state.ts";
 import type { KeepState } from "../keep/keep-state.ts";
 import type { KvKey } from "../kv/ordered-kv.ts";
@@ -84,6 +85,7 @@ export interface ContentState {
   readonly keep: KeepState;
   readonly trash: TrashState;
   readonly trees: TreeState;
+  readonly dedupe: DedupeState;
   readonly quotas: QuotaState;
   readonly feed: FeedState;
   /** The session that has an inode without links open. */

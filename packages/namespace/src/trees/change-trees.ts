@@ -9,9 +9,9 @@ import type { InodeNumber } from "@cfs/core";
 import { done, fail, postponed } from "../outcome.ts";
 import { rulesWithSnapshots } from "../rules-version.ts";
 import type { Inode } from "../state/records.ts";
-import type { Outcome, State } from "../state/state.ts";
+import type { ContentState, Outcome, State } from "../state/state.ts";
 import { isLocked } from "../transaction/transactions.ts";
-import type { ChangeTrees, TreeChange } from "./tree-records.ts";
+import type { ChangeTrees, TableChange, Tree, TreeChange } from "./tree-records.ts";
 import type { TreeState } from "./tree-state.ts";
 
 function startWalk(trees: TreeState, directory: InodeNumber): void {
@@ -35,6 +35,7 @@ function setTree(state: State, inode: Inode, tree: InodeNumber | undefined): voi
     content.quotas.takeOut(inode);
     content.changeHint(inode);
     inode.tree = tree;
+    content.dedupe.enqueue(inode);
   }
   if (inode.tree === ino || (inode.kind === "directory" && inode.entryCount > 0)) startWalk(content.trees, ino);
 }
@@ -55,11 +56,26 @@ function adopt(state: State, { directory, tree, inos }: TreeChange & { readonly 
   return done;
 }
 
+/** The files of a new tree need no search: they join the queue when its walk adopts them. */
+function changeTable(content: ContentState, change: TableChange): void {
+  const { trees, dedupe } = content;
+  const needsSearch = ({ root, outer, reduce, uses }: Tree): boolean => {
+    const old = trees.get(root);
+    if (old === null) return false;
+    return old.outer !== outer || old.reduce?.dedupe !== reduce?.dedupe || old.uses.includes("tenant") !== uses.includes("tenant");
+  };
+  if (dedupe.wasEverSet || change.trees.some(({ reduce }) => reduce !== undefined)) {
+    const isDue = content.usage().allocatedBytes > 0 && change.trees.some(needsSearch);
+    dedupe.changeHead(isDue ? { searchRound: dedupe.head.searchRound + 1, searchedTo: 0 } : {});
+  }
+  trees.changeTable(change);
+}
+
 export function changeTrees(state: State, { change }: ChangeTrees): Outcome {
   const { content } = state;
   if (content === null || (content.superblock()?.rulesVersion ?? 1) < rulesWithSnapshots) return fail("NOT_SUPPORTED");
   if (change.kind === "table") {
-    content.trees.changeTable(change);
+    changeTable(content, change);
     return done;
   }
   const { directory } = change;

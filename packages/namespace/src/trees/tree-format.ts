@@ -3,7 +3,9 @@
  *
  *     walk      | version 1 | round v | cookie v |
  *     head      | version 1 | number v |
- *     tree      | version 1 | root v | outer v | path | one bit for each use v | is counted 1 |
+ *     tree      | version 1 | root v | outer v | path | one bit for each use v |
+ *               | 1 is counted + 2 has a setting | dedupe 1 | compress 1 | afterSec v |
+ *               The last three are the setting: each is its value + 1, or 0 if it is inherited.
  *     command   | kind 1 | directory v | adopt: tree v, count v, ino v … | advance: walk |
  *               | kind 1 | number v | count v | tree … | count v | dropped root v … |
  */
@@ -11,26 +13,44 @@ import type { ByteReader, ByteWriter, InodeNumber } from "@cfs/core";
 import { readUpTo, recordCodec } from "../format/record-codec.ts";
 import type { RecordCodec } from "../format/record-codec.ts";
 import { corrupt, readInodeNumber } from "../format/record-format.ts";
-import { treeItemsMax, treeUses } from "./tree-records.ts";
-import type { ChangeTrees, Tree, TreeWalk } from "./tree-records.ts";
+import { compressions, treeItemsMax, treeUses } from "./tree-records.ts";
+import type { ChangeTrees, ReduceSetting, Tree, TreeWalk } from "./tree-records.ts";
 
 /** The numbers are on disk: never changed. */
 const changeKinds = ["plant", "adopt", "advance", "table"] as const;
 
-function writeTree(writer: ByteWriter, { root, outer, path, uses, isCounted }: Tree): void {
+function writeSetting(writer: ByteWriter, { dedupe, compress, afterSec = -1 }: ReduceSetting): void {
+  writer.u8(dedupe === undefined ? 0 : Number(dedupe) + 1);
+  writer.u8(compress === undefined ? 0 : compressions.indexOf(compress) + 1).varint(afterSec + 1);
+}
+
+function readSetting(reader: ByteReader): ReduceSetting {
+  const [dedupe, compress, after] = [reader.u8(), reader.u8(), reader.varint()];
+  return {
+    ...(dedupe > 0 && { dedupe: [false, true][dedupe - 1] ?? corrupt("a tree has an unknown setting for dedupe") }),
+    ...(compress > 0 && { compress: compressions[compress - 1] ?? corrupt("a tree has an unknown compression") }),
+    ...(after > 0 && { afterSec: after - 1 }),
+  };
+}
+
+function writeTree(writer: ByteWriter, { root, outer, path, uses, isCounted, reduce }: Tree): void {
   const useBits = treeUses.reduce((bits, use, at) => (uses.includes(use) ? bits | (1 << at) : bits), 0);
   writer
     .varint(root)
     .varint(outer)
     .latin1(path)
     .varint(useBits)
-    .u8(isCounted ? 1 : 0);
+    .u8(Number(isCounted) + (reduce === undefined ? 0 : 2));
+  if (reduce !== undefined) writeSetting(writer, reduce);
 }
 
 function readTree(reader: ByteReader): Tree {
   const [root, outer, path, useBits] = [readInodeNumber(reader), reader.varint() as InodeNumber | 0, reader.latin1(), reader.varint()];
   if (useBits >= 1 << treeUses.length) corrupt("a tree has an unknown use");
-  return { root, outer, path, uses: treeUses.filter((_, at) => (useBits & (1 << at)) !== 0), isCounted: reader.u8() !== 0 };
+  const flags = reader.u8();
+  if (flags > 3) corrupt("a tree has unknown flags");
+  const tree = { root, outer, path, uses: treeUses.filter((_, at) => (useBits & (1 << at)) !== 0), isCounted: (flags & 1) !== 0 };
+  return flags < 2 ? tree : { ...tree, reduce: readSetting(reader) };
 }
 
 export const treeCodec: RecordCodec<Tree> = recordCodec("a tree", writeTree, readTree);

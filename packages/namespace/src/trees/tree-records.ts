@@ -16,6 +16,28 @@ export const treesMax = 100_000;
 export const treeUses = ["quota", "tenant"] as const;
 export type TreeUse = (typeof treeUses)[number];
 
+/** The numbers on disk follow this order. */
+export const compressions = ["lz4", "zstd"] as const;
+
+/** What a directory says about data reduction. It inherits each field that is absent. */
+export interface ReduceSetting {
+  readonly dedupe?: boolean;
+  /** For data that has not changed for `afterSec`. */
+  readonly compress?: (typeof compressions)[number];
+  readonly afterSec?: number;
+}
+
+/** The settings in force for an inode. */
+export interface Reduction extends Required<Omit<ReduceSetting, "dedupe">> {
+  readonly isDeduped: boolean;
+  /** New inodes go to the shard of this directory, so that copies meet. 0 without dedupe. */
+  readonly home: InodeNumber | 0;
+  /** The top of the innermost tenant, or 0. */
+  readonly tenant: InodeNumber | 0;
+}
+
+export const reduceDefaults: Required<ReduceSetting> = { dedupe: false, compress: "lz4", afterSec: 86_400 };
+
 /** A line of the table. The first shard has the original, and each other shard has a copy. */
 export interface Tree {
   readonly root: InodeNumber;
@@ -27,6 +49,8 @@ export interface Tree {
   readonly uses: readonly TreeUse[];
   /** Its first walk has ended. */
   readonly isCounted: boolean;
+  /** This is no use, so links and renames may cross it. */
+  readonly reduce?: ReduceSetting;
 }
 
 export interface TableChange {

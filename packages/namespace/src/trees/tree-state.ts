@@ -7,7 +7,8 @@ import { scanMerged } from "../state/kv-scan.ts";
 import { RecordCache } from "../state/record-cache.ts";
 import type { KvState } from "../state/kv-state.ts";
 import { treeCodec, treesHeadCodec, treeWalkCodec } from "./tree-format.ts";
-import type { TableChange, Tree, TreeWalk } from "./tree-records.ts";
+import { reduceDefaults } from "./tree-records.ts";
+import type { ReduceSetting, Reduction, TableChange, Tree, TreeWalk } from "./tree-records.ts";
 
 export interface TreeStateParts {
   readonly kv: Pick<OrderedKv, "get" | "scan">;
@@ -73,6 +74,19 @@ export class TreeState {
     for (let at = this.get(tree), depth = 0; at !== null && depth < nestingMax; at = this.get(at.outer), depth++)
       if (at.uses.length > 0 && !chain.includes(at)) chain.push(at);
     return chain;
+  }
+
+  /** A tenant shares nothing with the files around it, so it is a home of its own. */
+  reductionOf(tree: InodeNumber | 0 | undefined): Reduction {
+    let setting: ReduceSetting = {};
+    let [home, tenant]: [InodeNumber | 0, InodeNumber | 0] = [0, 0];
+    for (let at = this.get(tree), depth = 0; at !== null && depth < nestingMax; at = this.get(at.outer), depth++) {
+      setting = { ...at.reduce, ...setting };
+      if (tenant === 0 && at.uses.includes("tenant")) tenant = at.root;
+      if (home === 0 && (tenant !== 0 || setting.dedupe !== undefined)) home = at.root;
+    }
+    const { dedupe, compress, afterSec } = { ...reduceDefaults, ...setting };
+    return { isDeduped: dedupe, compress, afterSec, home: dedupe ? home : 0, tenant };
   }
 
   /** By number; fewer than `limit` only at the end. */

@@ -130,7 +130,11 @@ export function encodeServerMessage(message: ServerMessage): Uint8Array {
     case "backlog":
       return writer.u8(31).varint(message.bytes).varint(message.operations).take();
     case "quotas":
-      return writer.u8(60).u8(Number(message.hasQuotas)).u8(Number(message.hasTrees)).take();
+      return writer
+        .u8(60)
+        .u8(Number(message.hasQuotas))
+        .u8(Number(message.hasTrees) + (message.hasDedupe === true ? 2 : 0))
+        .take();
     case "leaving":
       return writer.u8(8).take();
     case "servers":
@@ -199,7 +203,7 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
     case 31:
       return { type: "backlog", bytes: reader.varint(), operations: reader.varint() };
     case 60:
-      return { type: "quotas", hasQuotas: reader.u8() === 1, hasTrees: reader.u8() === 1 };
+      return readQuotaNews(reader);
     case 9:
       return { type: "servers", serving: reader.utf8(), all: readList(reader, reader.varint(), () => reader.utf8()) };
     case 10:
@@ -207,4 +211,9 @@ export function decodeServerMessage(head: Uint8Array): ServerMessage {
     default:
       throw new CfsError("CORRUPT", `server message of unknown type ${type}`);
   }
+}
+
+function readQuotaNews(reader: ByteReader): ServerMessage {
+  const [hasQuotas, flags] = [reader.u8() === 1, reader.u8()];
+  return { type: "quotas", hasQuotas, hasTrees: (flags & 1) !== 0, ...((flags & 2) !== 0 && { hasDedupe: true }) };
 }

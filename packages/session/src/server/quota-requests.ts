@@ -42,7 +42,8 @@ async function answerOf({ shards, quotas }: QuotaRequestsParts, request: QuotaRe
   const inode = log.state.inode(ino);
   if (inode === null) return null;
   const unallocated = lengthBytes === 0 ? 0 : unallocatedBytes(log.state, inode, offsetBytes, lengthBytes);
-  return { place: placeOfTree(log.state, inode.tree), unallocatedBytes: unallocated };
+  const { home } = log.state.trees.reductionOf(inode.tree);
+  return { place: { ...placeOfTree(log.state, inode.tree), ...(home !== 0 && { dedupeHome: home }) }, unallocatedBytes: unallocated };
 }
 
 export async function answerQuotaRequest(

@@ -203,7 +203,8 @@ export class Tree {
       time: this.#commands.now(),
     });
     const charge = this.#quotas.isOn && !this.#isTaken(parent, name) ? this.#checkNew(parent, caller) : null;
-    const ino = this.#commands.applyNew({ kind, parent, name, beside: node.beside }, make);
+    const beside = node.beside ?? (kind === "file" || kind === "directory" ? this.#quotas.dedupeHomeOf(parent) : undefined);
+    const ino = this.#commands.applyNew({ kind, parent, name, beside }, make);
     charge?.();
     this.#quotas.placed(ino, parent);
     return this.inodeOf(ino);

@@ -63,7 +63,7 @@ export class QuotaGate {
     return this.#parts.remote.quotaNews?.hasTrees === true;
   }
 
-  /** No link or rename changes the place of an inode, because none crosses a border. */
+  /** No link or rename crosses a border. One may outdate `dedupeHome`, which is only a hint. */
   #knownPlace(ino: InodeNumber): TreePlace | undefined {
     const news = this.#parts.remote.quotaNews;
     if (news?.hasTrees !== true) return nowhere;
@@ -112,6 +112,11 @@ export class QuotaGate {
 
   borderOf(ino: InodeNumber): TreePlace["border"] {
     return this.#placeOf(ino).border;
+  }
+
+  /** Where dedupe is on: new inodes of the directory belong into the shard of this one. */
+  dedupeHomeOf(directory: InodeNumber): InodeNumber | undefined {
+    return this.#parts.remote.quotaNews?.hasDedupe === true ? this.#placeOf(directory).dedupeHome : undefined;
   }
 
   /** For a link or a rename. */
