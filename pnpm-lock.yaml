@@ -210,6 +210,9 @@ importers:
       '@cfs/server':
         specifier: workspace:*
         version: link:../server
+      '@cfs/storage':
+        specifier: workspace:*
+        version: link:../storage
       '@cfs/traces':
         specifier: workspace:*
         version: link:../traces

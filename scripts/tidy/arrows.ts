@@ -54,7 +54,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   s3: ["core", "metrics", "native", "trust", "namespace", "storage", "rpc", "api", "vfs", "session", "client"],
   mount: ["core", "metrics", "native", "traces", "rpc", "api", "vfs", "session", "fuse", "client"],
   dashboard: ["core", "api", "server"],
-  cli: ["core", "native", "traces", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "s3", "mount"],
+  cli: ["core", "native", "storage", "traces", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "s3", "mount"],
 };
 
 /** The testkit joins any parts, and only tests import it. */

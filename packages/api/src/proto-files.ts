@@ -20,6 +20,7 @@ const protoFiles: readonly string[] = [
   "feed.proto",
   "tier.proto",
   "quota.proto",
+  "reduce.proto",
   "rates.proto",
   "insight.proto",
   "trust.proto",

@@ -7,6 +7,7 @@ import { LoadPanel } from "./panels/load.tsx";
 import { MountsPanel, WaitsPanel } from "./panels/mounts.tsx";
 import { AgesPanel, UsersPanel } from "./panels/owners.tsx";
 import { QuotasPanel } from "./panels/quotas.tsx";
+import { ReducePanel } from "./panels/reduce.tsx";
 import { RatesPanel } from "./panels/rates.tsx";
 import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
 import { ServersPanel } from "./panels/servers.tsx";
@@ -48,7 +49,7 @@ export const pages: readonly Page[] = [
     ],
   },
   { path: "servers", title: "Servers", icon: "servers", panels: [MovesPanel, ServersPanel, WorkersPanel] },
-  { path: "space", title: "Space", icon: "space", panels: [TrendPanel, SpacePartsPanel, QuotasPanel, TierPanel, CachesPanel] },
+  { path: "space", title: "Space", icon: "space", panels: [TrendPanel, SpacePartsPanel, ReducePanel, QuotasPanel, TierPanel, CachesPanel] },
   { path: "usage", title: "Usage", icon: "usage", panels: [PathPanel, TreeMapPanel, UsersPanel, AgesPanel, SqlPanel] },
   {
     path: "mounts",

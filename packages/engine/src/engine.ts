@@ -45,6 +45,8 @@ import { ReferenceWalk } from "./reclaim/reference-walk.ts";
 import { SegmentProof } from "./reclaim/segment-proof.ts";
 import { Sweeper } from "./reclaim/sweeper.ts";
 import { endTruncations } from "./reclaim/truncations.ts";
+import { Recompressor } from "./reduce/recompressor.ts";
+import { SavingsCounts } from "./reduce/savings-counts.ts";
 import { Healer } from "./repair/healer.ts";
 import { RateLimit } from "./repair/rate-limit.ts";
 import { Repairer } from "./repair/repairer.ts";
@@ -156,6 +158,8 @@ export class Engine {
   readonly defragmenter: Defragmenter;
   readonly deduper: Deduper;
   readonly reduction: ReduceSettings;
+  readonly recompressor: Recompressor;
+  readonly savings: SavingsCounts;
   readonly references: ReferenceWalk;
   readonly reclaimer: Reclaimer;
   readonly repairer: Repairer;
@@ -250,6 +254,8 @@ export class Engine {
     this.quotas = new Quotas({ shards, trees: this.trees, views, sharing: this.sharing, sessions: () => this.sessions, clock, logger });
     this.deduper = new Deduper({ engine: this, packer: packerOfBytes, clock, logger });
     this.reduction = new ReduceSettings(this);
+    this.recompressor = new Recompressor({ engine: this, packer: packerOfBytes, clock, logger });
+    this.savings = new SavingsCounts({ shards, views, clock });
     this.diffs = new Diffs({ shards, views, clock });
     this.schedules = this.#openSchedules();
     this.feed = new Feed({ shards, inspection: this.inspection, paths: this.paths, clock });

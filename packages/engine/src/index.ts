@@ -19,6 +19,7 @@ export { pathEntriesMax, PathSearch } from "./path-search.ts";
 export type { FoundPath } from "./path-search.ts";
 export { ReadPath } from "./read/read-path.ts";
 export type { FileRange } from "./read/read-path.ts";
+export { agesMax } from "./reduce/cold-cursors.ts";
 export { Census } from "./repair/census.ts";
 export { RateLimit } from "./repair/rate-limit.ts";
 export { openNodeLog, openReplicas } from "./shards/node-log.ts";

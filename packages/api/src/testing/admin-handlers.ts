@@ -133,6 +133,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     ...keyHandlers,
     ...keepHandlers,
     ...quotaHandlers,
+    ...reduceHandlers,
     ...feedHandlers,
     fileInfo: () => Promise.reject(new CfsError("NOT_FOUND", "the file system has no files")),
     ...insightHandlers,
@@ -231,6 +232,15 @@ const noTenant = (): Promise<never> => Promise.reject(new CfsError("NOT_FOUND", 
 const tenantHandlers = { tenantCreate: noTenant, tenantSet: noTenant, tenantRemove: noTenant, tenantList: async () => ({ tenants: [] }) };
 const noQuota = (): Promise<never> => Promise.reject(new CfsError("NOT_FOUND", "the cluster has no quotas"));
 const quotaHandlers = { quotaSet: noQuota, quotaRemove: noQuota, quotaList: async () => ({ quotas: [], next: "" }) };
+const reduced = { path: "/", dedupe: "off", compress: "lz4", afterSec: 86_400, strayBytes: 0 } as const;
+const savings = { logicalBytes: 0, storedBytes: 0, dedupeSavedBytes: 0, compressionSavedBytes: 0, deltaSavedBytes: 0 };
+const reduceHandlers = {
+  reduceSet: async () => reduced,
+  reduceList: async () => ({ directories: [], directoryCount: 0, savings, waitingBytes: 0, doneBytes: 0, isSettled: true }),
+  async *reduceStatus() {
+    yield { directory: reduced, savings };
+  },
+};
 const trashHandlers = { trashSet: async () => trash, trashShow: async () => trash };
 
 const schedule = { path: "/", everyMs: 60_000, keepCount: 1, keepDailyCount: 0, snapshotCount: 0, lastMs: 0, failure: "" };

@@ -174,11 +174,11 @@ export class AdminClient {
   }
 
   scrub(request: ScrubRequest): AsyncGenerator<ScrubProgress, void, void> {
-    return this.#stream(adminService.scrub, request);
+    return this.stream(adminService.scrub, request);
   }
 
   fsck(request: FsckRequest): AsyncGenerator<FsckProgress, void, void> {
-    return this.#stream(adminService.fsck, request);
+    return this.stream(adminService.fsck, request);
   }
 
   fileInfo(request: FileInfoRequest): Promise<FileInfoReply> {
@@ -228,19 +228,19 @@ export class AdminClient {
   }
 
   tierFlush(): AsyncIterable<TierProgress> {
-    return this.#stream(adminService.tierFlush, {});
+    return this.stream(adminService.tierFlush, {});
   }
 
   tierRemove(): AsyncIterable<TierProgress> {
-    return this.#stream(adminService.tierRemove, {});
+    return this.stream(adminService.tierRemove, {});
   }
 
   warmup(path: string): AsyncIterable<TierProgress> {
-    return this.#stream(adminService.warmup, { path });
+    return this.stream(adminService.warmup, { path });
   }
 
   drill(sampleCount: number): AsyncIterable<TierProgress> {
-    return this.#stream(adminService.drill, { sampleCount });
+    return this.stream(adminService.drill, { sampleCount });
   }
 
   feedRead(request: FeedReadRequest): Promise<FeedReadReply> {
@@ -360,7 +360,7 @@ export class AdminClient {
   }
 
   snapshotDiff(request: SnapshotDiffRequest): AsyncIterable<SnapshotDiffReply> {
-    return this.#stream(adminService.snapshotDiff, request);
+    return this.stream(adminService.snapshotDiff, request);
   }
 
   async scheduleSet(request: ScheduleSetRequest): Promise<ScheduleInfo> {
@@ -384,7 +384,7 @@ export class AdminClient {
   }
 
   indexQuery(request: IndexQueryRequest): AsyncGenerator<IndexQueryReply, void, void> {
-    return this.#stream(adminService.indexQuery, request);
+    return this.stream(adminService.indexQuery, request);
   }
 
   indexUsers(request: IndexUsersRequest): Promise<IndexUsersReply> {
@@ -432,14 +432,18 @@ export class AdminClient {
   }
 
   audit(): AsyncGenerator<AuditReply, void, void> {
-    return this.#stream(trustService.audit, {});
+    return this.stream(trustService.audit, {});
+  }
+
+  call<Request, Reply>(method: UnaryMethod<Request, Reply>, request: Request, timeoutMs: number = driveTimeoutMs): Promise<Reply> {
+    return this.#call(method, request, timeoutMs);
   }
 
   #call<Request, Reply>(method: UnaryMethod<Request, Reply>, request: Request, timeoutMs: number): Promise<Reply> {
     return this.#client.call(method, request, { timeoutMs, signal: this.#signal });
   }
 
-  #stream<Request, Reply>(method: ServerStreamMethod<Request, Reply>, request: Request): AsyncGenerator<Reply, void, void> {
+  stream<Request, Reply>(method: ServerStreamMethod<Request, Reply>, request: Request): AsyncGenerator<Reply, void, void> {
     return this.#client.stream(method, request, { timeoutMs: Number.POSITIVE_INFINITY, signal: this.#signal });
   }
 }

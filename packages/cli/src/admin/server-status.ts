@@ -188,6 +188,13 @@ function printSpace(details: NodeDetails, ui: Ui): void {
   );
 }
 
+function reductionRows({ reduction }: NodeDetails): string[][] {
+  if (reduction === undefined || reduction.storedBytes === 0) return [];
+  const { logicalBytes, storedBytes } = reduction;
+  const ratio = (logicalBytes / storedBytes).toFixed(1);
+  return [["reduction", `${formatBytes(logicalBytes)} of file data take ${formatBytes(storedBytes)} before parity, ${ratio} to 1`]];
+}
+
 function snapshotRows({ snapshots }: NodeDetails): string[][] {
   if (snapshots === undefined || snapshots.count + snapshots.scheduleCount === 0) return [];
   const { count, heldBytes, scheduleCount } = snapshots;
@@ -204,6 +211,7 @@ function rows(status: StatusReply, details: NodeDetails): string[][] {
     ...snapshotRows(details),
     ["redundancy", layout === null ? "none: no healthy drive" : `new data is stored ${layout.k}+${layout.m}`],
     ...trashRows(details),
+    ...reductionRows(details),
     ...(details.nodes.length === 0 ? [] : [["may fail now", spareText(details)]]),
     ["not packed yet", `${formatBytes(packing.waitingBytes)} in ${formatCount(packing.waitingWrites)} writes; ${formatCount(packing.segmentsPacked)} segments packed since the start`],
     ["journal", `${formatCount(journal.files)} files on ${journal.copies} drives, entry ${formatCount(journal.appliedIndex)}, ${formatBytes(journal.pendingBytes)} under way`],

@@ -21,6 +21,7 @@ import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-
 import { adminQuotaCommand } from "./admin-quota.ts";
 import { adminRateCommand } from "./admin-rate.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
+import { adminReduceCommand } from "./admin-reduce.ts";
 import { adminRetentionCommand } from "./admin-retention.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
 import { adminSnapshotCommand } from "./admin-snapshot.ts";
@@ -86,6 +87,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminWorkersCommand(ui, ended))
     .addCommand(adminQuotaCommand(ui))
     .addCommand(adminRateCommand(ui))
+    .addCommand(adminReduceCommand(ui, ended))
     .addCommand(adminScrubCommand(ui, ended))
     .addCommand(adminSnapshotCommand(ui, ended))
     .addCommand(adminTenantCommand(ui))

@@ -16,7 +16,7 @@ import { CfsError, Serial } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, SegmentId } from "@cfs/core";
 import { allExtents } from "@cfs/namespace";
 import type { ExtentSource, KvState, Segment } from "@cfs/namespace";
-import { decodeOrigin, readSegmentTable } from "@cfs/storage";
+import { decodeOrigin, isCold, readSegmentTable } from "@cfs/storage";
 import type { SegmentStore, SegmentTable } from "@cfs/storage";
 import type { Rates } from "../rates/rates.ts";
 import type { ReadPath } from "../read/read-path.ts";
@@ -44,7 +44,7 @@ const retryMs = 5_000;
 const piecesMax = 1024;
 const referencesMax = 4096;
 /** Table entry, origin and gap of a piece, at most on the average. */
-const pieceOverheadBytes = 512;
+export const pieceOverheadBytes = 512;
 
 export interface CompactorParts {
   readonly shards: Pick<Shards, "ofSegment" | "usage">;
@@ -62,12 +62,14 @@ export interface CompactorParts {
 
 /** What goes into the next segment, all of it from one shard. */
 interface Load {
+  /** Null: it gets LZ4. Else zstd and deltas, which never join the data of two owners. */
+  readonly coldOwner: number | null;
   readonly pieces: { readonly piece: MovedPiece; readonly bytes: Uint8Array }[];
   sizeBytes: number;
   references: number;
 }
 
-const emptyLoad = (): Load => ({ pieces: [], sizeBytes: 0, references: 0 });
+const emptyLoad = (coldOwner: Load["coldOwner"] = null): Load => ({ coldOwner, pieces: [], sizeBytes: 0, references: 0 });
 
 /** About what one turn has under way at a time. */
 const turnLoadBytes = 4 << 20;
@@ -140,19 +142,41 @@ export class Compactor {
       if (count >= segmentsMax) break;
       if (this.#resting.has(segment.id) || this.#parts.walk.isWanted(segment.id)) continue;
       count++;
-      const references = await this.#references(segment);
+      const references = await this.referencesOf(segment);
       if (references === "later") continue;
       this.#resting.add(segment.id);
       begun.push(segment.id);
-      if (!this.#isTogether(load, segment.id)) {
+      const coldOwner = this.#coldOwnerOf(segment, references);
+      if (!this.#isTogether(load, segment.id) || coldOwner !== load.coldOwner) {
         await this.#flush(load);
-        load = emptyLoad();
+        load = emptyLoad(coldOwner);
       }
       for (const group of byChunk(references)) load = await this.#add(load, group);
       if (references.length > 0) this.segmentsCompacted++;
     }
     await this.#flush(load);
     return this.bytesMoved - movedBefore;
+  }
+
+  /** Stores chunks of one shard and tenant with zstd, in this order. `find` runs in the same turn. */
+  moveCold<Chunk>(tenant: number, chunks: readonly Chunk[], find: (chunk: Chunk) => Promise<readonly Reference[]>): Promise<void> {
+    return this.inTurn(async () => {
+      let load = emptyLoad(tenant);
+      for (const chunk of chunks) {
+        const references = await find(chunk);
+        if (references.length > 0) load = await this.#add(load, references);
+      }
+      await this.#flush(load);
+    });
+  }
+
+  /** Cold data stays cold. Its owner is its tenant, or the segment itself if all its files are gone. */
+  #coldOwnerOf(segment: Segment, references: readonly Reference[]): Load["coldOwner"] {
+    const { state } = this.#parts.shards.ofSegment(segment.id);
+    // Before the first setting, some server may be unable to read deltas.
+    if (!isCold(segment) || !state.dedupe.wasEverSet) return null;
+    const user = references.find(({ ino }) => state.inode(ino) !== null);
+    return user === undefined ? -segment.id : state.trees.reductionOf(state.inode(user.ino)?.tree).tenant;
   }
 
   #isTogether({ pieces }: Load, id: SegmentId): boolean {
@@ -162,7 +186,7 @@ export class Compactor {
   }
 
   /** All references as far as they are known; empty when nothing can be done for a while. */
-  async #references(segment: Segment): Promise<readonly Reference[] | "later"> {
+  async referencesOf(segment: Segment): Promise<readonly Reference[] | "later"> {
     const { walk, store, logger } = this.#parts;
     const indexed = segment.isIndexed ? await referencesByIndex(this.#parts.shards.ofSegment(segment.id).state, segment.id) : undefined;
     const walked = indexed === undefined ? walk.take(segment.id) : indexed;
@@ -228,7 +252,7 @@ export class Compactor {
         load.references + piece.references.length > referencesMax;
       if (isFull && load.pieces.length > 0) {
         await this.#flush(load);
-        load = emptyLoad();
+        load = emptyLoad(load.coldOwner);
       }
       load.pieces.push({ piece, bytes: chunk[index] as Uint8Array });
       load.sizeBytes += sizeBytes;
@@ -259,14 +283,14 @@ export class Compactor {
   }
 
   /** Writes a segment and lets all references point at it. */
-  async #flush({ pieces }: Load): Promise<void> {
+  async #flush({ pieces, coldOwner }: Load): Promise<void> {
     const [first] = pieces;
     if (first === undefined) return;
     const { writer, shards } = this.#parts;
     const shard = shards.ofSegment(first.piece.segment);
     const stored = await writer.write(
       pieces.map(({ piece: { lengthBytes, origin }, bytes }): Piece => ({ views: [bytes], lengthBytes, ...origin })),
-      { isHashed: true },
+      { isHashed: true, isCold: coldOwner !== null },
     );
     const swaps = pieces.flatMap(({ piece }, index) => swapsOf(piece, stored.extents[index] ?? []));
     await shard.commit({ type: "publish", segment: stored.segment, swaps }, `the state rejected segment ${stored.segment.id}`);
@@ -300,12 +324,13 @@ function isChunk(source: ExtentSource | { readonly kind: "hole" }): source is Ex
   return source.kind === "chunk";
 }
 
-function byChunk(references: readonly Reference[]): Reference[][] {
+/** In the order of the chunks, so that deltas stay behind their bases. */
+export function byChunk(references: readonly Reference[]): Reference[][] {
   const groups = new Map<number, Reference[]>();
   for (const reference of references) {
     const group = groups.get(reference.source.chunkIndex);
     if (group) group.push(reference);
     else groups.set(reference.source.chunkIndex, [reference]);
   }
-  return [...groups.values()];
+  return [...groups].sort(([one], [other]) => one - other).map(([, group]) => group);
 }

@@ -9,6 +9,7 @@
 import type { Clock, InodeNumber, SegmentId } from "@cfs/core";
 import { extentsNotIn, regionBytes, versionsOfRegion } from "@cfs/namespace";
 import type { ClientCommand, Piece as FilePiece, Segment } from "@cfs/namespace";
+import { isCold } from "@cfs/storage";
 import type { SegmentStore } from "@cfs/storage";
 import type { ReadPath } from "../read/read-path.ts";
 import type { Shards } from "../shards/shards.ts";
@@ -157,13 +158,13 @@ export class Defragmenter {
   }
 
   /**
-   * Null for a segment that clones share, that is deduplicated, that only the bucket has, or whose
+   * Null for a segment that clones share, that is reduced, that only the bucket has, or whose
    * copy would have less parity.
    */
   #movable(id: SegmentId): Segment | null {
     const { shards, store } = this.#parts;
     const segment = shards.segment(id);
-    if (segment === null || segment.isShared || segment.isIndexed) return null;
+    if (segment === null || segment.isShared || segment.isIndexed || isCold(segment)) return null;
     return segment.places.length > 0 && segment.m <= (store.layout?.m ?? -1) ? segment : null;
   }
 

@@ -54,6 +54,22 @@ export function joinReferences(references: readonly Reference[]): Reference[] {
   return joined;
 }
 
+/** The parts of the references that lie in a range of their chunk. */
+export function referencesWithin(references: readonly Reference[], range: ChunkRange): Reference[] {
+  return references.flatMap((reference) => {
+    const { ino, offsetBytes, source } = reference;
+    const rawOffsetBytes = Math.max(source.rawOffsetBytes, range.rawOffsetBytes);
+    const lengthBytes = Math.min(endOf(reference), pieceEnd(range)) - rawOffsetBytes;
+    const part = {
+      ino,
+      offsetBytes: offsetBytes + rawOffsetBytes - source.rawOffsetBytes,
+      lengthBytes,
+      source: { ...source, rawOffsetBytes },
+    };
+    return lengthBytes > 0 ? [part] : [];
+  });
+}
+
 /** The pieces of one chunk that all its references together need, in order. */
 export function planPieces(references: readonly Reference[]): MovedPiece[] {
   const sorted = references.toSorted((a, b) => a.source.rawOffsetBytes - b.source.rawOffsetBytes);

@@ -10,6 +10,8 @@ export type EngineWorkers = HistoryWorkers &
   Readonly<
     Record<
       | "deduper"
+      | "recompressor"
+      | "savings"
       | "quotas"
       | "trees"
       | "repairer"
@@ -80,7 +82,7 @@ function addHistoryWorkers(add: Add, engine: Engine): HistoryWorkers {
   };
 }
 
-function addTreeWorkers(add: Add, engine: Engine): Pick<EngineWorkers, "deduper" | "quotas" | "trees"> {
+function addTreeWorkers(add: Add, engine: Engine): Pick<EngineWorkers, "deduper" | "recompressor" | "savings" | "quotas" | "trees"> {
   return {
     deduper: add("deduper", {
       task: "stores equal chunks only once",
@@ -88,6 +90,19 @@ function addTreeWorkers(add: Add, engine: Engine): Pick<EngineWorkers, "deduper"
       step: () => engine.deduper.step(),
       progress: () => ({ doneBytes: engine.deduper.bytesExamined, remainingBytes: engine.deduper.waitingBytes }),
       close: async () => engine.deduper.close(),
+    }),
+    recompressor: add("recompressor", {
+      task: "stores old data with zstd, and similar chunks as deltas",
+      intervalMs: 500,
+      step: () => engine.recompressor.step(),
+      progress: () => ({ doneBytes: engine.recompressor.bytesMoved, remainingBytes: engine.recompressor.waitingBytes }),
+      close: async () => engine.recompressor.close(),
+    }),
+    savings: add("savings", {
+      task: "counts what dedupe and compression save",
+      intervalMs: 5_000,
+      step: () => (engine.shards.team.isCoordinator ? engine.savings.countIfDue() : "done"),
+      close: async () => engine.savings.close(),
     }),
     quotas: add("quotas", {
       task: "follows grace periods, and stops mounts that ignore a quota",

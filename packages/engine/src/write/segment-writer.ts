@@ -44,6 +44,12 @@ export interface StoredSegment {
   readonly extents: readonly (readonly PieceExtent[])[];
 }
 
+/** What background work can afford. */
+interface Effort {
+  readonly isHashed?: boolean;
+  readonly isCold?: boolean;
+}
+
 export interface SegmentWriterParts {
   readonly packer: SegmentPacker;
   readonly store: SegmentStore;
@@ -77,13 +83,13 @@ export class SegmentWriter {
    * that the others allow. Fails with UNREACHABLE when too few nodes answer for a safe segment.
    * Only background work takes the time to hash its chunks.
    */
-  async write(pieces: readonly Piece[], { isHashed = false }: { readonly isHashed?: boolean } = {}): Promise<StoredSegment> {
+  async write(pieces: readonly Piece[], effort: Effort = {}): Promise<StoredSegment> {
     const { store, isNodeAway } = this.#parts;
     for (let attempt = 1; ; attempt++) {
       const [planner, wasAway] = [store.planner, isNodeAway()];
       try {
         if (wasAway && new Set(planner.writable.map(({ node }) => node)).size < 2) throw tooFewNodes();
-        const stored = await this.#write(pieces, attempt <= impatientAttemptsMax, isHashed);
+        const stored = await this.#write(pieces, attempt <= impatientAttemptsMax, effort);
         if ((wasAway || isNodeAway()) && store.planner.tolerance(stored.segment).nodes < 1) throw tooFewNodes();
         return stored;
       } catch (reason) {
@@ -94,7 +100,7 @@ export class SegmentWriter {
     }
   }
 
-  async #write(pieces: readonly Piece[], mayGiveUp: boolean, isHashed: boolean): Promise<StoredSegment> {
+  async #write(pieces: readonly Piece[], mayGiveUp: boolean, effort: Effort): Promise<StoredSegment> {
     const { packer, store, pool, nextSegment } = this.#parts;
     const { layout: usual, fullLayout } = store.planner;
     if (usual === null || fullLayout === null) throw new CfsError("IO", "no drive is healthy");
@@ -105,7 +111,7 @@ export class SegmentWriter {
     const [first] = pieces;
     assert(first !== undefined, "a segment has a piece");
     const id = nextSegment(first.ino as InodeNumber);
-    const packed = await packer.pack(pieces, { id, generation: 1, ...layout, isHashed });
+    const packed = await packer.pack(pieces, { id, generation: 1, ...layout, isHashed: false, ...effort });
     this.#parts.unnamed.add(id);
     try {
       const places = await store.write(id, layout.k, layout.m, packed.fragmentBytes, packed.fragments, mayGiveUp && !needsAll);

@@ -129,7 +129,7 @@ export interface ChunkShape {
   readonly storedOffsetBytes: number;
   readonly storedBytes: number;
   readonly rawBytes: number;
-  /** 0 none, 1 LZ4, 2 zstd. */
+  /** 0 none, 1 LZ4, 2 zstd, 3 a delta against the nearest chunk before it that is none. */
   readonly codec: number;
 }
 

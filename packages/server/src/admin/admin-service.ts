@@ -26,6 +26,7 @@ import { keyCalls } from "./key-calls.ts";
 import type { KeyCallsParts } from "./key-calls.ts";
 import { quotaCalls } from "./quota-calls.ts";
 import { rateCalls } from "./rate-calls.ts";
+import { reduceCalls } from "./reduce-calls.ts";
 import { retentionCalls } from "./retention-calls.ts";
 import { snapshotCalls } from "./snapshot-calls.ts";
 import { tenantCalls } from "./tenant-calls.ts";
@@ -55,6 +56,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
     ...indexCalls(parts.catalog),
     ...trashCalls(engine),
     ...quotaCalls(engine),
+    ...reduceCalls(parts),
     ...tenantCalls(parts),
     ...keyCalls(parts),
     ...retentionCalls(engine),

@@ -5,7 +5,7 @@
  * Carried as a JSON tree; fields are added, never renamed. Sizes are bytes, times are milliseconds
  * unless the name says otherwise.
  */
-import type { Client, Node, TierStatus } from "@cfs/api";
+import type { Client, Node, ReduceSavings, TierStatus } from "@cfs/api";
 import type { ConnectionDetails, DrainDetails, MoveDetails } from "@cfs/cluster";
 import type { Progress } from "@cfs/core";
 import type { SpaceReport } from "@cfs/drives";
@@ -41,6 +41,8 @@ export interface SnapshotDetails {
 export interface NodeDetails {
   /** An older release does not report them. */
   readonly snapshots?: SnapshotDetails;
+  /** At the last count. Absent until a directory gets dedupe or zstd. */
+  readonly reduction?: ReduceSavings;
   /** Absent without an S3 tier. */
   readonly tier?: TierStatus;
   readonly nodes: readonly Node[];

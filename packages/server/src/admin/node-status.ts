@@ -296,6 +296,7 @@ export class NodeStatus {
       protection: this.protection,
       healing: engine.overview.progress,
       trash: this.trash,
+      ...(engine.savings.latest !== null && { reduction: engine.savings.latest }),
       drains: nodes.drains,
       health: { level: health.level, notes: health.notes },
       space: explainSpace(usage, engine.capacity.report, this.#measured),

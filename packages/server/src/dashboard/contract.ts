@@ -18,6 +18,7 @@ export const readMethods: readonly (keyof AdminService)[] = [
   "retentionList",
   "cacheList",
   "quotaList",
+  "reduceList",
   "tierStatus",
   "health",
   "rateList",

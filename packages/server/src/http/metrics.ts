@@ -17,6 +17,7 @@ import { tenantFigures } from "../admin/tenant-health.ts";
 import type { TenantFigures } from "../admin/tenant-health.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
 import { addKeepMetrics } from "./keep-metrics.ts";
+import { addReduceMetrics } from "./reduce-metrics.ts";
 
 export interface ClusterParts {
   readonly drives: ClusterDrives;
@@ -40,6 +41,7 @@ export class Metrics {
     this.#addRepair();
     this.#addOldNames();
     this.#addWorkers();
+    addReduceMetrics(this.#set, engine);
     if (cluster === null) return;
     this.#addSpace();
     this.#addDrives(cluster);

@@ -96,6 +96,7 @@ export function auditedCalls(calls: Handlers<AdminService>, witnesses: Witnesses
     retentionHold: unary("set legal hold", calls.retentionHold),
     retentionRelease: unary("release legal hold", calls.retentionRelease),
     retentionRemove: unary("remove retention default", calls.retentionRemove),
+    reduceSet: unary("set reduction", calls.reduceSet),
     cacheSet: unary("set cache", calls.cacheSet),
     cacheRemove: unary("remove cache", calls.cacheRemove),
     snapshotCreate: unary("create snapshot", calls.snapshotCreate),

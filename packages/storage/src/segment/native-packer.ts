@@ -82,6 +82,13 @@ export class NativePacker implements SegmentPacker {
     }
   }
 
+  async tryCold(contents: readonly Uint8Array[]): Promise<Pick<PackedSegment, "chunks">> {
+    const pieces = contents.map((bytes) => ({ views: [bytes], lengthBytes: bytes.length, ino: 0, offsetBytes: 0 }));
+    const { chunks, fragments } = await this.pack(pieces, { id: 1, generation: 1, k: 4, m: 0, isCold: true });
+    this.#pool.give(fragments);
+    return { chunks };
+  }
+
   unpackDelta(stored: readonly Uint8Array[], base: Uint8Array, target: Uint8Array): void {
     decompressDelta(Buffer.concat(stored), base, target);
   }

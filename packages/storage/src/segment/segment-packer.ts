@@ -47,6 +47,8 @@ export interface SegmentPacker {
   unpackChunk(codec: number, stored: readonly Uint8Array[], target: Uint8Array): void;
   /** The same for a delta, with the raw bytes of its base. */
   unpackDelta(stored: readonly Uint8Array[], base: Uint8Array, target: Uint8Array): void;
+  /** What a cold `pack` would make of these pieces. */
+  tryCold(contents: readonly Uint8Array[]): Promise<Pick<PackedSegment, "chunks">>;
   /** The chunks that a hashed `pack` would cut from a piece. */
   survey(bytes: Uint8Array, options?: SurveyOptions): Promise<SurveyedChunk[]>;
 }

@@ -1,0 +1,56 @@
+/** What dedupe and compression save, and where they are on. */
+import type { ReduceDirectory, ReduceSavings } from "@cfs/api";
+import { formatBytes, formatDuration } from "@cfs/core/format";
+import type { JSX } from "preact";
+import { useCall } from "../api.ts";
+import { Command } from "../parts/command.tsx";
+import { Meter } from "../parts/meter.tsx";
+import { Empty, Loaded, Panel } from "../parts/panel.tsx";
+import { Table } from "../parts/table.tsx";
+import type { Column } from "../parts/table.tsx";
+import { shown } from "../text.ts";
+
+type Step = readonly [title: string, field: keyof ReduceSavings];
+
+const steps: readonly Step[] = [
+  ["File data", "logicalBytes"],
+  ["Saved by dedupe", "dedupeSavedBytes"],
+  ["Saved by compression", "compressionSavedBytes"],
+  ["Saved by deltas", "deltaSavedBytes"],
+  ["Stored, before parity", "storedBytes"],
+];
+
+function stepColumns(savings: ReduceSavings): Column<Step>[] {
+  return [
+    { title: "Whole file system", cell: ([title]) => title },
+    { title: "Size", kind: "number", cell: ([, field]) => formatBytes(savings[field]) },
+    { title: "Share", cell: ([, field]) => <Meter part={savings[field]} whole={savings.logicalBytes} /> },
+  ];
+}
+
+const columns: readonly Column<ReduceDirectory>[] = [
+  { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },
+  { title: "Dedupe", cell: ({ dedupe }) => (dedupe === "on" ? "On" : "Off") },
+  { title: "Compression", cell: ({ compress, afterSec }) => (compress === "zstd" ? `zstd after ${formatDuration(afterSec)}` : "LZ4") },
+];
+
+export function ReducePanel(): JSX.Element {
+  return (
+    <Panel title="Data reduction">
+      <Loaded answer={useCall("reduceList", {}, { everyMs: 10_000 })}>
+        {({ directories, savings }) =>
+          directories.length === 0 ? (
+            <Empty title="No directory has dedupe or zstd">
+              <Command text="cfs admin reduce set --help" />
+            </Empty>
+          ) : (
+            <>
+              {savings && <Table label="Savings" columns={stepColumns(savings)} rows={steps} />}
+              <Table label="Reduced directories" columns={columns} rows={directories} rowsAtFirst={10} />
+            </>
+          )
+        }
+      </Loaded>
+    </Panel>
+  );
+}

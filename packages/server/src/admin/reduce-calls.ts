@@ -1,0 +1,91 @@
+/** The admin calls about dedupe and compression, on the coordinator. */
+import type { ReduceDirectory, ReduceListReply, ReduceSetRequest } from "@cfs/api";
+import type { ServingCalls } from "@cfs/cluster";
+import { CfsError, rootInode, Serial } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
+import { agesMax, shownName } from "@cfs/engine";
+import type { Engine } from "@cfs/engine";
+import type { ReduceSetting } from "@cfs/namespace";
+
+interface Directory {
+  readonly root: InodeNumber;
+  readonly path: string;
+  readonly strayBytes?: number;
+}
+
+/** With the longest paths, a reply stays below 1 MiB. */
+const listedMax = 200;
+const progressMs = 200;
+
+async function recordOf({ reduction }: Engine, { root, path, strayBytes = 0 }: Directory): Promise<ReduceDirectory> {
+  const { isDeduped, compress, afterSec } = await reduction.of(root);
+  return { path: shownName(path), dedupe: isDeduped ? "on" : "off", compress, afterSec, strayBytes };
+}
+
+function changed(old: ReduceSetting, request: ReduceSetRequest): ReduceSetting {
+  const dedupe = request.dedupe ? { on: true, off: false, inherit: undefined }[request.dedupe] : old.dedupe;
+  const compress = request.compress === "inherit" ? undefined : (request.compress ?? old.compress);
+  const afterSec = request.afterSec ?? (request.compress === "inherit" ? undefined : old.afterSec);
+  return { ...(dedupe !== undefined && { dedupe }), ...(compress && { compress }), ...(afterSec !== undefined && { afterSec }) };
+}
+
+async function set(engine: Engine, request: ReduceSetRequest): Promise<ReduceDirectory> {
+  const { reduction, snapshots, recompressor } = engine;
+  const { root, path } = await snapshots.directoryNow(request.path);
+  const all = await reduction.list();
+  const setting = changed(all.find((one) => one.root === root)?.setting ?? {}, request);
+  const settings = [setting, ...all.filter((one) => one.root !== root).map((one) => one.setting)];
+  if (new Set(settings.flatMap(({ afterSec }) => afterSec ?? [])).size > agesMax) {
+    const details = { next: "use one of these; see: cfs admin reduce status" };
+    throw new CfsError("INVALID", `the settings already have ${agesMax} different ages`, { details });
+  }
+  await reduction.set(root, path, setting);
+  if (request.compress === "zstd") await recompressor.restart();
+  // Each mount has then heard where new directories belong.
+  await snapshots.flushMounts();
+  return recordOf(engine, { root, path });
+}
+
+async function list(engine: Engine): Promise<ReduceListReply> {
+  const { reduction, recompressor, savings, shards } = engine;
+  if (!shards.first.state.dedupe.wasEverSet)
+    return { directories: [], directoryCount: 0, savings: null, waitingBytes: 0, doneBytes: 0, isSettled: true };
+  // In the order in which data passes them.
+  const [all, pending, cold] = [await reduction.list(), await reduction.pending(), await recompressor.work()];
+  const first = all.sort((one, other) => (one.path < other.path ? -1 : 1)).slice(0, listedMax);
+  return {
+    directories: await Promise.all(first.map((directory) => recordOf(engine, directory))),
+    directoryCount: all.length,
+    savings: savings.latest,
+    waitingBytes: Math.min(Number.MAX_SAFE_INTEGER, pending.bytes + cold.waitingBytes),
+    doneBytes: cold.doneBytes,
+    isSettled: all.every(({ isCounted }) => isCounted) && pending.files === 0 && !pending.isSearching && cold.busyShards === 0,
+  };
+}
+
+export function reduceCalls({
+  engine,
+  clock,
+}: {
+  readonly engine: Engine;
+  readonly clock: Clock;
+}): Pick<ServingCalls, "reduceSet" | "reduceList" | "reduceStatus"> {
+  const changes = new Serial();
+  return {
+    reduceSet: (request) => changes.run(() => set(engine, request)),
+    reduceList: () => list(engine),
+    async *reduceStatus(request, { signal }) {
+      await engine.snapshots.flushMounts();
+      const { root, path } = await engine.snapshots.directoryNow(request.path || "/");
+      const directory = await recordOf(engine, { ...(await engine.reduction.list()).find((one) => one.root === root), root, path });
+      let [savings, nextMs]: [ReduceListReply["savings"], number] = [null, 0];
+      for await (savings of root === rootInode ? engine.savings.ofAll() : engine.savings.below(root)) {
+        if (signal.aborted) return;
+        if (clock.monotonicMs() < nextMs) continue;
+        nextMs = clock.monotonicMs() + progressMs;
+        yield { directory, savings };
+      }
+      if (savings) yield { directory, savings };
+    },
+  };
+}
