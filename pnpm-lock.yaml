@@ -668,6 +668,18 @@ importers:
         specifier: workspace:*
         version: link:../vfs
 
+  packages/sites:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/namespace':
+        specifier: workspace:*
+        version: link:../namespace
+      '@cfs/vfs':
+        specifier: workspace:*
+        version: link:../vfs
+
   packages/storage:
     dependencies:
       '@cfs/core':
@@ -721,6 +733,9 @@ importers:
       '@cfs/session':
         specifier: workspace:*
         version: link:../session
+      '@cfs/sites':
+        specifier: workspace:*
+        version: link:../sites
       '@cfs/storage':
         specifier: workspace:*
         version: link:../storage

@@ -22,6 +22,7 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   rpc: ["core", "native", "trust"],
   api: ["core", "trust", "rpc"],
   vfs: ["core", "namespace"],
+  sites: ["core", "namespace", "vfs"],
   session: ["core", "namespace", "rpc", "vfs"],
   fuse: ["core", "native", "vfs"],
   client: ["core", "metrics", "native", "trust", "storage", "rpc", "api", "vfs", "session"],

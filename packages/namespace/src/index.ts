@@ -152,6 +152,8 @@ export type { TrashChange, TrashEntry, TrashId, TrashRoot, TrashSettings, TrashS
 export type { Expiry } from "./trash/trash-state.ts";
 export { readCaller, writeCaller } from "./format/command-parts.ts";
 export { isModified, listChangedRecords } from "./snapshots/changed-records.ts";
+export { historyPage, listChangedSpans } from "./snapshots/history.ts";
+export type { FileSpan, History, HistoryPage, HistoryPosition, Home, SpanPage } from "./snapshots/history.ts";
 export type { ChangedPage, ChangedRecord, CutPair } from "./snapshots/changed-records.ts";
 export { BatchReader, FeedGap } from "./feed/batch-reader.ts";
 export type { PageSource } from "./feed/batch-reader.ts";

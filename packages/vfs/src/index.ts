@@ -46,6 +46,7 @@ export type { Conflict, Conflicts, Finding } from "./outages/conflicts.ts";
 export { BrowsingVfs } from "./snapshots/browsing-vfs.ts";
 export { shownNumberOf, SnapshotFiles, snapshotsName } from "./snapshots/snapshot-files.ts";
 export type { SnapshotFile, SnapshotPlace } from "./snapshots/snapshot-files.ts";
+export type { SnapshotRemote, ViewRemote } from "./snapshots/snapshot-records.ts";
 export { clone, unfinishedMark } from "./applier/clone.ts";
 export { restore } from "./applier/restore.ts";
 export { inodeIn, resolvePath } from "./applier/tree-paths.ts";

@@ -1,8 +1,8 @@
 /** Compares a snapshot with another one or with the live tree, over the shards of all nodes. */
 import { CfsError, pause } from "@cfs/core";
 import type { Clock, InodeNumber } from "@cfs/core";
-import { isModified, listChangedRecords, live, shardOf } from "@cfs/namespace";
-import type { ChangedPage, ChangedRecord, CutPair, Snapshot, VersionId } from "@cfs/namespace";
+import { historyPage, isModified, listChangedRecords, listChangedSpans, live, shardOf } from "@cfs/namespace";
+import type { ChangedPage, ChangedRecord, CutPair, History, Snapshot, SpanPage, VersionId } from "@cfs/namespace";
 import { shownName } from "../check/paths.ts";
 import type { Shards } from "../shards/shards.ts";
 import type { Called } from "../shards/team.ts";
@@ -28,6 +28,7 @@ export interface DiffBatch {
 
 interface DiffCalls {
   changedRecords(shard: number, cuts: CutPair, after: VersionId | null): Promise<ChangedPage>;
+  changedSpans(ino: InodeNumber, cuts: CutPair, from: number): Promise<SpanPage>;
   isModified(ino: InodeNumber, cuts: CutPair): Promise<boolean>;
   inodeMarks(cut: number, ino: InodeNumber, offsetBytes: number): InodeMarks | null;
 }
@@ -47,9 +48,22 @@ export class Diffs {
     this.#parts = parts;
     this.#callsOf = shards.team.offer<DiffCalls>({
       changedRecords: (shard, cuts, after) => listChangedRecords(shards.at(shard).state, cuts, after, versionsPerPage),
+      changedSpans: (ino, cuts, from) => listChangedSpans(shards.ofInode(ino).state, ino, cuts, from),
       isModified: (ino, cuts) => isModified(shards.ofInode(ino).state, ino, cuts),
       inodeMarks: (cut, ino, offsetBytes) => marksOf(shards.ofInode(ino).state.at(cut), shardOf(ino, shards.count), ino, offsetBytes),
     });
+  }
+
+  get history(): History {
+    const { shards, views } = this.#parts;
+    return {
+      changes: (cuts, from) =>
+        historyPage(shards.count, from, ({ shard, after }) =>
+          this.#of(shard).changedRecords(shard, { ...cuts, withDirectoryTimes: true }, after),
+        ),
+      spans: (ino, cuts, from) => this.#of(shardOf(ino, shards.count)).changedSpans(ino, cuts, from),
+      homes: (cut, inos) => Promise.all(inos.map(async (ino) => (await views.inode(cut, ino))?.home ?? null)),
+    };
   }
 
   #of(shard: number): Called<DiffCalls> {

@@ -15,6 +15,8 @@ export interface CutPair {
   readonly older: number;
   /** May be `live`. */
   readonly newer: number;
+  /** A directory with another mtime counts as modified. */
+  readonly withDirectoryTimes?: boolean;
 }
 
 export type ChangedRecord =
@@ -39,7 +41,7 @@ const keysPerScan = 256;
 
 const endOf = ({ newer }: CutPair): number => (newer === live ? Infinity : newer);
 
-function firstChange(state: KvState, key: KvKey, cuts: CutPair): number | undefined {
+export function firstChange(state: KvState, key: KvKey, cuts: CutPair): number | undefined {
   return state.versions.marksOf(key).find(({ cut }) => cut >= cuts.older && cut < endOf(cuts))?.cut;
 }
 
@@ -68,6 +70,7 @@ export async function isModified(state: KvState, ino: InodeNumber, cuts: CutPair
   const [older, newer] = [before.inode(ino), after.inode(ino)];
   if (older === null || newer === null) return false;
   if (attributesOf(older) !== attributesOf(newer)) return true;
+  if (cuts.withDirectoryTimes === true && (older.mtimeSec !== newer.mtimeSec || older.mtimeNsec !== newer.mtimeNsec)) return true;
   for (const name of older.xattrNames) {
     const [one, other] = [before.xattr(ino, name), after.xattr(ino, name)];
     if (one?.length !== other?.length || one?.some((byte, at) => byte !== other?.[at]) === true) return true;

@@ -1,0 +1,13 @@
+/** Two clusters that replicate a directory. */
+export { messageBytesMax } from "./replica/ports.ts";
+export type {
+  IdPairs,
+  ReplicaPorts,
+  ReplicaSettings,
+  ReplicaStatus,
+  Role,
+  SiteConflict,
+  SiteReplica,
+  SiteSnapshots,
+  Verification,
+} from "./replica/ports.ts";
