@@ -213,6 +213,9 @@ importers:
       '@cfs/storage':
         specifier: workspace:*
         version: link:../storage
+      '@cfs/sync':
+        specifier: workspace:*
+        version: link:../sync
       '@cfs/traces':
         specifier: workspace:*
         version: link:../traces
@@ -691,6 +694,18 @@ importers:
       '@cfs/native':
         specifier: workspace:*
         version: link:../../native
+
+  packages/sync:
+    dependencies:
+      '@cfs/core':
+        specifier: workspace:*
+        version: link:../core
+      '@cfs/native':
+        specifier: workspace:*
+        version: link:../../native
+      '@cfs/object-store':
+        specifier: workspace:*
+        version: link:../object-store
 
   packages/testkit:
     dependencies:

@@ -54,8 +54,9 @@ export const arrows: Readonly<Record<string, readonly string[]>> = {
   nfs: ["core", "metrics", "native", "object-store", "namespace", "storage", "rpc", "vfs", "session", "client"],
   s3: ["core", "metrics", "native", "trust", "namespace", "storage", "rpc", "api", "vfs", "session", "client"],
   mount: ["core", "metrics", "native", "traces", "rpc", "api", "vfs", "session", "fuse", "client"],
+  sync: ["core", "native", "object-store"],
   dashboard: ["core", "api", "server"],
-  cli: ["core", "native", "storage", "traces", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "s3", "mount"],
+  cli: ["core", "native", "storage", "traces", "trust", "rpc", "api", "client", "server", "pool", "volumes", "nfs", "s3", "mount", "sync"],
 };
 
 /** The testkit joins any parts, and only tests import it. */

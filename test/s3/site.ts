@@ -33,8 +33,8 @@ export class S3Site extends Site {
     return this.start(["gateway", "s3", "--server", this.address, "--listen", `${port}`, ...flags], port, [`HOME=${home}`]);
   }
 
-  async mount(): Promise<string> {
-    await this.cfs("mount", "--server", this.address, this.directory("mnt"));
+  async mount(...flags: readonly string[]): Promise<string> {
+    await this.cfs("mount", ...flags, "--server", this.address, this.directory("mnt"));
     return this.directory("mnt");
   }
 }

@@ -23,6 +23,7 @@ import { repairCommand } from "./commands/repair.ts";
 import { serverCommand } from "./commands/server.ts";
 import { setupCommand } from "./commands/setup.ts";
 import { statusCommand } from "./commands/status.ts";
+import { syncCommand } from "./commands/sync.ts";
 import { topCommand } from "./commands/top.ts";
 import { trashCommand } from "./commands/trash.ts";
 import { umountCommand } from "./commands/umount.ts";
@@ -56,6 +57,7 @@ const commands: readonly CommandFactory[] = [
   duCommand,
   adminCommand,
   cloneCommand,
+  syncCommand,
   volumeCommand,
   poolCommand,
   fsckCommand,

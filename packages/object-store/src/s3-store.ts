@@ -167,6 +167,11 @@ export class S3Store implements ObjectStore {
     } while (token !== undefined);
   }
 
+  /** For what the port lacks, such as metadata and uploads in parts. Keys get no prefix. */
+  request<Result>(call: (client: Sdk.S3, bucket: string) => Promise<Result>): Promise<Result> {
+    return this.#send((client) => call(client, this.#bucket)).catch(this.#fail);
+  }
+
   close(): void {
     this.#handler.close();
   }

@@ -34,7 +34,7 @@ export function entriesText(count: number): string {
 }
 
 /** Entries that were left out make the exit code 1, as with cp(1). */
-export function reportProblems({ problems, problemCount }: ApplyResult, ui: Ui, ended: Ended): void {
+export function reportProblems({ problems, problemCount }: Pick<ApplyResult, "problems" | "problemCount">, ui: Ui, ended: Ended): void {
   if (problemCount === 0) return;
   ended.exitCode = exitCodes.failed;
   if (ui.isJson) return;

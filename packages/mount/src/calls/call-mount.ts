@@ -14,6 +14,12 @@ import { callSocketsOf, ownerOf } from "../control-socket.ts";
 import { peerOf } from "./call-access.ts";
 import type { CallReply } from "./mount-call.ts";
 
+interface CallRequest {
+  readonly method: string;
+  readonly args: object;
+  readonly body?: Uint8Array;
+}
+
 export interface CallListener<Progress, Item> {
   readonly signal: AbortSignal;
   readonly onProgress?: (progress: Progress) => void;
@@ -22,7 +28,7 @@ export interface CallListener<Progress, Item> {
 
 export async function callMount<Result, Progress = never, Item = never>(
   mount: Pick<MountEntry, "mountpoint" | "options">,
-  request: { readonly method: string; readonly args: object },
+  request: CallRequest,
   listener: CallListener<Progress, Item>,
 ): Promise<Result> {
   for (const path of callSocketsOf(mount)) {
@@ -53,14 +59,15 @@ async function connectTo(path: string, mount: Pick<MountEntry, "mountpoint" | "o
 
 export async function callOver<Result, Progress, Item>(
   socket: Socket,
-  request: object,
+  { body, ...request }: CallRequest,
   { signal, onProgress, onItem }: CallListener<Progress, Item>,
 ): Promise<Result> {
   const lines = createInterface({ input: socket, signal });
   try {
     // The mount may refuse before it has read. Its reason is worth more than the failed write.
     lines.on("error", () => lines.close());
-    socket.on("error", () => lines.close()).write(`${JSON.stringify(request)}\n`);
+    socket.on("error", () => lines.close()).write(`${JSON.stringify({ ...request, bodyBytes: body?.length })}\n`);
+    if (body !== undefined) socket.write(body);
     for await (const line of lines) {
       const reply = JSON.parse(line) as CallReply;
       if (reply.type === "error") throw new CfsError(reply.code, reply.text, { details: reply.next === null ? {} : { next: reply.next } });

@@ -4,7 +4,7 @@
  * Invariant: no user can keep others out, or fill the memory of the mount. Each has a few
  * connections, a request has a maximum size, and replies wait for their reader.
  */
-import { once } from "node:events";
+import { on, once } from "node:events";
 import { chmodSync, mkdirSync, rmSync } from "node:fs";
 import { createServer } from "node:net";
 import type { Socket } from "node:net";
@@ -14,7 +14,7 @@ import { listenOn } from "@cfs/rpc";
 import { callerOf, peerOf } from "./call-access.ts";
 import type { CallAccess, Peer } from "./call-access.ts";
 import { parseCall, requestBytesMax } from "./mount-call.ts";
-import type { CallMethods, CallReply } from "./mount-call.ts";
+import type { CallMethods, CallReply, MountCall } from "./mount-call.ts";
 
 export interface CallServer {
   /** Cancels all calls, and waits for their end. */
@@ -62,21 +62,25 @@ function errorReply(reason: unknown): CallReply {
   return { type: "error", code, text, next: typeof details["next"] === "string" ? details["next"] : null };
 }
 
-/** What follows the line is read and dropped, so that the end of the connection is seen. */
-function firstLine(socket: Socket): Promise<string> {
-  return new Promise((resolve, reject) => {
-    let text = "";
-    const take = (chunk: string): void => {
-      text += chunk;
-      if (!chunk.includes("\n") && text.length <= requestBytesMax) return;
-      socket.off("data", take);
-      const [line = ""] = text.split("\n", 1);
-      if (line.length <= requestBytesMax) resolve(line);
-      else reject(new CfsError("INVALID", `a request to a mount has at most ${requestBytesMax} bytes`));
-    };
-    socket.setEncoding("utf8").on("data", take);
-    socket.once("close", () => reject(new CfsError("INTERRUPTED", "the command has gone")));
-  });
+/** What follows the request is read and dropped, so that the end of the connection is seen. */
+async function requestOf(socket: Socket): Promise<Pick<MountCall, "args" | "body"> & { readonly method: string }> {
+  let head = Buffer.alloc(0);
+  let call: ReturnType<typeof parseCall> | undefined;
+  let body = Buffer.alloc(0);
+  let filledBytes = 0;
+  for await (let [chunk] of on(socket, "data", { close: ["close"] }) as AsyncIterable<[Buffer]>) {
+    if (call === undefined) {
+      head = Buffer.concat([head, chunk]);
+      const end = head.indexOf("\n");
+      if ((end < 0 ? head.length : end) > requestBytesMax)
+        throw new CfsError("INVALID", `a request to a mount has at most ${requestBytesMax} bytes`);
+      if (end < 0) continue;
+      call = parseCall(head.toString("utf8", 0, end));
+      [body, chunk] = [Buffer.allocUnsafe(call.bodyBytes), head.subarray(end + 1)];
+    }
+    if ((filledBytes += chunk.copy(body, filledBytes)) === body.length) return { ...call, body };
+  }
+  throw new CfsError("INTERRUPTED", "the command has gone");
 }
 
 async function answer(socket: Socket, peer: Peer, access: CallAccess, methods: CallMethods): Promise<void> {
@@ -92,7 +96,7 @@ async function answer(socket: Socket, peer: Peer, access: CallAccess, methods: C
     if (socket.writableNeedDrain) await once(socket, "drain", { signal });
   };
   try {
-    const { method, args } = parseCall(await firstLine(socket));
+    const { method, args, body } = await requestOf(socket);
     const caller = await callerOf(peer, access);
     const run = Object.hasOwn(methods, method) ? methods[method] : undefined;
     if (run === undefined) {
@@ -100,7 +104,7 @@ async function answer(socket: Socket, peer: Peer, access: CallAccess, methods: C
         details: { next: "mount it again with this release of cfs" },
       });
     }
-    write(socket, { type: "result", value: await run({ args, caller, signal, progress, send }) });
+    write(socket, { type: "result", value: await run({ args, body, caller, signal, progress, send }) });
   } catch (reason) {
     write(socket, errorReply(reason));
   }

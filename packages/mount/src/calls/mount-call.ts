@@ -11,6 +11,8 @@ import type { Caller } from "@cfs/vfs";
 
 export interface MountCall {
   readonly args: CallArguments;
+  /** The bytes behind the line, whose field `bodyBytes` counts them. */
+  readonly body: Uint8Array;
   /** As the file system stores it. It has its groups, so the vfs judges all that it does. */
   readonly caller: Caller & { readonly groups: readonly number[] };
   /** Aborts when the command has gone, or the mount ends. */
@@ -28,13 +30,14 @@ export type CallReply =
   | { readonly type: "error"; readonly code: ErrorCode; readonly text: string; readonly next: string | null };
 
 export const requestBytesMax: number = 64 << 10;
+const bodyBytesMax: number = 2 << 20;
 const nameBytesMax = 255;
 
 function isObject(value: unknown): value is Readonly<Record<string, unknown>> {
   return typeof value === "object" && value !== null && !Array.isArray(value);
 }
 
-export function parseCall(line: string): { readonly method: string; readonly args: CallArguments } {
+export function parseCall(line: string): { readonly method: string; readonly args: CallArguments; readonly bodyBytes: number } {
   let request: unknown;
   try {
     request = JSON.parse(line);
@@ -43,7 +46,9 @@ export function parseCall(line: string): { readonly method: string; readonly arg
   }
   if (!isObject(request) || typeof request["method"] !== "string" || !isObject(request["args"]))
     throw new CfsError("INVALID", "the request to the mount lacks its method or its arguments");
-  return { method: request["method"], args: new CallArguments(request["args"]) };
+  const bodyBytes = "bodyBytes" in request ? new CallArguments(request).count("bodyBytes") : 0;
+  if (bodyBytes > bodyBytesMax) throw new CfsError("TOO_BIG", `the body of a request to a mount has at most ${bodyBytesMax} bytes`);
+  return { method: request["method"], args: new CallArguments(request["args"]), bodyBytes };
 }
 
 /** Each getter throws INVALID for a value of another kind. */

@@ -7,6 +7,7 @@ import { ownCallSocket } from "../control-socket.ts";
 import { tenantDepth, tenantPrefix } from "../tenant-paths.ts";
 import { trashMethods } from "../trash/trash-methods.ts";
 import { pathOf } from "../trash/user-trash.ts";
+import { addFilesMethod } from "./add-files-method.ts";
 import type { CallAccess } from "./call-access.ts";
 import { serveCalls } from "./call-server.ts";
 import type { CallServer } from "./call-server.ts";
@@ -46,8 +47,13 @@ export async function serveMountCalls(
   const { mountpoint, uid, gid } = mount;
   const allowsOthers = mountAt(mountpoint)?.options.split(",").includes("allow_other") === true;
   const access = { mountpoint, uid, gid, allowsOthers, ownerUid: process.getuid?.() ?? 0, ids: connected.ids };
+  const showsStoredIds = uid === null && gid === null;
+  const methods = {
+    ...mountMethods(connected, mount.readOnly, mount.subdir),
+    ...(showsStoredIds && !mount.readOnly && { addFiles: addFilesMethod(connected, tenantDepth(connected.remote.top, mount.subdir)) }),
+  };
   try {
-    return await serveCalls(await ownCallSocket(mountpoint), access, mountMethods(connected, mount.readOnly, mount.subdir));
+    return await serveCalls(await ownCallSocket(mountpoint), access, methods);
   } catch (reason) {
     logger.warn("the mount takes no commands of users", { reason: CfsError.from(reason).text });
     return null;

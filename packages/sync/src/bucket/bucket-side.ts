@@ -1,0 +1,34 @@
+/** An s3:// URL as the source or the target of a sync. */
+import { UsageError } from "@cfs/core";
+import { S3Store } from "@cfs/object-store";
+import type { S3StoreOptions } from "@cfs/object-store";
+import type { Folder, Side } from "../folder.ts";
+import { BucketFolder } from "./bucket-folder.ts";
+
+const urlBytesMax = 1000;
+
+/** Sends no request. */
+export async function bucketSide(options: S3StoreOptions): Promise<Side> {
+  if (Buffer.byteLength(options.url) > urlBytesMax) throw new UsageError(`the URL of a bucket has at most ${urlBytesMax} bytes`);
+  const [bucket = "", ...rest] = options.url.replace(/^s3:\/\//i, "").split("/");
+  const names = rest.filter((name) => name !== "" && name !== ".");
+  if (!/^\w[\w.-]*$/.test(bucket) || names.includes(".."))
+    throw new UsageError(`"${options.url}" names no bucket; expected s3://BUCKET/PREFIX`);
+  const store = await S3Store.open({ ...options, url: `s3://${bucket}` });
+  const urls = [bucket, ...names].map((_, index, all) => `s3://${all.slice(0, all.length - index).join("/")}`);
+  const Prefix = names.map((name) => `${name}/`).join("");
+  const top = (): Folder => new BucketFolder(store, Prefix, "");
+  return {
+    location: urls[0] ?? "",
+    ancestry: () => Promise.resolve(urls),
+    async open() {
+      const { Contents = [] } = await store.request((client, Bucket) =>
+        client.listObjectsV2({ Bucket, Prefix, MaxKeys: 1, EncodingType: "url" }),
+      );
+      return Prefix === "" || Contents.length > 0 ? top() : null;
+    },
+    create: () => Promise.resolve(top()),
+    flush: () => Promise.resolve(),
+    [Symbol.dispose]: () => store.close(),
+  };
+}

@@ -1,0 +1,178 @@
+/**
+ * A directory of any mounted file system.
+ *
+ * Invariant: each call begins at the open directory and follows no symbolic link. So a user who
+ * changes the tree meanwhile cannot lead a sync of root out of it.
+ */
+import { constants } from "node:fs";
+import { mkdir, open, readdir, rename, rmdir, unlink } from "node:fs/promises";
+import type { FileHandle } from "node:fs/promises";
+import { constants as system } from "node:os";
+import { CfsError } from "@cfs/core";
+import { FileBatch } from "@cfs/native/files";
+import { isDirectory, isFile, looksSame, typeOf } from "../folder.ts";
+import type { Content, Difference, Entry, Folder, Piece, WholeFile } from "../folder.ts";
+import { changedMeanwhile, pieceBytes } from "../pieces.ts";
+import { describeAll, giveAttributes, hasAttributesOf, ownUid, versionOf, wantedOf } from "./attributes.ts";
+import { draftName, writeDraft } from "./drafts.ts";
+import { errorOf, mustSucceed } from "./system-errors.ts";
+
+/** Hands new files to the process of a cfs mount. False for each file that it has not made. */
+export type Shortcut = (directory: { readonly path: string; readonly inode: number }, files: readonly WholeFile[]) => Promise<boolean[]>;
+
+export interface LocalTop {
+  readonly handle: FileHandle;
+  readonly device: number;
+  readonly shortcut: Shortcut | null;
+  /** Of a file system that may report a failed write only to fsync or close. */
+  readonly writesLate: boolean;
+}
+
+/** Each level holds a descriptor. */
+const depthMax = 1000;
+
+export class LocalFolder implements Folder {
+  readonly path: string;
+  readonly addWhole?: (files: readonly WholeFile[]) => Promise<boolean[]>;
+  readonly #top: LocalTop;
+  readonly #handle: FileHandle;
+  readonly #at: string;
+  #opened: Promise<void> | undefined;
+
+  constructor(top: LocalTop, handle: FileHandle, path: string) {
+    this.path = path;
+    this.#top = top;
+    this.#handle = handle;
+    this.#at = `/proc/self/fd/${handle.fd}`;
+    const { shortcut } = top;
+    if (shortcut !== null) this.addWhole = (files) => this.#addWhole(shortcut, files);
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#handle.close();
+  }
+
+  names(): Promise<string[]> {
+    return readdir(this.#at, "latin1");
+  }
+
+  describe(names: readonly string[]): Promise<(Entry | CfsError | null)[]> {
+    return describeAll(this.#at, names);
+  }
+
+  async enter(name: string): Promise<Folder> {
+    if (this.path.split("/").length > depthMax) throw new CfsError("NAME_TOO_LONG", `it is more than ${depthMax} directories deep`);
+    return new LocalFolder(this.#top, await open(this.#pathOf(name), constants.O_DIRECTORY | constants.O_NOFOLLOW), `${this.path}${name}/`);
+  }
+
+  async *read({ name, sizeBytes, version }: Entry, fromBytes: number): AsyncGenerator<Piece> {
+    await using file = await open(this.#pathOf(name), constants.O_NOFOLLOW | constants.O_NONBLOCK);
+    const isSparse = sizeBytes > pieceBytes && (await file.stat()).blocks * 512 < sizeBytes;
+    for (let offsetBytes = fromBytes; offsetBytes < sizeBytes; offsetBytes += pieceBytes) {
+      if (isSparse && (offsetBytes = await this.#nextData(name, offsetBytes)) >= sizeBytes) break;
+      const bytes = Buffer.allocUnsafe(Math.min(pieceBytes, sizeBytes - offsetBytes));
+      for (let at = 0; at < bytes.length;) {
+        const { bytesRead } = await file.read(bytes, at, bytes.length - at, offsetBytes + at);
+        if (bytesRead === 0) throw changedMeanwhile();
+        at += bytesRead;
+      }
+      yield { offsetBytes, bytes };
+    }
+    if (versionOf(await file.stat({ bigint: true })) !== version) throw changedMeanwhile();
+  }
+
+  /** A file that changes meanwhile gets its older mtime, so the next run copies it again. */
+  async readWhole(files: readonly Entry[]): Promise<(Uint8Array | null)[]> {
+    const batch = new FileBatch();
+    // One byte more shows a file that has grown.
+    const buffers = files.map(({ name, sizeBytes }) => {
+      const into = Buffer.allocUnsafe(sizeBytes + 1);
+      batch.read(`${this.#at}/${name}`, 0, into);
+      return into.subarray(0, sizeBytes);
+    });
+    const lengths = await batch.run();
+    return buffers.map((bytes, index) => (lengths[index] === bytes.length ? bytes : null));
+  }
+
+  difference(from: Entry, there: Entry): Difference {
+    if (!looksSame(from, there)) return "content";
+    return from.isBare || hasAttributesOf(from, there) ? "none" : "attributes";
+  }
+
+  async makeDirectory({ name, isBare }: Entry): Promise<void> {
+    await this.#allowChanges();
+    await mkdir(this.#pathOf(name), isBare ? 0o777 : 0o700);
+  }
+
+  async put(from: Entry, content: Content, isReplacing: boolean): Promise<void> {
+    await this.#allowChanges();
+    const draft = draftName(from);
+    const publish = async (): Promise<void> => {
+      const [made] = await this.describe([draft]);
+      if (!made || made instanceof CfsError) throw made ?? new CfsError("NOT_FOUND", "another program has deleted its copy");
+      try {
+        await giveAttributes(this.#at, from, made);
+      } finally {
+        // The bytes are worth more than an attribute that the target refuses.
+        await rename(this.#pathOf(draft), this.#pathOf(from.name));
+      }
+    };
+    if (isFile(from)) return writeDraft(this.#pathOf(draft), from, content, isReplacing || this.#top.writesLate, publish);
+    const batch = new FileBatch();
+    batch.remove(this.#at, draft);
+    const made = batch.make(this.#at, draft, typeOf(from) | 0o600, from.rdev, Buffer.from(from.target, "latin1"));
+    mustSucceed((await batch.run())[made], "make its copy");
+    await publish();
+  }
+
+  async link(path: string, from: Entry): Promise<void> {
+    await this.#allowChanges();
+    const [batch, draft] = [new FileBatch(), draftName(from)];
+    batch.remove(this.#at, draft);
+    const made = batch.link(`/proc/self/fd/${this.#top.handle.fd}`, path, this.path + draft);
+    mustSucceed((await batch.run())[made], "make the hard link");
+    await rename(this.#pathOf(draft), this.#pathOf(from.name));
+  }
+
+  setAttributes(from: Entry, there: Entry): Promise<void> {
+    return giveAttributes(this.#at, from, there);
+  }
+
+  async remove(there: Entry): Promise<void> {
+    await this.#allowChanges();
+    await (isDirectory(there) ? rmdir : unlink)(this.#pathOf(there.name)).catch((reason: unknown) => {
+      throw errorOf(reason, "delete it");
+    });
+  }
+
+  async #addWhole(shortcut: Shortcut, files: readonly WholeFile[]): Promise<boolean[]> {
+    await this.#allowChanges();
+    const { dev, ino, mode, gid } = await this.#handle.stat();
+    if (dev !== this.#top.device) return [];
+    const newGid = (mode & 0o2000) === 0 ? (process.getegid?.() ?? 0) : gid;
+    return shortcut(
+      { path: this.path, inode: ino },
+      files.map(({ entry, bytes }) => ({ entry: wantedOf(entry, newGid), bytes })),
+    );
+  }
+
+  #pathOf(name: string): Buffer {
+    return Buffer.from(`${this.#at}/${name}`, "latin1");
+  }
+
+  /** The copy of a read-only directory is read-only too. It gets its mode back at the end. */
+  async #allowChanges(): Promise<void> {
+    if (ownUid === 0) return;
+    await (this.#opened ??= this.#handle.stat().then(async ({ uid, mode }) => {
+      if (uid === ownUid && (mode & constants.S_IWUSR) === 0) await this.#handle.chmod(mode | constants.S_IWUSR);
+    }));
+  }
+
+  /** The start of the next piece that has data. */
+  async #nextData(name: string, offsetBytes: number): Promise<number> {
+    const batch = new FileBatch();
+    batch.seekData(`${this.#at}/${name}`, offsetBytes);
+    const [found = 0] = await batch.run();
+    return found === -system.errno.ENXIO ? Infinity : Math.max(offsetBytes, found - (found % pieceBytes));
+  }
+}

@@ -1,0 +1,137 @@
+import { randomBytes } from "node:crypto";
+import {
+  chmodSync,
+  existsSync,
+  linkSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  utimesSync,
+  writeFileSync,
+} from "node:fs";
+import { open } from "node:fs/promises";
+import { tmpdir } from "node:os";
+import { dirname, join } from "node:path";
+import { CfsError } from "@cfs/core";
+import { beforeEach, expect, test } from "vitest";
+import { parseExclusions } from "./exclusions.ts";
+import { checkpointBytes } from "./local/drafts.ts";
+import { LocalSide } from "./local/local-side.ts";
+import type { SyncOptions } from "./run.ts";
+import { measure, sync } from "./sync.ts";
+
+let base = "";
+const at = (path: string) => join(base, path);
+const text = (path: string) => readFileSync(at(path), "utf8");
+const names = (path: string) => readdirSync(at(path), { recursive: true, encoding: "utf8" }).toSorted();
+const usual = {
+  isExcluded: () => false,
+  deletes: false,
+  checks: false,
+  isDryRun: false,
+  parallelCount: 4,
+  signal: new AbortController().signal,
+  onChange() {},
+  onProgress() {},
+};
+const run = (options: Partial<SyncOptions> = {}, from = "a", to = "b") =>
+  sync(new LocalSide(at(from)), new LocalSide(at(to)), { ...usual, ...options });
+
+function write(files: Record<string, string>) {
+  for (const [path, content] of Object.entries(files)) {
+    mkdirSync(dirname(at(path)), { recursive: true });
+    writeFileSync(at(path), content);
+    utimesSync(at(path), 1000, 1000);
+  }
+}
+
+beforeEach(() => {
+  base = mkdtempSync(join(tmpdir(), "cfs-sync-"));
+  return () => rmSync(base, { recursive: true });
+});
+
+test("a dry run lists what the run then does, and --delete spares what is excluded", async () => {
+  write({ "a/d/new": "12", "a/x.tmp": "3", "b/old/kept.tmp": "", "b/old/gone": "", "b/d": "" });
+  const options = { deletes: true, isExcluded: parseExclusions(["*.tmp"]) };
+  expect(await measure(new LocalSide(at("a")), { ...usual, ...options })).toBe(2);
+  const before = names("b");
+  for (const isDryRun of [true, false]) {
+    expect(names("b")).toEqual(before);
+    const changes: string[] = [];
+    await run({ ...options, isDryRun, onChange: (action, path) => action !== "update" && changes.push(`${action} ${path}`) });
+    expect(changes).toEqual(["delete d", "copy d/", "copy d/new", "delete old/gone"]);
+  }
+  expect(names("b")).toEqual(["d", "d/new", "old", "old/kept.tmp"]);
+});
+
+test("without --delete nothing goes, and no link of the target is followed", async () => {
+  write({ "a/file": "1", "a/out/f": "2", "b/file/inner": "3", "elsewhere/f": "mine" });
+  symlinkSync("../elsewhere", at("b/out"));
+  expect((await run()).problems.map(({ code }) => code)).toEqual(["EXISTS", "EXISTS"]);
+  expect(text("b/file/inner")).toBe("3");
+  await run({ deletes: true });
+  expect(["b/file", "b/out/f", "elsewhere/f"].map(text)).toEqual(["1", "2", "mine"]);
+});
+
+test("slips that would destroy a tree are refused", async () => {
+  write({ "a/d/f": "1" });
+  mkdirSync(at("empty"));
+  symlinkSync("a", at("link"));
+  for (const [from, to] of [
+    ["a", "link"],
+    ["a/d", "a"],
+    ["a", "link/d/new"],
+  ])
+    await expect(run({ deletes: true }, from, to)).rejects.toThrow(/inside the other/);
+  await expect(run({ deletes: true }, "empty", "a")).rejects.toThrow(/is empty/);
+  await expect(run({ deletes: true }, "typo", "a")).rejects.toThrow(/does not exist/);
+  expect(names("a")).toEqual(["d", "d/f"]);
+});
+
+test("hard links follow the source, and an older backup that shares a file keeps it", async () => {
+  write({ "a/one": "x", "a/two": "x" });
+  const inodeCount = () => new Set(["b/one", "b/two"].map((path) => statSync(at(path)).ino)).size;
+  await run();
+  rmSync(at("a/two"));
+  linkSync(at("a/one"), at("a/two"));
+  await run();
+  expect([inodeCount(), (await run()).copiedCount]).toEqual([1, 0]);
+  rmSync(at("a/two"));
+  write({ "a/two": "x" });
+  await run();
+  expect(inodeCount()).toBe(2);
+  linkSync(at("b/one"), at("backup"));
+  chmodSync(at("a/one"), 0o700);
+  await run();
+  expect(["b/one", "backup"].map((path) => statSync(at(path)).mode & 0o100)).toEqual([0o100, 0]);
+});
+
+test("--check finds what size and time hide, and keeps both versions", async () => {
+  write({ "a/f": "rot", "b/f": "old", "a/g": "new" });
+  expect(await run({ checks: true })).toMatchObject({ checkedCount: 1, problems: [{ path: "f", code: "CORRUPT" }] });
+  expect(text("b/f")).toBe("old");
+});
+
+test.each([false, true])("an interrupted file goes on, unless its source has changed: %s", async (changes) => {
+  write({ "a/large": "", "b/large": "old" });
+  await using file = await open(at("a/large"), "r+");
+  for (const offset of [0, checkpointBytes]) await file.write(randomBytes(4 << 20), 0, 4 << 20, offset);
+  const stop = new AbortController();
+  const onProgress = (doneBytes: number) => doneBytes > checkpointBytes && stop.abort(new CfsError("INTERRUPTED", "stopped"));
+  await expect(run({ signal: stop.signal, onProgress })).rejects.toThrow(/stopped/);
+  expect(text("b/large")).toBe("old");
+  if (changes) await file.write("other", 0).then(() => file.utimes(5, 5));
+  expect(await run({ checks: true })).toMatchObject({ copiedBytes: (changes ? 8 : 4) << 20, checkedCount: 1 });
+  expect(names("b")).toEqual(["large"]);
+  expect(statSync(at("b/large")).blocks * 512).toBeLessThan(9 << 20);
+});
+
+test("a file that changes while it is read gets no torn copy", async () => {
+  write({ "a/f": "x".repeat(3 << 20) });
+  const { problems } = await run({ onProgress: () => writeFileSync(at("a/f"), "y", { flag: "r+" }) });
+  expect([problems[0]?.code, existsSync(at("b/f"))]).toEqual(["AGAIN", false]);
+});
