@@ -1,7 +1,7 @@
 /** The namespace state machine, and the ordered key-value interface that its records lie in. */
 export { MemoryKv, scanLimitMax } from "./kv/memory-kv.ts";
 export type { KvEntry, KvKey, KvRange, KvReader, KvSnapshot, KvWrite, OrderedKv, SnapshotKv } from "./kv/ordered-kv.ts";
-export { accessAclName, defaultAclName } from "./access/acl.ts";
+export { accessAclName, aclWithIds, defaultAclName } from "./access/acl.ts";
 export { applyCommand } from "./apply.ts";
 export { listAllDirents, parentOf } from "./names/all-dirents.ts";
 export { SortedNames, sortKeyOf } from "./names/sorted-names.ts";

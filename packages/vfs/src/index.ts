@@ -56,3 +56,8 @@ export { tracedVfs } from "./traced-vfs.ts";
 export { subtreeVfs } from "./subtree-vfs.ts";
 export { retainUntil, retentionOf, setLegalHold } from "./retention.ts";
 export type { FoundPlace } from "./quotas/quota-remote.ts";
+export { markedTime, markOf } from "./applier/ctime-marks.ts";
+export type { ChangeTerms } from "./commands/command-runner.ts";
+export type { LiveTree } from "./applier/live-tree.ts";
+export { pagesOf } from "./applier/tree-source.ts";
+export type { TreeEntry, TreeSource } from "./applier/tree-source.ts";

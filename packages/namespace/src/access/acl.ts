@@ -68,6 +68,13 @@ function isWellFormed(entries: Acl): boolean {
   return last === tagOther && (!isNamed || entries.some((entry) => entry.tag === tagMask));
 }
 
+/** With other ids for the named users and groups. Bytes that are no ACL stay as they are. */
+export function aclWithIds(bytes: Uint8Array, users: ReadonlyMap<number, number>, groups: ReadonlyMap<number, number>): Uint8Array {
+  const acl = parseAcl(bytes);
+  if (typeof acl === "string") return bytes;
+  return encodeAcl(acl.map((entry) => ({ ...entry, id: (entry.tag === tagUser ? users : groups).get(entry.id) ?? entry.id })));
+}
+
 export function encodeAcl(entries: Acl): Uint8Array {
   const bytes = new Uint8Array(headerBytes + entries.length * entryBytes);
   const view = new DataView(bytes.buffer);

@@ -13,17 +13,17 @@ import type { Inode } from "@cfs/namespace";
 import type { Fetcher } from "../cache/fetcher.ts";
 import type { PartialState } from "../cache/partial-state.ts";
 import type { Attempts } from "../commands/attempts.ts";
-import type { CommandRunner } from "../commands/command-runner.ts";
+import type { ChangeTerms, CommandRunner } from "../commands/command-runner.ts";
 import type { Durability } from "../commands/durability.ts";
 import type { LatchedErrors } from "../commands/latched-errors.ts";
 import type { FileContent } from "../operations/file-content.ts";
 import type { FileRanges } from "../operations/file-ranges.ts";
-import { openReadWrite } from "../operations/handles.ts";
+import { openNoAtime, openReadWrite } from "../operations/handles.ts";
 import type { FileHandle } from "../operations/handles.ts";
 import type { References } from "../operations/references.ts";
 import type { Tree } from "../operations/tree.ts";
 import type { QuotaGate } from "../quotas/quota-gate.ts";
-import type { AttributeChange, Awaitable, Caller, Invalidation, NewNode, ViewedRange } from "../vfs.ts";
+import type { AttributeChange, Awaitable, Caller, Invalidation, NewNode, ReadResult, ViewedRange } from "../vfs.ts";
 import { pageEntries } from "./tree-source.ts";
 import type { TreeEntry, TreePage, TreeSource } from "./tree-source.ts";
 
@@ -48,6 +48,7 @@ export interface EntryName {
 }
 
 const renameNoReplace = 1;
+const punchHole = 3;
 const nobody: Caller = { uid: 0xffff_fffe, gid: 0xffff_fffe, pid: 0, groups: [] };
 
 /** No open file has the number 0. */
@@ -115,7 +116,15 @@ export class LiveTree implements TreeSource {
   }
 
   seekData(ino: InodeNumber, offsetBytes: number): Awaitable<number> {
-    return this.#parts.ranges.seek(handleOf(ino, nobody), offsetBytes, seekData);
+    return this.seek(ino, offsetBytes, seekData);
+  }
+
+  seek(ino: InodeNumber, offsetBytes: number, whence: number): Awaitable<number> {
+    return this.#parts.ranges.seek(handleOf(ino, nobody), offsetBytes, whence);
+  }
+
+  read(ino: InodeNumber, offsetBytes: number, lengthBytes: number): Awaitable<ReadResult> {
+    return this.#parts.content.read({ ...handleOf(ino, nobody), flags: openNoAtime }, offsetBytes, lengthBytes);
   }
 
   async copy(file: Inode, offsetBytes: number, lengthBytes: number, target: InodeNumber, caller: Caller): Promise<void> {
@@ -131,6 +140,16 @@ export class LiveTree implements TreeSource {
   async write(ino: InodeNumber, offsetBytes: number, data: Uint8Array, caller: Caller): Promise<void> {
     await this.#parts.content.write(handleOf(ino, caller), offsetBytes, data, { killSetId: false, fromPageCache: false });
     this.#changed(ino);
+  }
+
+  async punch(ino: InodeNumber, offsetBytes: number, lengthBytes: number, caller: Caller): Promise<void> {
+    await this.#parts.ranges.allocate(handleOf(ino, caller), punchHole, offsetBytes, lengthBytes, caller);
+    this.#changed(ino);
+  }
+
+  /** For one call of this tree that makes one change. A write may have 1 MiB. */
+  under<T>(terms: ChangeTerms, change: () => T): T {
+    return this.#parts.commands.under(terms, change);
   }
 
   async make(at: EntryName, node: NewNode, caller: Caller): Promise<Inode> {
@@ -157,8 +176,17 @@ export class LiveTree implements TreeSource {
   }
 
   /** It replaces nothing. */
-  async rename(ino: InodeNumber, from: EntryName, to: EntryName, caller: Caller): Promise<void> {
-    await this.#parts.tree.rename(from.parent, from.name, to.parent, to.name, renameNoReplace, caller);
+  rename(ino: InodeNumber, from: EntryName, to: EntryName, caller: Caller): Promise<void> {
+    return this.#rename(ino, from, to, renameNoReplace, caller);
+  }
+
+  /** As rename(2). */
+  replace(ino: InodeNumber, from: EntryName, to: EntryName, caller: Caller): Promise<void> {
+    return this.#rename(ino, from, to, 0, caller);
+  }
+
+  async #rename(ino: InodeNumber, from: EntryName, to: EntryName, flags: number, caller: Caller): Promise<void> {
+    await this.#parts.tree.rename(from.parent, from.name, to.parent, to.name, flags, caller);
     for (const at of [from, to]) this.#renamed(at, ino);
   }
 

@@ -37,6 +37,13 @@ const noPayload: readonly Uint8Array[] = Object.freeze([]);
  */
 const context: ApplyContext = { clientId: "0".repeat(32) as ClientId, payloadIndex: null };
 
+export interface ChangeTerms {
+  /** Takes the place of the clock. */
+  readonly time: Moment;
+  /** Runs in the step of the change, with leases to write. If false, that fails with AGAIN. */
+  readonly holds: (state: Pick<PartialState, "inode" | "dirent">) => boolean;
+}
+
 export class CommandRunner {
   readonly #remote: Remote;
   readonly #clock: StampClock;
@@ -51,6 +58,8 @@ export class CommandRunner {
   #isCrossing = false;
   /** The command that runs; null at all other times. */
   #running: { readonly command: ClientCommand; readonly basis: GrowingBasis } | null = null;
+  #terms: ChangeTerms | null = null;
+  #time: Moment | null = null;
   /** Called after every change with the inodes that lost their last name. */
   onOrphans: (orphans: readonly InodeNumber[]) => void = () => {};
 
@@ -80,7 +89,27 @@ export class CommandRunner {
   }
 
   now(): Moment {
-    return this.#clock.now();
+    return this.#time ?? this.#clock.now();
+  }
+
+  /** The terms count for the first change that `call` begins, which it must do without a wait. */
+  under<T>(terms: ChangeTerms, call: () => T): T {
+    this.#terms = terms;
+    try {
+      return call();
+    } finally {
+      this.#terms = null;
+    }
+  }
+
+  #stepUnder<T>({ time, holds }: ChangeTerms, step: () => T): T {
+    if (!this.#changing(() => holds(this.#state))) throw quickError("AGAIN", "another program has changed it meanwhile");
+    this.#time = time;
+    try {
+      return step();
+    } finally {
+      this.#time = null;
+    }
   }
 
   /** The kernel has changed a file by itself, and says when. */
@@ -92,9 +121,11 @@ export class CommandRunner {
   change<T>(step: () => T): Awaitable<T> {
     if (this.#isReadOnly) throw quickError("READ_ONLY", "this mount is read-only");
     let state: "waiting" | "made" | "withdrawn" = "waiting";
+    const terms = this.#terms;
+    this.#terms = null;
     const attempt = (): T => {
       if (state === "withdrawn") throw withdrawn();
-      const value = step();
+      const value = terms === null ? step() : this.#stepUnder(terms, step);
       state = "made";
       return this.#finish(value);
     };

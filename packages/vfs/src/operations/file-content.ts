@@ -12,6 +12,7 @@
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { capabilityName, fileSizeMax, fitsInline, needsSpill, setGid, setUid } from "@cfs/namespace";
 import type { Inode, Moment, Write } from "@cfs/namespace";
+import { markOf } from "../applier/ctime-marks.ts";
 import type { CachedInode } from "../cache/inode-cache.ts";
 import type { LazyAtimes } from "../cache/lazy-atimes.ts";
 import type { PartialState } from "../cache/partial-state.ts";
@@ -29,7 +30,7 @@ import type { Seals } from "../leases/seals.ts";
 import type { Charge, QuotaGate } from "../quotas/quota-gate.ts";
 import type { DataReader, FileVersion } from "../remote.ts";
 import type { Awaitable, Caller, ReadResult, VfsWait, WriteOptions } from "../vfs.ts";
-import { atimeUpdateOf, isAtimeDue, readTimeOf } from "./attributes.ts";
+import { atimeUpdateOf, isAtimeDue, readTimeOf, setAttributesOf } from "./attributes.ts";
 import type { AtimeMode } from "./attributes.ts";
 import { DirectoryAtimes } from "./directory-atimes.ts";
 import type { FileLocks } from "./file-locks.ts";
@@ -236,6 +237,10 @@ export class FileContent {
     const charge = this.checkQuotas(inode, offsetBytes, data.length, space);
     if (!options.fromPageCache) this.#dropCapability(inode);
     const setTimes = !(options.fromPageCache && this.#options.kernelOwnsTimes);
+    if (!setTimes && markOf(inode.ctimeNsec) !== null) {
+      this.#state.inline(inode);
+      this.#commands.apply(setAttributesOf(inode.ino, {}, file.caller, this.#commands.now()));
+    }
     // The kernel asks for this with every write of an ordinary user, and such writes do not join.
     const killSetId = options.killSetId && (inode.mode & (setUid | setGid)) !== 0;
     this.writeBytes(inode, offsetBytes, data, options.caller ?? file.caller, killSetId, setTimes);
