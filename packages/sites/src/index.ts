@@ -11,3 +11,6 @@ export type {
   SiteSnapshots,
   Verification,
 } from "./replica/ports.ts";
+export { Replica } from "./replica/replica.ts";
+export { standardRules } from "./replica/rules.ts";
+export type { ReplicaRules } from "./replica/rules.ts";

@@ -1,0 +1,90 @@
+/** Brings their content and attributes into a file that both sites have. It stays the same inode. */
+import type { Inode } from "@cfs/namespace";
+import { Edit } from "./edit.ts";
+import type { Place, Put } from "./item-format.ts";
+import type { Claim, Merge } from "./merge.ts";
+import { ctimeOf, hasSameAttributes, isSameTime, mtimeOf, nodeOf } from "./nodes.ts";
+import { fact } from "./store.ts";
+import type { TheirFile } from "./their-file.ts";
+
+export interface Update {
+  readonly put: Put;
+  readonly theirs: TheirFile;
+  readonly before: Inode | null;
+  readonly claim: Claim;
+  readonly place: Place;
+}
+
+/** "old": they have nothing new. "equal": both sites have the same bytes now. */
+async function judge(merge: Merge, { put, theirs, before, claim }: Update): Promise<"old" | "equal" | "new"> {
+  const { inode } = claim.edit;
+  if (put.content === "same" || (await merge.store.knows(inode.ino, fact.taken | fact.kept))) return "old";
+  const isDoubted = claim.isChanged || claim.isForeign;
+  if (inode.kind !== "file" || (isDoubted && (await theirs.equals(merge.now, inode)))) return "equal";
+  if (put.content !== "whole" || before === null || merge.base === null) return "new";
+  return (isDoubted || isSameTime(mtimeOf(before), put.node.mtime)) && (await theirs.equals(merge.base, before)) ? "old" : "new";
+}
+
+export async function mergeContent(merge: Merge, update: Update): Promise<void> {
+  const { put, theirs, before, claim, place } = update;
+  const { edit } = claim;
+  const { inode } = edit;
+  const verdict = await judge(merge, update);
+  if (verdict === "new" && !(claim.isChanged && merge.isMineLater(inode, put.node))) return takeContent(merge, update);
+  if (verdict === "new") {
+    await merge.record({ kind: "content", winner: "mine", place, loser: theirs.version });
+    await merge.store.learn(inode.ino, fact.kept);
+  }
+  const node = await merge.mergedAttributes(before, inode, put.node, place);
+  if (verdict === "equal") {
+    await edit.finish(node, merge.done);
+    return merge.store.learn(inode.ino, fact.taken);
+  }
+  const wanted = claim.isChanged ? { ...node, mtime: mtimeOf(inode) } : node;
+  if (!hasSameAttributes(wanted, await nodeOf(merge.tree, inode))) await edit.finish(wanted);
+}
+
+async function takeContent(merge: Merge, { put, theirs, before, claim, place }: Update): Promise<void> {
+  const { edit } = claim;
+  const { inode } = edit;
+  const isLost = claim.isChanged || claim.isForeign;
+  const isWhole = put.content === "whole" || isLost || before === null || (await merge.store.knows(inode.ino, fact.missed));
+  const spans = isWhole ? await theirs.wholeSpans() : put.spans;
+  const write = await theirs.prepare(spans, inode.ino);
+  if (isLost) await merge.keepMine("content", place, inode);
+  const { sizeBytes, mtime, atime } = put.node;
+  const node = { ...(await merge.mergedAttributes(before, inode, put.node, place)), sizeBytes, mtime, atime };
+  await merge.site.ports.turn();
+  edit.time = merge.busy;
+  if (isWhole) await edit.set({ sizeBytes: 0 });
+  else if (await isHalfWritten(merge, before, inode)) await restoreBase(merge, before, edit);
+  for (const span of spans) if (span.isHole) await edit.punch(span);
+  await write(edit);
+  await edit.finish(node, merge.done);
+  await merge.store.learn(inode.ino, fact.taken);
+}
+
+/** An earlier try has written to it, and nothing proves that all has arrived. */
+async function isHalfWritten(merge: Merge, before: Inode | null, inode: Inode): Promise<boolean> {
+  if (inode.kind !== "file" || !merge.hasStamped(inode) || (await merge.store.knows(inode.ino, fact.taken))) return false;
+  await merge.store.sync();
+  return merge.differsFromBase(before, inode);
+}
+
+async function restoreBase({ base }: Merge, before: Inode, edit: Edit): Promise<void> {
+  await edit.set({ sizeBytes: 0 });
+  if (base !== null) await edit.clone(base, before);
+  await edit.set({ sizeBytes: before.sizeBytes });
+}
+
+/** After a failure, half a version must neither stay nor travel back. False if it has to stay. */
+export async function undoContent(merge: Merge, inode: Inode): Promise<boolean> {
+  const before = (await merge.base?.inode(inode.ino)) ?? null;
+  if (merge.hasMade(inode) || !(await isHalfWritten(merge, before, inode))) return true;
+  if (before === null) return false;
+  const edit = new Edit(merge.tree, inode, merge.busy);
+  await restoreBase(merge, before, edit);
+  edit.time = ctimeOf(before);
+  await edit.set({ mtime: mtimeOf(before) });
+  return true;
+}

@@ -1,0 +1,109 @@
+/** Answers the other site from the snapshot of our last round, and only from the shared tree. */
+import { CfsError, inParallel, RecentMap } from "@cfs/core";
+import type { InodeNumber, Name } from "@cfs/core";
+import type { Inode } from "@cfs/namespace";
+import { smallBytesMax } from "./contents.ts";
+import { pageShape, weightOf } from "./item-format.ts";
+import { failureOf } from "./message-format.ts";
+import type { FileRef, Listed, Piece, Question, Replies, Result, RoundId } from "./message-format.ts";
+import { nodeOf } from "./nodes.ts";
+import { slotOf } from "./round-builder.ts";
+import { decode } from "./shape-format.ts";
+import type { SharedTree } from "./shared-tree.ts";
+import type { Site } from "./site.ts";
+import { pageCountOf } from "./store.ts";
+
+const listWeightMax: number = 1 << 20;
+
+export class Source {
+  readonly site: Site;
+  readonly base: SharedTree;
+  /** For each page, the files of its items. */
+  readonly #files = new RecentMap<number, Promise<(InodeNumber | null)[]>>(64);
+
+  constructor(site: Site, base: SharedTree) {
+    this.site = site;
+    this.base = base;
+  }
+
+  async answer(id: RoundId, question: Exclude<Question, { readonly type: "hello" }>): Promise<Replies[keyof Replies]> {
+    switch (question.type) {
+      case "page":
+        this.#mustOffer(id, question.page);
+        return this.#page(question.page);
+      case "read":
+        return this.#read(id, question.pieces);
+      case "spans":
+        return this.base.contents.dataSpans(await this.#inode(id, question.file));
+      case "digest":
+        return this.base.contents.digest(await this.#inode(id, question.file), question.offsetBytes);
+      case "list":
+        return this.#list(question.names, question.after);
+    }
+  }
+
+  #mustOffer(id: RoundId, page: number): void {
+    const { era, round, phase, offer } = this.site.store.cursor;
+    if (phase !== "offering" || era !== id.era || round !== id.round || page >= pageCountOf(offer))
+      throw new CfsError("RANGE", `page ${page} of round ${id.round} is not on offer`);
+  }
+
+  #page(page: number): Promise<Uint8Array> {
+    const { sent, cursor } = this.site.store;
+    return sent.get(slotOf(cursor.offer, page));
+  }
+
+  async #filesOf(page: number): Promise<(InodeNumber | null)[]> {
+    return decode(pageShape, await this.#page(page)).map((item) => ("node" in item && item.node.kind === "file" ? item.ino : null));
+  }
+
+  async #find(id: RoundId, file: FileRef): Promise<InodeNumber> {
+    if (file.type === "path") {
+      const inode = await this.base.at(file.names);
+      return inode?.kind === "file" ? inode.ino : noSuch("file");
+    }
+    this.#mustOffer(id, file.page);
+    return (await (this.#files.get(file.page) ?? this.#files.set(file.page, this.#filesOf(file.page))))[file.index] ?? noSuch("file");
+  }
+
+  async #inode(id: RoundId, file: FileRef): Promise<Inode> {
+    return (await this.base.inode(await this.#find(id, file))) ?? noSuch("file");
+  }
+
+  async #read(id: RoundId, pieces: readonly Piece[]): Promise<Replies["read"]> {
+    const results: Result<Uint8Array>[] = [];
+    await inParallel(pieces.entries(), 32, async ([index, { file, offsetBytes, lengthBytes }]) => {
+      const ino = await this.#find(id, file);
+      try {
+        results[index] = { type: "value", value: await this.base.contents.read(ino, offsetBytes, lengthBytes) };
+        this.site.counts.sentBytes += lengthBytes;
+      } catch (reason) {
+        results[index] = { type: "failure", ...failureOf(reason) };
+      }
+    });
+    return results;
+  }
+
+  async #list(names: readonly Name[], after: number): Promise<Replies["list"]> {
+    const { base } = this;
+    const directory = await base.at(names);
+    if (directory?.kind !== "directory") return noSuch("directory");
+    const page = await base.source.page(directory.ino, after, false);
+    const entries: Listed[] = [];
+    let [weight, last] = [0, after];
+    for (const { name, inode, cookie } of page.entries) {
+      if (weight > listWeightMax && cookie !== last) return { entries, next: last };
+      last = cookie;
+      if (base.isReserved({ parent: directory.ino, name })) continue;
+      const node = this.site.ids.outward(await nodeOf(base.source, inode));
+      const isSmall = node.kind === "file" && node.sizeBytes <= smallBytesMax;
+      entries.push({ name, node, hash: isSmall ? (await base.contents.digest(inode, 0)).hash : null });
+      weight += weightOf(node);
+    }
+    return { entries, next: page.next };
+  }
+}
+
+function noSuch(what: string): never {
+  throw new CfsError("NOT_FOUND", `the shared directory has no such ${what}`);
+}
