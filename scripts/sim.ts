@@ -28,6 +28,7 @@ const ciSeeds: Readonly<Record<string, number>> = {
   snapshots: 10,
   trash: 4,
   feed: 4,
+  sites: 4,
 };
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {

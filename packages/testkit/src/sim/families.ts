@@ -5,6 +5,7 @@ import type { Family } from "./family.ts";
 import { clusterFamily, feedFamily, mountFamily, shardedFamily, snapshotsFamily, trashFamily } from "./mount/mount-family.ts";
 import { raftFamily } from "./raft/raft-family.ts";
 import { shardFamily } from "./shard/shard-family.ts";
+import { sitesFamily } from "./sites/sites-family.ts";
 import { swimFamily } from "./swim/swim-family.ts";
 import { transactionFamily } from "./transaction/transaction-family.ts";
 
@@ -19,6 +20,7 @@ export const families: readonly Family[] = [
   snapshotsFamily,
   trashFamily,
   feedFamily,
+  sitesFamily,
 ];
 
 export function familyOf(name: string): Family {
