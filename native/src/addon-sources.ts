@@ -21,7 +21,7 @@ function sourcesOf(workspace: string): string[] {
   for (const folder of ["addon", "crates"]) {
     if (!existsSync(workspace + folder)) continue;
     for (const name of readdirSync(workspace + folder, { recursive: true, encoding: "utf8" }))
-      if (/\.(rs|toml|c|h)$/.test(name) && !/(^|\/)(target|node_modules)\//.test(name)) found.push(`${folder}/${name}`);
+      if (/\.(rs|toml|c|cc|h)$/.test(name) && !/(^|\/)(target|node_modules)\//.test(name)) found.push(`${folder}/${name}`);
   }
   return found.toSorted();
 }

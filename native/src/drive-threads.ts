@@ -4,12 +4,13 @@
  * Invariant: a lent descriptor stays open until its recall has resolved.
  */
 import { loadAddon } from "./binding.ts";
+import type { SectorBinding, SectorCipher } from "./sector-cipher.ts";
 import type { WireDriver } from "./wire.ts";
 
 interface Binding {
   adopt(wire: object, stream: number): number;
   setKey(key: Uint8Array): void;
-  lend(driveId: Uint8Array, container: number, fd: number, loan: number): void;
+  lend(driveId: Uint8Array, container: number, fd: number, loan: number, cipher: SectorBinding | undefined): void;
   recall(driveId: Uint8Array, container: number, loan: number): void;
   takeNews(): { readonly links: readonly number[]; readonly loans: readonly number[]; readonly failure?: string };
   takeReads(): Float64Array;
@@ -52,10 +53,10 @@ export class DriveThreads implements WireDriver {
   }
 
   /** Returns the recall. No read begins after its call, and none is in flight when it resolves. */
-  lend(driveId: string, container: number, fd: number): () => Promise<void> {
+  lend(driveId: string, container: number, fd: number, cipher?: SectorCipher): () => Promise<void> {
     const [name, loan] = [Buffer.from(driveId, "latin1"), (this.#lastLoan = (this.#lastLoan + 1) >>> 0)];
     const ended = new Promise<void>((resolve) => this.#loans.set(loan, resolve));
-    this.#binding.lend(name, container, fd, loan);
+    this.#binding.lend(name, container, fd, loan, cipher?.binding);
     return () => {
       this.#binding.recall(name, container, loan);
       return ended;

@@ -68,3 +68,4 @@ export { surveyChunks, surveyChunksSync } from "./survey.ts";
 export type { Sketch, SurveyedChunk, SurveyOptions } from "./survey.ts";
 export { FabricEndpoint, loadFabric } from "./fabric.ts";
 export { pollBeforeSleep } from "./awake.ts";
+export { isPageMemory, pageMemory, SectorCipher } from "./sector-cipher.ts";

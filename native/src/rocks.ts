@@ -4,6 +4,7 @@
  * Errors are CfsErrors: CORRUPT for damaged files, BUSY when somebody else has the directory open,
  * BAD_HANDLE after `close`, NO_SPACE, and IO.
  */
+import { fileURLToPath } from "node:url";
 import { CfsError } from "@cfs/core";
 import type { ErrorCode } from "@cfs/core";
 import { loadAddon } from "./binding.ts";
@@ -17,10 +18,12 @@ interface NativeView {
 }
 
 interface RocksAddon {
-  rocksOpen(path: string, options: string): Promise<NativeView>;
+  rocksOpen(path: string, options: string, library: string, key: Buffer | undefined): Promise<NativeView>;
+  rocksEncryptionProblem(library: string): string | null;
   rocksDestroy(path: string): Promise<void>;
 }
 
+const envLibrary = fileURLToPath(new URL("../rocks-env.so", import.meta.url));
 const deleted = 0xffff_ffff;
 /** Holds a key and its value during `get`. */
 let scratch = Buffer.allocUnsafeSlow(16_384);
@@ -56,10 +59,15 @@ export class Rocks {
     this.#origin = origin;
   }
 
-  /** `options` is an option string of RocksDB: `name=value;name=value`. */
-  static async open(path: string, options: string): Promise<Rocks> {
-    const opening = (loadAddon() as RocksAddon).rocksOpen(path, options);
+  /** `options` is an option string of RocksDB: `name=value;name=value`. A key has 32 bytes. */
+  static async open(path: string, options: string, key?: Buffer): Promise<Rocks> {
+    const opening = (loadAddon() as RocksAddon).rocksOpen(path, options, envLibrary, key);
     return new Rocks(path, await opening.catch((reason: unknown) => fail("open", path, reason)), null);
+  }
+
+  /** Why this build cannot open a database with a key; null if it can. */
+  static encryptionProblem(): string | null {
+    return (loadAddon() as RocksAddon).rocksEncryptionProblem(envLibrary);
   }
 
   static destroy(path: string): Promise<void> {

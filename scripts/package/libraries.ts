@@ -3,10 +3,12 @@
  * an old glibc, and no upgrade of the distribution takes them away.
  *
  * The addon is not linked again. It calls only the C interfaces, which it declares itself, so a new
- * link would change nothing but the names of the libraries.
+ * link would change nothing but the names of the libraries. Only the small library that uses the
+ * C++ interface of RocksDB is compiled again.
  */
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { join, relative } from "node:path";
+import { buildRocksEnv } from "../build-rocks-env.ts";
 import { binaryPaths } from "./program.ts";
 import { glibcLibraries, needsOf } from "./symbols.ts";
 import { PackageProblem, put, root, tool } from "./tools.ts";
@@ -84,6 +86,7 @@ function bundledName(name: string): string {
 /** Returns the packages whose files are in the program now. */
 export function addLibraries(folder: string): CondaPackage[] {
   fetchLibraries();
+  buildRocksEnv(folder, prefix);
   const patchelf = (...args: string[]): string => tool(join(prefix, "bin/patchelf"), args);
   const lib = join(folder, "lib");
   mkdirSync(lib);

@@ -5,6 +5,7 @@
  */
 import { copyFileSync, cpSync, mkdirSync } from "node:fs";
 import { basename, dirname, join, relative } from "node:path";
+import { rocksEnvPath } from "../build-rocks-env.ts";
 import { bundle, starterOf } from "./bundle.ts";
 import type { Bundle } from "./bundle.ts";
 import { duckdbFolder, duckdbPaths } from "./duckdb.ts";
@@ -14,7 +15,7 @@ import type { Release } from "./tools.ts";
 
 export const addonPath = "native/cfs.node";
 /** The machine code of a program, without its libraries. */
-export const binaryPaths: readonly string[] = ["node", addonPath, ...duckdbPaths];
+export const binaryPaths: readonly string[] = ["node", addonPath, rocksEnvPath, ...duckdbPaths];
 /** The code names these, but they are not copied as they are. */
 const notCopied = new Set([".git", "package.json", addonPath]);
 

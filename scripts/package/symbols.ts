@@ -4,7 +4,8 @@
  */
 import { existsSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import { binaryPaths } from "./program.ts";
+import { rocksEnvPath } from "../build-rocks-env.ts";
+import { addonPath, binaryPaths } from "./program.ts";
 import { PackageProblem, tool } from "./tools.ts";
 
 export const glibcVersion = "2.34";
@@ -44,4 +45,6 @@ export function checkSymbols(folder: string): void {
   const bindNow = 'process.dlopen({ exports: {} }, process.argv[1], require("node:os").constants.dlopen.RTLD_NOW)';
   for (const addon of binaryPaths.filter((path) => path.endsWith(".node")))
     tool(join(folder, "node"), ["-e", bindNow, join(folder, addon)]);
+  const loadEnv = "const problem = require(process.argv[1]).rocksEncryptionProblem(process.argv[2]); if (problem) throw problem";
+  tool(join(folder, "node"), ["-e", loadEnv, join(folder, addonPath), join(folder, rocksEnvPath)]);
 }

@@ -7,15 +7,15 @@ import { join } from "node:path";
 import { contentStamp, filesBelow, isStamped, pinnedNode, probe, root, run, say, writeStamp } from "./step.mjs";
 
 export async function buildNative() {
-  const sources = filesBelow(join(root, "native"), (path) => /\.(rs|toml)$|\/Cargo\.lock$|\.[ch]$/.test(path));
+  const sources = filesBelow(join(root, "native"), (path) => /\.(rs|toml|cc)$|\/Cargo\.lock$|\.[ch]$/.test(path));
   const stamp = contentStamp(
-    [...sources, join(root, "scripts", "build-native.ts")],
+    [...sources, join(root, "scripts", "build-native.ts"), join(root, "scripts", "build-rocks-env.ts")],
     `${probe("rustc", ["--version"]) ?? ""} ${process.arch}`,
   );
   const addon = join(root, "native", "cfs.node");
   // An upgrade of the distribution can take away the version of a library that it is linked with.
   const lacksLibrary = existsSync(addon) && (spawnSync("ldd", [addon], { encoding: "utf8" }).stdout ?? "").includes("not found");
-  if (isStamped("native", stamp) && existsSync(addon) && !lacksLibrary) return;
+  if (isStamped("native", stamp) && existsSync(addon) && existsSync(join(root, "native", "rocks-env.so")) && !lacksLibrary) return;
   if (lacksLibrary)
     await run("cargo", ["clean", "--release", "--package", "cfs-addon", "--manifest-path", join(root, "native", "Cargo.toml")], {});
   say("building the native addon (release mode; the first time takes a few minutes)");

@@ -40,6 +40,7 @@ function hasLibrary(file) {
 const levels = ["run", "package", "test"];
 const needs = [
   { apt: "gcc", dnf: "gcc", for: "run", found: () => onPath("cc") || onPath("gcc") },
+  { apt: "g++", dnf: "gcc-c++", for: "run", found: () => onPath("c++") },
   { apt: "libc6-dev", dnf: "glibc-devel", for: "run", found: () => existsSync("/usr/include/stdio.h") },
   { apt: "make", dnf: "make", for: "run", found: () => onPath("make") },
   { apt: "librocksdb-dev", dnf: "rocksdb-devel", for: "run", found: () => hasLibrary("librocksdb.so") },

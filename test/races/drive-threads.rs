@@ -152,7 +152,7 @@ fn reads_get_their_own_bytes_and_all_loans_end() {
         service.take_reads();
         if !mounts.iter().all(|mount| mount.is_finished()) {
             let file = files.entry(loan).or_insert(File::open(path_of(container_of(loan))).unwrap());
-            service.lend(b"d", container_of(loan).into(), file.as_raw_fd(), loan);
+            service.lend(b"d", container_of(loan).into(), file.as_raw_fd(), loan, None);
         } else if files.is_empty() {
             break;
         }

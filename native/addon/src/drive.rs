@@ -3,15 +3,17 @@
 // The registration that uses everything here is left out of test builds.
 #![cfg_attr(test, allow(dead_code))]
 
+use crate::sectors::SectorBinding;
 use crate::uv;
 use crate::watch::{Watch, Watched};
 use crate::wire::WireBinding;
-use cfs_drive::Service;
+use cfs_drive::{Decrypt, Service};
 use napi::bindgen_prelude::*;
 use napi_derive::napi;
 use std::cell::RefCell;
 use std::ffi::c_int;
 use std::rc::Rc;
+use std::sync::Arc;
 
 struct WatchedService {
     watch: Watch,
@@ -77,8 +79,10 @@ impl DriveBinding {
     }
 
     #[napi]
-    pub fn lend(&self, drive_id: &[u8], container: i64, fd: i32, loan: u32) {
-        self.with(|service| service.lend(drive_id, container as u64, fd, loan));
+    pub fn lend(&self, drive_id: &[u8], container: i64, fd: i32, loan: u32, cipher: Option<&SectorBinding>) {
+        let xts = cipher.map(|cipher| Arc::clone(&cipher.xts));
+        let decrypt = xts.map(|xts| -> Decrypt { Box::new(move |bytes, offset| xts.decrypt(bytes, container as u64, offset).is_ok()) });
+        self.with(|service| service.lend(drive_id, container as u64, fd, loan, decrypt));
     }
 
     #[napi]

@@ -21,6 +21,7 @@ mod pack;
 mod planned;
 mod ring;
 mod rocks;
+mod sectors;
 mod shared;
 #[cfg(not(test))]
 mod survey;

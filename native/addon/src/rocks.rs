@@ -4,7 +4,7 @@
 #![cfg_attr(test, allow(dead_code))]
 
 use crate::views::writable_bytes;
-use cfs_rocks::{Database, View};
+use cfs_rocks::{Database, Encryption, View};
 use napi::bindgen_prelude::{AsyncTask, Buffer, ToNapiValue, TypeName, Unknown};
 use napi::{Env, Error, JsValue, Result, Task};
 use napi_derive::napi;
@@ -42,8 +42,21 @@ fn closed() -> Error {
 }
 
 #[napi(catch_unwind)]
-pub fn rocks_open(path: String, options: String) -> AsyncTask<Job<RocksView>> {
-    job(move || Ok(RocksView { view: Some(Arc::new(View::newest(Arc::new(Database::open(&path, &options)?)))).into() }))
+pub fn rocks_open(path: String, options: String, library: String, key: Option<Buffer>) -> AsyncTask<Job<RocksView>> {
+    let key = key.map(|key| <[u8; 32]>::try_from(&*key));
+    job(move || {
+        let encryption = match key {
+            Some(key) => Some((Encryption::load(&library)?, key.map_err(|_| "a key of AES-256 has 32 bytes")?)),
+            None => None,
+        };
+        Ok(RocksView { view: Some(Arc::new(View::newest(Arc::new(Database::open(&path, &options, encryption)?)))).into() })
+    })
+}
+
+/// Why the library cannot encrypt databases. None: it can.
+#[napi(catch_unwind)]
+pub fn rocks_encryption_problem(library: String) -> Option<String> {
+    Encryption::load(&library).err()
 }
 
 #[napi(catch_unwind)]

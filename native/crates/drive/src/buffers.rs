@@ -24,6 +24,13 @@ impl Buffer {
         // SAFETY: the range lies in our mapping, and the caller knows that nobody writes to it.
         unsafe { std::slice::from_raw_parts(self.address, length.min(self.size)) }
     }
+
+    /// # Safety
+    /// No read into the buffer is in flight.
+    pub unsafe fn bytes_mut(&mut self, length: usize) -> &mut [u8] {
+        // SAFETY: the range lies in our mapping, and the caller knows that nobody else uses it.
+        unsafe { std::slice::from_raw_parts_mut(self.address, length.min(self.size)) }
+    }
 }
 
 impl Drop for Buffer {

@@ -4,7 +4,7 @@ use crate::link::Link;
 use crate::mailbox::Mailbox;
 use crate::reports::{News, Reports};
 use crate::request::Key;
-use crate::tables::{Loan, Tables};
+use crate::tables::{Decrypt, Loan, Tables};
 use crate::worker::Worker;
 use cfs_wire::Session;
 use std::io;
@@ -83,8 +83,8 @@ impl Service {
     }
 
     /// The descriptor must stay open until the news name the number of the loan.
-    pub fn lend(&self, drive_id: &[u8], container: u64, fd: RawFd, number: u32) {
-        let old = self.tables().lend(drive_id, container, Loan::new(fd, number, Arc::clone(&self.reports)));
+    pub fn lend(&self, drive_id: &[u8], container: u64, fd: RawFd, number: u32, decrypt: Option<Decrypt>) {
+        let old = self.tables().lend(drive_id, container, Loan::new(fd, number, decrypt, Arc::clone(&self.reports)));
         self.end_loan(old);
     }
 

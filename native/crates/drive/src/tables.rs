@@ -11,16 +11,21 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::SystemTime;
 
+/// Decrypts bytes that were read at an offset, and says whether that has worked.
+pub type Decrypt = Box<dyn Fn(&mut [u8], u64) -> bool + Send + Sync>;
+
 pub struct Loan {
     pub fd: RawFd,
+    /// None: the container is plain.
+    pub decrypt: Option<Decrypt>,
     number: u32,
     is_recalled: AtomicBool,
     reports: Arc<Reports>,
 }
 
 impl Loan {
-    pub fn new(fd: RawFd, number: u32, reports: Arc<Reports>) -> Self {
-        Self { fd, number, is_recalled: AtomicBool::new(false), reports }
+    pub fn new(fd: RawFd, number: u32, decrypt: Option<Decrypt>, reports: Arc<Reports>) -> Self {
+        Self { fd, decrypt, number, is_recalled: AtomicBool::new(false), reports }
     }
 
     pub fn is_recalled(&self) -> bool {

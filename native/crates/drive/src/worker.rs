@@ -32,6 +32,7 @@ struct Read {
     /// What comes before the bytes in the reply.
     start: Vec<u8>,
     buffer: Buffer,
+    offset: u64,
     length: usize,
 }
 
@@ -149,7 +150,7 @@ impl Worker {
     fn reap(&mut self, due: &mut BTreeMap<u32, u32>) -> io::Result<()> {
         for index in 0..self.driver.reap()? {
             let [slot, result] = [0, 1].map(|word| self.driver.arena().completion(2 * index + word));
-            let (mut read, _) = self.flights[slot as usize].take().expect("a completion belongs to a read in flight");
+            let (mut read, loan) = self.flights[slot as usize].take().expect("a completion belongs to a read in flight");
             self.free_slots.push(slot as usize);
             if read.request.is_none() {
                 self.given_up_count -= 1;
@@ -157,7 +158,9 @@ impl Worker {
             }
             due.entry(read.link).or_default();
             if let Some(served) = self.links.get_mut(&read.link) {
-                if result == read.length as f64 {
+                // SAFETY: the read has ended.
+                let bytes = unsafe { read.buffer.bytes_mut(read.length) };
+                if result == read.length as f64 && loan.decrypt.as_ref().is_none_or(|decrypt| decrypt(bytes, read.offset)) {
                     served.replies.push_back(read);
                     continue;
                 }
@@ -226,15 +229,15 @@ impl Worker {
             };
             self.starved.pop_front();
             served.busy_bytes += length;
-            self.plan(Read { link, request: Some(request), start: reply_start(id, length), buffer, length }, loan, offset);
+            self.plan(Read { link, request: Some(request), start: reply_start(id, length), buffer, offset, length }, loan);
         }
         false
     }
 
-    fn plan(&mut self, read: Read, loan: Arc<Loan>, offset: u64) {
+    fn plan(&mut self, read: Read, loan: Arc<Loan>) {
         let slot = self.free_slots.pop().expect("a slot is free");
         let (index, length, is_direct) = (self.planned.len(), read.length as f64, 1.0);
-        let header = [slot as f64, f64::from(Operation::Read as u8), f64::from(loan.fd), offset as f64, length, is_direct, 1.0];
+        let header = [slot as f64, f64::from(Operation::Read as u8), f64::from(loan.fd), read.offset as f64, length, is_direct, 1.0];
         for (at, word) in header.into_iter().chain([-1.0 - index as f64, length]).enumerate() {
             self.driver.arena().store_submission(index * READ_WORDS + at, word);
         }

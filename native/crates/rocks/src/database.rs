@@ -1,6 +1,7 @@
 //! Safe owners of the handles. A database closes when its last view and scan are dropped.
 
 use crate::Result;
+use crate::encryption::Encryption;
 use crate::entries::{push_field, take_entry};
 use crate::ffi::*;
 use std::ffi::{CStr, CString};
@@ -52,18 +53,21 @@ pub struct Database {
     handle: Owned,
     /// All writes use this one, because a new batch would have to grow again.
     batch: Mutex<Owned>,
+    /// Fields are dropped in their order, so it outlives the handle.
+    _env: Option<Owned>,
 }
 
 impl Database {
     /// `options` is an option string of RocksDB: `name=value;name=value`.
-    pub fn open(path: &str, options: &str) -> Result<Self> {
+    pub fn open(path: &str, options: &str, encryption: Option<(Encryption, [u8; 32])>) -> Result<Self> {
         let (path, text) = (c_string(path)?, c_string(options)?);
         // SAFETY: all arguments outlive the calls, and the database copies its options.
         unsafe {
             let [base, options] = [(); 2].map(|()| Owned(rocksdb_options_create(), rocksdb_options_destroy));
             checked(|error| rocksdb_get_options_from_string(base.0, text.as_ptr(), options.0, error))?;
+            let _env = encryption.map(|(library, key)| Owned((library.encrypt_files)(options.0, &key), library.destroy_env));
             let handle = Owned(checked(|error| rocksdb_open(options.0, path.as_ptr(), error))?, rocksdb_close);
-            Ok(Self { handle, batch: Mutex::new(Owned(rocksdb_writebatch_create(), rocksdb_writebatch_destroy)) })
+            Ok(Self { handle, batch: Mutex::new(Owned(rocksdb_writebatch_create(), rocksdb_writebatch_destroy)), _env })
         }
     }
 

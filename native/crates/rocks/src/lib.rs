@@ -4,9 +4,11 @@
 //! Errors are the texts of RocksDB, which begin with their kind: "Corruption:", "IO error:".
 
 mod database;
+mod encryption;
 mod entries;
 mod ffi;
 
 pub use database::{Database, Scan, View};
+pub use encryption::Encryption;
 
 pub type Result<T> = std::result::Result<T, String>;
