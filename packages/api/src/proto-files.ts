@@ -17,6 +17,7 @@ const protoFiles: readonly string[] = [
   "trash.proto",
   "keep.proto",
   "keys.proto",
+  "encryption.proto",
   "feed.proto",
   "tier.proto",
   "quota.proto",

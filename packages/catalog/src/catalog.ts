@@ -23,6 +23,8 @@ export interface IndexOptions {
   /** Each cluster and node gets a directory in it. */
   readonly directory: string;
   readonly memoryBytes: number;
+  /** Runs before each start of the indexer, and throws if the directory is not safe. */
+  readonly claim?: () => void;
 }
 
 export interface CatalogParts {
@@ -128,6 +130,7 @@ export class Catalog {
     try {
       // The index would report its own changes for ever, and the server would wait for itself.
       if (placeOf(directory).mount !== null) throw new CfsError("INVALID", `${directory} is inside a cfs mount`);
+      index.claim?.();
       mkdirSync(directory, { recursive: true, mode: 0o700 });
       const answer = (name: string, args: readonly unknown[]): Promise<unknown> => this.#answer(started, name, args);
       const settings = { protocolVersion, nodeId: this.#nodeId, directory, memoryBytes: index.memoryBytes };

@@ -65,6 +65,7 @@ const nextStepByCode: Readonly<Record<ErrorCode, string>> = {
   STALE_HANDLE: "open the file or directory again",
   CORRUPT: "run `cfs admin scrub`, then `cfs fsck`",
   QUOTA: "delete something, or raise the quota",
+  NO_KEY: "name the key of the drives: --drive-key-file FILE, or --drive-key-command COMMAND",
   KEY_EXPIRED: "get a new token from an administrator: cfs admin token create --client",
   KEY_REVOKED: "get a new token from an administrator: cfs admin token create --client",
   KEY_REJECTED: "get a new token from an administrator: cfs admin token create --client",

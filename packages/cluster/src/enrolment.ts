@@ -39,6 +39,7 @@ export interface Newcomer {
   /** HOST:PORT, where others will reach it. */
   readonly address: string;
   readonly labels: readonly string[];
+  readonly hasDriveKey: boolean;
 }
 
 const connectTimeoutMs = 3_000;
@@ -64,6 +65,7 @@ export async function enter(
       return { clusterId: clusterId as ClusterId, nodeId: newcomer.nodeId as NodeId, node: number, shardCount: shards };
     } catch (reason) {
       failure = CfsError.from(reason);
+      if (failure.code === "NO_KEY") throw failure;
       logger.warn("a seed did not help", { seed: addressText(seed), reason: failure.message });
     }
   }

@@ -42,7 +42,15 @@ const enterTimeoutMs = 10_000;
 const patienceMs = 3_000;
 const lookMs = 100;
 /** These calls begin again when the end of an epoch interrupts them. */
-const repeatable: ReadonlySet<string> = new Set(["fsck", "scrub", "rebalance", "nodeJoin", "nodeDrain"]);
+const repeatable: ReadonlySet<string> = new Set([
+  "fsck",
+  "scrub",
+  "rebalance",
+  "nodeJoin",
+  "nodeDrain",
+  "encryptionRotate",
+  "encryptionConvert",
+]);
 /** So do these, because they change nothing and give one answer. */
 const reading = /^(status|health|space|top|fileInfo|feedRead|keyFetch|index(Users|Usage|Ages)|\w+(List|Show|Status))$/;
 /** Dashboards and gateways repeat these all the time, so they must not hold up a new epoch. */

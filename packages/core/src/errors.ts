@@ -44,6 +44,7 @@ export const errnoByCode = {
   STALE_HANDLE: 116,
   CORRUPT: 117,
   QUOTA: 122,
+  NO_KEY: 126,
   KEY_EXPIRED: 127,
   KEY_REVOKED: 128,
   KEY_REJECTED: 129,

@@ -6,6 +6,7 @@ export type { DrivePresence } from "./local/drive-set.ts";
 export { directoryError, newId, openDrives } from "./local/drives.ts";
 export type { OpenDrives } from "./local/drives.ts";
 export { mustBeFit, mustBePrivate } from "./local/new-drives.ts";
+export { OwnEncryption } from "./local/own-encryption.ts";
 export { OwnReport } from "./local/own-report.ts";
 export { writePrivate } from "./local/private-file.ts";
 export { NodeCalls } from "./remote/node-calls.ts";

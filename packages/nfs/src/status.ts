@@ -108,6 +108,7 @@ const statusByCode: Readonly<Record<ErrorCode, Status>> = {
   STALE_HANDLE: "STALE",
   CORRUPT: "IO",
   QUOTA: "DQUOT",
+  NO_KEY: "ACCES",
   KEY_EXPIRED: "ACCES",
   KEY_REVOKED: "ACCES",
   KEY_REJECTED: "ACCES",

@@ -68,6 +68,7 @@ export const grpcStatusByCode: Readonly<Record<ErrorCode, GrpcStatus>> = {
   STALE_HANDLE: grpcStatus.ABORTED,
   CORRUPT: grpcStatus.DATA_LOSS,
   QUOTA: grpcStatus.RESOURCE_EXHAUSTED,
+  NO_KEY: grpcStatus.FAILED_PRECONDITION,
   KEY_EXPIRED: grpcStatus.UNAUTHENTICATED,
   KEY_REVOKED: grpcStatus.UNAUTHENTICATED,
   KEY_REJECTED: grpcStatus.UNAUTHENTICATED,

@@ -4,7 +4,7 @@ import { rulesVersionMax, segmentFormat, tieredSegmentFormat } from "@cfs/namesp
 import { configurationFormatVersion, messageFormatVersion, peerBatchVersion } from "@cfs/replication";
 import { fabricVersion } from "@cfs/rpc";
 import { keptChangesFormat, sessionVersion } from "@cfs/session";
-import { chunkTableFormat, driveFormat, fragmentFormat, journalFormat, stateFormat } from "@cfs/storage";
+import { chunkTableFormat, driveFormat, encryptedDriveFormat, fragmentFormat, journalFormat, stateFormat } from "@cfs/storage";
 import { historyVersion } from "./insight/history-format.ts";
 
 export async function serverFormats(): Promise<Record<string, number>> {
@@ -15,6 +15,7 @@ export async function serverFormats(): Promise<Record<string, number>> {
     session: sessionVersion,
     keptChanges: keptChangesFormat,
     drive: driveFormat,
+    encryptedDrive: encryptedDriveFormat,
     journal: journalFormat,
     state: stateFormat,
     fragment: fragmentFormat,

@@ -10,3 +10,4 @@ export { connectionsOfThisProcess } from "./process-limits.ts";
 export { readSecrets } from "./trust/authority-secret.ts";
 export { mustNotBeOfCluster } from "./cluster-note.ts";
 export type { AddressReply, Refusal, SignInReply, SpareLink } from "./dashboard/contract.ts";
+export { driveTextReader } from "@cfs/storage";

@@ -5,8 +5,6 @@
  */
 import { availableParallelism } from "node:os";
 import { trustService } from "@cfs/api";
-import { Catalog } from "@cfs/catalog";
-import type { IndexOptions } from "@cfs/catalog";
 import type { JoinOptions } from "@cfs/cluster";
 import { CfsError, jsonLogger, mustBeOutsideCfs, SteadyClock, stopStep, systemClock, systemRandom, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, LogLevel } from "@cfs/core";
@@ -22,6 +20,8 @@ import { startTraces } from "@cfs/traces";
 import type { TraceOptions } from "@cfs/traces";
 import { belongToCluster, isLoopback } from "@cfs/trust";
 import { noteCluster } from "./cluster-note.ts";
+import { openCatalog, openDriveKeys } from "./encrypted-places.ts";
+import type { EncryptionOptions } from "./encrypted-places.ts";
 import { checkAddress } from "./http/check-address.ts";
 import { LoopWatch } from "./loop-watch.ts";
 import { MemoryTrim } from "./memory-trim.ts";
@@ -42,6 +42,7 @@ export interface ServerOptions
   extends
     TransportOptions,
     TraceOptions,
+    EncryptionOptions,
     Omit<NodeTrustOptions, "clusterId" | "nodeId">,
     Pick<NodeOptions, "acceptsOldDrives" | "nodeGraceMs" | "sessionKeepMs" | "rebuildBytesPerSecond"> {
   /** One directory per drive. New and empty ones make a new cluster, when all of them are. */
@@ -65,8 +66,6 @@ export interface ServerOptions
   readonly tier?: StartTier;
   /** Threads that answer direct reads; 0: none. Default: one for each core. */
   readonly driveThreads?: number | undefined;
-  /** Without it, the index of all files is off. */
-  readonly index?: IndexOptions | undefined;
 }
 
 export interface RunningServer {
@@ -116,27 +115,24 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   const startedMs = clock.monotonicMs();
 
   const [connectionsMax, choice] = [await checkMachine(options), await TransportChoice.open({ clock, logger, random }, options)];
-  const io = new AbandonableIo(await RingIo.open({ poolBytes, ...ioThreads }));
   const atStop = (what: string, step: () => Promise<void>): void =>
     stack.defer(() => stopStep({ clock: machineClock, logger }, what, step()));
-  // Requests to a drive that hangs are given up with the process.
-  atStop("requests to the drives", () => waitAtMost(machineClock, ioCloseWaitMs, io.shutDown()));
-  logger.info("disk access", { by: io.description });
-  const { drives, shardCount } = await openOrJoin({ io, random, clock, logger }, options);
+  const { io, keys } = await openIo(atStop, { clock, machineClock, random, logger }, options);
+  const { drives, shardCount } = await openOrJoin({ io, keys, random, clock, logger }, options);
   stack.defer(() => drives.close());
   stack.use(await startTraces(logger, { ...options, service: "cfs-server", fields: { node: drives.node } }));
-  if (ownsProcess === true) endAtDefects(drives.list);
-  const guard = await openWorkerGuard(drives.list, logger);
+  if (ownsProcess === true) endAtDefects(drives.list, keys);
+  const guard = await openWorkerGuard(drives.list, keys, logger);
   times.done("drivesMs");
   let onStateFailed = (_directory: string): void => undefined;
   const freeOldState = await keepStateFiles(logger, await stateDirectories(drives.list));
-  const store = await openState({ clock: driveClock, logger }, drives, (directory) => onStateFailed(directory));
+  const store = await openState({ clock: driveClock, keys, logger }, drives, (directory) => onStateFailed(directory));
   atStop("the state", keepScrubbed({ clock, logger }, store));
   times.done("stateMs");
   let onFailed = (reason: CfsError): void => failedEarly.abort(reason);
   let trust: NodeTrust | null = null;
-  const catalog = stack.use(new Catalog({ clock, logger }, drives, options.index ?? null));
-  const machine = { catalog, io, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
+  const catalog = openCatalog(stack, { clock, logger }, drives, options);
+  const machine = { catalog, io, keys, store, drives, clock, machineClock, driveClock, random, logger, choice, guard, trust: () => trust };
   const parts = { ...machine, ...openDirectReads(stack, machine, { ...options, connectionsMax }) };
   const spareFiles = spareFilesOfThisProcess(drives.list.length);
   const node = await Node.open(parts, { ...options, shardCount, startedMs, connectionsMax, spareFiles }, (reason) => onFailed(reason));
@@ -173,6 +169,20 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   return { ...addresses, node: number, drives: node.drives, tokens, hasNewTier, ended: ended.promise, close: stopped };
 }
 
+async function openIo(
+  atStop: (what: string, step: () => Promise<void>) => void,
+  { clock, machineClock, random, logger }: Pick<NodeParts, "clock" | "machineClock" | "random" | "logger">,
+  options: ServerOptions,
+): Promise<Pick<NodeParts, "io" | "keys">> {
+  const ring = await RingIo.open({ poolBytes, ...ioThreads });
+  // Requests to a drive that hangs are given up with the process.
+  atStop("requests to the drives", () => waitAtMost(machineClock, ioCloseWaitMs, ring.shutDown()));
+  const keys = await openDriveKeys({ io: ring, clock, random, logger }, options);
+  const io = new AbandonableIo(keys.io);
+  logger.info("disk access", { by: io.description, isEncrypted: keys.isOn });
+  return { io, keys };
+}
+
 function openDirectReads(
   stack: AsyncDisposableStack,
   { io, clock, logger, trust }: Pick<NodeParts, "io" | "clock" | "logger" | "trust">,
@@ -189,13 +199,16 @@ function openDirectReads(
 /** Null where the server serves this machine alone. */
 async function openTrust(
   node: Node,
-  { drives, machineClock: clock, random, logger, blockThreads }: NodeParts,
+  { drives, keys, machineClock: clock, random, logger, blockThreads }: NodeParts,
   options: ServerOptions,
 ): Promise<NodeTrust | null> {
   const { clusterId, nodeId, list } = drives;
   const paths = (): string[] => list.map(({ path }) => path);
   const onRenewed = (): void => blockThreads.renewKey();
-  const trust = await NodeTrust.open({ log: node.trustLog, clock, random, logger, paths, onRenewed }, { ...options, clusterId, nodeId });
+  const trust = await NodeTrust.open(
+    { log: node.trustLog, keys, clock, random, logger, paths, onRenewed },
+    { ...options, clusterId, nodeId },
+  );
   if (trust !== null) await noteCluster(logger, options.home, drives);
   return trust;
 }
@@ -272,7 +285,7 @@ function ownCpuMs(): number {
 }
 
 export async function openState(
-  { clock, logger }: { clock: Clock; logger: Logger },
+  { clock, keys, logger }: Pick<NodeParts, "clock" | "keys" | "logger">,
   drives: OpenDrives,
   onFailed: (directory: string) => void,
 ): Promise<MirroredKv> {
@@ -286,7 +299,7 @@ export async function openState(
       },
       onResync: (directory, entries, isDone) => logger.info("filling a copy of the state", { directory, entries, isDone }),
     },
-    { storeId: drives.nodeId, cacheBytes: stateCacheBytes },
+    { storeId: drives.nodeId, cacheBytes: stateCacheBytes, keyOf: (directory) => keys.stateKeyOf(directory) },
   ).catch((cause: unknown) => {
     if (!lacksSpace(cause)) throw cause;
     const { code, text } = CfsError.from(cause);

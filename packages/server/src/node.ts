@@ -28,7 +28,7 @@ import type { NodeLog, Replicas, Shards, WorkerGuard } from "@cfs/engine";
 import { encodeCommand, rulesVersionMax } from "@cfs/namespace";
 import { addressOf, limits, NetworkTransport, Relay, serveUnary } from "@cfs/rpc";
 import type { Address, Connection, Handlers, Route, StreamService, TransportChoice, Transport } from "@cfs/rpc";
-import type { AbandonableIo, MirroredKv } from "@cfs/storage";
+import type { AbandonableIo, DriveKeys, MirroredKv } from "@cfs/storage";
 import { decodeSettings, loadTierEarly, mustBeRestored } from "@cfs/tier";
 import type { StartTier } from "@cfs/tier";
 import type { Health } from "./admin/health.ts";
@@ -48,6 +48,7 @@ import type { Upkeep } from "./upkeep.ts";
 
 export interface NodeParts {
   readonly io: AbandonableIo;
+  readonly keys: DriveKeys;
   readonly store: MirroredKv;
   readonly drives: OpenDrives;
   readonly clock: Clock;
@@ -137,12 +138,11 @@ export class Node {
       identity: parts.drives,
       isAvailable: () => this.health.fatal === null,
       isCoordinating: () => (this.#serving.current?.admin ?? null) !== null,
-      silentMs: () => upkeep.driveSet.silentMs,
       secrets: () => parts.trust()?.cluster.secrets ?? null,
       isServing: () => this.isServing,
-      rebuiltBytes: () => upkeep.rebuilder.rebuiltBytes,
       rejections: () => parts.trust()?.check.rejections ?? {},
       relay: this.#relay,
+      upkeep,
       index: () => parts.catalog.state,
       clusterText: async () => this.#serving.current?.metrics.text() ?? "",
     });

@@ -12,6 +12,7 @@ import { CfsError } from "@cfs/core";
 import { newId, openDrives } from "@cfs/drives";
 import type { OpenDrives } from "@cfs/drives";
 import { clusterSecurity } from "@cfs/rpc";
+import type { DriveKeys } from "@cfs/storage";
 import type { NodeSecrets } from "@cfs/trust";
 import { mustNotBeOfCluster } from "./cluster-note.ts";
 import type { ServerOptions } from "./main.ts";
@@ -26,7 +27,7 @@ const enrolTimeoutMs = 15_000;
 
 /** The drives of this node. New ones join the cluster that `options` names, or make a new one. */
 export async function openOrJoin(
-  parts: Parameters<typeof openDrives>[0],
+  parts: Parameters<typeof openDrives>[0] & { readonly keys: DriveKeys },
   { data, degraded: isDegraded, join, listen, advertise, labels, shardCount, tier, home, isInit, authoritySecret }: ServerOptions,
 ): Promise<{ readonly drives: OpenDrives; readonly shardCount: number | null }> {
   const isNew = !data.some((path) => existsSync(`${path}/identity.json`));
@@ -40,7 +41,7 @@ export async function openOrJoin(
   const joinAs = async (nodeId: string): Promise<Enrolment> => {
     secrets ??= await enrolled(parts, join, nodeId, { home, file: authoritySecret });
     const security = secrets === null ? null : clusterSecurity(parts.clock, secrets.clusterId, secrets);
-    return (enrolment = await enter(parts, join, { nodeId, address, labels }, security));
+    return (enrolment = await enter(parts, join, { nodeId, address, labels, hasDriveKey: parts.keys.isOn }, security));
   };
   const drives = await openDrives(parts, data, { isDegraded, newOwner: () => joinAs(newId(parts.random)) });
   const files = new SecretsFiles({ ...parts, paths: () => drives.list.map(({ path }) => path) });

@@ -14,7 +14,7 @@ import { NodeCalls } from "@cfs/drives";
 import { Engine, FileLayouts, shownName } from "@cfs/engine";
 import type { EngineOptions, EngineParts, NodeLog, Replicas, Shards, ShardsOptions, WorkerGuard } from "@cfs/engine";
 import type { ConflictReport } from "@cfs/session/server";
-import type { AbandonableIo } from "@cfs/storage";
+import type { AbandonableIo, DriveKeys } from "@cfs/storage";
 import { TierHost } from "@cfs/tier";
 import { serviceHome } from "@cfs/trust";
 import { adminHandlers } from "./admin/admin-service.ts";
@@ -30,6 +30,7 @@ import type { Upkeep } from "./upkeep.ts";
 
 export interface ServiceParts {
   readonly io: AbandonableIo;
+  readonly keys: DriveKeys;
   readonly upkeep: Upkeep;
   readonly insight: NodeInsight;
   readonly catalog: Catalog;
@@ -99,7 +100,8 @@ export async function openService(
   atStop("the engine", () => engine.close());
   stack.defer(followOwnDrives(engine, parts));
   const layouts = new FileLayouts(engine, clock);
-  const tier = new TierHost({ ...parts, engine, clusterId, startedMs, pool: parts.io.pool, drivePath: () => open[0]?.path ?? "" });
+  const scratch = { drivePath: () => open[0]?.path ?? "", stateKeyOf: (path: string) => parts.keys.stateKeyOf(path) };
+  const tier = new TierHost({ ...parts, engine, clusterId, startedMs, pool: parts.io.pool, ...scratch });
   atStop("the S3 tier", () => tier.close());
   await tier.start();
   const waits = new Waits({ paths: engine.paths, shards: engine.shards, sharing: engine.sharing, clock, logger });
@@ -137,7 +139,7 @@ export async function openService(
   atStop("the watch over the load", () => insight.close());
   const webhooks = new Webhooks({ engine, clock, logger });
   atStop("webhooks", () => webhooks.close());
-  const cluster = { webhooks, drives, nodes, book, reports, keeper };
+  const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls };
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   return built({ status, calls }, new Metrics(engine, { webhooks, drives, status }));
 }

@@ -10,6 +10,7 @@ import { defects, ownVersion, shownText, writeToStderr } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import { currentWorker, WorkerGuard } from "@cfs/engine";
 import { exitAfter } from "@cfs/native";
+import type { TextCipher } from "@cfs/storage";
 
 /** The drives that are in service now. */
 type Drives = readonly { readonly path: string }[];
@@ -21,14 +22,14 @@ const exitStatus = 1;
 /** A drive that hangs must not keep the process alive. */
 const writeMsMax = 3_000;
 
-export async function openWorkerGuard(drives: Drives, logger: Logger): Promise<WorkerGuard> {
+export async function openWorkerGuard(drives: Drives, keys: TextCipher, logger: Logger): Promise<WorkerGuard> {
   const stopped = new Map<string, string>();
   for (const { path } of drives) {
     // Others find out that a drive has failed.
     for (const name of await readdir(path).catch(() => [])) {
       const worker = filePattern.exec(name)?.[1];
       if (worker === undefined) continue;
-      const report = await readFile(`${path}/${name}`, "utf8").catch(() => "");
+      const report = keys.openText(`${path}/${name}`, await readFile(`${path}/${name}`, "utf8").catch(() => ""));
       const defect = report.slice(0, defectCharsMax).split("\n")[0] ?? "";
       if (defect !== "" || !stopped.has(worker)) stopped.set(worker, defect || "its report is only in the log");
     }
@@ -40,7 +41,7 @@ export async function openWorkerGuard(drives: Drives, logger: Logger): Promise<W
 }
 
 /** Without an orderly stop: that would write state which may be wrong. It is as safe as a kill. */
-export function endAtDefects(drives: Drives): void {
+export function endAtDefects(drives: Drives, keys: TextCipher): void {
   const end = (defect: unknown): never => {
     exitAfter(writeMsMax, exitStatus, "");
     const worker = currentWorker();
@@ -49,7 +50,7 @@ export function endAtDefects(drives: Drives): void {
     const rest = worker === null ? "" : `; its worker ${worker} stays stopped then, see: cfs admin workers`;
     writeToStderr(`cfs: BUG: ${message}\n  what was acknowledged is on the drives: start the server again${rest}\n`);
     writeToStderr(`  this is a bug in cfs; please report it with the lines below\n${report}`);
-    if (worker !== null) for (const { path } of drives) keepStopped(path, worker, report);
+    if (worker !== null) for (const { path } of drives) keepStopped(keys, path, worker, report);
     process.exit(exitStatus);
   };
   defects.onDefect = end;
@@ -62,10 +63,11 @@ function traceOf(defect: unknown, depth = 0): string {
   return defect.cause === undefined || depth === 4 ? own : `${own}\ncaused by ${traceOf(defect.cause, depth + 1)}`;
 }
 
-function keepStopped(drive: string, worker: string, report: string): void {
+function keepStopped(keys: TextCipher, drive: string, worker: string, report: string): void {
+  const file = `${drive}/${fileOf(worker)}`;
   try {
     // A drive that was unmounted leaves a directory that is not ours.
-    if (existsSync(`${drive}/identity.json`)) writeFileSync(`${drive}/${fileOf(worker)}`, report, { flush: true });
+    if (existsSync(`${drive}/identity.json`)) writeFileSync(file, keys.sealText(file, report), { flush: true });
   } catch (reason) {
     writeToStderr(`cfs: ${shownText(drive)} did not take the report: ${(reason as NodeJS.ErrnoException).code ?? ""}\n`);
   }

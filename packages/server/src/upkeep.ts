@@ -3,7 +3,7 @@
  * by which the coordinator asks for it.
  */
 import type { MaintenanceService } from "@cfs/api";
-import { DriveSet, OwnReport } from "@cfs/drives";
+import { DriveSet, OwnEncryption, OwnReport } from "@cfs/drives";
 import type { EngineParts } from "@cfs/engine";
 import { Rebuilder } from "@cfs/engine";
 import type { FileGroupLog } from "@cfs/replication";
@@ -18,8 +18,9 @@ export interface UpkeepParts extends NodeParts, Pick<EngineParts, "own" | "conne
 export interface Upkeep {
   readonly driveSet: DriveSet;
   readonly ownReport: OwnReport;
+  readonly encryption: OwnEncryption;
   readonly rebuilder: Rebuilder;
-  readonly handlers: Pick<Handlers<MaintenanceService>, "report" | "openDrive" | "rebuild">;
+  readonly handlers: Pick<Handlers<MaintenanceService>, "report" | "openDrive" | "rebuild" | "rotateKey" | "convertContainer">;
   close(): Promise<void>;
 }
 
@@ -39,15 +40,25 @@ export async function openUpkeep(parts: UpkeepParts): Promise<Upkeep> {
     nodeNumber: node,
     unusable,
   });
-  const ownReport = new OwnReport({ ...parts, driveSet, open, isAuthorityLocked: () => parts.trust()?.cluster.isUnlocked === false });
+  const encryption = new OwnEncryption(parts);
+  const ownReport = new OwnReport({
+    ...parts,
+    driveSet,
+    open,
+    encryption,
+    isAuthorityLocked: () => parts.trust()?.cluster.isUnlocked === false,
+  });
   const rebuilder = new Rebuilder({ ...parts, clusterId, self: node });
   return {
     driveSet,
     ownReport,
+    encryption,
     rebuilder,
     handlers: {
       report: (request) => ownReport.answer(request),
       openDrive: async ({ path }) => ({ drive: await driveSet.add(path) }),
+      rotateKey: () => encryption.rotate(),
+      convertContainer: (request) => encryption.convert(request),
       rebuild: (request, { signal }) => parts.guard.run("repairer", () => rebuilder.rebuild(request, signal)),
     },
     async close() {

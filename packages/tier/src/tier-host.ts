@@ -26,6 +26,8 @@ export interface TierHostParts {
   /** When the process began, on `clock`. */
   readonly startedMs: number;
   readonly pool: BufferPool;
+  /** Encrypts the state of a drill, where the drives are encrypted. */
+  readonly stateKeyOf?: (directory: string) => Buffer | undefined;
   /** Where a drill may make its scratch directory. */
   readonly drivePath: () => string;
   readonly clock: Clock;

@@ -44,6 +44,7 @@ const ofAdministrators = [
   ..."AuthorityList AuthorityRotate TokenCreate TokenList TokenRevoke EnrolmentList EnrolmentRevoke Audit"
     .split(" ")
     .map((name) => `Trust/${name}`),
+  ..."Status Rotate Convert".split(" ").map((name) => `Admin/Encryption${name}`),
   ..."DriveAdd DriveRemove DriveReplace Scrub Fsck FileInfo ClientList ClientEvict NodeDrain Rebalance NodeRemove Shutdown"
     .split(" ")
     .map((name) => `Admin/${name}`),

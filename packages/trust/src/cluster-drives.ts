@@ -12,7 +12,8 @@ function anyHas(drives: readonly string[], name: string): boolean {
 }
 
 export function belongToCluster(drives: readonly string[]): boolean {
-  return anyHas(drives, secretsName);
+  // A start that was stopped while it encrypted the drives has left the file aside.
+  return [".", "unconverted.new", "unconverted"].some((folder) => anyHas(drives, join(folder, secretsName)));
 }
 
 /** Of a cluster, or of a server that runs alone. */

@@ -222,6 +222,11 @@ const keepHandlers = {
     evictedCount: 0,
   }),
   cacheRemove: async () => ({ caches: [] }),
+  encryptionStatus: async () => ({ isEncrypted: false, drives: [] }),
+  encryptionRotate: async () => ({ rotatedCount: 0, problems: [], drives: [] }),
+  async *encryptionConvert() {
+    yield { doneBytes: 0, totalBytes: 0, problems: [] };
+  },
   cacheList: async () => ({ caches: [] }),
 };
 

@@ -11,6 +11,7 @@ import { adminCacheCommand } from "./admin-cache.ts";
 import { adminClientCommand } from "./admin-client.ts";
 import { adminDashboardCommand } from "./admin-dashboard.ts";
 import { adminDriveCommand } from "./admin-drive.ts";
+import { adminEncryptionCommand } from "./admin-encryption.ts";
 import { adminEventsCommand } from "./admin-events.ts";
 import { adminFiguresCommand, adminSpaceCommand } from "./admin-figures.ts";
 import { adminIndexCommand } from "./admin-index.ts";
@@ -83,6 +84,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminFiguresCommand(ui))
     .addCommand(adminNodeCommand(ui, ended))
     .addCommand(adminDriveCommand(ui, ended))
+    .addCommand(adminEncryptionCommand(ui, ended))
     .addCommand(adminRebalanceCommand(ui, ended))
     .addCommand(adminWorkersCommand(ui, ended))
     .addCommand(adminQuotaCommand(ui))

@@ -8,6 +8,7 @@ import { isLoopback } from "@cfs/trust";
 import type { Endpoint } from "@cfs/volumes/gateway";
 import { type Command, Option } from "commander";
 import type { ServerFlags } from "../admin/admin-client.ts";
+import { type DriveKeyFlags, driveKeyOf, withDriveKeyFlags } from "../input/drive-key-flags.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { flag, parsePath, parseSize, repeatedFlag, UsageError } from "../input/parse.ts";
 import { withTraceFlags } from "../input/trace-flags.ts";
@@ -15,7 +16,7 @@ import type { Ui } from "../output/output.ts";
 import { apiPort, chosenStore, endpointParser, nbdPort, storeFlags, withStack, withStoreOptions } from "../volumes/volume-store.ts";
 import { newCommand } from "./command.ts";
 
-interface NbdFlags extends ServerFlags, HttpFlags, TraceOptions {
+interface NbdFlags extends ServerFlags, DriveKeyFlags, HttpFlags, TraceOptions {
   readonly listen?: readonly Endpoint[];
   readonly memory?: number;
   readonly tlsNode?: string;
@@ -54,6 +55,9 @@ async function runNbdGateway(command: Command, ui: Ui): Promise<void> {
     );
   if (flags.hive !== undefined && flags.nats === undefined) throw new UsageError("Hive asks over NATS", "add --nats URL");
   if (flags.hiveNode !== undefined && flags.hive === undefined) throw new UsageError("--hive-node needs --hive");
+  const driveKey = driveKeyOf(flags) ?? null;
+  if (driveKey !== null && tlsNode === undefined)
+    throw new UsageError("a drive key only opens the drive of --tls-node; it encrypts no volume");
   const hive = flags.hive === undefined ? null : { directory: resolve(flags.hive), node: flags.hiveNode ?? null };
   const { clusterTls, directoryTls, startNbdGateway } = await import("@cfs/volumes/gateway");
   const logger = jsonLogger((line) => ui.stderr.write(line), flags.logLevel);
@@ -62,7 +66,8 @@ async function runNbdGateway(command: Command, ui: Ui): Promise<void> {
     stack.use(await startTraces(logger, { ...flags, service: "cfs-nbd" }));
     const store = memory === undefined ? await chosenStore(command, ui, true) : { memoryBytes: memory };
     const { server } = "server" in store ? store : flags;
-    const security = tlsNode !== undefined ? await clusterTls(tlsNode, server) : tlsDir !== undefined ? await directoryTls(tlsDir) : null;
+    const security =
+      tlsNode !== undefined ? await clusterTls(tlsNode, server, driveKey) : tlsDir !== undefined ? await directoryTls(tlsDir) : null;
     const { nats: natsUrl = null, http = null } = flags;
     const running = await startNbdGateway(stack, logger, { store, endpoints, security, api, http, natsUrl, hive, signal });
     ui.result(running, () => {
@@ -87,7 +92,7 @@ export function nbdGatewayCommand(ui: Ui): Command {
       ["cfs gateway nbd --memory 4G", "in memory"],
     ],
   });
-  return withTraceFlags(withStoreOptions(command))
+  return withDriveKeyFlags(withTraceFlags(withStoreOptions(command)), "open the encrypted drive of --tls-node with the key in this file")
     .addOption(
       new Option("--memory <size>", "keep the volumes in so much memory; they end with the gateway")
         .argParser(flag(parseSize))

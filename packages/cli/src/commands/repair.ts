@@ -1,9 +1,10 @@
 /** `cfs repair --from-s3`: makes a new cluster from the bucket of one that is lost. */
-import { formatBytes, formatCount, formatDuration, shellWord, shownText } from "@cfs/core";
+import { formatBytes, formatCount, formatDuration, shownText } from "@cfs/core";
 import type { RestoreOptions, RestoreReport } from "@cfs/server/restore";
 import { Option } from "commander";
 import type { Command } from "commander";
 import { exitCodes } from "../exit.ts";
+import { driveWords } from "../input/drive-key-flags.ts";
 import { flag, formatAddress, parseDuration, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import type { Ended } from "../program.ts";
@@ -51,8 +52,8 @@ function printReport({ timeMs, inodeCount, dataBytes, isCopy, missing }: Restore
   ui.print(isCopy ? "this is a copy: it reads the bucket, and never changes it" : "the bucket belongs to the new cluster now");
 }
 
-function printNextSteps({ data, isCopy }: RestoreOptions, ui: Ui): void {
-  const drives = data.map((path) => `--data ${shellWord(path)}`).join(" ");
+function printNextSteps({ isCopy, ...options }: RestoreOptions, ui: Ui): void {
+  const drives = driveWords(options);
   ui.print("start it with one of these; it fetches file data when programs read it:");
   ui.print(`  cfs server start ${drives}${isCopy ? " --listen 127.0.0.1:9410" : ""}    # for this machine`);
   ui.print(`  cfs server init ${drives}${isCopy ? " --listen 0.0.0.0:9410  " : ""}     # for other machines and more servers`);
@@ -81,6 +82,7 @@ async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void
   const options: RestoreOptions = {
     ...source,
     data: server.data,
+    driveKey: server.driveKey,
     atMs,
     isCopy: flags.copy === true || (atMs !== null && flags.takeOver !== true),
     silenceMs: flags.force === true ? null : (flags.wait ?? silenceMsDefault),

@@ -23,6 +23,7 @@ import type { RunningServer, ServerOptions } from "@cfs/server";
 import type { TraceOptions } from "@cfs/traces";
 import { belongToCluster, holdFileSystem, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
+import { type DriveKeyFlags, driveKeyOf, driveWords, withDriveKeyFlags } from "../input/drive-key-flags.ts";
 import { indexOptions, type ServerIndexFlags, withServerIndexFlags } from "../input/index-flags.ts";
 import {
   type Address,
@@ -69,7 +70,7 @@ function testShards(): number | null {
   return text === undefined ? null : parseShards(text);
 }
 
-export interface ServerStartFlags extends BucketFlags, ServerIndexFlags, TransportFlags, TraceOptions {
+export interface ServerStartFlags extends BucketFlags, DriveKeyFlags, ServerIndexFlags, TransportFlags, TraceOptions {
   readonly s3?: string;
   readonly data?: readonly string[];
   readonly listen?: Address;
@@ -152,6 +153,7 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
     isNetworkPrivate: flags.privateNetwork ?? file.privateNetwork,
     traceEndpoint: flags.traceEndpoint ?? file.traceEndpoint,
     traceLimit: flags.traceLimit ?? file.traceLimit,
+    driveKey: driveKeyOf(flags) ?? driveKeyOf(file, inFile),
     index: indexOptions(flags, file, inFile),
     join: null,
   };
@@ -240,7 +242,7 @@ export async function runServerStart(options: ServerOptions, ui: Ui, { keyFile =
     ui.print("it is a cluster now; within an hour, mount it on another machine:");
     ui.print(`  cfs mount --token ${tokens.clientToken} DIR`);
     ui.print("and add a server on another machine:");
-    ui.print(`  cfs server join --token ${tokens.nodeToken} --data DIR`);
+    ui.print(`  cfs server join --token ${tokens.nodeToken} ${driveWords({ ...options, data: ["DIR"] })}`);
     ui.print("tokens for more machines: cfs admin token create --help");
   });
   notifyReady(ui);
@@ -292,7 +294,7 @@ export function withServerFlags(command: Command): Command {
       "where the server stands, such as rack=r7; data is spread over the values of zone, rack or host",
       repeatedFlag(parseLabel),
     );
-  return withServerTraceFlags(withTransportFlags(withServerIndexFlags(command)));
+  return withServerTraceFlags(withTransportFlags(withServerIndexFlags(withDriveKeyFlags(command))));
 }
 
 function withShards(command: Command): Command {
@@ -368,6 +370,7 @@ function startCommand(ui: Ui): Command {
     description: "run a server in the foreground; on new, empty drives it creates a file system",
     examples: [
       ["cfs server start --data /srv/d1 --data /srv/d2", "two drives; for mounts from other machines see: cfs server init --help"],
+      ["cfs server start --data /srv/d1 --drive-key-file /etc/cfs/drive.key", "encrypted; this prints a key: openssl rand -hex 32"],
       ["cfs server start --config /etc/cfs.yaml", "options from a file; the command line overrides them"],
       ["cfs server start --data /srv/d1 --http 127.0.0.1:9401", "also serves the dashboard and metrics"],
     ],

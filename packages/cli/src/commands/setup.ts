@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import { CfsError, parseAdvertised, parseLabel } from "@cfs/core";
 import { type JoinToken, lifetimes, parseToken } from "@cfs/trust";
 import type { Command } from "commander";
+import { withDriveKeyFlags } from "../input/drive-key-flags.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
 import { flag, parseAddress, parseDuration, parsePath, parseServers, repeatedFlag, type ServerAddress } from "../input/parse.ts";
 import { parseShards } from "../input/server-values.ts";
@@ -45,7 +46,7 @@ async function tokenOf({ token }: TokenFlags, ui: Ui): Promise<JoinToken | null>
 }
 
 function withSetupFlags(command: Command): Command {
-  return command
+  return withDriveKeyFlags(command)
     .option(
       "--data <dir>",
       `the directory of one drive; repeat it for each (default: as in ${serverConfigPath})`,

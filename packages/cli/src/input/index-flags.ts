@@ -21,7 +21,11 @@ export function parseIndexMemory(text: string): number {
 
 export function withServerIndexFlags(command: Command): Command {
   return command
-    .option("--index-dir <dir>", "where the index of all files is kept (default: ~/.cache/cfs/index)", flag(parsePath))
+    .option(
+      "--index-dir <dir>",
+      "where the index of all files is kept (default: ~/.cache/cfs/index; with a drive key, in memory)",
+      flag(parsePath),
+    )
     .option("--index-memory <size>", "the memory limit of the indexer (default: 1G)", flag(parseIndexMemory))
     .option("--no-index", "never start the indexer; cfs du and cfs admin query then fail");
 }
@@ -37,5 +41,6 @@ function cacheDirectory(): string {
 export function indexOptions(flags: ServerIndexFlags, file: ServerIndexFlags, inFile: (text: string) => string): ServerOptions["index"] {
   if (flags.index === false || file.index === false) return undefined;
   const directory = flags.indexDir ?? (file.indexDir === undefined ? join(cacheDirectory(), "index") : inFile(file.indexDir));
-  return { directory: resolve(directory), memoryBytes: flags.indexMemory ?? file.indexMemory ?? 2 ** 30 };
+  const isDefault = (flags.indexDir ?? file.indexDir) === undefined;
+  return { directory: resolve(directory), isDefault, memoryBytes: flags.indexMemory ?? file.indexMemory ?? 2 ** 30 };
 }

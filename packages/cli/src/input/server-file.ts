@@ -4,12 +4,13 @@ import type { TransportMode } from "@cfs/rpc";
 import { parseTraceEndpoint, parseTraceLimit } from "@cfs/traces";
 import type { z } from "zod";
 import { checked, configText, keys, listOf, parsed, parseYaml } from "./config-file.ts";
+import { type DriveKeyFlags, parseKeyCommand } from "./drive-key-flags.ts";
 import { parseIndexMemory, type ServerIndexFlags } from "./index-flags.ts";
 import { type Address, parseAddress, parsePath } from "./parse.ts";
 import { parseDriveThreads, parseEvictAfter, parseGrace, parseLogLevel, parseRebuildRate, parseShards } from "./server-values.ts";
 import { parseTransport } from "./transport-flags.ts";
 
-export interface ServerFile extends ServerIndexFlags {
+export interface ServerFile extends ServerIndexFlags, DriveKeyFlags {
   readonly data?: readonly string[] | undefined;
   readonly listen?: Address | undefined;
   readonly http?: Address | undefined;
@@ -40,6 +41,8 @@ const schema: z.ZodType<ServerFile> = keys({
   advertise: listOf(parsed(parseAdvertised)),
   labels: listOf(parsed(parseLabel, "expected a list of NAME=VALUE, such as [rack=r7]")),
   authoritySecret: parsed(parsePath),
+  driveKeyFile: parsed(parsePath),
+  driveKeyCommand: parsed(parseKeyCommand),
   strictAudit: parsed(parseSwitch),
   rebuildAfter: parsed(parseGrace),
   evictAfter: parsed(parseEvictAfter),

@@ -1,9 +1,10 @@
 /** The commands for the next host and the next client, each with a new token. */
-import { CfsError, formatDuration, shellWord } from "@cfs/core";
+import { CfsError, formatDuration } from "@cfs/core";
 import type { ServerOptions } from "@cfs/server";
 import { formatToken, lifetimes, makeVoucher, parseToken } from "@cfs/trust";
 import { withAdmin } from "../admin/admin-client.ts";
 import { certificateHome } from "../admin/certificate-home.ts";
+import { driveWords } from "../input/drive-key-flags.ts";
 import type { Ui } from "../output/output.ts";
 import { localAddress } from "./config-files.ts";
 
@@ -14,7 +15,7 @@ export interface Invitation {
   readonly clientToken: string;
 }
 
-type OwnServer = Pick<ServerOptions, "listen" | "authoritySecret" | "data">;
+type OwnServer = Pick<ServerOptions, "listen" | "authoritySecret" | "data" | "driveKey">;
 
 export function lacksSecret(): CfsError {
   return new CfsError("NOT_FOUND", "this server lacks the secret of the authority, so it cannot let machines in", {
@@ -42,10 +43,10 @@ export async function invite(
 }
 
 /** The shell runs `echo` itself, so no list of processes shows the token. */
-export function invitationLines(tokens: Invitation, { data }: OwnServer, ttlSeconds: number = lifetimes.token): string[] {
+export function invitationLines(tokens: Invitation, own: OwnServer, ttlSeconds: number = lifetimes.token): string[] {
   return [
     "to add a server, run this as root on the next host, with its drives:",
-    `  echo ${tokens.nodeToken} | cfs setup join --token - ${data.map((path) => `--data ${shellWord(path)}`).join(" ")}`,
+    `  echo ${tokens.nodeToken} | cfs setup join --token - ${driveWords(own)}`,
     "to mount, run this as root on a client:",
     `  echo ${tokens.clientToken} | cfs setup mount --token - /mnt/cfs`,
     `each line works once, within ${formatDuration(ttlSeconds)}; for new ones: cfs setup token`,

@@ -5,7 +5,7 @@
  * already, so the command can be repeated from any point. The unit is enabled only when the drives
  * belong to the cluster.
  */
-import { readFileSync, realpathSync } from "node:fs";
+import { realpathSync } from "node:fs";
 import { setTimeout as delay } from "node:timers/promises";
 import type { StatusReply } from "@cfs/api";
 import { CfsError, type ErrorCode, errnoByCode, shellWord } from "@cfs/core";
@@ -29,6 +29,7 @@ import { mustBeFit } from "../doctor/finding.ts";
 import { diskAccessFinding } from "../doctor/kernel.ts";
 import { memoryFinding } from "../doctor/limits.ts";
 import { isTaken, portFindings } from "../doctor/ports.ts";
+import type { DriveKeyFlags } from "../input/drive-key-flags.ts";
 import { formatAddress, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { localAddress, replaceFile, serverConfigPath, type Settings, textOf, withSettings } from "./config-files.ts";
@@ -37,7 +38,8 @@ import { mustRun, runProgram } from "./run-program.ts";
 import { giveDrives, ownProgram, type ServiceUser, serviceUser } from "./service-user.ts";
 import { drivesDropIn, dropInPath, enableAndStart, hasSystemd, installUnit, isEnabled, serverUnit } from "./systemd.ts";
 
-export interface ServerSetupFlags extends Pick<ServerStartFlags, "data" | "listen" | "advertise" | "label" | "http" | "shards"> {
+export interface ServerSetupFlags
+  extends DriveKeyFlags, Pick<ServerStartFlags, "data" | "listen" | "advertise" | "label" | "http" | "shards"> {
   readonly force?: true;
 }
 
@@ -47,7 +49,7 @@ export type Entry = { readonly kind: "init" } | { readonly kind: "join"; readonl
 const serveWaitMs = 120_000;
 const lookEveryMs = 500;
 
-function settingsOf({ data, listen, advertise, label, http, shards }: ServerSetupFlags): Settings {
+function settingsOf({ data, listen, advertise, label, http, shards, driveKeyFile, driveKeyCommand }: ServerSetupFlags): Settings {
   return {
     data,
     listen: listen && formatAddress(listen),
@@ -55,6 +57,8 @@ function settingsOf({ data, listen, advertise, label, http, shards }: ServerSetu
     labels: label,
     http: http && formatAddress(http),
     shards: shards?.toString(),
+    driveKeyFile,
+    driveKeyCommand,
   };
 }
 
@@ -65,21 +69,24 @@ function withDashboard(flags: ServerSetupFlags, listenPort: number): ServerSetup
 }
 
 /** Null for drives that belong to no cluster. */
-function clusterOf(data: readonly string[]): { readonly clusterId: string; readonly authorities: readonly string[] } | null {
+async function clusterOf({
+  data,
+  driveKey,
+}: ServerOptions): Promise<{ readonly clusterId: string; readonly authorities: readonly string[] } | null> {
   const drive = data.find((path) => belongToCluster([path]));
   if (drive === undefined) return null;
-  const path = `${drive}/${secretsName}`;
-  return decodeNodeSecrets(readFileSync(path, "utf8"), path);
+  const read = await (await import("@cfs/server")).driveTextReader(drive, secretsName, driveKey ?? null);
+  return decodeNodeSecrets(await read(), `${drive}/${secretsName}`);
 }
 
-function checkEntry(entry: Entry, { data, authoritySecret }: ServerOptions): void {
+async function checkEntry(entry: Entry, options: ServerOptions): Promise<void> {
   if (entry.kind === "init") return;
-  const [{ token }, cluster] = [entry, clusterOf(data)];
+  const [{ token }, cluster] = [entry, await clusterOf(options)];
   const details = { next: "on a server of the cluster, this prints the right command: cfs setup token" };
   if (token === null && cluster === null) throw new UsageError("a server needs a token to join: --token", details.next);
   if (token === null) return;
   if (token.role !== "node") throw new CfsError("INVALID", "this token is for a client, and a server needs one for a node", { details });
-  if (cluster === null && token.voucher === undefined && authoritySecret === null)
+  if (cluster === null && token.voucher === undefined && options.authoritySecret === null)
     throw new CfsError("INVALID", "this token does not bring the secret of the authority, and was not used", { details });
   if (cluster?.authorities.some((one) => fingerprintOf(one) === token.authority) === false) {
     throw new CfsError("EXISTS", `the drives belong to cluster ${cluster.clusterId}, and the token is of another one`, {
@@ -141,7 +148,7 @@ function reportWithoutSystemd(user: ServiceUser, ui: Ui): void {
 
 async function reportServing(options: ServerOptions, ui: Ui): Promise<void> {
   const { readSecrets } = await import("@cfs/server");
-  const clusterId = clusterOf(options.data)?.clusterId ?? "";
+  const clusterId = (await clusterOf(options))?.clusterId ?? "";
   // Without the secret it gives its user no certificate, so nothing here could ask it.
   if ((await readSecrets({ home: serviceHome, clusterId, file: options.authoritySecret })).length === 0) throw lacksSecret();
   const details = detailsOf(await untilServing(options, ui));
@@ -164,7 +171,7 @@ export async function setUpServer(entry: Entry, flags: ServerSetupFlags, ui: Ui)
   const isRunning = isMember && isTaken("tcp", listen.port);
   const machine = [await diskAccessFinding(), memoryFinding(), ...(await ntpFindings(signal))];
   mustBeFit([...(await driveFindings(data)), ...(await portFindings({ ...options, isRunning }, signal)), ...machine], ui);
-  checkEntry(entry, options);
+  await checkEntry(entry, options);
   // A repeated command must not take disks that are not mounted for new ones.
   if (entry.kind === "init" && !holdFileSystem(data)) (await import("@cfs/server")).mustNotBeOfCluster(serviceHome, data);
   const dropIn = drivesDropIn(data.map((path) => realpathSync(path)));

@@ -13,7 +13,7 @@ import { CfsError, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, ClusterId, Logger, NodeId, Random, SteadyClock } from "@cfs/core";
 import type { FileGroupLog } from "@cfs/replication";
 import { Drive } from "@cfs/storage";
-import type { AbandonableIo, DriveOwner, DriveParts, MirroredKv, NodeContainers } from "@cfs/storage";
+import type { AbandonableIo, DriveKeys, DriveOwner, DriveParts, MirroredKv, NodeContainers } from "@cfs/storage";
 import { StateCopies } from "../state/state-copies.ts";
 import { DriveHealth } from "./drive-health.ts";
 import { blankDrive } from "./drive-record.ts";
@@ -43,6 +43,7 @@ export interface DriveSetParts {
   >;
   /** Drives that fail are given up there. */
   readonly io: AbandonableIo;
+  readonly keys: DriveKeys;
   readonly containers: NodeContainers;
   readonly clock: Clock;
   /** By which log and state judge their copies; it stands still while no drive answers. */
@@ -323,11 +324,11 @@ export class DriveSet {
 
   /** Opens a drive and uses it; where one failed before, its directory works again. */
   async #take(path: string, open: (parts: DriveParts, owner: DriveOwner) => Promise<Drive>): Promise<Member> {
-    const { io, clock, random, clusterId, nodeId, nodeNumber: node, driveClock } = this.#parts;
+    const { io, keys, clock, random, clusterId, nodeId, nodeNumber: node, driveClock } = this.#parts;
     io.restore(path);
     const cancel = driveClock.after(takeTimeoutMs, () => io.abandon(path, new CfsError("TIMED_OUT", `${path} does not answer any more`)));
     try {
-      return await this.#serve(await open({ io, clock, random }, { clusterId, nodeId, node }));
+      return await this.#serve(await open({ io, keys, clock, random }, { clusterId, nodeId, node }));
     } catch (reason) {
       if (this.#members.some((member) => member.drive === null && member.path === path)) io.abandon(path, CfsError.from(reason));
       else io.restore(path);
@@ -339,9 +340,10 @@ export class DriveSet {
 
   /** Uses the drive for everything, and brings it up to date in the background. */
   async #serve(drive: Drive): Promise<Member> {
-    const { open, log, containers, logger, spreadTrust } = this.#parts;
+    const { open, keys, log, containers, logger, spreadTrust } = this.#parts;
     const { driveId, path } = drive;
     try {
+      await keys.admit(drive);
       await containers.open(driveId, path);
       await log.addDrive({ driveId, path });
     } catch (reason) {

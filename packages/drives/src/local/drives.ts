@@ -65,9 +65,14 @@ export async function openDrives(parts: OpenDrivesParts, data: readonly string[]
   const looks = await Promise.all(paths.map((path) => look(parts, path)));
   const isNew = looks.every(({ identity, error }) => identity === null && error === null);
   if (isNew) await mustBeFit(paths);
-  const { list, unusable, registry } = isNew
+  const {
+    list: opened,
+    unusable,
+    registry,
+  } = isNew
     ? { list: await format(parts, paths, options.newOwner), unusable: [], registry: [] }
     : await openKnown(parts, await finished(parts, looks), options);
+  const { list, refused } = await admitAll(parts, opened, options);
   const [first] = list;
   if (!first) throw new CfsError("INVALID", "no drive was opened");
   const { clusterId, nodeId, node } = first.identity;
@@ -77,7 +82,7 @@ export async function openDrives(parts: OpenDrivesParts, data: readonly string[]
     node,
     list,
     isNew,
-    unusable,
+    unusable: [...unusable, ...refused],
     nameOf: (driveId) => {
       const path = registry.find((entry) => entry.driveId === driveId)?.path;
       return `drive ${driveId.slice(0, 8)}${path === undefined ? "" : `, last seen at ${path}`}`;
@@ -86,6 +91,27 @@ export async function openDrives(parts: OpenDrivesParts, data: readonly string[]
       for (const drive of list) drive.close();
     },
   };
+}
+
+/** Only when all are open, because a start that is refused must encrypt no drive. */
+async function admitAll(
+  { keys, logger }: OpenDrivesParts,
+  drives: readonly Drive[],
+  { isDegraded }: OpenDrivesOptions,
+): Promise<{ list: Drive[]; refused: UnusableDrive[] }> {
+  if (keys?.isOn === true && drives.some(({ identity }) => identity.wraps === undefined))
+    logger.warn("encrypting the journal and the state of plain drives", { next: "for their file data: cfs admin encryption convert" });
+  const errors = new Map<Drive, CfsError>();
+  await Promise.all(drives.map(async (drive) => keys?.admit(drive).catch((reason: unknown) => errors.set(drive, CfsError.from(reason)))));
+  const [first] = errors.values();
+  if (first !== undefined && (!isDegraded || errors.size === drives.length)) {
+    for (const drive of drives) drive.close();
+    throw first;
+  }
+  for (const drive of errors.keys()) drive.close();
+  const refused = [...errors].map(([{ path }, { text }]) => ({ path, reason: text }));
+  for (const one of refused) logger.warn("starting without a drive that cannot be used", one);
+  return { list: drives.filter((drive) => !errors.has(drive)), refused };
 }
 
 async function look({ io }: DriveParts, path: string): Promise<Look> {
@@ -201,6 +227,7 @@ async function openUsable(
 ): Promise<{ list: Drive[]; unusable: UnusableDrive[] }> {
   const list: Drive[] = [];
   const unusable: UnusableDrive[] = [];
+  let locked: CfsError | null = null;
   try {
     for (const path of paths) {
       try {
@@ -210,11 +237,14 @@ async function openUsable(
       } catch (reason) {
         const error = CfsError.from(reason);
         if (isRefusedAlways(error)) throw error;
+        if (error.code === "NO_KEY") locked = error;
         const message = error.text;
         parts.logger.warn("starting without a drive that cannot be used", { path, reason: message });
         unusable.push({ path, reason: message });
       }
     }
+    // One drive may have missed a rotation. A key that opens none is the wrong one.
+    if (locked !== null && list.every(({ identity }) => identity.wraps === undefined)) throw locked;
   } catch (reason) {
     for (const drive of list) drive.close();
     throw reason;

@@ -15,9 +15,11 @@ import type { MeasuredSpace } from "../space/space.ts";
 import { stateCopies } from "../state/state-directories.ts";
 import { takesData } from "./drive-record.ts";
 import type { DriveSet } from "./drive-set.ts";
+import type { OwnEncryption } from "./own-encryption.ts";
 
 export interface OwnReportParts {
   readonly driveSet: DriveSet;
+  readonly encryption: OwnEncryption;
   readonly open: readonly Drive[];
   readonly log: Pick<FileGroupLog, "spareBytes">;
   readonly store: Pick<MirroredKv, "directories">;
@@ -55,6 +57,7 @@ export class OwnReport {
       connectionCount: this.#parts.choice.accepted.size,
       relayed: this.#parts.relayed(),
       slowIo: this.#parts.blockThreads.slowIo,
+      encryption: this.#parts.encryption.drives,
       ...this.#measured,
     };
   }

@@ -25,6 +25,10 @@ export class NodeCalls {
     this.#parts = parts;
   }
 
+  get isClosed(): boolean {
+    return this.#stop.signal.aborted;
+  }
+
   async call<Request, Reply>(node: number, method: UnaryMethod<Request, Reply>, request: Request, timeoutMs: number): Promise<Reply> {
     const opening = this.#clients.get(node) ?? this.#open(node);
     this.#clients.set(node, opening);

@@ -165,3 +165,12 @@ describe.each(threadCounts.slice(0, 2))("%i drive threads", (threadCount) => {
     expect(await outcome(mount, ticket)).toBe("right");
   });
 });
+
+test.skipIf(threadCounts.length === 0)("drive threads decrypt what they read from an encrypted drive", patiently, async () => {
+  await using bed = await BlockBed.open(2, true);
+  await bed.store(randomBytes(4096));
+  const [{ ticket }, mount] = [await bed.store(content), await bed.mount()];
+  expect(await outcome(mount, ticket)).toBe("right");
+  expect(await Promise.all([outcome(mount, ticket, 8192), outcome(mount, ticket, 4096, 1 << 20)])).toEqual(["right", "right"]);
+  expect(bed.loopCount).toBe(1);
+});

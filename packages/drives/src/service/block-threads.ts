@@ -80,7 +80,7 @@ export class BlockThreads {
   /** The threads read the container by themselves until its file is closed. */
   lend(driveId: string, container: number, file: IoFile): void {
     const threads = this.#threads;
-    if (threads !== null) file.lend?.((fd) => threads.lend(driveId, container, fd));
+    if (threads !== null) file.lend?.((fd, cipher) => threads.lend(driveId, container, fd, cipher));
   }
 
   #meter(): void {

@@ -2,12 +2,13 @@
 import { mkdtemp, rm } from "node:fs/promises";
 import { fileURLToPath } from "node:url";
 import { CfsError, silentLogger } from "@cfs/core";
+import type { ClusterId, NodeId } from "@cfs/core";
 import { MemoryTransport, NetworkTransport, RpcServer } from "@cfs/rpc";
 import type { Connection } from "@cfs/rpc";
 import { machineClock as clock, SecureParts } from "@cfs/rpc/testing";
 import { decodeBlocksReply, encodeBlocksRequest } from "@cfs/session";
 import type { PushedName } from "@cfs/session";
-import { MemoryIo, NodeContainers, RingIo, seededRandom } from "@cfs/storage";
+import { Drive, DriveKeys, MemoryIo, NodeContainers, RingIo, seededRandom } from "@cfs/storage";
 import type { Io } from "@cfs/storage";
 import { BlockService } from "../service/block-service.ts";
 import { BlockThreads } from "../service/block-threads.ts";
@@ -46,6 +47,14 @@ export class TestMount {
   }
 }
 
+async function encrypting(io: Io, directory: string): Promise<Io> {
+  const [parts, id] = [{ io, clock, random: seededRandom(1) }, "ab".repeat(16)];
+  const keys = await DriveKeys.open(parts, { command: `echo ${id}${id}` });
+  using drive = await Drive.format({ ...parts, keys }, directory, { clusterId: id as ClusterId, nodeId: id as NodeId });
+  await keys.admit(drive);
+  return keys.io;
+}
+
 export class BlockBed {
   secret = "first";
   /** Requests whose tickets the event loop has checked. */
@@ -72,11 +81,11 @@ export class BlockBed {
     this.#stack.defer(() => this.containers.close());
   }
 
-  static async open(kind: BlockBedKind): Promise<BlockBed> {
+  static async open(kind: BlockBedKind, isEncrypted = false): Promise<BlockBed> {
     const engine = kind === "no io_uring" ? "threads" : "automatic";
     const io = kind === "memory" ? new MemoryIo({ random: seededRandom(1) }) : await RingIo.open({ engine });
     const directory = kind === "memory" ? "/d" : await mkdtemp(fileURLToPath(new URL("../../node_modules/blocks-", import.meta.url)));
-    const bed = new BlockBed(io, directory, typeof kind === "number" ? kind : 2);
+    const bed = new BlockBed(isEncrypted ? await encrypting(io, directory) : io, directory, typeof kind === "number" ? kind : 2);
     await io.makeDirectory(directory);
     await (await bed.containers.open("d", directory)).beginTerm(1);
     await bed.#listen();

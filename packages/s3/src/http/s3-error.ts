@@ -123,6 +123,7 @@ const s3CodeByCode: Readonly<Record<ErrorCode, S3ErrorCode>> = {
   STALE_HANDLE: "ServiceUnavailable",
   CORRUPT: "InternalError",
   QUOTA: "QuotaExceeded",
+  NO_KEY: "InternalError",
   KEY_EXPIRED: "ServiceUnavailable",
   KEY_REVOKED: "ServiceUnavailable",
   KEY_REJECTED: "ServiceUnavailable",

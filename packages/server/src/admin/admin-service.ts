@@ -5,7 +5,7 @@
  * Control calls answer from memory and never wait for the data path. At most one scrub and one fsck
  * run at a time.
  */
-import type { FsckProgress, ScrubProgress, SpaceTrend } from "@cfs/api";
+import type { FsckProgress, NodeJoinReply, NodeJoinRequest, ScrubProgress, SpaceTrend } from "@cfs/api";
 import { indexCalls } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
 import type { NodeBook, ServingCalls } from "@cfs/cluster";
@@ -20,6 +20,8 @@ import { feedCalls } from "../feed/feed-calls.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
 import { cacheCalls } from "./cache-calls.ts";
 import { clientNamed } from "./client-named.ts";
+import { encryptionCalls } from "./encryption-calls.ts";
+import type { EncryptionParts } from "./encryption-calls.ts";
 import { fileInfo } from "./file-info.ts";
 import type { FileInfoParts } from "./file-info.ts";
 import { keyCalls } from "./key-calls.ts";
@@ -34,8 +36,9 @@ import type { TenantCallsParts } from "./tenant-calls.ts";
 import { trashCalls } from "./trash-calls.ts";
 import type { Waits } from "./waits.ts";
 
-export interface AdminParts extends FileInfoParts, Pick<TenantCallsParts, "random" | "trust"> {
-  readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"];
+export interface AdminParts
+  extends FileInfoParts, Pick<TenantCallsParts, "random" | "trust">, Pick<EncryptionParts, "nodeCalls" | "upkeep"> {
+  readonly replicas: FileInfoParts["replicas"] & KeyCallsParts["replicas"] & EncryptionParts["replicas"];
   readonly waits: Waits;
   readonly insight: { readonly calls: Pick<ServingCalls, "health" | "space" | "top">; trend(): SpaceTrend };
   readonly tier: TierHost;
@@ -47,13 +50,14 @@ export interface AdminParts extends FileInfoParts, Pick<TenantCallsParts, "rando
 }
 
 export function adminHandlers(parts: AdminParts): ServingCalls {
-  const { engine, drives, nodes, status, book } = parts;
+  const { engine, drives, nodes, status } = parts;
   const scrubs = new Exclusive("a scrub");
   const checks = new Exclusive("a check of the file system");
   return {
     ...tierHandlers(parts.tier),
     ...parts.insight.calls,
     ...indexCalls(parts.catalog),
+    ...encryptionCalls(parts),
     ...trashCalls(engine),
     ...quotaCalls(engine),
     ...reduceCalls(parts),
@@ -90,11 +94,7 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
       await engine.sessions.evict(client.clientId as ClientId, "this client was evicted: cfs admin client evict");
       return { client };
     },
-    nodeJoin: async ({ nodeId: id, ...card }) => {
-      const { number } = await book.enter({ id, ...card });
-      const { clusterId = "", shardCount: shards = 0 } = engine.shards.first.state.superblock() ?? {};
-      return { clusterId, number, shards };
-    },
+    nodeJoin: (request) => nodeJoin(parts, request),
     nodeDrain: ({ number, undo }) => (undo ? nodes.undrain(number) : nodes.drain(number)).then(() => ({})),
     nodeRemove: ({ number, force }) => nodes.remove(number, force).then(() => ({})),
     rebalance: async () => {
@@ -115,6 +115,20 @@ export function adminHandlers(parts: AdminParts): ServingCalls {
       return { errno };
     },
   };
+}
+
+async function nodeJoin(
+  { engine, book, upkeep }: AdminParts,
+  { nodeId: id, hasDriveKey, ...card }: NodeJoinRequest,
+): Promise<NodeJoinReply> {
+  const isNew = card.driveIds.length === 0 && !engine.table.nodes.some((node) => node.id === id);
+  if (isNew && hasDriveKey !== true && upkeep.encryption.drives.length > 0) {
+    const next = "join with --drive-key-file or --drive-key-command, and with a new token if you have used one";
+    throw new CfsError("NO_KEY", "the cluster encrypts its drives, and this server would store its data plain", { details: { next } });
+  }
+  const { number } = await book.enter({ id, ...card });
+  const { clusterId = "", shardCount: shards = 0 } = engine.shards.first.state.superblock() ?? {};
+  return { clusterId, number, shards };
 }
 
 /** One at a time: a second one would only slow the first. */

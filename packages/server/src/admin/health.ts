@@ -6,7 +6,7 @@
  * should be, or something waits for an operator. Notes say what is by design and still worth
  * knowing; they do not make a node unhealthy.
  */
-import type { Client, Drive, Reason } from "@cfs/api";
+import type { Client, Drive, DriveEncryption, Reason } from "@cfs/api";
 import { formatBytes, mountName } from "@cfs/core";
 import { driveName } from "@cfs/drives";
 import { clusterNotes, clusterWarnings } from "./cluster-health.ts";
@@ -17,6 +17,7 @@ import { nearlyFullLines, noQuotaLines } from "./tenant-health.ts";
 import type { TenantFigures } from "./tenant-health.ts";
 
 export interface HealthFacts extends ClusterFacts {
+  readonly encryption?: readonly Pick<DriveEncryption, "state" | "keyIds">[];
   /** Drives of the cluster's table that hold data or should. */
   readonly drives: readonly (Pick<Drive, "driveId" | "node" | "path" | "state" | "reason"> & {
     readonly isFull?: boolean;
@@ -219,6 +220,14 @@ function notesOf(facts: HealthFacts): Reason[] {
     const advice = `if it will not come back: cfs admin client evict ${subject.slice(0, 8)}`;
     found.push(reason("mount-silent", `the mount ${mountName(mount)} is silent, and the others go on without it`, { subject, advice }));
   }
+  const { encryption = [] } = facts;
+  const plainCount = encryption.filter(({ state }) => state === "plain" || state === "converting").length;
+  if (plainCount > 0 && encryption.some(({ keyIds }) => keyIds.length > 0))
+    found.push(
+      reason("partly-encrypted", `plain data is left on ${plainCount} of ${encryption.length} drives`, {
+        advice: "see: cfs admin encryption status",
+      }),
+    );
   if (facts.reencodeWaiting > 0)
     found.push(reason("reencoding", `${facts.reencodeWaiting} segments wait to be re-encoded to full redundancy`));
   for (const [text, servers] of Map.groupBy(facts.slowIo, ({ text }) => text)) {

@@ -16,6 +16,7 @@ import type { Drive, Io } from "@cfs/storage";
 import type { TierHost } from "@cfs/tier";
 import type { ClusterFacts, DetourFacts } from "./cluster-health.ts";
 import type { NodeDetails, ProtectionDetails, SnapshotDetails } from "./details.ts";
+import { encryptionOf } from "./encryption-calls.ts";
 import { judgeHealth } from "./health.ts";
 import type { Health } from "./health.ts";
 import { withOldFields } from "./old-fields.ts";
@@ -172,6 +173,7 @@ export class NodeStatus {
       }),
       rawTotalBytes: report.rawTotalBytes,
       rawFreeBytes: report.rawFreeBytes,
+      encryption: encryptionOf(this.#parts),
       slowIo: reports.nodes.map((node) => ({ node, text: reports.of(node)?.slowIo ?? "" })),
       silentMs: upkeep.driveSet.silentMs,
       fatal: this.#parts.fatal(),

@@ -30,7 +30,7 @@ export type ReasonCode =
   | "repair-failed" | "state-damaged" | "no-coordinator" | "server-down" | "server-behind" | "server-silent" | "drive-lost"
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
-  | "lock-overdue" | "cache-too-large" | "tenant-full" | "tenant-no-quota"
+  | "lock-overdue" | "cache-too-large" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
   | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed" | "quota-full" | "quota-soft";
 
@@ -123,6 +123,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "tenant-no-quota": { level: "note", page: "tenants.md#watch-them", command: "cfs admin tenant list" },
   "server-drained": { level: "note", page: out, command: "" },
   "drive-draining": { level: "note", page: "drives.md#commands", command: "", story: sudden(driveEnd("takes data again")) },
+  "partly-encrypted": { level: "note", page: "encryption.md#convert-a-cluster", command: "cfs admin encryption status" },
   "drive-slow": { level: "note", page: fails, command: drives },
   "mount-detour": { level: "note", page: "servers.md#a-mount-does-not-reach-one-server", command: "cfs admin client list", story: lasting("all mounts reach server % directly again") },
   "mount-silent": { level: "note", page: "outages.md#a-machine-that-will-not-come-back", command: "cfs admin client list", story: sudden(mountEnd) },

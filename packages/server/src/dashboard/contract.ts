@@ -16,6 +16,7 @@ export const readMethods: readonly (keyof AdminService)[] = [
   "tenantList",
   "keyList",
   "retentionList",
+  "encryptionStatus",
   "cacheList",
   "quotaList",
   "reduceList",

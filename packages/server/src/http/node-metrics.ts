@@ -2,6 +2,7 @@
 import { datesOf } from "@cfs/api";
 import type { IndexState } from "@cfs/api";
 import { ownVersion } from "@cfs/core";
+import type { DriveSet, OwnEncryption } from "@cfs/drives";
 import { MetricSet } from "@cfs/metrics";
 import type { Relay } from "@cfs/rpc";
 import type { NodeSecrets } from "@cfs/trust";
@@ -11,15 +12,17 @@ export interface NodeMetricsParts {
   /** As /healthz judges it. */
   readonly isAvailable: () => boolean;
   readonly isCoordinating: () => boolean;
-  /** For how long no drive has answered; null while one does. */
-  readonly silentMs: () => number | null;
   /** Null without certificates. */
   readonly secrets: () => Pick<NodeSecrets, "certificate" | "authorities"> | null;
   readonly isServing: () => boolean;
-  readonly rebuiltBytes: () => number;
   /** Connections and calls from other machines, by reason; empty without certificates. */
   readonly rejections: () => Readonly<Record<string, number>>;
   readonly relay: Pick<Relay, "reports" | "relayedBytes">;
+  readonly upkeep: {
+    readonly driveSet: Pick<DriveSet, "silentMs">;
+    readonly rebuilder: { readonly rebuiltBytes: number };
+    readonly encryption: Pick<OwnEncryption, "drives">;
+  };
   readonly index: () => IndexState;
   /** The metrics of the engine; empty while this node does not serve. */
   readonly clusterText: () => Promise<string>;
@@ -38,7 +41,7 @@ export class NodeMetrics {
     set.counter(
       "cfs_rebuilt_here_bytes_total",
       "Bytes of fragments that this server has rebuilt or fetched for its own drives",
-      parts.rebuiltBytes,
+      () => parts.upkeep.rebuilder.rebuiltBytes,
     );
     set.counter("cfs_rejections_total", "Connections and calls from other machines that were rejected, by reason", () =>
       Object.entries(parts.rejections()).map(([reason, count]) => [{ reason }, count]),
@@ -58,11 +61,25 @@ export class NodeMetrics {
 
   #addState(): void {
     const [set, parts] = [this.#set, this.#parts];
+    const { driveSet, encryption } = parts.upkeep;
     const labels = { node: parts.identity.node, cluster_id: parts.identity.clusterId, version: ownVersion() };
     set.gauge("cfs_server_info", "Always 1; the labels say which server this is", () => [[labels, 1]]);
     set.gauge("cfs_server_available", "1 if programs can work through this server", () => Number(parts.isAvailable()));
     set.gauge("cfs_coordinating", "1 if this server is the coordinator", () => Number(parts.isCoordinating()));
-    set.gauge("cfs_drives_silent_seconds", "For how long no drive of this server has answered", () => (parts.silentMs() ?? 0) / 1000);
+    set.gauge("cfs_drives_silent_seconds", "For how long no drive of this server has answered", () => (driveSet.silentMs ?? 0) / 1000);
+    set.gauge(
+      "cfs_encrypted_drives",
+      "Drives of this server that are in service and hold no plain data",
+      () => encryption.drives.filter(({ state }) => state === "encrypted").length,
+    );
+    set.gauge("cfs_unconverted_bytes", "Plain file data from before the key of this server", () =>
+      encryption.drives.reduce((sum, { plainBytes }) => sum + plainBytes, 0),
+    );
+    set.gauge(
+      "cfs_master_keys",
+      "Master keys that open drives of this server; over 1 in an incomplete rotation",
+      () => new Set(encryption.drives.flatMap(({ keyIds }) => keyIds)).size,
+    );
     set.gauge("cfs_certificate_expiry_timestamp_seconds", "When the certificates of this server and of its authority end", () => {
       const secrets = parts.secrets();
       const certificates = secrets === null ? [] : Object.entries({ server: secrets.certificate, authority: secrets.authorities[0] });

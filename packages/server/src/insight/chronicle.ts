@@ -17,7 +17,7 @@ import { History, sampleMs } from "./history.ts";
 import { StateWatch } from "./state-watch.ts";
 import type { NewEvent } from "./state-watch.ts";
 
-export interface ChronicleParts extends Pick<HistoryExchangeParts, "keepers" | "call">, Pick<HistoryFilesParts, "drives"> {
+export interface ChronicleParts extends Pick<HistoryExchangeParts, "keepers" | "call">, Pick<HistoryFilesParts, "drives" | "keys"> {
   readonly self: number;
   /** All of the cluster. */
   readonly nodes: () => readonly { readonly number: number; readonly address: string }[];

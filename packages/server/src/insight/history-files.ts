@@ -8,6 +8,7 @@ import { constants, open, readFile, stat } from "node:fs/promises";
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
+import type { TextCipher } from "@cfs/storage";
 import { decodeHistory, encodeHistory } from "./history-format.ts";
 import type { History } from "./history.ts";
 
@@ -15,6 +16,7 @@ export interface HistoryFilesParts {
   readonly history: History;
   /** Those that are in service now. */
   readonly drives: () => readonly { readonly path: string; readonly driveId: string }[];
+  readonly keys: TextCipher;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -57,7 +59,8 @@ export class HistoryFiles {
 
   async #read(file: string): Promise<void> {
     try {
-      if ((await stat(file)).size <= fileBytesMax) this.#parts.history.add(decodeHistory(await readFile(file, "utf8")));
+      if ((await stat(file)).size <= fileBytesMax)
+        this.#parts.history.add(decodeHistory(this.#parts.keys.openText(file, await readFile(file, "utf8"))));
     } catch (reason) {
       const { code, message } = CfsError.from(reason);
       if (code !== "NOT_FOUND") this.#parts.logger.debug("a copy of the history was not read", { file, reason: message });
@@ -81,14 +84,15 @@ export class HistoryFiles {
   }
 
   async #write(path: string, driveId: string, copy: Copy): Promise<void> {
-    const { history, logger } = this.#parts;
+    const { history, keys, logger } = this.#parts;
+    const file = `${path}/${fileName}`;
     try {
       while (copy.position !== history.position) {
         // The drive may have been unmounted, or another one mounted in its place.
         if (!(await readFile(`${path}/identity.json`, "utf8")).includes(driveId)) throw new CfsError("NO_DEVICE", "it is another drive");
         const from = copy.appendedCount < appendedMax ? copy.position : null;
         const { records, position } = history.page(from ?? "", Number.POSITIVE_INFINITY);
-        await (from === null ? writePrivate : append)(`${path}/${fileName}`, encodeHistory(records));
+        await (from === null ? writePrivate : append)(file, keys.sealText(file, encodeHistory(records)));
         copy.appendedCount = from === null ? 0 : copy.appendedCount + records.length;
         copy.position = position;
       }

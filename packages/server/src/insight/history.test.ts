@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { maintenanceService } from "@cfs/api";
 import type { ClusterEvent } from "@cfs/api";
 import { silentLogger as logger, systemClock } from "@cfs/core";
+import { plainText } from "@cfs/storage";
 import fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
 import { HistoryExchange } from "./history-exchange.ts";
@@ -74,7 +75,7 @@ test("the files survive a torn line and a lost drive, and a drive of somebody el
   }
   const run = async (added: ClusterEvent): Promise<number[]> => {
     const history = new History("run");
-    const files = new HistoryFiles({ history, drives: () => drives, clock, logger });
+    const files = new HistoryFiles({ history, keys: plainText, drives: () => drives, clock, logger });
     history.onAdded = () => files.save();
     await files.whenRead();
     history.add([added]);

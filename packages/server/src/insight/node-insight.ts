@@ -18,7 +18,7 @@ import type { ChronicleParts } from "./chronicle.ts";
 import { Traffic } from "./traffic.ts";
 import type { TrafficSums } from "./traffic.ts";
 
-export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "drives" | "coordinator"> {
+export interface NodeInsightParts extends NodeCallsParts, Pick<ChronicleParts, "drives" | "keys" | "coordinator"> {
   readonly replicas: Pick<Replicas, "self" | "voters" | "map">;
   readonly isUp: (node: number) => boolean;
   /** It is known to run an older release. */

@@ -50,7 +50,7 @@ export async function serveReadOnly(parts: PhaseParts, options: ServerOptions): 
   mustKnowRules(new KvState(loader.spaces[0] as KeySpace).superblock()?.rulesVersion ?? 1);
   await using stack = new AsyncDisposableStack();
   const trust = await NodeTrust.open(
-    { ...machine, log: trustLogIn(loader.spaces[0] as KeySpace), paths: () => data },
+    { ...machine, log: trustLogIn(loader.spaces[0] as KeySpace), keys: target.keys, paths: () => data },
     { ...options, clusterId, nodeId, isInit: options.isInit && !belongToCluster(data) },
   );
   stack.defer(() => trust?.close());

@@ -13,12 +13,13 @@ import type { DriveRecord, KeySpace } from "@cfs/namespace";
 import { ChangedKeys, RecentTerms, noUpdate, stateSpace } from "@cfs/replication";
 import type { FileGroupLog, GroupUpdate } from "@cfs/replication";
 import { AbandonableIo, RingIo } from "@cfs/storage";
-import type { BufferPool, MirroredKv } from "@cfs/storage";
+import type { BufferPool, DriveKeys, KeySource, MirroredKv } from "@cfs/storage";
 import { encodeSettings, restoreKey } from "@cfs/tier";
 import type { TierSettings } from "@cfs/tier";
 import type { ConsistentSet, Head } from "@cfs/tier/bucket";
 import type { MachineParts, SetLoader, Stamp } from "@cfs/tier/recovery";
 import { encodeStamps } from "@cfs/tier/recovery";
+import { openDriveKeys } from "../encrypted-places.ts";
 import { openState } from "../main.ts";
 
 export interface RestoreMark {
@@ -49,17 +50,19 @@ export async function checkDirectories(data: readonly string[]): Promise<void> {
 
 export class RestoredDrives {
   readonly drives: OpenDrives;
+  readonly keys: DriveKeys;
   readonly kv: MirroredKv;
   readonly pool: BufferPool;
   readonly #log: FileGroupLog;
   readonly #stack: AsyncDisposableStack;
 
   private constructor(
-    { drives, kv, pool }: Pick<RestoredDrives, "drives" | "kv" | "pool">,
+    { drives, keys, kv, pool }: Pick<RestoredDrives, "drives" | "keys" | "kv" | "pool">,
     log: FileGroupLog,
     stack: AsyncDisposableStack,
   ) {
     this.drives = drives;
+    this.keys = keys;
     this.kv = kv;
     this.pool = pool;
     this.#log = log;
@@ -67,12 +70,13 @@ export class RestoredDrives {
   }
 
   /** The drives must be empty, or those of a restore that was interrupted. */
-  static async open({ clock, random }: MachineParts, data: readonly string[]): Promise<RestoredDrives> {
+  static async open({ clock, random }: MachineParts, data: readonly string[], driveKey?: KeySource): Promise<RestoredDrives> {
     await checkDirectories(data);
     await using stack = new AsyncDisposableStack();
-    const io = new AbandonableIo(await RingIo.open({ poolBytes: 64 << 20, threadCount: 8 }));
-    stack.defer(() => io.shutDown());
-    const parts = { io, clock, random, logger: silentLogger };
+    const ring = stack.use(await RingIo.open({ poolBytes: 64 << 20, threadCount: 8 }));
+    const keys = await openDriveKeys({ io: ring, clock, random, logger: silentLogger }, { data, driveKey });
+    const io = new AbandonableIo(keys.io);
+    const parts = { io, keys, clock, random, logger: silentLogger };
     const drives = await openDrives(parts, data, { isDegraded: false });
     stack.defer(() => drives.close());
     const kv = await openState(parts, drives, () => undefined);
@@ -87,7 +91,7 @@ export class RestoredDrives {
     const { log } = await openNodeLog({ ...parts, drives: list, driveClock: clock }, options, () => undefined);
     stack.defer(() => log.close());
     if (!isBegun && log.groups.size > 0) throw inUse(data.join(", "));
-    return new RestoredDrives({ drives, kv, pool: io.pool }, log, stack.move());
+    return new RestoredDrives({ drives, keys, kv, pool: io.pool }, log, stack.move());
   }
 
   get mark(): RestoreMark | null {

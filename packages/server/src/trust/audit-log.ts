@@ -10,6 +10,7 @@ import { constants, open, readFile } from "node:fs/promises";
 import { CfsError, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
+import type { TextCipher } from "@cfs/storage";
 import { auditLine, auditStart, verifyAudit } from "@cfs/trust";
 import type { AuditFact, AuditPlace } from "@cfs/trust";
 
@@ -20,6 +21,7 @@ const recentMax = 1_000;
 
 export interface AuditLogParts {
   readonly paths: () => readonly string[];
+  readonly keys: TextCipher;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -58,7 +60,7 @@ export class AuditLog {
 
   async #spread(): Promise<void> {
     const parts = this.#parts;
-    const copies = await Promise.all(parts.paths().map(async (path) => ({ path, text: await textAt(path) })));
+    const copies = await Promise.all(parts.paths().map(async (path) => ({ path, text: await textAt(parts.keys, path) })));
     let best = { text: "", place: auditStart };
     for (const { path, text } of copies) {
       // A crash can leave a part of the last line.
@@ -69,7 +71,8 @@ export class AuditLog {
     }
     // What was changed stays as evidence on its own drive.
     const isReplaceable = (text: string): boolean => text !== best.text && best.text.startsWith(text.slice(0, text.lastIndexOf("\n") + 1));
-    for (const { path, text } of copies) if (isReplaceable(text)) await writePrivate(`${path}/${auditName}`, best.text);
+    for (const { path, text } of copies)
+      if (isReplaceable(text)) await writePrivate(fileOn(path), parts.keys.sealText(fileOn(path), best.text));
     if (best.place.seq > this.#place.seq) [this.#place, this.#recent] = [best.place, []];
     this.#whole = new Set(copies.map(({ path }) => path));
   }
@@ -107,11 +110,11 @@ export class AuditLog {
 
   /** False when no drive has the text. One that is only slow keeps getting lines. */
   async #append(text: string): Promise<boolean> {
-    const { clock, logger, paths } = this.#parts;
+    const { clock, keys, logger, paths } = this.#parts;
     const whole = new Set(paths().filter((path) => this.#whole.has(path)));
     this.#whole = whole;
     const writes = [...whole].map((path) =>
-      append(`${path}/${auditName}`, text).catch((reason: unknown) => {
+      append(fileOn(path), keys.sealText(fileOn(path), text)).catch((reason: unknown) => {
         whole.delete(path);
         logger.error("the audit log could not be written to a drive", { path, reason: CfsError.from(reason).message });
         throw reason;
@@ -139,7 +142,7 @@ export class AuditLog {
 
   /** The whole log, from the drive that has most of it. */
   async text(): Promise<string> {
-    const texts = await Promise.all(this.#parts.paths().map(textAt));
+    const texts = await Promise.all(this.#parts.paths().map((path) => textAt(this.#parts.keys, path)));
     return texts.reduce((longest, text) => (text.length > longest.length ? text : longest), "");
   }
 
@@ -157,11 +160,14 @@ export class AuditLog {
   }
 }
 
-async function textAt(directory: string): Promise<string> {
-  return readFile(`${directory}/${auditName}`, "utf8").catch((reason: unknown) => {
+const fileOn = (drive: string): string => `${drive}/${auditName}`;
+
+async function textAt(keys: TextCipher, directory: string): Promise<string> {
+  const stored = await readFile(fileOn(directory), "utf8").catch((reason: unknown) => {
     if ((reason as NodeJS.ErrnoException).code === "ENOENT") return "";
     throw reason;
   });
+  return keys.openText(fileOn(directory), stored);
 }
 
 async function append(path: string, text: string): Promise<void> {

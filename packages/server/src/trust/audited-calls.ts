@@ -73,6 +73,8 @@ export function auditedCalls(calls: Handlers<AdminService>, witnesses: Witnesses
     driveAdd: unary("add drive", calls.driveAdd),
     driveRemove: unary("remove drive", calls.driveRemove),
     driveReplace: unary("replace drive", calls.driveReplace),
+    encryptionRotate: unary("rotate drive key", calls.encryptionRotate),
+    encryptionConvert: stream("encrypt drives", calls.encryptionConvert),
     clientEvict: unary("evict client", calls.clientEvict),
     rateSet: unary("set rate", calls.rateSet),
     nodeDrain: unary("drain node", calls.nodeDrain),

@@ -5,6 +5,7 @@ import { join } from "node:path";
 import { trustService } from "@cfs/api";
 import { silentLogger, systemClock, systemRandom } from "@cfs/core";
 import { applyCommand, KvState, MemoryKv } from "@cfs/namespace";
+import { plainText } from "@cfs/storage";
 import { RpcServer, serveUnary } from "@cfs/rpc";
 import {
   createAuthority,
@@ -52,7 +53,7 @@ beforeEach(() => {
     auditLine: (node: string, seq: number) => state.auditLine(node, seq),
     run: async (command: Parameters<typeof applyCommand>[1]) => applyCommand(state, command, context),
   };
-  parts = { log, clock: systemClock(), random: systemRandom(), logger: silentLogger, paths: () => drives };
+  parts = { log, keys: plainText, clock: systemClock(), random: systemRandom(), logger: silentLogger, paths: () => drives };
   options = { clusterId, nodeId, isInit: false, home, authoritySecret: null, advertise: [] };
 });
 

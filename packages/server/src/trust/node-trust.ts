@@ -14,6 +14,7 @@ import { CfsError, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { addressOf, clusterSecurity } from "@cfs/rpc";
 import type { Address, ClientSecurity, RpcServer } from "@cfs/rpc";
+import type { TextCipher } from "@cfs/storage";
 import { createAuthority, createRequest, CredentialStore, keyringLabel, lifetimes } from "@cfs/trust";
 import type { NodeSecrets, PeerIdentity } from "@cfs/trust";
 import { AuditLog } from "./audit-log.ts";
@@ -31,6 +32,7 @@ export interface NodeTrustParts extends Omit<ClusterTrustParts, "addresses"> {
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
+  readonly keys: TextCipher;
   readonly paths: () => readonly string[];
   /** The secrets of this node have changed. */
   readonly onRenewed?: () => void;

@@ -9,6 +9,7 @@ import { readFile } from "node:fs/promises";
 import { CfsError, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { writePrivate } from "@cfs/drives";
+import type { TextCipher } from "@cfs/storage";
 import { decodeNodeSecrets, encodeNodeSecrets, secretsName } from "@cfs/trust";
 import type { NodeSecrets } from "@cfs/trust";
 
@@ -18,6 +19,7 @@ const writeWaitMs = 3_000;
 export interface SecretsFilesParts {
   /** The directories of the drives that are in service now. */
   readonly paths: () => readonly string[];
+  readonly keys: TextCipher;
   readonly clock: Clock;
   readonly logger: Logger;
 }
@@ -33,13 +35,13 @@ export class SecretsFiles {
    * Null on a node that belongs to no cluster. A damaged copy counts only when there is no other.
    */
   async read({ clusterId, nodeId }: Pick<NodeSecrets, "clusterId" | "nodeId">): Promise<NodeSecrets | null> {
-    const { logger, paths } = this.#parts;
+    const { keys, logger, paths } = this.#parts;
     let newest: NodeSecrets | null = null;
     let damage: CfsError | null = null;
     for (const directory of paths()) {
       const path = `${directory}/${secretsName}`;
       try {
-        const text = await readFile(path, "utf8");
+        const text = keys.openText(path, await readFile(path, "utf8"));
         const secrets = decodeNodeSecrets(text, path);
         if (secrets.clusterId !== clusterId || secrets.nodeId !== nodeId) throw new CfsError("CORRUPT", `${path} belongs to another node`);
         if (secrets.version > (newest?.version ?? -1)) newest = secrets;
@@ -56,12 +58,13 @@ export class SecretsFiles {
 
   /** Throws when no drive took it. */
   async write(secrets: NodeSecrets): Promise<void> {
-    const { clock, logger, paths } = this.#parts;
+    const { clock, keys, logger, paths } = this.#parts;
     const text = encodeNodeSecrets(secrets);
     let written = 0;
     const writes = paths().map(async (directory) => {
       try {
-        await writePrivate(`${directory}/${secretsName}`, text);
+        const path = `${directory}/${secretsName}`;
+        await writePrivate(path, keys.sealText(path, text));
         written++;
       } catch (reason) {
         logger.warn("the node's secrets could not be written to a drive", { path: directory, reason: CfsError.from(reason).message });

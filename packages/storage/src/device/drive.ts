@@ -12,6 +12,8 @@ import { statfs } from "node:fs/promises";
 import { assert, CfsError } from "@cfs/core";
 import type { Clock, ClusterId, DriveId, NodeId, Random } from "@cfs/core";
 
+import { lacksKey } from "../encryption/drive-keys.ts";
+import type { DriveKeys } from "../encryption/drive-keys.ts";
 import { Ballast } from "./ballast.ts";
 import type { DriveLock, DriveLocker } from "./drive-lock.ts";
 import { lockDrive } from "./drive-lock.ts";
@@ -24,6 +26,8 @@ export interface DriveParts {
   readonly io: Io;
   readonly clock: Clock;
   readonly random: Random;
+  /** Without them, new drives are plain and encrypted ones are refused. */
+  readonly keys?: DriveKeys;
   /** Default: lockDrive. */
   readonly lock?: DriveLocker;
   /** Size of the file system of a path; default: statfs(2). */
@@ -118,7 +122,8 @@ export class Drive {
       const driveId = Buffer.from(parts.random.bytes(new Uint8Array(16))).toString("hex") as DriveId;
       const createdAt = new Date(parts.clock.wallTime().sec * 1000).toISOString();
       const { clusterId, nodeId, node = 1 } = owner;
-      const identity: DriveIdentity = { format: driveFormat, clusterId, nodeId, node, driveId, createdAt };
+      const plain: DriveIdentity = { format: driveFormat, clusterId, nodeId, node, driveId, createdAt };
+      const identity = (await parts.keys?.withNewKey(plain)) ?? plain;
       await makeDirectories(parts.io, path);
       await writePendingIdentity(parts.io, path, identity);
       const drive = new Drive(parts, path, identity, await Ballast.open(parts.io, path), lock);
@@ -136,6 +141,7 @@ export class Drive {
     if (!names.includes(identityName)) throw missingIdentity(path, names);
     const identity = await readIdentity(parts.io, path);
     if (owner !== null) checkOwner(path, identity, owner);
+    if (identity.wraps !== undefined && parts.keys?.unlock(path, identity) === undefined) throw lacksKey(path);
     const lock = (parts.lock ?? lockDrive)(path);
     try {
       const ballast = await Ballast.open(parts.io, path);
@@ -240,7 +246,8 @@ export async function probeDrive(parts: Pick<DriveParts, "io" | "clock" | "rando
   const name = `${path}/probe.tmp`;
   const block = await io.pool.takeOrWait(blockBytes);
   try {
-    random.bytes(block.subarray(0, 64));
+    // The pool does not clear its memory, which has held the data of users.
+    random.bytes(block.fill(0).subarray(0, 64));
     const expected = Buffer.from(block.subarray(0, 64));
     const begin = clock.monotonicMs();
     const file = await io.open(name, { ...openDurable, create: true });

@@ -6,6 +6,7 @@
  * by the pending ones which drives still belong to those that have a name.
  *
  * { "format": 2, "clusterId": 32 hex, "nodeId": 32 hex, "node": its number, 1 where it is missing, "driveId": 32 hex, "createdAt": ISO time }
+ * An encrypted drive has format 3, which older releases refuse, and "wraps": [{ "keyId", "sealed" }].
  * More members may follow: they are kept out.
  */
 import { CfsError } from "@cfs/core";
@@ -18,9 +19,21 @@ import { openPlain } from "./io.ts";
 const pendingName = "identity.json.tmp";
 export const identityName = "identity.json";
 export const driveFormat = 2;
+export const encryptedDriveFormat = 3;
 /** An identity is far smaller; more is no identity. */
 const identityBytesMax = 65_536;
 const idPattern = /^[0-9a-f]{32}$/;
+
+/** The data key of a drive, sealed with one master key (drive-cipher.ts). */
+export interface KeyWrap {
+  readonly keyId: string;
+  readonly sealed: string;
+}
+
+function isWrap(value: unknown): value is KeyWrap {
+  const { keyId, sealed } = (value ?? {}) as Readonly<Record<string, unknown>>;
+  return typeof keyId === "string" && /^[0-9a-f]{16}$/.test(keyId) && typeof sealed === "string";
+}
 
 export interface DriveIdentity {
   readonly format: number;
@@ -30,6 +43,8 @@ export interface DriveIdentity {
   readonly node: number;
   readonly driveId: DriveId;
   readonly createdAt: string;
+  /** Only of an encrypted drive. */
+  readonly wraps?: readonly KeyWrap[];
 }
 
 export function parseIdentity(text: string, path: string): DriveIdentity {
@@ -52,10 +67,10 @@ export function parseIdentity(text: string, path: string): DriveIdentity {
     createdAt,
   } = fields as Readonly<Record<"format" | "clusterId" | "nodeId" | "node" | "driveId" | "createdAt", unknown>>;
   if (typeof format !== "number" || !Number.isSafeInteger(format) || format < 1) throw damaged("its format is not a number");
-  if (format > driveFormat) {
+  if (format > encryptedDriveFormat) {
     throw new CfsError(
       "NOT_SUPPORTED",
-      `${path} has format ${format}, and this cfs reads formats up to ${driveFormat}; start the cfs that wrote it, or a newer one`,
+      `${path} has format ${format}, and this cfs reads formats up to ${encryptedDriveFormat}; start the cfs that wrote it, or a newer one`,
     );
   }
   if (format < driveFormat) {
@@ -68,7 +83,13 @@ export function parseIdentity(text: string, path: string): DriveIdentity {
   }
   if (typeof node !== "number" || !Number.isSafeInteger(node) || node < 1) throw damaged("the number of its node is none");
   if (typeof createdAt !== "string") throw damaged("its createdAt is missing");
-  return { format, clusterId: clusterId as ClusterId, nodeId: nodeId as NodeId, node, driveId: driveId as DriveId, createdAt };
+  const identity = { format, clusterId: clusterId as ClusterId, nodeId: nodeId as NodeId, node, driveId: driveId as DriveId, createdAt };
+  const { wraps } = fields;
+  if (format === driveFormat && wraps === undefined) return identity;
+  // One flipped bit turns format 3 into 2, and such a drive must not pass for a plain one.
+  if (format === driveFormat || !Array.isArray(wraps) || wraps.length === 0 || !wraps.every(isWrap))
+    throw damaged("its keys do not fit its format");
+  return { ...identity, wraps };
 }
 
 export function readIdentity(io: Io, directory: string): Promise<DriveIdentity> {

@@ -12,6 +12,8 @@
  * Requests run concurrently and in no order; who needs one waits for the first. Buffers are borrowed until the promise settles:
  * they must not be changed, given back or transferred before. Every failure is a CfsError that names path, offset and length.
  */
+import type { SectorCipher } from "@cfs/native";
+
 import type { BufferPool } from "./buffer-pool.ts";
 
 /** Offsets, lengths and addresses on a direct file are multiples of this. */
@@ -40,8 +42,9 @@ export interface IoFile {
   /**
    * Gives the descriptor to `borrow`, unless the file is lent already or closing. Closing calls
    * what `borrow` has returned, and waits for it. Missing where a file has no descriptor.
+   * What is read from it needs `cipher`, if there is one.
    */
-  lend?(borrow: (fd: number) => () => Promise<void>): void;
+  lend?(borrow: (fd: number, cipher?: SectorCipher) => () => Promise<void>): void;
 }
 
 export type IoKind = "io_uring" | "threads" | "memory";

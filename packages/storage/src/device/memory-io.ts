@@ -9,6 +9,7 @@ import { dirname } from "node:path";
 
 import { assert, CfsError } from "@cfs/core";
 import type { Random } from "@cfs/core";
+import { isPageMemory } from "@cfs/native";
 
 import { BufferPool } from "./buffer-pool.ts";
 import { blockBytes, lengthOf } from "./io.ts";
@@ -224,7 +225,7 @@ export class MemoryIo implements Io {
     if (!file.options.direct) return;
     assert(offsetBytes % blockBytes === 0, "a direct request begins at a block");
     for (const view of views) {
-      assert(view.buffer === this.pool.memory, "a view of a direct request lies in the pool");
+      assert(view.buffer === this.pool.memory || isPageMemory(view.buffer), "a view of a direct request lies in the pool");
       assert(
         view.byteOffset % blockBytes === 0 && view.byteLength % blockBytes === 0,
         "a view of a direct request is made of whole blocks",

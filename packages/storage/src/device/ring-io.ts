@@ -9,7 +9,16 @@
  * is closed only when no request on it is queued or in flight, so a late request can never hit another file.
  */
 import { assert, CfsError } from "@cfs/core";
-import { openRing, ringCompletionWords, ringFlagDirect, ringHeaderWords, ringOperation, ringViewsMax, ringViewWords } from "@cfs/native";
+import {
+  isPageMemory,
+  openRing,
+  ringCompletionWords,
+  ringFlagDirect,
+  ringHeaderWords,
+  ringOperation,
+  ringViewsMax,
+  ringViewWords,
+} from "@cfs/native";
 import type { Ring, RingEngine } from "@cfs/native";
 
 import { BufferPool } from "./buffer-pool.ts";
@@ -399,7 +408,7 @@ function checkViews(file: RingFile, views: readonly Uint8Array[], offsetBytes: n
   if (!file.options.direct) return;
   assert(offsetBytes % blockBytes === 0, "a direct request begins at a block");
   for (const view of views) {
-    assert(view.buffer === memory, "a view of a direct request lies in the pool");
+    assert(view.buffer === memory || isPageMemory(view.buffer), "a view of a direct request lies in the pool");
     assert(view.byteOffset % blockBytes === 0 && view.byteLength % blockBytes === 0, "a view of a direct request is made of whole blocks");
   }
 }

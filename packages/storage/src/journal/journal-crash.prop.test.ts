@@ -107,13 +107,13 @@ async function round(
   return Math.max(retired, acknowledged - Math.floor(random.next() * 20) - 20);
 }
 
-it("an acknowledged entry survives every power cut", { timeout: 120_000 }, async () => {
+it.each([false, true])("an acknowledged entry survives every power cut; encrypted: %s", { timeout: 120_000 }, async (isEncrypted) => {
   expect.hasAssertions();
   await fc.assert(
     fc.asyncProperty(fc.integer(), fc.integer({ min: 1, max: 4 }), async (seed, driveCount) => {
       const weather = new Weather(seed);
       const random = seededRandom(seed ^ 0x5555);
-      const bed = await bedWith({ seed, driveCount, schedule: weather.schedule });
+      const bed = await bedWith({ seed, driveCount, isEncrypted, schedule: weather.schedule });
       const log: Written[] = [];
       let applied = 0;
       for (let turn = 0; turn < 5; turn++) {
@@ -122,6 +122,6 @@ it("an acknowledged entry survives every power cut", { timeout: 120_000 }, async
         applied = await round(bed, weather, random, log, applied, turn);
       }
     }),
-    { numRuns: Number(process.env["CFS_CRASH_RUNS"] ?? 40) },
+    { numRuns: Number(process.env["CFS_CRASH_RUNS"] ?? (isEncrypted ? 15 : 40)) },
   );
 });

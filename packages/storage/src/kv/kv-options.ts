@@ -27,7 +27,7 @@ export interface MirroredKvListener {
   onResync(directory: string, entryCount: number, isDone: boolean): void;
 }
 
-export interface MirroredKvOptions {
+export interface MirroredKvOptions extends Pick<EngineOptions, "keyOf"> {
   /** Whose state it is, the node's id: a directory with another one is refused. */
   readonly storeId: string;
   /** Default 8 MiB. Only the member that is read fills its cache. */
@@ -56,6 +56,7 @@ export function optionsOf(options: MirroredKvOptions): KvSettings {
     flushDelayMs: 50,
     pendingBytesMax: 4 * mebibyte,
     stallMs: 10_000,
+    keyOf: () => undefined,
     ...options,
   };
 }

@@ -29,6 +29,8 @@ export interface EngineOptions {
   readonly cacheBytes?: number;
   /** Memory that takes writes before they become a table; there can be two. Default 2 MiB. */
   readonly writeBufferBytes?: number;
+  /** The key that encrypts a directory. Default: none. */
+  readonly keyOf?: (directory: string) => Buffer | undefined;
 }
 
 export type EngineSnapshot = ReturnType<Rocks["snapshot"]>;
@@ -87,15 +89,16 @@ export class RocksEngine {
 
   /** Makes the directory if it is missing. BUSY when it is in use, CORRUPT when it is damaged. */
   static async open(directory: string, options: EngineOptions = {}): Promise<RocksEngine> {
+    const key = options.keyOf?.(directory);
     await mkdir(directory, { recursive: true });
     const names = await readdir(directory);
     // RocksDB would begin a new database there, and delete the tables.
     if (!names.includes("CURRENT") && names.some((name) => name.endsWith(".sst")))
       throw new CfsError("CORRUPT", `the database ${directory} has tables, but its file CURRENT is missing`);
-    const db = await Rocks.open(directory, optionString(options, "kXXH3")).catch((reason: unknown) => {
+    const db = await Rocks.open(directory, optionString(options, "kXXH3"), key).catch((reason: unknown) => {
       // RocksDB before 6.27 rejects that option, before it touches the directory.
       if (!CfsError.from(reason).message.includes("Invalid argument")) throw reason;
-      return Rocks.open(directory, optionString(options, "kxxHash64"));
+      return Rocks.open(directory, optionString(options, "kxxHash64"), key);
     });
     try {
       return new RocksEngine(directory, db, await lastStamp(directory, db));

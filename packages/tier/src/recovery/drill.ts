@@ -62,7 +62,7 @@ export async function runDrill(node: TierNode, job: Job, sampleCount: number): P
     { clock, log: logger },
     [directory],
     { onMemberFailed: () => undefined, onResync: () => undefined },
-    { storeId: host.clusterId },
+    { storeId: host.clusterId, keyOf: (path) => host.stateKeyOf?.(path) },
   );
   stack.defer(() => kv.close());
   const loader = await SetLoader.open({ bucket, kv, job }, { set, shardCount: head.shardCount, loadedCount: 0 });

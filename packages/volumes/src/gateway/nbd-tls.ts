@@ -14,6 +14,7 @@ import { OwnCertificate } from "@cfs/client";
 import { CfsError, silentLogger, systemClock, tenantIdOf } from "@cfs/core";
 import { clusterSecurity, serverText, UnaryClient } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
+import type { KeySource } from "@cfs/storage";
 import { decodeNodeSecrets, parseIdentityUri, secretsName } from "@cfs/trust";
 import type { NodeSecrets } from "@cfs/trust";
 import type { NbdSecurity } from "../nbd/connection.ts";
@@ -42,10 +43,11 @@ export function directoryTls(directory: string): Promise<NbdSecurity> {
   return checked({ credentials, refusal: async () => null }, "name a directory with ca-cert.pem, server-cert.pem and server-key.pem");
 }
 
-export function clusterTls(drive: string, server: ServerAddress): Promise<NbdSecurity> {
+export async function clusterTls(drive: string, server: ServerAddress, driveKey: KeySource | null): Promise<NbdSecurity> {
   const clock = systemClock();
   const path = join(drive, secretsName);
-  const secrets = async (): Promise<NodeSecrets> => decodeNodeSecrets(await readFile(path, "utf8"), path);
+  const read = await (await import("@cfs/storage")).driveTextReader(drive, secretsName, driveKey);
+  const secrets = async (): Promise<NodeSecrets> => decodeNodeSecrets(await read(), path);
   const enrolments = async (): Promise<readonly EnrolmentRecord[]> => {
     const own = await secrets();
     await using client = await UnaryClient.openAny({ clock, security: clusterSecurity(clock, own.clusterId, own) }, server, patience);

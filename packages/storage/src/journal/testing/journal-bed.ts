@@ -6,6 +6,9 @@ import { FaultyIo } from "../../device/faulty-io.ts";
 import type { Io } from "../../device/io.ts";
 import { MemoryIo } from "../../device/memory-io.ts";
 import { seededRandom } from "../../device/seeded-random.ts";
+import { DriveCipher } from "../../encryption/drive-cipher.ts";
+import { EncryptedDrive } from "../../encryption/encrypted-drive.ts";
+import { EncryptedIo } from "../../encryption/encrypted-io.ts";
 import { crc32cTable } from "../crc32c.ts";
 import type { JournalDrive } from "../journal-drives.ts";
 import type { JournalOptions } from "../journal-options.ts";
@@ -64,6 +67,15 @@ export interface BedOptions {
   readonly driveCount?: number;
   readonly schedule?: (settle: () => void) => void;
   readonly capacityBytes?: number;
+  readonly isEncrypted?: boolean;
+}
+
+function encrypting(io: Io, drives: readonly JournalDrive[]): Io {
+  const random = seededRandom(3);
+  const byPath = new Map(
+    drives.map(({ driveId, path }) => [path, new EncryptedDrive(io, path, new DriveCipher(random, driveId), new Map())]),
+  );
+  return new EncryptedIo(io, (path) => byPath.get(path));
 }
 
 export async function bedWith(options: BedOptions = {}): Promise<Bed> {
@@ -82,7 +94,7 @@ export async function bedWith(options: BedOptions = {}): Promise<Bed> {
   const clock = new HandClock();
   return {
     memory,
-    io: new FaultyIo({ io: memory, clock }),
+    io: new FaultyIo({ io: options.isEncrypted === true ? encrypting(memory, drives) : memory, clock }),
     clock,
     drives,
     failed: [],
