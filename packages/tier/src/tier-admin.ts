@@ -114,7 +114,9 @@ export class TierAdmin {
     }
   }
 
-  async #uploadAll({ node, sets }: TierLead): Promise<void> {
+  async #uploadAll(lead: TierLead): Promise<void> {
+    const { node, sets } = lead;
+    await lead.whenDeduplicated();
     sets.doubt();
     await sets.sync();
     if (node.tier.settings.options.mode === "cache") return;

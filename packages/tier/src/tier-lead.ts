@@ -1,6 +1,6 @@
 /** What only the coordinator does for the tier: sets, policies, garbage, drills and the status. */
 import type { TierStatus } from "@cfs/api";
-import { CfsError, formatBytes, formatDuration, inParallel, isDefect, Periodic, Serial, waitAtMost } from "@cfs/core";
+import { CfsError, formatBytes, formatDuration, inParallel, isDefect, pause, Periodic, Serial, waitAtMost } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
 import { sumOf } from "@cfs/engine";
 import type { Worker, WorkerPlan } from "@cfs/engine";
@@ -25,6 +25,9 @@ const lagWarningMs = 300_000;
 /** The limit of the lag while no upload ends. */
 const stallWarningMs = 60_000;
 const scheduledSampleCount = 100;
+
+/** So long may deduplication delay a recovery point. */
+const dedupeWaitMs = 30_000;
 
 export class TierLead {
   readonly node: TierNode;
@@ -107,8 +110,17 @@ export class TierLead {
     const { isActive, clock, settings } = this.node.tier;
     const waitMs = this.sets.problem === null ? settings.options.intervalMs : 2_000;
     if (!isActive || clock.monotonicMs() - this.#lastMs.set < waitMs) return;
+    if (settings.options.mode === "cache" && this.sets.mark !== null && this.sets.problem === null) await this.whenDeduplicated();
     this.#lastMs.set = clock.monotonicMs();
     await this.sets.sync();
+  }
+
+  /** A cut before that would upload copies. The wait is short, because new data is at risk. */
+  async whenDeduplicated(): Promise<void> {
+    const { engine, clock } = this.node.tier;
+    const endMs = clock.monotonicMs() + dedupeWaitMs;
+    const mayWait = (): boolean => clock.monotonicMs() < endMs && !this.#closed.signal.aborted && !engine.others.isAnyAway;
+    while (mayWait() && (await engine.reduction.pending()).files > 0) await pause(clock, 250);
   }
 
   async #collect(): Promise<void> {
