@@ -26,6 +26,7 @@ const waitingScans = new Set(
     "keep/keep-state.ts",
     "trash/trash-state.ts",
     "trees/tree-state.ts",
+    "dedupe/dedupe-state.ts",
     "quotas/quota-state.ts",
     "feed/feed-state.ts",
     "feed/batch-reader.ts",

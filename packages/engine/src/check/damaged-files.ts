@@ -1,4 +1,5 @@
 /** From damaged segments to the paths of the files that lie in them. */
+import { slicesOf } from "@cfs/core";
 import type { InodeNumber, SegmentId } from "@cfs/core";
 import type { Engine } from "../engine.ts";
 import type { Inspection } from "../inspection.ts";
@@ -7,6 +8,8 @@ import { SnapshotPaths } from "./snapshot-paths.ts";
 
 /** Files named for one segment. */
 const filesShown = 20;
+/** Characters of all further lines, which travel in one message. */
+const furtherLengthMax = 500_000;
 
 /**
  * For each segment, the files in it: a path, or "inode N" where it has no name. Bytes that only
@@ -48,4 +51,19 @@ export function heldFiles(files: readonly string[] = []): string {
   if (files.length === 0) return "";
   const more = files.length - filesShown;
   return `; holds parts of ${files.slice(0, filesShown).join(", ")}${more > 0 ? ` and ${more} more files` : ""}`;
+}
+
+/** Findings that name the files which `heldFiles` only counts. Earlier segments go first. */
+export function furtherFiles(ids: readonly SegmentId[], files: ReadonlyMap<SegmentId, readonly string[]>): string[] {
+  const lines: string[] = [];
+  let [length, unlistedCount] = [0, 0];
+  for (const id of new Set(ids)) {
+    for (const names of slicesOf(files.get(id)?.slice(filesShown) ?? [], filesShown)) {
+      const line = `segment ${id} also holds parts of ${names.join(", ")}`;
+      length += line.length;
+      if (length <= furtherLengthMax) lines.push(line);
+      else unlistedCount += names.length;
+    }
+  }
+  return unlistedCount === 0 ? lines : [...lines, `${unlistedCount} more names of files are not listed`];
 }

@@ -16,7 +16,7 @@ import { fragmentBlockBytes } from "@cfs/storage";
 import type { Damage } from "@cfs/storage";
 import type { Engine } from "../engine.ts";
 import { AbsentDrives } from "./absent-drives.ts";
-import { filesIn, heldFiles } from "./damaged-files.ts";
+import { filesIn, furtherFiles, heldFiles } from "./damaged-files.ts";
 import { reportWhile } from "./running-report.ts";
 
 export interface ScrubParts {
@@ -182,13 +182,16 @@ class ScrubRun {
       this.#damaged.map(({ segment }) => segment),
       signal,
     );
+    const unrepaired: SegmentId[] = [];
     for (const { segment: id, fragment, where, reason } of this.#damaged) {
       const still = await this.#stillWrong(id, fragment);
       if (still === null) this.fragmentsRepaired++;
+      else unrepaired.push(id);
       const problem = problems.find((one) => one.segment === id && one.fragment === fragment);
       const result = still === null ? "repaired" : `not repaired (${problem?.reason ?? still.text})`;
       this.#findings.push(`fragment ${fragment} of segment ${id} on ${where}: ${reason}; ${result}${heldFiles(files.get(id))}`);
     }
+    this.#findings.push(...furtherFiles(unrepaired, files));
     const more = this.fragmentsBad - this.#damaged.length - this.#absent.fragments.length;
     if (more > 0) this.#findings.push(`${more} more wrong fragments are not listed; run the scrub again`);
   }

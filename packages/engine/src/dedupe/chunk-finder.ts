@@ -10,6 +10,7 @@ import { regionBytes } from "@cfs/namespace";
 import type { Fingerprint, KvState, QueuedFile } from "@cfs/namespace";
 import type { SegmentPacker } from "@cfs/storage";
 import type { ReadPath } from "../read/read-path.ts";
+import { hasRoomForUsers } from "../reclaim/back-references.ts";
 import type { ChunkSource } from "../reclaim/moves.ts";
 import type { Stretch } from "../reclaim/stretches.ts";
 import { partOf } from "./file-windows.ts";
@@ -85,7 +86,7 @@ export class ChunkFinder {
   async storedCopy(state: KvState, { fingerprint, bytes, uses }: FoundChunk): Promise<ChunkSource | null> {
     const id = state.dedupe.lookUp(fingerprint);
     const segment = id !== null && state.dedupe.isAlive(id) ? state.segment(id.segment) : null;
-    if (id === null || segment === null || segment.places.length === 0) return null;
+    if (id === null || segment === null || segment.places.length === 0 || !hasRoomForUsers(segment, id.chunkIndex)) return null;
     const chunk = segment.chunks[id.chunkIndex];
     if (chunk?.rawBytes !== bytes.length || chunk.fingerprint?.tenant !== fingerprint.tenant) return null;
     if (uses.some(({ references }) => references.some(({ source }) => (state.segment(source.segment)?.m ?? 0) > segment.m))) return null;

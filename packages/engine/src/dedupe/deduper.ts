@@ -5,13 +5,14 @@
  * Invariant: a swap holds only where the extent is still the one that was read, and a range leaves
  * the queue only after its swaps. So a write or a crash at any moment costs only the work.
  */
-import { assert, inParallel } from "@cfs/core";
+import { inParallel } from "@cfs/core";
 import type { Clock, InodeNumber, Logger } from "@cfs/core";
 import { dedupeFilesMax, listInodeNumbers } from "@cfs/namespace";
 import type { DedupeChange, Swap } from "@cfs/namespace";
 import type { Shard } from "@cfs/replication";
 import type { SegmentPacker } from "@cfs/storage";
 import type { Engine } from "../engine.ts";
+import { pieceOverheadBytes } from "../reclaim/compactor.ts";
 import { swapsOfStretch } from "../reclaim/stretches.ts";
 import type { PieceExtent } from "../write/segment-writer.ts";
 import { ChunkFinder } from "./chunk-finder.ts";
@@ -40,7 +41,6 @@ const batchesPerStepMax = 64;
 const readsAtOnce = 8;
 /** Of one new segment. */
 const piecesMax = 512;
-const pieceOverheadBytes = 512;
 /** If programs have written so much since the last batch, the worker pauses after the next. */
 const busyBytes = 4 << 20;
 
@@ -183,9 +183,10 @@ export class Deduper {
   async #store(shard: Shard, load: readonly FoundChunk[]): Promise<void> {
     const pieces = load.map(({ bytes, uses: [{ ino, offsetBytes, lengthBytes }] }) => ({ views: [bytes], ino, offsetBytes, lengthBytes }));
     const { segment, extents } = await this.#parts.engine.writer.write(pieces, { isHashed: true });
-    assert(segment.chunks.length === load.length, "a chunk has no border inside itself");
+    // The packer finds no border inside a chunk. If it did, the parts would only match nothing.
+    const fingerprints = load.flatMap(({ fingerprint }, at) => extents[at]?.map(() => fingerprint) ?? []);
     const swaps = load.flatMap((chunk, at) => swapsTo(chunk, extents[at] ?? []));
-    await commit(shard, { kind: "store", segment, fingerprints: load.map(({ fingerprint }) => fingerprint), swaps });
+    await commit(shard, { kind: "store", segment, fingerprints, swaps });
   }
 
   close(): void {

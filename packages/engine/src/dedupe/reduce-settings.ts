@@ -107,6 +107,9 @@ export class ReduceSettings {
   }
 
   async pending(): Promise<PendingDedupe> {
-    return sumOf(await this.#everywhere((calls) => calls.dedupePending()));
+    const { shards, trees } = this.#parts;
+    // A walk can pass from one shard to another between the looks at both.
+    const isSearching = shards.first.state.dedupe.wasEverSet && (await trees.listAll()).some(({ isCounted }) => !isCounted);
+    return sumOf([{ files: 0, bytes: 0, isSearching }, ...(await this.#everywhere((calls) => calls.dedupePending()))]);
   }
 }

@@ -4,7 +4,7 @@
  */
 import type { SegmentId } from "@cfs/core";
 import { allExtents, regionBytes } from "@cfs/namespace";
-import type { BackReference, KvState } from "@cfs/namespace";
+import type { BackReference, KvState, Segment } from "@cfs/namespace";
 import type { Reference } from "./moves.ts";
 
 /** One command moves all references of a chunk. */
@@ -12,6 +12,15 @@ const chunkReferencesMax = 16_384;
 /** About 100 bytes of memory each. */
 const segmentReferencesMax = 262_144;
 const regionsPerPage = 256;
+
+/**
+ * Whether a chunk may get further users. Its segment must stay movable, also after snapshots have
+ * added theirs: a drain may have to re-encode it.
+ */
+export function hasRoomForUsers({ chunks }: Segment, chunkIndex: number): boolean {
+  const total = chunks.reduce((sum, { refs }) => sum + refs, 0);
+  return (chunks[chunkIndex]?.refs ?? 0) < chunkReferencesMax / 16 && total < segmentReferencesMax / 4;
+}
 
 /** Null: there are too many. Undefined: some are missing, and a walk has to find them. */
 export async function referencesByIndex(state: KvState, id: SegmentId): Promise<Reference[] | null | undefined> {

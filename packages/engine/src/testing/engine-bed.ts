@@ -167,17 +167,22 @@ export class EngineBed implements AsyncDisposable {
     this.#transport.heal(address);
   }
 
-  async create(shard = 0): Promise<InodeNumber> {
-    const ino = await this.#make(shard, this.#directories[shard] ?? rootInode, "file");
+  async create(shard = 0, parent: InodeNumber = this.#directories[shard] ?? rootInode): Promise<InodeNumber> {
+    const ino = await this.#make(shard, parent, "file");
     this.files.set(ino, Buffer.alloc(0));
     return ino;
   }
 
-  async #make(shard: number, parent: InodeNumber, kind: "file" | "directory"): Promise<InodeNumber> {
+  /** In the root directory, and in its shard. */
+  makeDirectory(name: string): Promise<InodeNumber> {
+    return this.#make(0, rootInode, "directory", name);
+  }
+
+  async #make(shard: number, parent: InodeNumber, kind: "file" | "directory", directoryName = `d${shard}`): Promise<InodeNumber> {
     const count = this.#counts[shard] ?? 0;
     const ino = inodeNumber(count, shard);
     this.#counts[shard] = count + 1;
-    const name = (kind === "file" ? `f${count + 1}` : `d${shard}`) as Name;
+    const name = (kind === "file" ? `f${count + 1}` : directoryName) as Name;
     const node = { kind, mode: 0o755, umask: 0, rdev: 0, target: null } as const;
     await this.run({ type: "makeNode", parent, name, ino, ...node, ...change }, this.#shardOf(parent));
     return ino;
@@ -187,9 +192,9 @@ export class EngineBed implements AsyncDisposable {
     return shardOf(ino, this.#counts.length);
   }
 
-  /** Bytes that do not compress, one segment for all the writes. */
-  async write(...writes: readonly { ino: InodeNumber; offsetBytes: number; lengthBytes: number }[]): Promise<void> {
-    const pieces = writes.map((write) => ({ ...write, views: [randomFillSync(Buffer.alloc(write.lengthBytes))] }));
+  /** By default bytes that do not compress, one segment for all the writes. */
+  async write(...writes: readonly { ino: InodeNumber; offsetBytes: number; lengthBytes: number; bytes?: Buffer }[]): Promise<void> {
+    const pieces = writes.map((write) => ({ ...write, views: [write.bytes ?? randomFillSync(Buffer.alloc(write.lengthBytes))] }));
     const { segment, extents } = await this.engine.writer.write(pieces);
     const commands = pieces.map(({ ino, offsetBytes, lengthBytes }, index): Write => {
       const source = { kind: "extents", extents: extents[index] ?? [] } as const;

@@ -22,7 +22,7 @@ export function indexChunks({ dedupe }: ContentState, segment: Segment, fingerpr
   }
 }
 
-/** As `indexChunks`, for a segment of copies. Only the copy of a whole chunk gets its fingerprint. */
+/** As `indexChunks`, for a segment of copies. Only a whole chunk keeps its fingerprint. */
 export function carryFingerprints(content: ContentState, copy: Segment, swaps: readonly Swap[]): void {
   for (const { from, to } of swaps) {
     if (from.kind !== "chunk" || to.kind !== "chunk" || to.segment !== copy.id) continue;

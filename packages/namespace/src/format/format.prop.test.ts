@@ -6,6 +6,8 @@ import { runs } from "../testing/runs.ts";
 import { decodeBook, encodeBook } from "../transaction/transaction-format.ts";
 import * as feed from "../feed/feed-format.ts";
 import * as ofFeed from "../testing/feed-arbitraries.ts";
+import * as dedupe from "../dedupe/dedupe-format.ts";
+import * as ofDedupe from "../testing/dedupe-arbitraries.ts";
 import * as quota from "../quotas/quota-format.ts";
 import * as ofQuotas from "../testing/quota-arbitraries.ts";
 import * as tree from "../trees/tree-format.ts";
@@ -82,6 +84,11 @@ const forms: Readonly<Record<string, Form>> = {
   },
   trashSettings: { values: trashSettings, ...trash.trashSettingsCodec },
   tree: { values: ofQuotas.trees, ...tree.treeCodec },
+  dedupeHead: { values: ofDedupe.heads, ...dedupe.dedupeHeadCodec },
+  queuedFile: { values: ofDedupe.queuedFiles, ...dedupe.waitingFileCodec },
+  indexEntry: { values: ofDedupe.indexEntries, ...dedupe.indexEntryCodec },
+  indexedSegment: { values: ofDedupe.indexedSegments, encode: content.encodeSegment, decode: content.decodeSegment },
+  dedupeCommand: { values: ofDedupe.commands, encode: encodeCommand, decode: decodeCommand },
   treeWalk: { values: ofQuotas.walks, ...tree.treeWalkCodec },
   quota: { values: ofQuotas.quotas, ...quota.quotaCodec },
   quotaUsage: { values: ofQuotas.amounts, ...quota.amountCodec },

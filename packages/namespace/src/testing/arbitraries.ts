@@ -132,7 +132,7 @@ const places: Arbitrary<FragmentPlace> = fc.record({
 });
 const chunkShape = { storedOffsetBytes: safe, storedBytes: safe, rawBytes: safe, codec: fc.nat(255) };
 const chunks: Arbitrary<ChunkRecord> = fc.record({ ...chunkShape, refs: safe, extentBytes: safe });
-const newSegments: Arbitrary<NewSegment> = fc.record({
+export const newSegments: Arbitrary<NewSegment> = fc.record({
   id: segmentIds,
   k: fc.nat(255),
   m: fc.nat(255),

@@ -2,7 +2,7 @@
 import fc from "fast-check";
 import type { Arbitrary } from "fast-check";
 import { accountKinds } from "../quotas/quota-records.ts";
-import { treeUses } from "../trees/tree-records.ts";
+import { compressions, treeUses } from "../trees/tree-records.ts";
 import { inodeNumbers } from "./arbitraries.ts";
 
 const safe = fc.maxSafeNat();
@@ -16,13 +16,15 @@ export const quotas: Arbitrary<object> = fc.record({ ...account, bytes: limits, 
 export const ownerCounts: Arbitrary<object> = fc.record({ after: safe, isDone: fc.boolean() });
 export const walks: Arbitrary<object> = fc.record(walk);
 
-export const trees: Arbitrary<object> = fc.record({
+const tree = {
   root: inodeNumbers,
   outer: safe,
   path: fc.constantFrom("/", "/\xe4"),
   uses: fc.subarray([...treeUses]),
   isCounted: fc.boolean(),
-});
+};
+const reduce = fc.record({ dedupe: fc.boolean(), compress: fc.constantFrom(...compressions), afterSec: fc.nat() }, { requiredKeys: [] });
+export const trees: Arbitrary<object> = fc.oneof(fc.record(tree), fc.record({ ...tree, reduce }));
 
 const treeChanges = fc.oneof(
   fc.record({ kind: fc.constant("table"), number: safe, trees: fc.array(trees), dropped: inos }),
