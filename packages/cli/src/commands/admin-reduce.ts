@@ -62,6 +62,11 @@ async function runSet(text: string, { dedupe, compress, after, ...flags }: SetFl
   const directory = await insist(() => withAdmin(server, ui, (admin) => admin.call(adminService.reduceSet, request)));
   ui.result(directory, () => {
     ui.print(settingText(directory));
+    if (dedupe === "on") {
+      const which = directory.path === "/" ? "of the whole file system, outside tenants," : "below it";
+      ui.print(`new files ${which} go to one shard, so one server leads their metadata`);
+      ui.print("existing subdirectories can lie in other shards, and share no data with each other until you copy them again");
+    }
     if (directory.dedupe === "on" || directory.compress === "zstd")
       ui.print("the servers work in the background; see: cfs admin reduce status");
   });
