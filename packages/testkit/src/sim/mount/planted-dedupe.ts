@@ -1,0 +1,23 @@
+/** Bugs to plant in deduplication: proof that dedupe.test.ts notices them. */
+import type { MountRules } from "./mount-rules.ts";
+import { aroundApply } from "./planted-snapshots.ts";
+
+/** The state machine lets a file point at a chunk that has lost its last user meanwhile. */
+export function reviveDeadChunk(): Partial<MountRules> {
+  return {
+    machine: (machine) =>
+      aroundApply(
+        machine,
+        (type) => type === "changeDedupe",
+        ({ dedupe }) => {
+          dedupe.isAlive = () => true;
+          return () => Reflect.deleteProperty(dedupe, "isAlive");
+        },
+      ),
+  };
+}
+
+/** The server takes equal hashes for equal bytes, whoever has chosen them. */
+export function trustMountHash(): Partial<MountRules> {
+  return { engine: ({ deduper }) => void (deduper.finder.areEqual = () => true) };
+}
