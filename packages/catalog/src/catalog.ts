@@ -9,15 +9,13 @@ import { existsSync, mkdirSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
 import type { IndexState } from "@cfs/api";
-import { BackOff, CfsError, pause, placeOf, Serial, waitAtMost } from "@cfs/core";
+import { BackOff, callOn, CfsError, pause, placeOf, Serial, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { isPassing } from "@cfs/engine";
-import { callOn } from "./channel.ts";
 import { IndexerProcess } from "./indexer-process.ts";
 import type { IndexerEnd } from "./indexer-process.ts";
 import { firstReport, protocolVersion } from "./protocol.ts";
 import type { Report, Source } from "./protocol.ts";
-import { wallMs } from "./wall-ms.ts";
 
 export interface IndexOptions {
   /** Each cluster and node gets a directory in it. */

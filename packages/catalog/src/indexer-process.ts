@@ -9,10 +9,8 @@ import type { ChildProcess } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { getPriority, setPriority } from "node:os";
 import { fileURLToPath } from "node:url";
-import { CfsError, formatBytes } from "@cfs/core";
-import type { Clock, Logger } from "@cfs/core";
-import { Channel } from "./channel.ts";
-import type { Message } from "./channel.ts";
+import { CfsError, Channel, formatBytes } from "@cfs/core";
+import type { Clock, Logger, Message } from "@cfs/core";
 import { damagedMark } from "./protocol.ts";
 import type { IndexerCalls, IndexerSettings } from "./protocol.ts";
 

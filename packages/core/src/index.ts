@@ -11,6 +11,8 @@ export { CallFigures } from "./call-figures.ts";
 export type { CallGroup } from "./call-figures.ts";
 export { latencyBounds, LatencyFigures } from "./latency-figures.ts";
 export { errnoName } from "./errno-name.ts";
+export { callOn, Channel } from "./channel.ts";
+export type { Message } from "./channel.ts";
 export { ChurnMap } from "./churn-map.ts";
 export { ByteReader, ByteWriter } from "./codec.ts";
 export { CfsError, errnoByCode } from "./errors.ts";
@@ -50,6 +52,7 @@ export type {
 } from "./lease.ts";
 export type { NamesMark, NewNamesAnswer } from "./new-names.ts";
 export { pause, stopStep, waitAtMost } from "./waits.ts";
+export { wallMs } from "./wall-ms.ts";
 export { BackOff } from "./back-off.ts";
 export { inParallel, slicesOf } from "./in-parallel.ts";
 export { defects, isDefect } from "./defects.ts";

@@ -5,12 +5,11 @@
  * behind that position correct what it has read: the last event of a name says what the name leads
  * to, and each inode that an event names is read again. So an event that comes twice does no harm.
  */
-import { BackOff, CfsError, slicesOf, waitAtMost } from "@cfs/core";
+import { BackOff, CfsError, slicesOf, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import type { FeedEvent } from "@cfs/namespace";
 import { firstReport, pageRecords } from "../protocol.ts";
 import type { Names, Page, Report, Source } from "../protocol.ts";
-import { wallMs } from "../wall-ms.ts";
 import type { Database } from "./database.ts";
 import { Tables } from "./tables.ts";
 import type { Mark } from "./tables.ts";

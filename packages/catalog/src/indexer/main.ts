@@ -4,9 +4,8 @@
  * Invariant: it ends with its server, also when that is killed.
  */
 import { writeSync } from "node:fs";
-import { CfsError, systemClock } from "@cfs/core";
-import { callOn, Channel } from "../channel.ts";
-import type { Message } from "../channel.ts";
+import { callOn, CfsError, Channel, systemClock } from "@cfs/core";
+import type { Message } from "@cfs/core";
 import { damagedMark, protocolVersion } from "../protocol.ts";
 import type { IndexerCalls, IndexerSettings, Report, ServerCalls } from "../protocol.ts";
 import { Database } from "./database.ts";

@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import type { IndexQueryRequest } from "@cfs/api";
-import { systemClock } from "@cfs/core";
+import { systemClock, wallMs } from "@cfs/core";
 import { Database } from "../indexer/database.ts";
 import type { DatabaseParts } from "../indexer/database.ts";
 import { Follower } from "../indexer/follower.ts";
@@ -11,7 +11,6 @@ import { runQuery } from "../indexer/query.ts";
 import { questionsTo } from "../indexer/questions.ts";
 import { firstReport, resultsFolder } from "../protocol.ts";
 import type { Report, Source } from "../protocol.ts";
-import { wallMs } from "../wall-ms.ts";
 
 export function queryOf(sql: string, more: Partial<IndexQueryRequest> = {}): IndexQueryRequest {
   return { sql, parameters: [], asParquet: false, rowsMax: 0, timeoutMs: 0, fresh: false, ...more };

@@ -1,5 +1,5 @@
 /** The moment as the feed and the API give it. */
-import type { Clock } from "@cfs/core";
+import type { Clock } from "./ports.ts";
 
 /** Since 1970. */
 export function wallMs(clock: Pick<Clock, "wallTime">): number {

@@ -1,8 +1,8 @@
 /**
- * Calls in both directions between a server and its indexer, over the messages of a child process.
+ * Calls in both directions between a server and a child process, over the messages of that process.
  */
-import { CfsError } from "@cfs/core";
-import type { ErrorCode, ErrorDetails } from "@cfs/core";
+import { CfsError } from "./errors.ts";
+import type { ErrorCode, ErrorDetails } from "./errors.ts";
 
 export type Message =
   | { readonly id: number; readonly name: string; readonly args: readonly unknown[] }
