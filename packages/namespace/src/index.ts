@@ -91,6 +91,7 @@ export { fileSizeMax } from "./operations/truncate.ts";
 export { fitsInline, needsSpill } from "./operations/write.ts";
 export { capabilityName, hasXattrNamespace, xattrListBytesMax, xattrNameBytesMax, xattrValueBytesMax } from "./operations/xattr.ts";
 export type * from "./trust/access-key-records.ts";
+export { sitesMax } from "./trust/site-records.ts";
 export { accessKeysMax } from "./trust/access-key-records.ts";
 export type * from "./trust/rate-records.ts";
 export { rateEntriesMax, setsNothing } from "./trust/rate-records.ts";

@@ -57,6 +57,7 @@ const accessKeys = fc.record({
 
 export const trustBooks: Arbitrary<TrustBook> = fc.record({
   accessKeys: fc.array(accessKeys, { maxLength: 2 }).map((list) => new Map(list.map((one) => [one.id, one]))),
+  sites: fc.array(fc.tuple(hex(16), fc.string()), { maxLength: 2 }).map((list) => new Map(list)),
   tokens: fc.array(tokens, { maxLength: 4 }).map((list) => new Map(list.map((token) => [token.hash, token]))),
   enrolments: fc.array(enrolments, { maxLength: 4 }).map((list) => new Map(list.map((one) => [one.id, one]))),
   audited: fc.array(fc.tuple(hex(16), safe), { maxLength: 4 }).map((list) => new Map(list)),
@@ -75,6 +76,7 @@ export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
   fc.record({ kind: fc.constant("revoke" as const), id: hex(16) }),
   fc.record({ kind: fc.constant("addKey" as const), key: accessKeys }),
   fc.record({ kind: fc.constant("dropKey" as const), id: fc.string() }),
+  fc.record({ kind: fc.constant("setSite" as const), id: hex(16), text: fc.string() }),
   fc.record({ kind: fc.constant("setRate" as const), entry: rates }),
   fc.record({ kind: fc.constant("addTenant" as const), tenant: tenants }),
   fc.record({ kind: fc.constant("limitTenant" as const), id: hex(16), limits: fc.record(limits) }),

@@ -4,11 +4,12 @@
  */
 import { tenantIdOf } from "@cfs/core";
 import { done, fail } from "../outcome.ts";
-import { rulesWithTenants } from "../rules-version.ts";
+import { rulesWithSites, rulesWithTenants } from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { accessKeysMax } from "./access-key-records.ts";
 import type { AccessKeyRecord } from "./access-key-records.ts";
 import { rateEntriesMax, setsNothing } from "./rate-records.ts";
+import { sitesMax } from "./site-records.ts";
 import { tenantsMax } from "./tenant-records.ts";
 import type { Tenant } from "./tenant-records.ts";
 import { auditLinesMax, enrolmentsMax, tokensMax } from "./trust-records.ts";
@@ -22,6 +23,7 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
   if (content === null || content.superblock() === null) return fail("INVALID");
   const isNew = change.kind === "addTenant" || change.kind === "setRate" || change.kind === "addKey";
   if (isNew && (content.superblock()?.rulesVersion ?? 1) < rulesWithTenants) return fail("NOT_SUPPORTED");
+  if (change.kind === "setSite" && (content.superblock()?.rulesVersion ?? 1) < rulesWithSites) return fail("NOT_SUPPORTED");
   const book = content.trust();
   const outcome = judge(book, change, nowSec);
   if (outcome.errno !== 0) return outcome;
@@ -49,6 +51,8 @@ function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
       return change.after === (audited.get(change.node) ?? 0) ? done : fail("EXISTS");
     case "setRate":
       return rates.size < rateEntriesMax || rates.has(change.entry.key) || setsNothing(change.entry) ? done : fail("NO_SPACE");
+    case "setSite":
+      return book.sites.size < sitesMax || book.sites.has(change.id) ? done : fail("NO_SPACE");
     case "addKey":
       return judgeKey(book, change.key);
     case "dropKey":
@@ -109,6 +113,8 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
   switch (change.kind) {
     case "setRate":
       return void (setsNothing(change.entry) ? book.rates.delete(change.entry.key) : book.rates.set(change.entry.key, change.entry));
+    case "setSite":
+      return void (change.text === "" ? book.sites.delete(change.id) : book.sites.set(change.id, change.text));
     case "addKey":
       return void book.accessKeys.set(change.key.id, change.key);
     case "dropKey":

@@ -5,6 +5,7 @@
  *                 | count v | node 16, last audit line v | … | keyring 0 or 1, label, text |
  *                 version 3, only with tenants or rates: | count v | tenant | … | count v | rate | … |
  *                 version 4, only with access keys, goes on: | count v | access key | … |
+ *                 version 5, only with sites, goes on: | count v | id, text | … |
  *     access key  | id | name | uid v | gid v | count v | group v | … | tenant 0 or 1, id 16 |
  *                 | read-only 1 | created v | sealed secret |
  *     rate        | key | name | limits |
@@ -28,6 +29,7 @@ import type { ChangeTrust, EnrolledRole, Enrolment, TokenRecord, TrustBook, Trus
 const plainVersion = 2;
 const tenantVersion = 3;
 const keyVersion = 4;
+const siteVersion = 5;
 const hashBytes = 32;
 const idBytes = 16;
 const shared = new ByteWriter(1024);
@@ -47,6 +49,7 @@ const kinds: readonly TrustChange["kind"][] = [
   "setRate",
   "addKey",
   "dropKey",
+  "setSite",
 ];
 
 function writeHex(writer: ByteWriter, text: string): ByteWriter {
@@ -181,11 +184,13 @@ export function emptyTrustBook(): TrustBook {
     tenants: new Map(),
     rates: new Map(),
     accessKeys: new Map(),
+    sites: new Map(),
   };
 }
 
-export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants, rates, accessKeys }: TrustBook): Uint8Array {
-  const version = accessKeys.size > 0 ? keyVersion : tenants.size + rates.size > 0 ? tenantVersion : plainVersion;
+export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants, rates, accessKeys, sites }: TrustBook): Uint8Array {
+  const version =
+    sites.size > 0 ? siteVersion : accessKeys.size > 0 ? keyVersion : tenants.size + rates.size > 0 ? tenantVersion : plainVersion;
   shared.begin().u8(version).varint(tokens.size);
   for (const token of tokens.values()) writeToken(shared, token);
   shared.varint(enrolments.size);
@@ -202,20 +207,24 @@ export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants,
   if (version === tenantVersion) return shared.take();
   shared.varint(accessKeys.size);
   for (const key of accessKeys.values()) writeKey(shared, key);
+  if (version === keyVersion) return shared.take();
+  shared.varint(sites.size);
+  for (const [id, text] of sites) shared.utf8(id).utf8(text);
   return shared.take();
 }
 
 export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const reader = new ByteReader(bytes, "the trust book");
   const version = reader.u8();
-  if (version < plainVersion || version > keyVersion) corrupt("the trust book has an unknown version");
+  if (version < plainVersion || version > siteVersion) corrupt("the trust book has an unknown version");
   const tokens = readList(reader, reader.varint(), readToken);
   const enrolments = readList(reader, reader.varint(), readEnrolment);
   const audited = new Map(readList(reader, reader.varint(), () => [readHex(reader, idBytes), reader.varint()] as const));
   const keyring = readOptional(reader, () => ({ label: reader.utf8(), text: reader.utf8() }));
   const tenants = version === plainVersion ? [] : readList(reader, reader.varint(), readTenant);
   const rates = version === plainVersion ? [] : readList(reader, reader.varint(), readRate);
-  const accessKeys = version === keyVersion ? readList(reader, reader.varint(), readKey) : [];
+  const accessKeys = version >= keyVersion ? readList(reader, reader.varint(), readKey) : [];
+  const sites = version >= siteVersion ? readList(reader, reader.varint(), () => [reader.utf8(), reader.utf8()] as const) : [];
   reader.end();
   return {
     tokens: new Map(tokens.map((token) => [token.hash, token])),
@@ -225,6 +234,7 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
     tenants: new Map(tenants.map((one) => [one.id, one])),
     rates: new Map(rates.map((one) => [one.key, one])),
     accessKeys: new Map(accessKeys.map((one) => [one.id, one])),
+    sites: new Map(sites),
   };
 }
 
@@ -262,6 +272,8 @@ export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeT
       return writeKey(writer, change.key);
     case "dropKey":
       return void writer.utf8(change.id);
+    case "setSite":
+      return void writer.utf8(change.id).utf8(change.text);
     case "setRate":
       return writeRate(writer, change.entry);
     case "addTenant":
@@ -297,6 +309,8 @@ function readChange(reader: ByteReader): TrustChange {
       return { kind, key: readKey(reader) };
     case "dropKey":
       return { kind, id: reader.utf8() };
+    case "setSite":
+      return { kind, id: reader.utf8(), text: reader.utf8() };
     case "setRate":
       return { kind, entry: readRate(reader) };
     case "addTenant":

@@ -7,6 +7,7 @@
  */
 import type { AccessKeyChange, AccessKeyRecord } from "./access-key-records.ts";
 import type { RateChange, RateEntry } from "./rate-records.ts";
+import type { SiteChange } from "./site-records.ts";
 import type { Tenant, TenantChange } from "./tenant-records.ts";
 
 export type EnrolledRole = "node" | "client";
@@ -58,6 +59,7 @@ export interface TrustBook {
   readonly rates: Map<string, RateEntry>;
   /** By id. */
   readonly accessKeys: Map<string, AccessKeyRecord>;
+  readonly sites: Map<string, string>;
 }
 
 /** The whole book is one record. */
@@ -78,6 +80,7 @@ export type TrustChange =
   | { readonly kind: "audit"; readonly node: string; readonly after: number; readonly lines: readonly string[] }
   | { readonly kind: "revoke"; readonly id: string }
   | AccessKeyChange
+  | SiteChange
   | RateChange
   | TenantChange;
 
