@@ -210,6 +210,9 @@ importers:
       '@cfs/server':
         specifier: workspace:*
         version: link:../server
+      '@cfs/sites':
+        specifier: workspace:*
+        version: link:../sites
       '@cfs/storage':
         specifier: workspace:*
         version: link:../storage
@@ -643,6 +646,9 @@ importers:
       '@cfs/session':
         specifier: workspace:*
         version: link:../session
+      '@cfs/sites':
+        specifier: workspace:*
+        version: link:../sites
       '@cfs/storage':
         specifier: workspace:*
         version: link:../storage
@@ -673,15 +679,30 @@ importers:
 
   packages/sites:
     dependencies:
+      '@cfs/api':
+        specifier: workspace:*
+        version: link:../api
+      '@cfs/client':
+        specifier: workspace:*
+        version: link:../client
       '@cfs/core':
         specifier: workspace:*
         version: link:../core
       '@cfs/namespace':
         specifier: workspace:*
         version: link:../namespace
+      '@cfs/rpc':
+        specifier: workspace:*
+        version: link:../rpc
+      '@cfs/trust':
+        specifier: workspace:*
+        version: link:../trust
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs
+      zod:
+        specifier: 4.6.7
+        version: 4.6.7
 
   packages/storage:
     dependencies:

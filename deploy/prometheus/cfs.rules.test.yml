@@ -95,6 +95,14 @@ tests:
       - { series: 'cfs_snapshot_schedules_failing{cluster="fine-CfsScheduleFails"}', values: 0x69 1 }
       - { series: 'cfs_tenant_quota_used_ratio{cluster="CfsTenantNearlyFull",name="a"}', values: 0.95x70 }
       - { series: 'cfs_tenant_quota_used_ratio{cluster="fine-CfsTenantNearlyFull",name="a"}', values: 0.85x69 1 }
+      - { series: 'cfs_site_stopped{cluster="CfsSiteStopped",path="/a"}', values: 1x70 }
+      - { series: 'cfs_site_stopped{cluster="fine-CfsSiteStopped",path="/a"}', values: 0x69 1 }
+      - { series: 'cfs_site_lag_seconds{cluster="CfsSiteLag",path="/a"}', values: 1000x70 }
+      - { series: 'cfs_site_lag_seconds{cluster="fine-CfsSiteLag",path="/a"}', values: 600x70 }
+      - { series: 'cfs_site_conflicts{cluster="CfsSiteConflicts",path="/a"}', values: 1x70 }
+      - { series: 'cfs_site_conflicts{cluster="fine-CfsSiteConflicts",path="/a"}', values: 0x70 }
+      - { series: 'cfs_site_clock_skew_seconds{cluster="CfsSiteClockSkew",path="/a"}', values: 5x70 }
+      - { series: 'cfs_site_clock_skew_seconds{cluster="fine-CfsSiteClockSkew",path="/a"}', values: 1x70 }
       - { series: 'cfs_rate_latency_missed{cluster="CfsLatencyMissed"}', values: 1x70 }
       - { series: 'cfs_rate_latency_missed{cluster="fine-CfsLatencyMissed"}', values: 0x69 1 }
       - { series: 'cfs_retention_overdue_seconds{cluster="CfsLockOverdue"}', values: 4000x70 }
@@ -121,6 +129,10 @@ tests:
           - { labels: '{alertname="CfsSpaceLow",cluster="CfsSpaceLow"}', value: 1 }
           - { labels: '{alertname="CfsSpaceRunningOut",cluster="CfsSpaceRunningOut"}', value: 1 }
           - { labels: '{alertname="CfsTenantNearlyFull",cluster="CfsTenantNearlyFull"}', value: 1 }
+          - { labels: '{alertname="CfsSiteStopped",cluster="CfsSiteStopped"}', value: 1 }
+          - { labels: '{alertname="CfsSiteLag",cluster="CfsSiteLag"}', value: 1 }
+          - { labels: '{alertname="CfsSiteConflicts",cluster="CfsSiteConflicts"}', value: 1 }
+          - { labels: '{alertname="CfsSiteClockSkew",cluster="CfsSiteClockSkew"}', value: 1 }
           - { labels: '{alertname="CfsLatencyMissed",cluster="CfsLatencyMissed"}', value: 1 }
           - { labels: '{alertname="CfsScheduleFails",cluster="CfsScheduleFails"}', value: 1 }
           - { labels: '{alertname="CfsLockOverdue",cluster="CfsLockOverdue"}', value: 1 }

@@ -138,6 +138,34 @@ groups:
         annotations:
           summary: "Tenant {{ $labels.name }} of {{ $labels.cluster }} has used over 90 % of its quota."
           runbook_url: file:///usr/share/doc/cfs/operating/tenants.md#watch-them
+      - alert: CfsSiteStopped
+        expr: max by (cluster, path) (cfs_site_stopped) == 1
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.path }} of {{ $labels.cluster }} is not replicated to its other site."
+          runbook_url: file:///usr/share/doc/cfs/operating/sites.md#when-something-fails
+      - alert: CfsSiteLag
+        expr: max by (cluster, path) (cfs_site_lag_seconds) > 900
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The sites of {{ $labels.path }} of {{ $labels.cluster }} are over 15 minutes apart."
+          runbook_url: file:///usr/share/doc/cfs/operating/sites.md#watch-it
+      - alert: CfsSiteConflicts
+        expr: max by (cluster, path) (cfs_site_conflicts) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.path }} of {{ $labels.cluster }} has conflicts with its other site."
+          runbook_url: file:///usr/share/doc/cfs/operating/sites.md#conflicts
+      - alert: CfsSiteClockSkew
+        expr: max by (cluster, path) (cfs_site_clock_skew_seconds) > 2
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The clocks of the sites of {{ $labels.path }} of {{ $labels.cluster }} differ."
+          runbook_url: file:///usr/share/doc/cfs/operating/sites.md#clocks
       - alert: CfsLockOverdue
         expr: max by (cluster) (cfs_retention_overdue_seconds) > 3600
         labels: { severity: warning }

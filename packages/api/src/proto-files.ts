@@ -19,6 +19,7 @@ const protoFiles: readonly string[] = [
   "keys.proto",
   "encryption.proto",
   "feed.proto",
+  "sites.proto",
   "tier.proto",
   "quota.proto",
   "reduce.proto",

@@ -10,6 +10,7 @@ import { Command, type CommanderError } from "commander";
 import { adminCommand } from "./commands/admin.ts";
 import { benchCommand } from "./commands/bench.ts";
 import { cloneCommand } from "./commands/clone.ts";
+import { conduitCommand } from "./commands/conduit.ts";
 import { doctorCommand } from "./commands/doctor.ts";
 import { duCommand } from "./commands/du.ts";
 import { fsckCommand } from "./commands/fsck.ts";
@@ -51,6 +52,7 @@ const commands: readonly CommandFactory[] = [
   mountCommand,
   umountCommand,
   gatewayCommand,
+  conduitCommand,
   statusCommand,
   infoCommand,
   topCommand,

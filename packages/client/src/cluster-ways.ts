@@ -2,7 +2,7 @@
 import { systemRandom } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { addressOf, NetworkTransport, Routes, UnaryClient } from "@cfs/rpc";
-import type { Address, Connection, Detour, PayloadPool, ServerAddress, TransportChoice, UnaryMethod } from "@cfs/rpc";
+import type { Address, ClientSecurity, Connection, Detour, PayloadPool, ServerAddress, TransportChoice, UnaryMethod } from "@cfs/rpc";
 import { ServerAddresses } from "@cfs/session/client";
 import type { OwnCertificate } from "./own-certificate.ts";
 
@@ -13,6 +13,7 @@ export interface ClusterWaysParts {
   readonly choice: TransportChoice;
   /** Null: all servers are on this machine. */
   readonly certificate: OwnCertificate | null;
+  readonly nodeSecurity?: (() => ClientSecurity | null) | undefined;
 }
 
 const timeoutMs = 5_000;
@@ -29,7 +30,7 @@ export class ClusterWays {
     this.#certificate = certificate;
     // The local stream shows no certificate, so the server would not know the tenant.
     const options = certificate?.isOfTenant === true ? { isLocalPreferred: false } : {};
-    const transport = new NetworkTransport({ ...parts, security: () => certificate?.security ?? null }, options);
+    const transport = new NetworkTransport({ ...parts, security: () => certificate?.security ?? parts.nodeSecurity?.() ?? null }, options);
     this.servers = new ServerAddresses([server, ...(server.others ?? [])], parts.clock, certificate?.cluster.others);
     const relays = (): readonly string[] => (certificate === null ? [] : this.servers.all);
     this.#routes = new Routes({ ...parts, transport, random: systemRandom(), servers: relays });

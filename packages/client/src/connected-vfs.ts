@@ -5,7 +5,7 @@ import { setTimeout as delay } from "node:timers/promises";
 import { CfsError, SteadyClock, systemClock, systemRandom } from "@cfs/core";
 import type { ClientId, Clock, IdRange, Logger } from "@cfs/core";
 import { serverText, TransportChoice } from "@cfs/rpc";
-import type { ServerAddress, TransportOptions } from "@cfs/rpc";
+import type { ClientSecurity, ServerAddress, TransportOptions } from "@cfs/rpc";
 import { SessionClient } from "@cfs/session/client";
 import type { ReplayParts, SessionClientOptions, SessionClientParts } from "@cfs/session/client";
 import { CachedVfs } from "@cfs/vfs";
@@ -22,6 +22,10 @@ export interface ConnectOptions extends TransportOptions {
   readonly server: ServerAddress;
   /** The directory that has the certificates of this machine. */
   readonly home: string;
+  /**
+   * For a process of a server, instead of `home`. Such a client keeps no changes for a later one.
+   */
+  readonly nodeSecurity?: () => ClientSecurity | null;
   /** What `cfs admin client list` shows as the mount point. */
   readonly name: string;
   /** No other client may use the file system meanwhile. Default false. */
@@ -88,9 +92,10 @@ export async function connectVfs(
 ): Promise<ConnectedVfs> {
   const memory = new PayloadMemory();
   const choice = await TransportChoice.open({ clock, logger, random: systemRandom() }, options);
-  const certificate = await OwnCertificate.keep({ clock, logger }, options.home, options.server, { timeoutMs: connectTimeoutMs });
-  const ways = new ClusterWays({ clock, logger, pool: memory, choice, certificate }, options.server);
-  const keeping = options.settings?.isReadOnly === true ? null : keepChanges(logger);
+  const { nodeSecurity, home, server } = options;
+  const certificate = nodeSecurity ? null : await OwnCertificate.keep({ clock, logger }, home, server, { timeoutMs: connectTimeoutMs });
+  const ways = new ClusterWays({ clock, logger, pool: memory, choice, certificate, nodeSecurity }, server);
+  const keeping = options.settings?.isReadOnly === true || nodeSecurity ? null : keepChanges(logger);
   const inherited: Conflict[] = [];
   const remote = await openSession(
     {

@@ -54,7 +54,7 @@ const repeatable: ReadonlySet<string> = new Set([
 /** So do these, because they change nothing and give one answer. */
 const reading = /^(status|health|space|top|fileInfo|feedRead|keyFetch|index(Users|Usage|Ages)|\w+(List|Show|Status))$/;
 /** Dashboards and gateways repeat these all the time, so they must not hold up a new epoch. */
-const watching: ReadonlySet<string> = new Set(["status", "health", "space", "top", "keyFetch"]);
+const watching: ReadonlySet<string> = new Set(["status", "health", "space", "top", "keyFetch", "siteStatus", "siteConflictList"]);
 const attemptsMax = 3;
 
 type AnyCall = (request: unknown, context: CallContext) => Promise<unknown> | AsyncIterable<unknown>;

@@ -12,6 +12,7 @@ import { ReducePanel } from "./panels/reduce.tsx";
 import { RatesPanel } from "./panels/rates.tsx";
 import { SchedulesPanel, TrashPanel } from "./panels/schedules.tsx";
 import { ServersPanel } from "./panels/servers.tsx";
+import { SiteConflictsPanel, SitesPanel } from "./panels/sites.tsx";
 import { SnapshotsPanel } from "./panels/snapshots.tsx";
 import { SpacePartsPanel, TrendPanel } from "./panels/space.tsx";
 import { SqlPanel } from "./panels/sql.tsx";
@@ -59,5 +60,6 @@ export const pages: readonly Page[] = [
     panels: [LoadPanel, MountsPanel, WaitsPanel, TenantsPanel, RatesPanel, AccessKeysPanel],
   },
   { path: "snapshots", title: "Snapshots", icon: "snapshots", panels: [SnapshotsPanel, SchedulesPanel, TrashPanel, RetentionPanel] },
+  { path: "sites", title: "Sites", icon: "sites", panels: [SitesPanel, SiteConflictsPanel] },
   { path: "events", title: "Events", icon: "events", panels: [EventsPanel] },
 ];

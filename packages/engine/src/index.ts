@@ -37,3 +37,4 @@ export type { Feed } from "./feed/feed.ts";
 export type { FeedReport } from "./feed/feed-keeper.ts";
 export { changeFeedIn } from "./feed/feed-shards.ts";
 export { backgroundEntry } from "./rates/rates.ts";
+export { ViewTree } from "./snapshots/view-tree.ts";

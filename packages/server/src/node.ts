@@ -25,7 +25,7 @@ import type { BlockThreads, DrivePresence, OpenDrives, Tickets } from "@cfs/driv
 import { BlockService, logFileBytes, measureDrives, OwnDrives, payloadPool } from "@cfs/drives";
 import { firstGroup, openNodeLog, openReplicas } from "@cfs/engine";
 import type { NodeLog, Replicas, Shards, WorkerGuard } from "@cfs/engine";
-import { encodeCommand, rulesVersionMax } from "@cfs/namespace";
+import { rulesVersionMax } from "@cfs/namespace";
 import { addressOf, limits, NetworkTransport, Relay, serveUnary } from "@cfs/rpc";
 import type { Address, Connection, Handlers, Route, StreamService, TransportChoice, Transport } from "@cfs/rpc";
 import type { AbandonableIo, DriveKeys, MirroredKv } from "@cfs/storage";
@@ -40,9 +40,11 @@ import { NodeMetrics } from "./http/node-metrics.ts";
 import { NodeInsight } from "./insight/node-insight.ts";
 import { openService } from "./service.ts";
 import type { Service, ServiceOptions, ServiceParts } from "./service.ts";
+import { SiteHost } from "./sites/site-host.ts";
 import { auditedCalls } from "./trust/audited-calls.ts";
 import type { TrustLog } from "./trust/cluster-trust.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
+import { trustLogOf } from "./trust/trust-log.ts";
 import { openUpkeep } from "./upkeep.ts";
 import type { Upkeep } from "./upkeep.ts";
 
@@ -85,7 +87,6 @@ const logCacheBytes = 8 << 20;
 const linkCloseTimeoutMs = 500;
 /** A node that hangs must not hold up a fail-over. */
 const connectTimeoutMs = 1_000;
-const trustTimeoutMs = 15_000;
 
 interface BuiltParts {
   readonly log: NodeLog;
@@ -110,6 +111,7 @@ export class Node {
   readonly #neighbours: Neighbours;
   readonly #upkeep: Upkeep;
   readonly #insight: NodeInsight;
+  readonly #sites: SiteHost;
   readonly metrics: NodeMetrics;
   /** HOST:PORT, where others reach this node; empty before it listens. */
   #address = "";
@@ -150,6 +152,7 @@ export class Node {
     this.#links = links;
     this.#replicas = replicas;
     this.#insight = this.#openInsight();
+    this.#sites = new SiteHost({ ...parts, replicas, record: (event) => this.#insight.chronicle.record(event) });
     const blockParts = { containers: own.containers, inbox: own.inbox, tickets: parts.tickets, meter: this.#insight.blockMeter };
     this.#blocks = new BlockService({ ...blockParts, threads: parts.blockThreads, pool: parts.io.pool, logger });
     this.#serving = new Serving({
@@ -280,6 +283,7 @@ export class Node {
       own: this.#own,
       upkeep: this.#upkeep,
       insight: this.#insight,
+      sites: this.#sites,
       ...this.#view,
       shards,
       keeper,
@@ -363,23 +367,10 @@ export class Node {
 
   /** Who belongs to the cluster, as this node knows it; changes go to the coordinator. */
   get trustLog(): TrustLog {
-    const replicas = this.#replicas;
-    const calls = this.#calls(() => undefined);
-    return {
-      get book() {
-        return replicas.machine(firstGroup).state.trust();
-      },
-      get others() {
-        return (replicas.map?.nodes ?? []).flatMap(({ number, state, address }) =>
-          number === replicas.self || state === "removed" ? [] : [address],
-        );
-      },
-      auditLine: (node, seq) => replicas.machine(firstGroup).state.auditLine(node, seq),
-      run: (command) => {
-        const context = { signal: AbortSignal.timeout(trustTimeoutMs), peer: "this node", isForwarded: false, identity: null };
-        return calls.trustChange({ command: encodeCommand(command) }, context);
-      },
-    };
+    return trustLogOf(
+      this.#replicas,
+      this.#calls(() => undefined),
+    );
   }
 
   /** Gives the file system this tier, unless it has it already. Returns whether it is new. */
@@ -441,6 +432,7 @@ export class Node {
     this.#neighbours.start();
     this.#serving.start();
     this.#insight.chronicle.start();
+    this.#sites.start(listen, address);
   }
 
   get #lostMajority(): string | null {
@@ -475,6 +467,7 @@ export class Node {
 
   /** Clients send what they have. Then another node takes over, where one can. */
   async farewell(): Promise<void> {
+    await this.#sites.close();
     await this.#serving.current?.engine.sessions.farewell();
     if (this.#replicas.isOnlyVoter) return;
     await this.#serving.close();
@@ -483,6 +476,7 @@ export class Node {
 
   async close(): Promise<void> {
     const steps: readonly (readonly [what: string, step: () => Promise<void>])[] = [
+      ["the replicator", () => this.#sites.close()],
       ["the service", () => this.#serving.close()],
       ["the history", () => this.#insight.close()],
       ["the table of nodes", () => this.#neighbours.close()],

@@ -24,6 +24,9 @@ import { Webhooks } from "./feed/webhooks.ts";
 import { Metrics } from "./http/metrics.ts";
 import { openEpochInsight } from "./insight/epoch-insight.ts";
 import type { NodeInsight } from "./insight/node-insight.ts";
+import { PairBook } from "./sites/pair-book.ts";
+import { siteCalls } from "./sites/site-calls.ts";
+import type { SiteHost } from "./sites/site-host.ts";
 import { AuditedLocks } from "./trust/audited-locks.ts";
 import type { NodeTrust } from "./trust/node-trust.ts";
 import type { Upkeep } from "./upkeep.ts";
@@ -34,6 +37,7 @@ export interface ServiceParts {
   readonly upkeep: Upkeep;
   readonly insight: NodeInsight;
   readonly catalog: Catalog;
+  readonly sites: SiteHost;
   readonly drives: OpenDrives;
   readonly log: NodeLog;
   readonly replicas: Replicas;
@@ -137,11 +141,15 @@ export async function openService(
   );
   const insight = openEpochInsight({ ...parts, engine, status });
   atStop("the watch over the load", () => insight.close());
-  const webhooks = new Webhooks({ engine, clock, logger });
+  const webhooks = new Webhooks({ engine, notices: parts.sites.notices, clock, logger });
   atStop("webhooks", () => webhooks.close());
-  const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls };
+  const cluster = { webhooks, drives, nodes, book, reports, keeper, nodeCalls, pairs: new PairBook(engine, clock) };
+  stack.defer(parts.sites.attach(cluster.pairs));
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
-  return built({ status, calls }, new Metrics(engine, { webhooks, drives, status }));
+  return built(
+    { status, calls: { ...calls, ...siteCalls({ ...parts, ...cluster }) } },
+    new Metrics(engine, { webhooks, drives, status, sites: parts.sites }),
+  );
 }
 
 /** Each node answers for its shards, and the coordinator has the indexer. The result ends that. */

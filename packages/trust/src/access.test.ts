@@ -35,6 +35,7 @@ const ofAdministrators = [
   ..."FeedRead FeedShow FeedSet WebhookAdd WebhookRemove".split(" ").map((name) => `Admin/${name}`),
   ..."Create Set List Remove".split(" ").map((name) => `Admin/Tenant${name}`),
   ..."Create List Revoke".split(" ").map((name) => `Admin/Key${name}`),
+  ..."Token Add Set Promote Remove Verify Resolve Status Pause Resume ConflictList".split(" ").map((name) => `Admin/Site${name}`),
   ..."Set Show".split(" ").map((name) => `Admin/Trash${name}`),
   ..."Set Hold Release Remove Show List".split(" ").map((name) => `Admin/Retention${name}`),
   ..."Set Remove List".split(" ").map((name) => `Admin/Cache${name}`),
@@ -59,7 +60,7 @@ test.each<[string, PeerIdentity | null, string[]]>([
   expect(openTo(identity).toSorted()).toEqual(expected.toSorted());
 });
 
-test("a node may not mount, and unknown methods are closed to it", () => {
+test("a node may not use a relay, and unknown methods are closed to it", () => {
   const closed = methods.filter((path) => !mayCall({ role: "node", id, grants: [] }, path));
-  expect(closed).toEqual(expect.arrayContaining(["/cfs.v1.Session/Stream", "/cfs.v1.Admin/Unknown", "constructor"]));
+  expect(closed).toEqual(expect.arrayContaining(["/cfs.v1.Relay/Stream", "/cfs.v1.Admin/Unknown", "constructor"]));
 });

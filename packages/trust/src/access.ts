@@ -10,8 +10,9 @@ import type { PeerIdentity } from "./identity.ts";
 export type Access = "anyone" | "renewal" | "enrolled" | "client" | "node" | "root" | "admin";
 
 export const accessByMethod: Readonly<Record<string, Access>> = {
-  "/cfs.v1.Session/Stream": "client",
-  "/cfs.v1.Blocks/Stream": "client",
+  // The replicator of a coordinator is a client with the certificate of its node.
+  "/cfs.v1.Session/Stream": "enrolled",
+  "/cfs.v1.Blocks/Stream": "enrolled",
   "/cfs.v1.Relay/Stream": "client",
   "/cfs.v1.Raft/Stream": "node",
   "/cfs.v1.Drives/Stream": "node",
@@ -64,6 +65,17 @@ export const accessByMethod: Readonly<Record<string, Access>> = {
   "/cfs.v1.Admin/FeedSet": "admin",
   "/cfs.v1.Admin/WebhookAdd": "admin",
   "/cfs.v1.Admin/WebhookRemove": "admin",
+  "/cfs.v1.Admin/SiteToken": "admin",
+  "/cfs.v1.Admin/SiteAdd": "admin",
+  "/cfs.v1.Admin/SiteSet": "admin",
+  "/cfs.v1.Admin/SitePromote": "admin",
+  "/cfs.v1.Admin/SiteRemove": "admin",
+  "/cfs.v1.Admin/SiteVerify": "admin",
+  "/cfs.v1.Admin/SiteResolve": "admin",
+  "/cfs.v1.Admin/SiteStatus": "admin",
+  "/cfs.v1.Admin/SitePause": "admin",
+  "/cfs.v1.Admin/SiteResume": "admin",
+  "/cfs.v1.Admin/SiteConflictList": "admin",
   "/cfs.v1.Admin/TrashSet": "admin",
   "/cfs.v1.Admin/TrashShow": "admin",
   "/cfs.v1.Admin/QuotaSet": "admin",

@@ -127,6 +127,7 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     },
     ...tierHandlers,
     ...indexHandlers,
+    ...siteHandlers,
     ...snapshotHandlers,
     ...trashHandlers,
     ...tenantHandlers,
@@ -269,6 +270,23 @@ const snapshotHandlers = {
   snapshotCreate: async () => ({ snapshot, unflushed: [] }),
   snapshotList: async () => ({ snapshots: [], heldBytes: 0, isCurrent: true }),
   snapshotDelete: async () => ({ snapshot }),
+};
+
+const noSite = (): never => {
+  throw new CfsError("NOT_FOUND", "no directory is shared with another site");
+};
+const siteHandlers = {
+  siteToken: noSite,
+  siteAdd: noSite,
+  siteSet: noSite,
+  sitePromote: noSite,
+  siteRemove: noSite,
+  siteVerify: noSite,
+  siteResolve: noSite,
+  siteStatus: noSite,
+  sitePause: noSite,
+  siteResume: noSite,
+  siteConflictList: noSite,
 };
 
 const noIndex = (): never => {

@@ -25,6 +25,7 @@ import { adminRebalanceCommand } from "./admin-rebalance.ts";
 import { adminReduceCommand } from "./admin-reduce.ts";
 import { adminRetentionCommand } from "./admin-retention.ts";
 import { adminScrubCommand } from "./admin-scrub.ts";
+import { adminSiteCommand } from "./admin-site.ts";
 import { adminSnapshotCommand } from "./admin-snapshot.ts";
 import { adminStatusCommand } from "./admin-status.ts";
 import { adminTenantCommand } from "./admin-tenant.ts";
@@ -105,6 +106,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminIndexCommand(ui, ended))
     .addCommand(adminFeedCommand(ui))
     .addCommand(adminWebhookCommand(ui))
+    .addCommand(adminSiteCommand(ui, ended))
     .addCommand(adminTierCommand(ui, ended))
     .addCommand(adminDrillCommand(ui, ended))
     .addCommand(adminClientCommand(ui))

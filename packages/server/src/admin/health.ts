@@ -42,6 +42,7 @@ export interface HealthFacts extends ClusterFacts {
   readonly latencyWarnings?: readonly string[];
   readonly quotaCounts?: { readonly soft: number; readonly full: number };
   readonly tenants?: readonly TenantFigures[];
+  readonly siteReasons?: readonly Reason[];
   readonly tierWarnings?: readonly string[];
   readonly stoppedWorkers?: readonly { readonly node: number; readonly name: string }[];
   readonly repairQueued: number;
@@ -245,5 +246,5 @@ export function healthOf(all: readonly Reason[]): Health {
 }
 
 export function judgeHealth(facts: HealthFacts): Health {
-  return healthOf([...criticalOf(facts), ...warningsOf(facts), ...notesOf(facts)]);
+  return healthOf([...criticalOf(facts), ...warningsOf(facts), ...notesOf(facts), ...(facts.siteReasons ?? [])]);
 }

@@ -28,6 +28,7 @@ import { tenantFigures } from "./tenant-health.ts";
 export interface NodeStatusParts {
   readonly engine: Engine;
   readonly tier: Pick<TierHost, "lead">;
+  readonly sites: Pick<Sight, "reasons">;
   readonly drives: ClusterDrives;
   readonly nodes: ClusterNodes;
   readonly reports: NodeReports;
@@ -152,6 +153,7 @@ export class NodeStatus {
       latencyWarnings: latencyWarnings(engine),
       quotaCounts: engine.quotas.counts,
       tenants: tenantFigures(engine),
+      siteReasons: this.#parts.sites.reasons,
       tierWarnings: this.tier?.warnings ?? [],
       stoppedWorkers: summaries.flatMap(({ stoppedWorkers = [] }) => stoppedWorkers),
       repairQueued: counts.repairQueued,

@@ -31,6 +31,7 @@ export type ReasonCode =
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
+  | "site-stopped" | "site-lag" | "site-conflicts" | "site-skew" | "site-paused"
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
   | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed" | "quota-full" | "quota-soft";
 
@@ -115,6 +116,11 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "latency-missed": { level: "warning", page: "rates.md#latency-targets", command: "cfs admin rate list", story: lasting("no latency target is missed any more") },
   "lock-overdue": { level: "warning", page: "retention.md#a-default-for-new-files", command: "cfs admin retention list", story: lasting("no file is overdue for its lock any more") },
   "cache-too-large": { level: "warning", page: "caches.md#when-files-go", command: "cfs admin cache list", story: lasting("no cache is too large any more") },
+  "site-stopped": { level: "warning", page: "sites.md#when-something-fails", command: "cfs admin site status", story: lasting("no failure holds up the replication of % any more") },
+  "site-lag": { level: "warning", page: "sites.md#watch-it", command: "cfs admin site status" },
+  "site-conflicts": { level: "warning", page: "sites.md#conflicts", command: "cfs admin site conflicts" },
+  "site-skew": { level: "warning", page: "sites.md#clocks", command: "cfs doctor", story: lasting("the clocks of the sites of % agree again") },
+  "site-paused": { level: "note", page: "sites.md#watch-it", command: "cfs admin site resume" },
   "healing": { level: "note", page: fails, command: "cfs admin workers", story: sudden("no data is being rebuilt or moved any more") },
   "server-draining": { level: "note", page: out, command: "", story: sudden(drainEnd) },
   "quota-full": { level: "note", page: "quotas.md#at-the-limit", command: "cfs admin quota list" },

@@ -15,6 +15,8 @@ export const readMethods: readonly (keyof AdminService)[] = [
   "trashShow",
   "tenantList",
   "keyList",
+  "siteStatus",
+  "siteConflictList",
   "retentionList",
   "encryptionStatus",
   "cacheList",

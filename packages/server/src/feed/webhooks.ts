@@ -8,15 +8,17 @@ import { createHash, randomBytes } from "node:crypto";
 import type { WebhookInfo } from "@cfs/api";
 import { BackOff, CfsError, Serial, shownText } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { changeFeedIn } from "@cfs/engine";
+import { changeFeedIn, shownName } from "@cfs/engine";
 import type { Engine } from "@cfs/engine";
 import { webhooksMax } from "@cfs/namespace";
 import type { Webhook } from "@cfs/namespace";
 import { linesOfPage } from "@cfs/session";
 import { deliver, shownSecret, webhookUrl } from "@cfs/rpc/webhook";
 import type { Delivery } from "@cfs/rpc/webhook";
+import type { Notices } from "./notices.ts";
 
 export interface WebhooksParts {
+  readonly notices: Notices;
   readonly engine: Engine;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -27,6 +29,7 @@ interface Pending extends Delivery {
   readonly next: string;
   readonly count: number;
   readonly timeMs: number;
+  readonly done: () => void;
 }
 
 interface Sender {
@@ -88,6 +91,7 @@ export class Webhooks {
       this.#mustFit(name);
       const hook = { name, url, path, secret: randomBytes(32), position: await feed.start() };
       await changeFeedIn(shards.first, { kind: "webhook", webhook: hook });
+      this.#parts.notices.begin(name);
       const sender = this.#follow(hook);
       this.#worker.start(0);
       return { webhook: infoOf(sender), secret: shownSecret(hook.secret) };
@@ -108,6 +112,7 @@ export class Webhooks {
         throw new CfsError("NOT_FOUND", `there is no webhook ${shownText(name)}`, { details: { next: "see: cfs admin webhook list" } });
       await changeFeedIn(this.#parts.engine.shards.first, { kind: "dropWebhook", name });
       this.#senders.delete(name);
+      this.#parts.notices.forget(name);
       return found;
     });
     await stop(sender);
@@ -131,12 +136,15 @@ export class Webhooks {
     while (!signal.aborted) {
       if (sender.pending === null) {
         const page = await engine.feed.watch({ caller: root, path: hook.path, since: sender.position }, { waitMs: 500, eventsMax });
-        const events = linesOfPage(page);
+        const lines = linesOfPage(page);
+        const { events: notices, done } = this.#parts.notices.waitingFor(hook.name, shownName(hook.path), eventsMax - page.events.length);
+        const events = [...lines, ...notices];
         const body = JSON.stringify({ webhook: hook.name, events });
         const id = `msg_${createHash("sha256").update(body).digest("hex").slice(0, 32)}`;
         if (events.length > 0)
-          sender.pending = { id, body, next: page.next, count: events.length, timeMs: page.events[0]?.timeMs ?? Date.now() };
+          sender.pending = { id, body, done, next: page.next, count: events.length, timeMs: page.events[0]?.timeMs ?? Date.now() };
         else {
+          done();
           sender.position = page.next;
           if (clock.monotonicMs() > sender.storedMs + storeMs) await this.#store(sender);
           if (page.completeUntilMs > 0) return;
@@ -160,6 +168,7 @@ export class Webhooks {
       return false;
     }
     sender.pauses.reset();
+    pending.done();
     sender.deliveredCount += pending.count;
     [sender.position, sender.pending] = [pending.next, null];
     return true;

@@ -16,6 +16,8 @@ import { ratesOf } from "../admin/rate-calls.ts";
 import { tenantFigures } from "../admin/tenant-health.ts";
 import type { TenantFigures } from "../admin/tenant-health.ts";
 import type { Webhooks } from "../feed/webhooks.ts";
+import type { SiteHost } from "../sites/site-host.ts";
+import { addSiteMetrics } from "../sites/site-info.ts";
 import { addKeepMetrics } from "./keep-metrics.ts";
 import { addReduceMetrics } from "./reduce-metrics.ts";
 
@@ -23,6 +25,7 @@ export interface ClusterParts {
   readonly drives: ClusterDrives;
   readonly status: NodeStatus;
   readonly webhooks: Webhooks;
+  readonly sites: Pick<SiteHost, "list">;
 }
 
 type Read = () => number;
@@ -49,6 +52,7 @@ export class Metrics {
     addKeepMetrics(this.#set, engine, cluster.status);
     this.#addQuotas();
     this.#addFeed(cluster);
+    addSiteMetrics(this.#set, () => cluster.sites.list);
     this.#addHealth(cluster);
     this.#addCluster(cluster);
     this.#addTier(cluster);

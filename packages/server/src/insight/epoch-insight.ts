@@ -8,6 +8,7 @@ import type { Engine } from "@cfs/engine";
 import { KeptPaths } from "../admin/kept-paths.ts";
 import type { NodeStatus } from "../admin/node-status.ts";
 import type { Chronicle } from "./chronicle.ts";
+import { isSnapshotOfSite } from "../sites/pair-book.ts";
 import { LoadWatch } from "./load-watch.ts";
 import type { NodeInsight } from "./node-insight.ts";
 import { spaceParts } from "./space-parts.ts";
@@ -57,6 +58,7 @@ export function openEpochInsight({ engine, status, insight, clock, logger }: Epo
   const { team } = engine.shards;
   chronicle.record({ kind: "epoch", level: "note", subject: String(team.epoch), text: epochText(engine) });
   engine.snapshots.onChange = (change, { name, path, isScheduled }) => {
+    if (isSnapshotOfSite(name)) return;
     const text = `the ${isScheduled ? "scheduled " : ""}snapshot ${shownName(name)} of ${shownName(path)} was ${change}`;
     chronicle.record({ kind: "snapshot", level: "note", text });
   };

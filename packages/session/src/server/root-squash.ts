@@ -13,9 +13,9 @@ import type { Request } from "../format/session-format.ts";
 import type { OtherServers, ShardLogs, TrashPort } from "./ports.ts";
 import { findLog, logOf } from "./shard-logs.ts";
 
-/** `identity` null: a connection of this machine, which may do everything. */
+/** `identity` null: a connection of this machine, which may do everything, as a node may. */
 export function squashedTo(identity: PeerIdentity | null): IdRange | null {
-  return identity === null ? null : idsOfGrants(identity.grants);
+  return identity === null || identity.role === "node" ? null : idsOfGrants(identity.grants);
 }
 
 export class RootSquash {

@@ -432,8 +432,9 @@ export class SessionServer {
   }
 
   /** Ends a session at once: its locks and leases are free. Only on the coordinator. */
-  async evict(clientId: ClientId, why: string): Promise<void> {
-    this.#evict(clientId, why);
+  async evict(clientId: ClientId, why: string, { isNews = true }: { readonly isNews?: boolean } = {}): Promise<void> {
+    if (isNews) this.#evict(clientId, why);
+    else this.#end(clientId, why);
     await this.#ending.get(clientId);
   }
 

@@ -1,0 +1,114 @@
+/** The stored pairs of a cluster and their directories, on the coordinator of one epoch. */
+import { CfsError, rootInode, Serial, shownText } from "@cfs/core";
+import type { Clock, InodeNumber } from "@cfs/core";
+import { shownName, ViewTree } from "@cfs/engine";
+import type { Engine } from "@cfs/engine";
+import { live, sitesMax } from "@cfs/namespace";
+import { shownId } from "@cfs/sites/protocol";
+import type { Pair } from "@cfs/sites/protocol";
+import { nameOf } from "../admin/snapshot-calls.ts";
+
+const isWithin = (inner: string, outer: string): boolean => `${inner}/`.startsWith(`${outer}/`);
+
+/** Each round makes and deletes some of them. */
+export function isSnapshotOfSite(name: string): boolean {
+  return /^site-[0-9a-f]{8}-/.test(name);
+}
+
+export class PairBook {
+  readonly engine: Engine;
+  readonly #clock: Clock;
+  readonly #turns = new Serial();
+
+  constructor(engine: Engine, clock: Clock) {
+    this.engine = engine;
+    this.#clock = clock;
+  }
+
+  get all(): Pair[] {
+    return [...this.engine.shards.first.state.trust().sites.values()].map((text) => JSON.parse(text) as Pair);
+  }
+
+  withId(id: string): Pair | undefined {
+    return this.all.find((one) => one.id === id);
+  }
+
+  /** All of them for an empty path. */
+  at(path: string): Pair[] {
+    const found = this.all.filter(
+      (pair) => path === "" || pair.path === shownName(Buffer.from(path.replace(/\/+$/, "")).toString("latin1")),
+    );
+    if (found.length > 0) return found;
+    const next = this.all.length > 0 ? "see: cfs admin site status" : "to share one: cfs admin site token DIR";
+    throw new CfsError("NOT_FOUND", `${path === "" ? "no directory is" : `${shownText(path)} is not`} shared with another site`, {
+      details: { next },
+    });
+  }
+
+  onlyAt(path: string): Pair {
+    const [pair, ...others] = this.at(path) as [Pair, ...Pair[]];
+    if (path !== "" || others.length === 0) return pair;
+    const next = `name one: ${[pair, ...others].map((one) => one.path).join(", ")}`;
+    throw new CfsError("INVALID", "several directories are shared", { details: { next } });
+  }
+
+  #pathOf(root: InodeNumber, cut: number): Promise<string | null> {
+    return new ViewTree(this.engine.views, cut, rootInode).pathOfDirectory(root);
+  }
+
+  /** `path` has bytes, as names do. */
+  async mustHaveRoomFor(path: string, replaced?: Pair): Promise<void> {
+    const others = this.all.filter(({ id }) => id !== replaced?.id);
+    if (path === "/" || path.startsWith("/.cfs-"))
+      throw new CfsError("INVALID", `${shownName(path)} cannot be shared, because it holds files of cfs itself`, {
+        details: { next: "name a directory such as /projects" },
+      });
+    const details = { next: "see: cfs admin site status" };
+    if (others.length >= sitesMax) throw new CfsError("NO_SPACE", `a cluster shares ${sitesMax} directories at most`, { details });
+    for (const { root } of others) {
+      const other = await this.#pathOf(root, live);
+      if (other === null || !(isWithin(path, other) || isWithin(other, path))) continue;
+      throw new CfsError("EXISTS", `${shownName(other)} is shared already, and a file can have only one other site`, { details });
+    }
+  }
+
+  #store(id: string, text: string): Promise<unknown> {
+    const command = { type: "changeTrust", nowSec: this.#clock.wallTime().sec, change: { kind: "setSite", id, text } } as const;
+    return this.engine.shards.first.commit(command, "the sites were not changed");
+  }
+
+  async add(pair: Pair): Promise<void> {
+    await this.#turns.run(() => this.#store(pair.id, JSON.stringify(pair)));
+  }
+
+  /** A pair that has been removed stays so. */
+  change(id: string, change: Partial<Pair>): Promise<void> {
+    return this.#turns.run(async () => {
+      const pair = this.withId(id);
+      if (pair !== undefined) await this.#store(id, JSON.stringify({ ...pair, ...change }));
+    });
+  }
+
+  async remove({ id }: Pair): Promise<void> {
+    await this.#turns.run(() => this.#store(id, ""));
+  }
+
+  /** Returns its cut. The directory may have been renamed. */
+  async snapshot(id: string, name: string): Promise<number> {
+    const pair = this.withId(id);
+    if (pair === undefined) throw new CfsError("NOT_FOUND", "the directory is not shared any more");
+    const { snapshot } = await this.engine.snapshots.create({ name: nameOf(name), isScheduled: false }, async (cut) => {
+      const path = await this.#pathOf(pair.root, cut);
+      if (path !== null) return { root: pair.root, path };
+      throw new CfsError("NOT_FOUND", `${pair.path} has been deleted`, { details: { next: "end the pair: cfs admin site remove" } });
+    });
+    if (shownName(snapshot.path) !== pair.path) await this.change(id, { path: shownName(snapshot.path) });
+    return snapshot.cut;
+  }
+
+  /** What a replicator has left that could not delete them itself. */
+  async removeSnapshots(pair: Pair): Promise<void> {
+    const { snapshots } = this.engine;
+    for (const { name } of await snapshots.list()) if (name.startsWith(`site-${shownId(pair)}-`)) await snapshots.remove(name);
+  }
+}

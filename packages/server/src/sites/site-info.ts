@@ -1,0 +1,76 @@
+/** What people, the verdict and the metrics hear of each shared directory. */
+import type { Reason, SiteConflictInfo, SiteInfo } from "@cfs/api";
+import { formatCount, formatDuration, shownText } from "@cfs/core";
+import { shownName } from "@cfs/engine";
+import type { MetricSet } from "@cfs/metrics";
+import { shownId } from "@cfs/sites/protocol";
+import type { Pair, Report, SiteConflict } from "@cfs/sites/protocol";
+import { lineOf, reason } from "../admin/reasons.ts";
+
+/** The alerts CfsSiteLag and CfsSiteClockSkew have the same figures. */
+const [lagSecondsMax, skewMsMax] = [900, 2_000];
+const noFigures = { lagSeconds: 0, lagBytes: 0, skewMs: 0, roundTripMs: 0, conflictCount: 0, round: 0 };
+const noTraffic = { bytesPerSec: 0, sentBytes: 0, receivedBytes: 0, currentBytesPerSec: 0 };
+export const firstReport: Report = { state: "starting", problem: "", snapshot: "", ...noFigures, ...noTraffic };
+
+type Facts = Omit<SiteInfo, "warnings">;
+
+const isBroken = ({ state }: Facts): boolean => state === "disconnected" || state === "stuck" || state === "left";
+/** The two ways of a greeting need not take the same time. */
+const certainSkewMs = ({ skewMs, roundTripMs }: Facts): number => Math.max(0, Math.abs(skewMs) - roundTripMs / 2);
+
+export function siteReasons(site: Facts): Reason[] {
+  const { path: subject, conflictCount, skewMs, lagSeconds } = site;
+  const [problem, ...cure] = site.problem.split("; ");
+  const found: Reason[] = [];
+  if (isBroken(site)) found.push(reason("site-stopped", `${subject} is not replicated: ${problem}`, { subject, advice: cure.join("; ") }));
+  else if (site.state === "paused") found.push(reason("site-paused", `the replication of ${subject} is paused`, { subject }));
+  else if (lagSeconds > lagSecondsMax)
+    found.push(reason("site-lag", `the sites of ${subject} are ${formatDuration(lagSeconds)} apart`, { subject }));
+  if (conflictCount > 0) {
+    const text = `${subject} has ${conflictCount === 1 ? "1 conflict" : `${formatCount(conflictCount)} conflicts`} with the other site`;
+    found.push(reason("site-conflicts", text, { subject, advice: "see: cfs admin site conflicts" }));
+  }
+  if (certainSkewMs(site) > skewMsMax) {
+    const text = `clock skew: the other site of ${subject} is ${formatDuration(Math.abs(skewMs) / 1000)} ${skewMs > 0 ? "ahead" : "behind"}`;
+    found.push(reason("site-skew", text, { subject, advice: "an older write can win a conflict, so run NTP on both sites" }));
+  }
+  return found;
+}
+
+export function siteInfo(pair: Pair, report: Report): SiteInfo {
+  const { path, role, peerClusterId, users, groups } = pair;
+  const address = pair.conduit || pair.listen || pair.addresses.join();
+  const texts = { peerPath: shownText(pair.peerPath), problem: shownText(report.problem) };
+  const facts = { id: shownId(pair), path, role, peerClusterId, address, users, groups, ...report, ...texts };
+  return {
+    ...facts,
+    warnings: siteReasons(facts)
+      .filter(({ level }) => level !== "note")
+      .map(lineOf),
+  };
+}
+
+export function conflictInfo(pair: Pair, { id, kind, path, winner, timeMs, keptPath, sizeBytes }: SiteConflict): SiteConflictInfo {
+  return {
+    id,
+    kind,
+    path: pair.path + shownName(path),
+    winner,
+    timeMs: Math.floor(timeMs),
+    keptPath: shownName(keptPath ?? ""),
+    sizeBytes,
+  };
+}
+
+export function addSiteMetrics(set: MetricSet, sites: () => readonly SiteInfo[]): void {
+  const add = (kind: "gauge" | "counter", name: string, help: string, read: (site: SiteInfo) => number): void =>
+    set[kind](name, help, () => sites().map((site) => [{ path: site.path }, read(site)]));
+  add("gauge", "cfs_site_stopped", "1 while a failure holds up the replication", (site) => Number(isBroken(site)));
+  add("gauge", "cfs_site_lag_seconds", "For how long changes have waited, or the other site has been silent", (site) => site.lagSeconds);
+  add("gauge", "cfs_site_lag_bytes", "File data that is known to wait", (site) => site.lagBytes);
+  add("gauge", "cfs_site_conflicts", "Conflicts that nobody has resolved", (site) => site.conflictCount);
+  add("gauge", "cfs_site_clock_skew_seconds", "The clocks of the sites differ by at least this", (site) => certainSkewMs(site) / 1000);
+  add("counter", "cfs_site_sent_bytes_total", "Sent to the other site, after compression", (site) => site.sentBytes);
+  add("counter", "cfs_site_received_bytes_total", "Received from the other site, before expansion", (site) => site.receivedBytes);
+}
