@@ -17,6 +17,7 @@ import { mountAt, mountHealth } from "./quickstart/mounts.ts";
 import { Problem } from "./quickstart/problem.ts";
 import { listenerName } from "./quickstart/processes.ts";
 import { dashboardLines, isListening, partsOf, runCfs, spawnServer, stopServer, waitUntilReady } from "./quickstart/server.ts";
+import { runSitesDemo } from "./quickstart/sites-demo.ts";
 import { defaultPort, isRunning, type ServerProcess, type State, StateFile } from "./quickstart/state.ts";
 
 const root = realpathSync(fileURLToPath(new URL("../", import.meta.url)));
@@ -238,6 +239,9 @@ async function main(): Promise<number> {
         { root, folder: stateFile.folder, mountPoint: order.mountPoint, signal: interrupted.signal },
         await start({ ...order, nodes: order.nodes ?? 6 }),
       );
+      return 0;
+    case "demo sites":
+      await runSitesDemo({ root, folder: stateFile.folder, signal: interrupted.signal }, order.port ?? defaultPort + 100);
       return 0;
     case "stop":
       await stop();

@@ -13,6 +13,7 @@ export type Order =
       readonly nodes: number | null;
       readonly transport: string | undefined;
     }
+  | { readonly verb: "demo sites"; readonly port: number | null }
   | { readonly verb: "stop" | "destroy" | "help" };
 
 /** A file, because setup.mjs prints it before anything is installed. */
@@ -54,6 +55,7 @@ export function parseOrder(words: readonly string[], root: string, from: string)
     else names.push(word);
   }
   const [name, extra] = names;
+  if (name === "demo" && extra === "sites" && names.length === 2) return { verb: "demo sites", port };
   if (extra !== undefined) throw new Problem(`only one mount point is possible, not also "${extra}"`, usage);
   if (name === "stop" || name === "destroy") return { verb: name };
   const isNamed = name !== undefined && name !== "start" && name !== "demo";
