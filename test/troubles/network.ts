@@ -43,25 +43,27 @@ export class Host {
 
 export class Network {
   readonly hosts: Host[] = [];
-  readonly #bridge: Host;
+  readonly bridge: Host;
   readonly #environment: NodeJS.ProcessEnv;
-  #count = 0;
+  #count: number;
 
-  private constructor(bridge: Host, environment: NodeJS.ProcessEnv) {
-    this.#bridge = bridge;
+  private constructor(bridge: Host, environment: NodeJS.ProcessEnv, taken: number) {
+    this.#count = taken;
+    this.bridge = bridge;
     this.#environment = environment;
   }
 
-  static async start(environment: NodeJS.ProcessEnv): Promise<Network> {
+  /** `taken`: so many addresses are left to another network, which a test joins with this one. */
+  static async start(environment: NodeJS.ProcessEnv, taken = 0): Promise<Network> {
     const bridge = await Host.start("", environment);
     await bridge.must(["ip", "link", "add", "name", "switch", "up", "type", "bridge"]);
-    return new Network(bridge, environment);
+    return new Network(bridge, environment, taken);
   }
 
   async addHost(): Promise<Host> {
     const number = ++this.#count;
     const host = await Host.start(`10.213.78.${number}`, this.#environment);
-    await this.#bridge.must(`ip link add name port${number} up master switch type veth peer name eth0 netns ${host.pid}`.split(" "));
+    await this.bridge.must(`ip link add name port${number} up master switch type veth peer name eth0 netns ${host.pid}`.split(" "));
     await host.must(["sh", "-ec", `ip address add ${host.address}/24 dev eth0; ip link set eth0 up; ip link set lo up`]);
     await host.must(["nft", "add table ip faults; add chain ip faults input { type filter hook input priority 0; }"]);
     this.hosts.push(host);
@@ -89,7 +91,7 @@ export class Network {
   }
 
   close(): void {
-    for (const { pid } of [...this.hosts, this.#bridge]) process.kill(pid, "SIGKILL");
+    for (const { pid } of [...this.hosts, this.bridge]) process.kill(pid, "SIGKILL");
   }
 
   async heal(): Promise<void> {

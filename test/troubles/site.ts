@@ -176,7 +176,7 @@ function reportLanes({ servers }: Site): void {
   );
 }
 
-function environmentOf(base: string): NodeJS.ProcessEnv {
+export function environmentOf(base: string): NodeJS.ProcessEnv {
   return { ...process.env, [testbedVariable]: base };
 }
 

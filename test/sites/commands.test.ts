@@ -1,0 +1,141 @@
+/**
+ * Needs root and /dev/fuse. Two servers without certificates and a conduit: what an administrator
+ * types, and what commands, metrics, webhooks and the dashboard tell him.
+ */
+import { spawn } from "node:child_process";
+import { randomBytes } from "node:crypto";
+import { once } from "node:events";
+import { chown, mkdir, readdir, readFile, stat, writeFile } from "node:fs/promises";
+import { createServer } from "node:http";
+import { text } from "node:stream/consumers";
+import type { SiteConflictListReply, SiteStatusReply } from "@cfs/api";
+import { freePort, programArguments, withNodes } from "@cfs/testkit";
+import type { NodeCluster } from "@cfs/testkit";
+import { expect, test } from "vitest";
+import { buildDashboard } from "../../scripts/package/dashboard.ts";
+import { expectAccessible, expectText, openBrowser, openTab } from "../insight/browser.ts";
+import { isLong, whySkipped } from "../settings.ts";
+
+const patience = { timeout: 90_000, interval: 200 };
+const name = "<b>plan\u001B é";
+const shownPath = String.raw`/projects/<b>plan\x1b é`;
+
+class Place {
+  readonly cluster: NodeCluster;
+  readonly mount: string;
+
+  constructor(cluster: NodeCluster, mount: string) {
+    this.cluster = cluster;
+    this.mount = mount;
+  }
+
+  /** The exit code and the output of `cfs admin LINE`. */
+  async says(line: string): Promise<string> {
+    const { code, stdout, stderr } = await this.cluster.cfs(this.#words(line));
+    return `${code} ${stdout}${stderr}`;
+  }
+
+  async must<Result>(line: string): Promise<Result> {
+    return JSON.parse((await this.cluster.cfsMust(this.#words(`${line} --json`))).stdout) as Result;
+  }
+
+  #words(line: string): string[] {
+    return ["admin", ...line.split(" "), "--server", this.cluster.nodes[0]?.address ?? ""];
+  }
+
+  write(file: string, content: string): Promise<void> {
+    return writeFile(`${this.mount}/projects/${file}`, content, { flush: true });
+  }
+
+  async untilHas(file: string, content: string): Promise<void> {
+    await expect.poll(() => readFile(`${this.mount}/projects/${file}`, "utf8"), patience).toBe(content);
+  }
+}
+
+async function pair(one: Place, other: Place): Promise<void> {
+  const words = programArguments(["conduit", "--listen", "127.0.0.1:0", "--json"]);
+  const conduit = spawn(process.execPath, words, { env: one.cluster.environment, stdio: ["ignore", "pipe", "inherit"] });
+  const { address } = JSON.parse(String(await once(conduit.stdout, "data"))) as { address: string };
+  await Promise.all([mkdir(`${one.mount}/projects/inner`, { recursive: true }), mkdir(`${other.mount}/used/x`, { recursive: true })]);
+  await one.write(name, "first");
+  await chown(`${one.mount}/projects/${name}`, 1000, 100);
+  const { token } = await one.must<{ token: string }>(`site token /projects --conduit ${address}`);
+  expect(await one.says("site token /projects/inner")).toMatch(/^1 .*\/projects is shared already/);
+  expect(await other.says(`site add /used --token ${token}`)).toMatch(/^1 .*\/used is not empty[^]*--merge/);
+  expect(await other.says(`site add /new --token ${token.slice(0, -9)}`)).toMatch(/^1 .*a part of the token is missing/);
+  expect(await readdir(other.mount)).toEqual(["used"]);
+  await other.must(`site add /projects --token ${token} --map-user 1000:2000`);
+  await other.untilHas(name, "first");
+  await expect.poll(() => stat(`${other.mount}/projects/${name}`), patience).toMatchObject({ uid: 2000, gid: 100 });
+  const events = await other.says("events");
+  expect([events.includes("add site"), events.includes("cfs-site-"), events.includes("snapshot")]).toEqual([true, false, false]);
+}
+
+async function visitDashboard(one: Place): Promise<void> {
+  const { page, troubles } = await openTab(await openBrowser(), (await one.must<{ url: string }>("dashboard")).url);
+  await page.getByRole("navigation").getByRole("link", { name: "Sites" }).click();
+  await expectText(page, "Shared directories", /\/projects\s+synced[^]*has 1 conflict/);
+  await expectText(page, "Conflicts", shownPath);
+  if (isLong) await expectAccessible(page);
+  expect(troubles).toEqual([]);
+  await page.close();
+}
+
+async function conflict(one: Place, other: Place, http: string): Promise<void> {
+  const [events, port] = [[] as unknown[], await freePort()];
+  await using receiver = createServer((request, response) => {
+    const take = (body: string): unknown => response.end(String(events.push(...(JSON.parse(body) as { events: unknown[] }).events)));
+    text(request).then(take, () => response.destroy());
+  });
+  await once(receiver.listen(port, "127.0.0.1"), "listening");
+  await one.must(`webhook add alarm http://127.0.0.1:${port}/ --path /projects`);
+  await one.must("site pause");
+  await one.write(name, "earlier");
+  await other.write(name, "later");
+  await expect.poll(() => other.says("site status"), patience).toMatch(/^0 \/projects: paused \(the other site is paused/);
+  await one.must("site resume");
+  await one.untilHas(name, "later");
+  await expect
+    .poll(() => events, patience)
+    .toContainEqual(expect.objectContaining({ kind: "conflict", path: shownPath, winner: "theirs" }));
+  await expect
+    .poll(async () => (await fetch(`http://${http}/metrics`)).text(), patience)
+    .toContain('cfs_site_conflicts{path="/projects"} 1');
+  expect(await one.says("status")).toContain("/projects has 1 conflict");
+  await visitDashboard(one);
+  const [found] = (await one.must<SiteConflictListReply>("site conflicts")).conflicts;
+  await one.must(`site conflicts resolve ${found?.id} --keep mine`);
+  await other.untilHas(name, "earlier");
+  await expect.poll(() => other.says("site conflicts"), patience).toBe("0 there are no conflicts\n");
+}
+
+async function quota(one: Place, other: Place): Promise<void> {
+  const large = randomBytes(1 << 20).toString("hex");
+  await other.must("quota set --path /projects --bytes 1M");
+  await one.write("large", large);
+  await expect.poll(() => one.says("site status"), patience).toMatch(/^3 \/projects: stuck[^]*on the other site: QUOTA/);
+  await other.must("quota set --path /projects --bytes 1G");
+  await other.untilHas("large", large);
+  await expect.poll(() => one.says("site verify"), patience).toMatch(/^0 .*the sites are equal/);
+}
+
+async function part(one: Place, other: Place): Promise<void> {
+  await one.must("site remove");
+  expect(await other.says("site status")).toMatch(/^3 [^]*the other site has removed the pair/);
+  await other.must("site remove");
+  expect(await one.must<SiteStatusReply>("site status")).toEqual({ sites: [], pid: 0 });
+  expect(await other.must("snapshot list")).toMatchObject({ snapshots: [] });
+  await other.untilHas(name, "earlier");
+}
+
+test.skipIf(whySkipped("two sites") !== null)("a pair from its token to its end", { timeout: 600_000 }, async () => {
+  await buildDashboard();
+  const http = `127.0.0.1:${await freePort()}`;
+  await withNodes({ nodes: 1, serverFlags: ["--http", http] }, (first) =>
+    withNodes({ nodes: 1 }, async (second) => {
+      const placeOf = async (cluster: NodeCluster): Promise<Place> => new Place(cluster, (await cluster.mount()).path);
+      const [one, other] = await Promise.all([placeOf(first), placeOf(second)]);
+      for (const step of [pair, conflict, quota, part]) await step(one, other, http);
+    }),
+  );
+});
