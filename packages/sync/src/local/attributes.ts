@@ -2,7 +2,7 @@
  * Reads and sets the attributes of files. Root keeps all of them. Another user gets what
  * `rsync -a` gives: the copy is theirs, and keeps its group only if they are a member.
  */
-import { constants } from "node:fs";
+import { constants, lstatSync } from "node:fs";
 import { lstat, readlink } from "node:fs/promises";
 import { constants as system } from "node:os";
 import type { CfsError } from "@cfs/core";
@@ -38,9 +38,10 @@ async function xattrOf(directory: string, name: string, key: string): Promise<st
   return into.toString("latin1", 0, lengthBytes);
 }
 
-async function entryOf(directory: string, name: string, listBytes: number): Promise<Entry> {
+async function entryOf(directory: string, name: string, listBytes: number, isRemote: boolean): Promise<Entry> {
   const path = Buffer.from(`${directory}/${name}`, "latin1");
-  const stats = await lstat(path, { bigint: true });
+  // The list of attributes has brought a local inode into memory, so a thread would only cost time.
+  const stats = isRemote ? await lstat(path, { bigint: true }) : lstatSync(path, { bigint: true });
   const type = { mode: Number(stats.mode) };
   const xattrs = new Map<string, string>();
   if (listBytes !== 0 && listBytes !== -system.errno.ENOTSUP) {
@@ -65,12 +66,12 @@ async function entryOf(directory: string, name: string, listBytes: number): Prom
   };
 }
 
-export async function describeAll(directory: string, names: readonly string[]): Promise<(Entry | CfsError | null)[]> {
+export async function describeAll(directory: string, names: readonly string[], isRemote: boolean): Promise<(Entry | CfsError | null)[]> {
   const [batch, nothing] = [new FileBatch(), new Uint8Array()];
   for (const name of names) batch.getXattr(directory, name, "", nothing);
   const listBytes = await batch.run();
   const failed = (reason: unknown): CfsError | null => (errorOf(reason).code === "NOT_FOUND" ? null : errorOf(reason, "look at it"));
-  return Promise.all(names.map((name, index) => entryOf(directory, name, listBytes[index] ?? 0).catch(failed)));
+  return Promise.all(names.map((name, index) => entryOf(directory, name, listBytes[index] ?? 0, isRemote).catch(failed)));
 }
 
 /**

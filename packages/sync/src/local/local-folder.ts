@@ -24,8 +24,8 @@ export interface LocalTop {
   readonly handle: FileHandle;
   readonly device: number;
   readonly shortcut: Shortcut | null;
-  /** Of a file system that may report a failed write only to fsync or close. */
-  readonly writesLate: boolean;
+  /** Each call may wait for a server, and only fsync may report a failed write. */
+  readonly isRemote: boolean;
 }
 
 /** Each level holds a descriptor. */
@@ -57,7 +57,7 @@ export class LocalFolder implements Folder {
   }
 
   describe(names: readonly string[]): Promise<(Entry | CfsError | null)[]> {
-    return describeAll(this.#at, names);
+    return describeAll(this.#at, names, this.#top.isRemote);
   }
 
   async enter(name: string): Promise<Folder> {
@@ -117,7 +117,7 @@ export class LocalFolder implements Folder {
         await rename(this.#pathOf(draft), this.#pathOf(from.name));
       }
     };
-    if (isFile(from)) return writeDraft(this.#pathOf(draft), from, content, isReplacing || this.#top.writesLate, publish);
+    if (isFile(from)) return writeDraft(this.#pathOf(draft), from, content, isReplacing || this.#top.isRemote, publish);
     const batch = new FileBatch();
     batch.remove(this.#at, draft);
     const made = batch.make(this.#at, draft, typeOf(from) | 0o600, from.rdev, Buffer.from(from.target, "latin1"));

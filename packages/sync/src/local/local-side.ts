@@ -73,10 +73,6 @@ export class LocalSide implements Side {
   async #open(): Promise<Folder> {
     const [{ dev }, { type }] = await Promise.all([stat(this.location), statfs(this.location)]);
     const handle = await open(this.location, constants.O_DIRECTORY);
-    return new LocalFolder(
-      { handle, device: dev, shortcut: this.#shortcut, writesLate: type === fuseType || type === nfsType },
-      handle,
-      "",
-    );
+    return new LocalFolder({ handle, device: dev, shortcut: this.#shortcut, isRemote: type === fuseType || type === nfsType }, handle, "");
   }
 }
