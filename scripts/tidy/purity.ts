@@ -23,6 +23,7 @@ const waitingScans = new Set(
     "names/sorted-names.ts",
     "snapshots/snapshot-scans.ts",
     "snapshots/changed-records.ts",
+    "snapshots/history.ts",
     "keep/keep-state.ts",
     "trash/trash-state.ts",
     "trees/tree-state.ts",

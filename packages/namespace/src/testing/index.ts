@@ -6,3 +6,4 @@ export { OneState } from "./one-state.ts";
 export { Shell } from "./shell.ts";
 export { firstDifference, treeRecords } from "./tree-records.ts";
 export { ReplayedTree } from "./replayed-tree.ts";
+export { aclBytes, aclText } from "./acl-text.ts";

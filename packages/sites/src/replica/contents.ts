@@ -99,17 +99,24 @@ export class Contents {
 
   /** What leads from the inode as it was in `before` to the one here. */
   async since(before: Contents, older: Inode, newer: Inode): Promise<Pick<Put, "content" | "spans">> {
-    const { ino, sizeBytes, inlineBytes } = newer;
+    const { ino, sizeBytes } = newer;
     const spans: FileSpan[] = [];
-    if (older.hasExtents !== newer.hasExtents || older.inlineBytes !== inlineBytes) return this.whole(newer);
-    if (inlineBytes > 0 && !isSameBytes(...(await Promise.all([before.read(ino, 0, inlineBytes), this.read(ino, 0, inlineBytes)]))))
-      return this.whole(newer);
-    for (let from = newer.hasExtents ? 0 : null; from !== null;) {
+    const hasExtents = older.hasExtents && newer.hasExtents;
+    if (!hasExtents && !(await this.#hasSameHead(before, older, newer))) return this.whole(newer);
+    for (let from = hasExtents ? 0 : null; from !== null;) {
       const page: SpanPage = await this.#ports.history.spans(ino, { older: before.#cut, newer: this.#cut }, from);
       for (const span of page.spans) addSpan(spans, { ...span, lengthBytes: Math.min(span.lengthBytes, sizeBytes - span.offsetBytes) });
       from = page.next;
     }
     return { content: spans.length === 0 && older.sizeBytes === sizeBytes ? "same" : "spans", spans };
+  }
+
+  /** Inline data has no extents to compare. True if both have the same bytes there, and no others. */
+  async #hasSameHead(before: Contents, older: Inode, newer: Inode): Promise<boolean> {
+    if (older.sizeBytes !== newer.sizeBytes) return false;
+    const lengthBytes = Math.max(endOf((await before.dataSpans(older)).at(-1)), endOf((await this.dataSpans(newer)).at(-1)));
+    if (lengthBytes === 0 || lengthBytes > inlineBytesMax) return lengthBytes === 0;
+    return isSameBytes(...(await Promise.all([before.read(older.ino, 0, lengthBytes), this.read(newer.ino, 0, lengthBytes)])));
   }
 
   /** Of one step of the file. Holes count as zeros. */

@@ -1,6 +1,9 @@
-/** Brings their content and attributes into a file that both sites have. It stays the same inode. */
-import type { Inode } from "@cfs/namespace";
+/** Brings their content and attributes into a file that both sites have. The inode stays. */
+import { assert, CfsError } from "@cfs/core";
+import { isSealed } from "@cfs/namespace";
+import type { FileSpan, Inode } from "@cfs/namespace";
 import { Edit } from "./edit.ts";
+import { endOf } from "./item-format.ts";
 import type { Place, Put } from "./item-format.ts";
 import type { Claim, Merge } from "./merge.ts";
 import { ctimeOf, hasSameAttributes, isSameTime, mtimeOf, nodeOf } from "./nodes.ts";
@@ -47,6 +50,7 @@ export async function mergeContent(merge: Merge, update: Update): Promise<void> 
 async function takeContent(merge: Merge, { put, theirs, before, claim, place }: Update): Promise<void> {
   const { edit } = claim;
   const { inode } = edit;
+  if (isSealed(inode)) throw new CfsError("NOT_PERMITTED", "it is immutable, append-only or locked on this site");
   const isLost = claim.isChanged || claim.isForeign;
   const isWhole = put.content === "whole" || isLost || before === null || (await merge.store.knows(inode.ino, fact.missed));
   const spans = isWhole ? await theirs.wholeSpans() : put.spans;
@@ -56,10 +60,10 @@ async function takeContent(merge: Merge, { put, theirs, before, claim, place }: 
   const node = { ...(await merge.mergedAttributes(before, inode, put.node, place)), sizeBytes, mtime, atime };
   await merge.site.ports.turn();
   edit.time = merge.busy;
-  if (isWhole) await edit.set({ sizeBytes: 0 });
-  else if (await isHalfWritten(merge, before, inode)) await restoreBase(merge, before, edit);
-  for (const span of spans) if (span.isHole) await edit.punch(span);
+  if (!isWhole && (await isHalfWritten(merge, before, inode))) await restoreBase(merge, before, edit);
+  // Space is freed last, so the way back needs none, and no reader meets an empty file.
   await write(edit);
+  for (const span of isWhole ? holesBetween(spans, sizeBytes) : spans) if (span.isHole) await edit.punch(span);
   await edit.finish(node, merge.done);
   await merge.store.learn(inode.ino, fact.taken);
 }
@@ -72,9 +76,17 @@ async function isHalfWritten(merge: Merge, before: Inode | null, inode: Inode): 
 }
 
 async function restoreBase({ base }: Merge, before: Inode, edit: Edit): Promise<void> {
-  await edit.set({ sizeBytes: 0 });
-  if (base !== null) await edit.clone(base, before);
+  assert(base !== null, "an inode of the base has a base");
+  const spans = await base.contents.dataSpans(before);
   await edit.set({ sizeBytes: before.sizeBytes });
+  for (const span of holesBetween(spans, before.sizeBytes)) await edit.punch(span);
+  await edit.clone(base, before, spans);
+}
+
+function holesBetween(data: readonly FileSpan[], sizeBytes: number): FileSpan[] {
+  return [0, ...data.map(endOf)]
+    .map((offsetBytes, index) => ({ offsetBytes, lengthBytes: (data[index]?.offsetBytes ?? sizeBytes) - offsetBytes, isHole: true }))
+    .filter(({ lengthBytes }) => lengthBytes > 0);
 }
 
 /** After a failure, half a version must neither stay nor travel back. False if it has to stay. */

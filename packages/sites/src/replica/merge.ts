@@ -17,7 +17,7 @@ import type { Version } from "./conflict-folder.ts";
 import { Downloads } from "./downloads.ts";
 import { Edit } from "./edit.ts";
 import type { Node, Place } from "./item-format.ts";
-import { ctimeOf, isSameTime, mergeAttributes, msOf, nodeOf } from "./nodes.ts";
+import { changedMsOf, ctimeOf, isSameTime, mergeAttributes, msOf, nodeOf } from "./nodes.ts";
 import type { Ask } from "./peer.ts";
 import type { SiteConflict } from "./ports.ts";
 import { SharedTree } from "./shared-tree.ts";
@@ -104,7 +104,7 @@ export class Merge {
   isMineLater(mine: Inode, theirs: Node): boolean {
     const { settings, rules } = this.site;
     if (settings.role === "copy" || this.hasStamped(mine)) return false;
-    const changedMs = msOf(ctimeOf(mine));
+    const changedMs = changedMsOf(mine);
     return changedMs === theirs.changedMs ? rules.winsTie(settings.isFirst) : changedMs > theirs.changedMs;
   }
 

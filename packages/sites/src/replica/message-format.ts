@@ -59,7 +59,7 @@ export interface Piece {
 }
 
 export type Question =
-  | { readonly type: "hello"; readonly hasNews: boolean }
+  | { readonly type: "hello"; readonly hasNews: boolean; readonly mustLook: boolean }
   | { readonly type: "page"; readonly page: number }
   | { readonly type: "read"; readonly pieces: readonly Piece[] }
   | { readonly type: "spans"; readonly file: FileRef }
@@ -127,7 +127,7 @@ export const offerShape: Shape<Offer> = record<Offer>({ putPages: page, dropPage
 export const requestShape: Shape<Request> = record<Request>({
   ...roundId,
   question: union<Question>({
-    hello: { hasNews: flag },
+    hello: { hasNews: flag, mustLook: flag },
     page: { page },
     read: { pieces },
     spans: { file },

@@ -1,6 +1,7 @@
 /** Reads, compares and merges the attributes of inodes. */
 import { isOwnXattr } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
+import { markOf } from "@cfs/vfs";
 import type { Time, TreeSource } from "@cfs/vfs";
 import type { Node, Xattr } from "./item-format.ts";
 
@@ -17,6 +18,14 @@ export function ctimeOf({ ctimeSec, ctimeNsec }: Inode): Time {
 
 export function mtimeOf({ mtimeSec, mtimeNsec }: Inode): Time {
   return { sec: mtimeSec, nsec: mtimeNsec };
+}
+
+/** What decides a conflict. The arrival of a copy is no write, and half a copy always loses. */
+export function changedMsOf(inode: Inode): number {
+  const mark = markOf(inode.ctimeNsec);
+  return mark === "busy"
+    ? 0
+    : Math.max(0, Math.min(msOf(ctimeOf(inode)), mark === "done" ? msOf(mtimeOf(inode)) : Number.MAX_SAFE_INTEGER));
 }
 
 export function isSameTime(one: Time, other: Time): boolean {
@@ -38,7 +47,7 @@ export async function nodeOf(source: Pick<TreeSource, "xattr">, inode: Inode): P
   }
   const [atime, mtime] = [{ sec: inode.atimeSec, nsec: inode.atimeNsec }, mtimeOf(inode)];
   const sizeBytes = kind === "file" ? inode.sizeBytes : 0;
-  return { kind, mode, uid, gid, rdev, sizeBytes, atime, mtime, changedMs: msOf(ctimeOf(inode)), target, xattrs };
+  return { kind, mode, uid, gid, rdev, sizeBytes, atime, mtime, changedMs: changedMsOf(inode), target, xattrs };
 }
 
 export function xattrsOf(node: Node | null): Map<string, Uint8Array> {

@@ -104,6 +104,8 @@ export interface SiteReplica {
   /** Never rejects: errors travel in the reply. */
   answer(request: Uint8Array): Promise<Uint8Array>;
   status(): ReplicaStatus;
+  /** Both sites look for changes now, so the next status knows all that has reached a server. */
+  refresh(): Promise<void>;
   /** The oldest first. */
   conflicts(countMax: number): Promise<SiteConflict[]>;
   /** The other site follows with the next round. */

@@ -123,6 +123,7 @@ export class Replica implements SiteReplica {
     await site.conflicts.recount();
     await this.#look(site);
     const heard = await this.#greet(site, signal);
+    if (heard !== null) mustMatch(site.settings, heard);
     if (heard === null || heard.era < cursor.era) return false;
     if (heard.era > cursor.era) return this.#beginEra(site, heard.era, "the other site has lost its last round");
     const lead = heard.round - cursor.round;
@@ -175,9 +176,10 @@ export class Replica implements SiteReplica {
   }
 
   /** Null while the link is down. */
-  async #greet({ store, settings, ports }: Site, signal: AbortSignal): Promise<Hello | null> {
+  async #greet({ store, settings, ports }: Site, signal: AbortSignal, mustLook = false): Promise<Hello | null> {
     const sentMs = msOf(ports.clock.wallTime());
-    const asked = this.#peer.asker(store.cursor, signal, false)<"hello">({ type: "hello", hasNews: this.#hasNews });
+    const asked = this.#peer.asker(store.cursor, signal, false)<"hello">({ type: "hello", hasNews: this.#hasNews, mustLook });
+    this.#hasNews = false;
     const heard = await asked.catch((reason: unknown) => {
       if (reason !== this.#peer.linkError) throw reason;
       return null;
@@ -185,18 +187,16 @@ export class Replica implements SiteReplica {
     if (heard === null) return null;
     // The least skew that explains the answer, so a slow link is no wrong clock.
     this.#skewMs = Math.max(heard.timeMs - msOf(ports.clock.wallTime()), Math.min(0, heard.timeMs - sentMs));
-    [this.#heard, this.#hasNews] = [heard, false];
+    this.#heard = heard;
     this.#behindMs = this.#isInSync ? null : (this.#behindMs ?? this.#nowMs);
-    if (heard.role === partnerOf[settings.role] && heard.isFirst !== settings.isFirst) return heard;
-    throw new CfsError("INVALID", `the roles of the sites do not match: "${settings.role}" here, and "${heard.role}" there`, {
-      details: { next: "promote the other site too, or remove one of them" },
-    });
+    return heard;
   }
 
   async #offer(site: Site, signal: AbortSignal): Promise<true> {
     const { store, ports, settings } = site;
     const { era, problem, complete } = store.cursor;
     const [round, beganMs] = [store.cursor.round + 1, this.#nowMs];
+    await mustHaveRoot(site);
     this.#isScanning = true;
     try {
       const base = await ports.snapshots.create(`site-${settings.id}-${era}.${round}`);
@@ -214,9 +214,8 @@ export class Replica implements SiteReplica {
 
   /** Without an offer, it goes on with the round of the cursor. */
   async #merge(site: Site, offer: Offer | null, signal: AbortSignal): Promise<true> {
-    const { store, ports, settings } = site;
-    if (((await ports.vfs.liveTree.inode(settings.root))?.nlink ?? 0) === 0)
-      throw new CfsError("NOT_FOUND", "the shared directory has been removed", { details: { next: "see: cfs admin site remove" } });
+    const { store, ports } = site;
+    await mustHaveRoot(site);
     if (offer !== null) {
       const [round, stampMs] = [store.cursor.round + 1, Math.max(store.cursor.stampMs + 1, msOf(ports.clock.wallTime()))];
       await store.save({ round, phase: "merging", offer, stampMs, donePages: 0, doneBytes: 0, owesAnswer: store.cursor.base === 0 });
@@ -258,8 +257,21 @@ export class Replica implements SiteReplica {
   async #answer({ question, ...id }: Request): Promise<unknown> {
     const site = await this.#open();
     if (question.type !== "hello") return (this.#sourceOf(site) ?? notReady()).answer(id, question);
+    if (question.mustLook) await this.#lookNow(site);
     if (question.hasNews) this.#wake.resolve();
     return this.#hello(site);
+  }
+
+  async refresh(): Promise<void> {
+    const site = await this.#open();
+    await this.#lookNow(site);
+    await this.#greet(site, new AbortController().signal, true);
+  }
+
+  /** Beside the steps, so a new round may take the base away meanwhile. */
+  async #lookNow(site: Site): Promise<void> {
+    if (this.#waiting === null) await this.#look(site).catch(nullOn("STALE_HANDLE"));
+    if (this.#hasNews) this.#wake.resolve();
   }
 
   get #isInSync(): boolean {
@@ -308,12 +320,13 @@ export class Replica implements SiteReplica {
 
   async verify(signal: AbortSignal, onProgress?: (soFar: Verification) => void): Promise<Verification> {
     const { ports, settings } = this.#parts;
-    // Both sites need two intervals to notice a change and to tell of it.
-    for (let waits = 0; waits < 2 || (waits < patience && !this.#isInSync && this.#peer.linkError === null); waits++) {
+    await this.refresh();
+    for (let waits = 0; waits < patience && !this.#isInSync && this.#peer.linkError === null; waits++) {
       mustGoOn(signal);
       await pause(ports.clock, settings.intervalMs);
     }
     if (this.#peer.linkError !== null) throw this.#peer.linkError;
+    if ((await this.#open()).store.cursor.base === 0) notReady();
     return this.#steps.run(async () => {
       const site = await this.#open();
       await this.#look(site);
@@ -329,6 +342,18 @@ export class Replica implements SiteReplica {
   }
 }
 
+async function mustHaveRoot({ ports, settings }: Site): Promise<void> {
+  if (((await ports.vfs.liveTree.inode(settings.root))?.nlink ?? 0) === 0)
+    throw new CfsError("NOT_FOUND", "the shared directory has been removed", { details: { next: "see: cfs admin site remove" } });
+}
+
 function notReady(): never {
   throw new CfsError("BUSY", "the first copy is not complete", { details: { next: "see: cfs admin site status" } });
+}
+
+function mustMatch(settings: ReplicaSettings, heard: Hello): void {
+  if (heard.role === partnerOf[settings.role] && heard.isFirst !== settings.isFirst) return;
+  throw new CfsError("INVALID", `the roles of the sites do not match: "${settings.role}" here, and "${heard.role}" there`, {
+    details: { next: "promote the other site too, or remove one of them" },
+  });
 }

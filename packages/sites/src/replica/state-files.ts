@@ -1,7 +1,7 @@
 /** Tables and lists of any size in sparse files of the cluster, so that any node can go on. */
 import { CfsError, RecentMap, shownInode } from "@cfs/core";
 import type { InodeNumber } from "@cfs/core";
-import type { LiveTree } from "@cfs/vfs";
+import type { Awaitable, LiveTree } from "@cfs/vfs";
 import { bytesOf } from "./contents.ts";
 import { superuser } from "./edit.ts";
 import { readBytesMax } from "./message-format.ts";
@@ -15,7 +15,7 @@ const slotBytes: number = 2 * messageBytesMax;
 export class InodeTable {
   readonly #tree: LiveTree;
   readonly #file: InodeNumber;
-  readonly #clean = new RecentMap<number, Promise<Buffer>>(4_096);
+  readonly #clean = new RecentMap<number, { readonly page: Awaitable<Buffer> }>(4_096);
   readonly #dirty = new Map<number, Buffer>();
 
   constructor(tree: LiveTree, file: InodeNumber) {
@@ -24,7 +24,7 @@ export class InodeTable {
   }
 
   #page(number: number): Buffer | Promise<Buffer> {
-    return this.#dirty.get(number) ?? this.#clean.get(number) ?? this.#clean.set(number, this.#read(number));
+    return this.#dirty.get(number) ?? (this.#clean.get(number) ?? this.#clean.set(number, { page: this.#read(number) })).page;
   }
 
   async #read(number: number): Promise<Buffer> {
@@ -48,7 +48,7 @@ export class InodeTable {
   async flush(): Promise<void> {
     for (const [number, page] of this.#dirty) {
       await this.#tree.write(this.#file, number * pageBytes, page, superuser);
-      void this.#clean.set(number, Promise.resolve(page));
+      this.#clean.set(number, { page });
       this.#dirty.delete(number);
     }
   }

@@ -103,11 +103,11 @@ export class TheirFile {
     ] as const) {
       const { blocksAvailable, blockSizeBytes } = await vfs.statistics(ino);
       const freeBytes = blocksAvailable * blockSizeBytes;
-      if (bytes > freeBytes) throw new CfsError(code, `it needs ${formatBytes(bytes)}, and ${who} has room for ${formatBytes(freeBytes)}`);
+      if (bytes > freeBytes) throw new CfsError(code, `it needs ${formatBytes(bytes)}, and ${who} has ${formatBytes(freeBytes)} free`);
     }
   }
 
-  /** Fetches all spans first. The result writes them without the link, so no outage tears a file. */
+  /** Fetches all first. The result writes them without the link, so no outage tears a file. */
   async prepare(spans: readonly FileSpan[], target: InodeNumber): Promise<(edit: Edit) => Promise<void>> {
     const { tree, store, now } = this.#merge;
     if (dataBytesOf(spans) <= memoryBytesMax) {

@@ -19,3 +19,6 @@ export { judgeMounts } from "./mount/mount-history.ts";
 export { mountModel } from "./mount/mount-model.ts";
 export type { Input as MountInput, Output as MountOutput } from "./mount/mount-model.ts";
 export { promiseOf, SafetyViolation } from "./violation.ts";
+export type { PathShell } from "./mount/path-shell.ts";
+export type { SimSite } from "./sites/sim-site.ts";
+export { SitePair } from "./sites/site-pair.ts";

@@ -74,6 +74,8 @@ export interface MountPlan {
   readonly lockKeptMeanUs: number;
   readonly delayMeanUs: number;
   readonly logFileBytes: number;
+  /** Each write that goes through the log must fit into it. Default: 64 KiB. */
+  readonly logChunkBytes?: number;
   readonly compactBytes: number;
   /** With 0, every file with extents lists its regions in bitmaps. */
   readonly runsMax: number;

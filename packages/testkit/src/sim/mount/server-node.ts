@@ -123,7 +123,7 @@ export class ServerNode {
     for (const path of ["/", "/drive"]) await io.syncDirectory(path);
     const drives = [{ driveId: id, path: "/drive", ballast }];
     const fileBytes = plan.logFileBytes;
-    const sizes = { fileBytes, chunkBytes: 64 << 10, cacheBytes: 1 << 20, reclaimBytes: 4 * fileBytes };
+    const sizes = { fileBytes, chunkBytes: plan.logChunkBytes ?? 64 << 10, cacheBytes: 1 << 20, reclaimBytes: 4 * fileBytes };
     const groupLog = await FileGroupLog.open({ io, crc32c, clock, random, logger }, { drives, clusterId, nodeId: id, ...sizes });
     const log = { log: groupLog, fileBytes, figures: new OperationFigures() };
     const transport = { connect: ({ port }: Address) => wires.connect(process, port, "Raft") };

@@ -44,7 +44,7 @@ export class SimSite {
     this.settings = { id: "pair", root: rootInode, isFirst, role: "both", users: [], groups: [], intervalMs: 200 };
     const random = sim.random.fork(`site ${this.name}`);
     const placement = { shardCount: random.between(serverCount, 3), isScattered: true };
-    const sizes = { logFileBytes: 4 << 20, packedRecordsMin: 0, wrongSegmentRate: 0 };
+    const sizes = { logFileBytes: 4 << 20, logChunkBytes: 1 << 20, packedRecordsMin: 0, wrongSegmentRate: 0 };
     const plan = { ...drawMountPlan(random), ...sizes, serverCount, placement, keepsSessions: false, sessionKeepMs: undefined };
     const common = { sim, wires: new SimWires(sim, random, null), rules: standardMountRules, logger: () => silentLogger, plan };
     const mounts = { ...common, history: { submitted: nothing, promised: nothing } };

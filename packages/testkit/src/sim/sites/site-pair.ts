@@ -31,7 +31,8 @@ export async function textOf(tree: LiveTree, { ino, kind, sizeBytes, target }: I
 }
 
 async function readTree(tree: LiveTree, top: InodeNumber): Promise<Seen[]> {
-  const [seen, firstPaths]: [Seen[], Map<InodeNumber, string>] = [[], new Map()];
+  const seen: Seen[] = [];
+  const firstPaths = new Map<InodeNumber, string>();
   const visit = async (inode: Inode, path: string): Promise<void> => {
     const { ino, kind, mode, uid, gid, rdev, mtimeSec, mtimeNsec } = inode;
     if (!firstPaths.has(ino)) firstPaths.set(ino, path);
@@ -54,11 +55,12 @@ export class SitePair {
   isCut = false;
   /** Of one way. */
   delayUs = 5_000;
-  /** 0: no limit. */
+  /** 0: no limit. With a limit, replies keep the order of their requests. */
   bytesPerSec = 0;
   /** May change a reply on its way. */
   onReply: (reply: Uint8Array) => Uint8Array = (reply) => reply;
   #freeAtUs = 0;
+  readonly #orders = new WeakMap<Replica, Promise<Uint8Array>>();
 
   constructor(sim: Simulation, serverCount = 1, rules: ReplicaRules = standardRules) {
     const parts = { sim, rules, serverCount, ask: (from: SimSite, request: Uint8Array) => this.#ask(from, request) };
@@ -90,7 +92,11 @@ export class SitePair {
       };
       process.after(this.delayUs, () => {
         watch();
-        if (isUp()) void replica?.answer(request).then(deliver);
+        if (replica === null || !isUp()) return;
+        const answer = replica.answer(request);
+        const ordered = this.bytesPerSec === 0 ? answer : (this.#orders.get(replica) ?? answer).then(() => answer);
+        this.#orders.set(replica, ordered);
+        ordered.then(deliver, (reason: unknown) => sim.fail(reason));
       });
     });
   }
