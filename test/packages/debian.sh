@@ -35,6 +35,11 @@ indexer=$(cfs admin index status --json | grep -o '"pid": [0-9]*' | cut -d' ' -f
 # All libraries but those of glibc are the package's own.
 foreign=$(grep -oh '/.*\.so.*' /proc/{$server,$indexer}/maps | grep -Ev '^/usr/lib/cfs/|/(ld-linux.*|lib(c|m|dl|rt|pthread))\.so' || true)
 [ -z "$foreign" ]
+# The replicator is a program of its own too.
+mkdir /mnt/shared
+[[ "$(cfs admin site token /shared)" = cfs-site-* ]]
+cfs admin site remove
+rmdir /mnt/shared
 
 # The server and the mount go on as they are.
 dpkg -i new.deb

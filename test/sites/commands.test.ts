@@ -9,6 +9,7 @@ import { chown, mkdir, readdir, readFile, stat, writeFile } from "node:fs/promis
 import { createServer } from "node:http";
 import { text } from "node:stream/consumers";
 import type { SiteConflictListReply, SiteStatusReply } from "@cfs/api";
+import { runCli } from "@cfs/cli";
 import { freePort, programArguments, withNodes } from "@cfs/testkit";
 import type { NodeCluster } from "@cfs/testkit";
 import { expect, test } from "vitest";
@@ -29,27 +30,28 @@ class Place {
     this.mount = mount;
   }
 
-  /** The exit code and the output of `cfs admin LINE`. */
+  /** The exit code and the output of `cfs admin LINE`. A process for each would take a minute. */
   async says(line: string): Promise<string> {
-    const { code, stdout, stderr } = await this.cluster.cfs(this.#words(line));
-    return `${code} ${stdout}${stderr}`;
+    let output = "";
+    const terminal = { write: (piece: string) => void (output += piece), isTerminal: false, columns: 100 };
+    const parts = { stdout: terminal, stderr: terminal, env: {}, signal: new AbortController().signal, nowMs: () => 0 };
+    const code = await runCli(["admin", ...line.split(" "), "--server", this.cluster.nodes[0]?.address ?? ""], parts);
+    return `${code} ${output}`;
   }
 
   async must<Result>(line: string): Promise<Result> {
-    return JSON.parse((await this.cluster.cfsMust(this.#words(`${line} --json`))).stdout) as Result;
-  }
-
-  #words(line: string): string[] {
-    return ["admin", ...line.split(" "), "--server", this.cluster.nodes[0]?.address ?? ""];
+    const said = await this.says(`${line} --json`);
+    if (!said.startsWith("0 ")) throw new Error(`cfs admin ${line} has ended with ${said}`);
+    return JSON.parse(said.slice(2)) as Result;
   }
 
   write(file: string, content: string): Promise<void> {
     return writeFile(`${this.mount}/projects/${file}`, content, { flush: true });
   }
+}
 
-  async untilHas(file: string, content: string): Promise<void> {
-    await expect.poll(() => readFile(`${this.mount}/projects/${file}`, "utf8"), patience).toBe(content);
-  }
+async function expectFile({ mount }: Place, file: string, content: string): Promise<void> {
+  await expect.poll(() => readFile(`${mount}/projects/${file}`, "utf8"), patience).toBe(content);
 }
 
 async function pair(one: Place, other: Place): Promise<void> {
@@ -65,7 +67,7 @@ async function pair(one: Place, other: Place): Promise<void> {
   expect(await other.says(`site add /new --token ${token.slice(0, -9)}`)).toMatch(/^1 .*a part of the token is missing/);
   expect(await readdir(other.mount)).toEqual(["used"]);
   await other.must(`site add /projects --token ${token} --map-user 1000:2000`);
-  await other.untilHas(name, "first");
+  await expectFile(other, name, "first");
   await expect.poll(() => stat(`${other.mount}/projects/${name}`), patience).toMatchObject({ uid: 2000, gid: 100 });
   const events = await other.says("events");
   expect([events.includes("add site"), events.includes("cfs-site-"), events.includes("snapshot")]).toEqual([true, false, false]);
@@ -94,7 +96,7 @@ async function conflict(one: Place, other: Place, http: string): Promise<void> {
   await other.write(name, "later");
   await expect.poll(() => other.says("site status"), patience).toMatch(/^0 \/projects: paused \(the other site is paused/);
   await one.must("site resume");
-  await one.untilHas(name, "later");
+  await expectFile(one, name, "later");
   await expect
     .poll(() => events, patience)
     .toContainEqual(expect.objectContaining({ kind: "conflict", path: shownPath, winner: "theirs" }));
@@ -105,7 +107,7 @@ async function conflict(one: Place, other: Place, http: string): Promise<void> {
   await visitDashboard(one);
   const [found] = (await one.must<SiteConflictListReply>("site conflicts")).conflicts;
   await one.must(`site conflicts resolve ${found?.id} --keep mine`);
-  await other.untilHas(name, "earlier");
+  await expectFile(other, name, "earlier");
   await expect.poll(() => other.says("site conflicts"), patience).toBe("0 there are no conflicts\n");
 }
 
@@ -115,17 +117,16 @@ async function quota(one: Place, other: Place): Promise<void> {
   await one.write("large", large);
   await expect.poll(() => one.says("site status"), patience).toMatch(/^3 \/projects: stuck[^]*on the other site: QUOTA/);
   await other.must("quota set --path /projects --bytes 1G");
-  await other.untilHas("large", large);
+  await expectFile(other, "large", large);
   await expect.poll(() => one.says("site verify"), patience).toMatch(/^0 .*the sites are equal/);
 }
 
 async function part(one: Place, other: Place): Promise<void> {
   await one.must("site remove");
-  expect(await other.says("site status")).toMatch(/^3 [^]*the other site has removed the pair/);
+  await expect.poll(() => other.says("site status")).toMatch(/^3 [^]*the other site has removed the pair/);
   await other.must("site remove");
-  expect(await one.must<SiteStatusReply>("site status")).toEqual({ sites: [], pid: 0 });
+  await expect.poll(() => one.must<SiteStatusReply>("site status")).toEqual({ sites: [], pid: 0 });
   expect(await other.must("snapshot list")).toMatchObject({ snapshots: [] });
-  await other.untilHas(name, "earlier");
 }
 
 test.skipIf(whySkipped("two sites") !== null)("a pair from its token to its end", { timeout: 600_000 }, async () => {
@@ -136,6 +137,7 @@ test.skipIf(whySkipped("two sites") !== null)("a pair from its token to its end"
       const placeOf = async (cluster: NodeCluster): Promise<Place> => new Place(cluster, (await cluster.mount()).path);
       const [one, other] = await Promise.all([placeOf(first), placeOf(second)]);
       for (const step of [pair, conflict, quota, part]) await step(one, other, http);
+      expect(await readFile(`${other.mount}/projects/${name}`, "utf8")).toBe("earlier");
     }),
   );
 });

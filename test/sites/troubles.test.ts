@@ -76,7 +76,6 @@ async function failOverAndBack(scene: Scene): Promise<void> {
   await Promise.all([mustAdmin(far, "site set --role copy"), mustAdmin(near, "site set --role source")]);
   await write(`${here}/plan`, "one way again");
   await untilEqual(scene);
-  expect(await readFile(`${there}/plan`, "utf8")).toBe("one way again");
 }
 
 test.skipIf(isSkipped())("a copy follows through kills and cuts, takes over, and hands back", { timeout: testTimeoutMs }, () =>
@@ -100,5 +99,6 @@ test.skipIf(isSkipped())("a copy follows through kills and cuts, takes over, and
     });
     if (isLong) await duringRound(scene, "killed there", () => far.serving.end("SIGKILL"));
     await failOverAndBack(scene);
+    expect(await readFile(`${scene.there}/plan`, "utf8")).toBe("one way again");
   }),
 );

@@ -27,10 +27,11 @@ export interface Refusal {
   readonly error: { readonly code: string; readonly message: string; readonly next?: string };
 }
 
-/** What `cfs admin …` prints on a server that runs, whatever its exit code is. */
+/** What `cfs admin …` prints with any exit code. Only the first host has a certificate for it. */
 export async function admin<Result>({ servers }: Site, line: string): Promise<Result & { readonly exitCode: number }> {
-  const { host, program, environment } = servers.find(({ isRunning }) => isRunning) as Server;
-  const words = host.enter([...program, "admin", ...line.split(" "), "--json"]);
+  const { host, program, environment } = servers[0] as Server;
+  const { address } = servers.find(({ isRunning }) => isRunning) as Server;
+  const words = host.enter([...program, "admin", ...line.split(" "), "--json", "--server", address]);
   const { code, stdout } = await run("nsenter", words, { env: environment, timeoutMs: 600_000 });
   return { ...(JSON.parse(stdout) as Result), exitCode: code };
 }

@@ -47,6 +47,8 @@ export interface HostCalls extends History {
 export interface ReplicatorCalls {
   /** Follows the newest orders, and reports. It leaves the pairs that are gone. */
   follow(): Promise<void>;
+  /** The same, after both sites have looked for changes. */
+  refresh(): Promise<void>;
   invite(request: SiteTokenRequest, root: InodeNumber): Promise<SiteTokenReply>;
   /** The directory is `root`, or else a new one with this name in `root`. */
   join(request: SiteAddRequest, root: InodeNumber, newName: string | null): Promise<void>;

@@ -8,7 +8,8 @@ const roleTexts = { both: "in both directions", source: "one way, from here", co
 
 function factsOf(site: SiteInfo): [name: string, text: string][] {
   const { lagSeconds, lagBytes, currentBytesPerSec: rate, bytesPerSec: limit } = site;
-  if (site.state === "invited") return [["link", site.address]];
+  const address = site.address.replace(/^:/, "port ");
+  if (site.state === "invited") return [["link", address]];
   const isMoving = site.state === "syncing" && lagBytes > 0 && rate > 4096;
   const pace = isMoving ? `; ${formatBytes(rate)}/s, about ${formatDuration(lagBytes / rate)} left` : "";
   return [
@@ -16,7 +17,7 @@ function factsOf(site: SiteInfo): [name: string, text: string][] {
     ["lag", `${formatDuration(lagSeconds)}, ${formatBytes(lagBytes)}${pace}`],
     ["conflicts", formatCount(site.conflictCount)],
     ["snapshot", site.snapshot || "none yet"],
-    ["link", `${site.address}, round trip ${site.roundTripMs} ms${limit > 0 ? `, at most ${formatBytes(limit)}/s` : ""}`],
+    ["link", `${address}, round trip ${site.roundTripMs} ms${limit > 0 ? `, at most ${formatBytes(limit)}/s` : ""}`],
     ["traffic", `${formatBytes(site.sentBytes)} sent, ${formatBytes(site.receivedBytes)} received`],
   ];
 }

@@ -24,7 +24,7 @@ export interface SiteCallsParts {
 type SiteCalls = Pick<ServingCalls, keyof ServingCalls & `site${string}`>;
 
 const bytesPerSecMin = 16 << 10;
-const [statusWaitMs, changeWaitMs, leaveWaitMs] = [1_000, 20_000, 100_000];
+const [statusWaitMs, changeWaitMs, leaveWaitMs] = [3_000, 20_000, 100_000];
 const progressMs = 500;
 
 function parsed<Value>(parse: (text: string) => Value, text: string): Value {
@@ -152,7 +152,7 @@ export function siteCalls(parts: SiteCallsParts): SiteCalls {
   const { sites, pairs } = parts;
   const turns = new Serial();
   const status = async (chosen: readonly Pair[], waitMs = changeWaitMs): Promise<SiteStatusReply> => {
-    await sites.follow(waitMs);
+    await sites.follow(waitMs, "refresh");
     return { sites: sites.list.filter(({ id }) => chosen.some((pair) => shownId(pair) === id)), pid: sites.pid };
   };
   const change = async (chosen: readonly Pair[], to: Partial<Pair>): Promise<SiteStatusReply> => {

@@ -97,8 +97,8 @@ export class SiteHost {
   }
 
   /** Lets the replicator follow the book. One that cannot does so at its next start. */
-  async follow(timeoutMs: number): Promise<void> {
-    await waitAtMost(this.#parts.clock, timeoutMs, Promise.allSettled([this.#process?.calls.follow()]));
+  async follow(timeoutMs: number, how: "follow" | "refresh" = "follow"): Promise<void> {
+    await waitAtMost(this.#parts.clock, timeoutMs, Promise.allSettled([this.#process?.calls[how]()]));
   }
 
   #review(): void {

@@ -150,7 +150,7 @@ export async function join(parts: PairingParts, orders: Orders, request: SiteAdd
   };
   const peer = await introduce(parts.clock, pair, cardOf(pair, orders), secret).catch((cause: unknown) => {
     const { code, text } = CfsError.from(cause);
-    const next = "check that the token is the newest one, and open the port; or give --address, or make a token with --conduit";
+    const next = "check that the token is unused and the newest, and open the port; or give --address, or make a token with --conduit";
     throw code === "UNREACHABLE" ? new CfsError(code, `the other site does not answer: ${text}`, { details: { next } }) : cause;
   });
   return { ...pair, role: peer.role === "source" ? "copy" : pair.role, peerClusterId: peer.clusterId, peerPath: peer.path };

@@ -2,7 +2,7 @@
 import type { SiteAddRequest, SiteTokenReply, SiteTokenRequest } from "@cfs/api";
 import { connectVfs } from "@cfs/client";
 import type { ConnectedVfs } from "@cfs/client";
-import { CfsError, Serial } from "@cfs/core";
+import { CfsError, Serial, waitAtMost } from "@cfs/core";
 import type { Clock, InodeNumber, Name } from "@cfs/core";
 import { clusterSecurity } from "@cfs/rpc";
 import type { ClientSecurity } from "@cfs/rpc";
@@ -18,6 +18,7 @@ export interface ReplicatorParts extends Omit<SharedParts, "connected" | "orders
   readonly machineClock: Clock;
 }
 
+const refreshWaitMs = 1_500;
 const superuser: Caller = { uid: 0, gid: 0, pid: 0, groups: [] };
 
 export class Replicator implements ReplicatorCalls {
@@ -69,6 +70,12 @@ export class Replicator implements ReplicatorCalls {
       }
       await host.report(new Map([...this.#shared].map(([id, shared]) => [id, shared.report()])));
     });
+  }
+
+  async refresh(): Promise<void> {
+    this.#parts.connected.remote.checkLeases();
+    await waitAtMost(this.#parts.clock, refreshWaitMs, Promise.allSettled([...this.#shared.values()].map((shared) => shared.refresh())));
+    await this.follow();
   }
 
   async invite(request: SiteTokenRequest, root: InodeNumber): Promise<SiteTokenReply> {

@@ -110,6 +110,8 @@ export class SharedDirectory {
   /** What an administrator has to end before data can pass. */
   get #hold(): Pick<Report, "state" | "problem"> | null {
     const [{ invitation, isPaused, isLeft, role }, { peer, isUp }] = [this.#pair, this.#link];
+    if (wallMs(this.#parts.clock) > (invitation?.untilMs ?? Infinity))
+      return { state: "invited", problem: "the token has expired; make a new one, or run: cfs admin site remove" };
     if (invitation !== null) return { state: "invited", problem: "no site has used the token yet" };
     if (isLeft) return { state: "left", problem: "the other site has removed the pair; do that here too: cfs admin site remove" };
     if (isPaused) return { state: "paused", problem: "this site is paused; to go on: cfs admin site resume" };
@@ -181,6 +183,10 @@ export class SharedDirectory {
     this.stopVerify();
     this.#link.endCalls();
     await Promise.allSettled([run.ended, ...this.#answers]);
+  }
+
+  async refresh(): Promise<void> {
+    if (this.#run !== null) await this.#replica.refresh();
   }
 
   async verify(): Promise<Verification> {
