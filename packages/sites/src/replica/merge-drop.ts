@@ -37,7 +37,7 @@ async function remove(merge: Merge, place: Place, inode: Inode, before: Inode | 
   if (inode.kind !== "directory") {
     const { edit, isChanged, isForeign } = await merge.claim(inode, before);
     if (isForeign) await merge.keepMine("one-way", place, inode);
-    else if (isChanged && inode.nlink === 1) return stays();
+    else if ((isChanged && inode.nlink === 1) || (await merge.isLastLinkOfTheirs(before, inode))) return stays();
     return (await edit.unlink(place).catch(nullOn("NOT_PERMITTED"))) !== null || refused(merge, stays);
   }
   if (await store.knows(inode.ino, fact.kept)) return false;

@@ -204,7 +204,9 @@ export class PutMerge {
     }
     const { edit, isChanged, isForeign } = await merge.claim(rival, before);
     if (before !== null && this.#put.displaces) return edit.rename(at, merge.asideOf(at, rival.ino)).then(() => ({ victim: null }));
-    if (before === null ? !(await merge.isLeftOver(rival)) : isChanged || isForeign) await merge.keepMine("name", at, rival);
+    const isLost =
+      before === null ? !(await merge.isLeftOver(rival)) : isChanged || isForeign || (await merge.isLastLinkOfTheirs(before, rival));
+    if (isLost) await merge.keepMine("name", at, rival);
     return { victim: edit };
   }
 }

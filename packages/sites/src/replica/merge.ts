@@ -137,6 +137,11 @@ export class Merge {
     return { edit, isChanged, isForeign };
   }
 
+  /** They have written to it under a name that was removed here, so they count on its content. */
+  async isLastLinkOfTheirs(before: Inode, { ino, nlink }: Inode): Promise<boolean> {
+    return before.nlink > 1 && nlink === 1 && this.store.knows(ino, fact.taken);
+  }
+
   /** The attributes that a live inode shall have. If both sites have set one, it lists that. */
   async mergedAttributes(before: Inode | null, inode: Inode, theirs: Node, place: Place): Promise<Node> {
     const [mine, isMineLater] = [await nodeOf(this.tree, inode), this.isMineLater(inode, theirs)];

@@ -337,3 +337,25 @@ test("behind a refresh, the status knows a change of either site", async () => {
     await bed.settle();
   }
 });
+
+test("a full site says so, keeps its old versions, and goes on when it has space", async () => {
+  const bed = await Bed.with("write f old");
+  const { a, b } = bed;
+  for (const server of b.servers.list) server.freeBytes = 0;
+  await bed.pass(15);
+  for (const name of ["f", "g"]) await bed.on(a, bed.fill(name, 0, mebibyte));
+  await bed.until(() => replicaOf(a).status().peerProblem?.code === "NO_SPACE", "the error");
+  b.restart();
+  await bed.pass(5);
+  expect(replicaOf(b).status().problem?.code).toBe("NO_SPACE");
+  expect(await bed.files()).toEqual({ "p/f": "old" });
+  for (const server of b.servers.list) server.freeBytes = 2 ** 40;
+  await bed.change(a, script());
+  expect([await bed.listed(a), b.sentBytes]).toEqual([[], 0]);
+});
+
+test.each(["a", "b"] as const)("a write on %s stays when each site removes another link of its file", async (name) => {
+  const bed = await Bed.with("write f old", "link f g");
+  await bed.apart(bed[name], ["write f new", "remove g"], ["remove f"]);
+  expect(Object.values(await bed.files())).toEqual(["new"]);
+});

@@ -176,7 +176,7 @@ export class Replica implements SiteReplica {
   }
 
   /** Null while the link is down. */
-  async #greet({ store, settings, ports }: Site, signal: AbortSignal, mustLook = false): Promise<Hello | null> {
+  async #greet({ store, ports }: Site, signal: AbortSignal, mustLook = false): Promise<Hello | null> {
     const sentMs = msOf(ports.clock.wallTime());
     const asked = this.#peer.asker(store.cursor, signal, false)<"hello">({ type: "hello", hasNews: this.#hasNews, mustLook });
     this.#hasNews = false;

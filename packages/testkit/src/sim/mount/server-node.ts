@@ -69,6 +69,8 @@ export class ServerNode {
   readonly disk: SimDisk;
   serving: Serving<SimService> | null = null;
   replicas: Replicas | null = null;
+  /** What its drive reports. The disk takes writes in any case. */
+  freeBytes: number = driveBytes;
   #rebuilder: Rebuilder | null = null;
   readonly #parts: ServerNodeParts;
   readonly #store: SimStore;
@@ -136,7 +138,7 @@ export class ServerNode {
       address,
       rulesVersion: rulesVersionMax,
     }));
-    const measure = async () => [{ driveId: id, device: 0, totalBytes: driveBytes, freeBytes: driveBytes }];
+    const measure = async () => [{ driveId: id, device: 0, totalBytes: driveBytes, freeBytes: this.freeBytes }];
     const own = await OwnDrives.open({ io, log, drives, measure, clock, logger }, clusterId, (_drive, reason) => sim.fail(reason));
     const driving = { schedule: (run: () => void) => process.after(0, run), ...(rules.driver === null ? {} : { rules: rules.driver }) };
     const onMachine = (group: number, machine: NamespaceMachine): void => this.#watch(machine, group - 1);
