@@ -49,6 +49,7 @@ async function visitTeams(page: Page): Promise<void> {
         "Access keys of the S3 API": /CFS\w{17}\s+backup\s+1000\s+read/,
       },
     ],
+    ["Servers", { Encryption: /2\s+of 2 drives encrypted[^]*[\da-f]{16}/ }],
     ["Snapshots", { Retention: /\/records\s+\d/ }],
   ] as const) {
     await open(page, name);
@@ -163,6 +164,7 @@ describe.skipIf(whySkipped("the dashboard") !== null)("the dashboard", () => {
       };
       const other = new TestNode(cluster.base, 2, await freePort(), 1);
       cluster.nodes.push(node, other);
+      for (const one of [node, other]) one.flags = ["--drive-key-command", `echo ${"1".repeat(64)}`];
       await node.start(["init", "--shards", "1", "--http", "127.0.0.1:0"], env);
       await setUpTeams(node, cluster.base, admin);
       const { token } = JSON.parse(await admin("token create --node --json")) as { token: string };

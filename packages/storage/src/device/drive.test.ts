@@ -97,8 +97,8 @@ describe("a drive", () => {
     [
       "a format to come",
       "/a",
-      () => put("/a/identity.json", JSON.stringify({ format: 3 })),
-      /NOT_SUPPORTED: .* has format 3, and this cfs reads formats up to 2/,
+      () => put("/a/identity.json", JSON.stringify({ format: 4 })),
+      /NOT_SUPPORTED: .* has format 4, and this cfs reads formats up to 3/,
     ],
     [
       "an old format",

@@ -42,6 +42,7 @@ const startTimeoutMs = 60_000;
 const commandTimeoutMs = 120_000;
 const leaseTimeoutMs = 40_000;
 const reportLines = 25;
+const keyFlags = process.env["CFS_TEST_ENCRYPTED"] === "1" ? ["--drive-key-command", `echo ${"0".repeat(64)}`] : [];
 
 /** Null when mounts work here, otherwise why not. */
 export function whyNoMounts(): string | null {
@@ -178,7 +179,7 @@ export class Cluster implements AsyncDisposable {
   async startServer(paths: readonly string[] = this.drives.map(({ path }) => path)): Promise<number> {
     if (this.isServerRunning) throw new Error("the server runs already");
     const data = paths.flatMap((path) => ["--data", path]);
-    const args = programArguments(["server", "start", ...data, "--listen", this.address, ...this.#serverFlags]);
+    const args = programArguments(["server", "start", ...data, "--listen", this.address, ...keyFlags, ...this.#serverFlags]);
     const begin = performance.now();
     const child = startLogged(args, this.environment, this.serverLog);
     this.#server = child;
@@ -251,7 +252,10 @@ export class Cluster implements AsyncDisposable {
 
   /** Runs `cfs ARGS`; resolves whatever its exit code. Commands that talk to the server need `--server` in `args`. */
   cfs(args: readonly string[], timeoutMs: number = commandTimeoutMs): Promise<CommandResult> {
-    return run(process.execPath, programArguments(args), { env: this.environment, timeoutMs });
+    return run(process.execPath, programArguments(args[0] === "server" ? [...args, ...keyFlags] : args), {
+      env: this.environment,
+      timeoutMs,
+    });
   }
 
   /** The same, but a failure is an error that says what the command said. */
