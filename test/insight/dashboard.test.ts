@@ -40,7 +40,10 @@ async function visitUsage(page: Page): Promise<void> {
 
 async function visitTeams(page: Page): Promise<void> {
   for (const [name, panels] of [
-    ["Space", { "Fullest quotas": /\/team[^]*10.0 GiB/, "Cache directories": /\/kv[^]*2.00 GiB/ }],
+    [
+      "Space",
+      { "Data reduction": /\/records[^]*zstd after/, "Fullest quotas": /\/team[^]*10.0 GiB/, "Cache directories": /\/kv[^]*2.00 GiB/ },
+    ],
     [
       "Mounts",
       {
@@ -74,6 +77,7 @@ async function setUpTeams(node: TestNode, home: string, admin: (line: string) =>
     "quota set --path /team --bytes 10G --inodes 1000",
     "key create --user 1000 --name backup --read-only",
     "retention set /records --for 7y",
+    "reduce set /records --compress zstd",
     "cache set /kv --ttl 1h --size 2G",
   ];
   await Promise.all(lines.map(admin));

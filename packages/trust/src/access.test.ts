@@ -31,6 +31,7 @@ const ofAdministrators = [
   ..."Status Reset Query Users Ages".split(" ").map((name) => `Admin/Index${name}`),
   ..."Set List".split(" ").map((name) => `Admin/Rate${name}`),
   ..."Set List Remove".split(" ").map((name) => `Admin/Quota${name}`),
+  ..."Set List Status".split(" ").map((name) => `Admin/Reduce${name}`),
   ..."Events Figures Space Top".split(" ").map((name) => `Admin/${name}`),
   ..."FeedRead FeedShow FeedSet WebhookAdd WebhookRemove".split(" ").map((name) => `Admin/${name}`),
   ..."Create Set List Remove".split(" ").map((name) => `Admin/Tenant${name}`),

@@ -1,7 +1,7 @@
 /**
- * Makes the test data of reduce.ts with npm and pip: successive versions of three packages, unpacked
- * and as tar files, and ext4 images of the first, the middle and the last version. Nothing of the
- * packages is run.
+ * Makes the test data of reduce.ts with npm and pip: successive versions of three packages,
+ * unpacked and as tar files, and ext4 images of the first, the middle and the last version. Nothing
+ * of the packages is run.
  */
 import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, renameSync, rmSync } from "node:fs";

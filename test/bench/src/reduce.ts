@@ -29,7 +29,10 @@ async function detailsOf(cluster: Cluster): Promise<NodeDetails> {
   return (JSON.parse(await admin(cluster, "status", "--json")) as { details: NodeDetails }).details;
 }
 
-/** All of the data fragments: also unused chunks, tables, padding and headers. Small files come on top. */
+/**
+ * All of the data fragments: also unused chunks, tables, padding and headers. Small files come on
+ * top.
+ */
 async function settledBytes(cluster: Cluster): Promise<number> {
   const { storedBytes } = JSON.parse(await admin(cluster, "reduce", "status", "--wait", "--json")) as { storedBytes: number };
   for (let before = -1; ; await setTimeout(2_000)) {
@@ -45,6 +48,13 @@ function borgBytes(versions: readonly string[]): number {
   const script = `export BORG_BASE_DIR="$1" BORG_REPO="$1/repository"; shift; borg init --encryption none
     for one; do cd "$one"; borg create --compression zstd "::$(basename "$one")" .; done; du -sb "$BORG_REPO/data"`;
   return Number.parseInt(shell(script, home.path, ...versions), 10);
+}
+
+async function secondsToRead(cluster: Cluster): Promise<number> {
+  const mount = await cluster.mount();
+  const seconds = secondsOf(() => shell('cat "$1"/*/*.tar > /dev/null', mount.path));
+  await mount.umount();
+  return seconds;
 }
 
 async function size(count: number = versionsMax): Promise<void> {
@@ -63,9 +73,12 @@ async function size(count: number = versionsMax): Promise<void> {
   }
   await mount.umount();
   if (!isDaily) report("cfs with dedupe and LZ4", await settledBytes(cluster));
+  const warmSeconds = await secondsToRead(cluster);
   await admin(cluster, "reduce", "set", "/", ...cold);
   report("cfs with dedupe, zstd and deltas", await settledBytes(cluster));
   print(await admin(cluster, "reduce", "status"));
+  if (!isDaily)
+    print(`reading the tar files with zstd and deltas, against LZ4: ${(warmSeconds / (await secondsToRead(cluster))).toFixed(2)}`);
   const { path } = await cluster.mount();
   for (const version of versions) shell('diff -r "$1" "$2/$(basename "$1")"', version, path);
 }

@@ -1,8 +1,10 @@
 //! Sketches: three words of a chunk that similar chunks are likely to have too.
 //!
-//! Each word joins two MinHash values over the windows of the chunk. Two chunks that share the part J of their windows agree
-//! in a word with the chance J². So one common paragraph seldom makes them look similar.
-//! A sketch is only a hint: other constants would cost savings against stored sketches, and never correctness.
+//! Each word joins two MinHash values over the windows of the chunk. Two chunks that share the part
+//! J of their windows agree in a word with the chance J². So one common paragraph seldom makes them
+//! look similar.
+//! A sketch is only a hint: other constants would cost savings against stored sketches, and never
+//! correctness.
 
 use crate::cdc::gear;
 

@@ -72,7 +72,9 @@ fn unpack(packed: &Packed, payload: &[u8]) -> Vec<Vec<u8>> {
 
 /// The codecs of these pieces, which must come back.
 fn cold_codecs(contents: &[&[u8]]) -> Vec<u8> {
-    let pieces: Vec<_> = contents.iter().map(|bytes| Piece { views: vec![bytes], phase: 0, origin: &[] }).collect();
+    // zstd ignores a base that overlaps its input.
+    let copies: Vec<_> = contents.iter().map(|bytes| bytes.to_vec()).collect();
+    let pieces: Vec<_> = copies.iter().map(|bytes| Piece { views: vec![bytes], phase: 0, origin: &[] }).collect();
     let (packed, payload) = pack(&pieces, &options(4, 2, Preference::Zstd));
     assert_eq!(unpack(&packed, &payload), contents);
     packed.table.chunks.iter().map(|chunk| chunk.codec).collect()

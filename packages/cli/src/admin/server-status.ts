@@ -188,7 +188,7 @@ function printSpace(details: NodeDetails, ui: Ui): void {
   );
 }
 
-function reductionRows({ reduction }: NodeDetails): string[][] {
+export function reductionRows({ reduction }: NodeDetails): [string, string][] {
   if (reduction === undefined || reduction.storedBytes === 0) return [];
   const { logicalBytes, storedBytes } = reduction;
   const ratio = (logicalBytes / storedBytes).toFixed(1);

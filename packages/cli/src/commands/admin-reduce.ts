@@ -95,7 +95,8 @@ async function runStatus(text: string | undefined, flags: StatusFlags, ui: Ui): 
   const [list, { directory, savings }] = await withAdmin(server, ui, async (admin) => {
     // Before its first message, a count checks the path and has the mounts send their changes.
     const first = admin.stream(adminService.reduceStatus, { path });
-    await first.next().finally(() => first.return());
+    await first.next();
+    await first.return();
     return [await listed(admin, flags.wait === true, ui), await counted(admin, path, ui)] as const;
   });
   const { isSettled, waitingBytes, directoryCount } = list;

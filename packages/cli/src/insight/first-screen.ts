@@ -6,7 +6,7 @@
 import { verdictOf } from "@cfs/api";
 import type { Reason, StatusReply, Verdict } from "@cfs/api";
 import { formatBytes, formatCount } from "@cfs/core";
-import { detailsOf, driveWord, styleByLevel, uptimeText } from "../admin/server-status.ts";
+import { detailsOf, driveWord, reductionRows, styleByLevel, uptimeText } from "../admin/server-status.ts";
 import type { Ui } from "../output/output.ts";
 import { lagText } from "../tier/tier-status.ts";
 
@@ -78,6 +78,7 @@ function rowsOf(status: StatusReply, { mayFail }: Verdict): (readonly [string, s
     ],
     ["space", `${formatBytes(usedBytes)} used (${share} %), ${formatBytes(availableBytes)} free; ${counted(inodes, "inode")}`],
     trend !== null && trend.state !== "unknown" && ["trend", trend.text],
+    ...reductionRows(detailsOf(status)),
     held.length > 0 && ["held", held.join(", ")],
     ["mounts", `${formatCount(status.connections)} connected${away > 0 ? `, ${formatCount(away)} away` : ""}${waiting}`],
     tier !== undefined && ["S3 tier", lagText(tier)],

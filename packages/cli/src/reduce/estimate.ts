@@ -1,4 +1,7 @@
-/** Reads all files below a path for `cfs admin reduce estimate`. It needs no server, and writes nothing. */
+/**
+ * Reads all files below a path for `cfs admin reduce estimate`. It needs no server, and writes
+ * nothing.
+ */
 import { constants, existsSync } from "node:fs";
 import type { Stats } from "node:fs";
 import { lstat, open, opendir, realpath } from "node:fs/promises";
@@ -57,7 +60,9 @@ async function* filesBelow(top: string, onProblem: (path: Buffer, reason: unknow
   yield* visit(Buffer.from(top));
 }
 
-/** Each block is borrowed until the next. The name may have become a link or a pipe since the walk. */
+/**
+ * Each block is borrowed until the next. The name may have become a link or a pipe since the walk.
+ */
 async function* blocksOf(path: Buffer, sizeBytes: number, onRead: (bytes: number) => void): AsyncGenerator<Uint8Array> {
   await using file = await open(path, constants.O_RDONLY | constants.O_NOFOLLOW | constants.O_NONBLOCK);
   const block = Buffer.allocUnsafe(Math.min(sizeBytes, blockBytes));

@@ -63,7 +63,7 @@ export interface CompactorParts {
 /** What goes into the next segment, all of it from one shard. */
 interface Load {
   /** Null: it gets LZ4. Else zstd and deltas, which never join the data of two owners. */
-  readonly coldOwner: number | null;
+  readonly coldOwner: number | string | null;
   readonly pieces: { readonly piece: MovedPiece; readonly bytes: Uint8Array }[];
   sizeBytes: number;
   references: number;
@@ -158,7 +158,9 @@ export class Compactor {
     return this.bytesMoved - movedBefore;
   }
 
-  /** Stores chunks of one shard and tenant with zstd, in this order. `find` runs in the same turn. */
+  /**
+   * Stores chunks of one shard and tenant with zstd, in this order. `find` runs in the same turn.
+   */
   moveCold<Chunk>(tenant: number, chunks: readonly Chunk[], find: (chunk: Chunk) => Promise<readonly Reference[]>): Promise<void> {
     return this.inTurn(async () => {
       let load = emptyLoad(tenant);
@@ -170,13 +172,15 @@ export class Compactor {
     });
   }
 
-  /** Cold data stays cold. Its owner is its tenant, or the segment itself if all its files are gone. */
+  /**
+   * Cold data stays cold. Its owner is its tenant, or the segment itself if all its files are gone.
+   */
   #coldOwnerOf(segment: Segment, references: readonly Reference[]): Load["coldOwner"] {
     const { state } = this.#parts.shards.ofSegment(segment.id);
     // Before the first setting, some server may be unable to read deltas.
     if (!isCold(segment) || !state.dedupe.wasEverSet) return null;
     const user = references.find(({ ino }) => state.inode(ino) !== null);
-    return user === undefined ? -segment.id : state.trees.reductionOf(state.inode(user.ino)?.tree).tenant;
+    return user === undefined ? `segment ${segment.id}` : state.trees.reductionOf(state.inode(user.ino)?.tree).tenant;
   }
 
   #isTogether({ pieces }: Load, id: SegmentId): boolean {

@@ -17,7 +17,9 @@ export interface ColdCursor {
   readonly afterSec: number;
   /** This segment and all before it have been looked at. */
   passed: SegmentId | 0;
-  /** Segments below `markId` existed at `markSec`. That dates the data of files that keep changing. */
+  /**
+   * Segments below `markId` existed at `markSec`. That dates the data of files that keep changing.
+   */
   markId: number;
   markSec: number;
   /** Only in memory: it has found nothing more to do, and looks again at this time. */

@@ -56,7 +56,10 @@ export class ColdPartners {
     }
   }
 
-  /** The best first. It also notes the chunks: those that zstd cannot shrink get no sketch on the drives. */
+  /**
+   * The best first. It also notes the chunks: those that zstd cannot shrink get no sketch on the
+   * drives.
+   */
   async of(state: KvState, chunks: readonly ColdChunk[]): Promise<Segment[]> {
     await this.#catchUp(state);
     const similarBytes = new Map<SegmentId, number>();

@@ -45,8 +45,12 @@ const batchChunksMax = 8_192;
 const withPartnersTimes = 8;
 const segmentsPerBatch = 4_096;
 const segmentsPerPage = 64;
-/** A segment can get its record so long after its number. Shorter ages mean "as soon as possible". */
+/**
+ * A segment can get its record so long after its number. Shorter ages mean "as soon as possible".
+ */
 const lateSec = 60;
+/** No age is shorter, because the file may be in the middle of a write. */
+const quietSec = 2;
 /** A cursor rests for this share of its age, so that a batch has more than a trickle. */
 const restShare = 1 / 32;
 
@@ -60,8 +64,6 @@ export class Recompressor {
   readonly #dedupingSinceMs = new Map<Shard, number>();
   #partners: ColdPartners | null = null;
   #isClosed = false;
-  /** No age is shorter, because the file may be in the middle of a write. Tests shorten it. */
-  quietSec = 2;
   /** Before compression. */
   bytesMoved = 0;
   /** Of the present batch. */
@@ -206,7 +208,7 @@ export class Recompressor {
   #isOld(state: KvState, { afterSec, markId, markSec }: ColdCursor, id: SegmentId, references: readonly Reference[]): boolean {
     const nowSec = this.#parts.clock.wallTime().sec;
     if (id < markId && nowSec - markSec >= Math.max(afterSec, lateSec)) return true;
-    const isUnchanged = ({ ino }: Reference): boolean => nowSec - (state.inode(ino)?.ctimeSec ?? 0) >= Math.max(afterSec, this.quietSec);
+    const isUnchanged = ({ ino }: Reference): boolean => nowSec - (state.inode(ino)?.ctimeSec ?? 0) >= Math.max(afterSec, quietSec);
     return byChunk(references).every((group) => group.some(isUnchanged));
   }
 

@@ -112,8 +112,8 @@ export class SavingsCounts {
     for await (const { entries, enter } of new ViewTree(views, live, directory).walk(directory, "")) {
       enter.push(...entries.filter(({ kind }) => kind === "directory"));
       const files = entries.filter(({ kind }) => kind === "file").map(({ ino }): FileRest => ({ ino, region: 0 }));
-      for (let [node, rest] of Map.groupBy(files, ({ ino }) => shards.team.ownerOf(shardOf(ino, shards.count)))) {
-        while (rest.length > 0) {
+      for (const [node, own] of Map.groupBy(files, ({ ino }) => shards.team.ownerOf(shardOf(ino, shards.count)))) {
+        for (let rest = own; rest.length > 0;) {
           const page = await this.#callsOf(node).sizesOfFiles(rest);
           rest = page.rest;
           yield savingsOf((total = sumOf([total, page.sizes])));

@@ -2,8 +2,8 @@
  * Estimates what dedupe, zstd and deltas would leave of some files, with the chunks and the packer
  * of a server.
  *
- * Invariant: memory has a limit. Above it, the content of a chunk decides whether it is in a sample,
- * so that all its copies are in it too.
+ * Invariant: memory has a limit. Above it, the content of a chunk decides whether it is in a
+ * sample, so that all its copies are in it too.
  */
 import { inlineBytesMax } from "@cfs/namespace";
 import { segmentPiecesMax, segmentRawBytesMax } from "@cfs/native";

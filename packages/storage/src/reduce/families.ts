@@ -16,8 +16,8 @@ export interface LoadLimits {
 }
 
 /**
- * Each member is similar to the first of its family, which becomes the base. Families keep the order
- * of their first members, so the chunks of a file stay near each other.
+ * Each member is similar to the first of its family, which becomes the base. Families keep the
+ * order of their first members, so the chunks of a file stay near each other.
  */
 export function familiesOf<Chunk extends Sketched>(chunks: readonly Chunk[]): Chunk[][] {
   const families: Chunk[][] = [];
@@ -33,7 +33,9 @@ export function familiesOf<Chunk extends Sketched>(chunks: readonly Chunk[]): Ch
   return families;
 }
 
-/** The chunks of each segment. A divided family needs another base, so only a large one is divided. */
+/**
+ * The chunks of each segment. A divided family needs another base, so only a large one is divided.
+ */
 export function* loadsOf<Chunk extends Sketched>(families: readonly (readonly Chunk[])[], limits: LoadLimits): Generator<Chunk[]> {
   let [load, loadBytes]: [Chunk[], number] = [[], 0];
   for (const family of families) {

@@ -27,7 +27,10 @@ export function plainSizes(bytes: number): StepSizes {
   return { logicalBytes: bytes, uniqueBytes: bytes, compressedBytes: bytes, storedBytes: bytes };
 }
 
-/** Files have `extentBytes` of the chunk, and `ownBytes` of these count, with their share of its size. */
+/**
+ * Files have `extentBytes` of the chunk, and `ownBytes` of these count, with their share of its
+ * size.
+ */
 export function addChunk(
   sizes: StepSizes,
   segment: { readonly chunks: readonly ChunkShape[] },

@@ -15,7 +15,6 @@
  */
 import { ByteReader, CfsError } from "@cfs/core";
 import type { SegmentId } from "@cfs/core";
-import type { Sketch } from "@cfs/native";
 import type { Checksum } from "./fragment-format.ts";
 
 const magic = 0x5453_4643;
@@ -37,7 +36,7 @@ export interface TableChunk {
   readonly flags: number;
   readonly keyId: number;
   /** Zeros unless the segment was packed as cold. */
-  readonly sketch: Sketch;
+  readonly sketch: readonly number[];
   /** Where the chunk begins in its piece. */
   readonly rawOffset: number;
 }
