@@ -268,7 +268,7 @@ test("a large file goes on behind a kill, and shows no half version", async () =
 
 test("many small files need few round trips", async () => {
   const bed = await Bed.booted();
-  await bed.on(bed.a, script("mkdir d", ...Array.from({ length: 1_200 }, (_, at) => `write d/${at} ${at}`)));
+  await bed.on(bed.a, script("mkdir d", ...Array.from({ length: 1_200 }, (_, at) => `write ${at < 100 ? "" : "d/"}${at} ${at}`)));
   let replyCount = 0;
   bed.onReply = (reply) => ((replyCount += Number(replicaOf(bed.b).status().phase === "receiving")), reply);
   bed.connect();

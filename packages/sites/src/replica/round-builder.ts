@@ -72,7 +72,7 @@ export class RoundBuilder {
       for (const { item, outcome } of page) if (item.type === "put") await this.#acknowledge(item, outcome);
     for await (const page of store.receipts()) {
       const open = page.filter(({ outcome }) => outcome === "taken" || outcome === "declined");
-      await Promise.all(open.map(async ({ item }) => "parent" in item && this.#newer.child(await store.placeFor(item))));
+      await this.#newer.prefetch(await Promise.all(open.map(async ({ item }) => ("parent" in item ? store.placeFor(item) : null))));
       for (const { item, outcome } of open) await this.#recheck(item, outcome);
     }
     if (this.#older === null) {

@@ -1,5 +1,5 @@
 /** The shared directory at a cut, or live: what is inside it, and under which name. */
-import { RecentMap, rootInode } from "@cfs/core";
+import { inParallel, RecentMap, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
 import { live } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
@@ -79,6 +79,29 @@ export class SharedTree {
   #named({ parent, name }: Place): Promise<Inode | null> {
     const found = this.#kept(this.#children, `${parent}/${name}`, async () => this.source.child(parent, name));
     return this.cut === live ? found.catch(nullOn("STALE_HANDLE")) : found;
+  }
+
+  /** Lists the directories of which these are most entries. That costs less than a request each. */
+  async listDense(places: readonly (Place | null)[], withInline: boolean): Promise<(Place & TreeEntry)[]> {
+    const found: (Place & TreeEntry)[] = [];
+    await inParallel(
+      Map.groupBy(places, (place) => place?.parent ?? null),
+      8,
+      async ([parent, { length }]) => {
+        const directory = length < 4 ? null : await this.directory(parent);
+        if (directory === null || directory.entryCount > 2 * length) return;
+        for await (const entries of pagesOf(this.source, directory, withInline))
+          for (const { name, cookie, inode } of entries) found.push({ parent: directory.ino, name, cookie, inode });
+      },
+    );
+    return found;
+  }
+
+  /** At a cut: `child` will be called for these. */
+  async prefetch(places: readonly (Place | null)[]): Promise<void> {
+    for (const { parent, name, inode } of await this.listDense(places, false))
+      await this.#kept(this.#children, `${parent}/${name}`, async () => inode);
+    await Promise.all(places.map((place) => this.child(place)));
   }
 
   /** It follows no symbolic link. */

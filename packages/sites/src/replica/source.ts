@@ -1,9 +1,11 @@
 /** Answers the other site from the snapshot of our last round, and only from the shared tree. */
-import { CfsError, inParallel, RecentMap } from "@cfs/core";
+import { CfsError, inParallel, RecentMap, rootInode } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
+import { inlineBytesMax } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
-import { smallBytesMax } from "./contents.ts";
+import { nullOn, smallBytesMax } from "./contents.ts";
 import { pageShape, weightOf } from "./item-format.ts";
+import type { Place } from "./item-format.ts";
 import { failureOf } from "./message-format.ts";
 import type { FileRef, Listed, Piece, Question, Replies, Result, RoundId } from "./message-format.ts";
 import { nodeOf } from "./nodes.ts";
@@ -13,13 +15,19 @@ import type { SharedTree } from "./shared-tree.ts";
 import type { Site } from "./site.ts";
 import { pageCountOf } from "./store.ts";
 
+interface OfferedFile {
+  readonly ino: InodeNumber;
+  /** Only of one whose data may lie in its inode. */
+  readonly place: Place | null;
+}
+
 const listWeightMax: number = 1 << 20;
 
 export class Source {
   readonly site: Site;
   readonly base: SharedTree;
   /** For each page, the files of its items. */
-  readonly #files = new RecentMap<number, Promise<(InodeNumber | null)[]>>(64);
+  readonly #files = new RecentMap<number, Promise<(OfferedFile | null)[]>>(64);
 
   constructor(site: Site, base: SharedTree) {
     this.site = site;
@@ -53,29 +61,39 @@ export class Source {
     return sent.get(slotOf(cursor.offer, page));
   }
 
-  async #filesOf(page: number): Promise<(InodeNumber | null)[]> {
-    return decode(pageShape, await this.#page(page)).map((item) => ("node" in item && item.node.kind === "file" ? item.ino : null));
+  async #filesOf(page: number): Promise<(OfferedFile | null)[]> {
+    return decode(pageShape, await this.#page(page)).map((item) => {
+      if (!("node" in item) || item.node.kind !== "file") return null;
+      if (item.type === "loser" || item.node.sizeBytes > inlineBytesMax) return { ino: item.ino, place: null };
+      return { ino: item.ino, place: { parent: item.parent === rootInode ? this.base.root : item.parent, name: item.name } };
+    });
   }
 
-  async #find(id: RoundId, file: FileRef): Promise<InodeNumber> {
+  async #find(id: RoundId, file: FileRef): Promise<OfferedFile> {
     if (file.type === "path") {
       const inode = await this.base.at(file.names);
-      return inode?.kind === "file" ? inode.ino : noSuch("file");
+      return inode?.kind === "file" ? { ino: inode.ino, place: null } : noSuch("file");
     }
     this.#mustOffer(id, file.page);
     return (await (this.#files.get(file.page) ?? this.#files.set(file.page, this.#filesOf(file.page))))[file.index] ?? noSuch("file");
   }
 
   async #inode(id: RoundId, file: FileRef): Promise<Inode> {
-    return (await this.base.inode(await this.#find(id, file))) ?? noSuch("file");
+    return (await this.base.inode((await this.#find(id, file)).ino)) ?? noSuch("file");
   }
 
   async #read(id: RoundId, pieces: readonly Piece[]): Promise<Replies["read"]> {
     const results: Result<Uint8Array>[] = [];
-    await inParallel(pieces.entries(), 32, async ([index, { file, offsetBytes, lengthBytes }]) => {
-      const ino = await this.#find(id, file);
+    const files = await Promise.all(pieces.map(({ file }) => this.#find(id, file)));
+    const places = files.map(({ place }) => place);
+    const listed = await this.base.listDense(places, true).catch(nullOn("CORRUPT"));
+    const inlines = new Map(listed?.map(({ inode }) => [inode.ino, inode.inline]));
+    await inParallel(pieces.entries(), 32, async ([index, { offsetBytes, lengthBytes }]) => {
+      const { ino } = files[index] as OfferedFile;
+      const inline = inlines.get(ino)?.subarray(offsetBytes, offsetBytes + lengthBytes);
       try {
-        results[index] = { type: "value", value: await this.base.contents.read(ino, offsetBytes, lengthBytes) };
+        const value = inline?.length === lengthBytes ? inline : await this.base.contents.read(ino, offsetBytes, lengthBytes);
+        results[index] = { type: "value", value };
         this.site.counts.sentBytes += lengthBytes;
       } catch (reason) {
         results[index] = { type: "failure", ...failureOf(reason) };

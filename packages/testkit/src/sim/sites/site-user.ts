@@ -35,6 +35,7 @@ const steps = [
   "rename",
   "rename",
   "link",
+  "link",
   "remove",
   "cut",
   "set",
