@@ -111,7 +111,7 @@ export class Contents {
     return { content: spans.length === 0 && older.sizeBytes === sizeBytes ? "same" : "spans", spans };
   }
 
-  /** For inline data, which has no extents. True if both have the same bytes there, and no others. */
+  /** For inline data. True if both have the same bytes there, and no others. */
   async #hasSameHead(before: Contents, older: Inode, newer: Inode): Promise<boolean> {
     if (older.sizeBytes !== newer.sizeBytes) return false;
     const lengthBytes = Math.max(endOf((await before.dataSpans(older)).at(-1)), endOf((await this.dataSpans(newer)).at(-1)));

@@ -359,3 +359,16 @@ test.each(["a", "b"] as const)("a write on %s stays when each site removes anoth
   await bed.apart(bed[name], ["write f new", "remove g"], ["remove f"]);
   expect(Object.values(await bed.files())).toEqual(["new"]);
 });
+
+test("a write to a file that has lost already is kept, also if the winner arrives late", async () => {
+  const bed = await Bed.with("write winner 1");
+  const { a, b } = bed;
+  [bed.isCut, bed.delayUs] = [true, 100_000];
+  await bed.on(a, script("write f early"));
+  await bed.pass(0.5);
+  await bed.on(b, script("rename winner f", "write f late"));
+  bed.isCut = false;
+  await bed.until(() => replicaOf(b).status().conflictCount > 0, "the conflict");
+  await bed.change(a, script("remove winner", "write f last"));
+  expect([Object.values(await bed.files()), await bed.listed(a)].join()).toContain("last");
+});

@@ -74,6 +74,8 @@ export class RoundBuilder {
       const open = page.filter(({ outcome }) => outcome === "taken" || outcome === "declined");
       await this.#newer.prefetch(await Promise.all(open.map(async ({ item }) => ("parent" in item ? store.placeFor(item) : null))));
       for (const { item, outcome } of open) await this.#recheck(item, outcome);
+      for (const { item, outcome } of page)
+        if (item.type === "put" && (outcome === "orphaned" || outcome === "failed")) await this.#standIn(item);
     }
     if (this.#older === null) {
       await this.#put(topPlace, await this.#newer.inode(settings.root));
@@ -114,6 +116,17 @@ export class RoundBuilder {
     await this.#put(await newer.placeOf(inode), inode);
   }
 
+  /**
+   * A file that has lost its name there keeps it here until their put arrives. It may have no
+   * partner, and yet they must see each write to it before they replace it.
+   */
+  async #standIn(put: Put): Promise<void> {
+    const [older, place] = [this.#older, await this.#site.store.placeFor(put)];
+    const [before, inode] = await Promise.all([older?.child(place), this.#newer.child(place)]);
+    if (older === null || inode?.kind !== "file" || before?.ino !== inode.ino) return;
+    if ((await this.#newer.contents.since(older.contents, before, inode)).content !== "same") await this.#put(place, inode);
+  }
+
   async #changesSince(older: SharedTree): Promise<void> {
     let from: HistoryPosition | null = null;
     do {
@@ -132,7 +145,7 @@ export class RoundBuilder {
       await this.#newer.child(record);
       return () => this.#name(record, { former: record.older?.ino ?? null });
     }
-    // One without a partner is outside, or comes with a new name.
+    // One without a partner is outside, comes with a new name, or stands in for a put.
     if (!(await store.isPaired(record.ino))) return null;
     const inode = await this.#newer.inode(record.ino);
     const place = await this.#newer.placeOf(inode);
