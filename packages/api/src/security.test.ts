@@ -73,7 +73,9 @@ test("who comes without a certificate, with a foreign one or in another role is 
   const trusting = { ...foreign, authorities: cluster.server.credentials.authorities };
   await expect(status(cluster.client(trusting))).rejects.toThrow(/^KEY_REJECTED: .*another cluster/);
   await expect(status({ credentials: null, check: () => undefined })).rejects.toThrow(/^KEY_REJECTED: .*no certificate/);
-  await expect(connect(cluster.client(await cluster.credentials("node", "b")))).rejects.toThrow(/^NOT_PERMITTED/);
+  const node = cluster.client(await cluster.credentials("node", "b"));
+  const transport = new NetworkTransport({ ...parts, security: () => node }, { isLocalPreferred: false });
+  await expect(transport.connect(server.address, { timeoutMs, service: "Relay" })).rejects.toThrow(/^NOT_PERMITTED/);
   const plainClient = cluster.client(await cluster.credentials("client", "c"));
   await expect(
     callUnary({ ...parts, security: plainClient }, server.address, adminService.shutdown, { graceMs: 0 }, { timeoutMs }),

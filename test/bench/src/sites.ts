@@ -9,7 +9,7 @@
  */
 import { spawn } from "node:child_process";
 import { randomBytes } from "node:crypto";
-import { access, mkdir, readFile, writeFile } from "node:fs/promises";
+import { access, mkdir, readdir, readFile, writeFile } from "node:fs/promises";
 import { setTimeout } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { parseArgs } from "node:util";
@@ -71,7 +71,12 @@ async function untilSynced({ far }: Bench, path: string): Promise<void> {
 /** From the end of `site add` to the snapshot of the first round. */
 async function firstCopy(bench: Bench, path: string): Promise<number> {
   await share(bench, path);
-  return secondsOf(() => untilSynced(bench, path));
+  // A command for each look would take a core.
+  const seconds = await secondsOf(async () => {
+    while ((await readdir(`${bench.there.path}${path}/.snapshots`).catch(() => [])).length === 0) await setTimeout(250);
+  });
+  await untilSynced(bench, path);
+  return seconds;
 }
 
 async function first(bench: Bench): Promise<void> {
@@ -98,8 +103,8 @@ async function first(bench: Bench): Promise<void> {
 }
 
 async function large(bench: Bench): Promise<void> {
-  await mkdir(`${bench.here.path}/large`);
-  await writeLarge(`${bench.here.path}/large/file`);
+  await mkdir(`${bench.here.path}/large/in`, { recursive: true });
+  await writeLarge(`${bench.here.path}/large/in/file`);
   const megabits = (Math.ceil(mib / 32) * 32 * 2 ** 20 * 8) / 1e6;
   print("Mbit/s of a large file, against the path", megabits / (await firstCopy(bench, "/large")), megabitsPerSec);
 }

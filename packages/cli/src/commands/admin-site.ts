@@ -77,7 +77,7 @@ function tokenCommand(ui: Ui): Command {
     const reply = await ask(place, ui, adminService.siteToken, { path: place.path, listen, addresses, conduit, isOneWay: oneWay === true });
     ui.result(reply, () => {
       ui.print(reply.token);
-      ui.note(`it works once, within a day; the other site has to reach ${reply.addresses.join(", ")}`);
+      ui.note(`it works once, within an hour; the other site has to reach ${reply.addresses.join(", ")}`);
       ui.note(`run there: cfs admin site add ${shellWord(place.path)} --token TOKEN`);
     });
   };

@@ -7,7 +7,9 @@ import type { Clock, Message } from "@cfs/core";
 import { protocolVersion, replicatorProgram } from "@cfs/sites/protocol";
 import type { ReplicatorCalls } from "@cfs/sites/protocol";
 
-const nodeFlags = ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning", "--disable-sigusr1", "--max-old-space-size=4096"];
+const nodeFlags = ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning", "--disable-sigusr1"];
+/** With a small heap, each few MiB of buffers would cost a full collection. */
+const heapFlags = ["--initial-old-space-size=128", "--max-old-space-size=4096"];
 /** The server's environment can have the keys of a bucket. */
 const passedVariables = /^(?:PATH|NODE_COMPILE_CACHE|GLIBC_TUNABLES)$/;
 const silenceMsMax = 120_000;
@@ -22,7 +24,7 @@ export class ReplicatorProcess {
 
   constructor(clock: Clock, answer: (name: string, args: readonly unknown[]) => Promise<unknown>) {
     const child = fork(fileURLToPath(replicatorProgram), [String(protocolVersion)], {
-      execArgv: nodeFlags,
+      execArgv: [...nodeFlags, ...heapFlags],
       env: Object.fromEntries(Object.entries(process.env).filter(([name]) => passedVariables.test(name))),
       cwd: "/",
       serialization: "advanced",

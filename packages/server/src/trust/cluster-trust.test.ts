@@ -100,11 +100,11 @@ test("a node token gives a node the id that it has", async () => {
   const { text } = await trust.createToken("node", [], lifetimes.token);
   const issued = await enrol(text, { id: "2b".repeat(16) });
   expect(issued.identity).toEqual({ role: "node", id: "2b".repeat(16), grants: [] });
-  expect([refusal(issued, "/cfs.v1.Raft/Stream"), refusal(issued, "/cfs.v1.Drives/Stream"), refusal(issued)]).toEqual([
-    "welcome",
-    "welcome",
-    "NOT_PERMITTED",
-  ]);
+  expect([
+    refusal(issued, "/cfs.v1.Raft/Stream"),
+    refusal(issued, "/cfs.v1.Drives/Stream"),
+    refusal(issued, "/cfs.v1.Relay/Stream"),
+  ]).toEqual(["welcome", "welcome", "NOT_PERMITTED"]);
   const second = await trust.createToken("node", [], lifetimes.token);
   await expect(enrol(second.text, { id: "2b".repeat(16) })).rejects.toThrow(/has this id/);
 });

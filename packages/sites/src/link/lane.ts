@@ -54,6 +54,10 @@ export class Lane {
   readonly #short = new Fifo<Outgoing>();
   readonly #long = new Fifo<Outgoing>();
   #head: FrameHead | null = null;
+  /** Of the head or the frame that is arriving. */
+  readonly #arrived: Uint8Array[] = [];
+  #missingBytes = headBytes;
+  /** Of the long message that is arriving. */
   #pieces: Uint8Array[] = [];
   #piecesBytes = 0;
   #lastId = 0;
@@ -67,7 +71,7 @@ export class Lane {
   constructor(parts: LaneParts, socket: Duplex) {
     this.#parts = parts;
     this.#socket = socket;
-    socket.on("readable", () => this.#read());
+    socket.on("data", (bytes: Buffer) => this.#read(bytes));
     socket.on("error", this.#fail).on("close", () => this.close("the other end has closed the connection"));
     this.#cancelBeat = parts.clock.after(beatMs, () => this.#beat());
   }
@@ -123,35 +127,43 @@ export class Lane {
     const waitMs = traffic.reserve(headBytes + bytes.length);
     if (waitMs > 0) await pause(clock, waitMs);
     const head = encodeHead({ ...message, kind, isLast: isLong && kind !== "part", lengthBytes: bytes.length });
-    await new Promise((resolve) => void this.#socket.write(Buffer.concat([head, bytes]), resolve));
+    await new Promise((resolve) => {
+      this.#socket.cork();
+      this.#socket.write(head);
+      this.#socket.write(bytes, resolve);
+      this.#socket.uncork();
+    });
   }
 
-  #read(): void {
+  /** The bytes stay where they have arrived, until their message is whole. */
+  #read(bytes: Uint8Array): void {
     this.#silentMs = 0;
+    this.#parts.traffic.receivedBytes += bytes.length;
     try {
-      while (this.#reason === null) {
-        const head = this.#head;
-        const wantedBytes = head?.lengthBytes ?? headBytes;
-        const bytes = wantedBytes === 0 ? Buffer.alloc(0) : (this.#socket.read(wantedBytes) as Buffer | null);
-        if (bytes === null) return;
-        if (bytes.length < wantedBytes) return this.close("the connection has ended inside a frame");
-        this.#parts.traffic.receivedBytes += bytes.length;
-        this.#head = head === null ? decodeHead(bytes) : null;
-        if (head !== null) this.#take(head, bytes);
+      for (let at = 0; this.#reason === null;) {
+        const piece = bytes.subarray(at, at + this.#missingBytes);
+        if (piece.length > 0) this.#arrived.push(piece);
+        at += piece.length;
+        this.#missingBytes -= piece.length;
+        if (this.#missingBytes > 0) return;
+        const [head, arrived] = [this.#head, this.#arrived.splice(0)];
+        this.#head = head === null ? decodeHead(Buffer.concat(arrived)) : null;
+        this.#missingBytes = this.#head?.lengthBytes ?? headBytes;
+        if (head !== null) this.#take(head, arrived);
       }
     } catch (reason) {
       this.#fail(reason);
     }
   }
 
-  #take(head: FrameHead, bytes: Uint8Array): void {
+  #take(head: FrameHead, arrived: readonly Uint8Array[]): void {
     const { kind, isLast, isCompressed } = head;
     if (kind === "beat") return;
     const isPiece = kind === "part" || isLast;
     if (!this.isAdmitted && (isPiece || isCompressed || kind === "call")) return this.close("the other end has not said who it is");
-    if (!isPiece) return void this.#deliver(head, bytes).catch(this.#fail);
-    if (bytes.length > 0) this.#pieces.push(bytes);
-    this.#piecesBytes += bytes.length;
+    if (!isPiece) return void this.#deliver(head, Buffer.concat(arrived)).catch(this.#fail);
+    for (const piece of arrived) this.#pieces.push(piece);
+    this.#piecesBytes += head.lengthBytes;
     if (this.#piecesBytes > messageBytesMax) return this.close("the other site has sent a message that is too long");
     if (kind === "part") return;
     this.#deliver(head, Buffer.concat(this.#pieces)).catch(this.#fail);

@@ -2,7 +2,7 @@
 import type { SiteAddRequest, SiteTokenRequest } from "@cfs/api";
 import { CfsError, formatAddress, parseAddress, wallMs } from "@cfs/core";
 import type { Address, Clock, InodeNumber, Random } from "@cfs/core";
-import { createAuthority, fingerprintOf, newSecret, secretHash } from "@cfs/trust";
+import { createAuthority, fingerprintOf, lifetimes, newSecret, secretHash } from "@cfs/trust";
 import { introduce } from "../link/link.ts";
 import type { Card, Hello } from "../link/messages.ts";
 import { listenAt } from "../link/route.ts";
@@ -16,7 +16,6 @@ export interface PairingParts {
   readonly random: Random;
 }
 
-const tokenLifeMs = 86_400_000;
 /** From 9400 to 9444. */
 const portOffset = 44;
 const portsMax = 32;
@@ -95,7 +94,7 @@ export interface Invitation {
 export async function invite(parts: PairingParts, orders: Orders, request: SiteTokenRequest, root: InodeNumber): Promise<Invitation> {
   const { conduit } = request;
   const [id, secret] = [Buffer.from(parts.random.bytes(new Uint8Array(16))).toString("hex"), Buffer.from(newSecret(parts.random))];
-  const untilMs = wallMs(parts.clock) + tokenLifeMs;
+  const untilMs = wallMs(parts.clock) + 1000 * lifetimes.token;
   const pair: Pair = {
     ...(await newPair(parts, id, root, request)),
     isInviter: true,
@@ -124,7 +123,7 @@ export function redeem({ invitation, role }: Pair, peerFingerprint: string, hell
   const details = { next: "make a new one on the other site: cfs admin site token DIR" };
   if (secretHash(Buffer.from(hello.secret, "hex")) !== invitation.secretHash || hello.role === "source")
     throw new CfsError("KEY_REJECTED", "the other site has not made this token", { details });
-  if (nowMs > invitation.untilMs) throw new CfsError("KEY_EXPIRED", "the token is older than a day", { details });
+  if (nowMs > invitation.untilMs) throw new CfsError("KEY_EXPIRED", "the token is older than an hour", { details });
   const peer = { peerFingerprint, peerClusterId: hello.clusterId, peerPath: hello.path };
   return { invitation: null, ...peer, role: role === "source" ? role : counterpart[hello.role] };
 }
