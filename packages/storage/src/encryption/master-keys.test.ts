@@ -50,6 +50,12 @@ test.each<[KeySource, string]>([
   await expect(readMasterKeys(systemClock(), source)).rejects.toThrow(text);
 });
 
+test.each([hex, key.toString("base64")])("the key %s in place of its file is not repeated", async (text) => {
+  await expect(readMasterKeys(systemClock(), { file: `/no/such/${text}` })).rejects.toThrow(
+    /^NO_KEY: the key file cannot be read, and its name looks like a key$/,
+  );
+});
+
 test("a command that hangs is given up", async () => {
   const clock = new HandClock();
   const reading = readMasterKeys(clock, { command: "sleep 1000" });

@@ -60,6 +60,8 @@ function textOf(file: string): string {
     if (!statSync(file).isFile()) throw new Error("it is not a regular file");
     return readConfigText(file, "a key file");
   } catch (reason) {
+    if (/\/[\da-f]{64}$|[\w+/-]{43}=$/i.test(file))
+      throw noKey("the key file cannot be read, and its name looks like a key", "write the key into a file, and name that file");
     const { text } = fromNodeError(reason, `the key file ${file} cannot be read`);
     throw noKey(text, "name a text file with the key that the user of the server may read, or use --drive-key-command");
   }
