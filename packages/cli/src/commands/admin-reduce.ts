@@ -9,7 +9,7 @@ import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
 import { insist } from "../admin/insist.ts";
 import { exitCodes } from "../exit.ts";
 import { clusterPath, clusterPathHelp } from "../input/cluster-path.ts";
-import { flag, parseDuration, parsePath, UsageError } from "../input/parse.ts";
+import { flag, formatServers, parseDuration, parsePath, UsageError } from "../input/parse.ts";
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
@@ -116,9 +116,9 @@ async function runStatus(text: string | undefined, flags: StatusFlags, ui: Ui): 
   });
 }
 
-async function runEstimate(path: string, ui: Ui, ended: Ended): Promise<void> {
+async function runEstimate(path: string, { server }: ServerFlags, ui: Ui, ended: Ended): Promise<void> {
   const { estimate } = await import("../reduce/estimate.ts");
-  const result = await estimate(path, ui);
+  const result = await estimate(path, formatServers(server), ui);
   if (result.unreadableCount > 0) ended.exitCode = exitCodes.failed;
   ui.result(result, () => {
     ui.print(`${result.path}: ${formatCount(result.fileCount)} files, with --dedupe on --compress zstd`);
@@ -166,9 +166,9 @@ export function adminReduceCommand(ui: Ui, ended: Ended): Command {
     examples: [["cfs admin reduce estimate /srv/backups", "needs no server, and changes nothing"]],
   })
     .argument("<path>", "a directory or file of this machine, inside or outside a cfs mount", flag(parsePath))
-    // Scripts give it to all admin commands.
+    // It only chooses among the mounts of several clusters.
     .addOption(serverOption().hideHelp())
-    .action((path: string) => runEstimate(path, ui, ended));
+    .action((path: string, flags: ServerFlags) => runEstimate(path, flags, ui, ended));
   return newCommand({
     name: "reduce",
     description: "store less, by dedupe and compression",

@@ -6,6 +6,7 @@ import { constants, existsSync } from "node:fs";
 import type { Stats } from "node:fs";
 import { lstat, open, opendir, realpath } from "node:fs/promises";
 import { CfsError, listCfsMounts } from "@cfs/core";
+import type { MountEntry } from "@cfs/core";
 import { Estimator } from "@cfs/storage";
 import type { Savings } from "@cfs/storage";
 import { localPaths } from "../input/cluster-path.ts";
@@ -25,15 +26,23 @@ const problemsShown = 10;
 /** Further files with several names count once for each name. */
 const linkedFilesMax = 1 << 20;
 
+/**
+ * Those of `servers`, which a path from the root means in all commands. Others stay untouched:
+ * a look into a mount whose servers are away waits until they are back.
+ */
+export function mountsToSearch(mounts: readonly MountEntry[], servers: string): readonly MountEntry[] {
+  return mounts.filter(({ source }) => source.split(",").some((address) => servers.split(",").includes(address)));
+}
+
 /** A path that this machine lacks can be one from the root of a mounted file system. */
-async function localPath(path: string): Promise<string> {
+async function localPath(path: string, servers: string): Promise<string> {
   try {
     return await realpath(path);
   } catch (cause) {
     if ((cause as NodeJS.ErrnoException).code !== "ENOENT") throw fromNodeError(cause, `cannot read ${path}`);
-    const places = listCfsMounts().map((mount) => ({ ...mount, local: localPaths(mount)(path) }));
-    const found = places.filter(({ local, mountpoint }) => `${local}/`.startsWith(`${mountpoint}/`) && existsSync(local));
-    if (found[0] !== undefined && new Set(found.map(({ source }) => source)).size === 1) return found[0].local;
+    const places = mountsToSearch(listCfsMounts(), servers).map((mount) => ({ ...mount, local: localPaths(mount)(path) }));
+    const found = places.find(({ local, mountpoint }) => `${local}/`.startsWith(`${mountpoint}/`) && existsSync(local));
+    if (found !== undefined) return found.local;
     const details = { next: "the estimate reads the files here; for a directory of cfs, give its path inside a mount" };
     throw new CfsError("NOT_FOUND", `${path} does not exist on this machine`, { cause, details });
   }
@@ -75,8 +84,8 @@ async function* blocksOf(path: Buffer, sizeBytes: number, onRead: (bytes: number
   }
 }
 
-export async function estimate(given: string, ui: Ui): Promise<Estimate> {
-  const path = await localPath(given);
+export async function estimate(given: string, servers: string, ui: Ui): Promise<Estimate> {
+  const path = await localPath(given, servers);
   let [listedCount, fileCount, unreadableCount, totalBytes, doneBytes] = [0, 0, 0, 0, 0];
   const show = (bar: Progress, done: number, total?: number): void => {
     ui.signal.throwIfAborted();
