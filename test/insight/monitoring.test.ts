@@ -73,7 +73,7 @@ async function startFrontEnds(bed: TierBed, site: Site, http: Addresses): Promis
   };
 }
 
-/** Some series exist only with a tenant or a cache directory. A tenant needs certificates. */
+/** Some series exist only with a tenant, a cache or another site. A tenant needs certificates. */
 async function startSecured(site: Site, http: string): Promise<void> {
   const [port, home, mnt] = [await freePort(), `HOME=${site.directory("home")}`, site.directory("secured")];
   const server = `127.0.0.1:${port}`;
@@ -83,6 +83,7 @@ async function startSecured(site: Site, http: string): Promise<void> {
   for (const name of ["team", "kv"]) await mkdir(join(mnt, name));
   await cfs("admin", "tenant", "create", "a", "--path", "/team", "--latency", "20s");
   await cfs("admin", "cache", "set", "/kv", "--size", "1G");
+  await cfs("admin", "site", "token", "/team", "--listen", await newAddress());
   await expect.poll(() => scrape(http), patiently).toMatch(/^cfs_rate_latency_missed/m);
 }
 
