@@ -15,7 +15,7 @@ import { nullOn, partsOf } from "./contents.ts";
 import { Edit } from "./edit.ts";
 import { isConflictId } from "./item-format.ts";
 import type { Node, Place } from "./item-format.ts";
-import { nodeOf, xattrsOf } from "./nodes.ts";
+import { contentTagOf, nodeOf, xattrsOf } from "./nodes.ts";
 import type { ReplicaPorts, ReplicaSettings, SiteConflict } from "./ports.ts";
 import { decode, encode, malformed } from "./shape-format.ts";
 import { conflictsFolder, SharedTree } from "./shared-tree.ts";
@@ -136,7 +136,7 @@ export class ConflictFolder {
     await sync();
   }
 
-  async #bringBack(id: string, loser: Inode, { kind, path, otherPath }: ConflictNote): Promise<void> {
+  async #bringBack(id: string, loser: Inode, { kind, path, otherPath, winnerTag }: ConflictNote): Promise<void> {
     if (this.#settings.role === "copy")
       throw new CfsError("READ_ONLY", "a one-way copy keeps no change of its own", { details: { next: "promote this site first" } });
     const now = new SharedTree(this.#ports, this.#settings.root, live);
@@ -155,6 +155,10 @@ export class ConflictFolder {
       return edit === null || (await now.child(to)) !== null ? cannot("it is gone, or its other name is taken") : edit.rename(at, to);
     }
     if (present?.kind === "directory") return cannot("a directory has its name");
+    if (present !== null && contentTagOf(present) !== winnerTag)
+      throw new CfsError("BUSY", "the file has changed since the conflict, and that work would be lost", {
+        details: { next: "rename or delete the file, and run this command again; or keep the winner" },
+      });
     if (kind === "removed") return edit?.unlink(at);
     if (kind === "content" && edit?.inode.kind === "file" && edit.inode.nlink > 1) return overwrite(now, edit, loser, node);
     const version = { node, beside: loser.ino, fill: (copy: Edit) => copy.clone(now, loser) };

@@ -45,7 +45,7 @@ test.each<[string, Shape<unknown>, unknown]>([
   ["hello", replyShapes.hello, { type: "value", value: { ...hello, offer: { putPages: 1, dropPages: 2, dataBytes: 3 } } }],
   ["read", replyShapes.read, { type: "value", value: [{ type: "failure", errno: 5, text: "é" }] }],
   ["list", replyShapes.list, { type: "value", value: { entries: [{ name, node, hash: "h" }], next: 7 } }],
-  ["note", noteShape, { kind: "moved", path: "/a", timeMs: 1, hasFirstWon: true, otherPath: "/b" }],
+  ["note", noteShape, { kind: "moved", path: "/a", timeMs: 1, hasFirstWon: true, otherPath: "/b", winnerTag: "1 2 3" }],
 ])("a %s comes back as it was, and a damaged one gives a message or a clear error", (_, shape, value) => {
   const bytes = new Uint8Array(encode(shape, value));
   const plain = (one: unknown): unknown => structuredClone(one);

@@ -35,7 +35,7 @@ export async function mergeContent(merge: Merge, update: Update): Promise<void> 
   const verdict = await judge(merge, update);
   if (verdict === "new" && !(claim.isChanged && merge.isMineLater(inode, put.node))) return takeContent(merge, update);
   if (verdict === "new") {
-    await merge.record({ kind: "content", winner: "mine", place, loser: theirs.version });
+    await merge.record({ kind: "content", winner: "mine", place, loser: theirs.version, winningFile: inode });
     await merge.store.learn(inode.ino, fact.kept);
   }
   const node = await merge.mergedAttributes(before, inode, put.node, place);
@@ -55,7 +55,7 @@ async function takeContent(merge: Merge, { put, theirs, before, claim, place }: 
   const isWhole = put.content === "whole" || isLost || before === null || (await merge.store.knows(inode.ino, fact.missed));
   const spans = isWhole ? await theirs.wholeSpans() : put.spans;
   const write = await theirs.prepare(spans, inode.ino);
-  if (isLost) await merge.keepMine("content", place, inode);
+  if (isLost) await merge.keepMine("content", place, inode, put.node);
   const { sizeBytes, mtime, atime } = put.node;
   const node = { ...(await merge.mergedAttributes(before, inode, put.node, place)), sizeBytes, mtime, atime };
   await merge.site.ports.turn();

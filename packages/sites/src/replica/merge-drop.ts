@@ -28,7 +28,8 @@ async function remove(merge: Merge, place: Place, inode: Inode, before: Inode | 
   const { store, now, site } = merge;
   const stays = async (isConflict = true): Promise<false> => {
     // A one-way copy loses it with the next round, and lists it then.
-    if (isConflict && mayList && site.settings.role === "both") await merge.record({ kind: "removed", winner: "mine", place });
+    if (isConflict && mayList && site.settings.role === "both")
+      await merge.record({ kind: "removed", winner: "mine", place, winningFile: inode });
     return false;
   };
   if (await store.knows(inode.ino, fact.missed)) return stays(await store.knows(inode.ino, fact.removedThere));
@@ -36,7 +37,7 @@ async function remove(merge: Merge, place: Place, inode: Inode, before: Inode | 
   if (isSealed(inode) && site.settings.role === "both") return stays();
   if (inode.kind !== "directory") {
     const { edit, isChanged, isForeign } = await merge.claim(inode, before);
-    if (isForeign) await merge.keepMine("one-way", place, inode);
+    if (isForeign) await merge.keepMine("one-way", place, inode, null);
     else if ((isChanged && inode.nlink === 1) || (await merge.isLastLinkOfTheirs(before, inode))) return stays();
     return (await edit.unlink(place).catch(nullOn("NOT_PERMITTED"))) !== null || refused(merge, stays);
   }

@@ -187,7 +187,7 @@ export class PutMerge {
     const before = await this.#seenAs(rival, place);
     if (rival.kind === "directory" ? before !== null : !merge.isMineLater(rival, put.node)) return false;
     if (before !== null && (put.displaces || !(await merge.differsFromBase(before, rival)))) return false;
-    await merge.record({ kind: "name", winner: "mine", place, loser: this.#theirs.version });
+    await merge.record({ kind: "name", winner: "mine", place, loser: this.#theirs.version, winningFile: rival });
     return true;
   }
 
@@ -206,7 +206,7 @@ export class PutMerge {
     if (before !== null && this.#put.displaces) return edit.rename(at, merge.asideOf(at, rival.ino)).then(() => ({ victim: null }));
     const isLost =
       before === null ? !(await merge.isLeftOver(rival)) : isChanged || isForeign || (await merge.isLastLinkOfTheirs(before, rival));
-    if (isLost) await merge.keepMine("name", at, rival);
+    if (isLost) await merge.keepMine("name", at, rival, this.#put.node);
     return { victim: edit };
   }
 }

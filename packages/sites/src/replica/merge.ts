@@ -17,7 +17,7 @@ import type { Version } from "./conflict-folder.ts";
 import { Downloads } from "./downloads.ts";
 import { Edit } from "./edit.ts";
 import type { Node, Place } from "./item-format.ts";
-import { changedMsOf, ctimeOf, isSameTime, mergeAttributes, msOf, nodeOf } from "./nodes.ts";
+import { changedMsOf, contentTagOf, ctimeOf, isSameTime, mergeAttributes, msOf, nodeOf } from "./nodes.ts";
 import type { Ask } from "./peer.ts";
 import type { SiteConflict } from "./ports.ts";
 import { SharedTree } from "./shared-tree.ts";
@@ -39,6 +39,8 @@ export interface Loss extends Pick<SiteConflict, "kind" | "winner"> {
   readonly place: Place;
   readonly otherPlace?: Place;
   readonly loser?: Version;
+  /** The only file that a decision for the loser may delete. */
+  readonly winningFile?: Node | Inode | null;
 }
 
 /** Two of them must fit into an attribute. */
@@ -155,13 +157,13 @@ export class Merge {
   }
 
   /** Durable when it returns. The copy shares the data of the file. */
-  async keepMine(kind: Loss["kind"], place: Place, inode: Inode): Promise<void> {
+  async keepMine(kind: Loss["kind"], place: Place, inode: Inode, winningFile: Node | null): Promise<void> {
     const loser = { node: await nodeOf(this.tree, inode), beside: inode.ino, fill: (copy: Edit) => copy.clone(this.now, inode) };
-    await this.record({ kind: this.site.settings.role === "copy" ? "one-way" : kind, winner: "theirs", place, loser });
+    await this.record({ kind: this.site.settings.role === "copy" ? "one-way" : kind, winner: "theirs", place, loser, winningFile });
   }
 
   /** The id follows from the loser, so a merge that is repeated lists nothing twice. */
-  async record({ kind, winner, place, otherPlace, loser }: Loss): Promise<void> {
+  async record({ kind, winner, place, otherPlace, loser, winningFile }: Loss): Promise<void> {
     const { settings, conflicts, ports } = this.site;
     const { era, round } = this.store.cursor;
     const time = ports.clock.wallTime();
@@ -170,7 +172,8 @@ export class Merge {
     const version = loser && [loser.beside, loser.node.changedMs, loser.node.mtime, loser.node.sizeBytes];
     const id = hash("sha256", JSON.stringify([settings.id, era, round, kind, winner, place.parent, place.name, version])).slice(0, 12);
     const empty = { kind: "file", mode: 0o600, uid: 0, gid: 0, rdev: 0, sizeBytes: 0, changedMs: 0, target: null, xattrs: [] } as const;
-    const note = { kind, ...paths, timeMs: msOf(time), hasFirstWon: (winner === "mine") === settings.isFirst };
+    const winnerTag = winningFile ? contentTagOf(winningFile) : "";
+    const note = { kind, ...paths, winnerTag, timeMs: msOf(time), hasFirstWon: (winner === "mine") === settings.isFirst };
     await conflicts.add(id, { ...loser, node: withNote(loser?.node ?? { ...empty, atime: time, mtime: time }, note) });
   }
 }

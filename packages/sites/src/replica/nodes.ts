@@ -28,6 +28,12 @@ export function changedMsOf(inode: Inode): number {
     : Math.max(0, Math.min(msOf(ctimeOf(inode)), mark === "done" ? msOf(mtimeOf(inode)) : Number.MAX_SAFE_INTEGER));
 }
 
+/** Size and mtime: they read the same on both sites, whatever their clocks say. */
+export function contentTagOf(file: Node | Inode): string {
+  const { sec, nsec } = "mtime" in file ? file.mtime : mtimeOf(file);
+  return `${file.kind === "file" ? file.sizeBytes : 0} ${sec} ${nsec}`;
+}
+
 export function isSameTime(one: Time, other: Time): boolean {
   return one.sec === other.sec && one.nsec === other.nsec;
 }

@@ -167,6 +167,19 @@ test.each(["a", "b"] as const)("%s writes first and loses, and can take each con
   await expect(bed.finish(replicaOf(early).resolve("../pair", "mine"))).rejects.toThrow("no conflict with this id");
 });
 
+test("a decision for the loser spares what was written after the conflict", async () => {
+  const bed = await Bed.with("write f old", "write gone old");
+  const { a, b } = bed;
+  await bed.apart(a, ["write f early", "write new early", "remove gone"], ["write f late", "write new late", "append gone er"]);
+  await bed.change(b, script("append f r", "rename new moved", "write new else", "append gone !"));
+  const conflicts = await bed.conflicts(a);
+  for (const { id } of conflicts) await expect(bed.finish(replicaOf(a).resolve(id, "mine"))).rejects.toThrow("has changed since");
+  expect(await bed.files(a)).toEqual({ "p/f": "later", "p/moved": "late", "p/new": "else", "p/gone": "older!" });
+  await bed.change(a, script("rename f f2", "remove new", "remove gone"));
+  for (const { id } of conflicts) await bed.finish(replicaOf(a).resolve(id, "mine"));
+  expect(await bed.files(a)).toEqual({ "p/f": "early", "p/f2": "later", "p/moved": "late", "p/new": "early" });
+});
+
 test.each(["a", "b"] as const)("directories merge, come back and close no loop when %s is first", async (name) => {
   const bed = await Bed.with("mkdir x", "mkdir y", "mkdir d", "write d/old 1", "write f 1");
   await bed.apart(

@@ -58,6 +58,8 @@ export interface ConflictNote extends Pick<SiteConflict, "kind" | "path" | "time
   readonly hasFirstWon: boolean;
   /** Where the losing move led; else empty. */
   readonly otherPath: string;
+  /** The `contentTagOf` the file that has won; else empty. */
+  readonly winnerTag: string;
 }
 
 export const noteShape: Shape<ConflictNote> = record<ConflictNote>({
@@ -66,4 +68,5 @@ export const noteShape: Shape<ConflictNote> = record<ConflictNote>({
   timeMs: upTo(8e15),
   hasFirstWon: flag,
   otherPath: latin1,
+  winnerTag: latin1,
 });
