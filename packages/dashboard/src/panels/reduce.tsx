@@ -13,7 +13,7 @@ import { shown } from "../text.ts";
 type Step = readonly [title: string, field: keyof ReduceSavings];
 
 const steps: readonly Step[] = [
-  ["File data", "logicalBytes"],
+  ["Before reduction", "logicalBytes"],
   ["Saved by dedupe", "dedupeSavedBytes"],
   ["Saved by compression", "compressionSavedBytes"],
   ["Saved by deltas", "deltaSavedBytes"],
@@ -28,10 +28,14 @@ function stepColumns(savings: ReduceSavings): Column<Step>[] {
   ];
 }
 
+function zstdText(afterSec: number): string {
+  return afterSec === 0 ? "zstd at once" : `zstd after ${formatDuration(afterSec)}`;
+}
+
 const columns: readonly Column<ReduceDirectory>[] = [
   { title: "Directory", kind: "name", cell: ({ path }) => shown(path) },
   { title: "Dedupe", cell: ({ dedupe }) => (dedupe === "on" ? "On" : "Off") },
-  { title: "Compression", cell: ({ compress, afterSec }) => (compress === "zstd" ? `zstd after ${formatDuration(afterSec)}` : "LZ4") },
+  { title: "Compression", cell: ({ compress, afterSec }) => (compress === "zstd" ? zstdText(afterSec) : "LZ4") },
 ];
 
 export function ReducePanel(): JSX.Element {
