@@ -59,7 +59,7 @@ test.skipIf(why !== null)("seven backups take little more than one, through a ki
   withTierBed({ drives: 3, shards: 16 }, async (bed) => {
     const { cluster, first, mnt } = bed;
     await mkdir(join(mnt, "backup"));
-    await bed.must("admin", "reduce", "set", "/backup", "--dedupe", "on");
+    expect(await bed.must("admin", "reduce", "set", "/backup", "--dedupe", "on")).not.toContain("other shards");
     for (const day of days) await backUp(bed, day);
     await vi.waitFor(async () => {
       const { workers } = JSON.parse(await bed.must("admin", "workers", "--json")) as WorkerListReply;
@@ -84,13 +84,13 @@ test.skipIf(why !== null)("seven backups take little more than one, through a ki
   }),
 );
 
-test.skipIf(why !== null)("a new copy brings old directories together, and a bucket gets their chunks once", { timeout: 400_000 }, () =>
+test.skipIf(why !== null)("gather brings old directories together, and a bucket gets their chunks once", { timeout: 400_000 }, () =>
   withTierBed({ drives: 1, shards: 16 }, async (bed) => {
     const content = noise("image", 4 * mebi);
     for (const day of [1, 2, 3]) await bed.write(`backup/${day}/image`, content);
     await bed.must("admin", "reduce", "set", "/backup", "--dedupe", "on");
-    await expect.poll(() => bed.must("admin", "reduce", "status", "/backup"), patiently).toContain("other shards");
-    await shell('cd "$1"; for d in *; do cp -a $d $d.new; rm -r $d; mv $d.new $d; done', join(bed.mnt, "backup"));
+    await expect.poll(() => bed.must("admin", "reduce", "status", "/backup"), patiently).toContain("reduce gather /backup");
+    await bed.must("admin", "reduce", "gather", "/backup", "--yes");
     expect(await settled(bed)).toMatchObject({ storedBytes: content.length, strayBytes: 0 });
 
     await bed.setTier("--interval", "1h");

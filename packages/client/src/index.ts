@@ -7,7 +7,7 @@ export { connectGateway, connectVfs } from "./connected-vfs.ts";
 export type { ConnectedVfs } from "./connected-vfs.ts";
 export { DirectWrites } from "./direct/direct-writes.ts";
 export { troublesOf } from "./session-troubles.ts";
-export { clonePath, restoreSnapshot } from "./tree-copies.ts";
+export { clonePath, gatherPath, restoreSnapshot } from "./tree-copies.ts";
 export type { ApplyProgress, ApplyResult } from "@cfs/vfs";
 export { addSessionMetrics } from "./session-metrics.ts";
 export { linesOfPage } from "@cfs/session";

@@ -1,8 +1,8 @@
-/** Clones and restores on a connection to a cluster: what the applier of the vfs needs from it. */
+/** Clones, restores and gathering on a connection to a cluster: what the vfs needs from it. */
 import { setImmediate } from "node:timers/promises";
 import type { InodeNumber, Name } from "@cfs/core";
-import { clone, inodeIn, resolvePath, restore, viewSource } from "@cfs/vfs";
-import type { ApplyOptions, ApplyResult, Caller } from "@cfs/vfs";
+import { clone, gather, inodeIn, resolvePath, restore, viewSource } from "@cfs/vfs";
+import type { ApplyOptions, ApplyResult, Caller, Gathered, GatherRequest } from "@cfs/vfs";
 import type { ConnectedVfs } from "./connected-vfs.ts";
 
 export type CopyListener = Pick<ApplyOptions, "signal" | "onProgress">;
@@ -45,4 +45,19 @@ export async function restoreSnapshot(
   const options = { ...optionsOf(connected, listener), source, caller: superuser };
   const from = await inodeIn(source, snapshot.inode as InodeNumber);
   return "to" in place ? clone(options, from, place.to) : restore(options, from, place.keepPresent);
+}
+
+export function gatherPath(connected: ConnectedVfs, request: GatherRequest, signal: AbortSignal): Promise<Gathered> {
+  const { vfs, remote } = connected;
+  return gather(
+    {
+      vfs,
+      remote,
+      shardCount: remote.placement.shardCount,
+      nowMs: Date.now,
+      purge: (after) => remote.askTrash({ action: "purge", caller: superuser, path: "", parent: after.parent, after }),
+    },
+    { ...optionsOf(connected, { signal, onProgress: () => undefined }), source: vfs.liveTree, caller: superuser },
+    request,
+  );
 }

@@ -173,3 +173,4 @@ export type { Quota, QuotaChange, QuotaNews, QuotaReport, TreePlace } from "./qu
 export { unallocatedBytes } from "./state/queries.ts";
 export { listInodeNumbers } from "./state/state-scans.ts";
 export { groupOfNew } from "./operations/make-node.ts";
+export { trashTimeUs } from "./trash/note-removal.ts";

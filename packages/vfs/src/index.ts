@@ -48,6 +48,8 @@ export { shownNumberOf, SnapshotFiles, snapshotsName } from "./snapshots/snapsho
 export type { SnapshotFile, SnapshotPlace } from "./snapshots/snapshot-files.ts";
 export type { SnapshotRemote, ViewRemote } from "./snapshots/snapshot-records.ts";
 export { clone, unfinishedMark } from "./applier/clone.ts";
+export { gather } from "./gather/gather.ts";
+export type { Gathered, GatherRequest } from "./gather/gather.ts";
 export { restore } from "./applier/restore.ts";
 export { inodeIn, resolvePath } from "./applier/tree-paths.ts";
 export { viewSource } from "./applier/view-source.ts";

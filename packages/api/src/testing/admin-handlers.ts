@@ -238,7 +238,7 @@ const noTenant = (): Promise<never> => Promise.reject(new CfsError("NOT_FOUND", 
 const tenantHandlers = { tenantCreate: noTenant, tenantSet: noTenant, tenantRemove: noTenant, tenantList: async () => ({ tenants: [] }) };
 const noQuota = (): Promise<never> => Promise.reject(new CfsError("NOT_FOUND", "the cluster has no quotas"));
 const quotaHandlers = { quotaSet: noQuota, quotaRemove: noQuota, quotaList: async () => ({ quotas: [], next: "" }) };
-const reduced = { path: "/", dedupe: "off", compress: "lz4", afterSec: 86_400, strayBytes: 0 } as const;
+const reduced = { path: "/", dedupe: "off", compress: "lz4", afterSec: 86_400, strayBytes: 0, isCounting: false } as const;
 const savings = { logicalBytes: 0, storedBytes: 0, dedupeSavedBytes: 0, compressionSavedBytes: 0, deltaSavedBytes: 0 };
 const reduceHandlers = {
   reduceSet: async () => reduced,

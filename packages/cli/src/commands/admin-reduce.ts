@@ -2,7 +2,7 @@
 import { setTimeout } from "node:timers/promises";
 import { adminService } from "@cfs/api";
 import type { ReduceDirectory, ReduceListReply, ReduceSavings, ReduceSetRequest, ReduceStatusProgress } from "@cfs/api";
-import { CfsError, formatBytes, formatCount, formatDuration, oneOf } from "@cfs/core";
+import { CfsError, formatBytes, formatCount, formatDuration, oneOf, shellWord } from "@cfs/core";
 import type { Command } from "commander";
 import { serverOption, withAdmin } from "../admin/admin-client.ts";
 import type { AdminClient, ServerFlags } from "../admin/admin-client.ts";
@@ -13,6 +13,7 @@ import { flag, formatServers, parseDuration, parsePath, UsageError } from "../in
 import type { Ui } from "../output/output.ts";
 import { Progress } from "../output/progress.ts";
 import type { Ended } from "../program.ts";
+import { reduceGatherCommand } from "./admin-reduce-gather.ts";
 import { newCommand } from "./command.ts";
 
 interface SetFlags extends ServerFlags, Pick<ReduceSetRequest, "dedupe" | "compress"> {
@@ -25,6 +26,8 @@ interface StatusFlags extends ServerFlags {
 
 const afterSecMax = 3_650 * 86_400;
 const pollMs = 500;
+/** `set` waits for the count of a small directory. */
+const countPollsMax = 6;
 
 function parseAge(text: string): number {
   const ageSec = text.trim() === "0" ? 0 : Math.ceil(parseDuration(text) / 1000);
@@ -35,6 +38,14 @@ function parseAge(text: string): number {
 function settingText({ path, dedupe, compress, afterSec }: ReduceDirectory): string {
   const when = afterSec === 0 ? "at once" : `after ${formatDuration(afterSec)}`;
   return `${path}: dedupe ${dedupe}, compress ${compress === "zstd" ? `zstd ${when}` : compress}`;
+}
+
+function printStrays({ path, dedupe, strayBytes, isCounting }: ReduceDirectory, ui: Ui): void {
+  const cure = `cfs admin reduce gather ${shellWord(path)}`;
+  if (strayBytes > 0)
+    ui.print(`  ${isCounting ? "at least " : ""}${formatBytes(strayBytes)} lie in other shards, and find fewer copies; run: ${cure}`);
+  else if (isCounting && dedupe === "on")
+    ui.print("  the servers still count its files; the status will say whether some must be gathered");
 }
 
 function printSavings({ logicalBytes, storedBytes, ...saved }: ReduceSavings, ui: Ui): void {
@@ -59,13 +70,18 @@ async function runSet(text: string, { dedupe, compress, after, ...flags }: SetFl
   if ((dedupe ?? compress ?? after) === undefined) throw new UsageError("there is nothing to set", "give --dedupe, --compress or --after");
   const { server, path } = await clusterPath(text, flags.server);
   const request = { path, ...(dedupe && { dedupe }), ...(compress && { compress }), ...(after !== undefined && { afterSec: after }) };
-  const directory = await insist(() => withAdmin(server, ui, (admin) => admin.call(adminService.reduceSet, request)));
+  let directory = await insist(() => withAdmin(server, ui, (admin) => admin.call(adminService.reduceSet, request)));
+  for (let count = 0; dedupe === "on" && directory.isCounting && count < countPollsMax; count++) {
+    await setTimeout(pollMs, undefined, { signal: ui.signal });
+    const { directories } = await insist(() => withAdmin(server, ui, (admin) => admin.call(adminService.reduceList, {})));
+    for (const one of directories) if (one.path === directory.path) directory = one;
+  }
   ui.result(directory, () => {
     ui.print(settingText(directory));
+    printStrays(directory, ui);
     if (dedupe === "on") {
       const which = directory.path === "/" ? "of the whole file system, outside tenants," : "below it";
       ui.print(`new files ${which} go to one shard, so one server leads their metadata`);
-      ui.print("existing subdirectories can lie in other shards, and share no data with each other until you copy them again");
     }
     if (directory.dedupe === "on" || directory.compress === "zstd")
       ui.print("the servers work in the background; see: cfs admin reduce status");
@@ -104,8 +120,7 @@ async function runStatus(text: string | undefined, flags: StatusFlags, ui: Ui): 
   ui.result({ ...directory, ...savings, isSettled, waitingBytes, directories }, () => {
     for (const one of [directory, ...directories.filter((other) => other.path !== directory.path)]) {
       ui.print(settingText(one));
-      if (one.strayBytes > 0)
-        ui.print(`  ${formatBytes(one.strayBytes)} lie in other shards, and find fewer copies; a new copy of these files cures that`);
+      printStrays(one, ui);
     }
     if (directoryCount > list.directories.length)
       ui.print(`${formatCount(directoryCount)} directories have a setting, and not all are shown`);
@@ -176,5 +191,6 @@ export function adminReduceCommand(ui: Ui, ended: Ended): Command {
   })
     .addCommand(set)
     .addCommand(status)
+    .addCommand(reduceGatherCommand(ui, ended))
     .addCommand(estimate);
 }

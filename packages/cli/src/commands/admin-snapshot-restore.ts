@@ -65,13 +65,13 @@ function textOf(names: readonly Name[]): string {
   });
 }
 
-function namesOf(path: string): Name[] {
+export function namesOf(path: string): Name[] {
   const names = Buffer.from(path).toString("latin1").split("/");
   return names.filter((name) => name !== "") as Name[];
 }
 
 /** A user waits while a server is away, and must hear why. */
-function loggerOf(ui: Ui): Logger {
+export function loggerOf(ui: Ui): Logger {
   const note: Logger["warn"] = (message) => ui.note(shownText(message));
   return { ...silentLogger, warn: note, error: note };
 }

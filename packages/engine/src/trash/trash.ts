@@ -138,7 +138,7 @@ export class Trash implements TrashPort {
   async answer(query: TrashQuery): Promise<TrashPage> {
     if (!this.#shards.team.isCoordinator) throw new CfsError("INVALID", "only the coordinator answers for the trash");
     if (!this.#wasEverSet) return { entries: [], leftCount: 0, next: null, isUnset: true };
-    const page = await this.#list(query);
+    const page = await (query.action === "purge" ? this.#only(query) : this.#list(query));
     if (query.action === "list")
       return { ...page, isUnset: page.next === null && query.parent === 0 && !(await this.#isSetNear(query.path)) };
     const due: ListedTrash[] = [];
@@ -151,6 +151,11 @@ export class Trash implements TrashPort {
   async #mayPurge(uid: number, entry: ListedTrash): Promise<boolean> {
     if (uid !== 0 && uid !== entry.uid) return false;
     return entry.kind !== "directory" || (await this.#all.ofDirectory(entry.ino, null, 1)).entries.length === 0;
+  }
+
+  async #only({ parent, after, caller }: TrashQuery): Promise<Omit<TrashPage, "isUnset">> {
+    const entry = after?.parent === parent ? await this.#all.entry(after) : null;
+    return { entries: entry !== null && isEntryOf((uid) => uid === caller.uid, entry) ? [entry] : [], leftCount: 0, next: null };
   }
 
   async #list(query: TrashQuery): Promise<Omit<TrashPage, "isUnset">> {

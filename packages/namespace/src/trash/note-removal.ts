@@ -35,10 +35,14 @@ function keepMsIn(state: State, content: ContentState, directory: Inode): number
   return 0;
 }
 
+export function trashTimeUs({ sec, nsec }: Removal["time"]): number {
+  return Math.min(Math.max(sec * 1e6 + Math.floor(nsec / 1e3), 0), Number.MAX_SAFE_INTEGER);
+}
+
 export function noteRemoval(state: State, content: ContentState, { ino }: Inode, { directory, name, time, caller }: Removal): void {
   const keepMs = content.trash.keepMsOf.get(ino) ?? keepMsIn(state, content, directory);
   if (keepMs === null) return;
-  const timeUs = Math.min(Math.max(time.sec * 1e6 + Math.floor(time.nsec / 1e3), 0), Number.MAX_SAFE_INTEGER);
+  const timeUs = trashTimeUs(time);
   const removerUid = caller.uid === unnamedUid ? directory.uid : caller.uid;
   content.trash.setEntry({ parent: directory.ino, timeUs, ino, name }, { removerUid, keepMs, expiresMs: 0 });
 }

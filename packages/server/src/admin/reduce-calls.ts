@@ -11,15 +11,16 @@ interface Directory {
   readonly root: InodeNumber;
   readonly path: string;
   readonly strayBytes?: number;
+  readonly isCounted?: boolean;
 }
 
 /** With the longest paths, a reply stays below 1 MiB. */
 const listedMax = 200;
 const progressMs = 200;
 
-async function recordOf({ reduction }: Engine, { root, path, strayBytes = 0 }: Directory): Promise<ReduceDirectory> {
+async function recordOf({ reduction }: Engine, { root, path, strayBytes = 0, isCounted = true }: Directory): Promise<ReduceDirectory> {
   const { isDeduped, compress, afterSec } = await reduction.of(root);
-  return { path: shownName(path), dedupe: isDeduped ? "on" : "off", compress, afterSec, strayBytes };
+  return { path: shownName(path), dedupe: isDeduped ? "on" : "off", compress, afterSec, strayBytes, isCounting: !isCounted };
 }
 
 function changed(old: ReduceSetting, request: ReduceSetRequest): ReduceSetting {
@@ -43,7 +44,7 @@ async function set(engine: Engine, request: ReduceSetRequest): Promise<ReduceDir
   if (request.compress === "zstd") await recompressor.restart();
   // Each mount has then heard where new directories belong.
   await snapshots.flushMounts();
-  return recordOf(engine, { root, path });
+  return recordOf(engine, { ...(await reduction.list()).find((one) => one.root === root), root, path });
 }
 
 async function list(engine: Engine): Promise<ReduceListReply> {

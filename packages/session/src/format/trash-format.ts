@@ -10,10 +10,10 @@ import type { InodeNumber } from "@cfs/core";
 import { readCaller, readKind, readList, readTrashId, writeCaller, writeKind, writeTrashId } from "@cfs/namespace";
 import type { Caller, FileKind, TrashId } from "@cfs/namespace";
 
-const actions = ["list", "empty"] as const;
+const actions = ["list", "empty", "purge"] as const;
 
 export interface TrashQuery {
-  /** "empty" purges what the caller owns, and answers with that. */
+  /** "empty" purges what the caller owns, and answers with that. "purge": only `after`. */
   readonly action: (typeof actions)[number];
   readonly caller: Caller;
   /** Only entries at or below this path, as bytes. Empty: all. */

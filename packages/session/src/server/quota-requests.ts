@@ -6,10 +6,12 @@ import type { KvState, QuotaReport, TreePlace } from "@cfs/namespace";
 import type { QuotaRequest } from "../format/quota-format.ts";
 import type { QuotaPort, ShardLog, ShardLogs } from "./ports.ts";
 import { isInTree, logOf } from "./shard-logs.ts";
+import type { Sharing } from "./sharing.ts";
 import { ownShareOf } from "./tenant-figures.ts";
 
 export interface QuotaRequestsParts {
   readonly shards: ShardLogs<Pick<ShardLog, "state" | "whenUnlocked">>;
+  readonly sharing: Pick<Sharing, "heirOf">;
   readonly quotas?: QuotaPort;
 }
 
@@ -32,7 +34,7 @@ async function reportsOf(
   return reports.map((report) => (isAround(report) ? ownShareOf(report, own) : report));
 }
 
-async function answerOf({ shards, quotas }: QuotaRequestsParts, request: QuotaRequest, clientId: ClientId): Promise<unknown> {
+async function answerOf({ shards, sharing, quotas }: QuotaRequestsParts, request: QuotaRequest, clientId: ClientId): Promise<unknown> {
   if (quotas === undefined) throw new CfsError("NOT_SUPPORTED", "this server has no quotas");
   if (request.kind === "credit") return quotas.credit(clientId, request.wishes);
   if (request.kind === "quotas") return reportsOf(shards, quotas, request);
@@ -43,7 +45,11 @@ async function answerOf({ shards, quotas }: QuotaRequestsParts, request: QuotaRe
   if (inode === null) return null;
   const unallocated = lengthBytes === 0 ? 0 : unallocatedBytes(log.state, inode, offsetBytes, lengthBytes);
   const { home } = log.state.trees.reductionOf(inode.tree);
-  return { place: { ...placeOfTree(log.state, inode.tree), ...(home !== 0 && { dedupeHome: home }) }, unallocatedBytes: unallocated };
+  return {
+    place: { ...placeOfTree(log.state, inode.tree), ...(home !== 0 && { dedupeHome: home }) },
+    unallocatedBytes: unallocated,
+    ...(sharing.heirOf(ino, clientId) !== null && { isOpenElsewhere: true }),
+  };
 }
 
 export async function answerQuotaRequest(

@@ -16,6 +16,7 @@ import type { Attempts } from "../commands/attempts.ts";
 import type { ChangeTerms, CommandRunner } from "../commands/command-runner.ts";
 import type { Durability } from "../commands/durability.ts";
 import type { LatchedErrors } from "../commands/latched-errors.ts";
+import type { Leases } from "../leases/leases.ts";
 import type { FileContent } from "../operations/file-content.ts";
 import type { FileRanges } from "../operations/file-ranges.ts";
 import { openNoAtime, openReadWrite } from "../operations/handles.ts";
@@ -33,6 +34,7 @@ export interface LiveTreeParts {
   readonly attempts: Attempts;
   readonly commands: CommandRunner;
   readonly durability: Durability;
+  readonly leases: Pick<Leases, "tenureOf">;
   readonly references: References;
   readonly tree: Tree;
   readonly quotas: Pick<QuotaGate, "borderOf">;
@@ -150,6 +152,17 @@ export class LiveTree implements TreeSource {
   /** For one call of this tree that makes one change. A write may have 1 MiB. */
   under<T>(terms: ChangeTerms, change: () => T): T {
     return this.#parts.commands.under(terms, change);
+  }
+
+  /** Reads in one step, with leases to write. */
+  holding<T>(read: (state: Pick<PartialState, "inode" | "dirent">) => T): Awaitable<T> {
+    const { commands, state } = this.#parts;
+    return commands.change(() => commands.changing(() => read(state)));
+  }
+
+  /** While it is the same object, no other session can have opened or changed the inode. */
+  tenureOf(ino: InodeNumber): object | undefined {
+    return this.#parts.leases.tenureOf(ino);
   }
 
   async make(at: EntryName, node: NewNode, caller: Caller): Promise<Inode> {

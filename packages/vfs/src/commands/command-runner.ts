@@ -103,7 +103,7 @@ export class CommandRunner {
   }
 
   #stepUnder<T>({ time, holds }: ChangeTerms, step: () => T): T {
-    if (!this.#changing(() => holds(this.#state))) throw quickError("AGAIN", "another program has changed it meanwhile");
+    if (!this.changing(() => holds(this.#state))) throw quickError("AGAIN", "another program has changed it meanwhile");
     this.#time = time;
     try {
       return step();
@@ -194,15 +194,15 @@ export class CommandRunner {
 
   /** Like apply, with the next new inode number, which is used up only by success. */
   applyNew(node: Omit<NewPlace, "above">, make: (ino: InodeNumber) => ClientCommand): InodeNumber {
-    const ino = this.#numbers.peek({ ...node, above: () => this.#changing(() => this.#state.parentOf(node.parent)) });
-    if (node.beside !== undefined && !this.#numbers.isInOwnSlot(ino, node.parent)) this.#changing(() => this.#state.inode(ino));
+    const ino = this.#numbers.peek({ ...node, above: () => this.changing(() => this.#state.parentOf(node.parent)) });
+    if (node.beside !== undefined && !this.#numbers.isInOwnSlot(ino, node.parent)) this.changing(() => this.#state.inode(ino));
     this.apply(make(ino));
     this.#numbers.take(ino);
     return ino;
   }
 
   /** Reads what is about to be changed, with a lease to write. */
-  #changing<T>(read: () => T): T {
+  changing<T>(read: () => T): T {
     this.#state.isChanging = true;
     try {
       return read();

@@ -17,6 +17,7 @@ export interface HeldLease {
   isTrusted: boolean;
   /** This mount has made a change under this lease. */
   isChanged: boolean;
+  tenure?: object | undefined;
 }
 
 /** `doubtful`: the lease may have been given back. It does not count, and the server must know. */
@@ -47,6 +48,12 @@ export class HeldLeases {
     return mode !== "write" || own?.mode === "write" ? own : undefined;
   }
 
+  /** The same object only while the lease to write has had no break. */
+  tenureOf(key: LeaseKey): object | undefined {
+    const held = this.covering(key, "write");
+    return held && (held.tenure ??= {});
+  }
+
   inodesIn(slot: number): LeaseKey[] {
     return this.#index.in(slot);
   }
@@ -72,6 +79,7 @@ export class HeldLeases {
 
   set({ key, mode, number }: GrantedLease): HeldLease {
     const held = this.get(key) ?? { mode, number, isTrusted: false, isChanged: false };
+    if (held.mode !== mode) held.tenure = undefined;
     [held.mode, held.number] = [mode, number];
     this.#mapOf(key).set(key, held);
     if (!isSlotKey(key)) this.#index.add(key);
@@ -99,6 +107,7 @@ export class HeldLeases {
     this.#releasedNumbers.clear();
     return [...this.#slots, ...this.#inodes].map(([key, held]) => {
       held.number = 0;
+      held.tenure = undefined;
       return { key, mode: held.mode };
     });
   }

@@ -106,6 +106,10 @@ export class Leases {
     return this.#held.covering(ino, "read") !== undefined;
   }
 
+  tenureOf(key: LeaseKey): object | undefined {
+    return this.#held.tenureOf(key);
+  }
+
   /** Whether a change of the inode runs at once. */
   mayChange(ino: InodeNumber): boolean {
     return this.#held.covering(ino, "write") !== undefined && !this.isRecalled(ino);

@@ -6,6 +6,8 @@ export interface FoundPlace {
   readonly place: TreePlace;
   /** Of the range that was asked for. */
   readonly unallocatedBytes: number;
+  /** Another session may have it open. Complete only while this one has the lease to write. */
+  readonly isOpenElsewhere?: true;
 }
 
 export interface QuotaRemote {
