@@ -9,7 +9,7 @@ import { expect, test } from "vitest";
 import { isLong } from "../settings.ts";
 import { isSkipped, testTimeoutMs } from "../troubles/site.ts";
 import type { Site } from "../troubles/site.ts";
-import { mustAdmin, share, statusOf, withTwoSites } from "./two-sites.ts";
+import { admin, mustAdmin, share, statusOf, withTwoSites } from "./two-sites.ts";
 import type { TwoSites } from "./two-sites.ts";
 
 interface Scene extends TwoSites {
@@ -44,7 +44,7 @@ async function duringRound(scene: Scene, name: string, trouble: () => Promise<un
 }
 
 async function killReplicator(site: Site): Promise<void> {
-  const { pid } = await mustAdmin<SiteStatusReply>(site, "site status");
+  const { pid } = await admin<SiteStatusReply>(site, "site status");
   expect(pid).toBeGreaterThan(0);
   process.kill(pid, "SIGKILL");
 }
