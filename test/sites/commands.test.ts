@@ -12,7 +12,7 @@ import type { SiteConflictListReply, SiteStatusReply } from "@cfs/api";
 import { runCli } from "@cfs/cli";
 import { freePort, programArguments, withNodes } from "@cfs/testkit";
 import type { NodeCluster } from "@cfs/testkit";
-import { expect, test } from "vitest";
+import { expect, onTestFinished, test } from "vitest";
 import { buildDashboard } from "../../scripts/package/dashboard.ts";
 import { expectAccessible, expectText, openBrowser, openTab } from "../insight/browser.ts";
 import { isLong, whySkipped } from "../settings.ts";
@@ -34,7 +34,13 @@ class Place {
   async says(line: string): Promise<string> {
     let output = "";
     const terminal = { write: (piece: string) => void (output += piece), isTerminal: false, columns: 100 };
-    const parts = { stdout: terminal, stderr: terminal, env: {}, signal: new AbortController().signal, nowMs: () => 0 };
+    const parts = {
+      stdout: terminal,
+      stderr: terminal,
+      env: {},
+      signal: AbortSignal.timeout(patience.timeout),
+      nowMs: () => performance.now(),
+    };
     const code = await runCli(["admin", ...line.split(" "), "--server", this.cluster.nodes[0]?.address ?? ""], parts);
     return `${code} ${output}`;
   }
@@ -57,7 +63,8 @@ async function expectFile({ mount }: Place, file: string, content: string): Prom
 async function pair(one: Place, other: Place): Promise<void> {
   const words = programArguments(["conduit", "--listen", "127.0.0.1:0", "--json"]);
   const conduit = spawn(process.execPath, words, { env: one.cluster.environment, stdio: ["ignore", "pipe", "inherit"] });
-  const { address } = JSON.parse(String(await once(conduit.stdout, "data"))) as { address: string };
+  const greeting = await once(conduit.stdout, "data", { signal: AbortSignal.timeout(patience.timeout) });
+  const { address } = JSON.parse(String(greeting)) as { address: string };
   await Promise.all([mkdir(`${one.mount}/projects/inner`, { recursive: true }), mkdir(`${other.mount}/used/x`, { recursive: true })]);
   await one.write(name, "first");
   await chown(`${one.mount}/projects/${name}`, 1000, 100);
@@ -78,6 +85,7 @@ async function visitDashboard(one: Place): Promise<void> {
   await page.getByRole("navigation").getByRole("link", { name: "Sites" }).click();
   await expectText(page, "Shared directories", /\/projects\s+synced[^]*has 1 conflict/);
   await expectText(page, "Conflicts", shownPath);
+  await expectText(page, "Conflicts", "“mine” is the version of this site");
   if (isLong) await expectAccessible(page);
   expect(troubles).toEqual([]);
   await page.close();
@@ -85,10 +93,12 @@ async function visitDashboard(one: Place): Promise<void> {
 
 async function conflict(one: Place, other: Place, http: string): Promise<void> {
   const [events, port] = [[] as unknown[], await freePort()];
-  await using receiver = createServer((request, response) => {
+  const receiver = createServer((request, response) => {
     const take = (body: string): unknown => response.end(String(events.push(...(JSON.parse(body) as { events: unknown[] }).events)));
     text(request).then(take, () => response.destroy());
   });
+  // A polite close would wait for the connections of a server that still runs.
+  onTestFinished(() => receiver.close().closeAllConnections());
   await once(receiver.listen(port, "127.0.0.1"), "listening");
   await one.must(`webhook add alarm http://127.0.0.1:${port}/ --path /projects`);
   await one.must("site pause");
@@ -123,9 +133,9 @@ async function quota(one: Place, other: Place): Promise<void> {
 
 async function part(one: Place, other: Place): Promise<void> {
   await one.must("site remove");
-  await expect.poll(() => other.says("site status")).toMatch(/^3 [^]*the other site has removed the pair/);
+  await expect.poll(() => other.says("site status"), patience).toMatch(/^3 [^]*the other site has removed the pair/);
   await other.must("site remove");
-  await expect.poll(() => one.must<SiteStatusReply>("site status")).toEqual({ sites: [], pid: 0 });
+  await expect.poll(() => one.must<SiteStatusReply>("site status"), patience).toEqual({ sites: [], pid: 0 });
   expect(await other.must("snapshot list")).toMatchObject({ snapshots: [] });
 }
 

@@ -45,3 +45,12 @@ export interface Pair {
 export function shownId({ id }: Pick<Pair, "id">): string {
   return id.slice(0, 8);
 }
+
+/** For roles that do not fit. A copy beside "both" is the last step of the way back, half done. */
+export function roleAdvice(own: Role, other: Role): string {
+  const [oneWay, twoWay] = own === "both" ? ["there", "here"] : ["here", "there"];
+  if (own === other) return `for one way, run on one of them: cfs admin site set --role ${counterpart[own]}`;
+  if (own === "copy" || other === "copy") return `for one way, run ${twoWay}: cfs admin site set --role source`;
+  const merge = `to merge the changes of both, run ${oneWay}: cfs admin site promote`;
+  return `${merge}; for one way, if they are merged already, run ${twoWay}: cfs admin site set --role copy`;
+}

@@ -80,6 +80,7 @@ export function SiteConflictsPanel(): JSX.Element {
           ) : (
             <>
               <Table label="Conflicts between the sites" columns={conflictColumns} rows={conflicts} rowsAtFirst={20} />
+              <p>“mine” is the version of this site, and “theirs” that of the other site. To keep one and delete the other:</p>
               <Command text="cfs admin site conflicts resolve ID --keep mine" />
             </>
           )

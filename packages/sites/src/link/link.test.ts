@@ -68,10 +68,10 @@ async function invited({ conduit = "", isOneWay = false } = {}): Promise<End & {
   return Object.assign(new End(pair), { token });
 }
 
-function joined(key: string): Promise<Pair> {
+function joined(key: string, pairs: readonly Pair[] = []): Promise<Pair> {
   return join(
     parts,
-    orders,
+    { ...orders, pairs },
     { path: "/b", key, isOneWay: false, isMerged: false, addresses: [], bytesPerSec: 0, users: [], groups: [] },
     rootInode,
   );
@@ -97,7 +97,9 @@ test("a token works once, in time, only with its secret and its maker, and may a
   one.pair = { ...fresh, invitation: fresh.invitation && { ...fresh.invitation, untilMs: 1 } };
   await expect(joined(one.token)).rejects.toThrow("KEY_EXPIRED");
   one.pair = fresh;
-  expect([(await joined(one.token)).role, one.pair.role]).toEqual(["copy", "source"]);
+  const pair = await joined(one.token);
+  expect([pair.role, one.pair.role]).toEqual(["copy", "source"]);
+  await expect(joined(one.token, [pair])).rejects.toHaveProperty("details.next", expect.stringContaining("cfs admin site token"));
   await expect(joined(one.token)).rejects.toThrow("used already");
 });
 

@@ -135,7 +135,10 @@ export async function join(parts: PairingParts, orders: Orders, request: SiteAdd
     throw new CfsError("INVALID", "this site has made the token itself", {
       details: { next: "use it on the other site, or name that with --server" },
     });
-  if (known !== undefined) throw new CfsError("EXISTS", `the token has been used already, for ${known.path}`);
+  if (known !== undefined)
+    throw new CfsError("EXISTS", `the token has been used already, for ${known.path}`, {
+      details: { next: "each directory needs its own; make one on the other site: cfs admin site token DIR" },
+    });
   const { bytesPerSec, users, groups } = request;
   const pair: Pair = {
     ...(await newPair(parts, id, root, request)),
