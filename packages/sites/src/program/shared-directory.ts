@@ -10,7 +10,7 @@ import { CfsError, formatAddress, Serial, waitAtMost, wallMs } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
 import { Link } from "../link/link.ts";
 import type { Card } from "../link/messages.ts";
-import { counterpart, shownId } from "../pair.ts";
+import { counterpart, roleAdvice, shownId } from "../pair.ts";
 import type { Pair } from "../pair.ts";
 import { conflictsListedMax } from "../protocol.ts";
 import type { HostCalls, Orders, Report } from "../protocol.ts";
@@ -118,7 +118,7 @@ export class SharedDirectory {
     if (peer === null || !isUp) return null;
     if (peer.isPaused) return { state: "paused", problem: "the other site is paused; to go on, run there: cfs admin site resume" };
     if (peer.role === counterpart[role]) return null;
-    const cure = `to merge the changes of both, run ${role === "both" ? "there" : "here"}: cfs admin site promote`;
+    const cure = roleAdvice(role, peer.role);
     return { state: "stuck", problem: `this site has the role "${role}", and the other one "${peer.role}"; ${cure}` };
   }
 
@@ -153,7 +153,11 @@ export class SharedDirectory {
     const mustRest = pair.invitation !== null || pair.isLeft;
     if (mustRest || pair.isPaused !== before.isPaused || pair.role !== before.role) await this.#rest();
     this.#pair = pair;
-    if (pair.role !== before.role) this.#replica = this.#newReplica();
+    if (pair.role !== before.role) {
+      this.#replica = this.#newReplica();
+      // A promotion names the snapshot, and that of the last report may be about to go.
+      await Promise.allSettled([this.#replica.refresh()]);
+    }
     if (pair.listen !== before.listen || pair.conduit !== before.conduit) {
       this.#link[Symbol.dispose]();
       this.#link = this.#newLink();

@@ -5,20 +5,18 @@
  *
  * Invariant: an entry gets its name only when it is complete and durable.
  */
-import { CfsError } from "@cfs/core";
 import type { InodeNumber, Name } from "@cfs/core";
-import { live } from "@cfs/namespace";
 import type { Inode } from "@cfs/namespace";
 import { pagesOf } from "@cfs/vfs";
 import type { LiveTree } from "@cfs/vfs";
-import { nullOn, partsOf } from "./contents.ts";
+import { nullOn } from "./contents.ts";
 import { Edit } from "./edit.ts";
 import { isConflictId } from "./item-format.ts";
 import type { Node, Place } from "./item-format.ts";
-import { contentTagOf, nodeOf, xattrsOf } from "./nodes.ts";
+import { xattrsOf } from "./nodes.ts";
 import type { ReplicaPorts, ReplicaSettings, SiteConflict } from "./ports.ts";
 import { decode, encode, malformed } from "./shape-format.ts";
-import { conflictsFolder, SharedTree } from "./shared-tree.ts";
+import { conflictsFolder } from "./shared-tree.ts";
 import { noteShape } from "./state-format.ts";
 import type { ConflictNote } from "./state-format.ts";
 
@@ -32,6 +30,13 @@ export interface Version {
   readonly beside?: InodeNumber;
 }
 
+export interface Listed {
+  readonly id: string;
+  readonly place: Place;
+  readonly loser: Inode;
+  readonly note: ConflictNote;
+}
+
 export function hasNote({ xattrs }: Node): boolean {
   return xattrs.some(({ name }) => name === noteName);
 }
@@ -39,6 +44,28 @@ export function hasNote({ xattrs }: Node): boolean {
 export function withNote(node: Node, note: ConflictNote | null): Node {
   const others = node.xattrs.filter(({ name }) => name !== noteName);
   return { ...node, xattrs: note === null ? others : [...others, { name: noteName, value: encode(noteShape, note) }] };
+}
+
+/** Durable when it returns. */
+export async function putVersion(
+  { vfs: { liveTree }, clock }: ReplicaPorts,
+  { node, fill, beside }: Version,
+  draft: Place,
+  to: Place,
+  victim: Edit | null,
+): Promise<void> {
+  const [sync, time] = [liveTree.watchDurability(), clock.wallTime()];
+  await Edit.discard(liveTree, draft, time);
+  try {
+    const edit = await Edit.make(liveTree, draft, node, time, beside);
+    await fill?.(edit);
+    await edit.finish(node);
+    await sync();
+    await edit.rename(draft, to, victim);
+    await sync();
+  } finally {
+    await Edit.discard(liveTree, draft, time);
+  }
 }
 
 export class ConflictFolder {
@@ -79,24 +106,23 @@ export class ConflictFolder {
     if (await this.has(id)) return;
     const { node } = version;
     const conflict = this.#shown(id, xattrsOf(node).get(noteName) ?? malformed("a conflict without a note"), node.sizeBytes);
-    await this.#put(version, this.#at(draftName), this.#at(id), null);
+    await putVersion(this.#ports, version, this.#at(draftName), this.#at(id), null);
     await this.recount();
     this.#ports.onConflict(conflict);
   }
 
-  async #put({ node, fill, beside }: Version, draft: Place, to: Place, victim: Edit | null): Promise<void> {
-    const [sync, time] = [this.#tree.watchDurability(), this.#ports.clock.wallTime()];
-    await Edit.discard(this.#tree, draft, time);
-    try {
-      const edit = await Edit.make(this.#tree, draft, node, time, beside);
-      await fill?.(edit);
-      await edit.finish(node);
-      await sync();
-      await edit.rename(draft, to, victim);
-      await sync();
-    } finally {
-      await Edit.discard(this.#tree, draft, time);
-    }
+  /** Lists a file that has its note already. */
+  async adopt(id: string, inode: Inode, from: Place): Promise<void> {
+    await new Edit(this.#tree, inode, this.#ports.clock.wallTime()).rename(from, this.#at(id));
+    await this.recount();
+    const note = await this.#noteOf(id, inode);
+    if (note !== null) this.#ports.onConflict(this.#shown(id, note, inode.sizeBytes));
+  }
+
+  async find(id: string): Promise<Listed | null> {
+    const loser = isConflictId(id) ? await this.#tree.child(this.ino, id as Name) : null;
+    const note = await this.#noteOf(id, loser);
+    return loser && note && { id, place: this.#at(id), loser, note: decode(noteShape, note) };
   }
 
   async remove(id: string): Promise<void> {
@@ -122,71 +148,4 @@ export class ConflictFolder {
     }
     return oldest;
   }
-
-  /** Bringing the loser back is an ordinary local change, which the next round carries. */
-  async resolve(id: string, keep: "mine" | "theirs"): Promise<void> {
-    const sync = this.#tree.watchDurability();
-    const loser = isConflictId(id) ? await this.#tree.child(this.ino, id as Name) : null;
-    const note = await this.#noteOf(id, loser);
-    if (loser === null || note === null)
-      throw new CfsError("NOT_FOUND", "there is no conflict with this id", { details: { next: "see: cfs admin site conflicts" } });
-    if (this.#shown(id, note, 0).winner !== keep) await this.#bringBack(id, loser, decode(noteShape, note));
-    await sync();
-    await this.remove(id);
-    await sync();
-  }
-
-  async #bringBack(id: string, loser: Inode, { kind, path, otherPath, winnerTag }: ConflictNote): Promise<void> {
-    if (this.#settings.role === "copy")
-      throw new CfsError("READ_ONLY", "a one-way copy keeps no change of its own", { details: { next: "promote this site first" } });
-    const now = new SharedTree(this.#ports, this.#settings.root, live);
-    const present = await now.at(namesOf(path));
-    const edit = present && new Edit(this.#tree, present, this.#ports.clock.wallTime());
-    const node = withNote(await nodeOf(this.#tree, loser), null);
-    if (kind === "attributes") {
-      if (edit?.inode.kind !== node.kind) return cannot("it is gone");
-      const { sizeBytes, atime, mtime } = await nodeOf(this.#tree, edit.inode);
-      return edit.finish({ ...node, sizeBytes, atime, mtime });
-    }
-    if (kind === "removed" && edit === null) return;
-    const at = await placeAt(now, path);
-    if (kind === "moved") {
-      const to = await placeAt(now, otherPath);
-      return edit === null || (await now.child(to)) !== null ? cannot("it is gone, or its other name is taken") : edit.rename(at, to);
-    }
-    if (present?.kind === "directory") return cannot("a directory has its name");
-    if (present !== null && contentTagOf(present) !== winnerTag)
-      throw new CfsError("BUSY", "the file has changed since the conflict, and that work would be lost", {
-        details: { next: "rename or delete the file, and run this command again; or keep the winner" },
-      });
-    if (kind === "removed") return edit?.unlink(at);
-    if (kind === "content" && edit?.inode.kind === "file" && edit.inode.nlink > 1) return overwrite(now, edit, loser, node);
-    const version = { node, beside: loser.ino, fill: (copy: Edit) => copy.clone(now, loser) };
-    await this.#put(version, { ...at, name: `.cfs-site-${id}` as Name }, at, edit);
-  }
-}
-
-function cannot(why: string): never {
-  throw new CfsError("BUSY", `the losing version cannot take its place: ${why}`, {
-    details: { next: "arrange the files by hand, and then resolve the conflict for its winner" },
-  });
-}
-
-function namesOf(path: string): Name[] {
-  return path.split("/").filter((name) => name !== "") as Name[];
-}
-
-async function placeAt(now: SharedTree, path: string): Promise<Place> {
-  const names = namesOf(path);
-  const [name, directory] = [names.pop(), await now.at(names)];
-  if (name === undefined || directory?.kind !== "directory") return cannot("its directory is gone");
-  return { parent: directory.ino, name };
-}
-
-/** In place, so that all hard links show it. */
-async function overwrite({ contents }: SharedTree, edit: Edit, loser: Inode, node: Node): Promise<void> {
-  await edit.set({ sizeBytes: 0 });
-  for (const { offsetBytes, lengthBytes } of partsOf(await contents.dataSpans(loser)))
-    await edit.write({ offsetBytes, bytes: await contents.read(loser.ino, offsetBytes, lengthBytes) });
-  await edit.finish(node);
 }

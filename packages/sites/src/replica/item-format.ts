@@ -70,7 +70,8 @@ export type Item =
   /** A put of the last round has not arrived. The numbers are those of that put. */
   | ({ readonly type: "missed"; readonly ino: InodeNumber; readonly wasRemoved: boolean } & Place)
   | Loser
-  | { readonly type: "resolved"; readonly name: Name };
+  /** `isUpheld`: an administrator of the sender has chosen the winner. */
+  | { readonly type: "resolved"; readonly name: Name; readonly isUpheld: boolean };
 
 /** The place in the put of the shared directory itself. */
 export const topPlace: Place = { parent: rootInode, name: "top" as Name };
@@ -136,7 +137,7 @@ const item = union<Item>({
   pair: { ino, yours: ino },
   missed: { ...place, ino, wasRemoved: flag },
   loser: { name: conflictId, ...file },
-  resolved: { name: conflictId },
+  resolved: { name: conflictId, isUpheld: flag },
 });
 
 export const pageShape: Shape<readonly Item[]> = listOf(

@@ -71,6 +71,10 @@ class Bed extends SitePair {
     return lines.sort();
   }
 
+  async decide(site: SimSite, keep: "mine" | "theirs"): Promise<void> {
+    for (const { id } of await this.conflicts(site)) await this.finish(replicaOf(site).resolve(id, keep));
+  }
+
   verify(): Promise<Verification> {
     return this.finish(replicaOf(this.b).verify(signal));
   }
@@ -167,6 +171,58 @@ test.each(["a", "b"] as const)("%s writes first and loses, and can take each con
   await expect(bed.finish(replicaOf(early).resolve("../pair", "mine"))).rejects.toThrow("no conflict with this id");
 });
 
+/** One conflict of each kind, all lost by site a, and then a cut. The turn is with `next`. */
+async function quarrel(next: "a" | "b"): Promise<Bed> {
+  const bed = await Bed.with("write f old", "write h old", "link h h2", "write gone old", "write m old", "write x old");
+  await bed.apart(
+    bed.a,
+    ["write f early", "write h early", "write new early", "remove gone", "rename m m1", "chmod x 600"],
+    ["write f late", "write h late", "write new late", "append gone er", "rename m m2", "chmod x 640"],
+  );
+  const hasTurn = (): boolean => replicaOf(bed.a).status().round % 2 === (next === "a" ? 0 : 1);
+  for (const site of [...bed.sites, ...bed.sites]) if (!hasTurn()) await bed.change(site, script("write turn 1", "remove turn"));
+  expect(hasTurn()).toBe(true);
+  bed.isCut = true;
+  return bed;
+}
+
+test.each(["a", "b"] as const)("opposite decisions become new conflicts with both versions, when %s tells first", async (next) => {
+  const bed = await quarrel(next);
+  const winners = await bed.files();
+  for (const site of bed.sites) await bed.decide(site, "mine");
+  const losers = await bed.files(bed.a);
+  for (const site of bed.sites) site.restart();
+  await bed.change(bed.a, script());
+  expect(await bed.files()).toEqual(losers);
+  expect((await bed.listed(bed.b)).join().replace("h2", "h")).toBe(
+    "attributes /x theirs,content /f theirs late,content /h theirs late,moved /m1 theirs,name /gone theirs older,name /new theirs late",
+  );
+  bed.isCut = true;
+  await bed.decide(bed.a, "theirs");
+  await bed.decide(bed.b, "mine");
+  await bed.change(bed.a, script());
+  expect(await bed.files()).toEqual(winners);
+  for (const site of bed.sites)
+    expect((await bed.read(site, ".cfs-conflicts")).map(({ path }) => path).sort()).toEqual(["", "/pair", "/pair.decided"]);
+});
+
+test.each([
+  ["a", "before"],
+  ["a", "after"],
+  ["b", "before"],
+  ["b", "after"],
+] as const)("when %s tells first, an unsent write to the winner %s a decision for the loser is kept", async (next, when) => {
+  const bed = await quarrel(next);
+  const names = ["f", "h", "new", "gone"];
+  if (when === "after") await bed.decide(bed.a, "mine");
+  await bed.on(bed.b, script(...names.map((name) => `append ${name} +${name}`)));
+  if (when === "before") await bed.decide(bed.a, "mine");
+  await bed.change(bed.a, script());
+  const all = [Object.values(await bed.files()), await bed.listed(bed.a)].join();
+  for (const text of ["late+f", "late+h", "late+new", "older+gone"]) expect(all).toContain(text);
+  expect(all.match(/early/g)?.length).toBeGreaterThanOrEqual(3);
+});
+
 test("a decision for the loser spares what was written after the conflict", async () => {
   const bed = await Bed.with("write f old", "write gone old");
   const { a, b } = bed;
@@ -213,6 +269,7 @@ test("a quota or a seal holds back only its files, tears none, and loses nothing
   expect(replicaOf(a).status().lagMs).toBeGreaterThan(1_500);
   bed.isCut = false;
   await bed.until(() => replicaOf(a).status().peerProblem?.code === "QUOTA", "the error");
+  expect(replicaOf(a).status().peerProblem?.text).toContain("the quota of /p is used up");
   await bed.pass(0.5);
   expect(await bed.files()).toEqual({ "p/grows": "small", "p/fits": "1", "p/sealed": "1" });
   expect(replicaOf(b).status()).toMatchObject({ isInSync: false, snapshot });

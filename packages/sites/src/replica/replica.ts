@@ -5,8 +5,10 @@
  * Invariant: the other site hears only of a cursor that is durable.
  */
 import { BackOff, CfsError, pause, Serial, waitAtMost } from "@cfs/core";
+import { counterpart, roleAdvice } from "../pair.ts";
 import { ConflictFolder } from "./conflict-folder.ts";
 import { nullOn } from "./contents.ts";
+import { Decisions } from "./decisions.ts";
 import { idMapOf } from "./id-map.ts";
 import { localChanges, weighChanges } from "./local-changes.ts";
 import { failureOf, replyShapes, requestShape } from "./message-format.ts";
@@ -14,7 +16,7 @@ import type { Failure, Hello, Offer, Request, Result } from "./message-format.ts
 import { msOf } from "./nodes.ts";
 import { mustGoOn, Peer } from "./peer.ts";
 import { messageBytesMax } from "./ports.ts";
-import type { ReplicaPorts, ReplicaSettings, ReplicaStatus, Role, SiteConflict, SiteReplica, Verification } from "./ports.ts";
+import type { ReplicaPorts, ReplicaSettings, ReplicaStatus, SiteConflict, SiteReplica, Verification } from "./ports.ts";
 import { RoundBuilder } from "./round-builder.ts";
 import { RoundMerge } from "./round-merge.ts";
 import { standardRules } from "./rules.ts";
@@ -27,7 +29,6 @@ import { Source } from "./source.ts";
 import { ownFolder, pageCountOf, Store } from "./store.ts";
 import { Verifier } from "./verify.ts";
 
-const partnerOf: Readonly<Record<Role, Role>> = { both: "both", source: "copy", copy: "source" };
 /** The longest wait before another try, in intervals. */
 const patience = 10;
 
@@ -36,7 +37,7 @@ function errorOf(failure: Failure | null = null): CfsError | null {
 }
 
 export class Replica implements SiteReplica {
-  readonly #parts: Omit<Site, "store" | "conflicts">;
+  readonly #parts: Omit<Site, "store" | "conflicts" | "decisions">;
   readonly #peer: Peer;
   readonly #steps = new Serial();
   readonly #resolutions = new Serial();
@@ -73,9 +74,12 @@ export class Replica implements SiteReplica {
     const open = async (): Promise<Site> => {
       const store = await Store.open(ports.vfs.liveTree, settings, rules);
       const conflicts = new ConflictFolder(ports, settings, await ownFolder(ports.vfs.liveTree, conflictsFolder, settings.id));
+      const decided = await ownFolder(ports.vfs.liveTree, conflictsFolder, `${settings.id}.decided`);
+      const decisions = new Decisions({ ports, settings, conflicts, turns: this.#resolutions }, decided);
       await conflicts.recount();
       await store.sync();
-      return (this.#site = { ...this.#parts, store, conflicts });
+      this.#snapshot = (await ports.snapshots.list()).find(({ cut }) => cut === store.cursor.complete)?.name ?? null;
+      return (this.#site = { ...this.#parts, store, conflicts, decisions });
     };
     return (this.#opening ??= open().catch((reason: unknown) => {
       this.#opening = null;
@@ -314,7 +318,7 @@ export class Replica implements SiteReplica {
   }
 
   async resolve(id: string, keep: "mine" | "theirs"): Promise<void> {
-    await this.#resolutions.run(async () => (await this.#open()).conflicts.resolve(id, keep));
+    await (await this.#open()).decisions.resolve(id, keep);
     this.#wake.resolve();
   }
 
@@ -352,8 +356,8 @@ function notReady(): never {
 }
 
 function mustMatch(settings: ReplicaSettings, heard: Hello): void {
-  if (heard.role === partnerOf[settings.role] && heard.isFirst !== settings.isFirst) return;
+  if (heard.role === counterpart[settings.role] && heard.isFirst !== settings.isFirst) return;
   throw new CfsError("INVALID", `the roles of the sites do not match: "${settings.role}" here, and "${heard.role}" there`, {
-    details: { next: "promote the other site too, or remove one of them" },
+    details: { next: roleAdvice(settings.role, heard.role) },
   });
 }

@@ -11,6 +11,7 @@ import type { ChangedRecord, HistoryPage, HistoryPosition, Inode } from "@cfs/na
 import { markedTime } from "@cfs/vfs";
 import { hasNote } from "./conflict-folder.ts";
 import { nullOn } from "./contents.ts";
+import { conflictIdOf } from "./decisions.ts";
 import { dataBytesOf, isConflictId, pageItemsMax, pageShape, topPlace, weightOf } from "./item-format.ts";
 import type { Item, Place, Put } from "./item-format.ts";
 import type { Offer } from "./message-format.ts";
@@ -66,7 +67,7 @@ export class RoundBuilder {
   }
 
   async build(): Promise<Offer> {
-    const { store, settings, conflicts } = this.#site;
+    const { store, settings, conflicts, decisions } = this.#site;
     await store.sent.clear();
     for await (const page of store.receipts())
       for (const { item, outcome } of page) if (item.type === "put") await this.#acknowledge(item, outcome);
@@ -79,7 +80,8 @@ export class RoundBuilder {
     }
     if (this.#older === null) {
       await this.#put(topPlace, await this.#newer.inode(settings.root));
-      for await (const { entries } of this.#newer.walk(conflicts.ino)) for (const { name } of entries) await this.#conflict(name);
+      for (const { ino } of [conflicts, decisions])
+        for await (const { entries } of this.#newer.walk(ino)) for (const { name } of entries) await this.#conflict(conflictIdOf(name));
     } else await this.#changesSince(this.#older);
     await this.#drain(0);
     for (const section of [this.#puts, this.#drops]) await this.#endPage(section);
@@ -226,7 +228,7 @@ export class RoundBuilder {
     if (!isConflictId(name)) return;
     const { source, contents } = this.#newer;
     const inode = await source.child(this.#site.conflicts.ino, name);
-    if (inode === null) return this.#add({ type: "resolved", name });
+    if (inode === null) return this.#add({ type: "resolved", name, isUpheld: await this.#site.decisions.isUpheld(this.#newer, name) });
     const node = this.#site.ids.outward(await nodeOf(source, inode));
     const spans = await contents.dataSpans(inode).catch(nullOn("STALE_HANDLE"));
     if (spans !== null && hasNote(node)) await this.#add({ type: "loser", name, ino: inode.ino, node, spans });

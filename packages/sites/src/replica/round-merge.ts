@@ -4,6 +4,7 @@
  */
 import { CfsError, inParallel, RecentMap, rootInode, shownText } from "@cfs/core";
 import type { ErrorCode, InodeNumber } from "@cfs/core";
+import { live } from "@cfs/namespace";
 import { markOf } from "@cfs/vfs";
 import { nullOn, smallBytesMax } from "./contents.ts";
 import { Edit } from "./edit.ts";
@@ -19,6 +20,7 @@ import { isSameTime, msOf, mtimeOf } from "./nodes.ts";
 import { mustGoOn } from "./peer.ts";
 import type { Ask } from "./peer.ts";
 import { decode, encode } from "./shape-format.ts";
+import { SharedTree } from "./shared-tree.ts";
 import type { Site } from "./site.ts";
 import { receiptShape } from "./state-format.ts";
 import type { Outcome } from "./state-format.ts";
@@ -57,6 +59,10 @@ async function againOnRace<Result>(work: () => Promise<Result>): Promise<Result>
   return work();
 }
 
+function shownPath(bytes: string): string {
+  return shownText(Buffer.from(bytes.slice(-1_000), "latin1").toString());
+}
+
 export class RoundMerge {
   readonly #merge: Merge;
   readonly #signal: AbortSignal;
@@ -72,7 +78,7 @@ export class RoundMerge {
   }
 
   async run(): Promise<void> {
-    const { store, ports, counts } = this.#merge.site;
+    const { store, ports, counts, decisions } = this.#merge.site;
     const pageCount = pageCountOf(store.cursor.offer);
     const coming: Promise<Page>[] = [];
     let { donePages, doneBytes, owesAnswer } = store.cursor;
@@ -104,6 +110,7 @@ export class RoundMerge {
       await save();
       await this.#tidy();
     }
+    if (this.#merge.base !== null) await decisions.sweep(this.#merge.base);
     await store.save({ phase: "holding", owesAnswer, problem: this.#problem });
   }
 
@@ -149,7 +156,7 @@ export class RoundMerge {
 
   async #apply(item: Item, file: ItemRef): Promise<Outcome> {
     const merge = this.#merge;
-    const { store, conflicts, settings } = merge.site;
+    const { store, decisions, settings } = merge.site;
     switch (item.type) {
       case "put":
         return this.#put(item, new TheirFile(merge, file, item));
@@ -166,7 +173,7 @@ export class RoundMerge {
       case "loser":
         return this.#loser(item, new TheirFile(merge, file, item));
       case "resolved":
-        if (settings.role !== "source") await conflicts.remove(item.name);
+        if (settings.role !== "source") await decisions.follow(item.name, item.isUpheld);
         return "same";
     }
   }
@@ -180,7 +187,16 @@ export class RoundMerge {
 
   async #about(theirs: Place, error: CfsError): Promise<CfsError> {
     const path = await this.#merge.now.pathOf(await this.#merge.store.placeFor(theirs));
-    return new CfsError(error.code, `${shownText(Buffer.from(path.slice(-1_000), "latin1").toString())}: ${error.text}`);
+    return new CfsError(error.code, `${shownPath(path)}: ${error.code === "QUOTA" ? await this.#withPath(error.text) : error.text}`);
+  }
+
+  /** A mount knows the directory of a quota only by its number. */
+  async #withPath(text: string): Promise<string> {
+    const found = /(?<=^the quota of )directory (\d+)/.exec(text);
+    if (found === null) return text;
+    const all = new SharedTree(this.#merge.site.ports, rootInode, live);
+    const path = await all.pathOf(await all.placeOf(await all.inode(Number(found[1]) as InodeNumber)));
+    return text.replace(found[0], () => shownPath(path));
   }
 
   async #put(put: Put, theirs: TheirFile): Promise<Outcome> {

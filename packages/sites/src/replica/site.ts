@@ -1,5 +1,6 @@
 /** The parts that all work of a replica shares. They are made anew after each error. */
 import type { ConflictFolder } from "./conflict-folder.ts";
+import type { Decisions } from "./decisions.ts";
 import type { IdMap } from "./id-map.ts";
 import type { ReplicaPorts, ReplicaSettings } from "./ports.ts";
 import type { ReplicaRules } from "./rules.ts";
@@ -21,6 +22,7 @@ export interface Site {
   readonly ids: IdMap;
   readonly store: Store;
   readonly conflicts: ConflictFolder;
+  readonly decisions: Decisions;
   readonly counts: Counts;
 }
 

@@ -178,7 +178,8 @@ export class SitePair {
     const [onlyA, onlyB] = [[...a].filter((line) => !b.has(line)), [...b].filter((line) => !a.has(line))];
     if (onlyA.length + onlyB.length > 0)
       throw new SafetyViolation("quiet sites are equal", `only a has [${onlyA.join()}], only b has [${onlyB.join()}]`);
-    const draft = [...a].find((line) => line.includes("/.cfs-site-"));
+    // That of a decision has only the id of its conflict, and may stay behind a kill.
+    const draft = [...a].find((line) => /\/\.cfs-site-\w+-/.test(line));
     if (draft !== undefined) throw new SafetyViolation("no draft stays", draft);
   }
 }

@@ -1,10 +1,12 @@
 /**
  * A program that changes a few names of one site at random. Each write stores a token that exists
- * once. A token may vanish only if a program has destroyed it while it saw it.
+ * once. A token may vanish only if a program has destroyed it while it saw it, or has decided a
+ * conflict against it.
  */
 import { CfsError } from "@cfs/core";
 import type { ErrorCode, InodeNumber, Name } from "@cfs/core";
 import type { Inode } from "@cfs/namespace";
+import type { Replica } from "@cfs/sites";
 import { pagesOf } from "@cfs/vfs";
 import type { ChangeTerms, LiveTree } from "@cfs/vfs";
 import { SimClock } from "../engine/sim-clock.ts";
@@ -64,7 +66,17 @@ function versionOf(inode: Inode | null): string {
   return inode === null ? "" : [inode.ino, inode.ctimeSec, inode.ctimeNsec, inode.mtimeSec, inode.mtimeNsec, inode.sizeBytes].join();
 }
 
+export interface Decision {
+  readonly id: string;
+  readonly isForWinner: boolean;
+  /** Of the version that it gives up. */
+  readonly tokens: readonly string[];
+  /** Else it has failed, perhaps halfway. */
+  isDone: boolean;
+}
+
 export class SiteUser {
+  readonly decisions: Decision[] = [];
   readonly written: Set<string> = new Set();
   readonly destroyed: Set<string> = new Set();
   stepCount = 0;
@@ -74,13 +86,15 @@ export class SiteUser {
   readonly #random: SimRandom;
   readonly #nameCount: number;
   readonly #outsideRate: number;
+  readonly #decisionRate: number;
 
-  constructor(sim: Simulation, site: SimSite, nameCount: number) {
+  constructor(sim: Simulation, site: SimSite, nameCount: number, decisionRate: number) {
     this.#sim = sim;
     this.#site = site;
     this.#random = sim.random.fork(`program ${site.name}`);
     this.#nameCount = nameCount;
     this.#outsideRate = this.#random.pick([0, 0.15]);
+    this.#decisionRate = decisionRate;
   }
 
   get #tree(): LiveTree {
@@ -91,11 +105,52 @@ export class SiteUser {
     for (; !this.isStopped; this.stepCount++) {
       if (this.#random.chance(0.6))
         await new Promise<void>((resolve) => this.#site.user.process.after(this.#random.exponential(thinkMeanUs), resolve));
-      await this.#step().catch((reason: unknown) => {
+      await (this.#random.chance(this.#decisionRate) ? this.#decide() : this.#step()).catch((reason: unknown) => {
         if (!(reason instanceof CfsError && refusals.includes(reason.code))) throw reason;
       });
     }
     await this.#site.mounted.vfs.syncAll();
+  }
+
+  /** Null if the call fails, or its replica is killed. */
+  #ask<Result>(call: (replica: Replica) => Promise<Result>): Promise<Result | null> {
+    const { replica, user, host } = this.#site;
+    return new Promise((resolve, reject) => {
+      if (replica === null) return resolve(null);
+      let isOver = false;
+      const watch = (): void => {
+        if (this.#site.replica !== replica) resolve(null);
+        else if (!isOver) user.process.after(100_000, watch);
+      };
+      watch();
+      host.mounted?.session.checkLeases();
+      call(replica)
+        .finally(() => (isOver = true))
+        .then(resolve, (reason: unknown) => (reason instanceof CfsError ? resolve(null) : reject(reason as Error)));
+    });
+  }
+
+  /** Both sites prefer the oldest conflicts, so that their decisions meet. */
+  async #decide(): Promise<void> {
+    const conflict = (await this.#ask((replica) => replica.conflicts(this.#random.between(1, 3))))?.at(-1);
+    if (conflict === undefined) return;
+    const { id, kind, path, winner, keptPath } = conflict;
+    const keep = this.#random.pick(["mine", "theirs"] as const);
+    const isForWinner = keep === winner;
+    const givenUp = isForWinner ? keptPath?.slice(1) : kind === "moved" || kind === "attributes" ? undefined : `p${path}`;
+    const inode = givenUp === undefined ? null : await this.#tree.inode((await this.#site.shell.stat(givenUp)).ino);
+    const decision = { id, isForWinner, tokens: inode === null ? [] : tokensIn(await textOf(this.#tree, inode)), isDone: false };
+    this.decisions.push(decision);
+    await this.#ask((replica) =>
+      replica.resolve(id, keep).then(
+        () => (decision.isDone = true),
+        (reason: unknown) => {
+          if (!(reason instanceof CfsError) || (reason.code !== "BUSY" && reason.code !== "NOT_FOUND")) throw reason;
+          return this.decisions.pop();
+        },
+      ),
+    );
+    this.#sim.note(this.#site.user.process.id, "decides", kind, path, JSON.stringify(decision));
   }
 
   async #spot(): Promise<Spot> {

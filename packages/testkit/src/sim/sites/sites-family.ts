@@ -15,6 +15,7 @@ import { SafetyViolation } from "../violation.ts";
 import type { SimSite } from "./sim-site.ts";
 import { SitePair } from "./site-pair.ts";
 import { SiteUser, tokensIn } from "./site-user.ts";
+import type { Decision } from "./site-user.ts";
 
 const plantedBugs: Readonly<Record<string, Partial<ReplicaRules>>> = {
   echo: { isEcho: () => false },
@@ -40,7 +41,10 @@ class SitesRun {
     this.#pair.delayUs = random.pick([1_000, 50_000]);
     this.#mode = random.pick(["both write", "both write", "both write", "one writes", "one way"] as const);
     this.#troubles = ["cut", ...troubles.filter((trouble) => random.chance(0.6) && (trouble !== "quota" || this.#mode !== "one writes"))];
-    this.users = this.#pair.sites.slice(0, this.#mode === "one writes" ? 1 : 2).map((site) => new SiteUser(sim, site, nameCount));
+    const decisionRate = this.#mode === "both write" ? random.pick([0, 0.1, 0.3]) : 0;
+    this.users = this.#pair.sites
+      .slice(0, this.#mode === "one writes" ? 1 : 2)
+      .map((site) => new SiteUser(sim, site, nameCount, decisionRate));
     sim.note(0, this.#mode);
   }
 
@@ -92,13 +96,23 @@ class SitesRun {
     } else site.restart();
   }
 
+  /** Two opposite decisions give up nothing. */
+  #givenUp(): string[] {
+    const [ofA = [], ofB = []] = this.users.map(({ decisions }) => decisions);
+    const unopposed = (own: Decision[], others: Decision[]): Decision[] =>
+      own.filter(
+        (one) => !one.isDone || !others.some(({ id, isDone, isForWinner }) => id === one.id && isDone && isForWinner !== one.isForWinner),
+      );
+    return [...unopposed(ofA, ofB), ...unopposed(ofB, ofA)].flatMap(({ tokens }) => tokens);
+  }
+
   async #check(): Promise<void> {
     const pair = this.#pair;
     await pair.mustBeEqual();
-    const found = new Set<string>();
+    const found = new Set(this.#givenUp());
     const lists: string[] = [];
     for (const site of pair.sites) {
-      for (const path of ["p", "out", ".cfs-conflicts"])
+      for (const path of ["p", "out", `.cfs-conflicts/${site.settings.id}`])
         for (const { text } of await pair.read(site, path))
           for (const token of tokensIn(text)) if (this.#mode !== "one way" || token.includes(site.name)) found.add(token);
       lists.push(
