@@ -40,6 +40,8 @@ test.skipIf(whySkipped("cfs sync") !== null)(
     await sh("cd tree; echo new >new; mv new a/b; seq 3 >many/3; rm -r pipe empty");
     await expectRound({ copiedCount: 2, copiedBytes: 10, deletedCount: 2 });
 
+    for (const slip of [["host:dir"], ["back", "--exclude", `${site.base}/tree/a`]])
+      await expect(sync("tree", ...slip)).rejects.toMatchObject({ code: 2 });
     await sh("echo bad >back/a/b/new; touch -r tree/a/b/new back/a/b/new");
     await expect(sync("tree", "back", "--check", "--dry-run")).rejects.toMatchObject({ code: 3 });
   },

@@ -68,6 +68,12 @@ test("a dry run lists what the run then does, and --delete spares what is exclud
   expect(names("b")).toEqual(["d", "d/new", "old", "old/kept.tmp"]);
 });
 
+test("--delete spares the folders of cfs at the top", async () => {
+  write({ "a/d/f": "", "b/.cfs-conflicts/loser": "only copy", "b/d/.volumes": "" });
+  await run({ deletes: true });
+  expect(names("b")).toEqual([".cfs-conflicts", ".cfs-conflicts/loser", "d", "d/f"]);
+});
+
 test("without --delete nothing goes, and no link of the target is followed", async () => {
   write({ "a/file": "1", "a/out/f": "2", "b/file/inner": "3", "elsewhere/f": "mine" });
   symlinkSync("../elsewhere", at("b/out"));

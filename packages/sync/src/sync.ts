@@ -4,7 +4,7 @@
  * Invariants: a name is deleted only if a complete listing of the source lacks it. A run may end
  * at any point, and the next one reaches the same result.
  */
-import { CfsError, slicesOf } from "@cfs/core";
+import { CfsError, gatewayFolders, slicesOf } from "@cfs/core";
 import { FileCopies } from "./file-copies.ts";
 import type { Pair } from "./file-copies.ts";
 import { isDirectory, isFile } from "./folder.ts";
@@ -14,6 +14,8 @@ import { errorOf } from "./local/system-errors.ts";
 import { Run } from "./run.ts";
 import type { Fork, SyncOptions, SyncResult } from "./run.ts";
 
+/** What cfs keeps at the top of a file system. It can be the only copy of somebody's data. */
+const ownFolders: readonly string[] = [".cfs-sites", ".cfs-conflicts", "lost+found", ...Object.values(gatewayFolders)];
 const pageNames = 128;
 const wholeBytesMax: number = 256 << 10;
 const batchBytes: number = 1 << 20;
@@ -49,7 +51,7 @@ class TreeWalk {
     });
     if (target === null) return;
     for (const name of names) present.delete(name);
-    const extra = [...present];
+    const extra = [...present].filter((name) => !ownFolders.includes(target.path + name));
     await this.#remove(target, options.deletes ? extra : extra.filter(isDraft));
     const [self, there] = [{ ...from, name: "." }, await selfOf(target)];
     const isSame = target.difference(self, there) === "none";

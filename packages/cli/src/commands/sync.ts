@@ -37,7 +37,7 @@ function isBucket(text: string): boolean {
 
 function parsePlace(text: string): string {
   if (isBucket(text)) return text;
-  if (text === "" || /^[\w.@+-]+:(\/|$)|^[\w.-]+@[\w.-]+:/.test(text))
+  if (text === "" || /^[\w.@+-]+:/.test(text))
     throw new UsageError(`"${text}" is no directory of this machine and no s3:// URL; mount it, or write ./ before a name with a colon`);
   return resolve(parsePath(text));
 }
@@ -93,6 +93,12 @@ async function syncWithProgress(source: string, target: string, flags: SyncFlags
 
 async function runSync(source: string, target: string, flags: SyncFlags, ui: Ui, ended: Ended): Promise<void> {
   if (flags.s3Endpoint !== undefined && !isBucket(source) && !isBucket(target)) throw new UsageError("--s3-endpoint needs an s3:// URL");
+  const whole = flags.exclude?.find((pattern) => [source, target].some((top) => pattern.startsWith(`${top}/`)));
+  if (whole !== undefined)
+    throw new UsageError(
+      `a pattern begins at the top of the source, and ${whole} is a whole path`,
+      "write /NAME; if you mean this path below the top, write ./ before it",
+    );
   // Each call on a file holds a thread while it waits for a drive or a server.
   process.env["UV_THREADPOOL_SIZE"] ??= `${Math.max(4, flags.parallel ?? parallelDefault)}`;
   const beginMs = ui.nowMs();
