@@ -159,7 +159,7 @@ test("a new tenant stops sharing with others, and an inner setting wins", async 
   const { trees, reduction } = bed.engine;
   const content = noise("a", 10_000);
   const [team, plain] = [await bed.makeDirectory("team"), await bed.makeDirectory("plain")];
-  await reduction.set(plain, "/plain", { dedupe: false, compress: "zstd" });
+  await reduction.set(plain, "/plain", { dedupe: false });
   for (const parent of [rootInode, rootInode, team, team, plain, plain]) await put(bed, content, await bed.create(0, parent));
   await settle(bed);
   expect(liveBytes(bed)).toBe(3 * content.length);

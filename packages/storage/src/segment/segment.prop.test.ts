@@ -4,6 +4,7 @@ import {
   chunkCodec,
   crc32c,
   decompressChunk,
+  decompressDelta,
   encodeParity,
   packedChunkAt,
   packedChunkCount,
@@ -91,11 +92,14 @@ function recover(
 function readPieces(data: Uint8Array, segmentBytes: number, tableBytes: number): { bytes: Uint8Array; origin: Uint8Array }[] {
   const table = decodeSegmentTable(data.subarray(segmentBytes - tableBytes, segmentBytes), crc32cOracle);
   expect(table.segmentId).toBe(segmentId);
+  let base = new Uint8Array();
   return table.pieces.map((piece) => {
     const bytes = new Uint8Array(piece.rawBytes);
     for (const chunk of piece.chunks) {
       const raw = bytes.subarray(chunk.rawOffset, chunk.rawOffset + chunk.rawBytes);
-      decompressChunk(chunk.codec, data.subarray(chunk.storedOffset, chunk.storedOffset + chunk.storedBytes), chunk.rawBytes, raw);
+      const stored = data.subarray(chunk.storedOffset, chunk.storedOffset + chunk.storedBytes);
+      if (chunk.codec === chunkCodec.delta) decompressDelta(stored, base, raw);
+      else decompressChunk(chunk.codec, stored, chunk.rawBytes, (base = raw));
       expect(Buffer.compare(blake3(raw), chunk.hash)).toBe(0);
     }
     return { bytes, origin: piece.origin };
@@ -105,7 +109,7 @@ function readPieces(data: Uint8Array, segmentBytes: number, tableBytes: number):
 const caseArbitrary = fc.record({
   made: fc.array(pieceArbitrary, { minLength: 1, maxLength: 6 }),
   code: fc.constantFrom(...codes),
-  codec: fc.constantFrom<CodecPreference>("none", "lz4", "zstd1"),
+  codec: fc.constantFrom<CodecPreference>("none", "lz4", "zstd"),
   losses: fc.array(fc.nat(), { maxLength: 3 }),
 });
 
@@ -143,7 +147,7 @@ test("what packSegment returns is what the table in the segment says", () => {
       const data = out.subarray(headerBytes);
       const table = decodeSegmentTable(data.subarray(packed.segmentBytes - packed.tableBytes, packed.segmentBytes), crc32c);
       const expected = table.pieces.flatMap((piece, index) =>
-        piece.chunks.map(({ flags, keyId, ...chunk }) => ({ piece: index, ...chunk, flags, keyId })),
+        piece.chunks.map(({ flags, keyId, sketch: _sketch, ...chunk }) => ({ piece: index, ...chunk, flags, keyId })),
       );
       const found = Array.from({ length: packedChunkCount(packed) }, (_, index) => ({
         ...packedChunkAt(packed, index),
