@@ -80,6 +80,9 @@ const needs = [
   { apt: "strace", for: "test", found: () => onPath("strace") },
   { apt: "user-mode-linux", for: "test", found: () => process.arch !== "x64" || onPath("linux.uml") },
   { apt: "nfs-common", for: "test", found: () => onPath("mount.nfs") },
+  { apt: "krb5-kdc", for: "test", isService: true, found: () => onPath("krb5kdc") },
+  { apt: "krb5-admin-server", for: "test", isService: true, found: () => onPath("kadmin.local") },
+  { apt: "krb5-user", for: "test", found: () => onPath("kinit") },
   { apt: "libnfs-dev", for: "test", found: () => hasLibrary("libnfs.so") },
   { apt: "kmod", for: "test", found: () => onPath("modprobe") },
 ];

@@ -10,6 +10,7 @@ export type { NodeClusterOptions } from "./cluster/node-cluster.ts";
 export { Guest, whyNoGuests } from "./cluster/guest.ts";
 export type { GuestOptions } from "./cluster/guest.ts";
 export { Janitor, testbedVariable } from "./cluster/janitor.ts";
+export { Kdc, whyNoKdc } from "./cluster/kdc.ts";
 export { driveKinds, TestDrive, whyNoDrives } from "./cluster/drive-bed.ts";
 export type { DriveKind } from "./cluster/drive-bed.ts";
 export { freePort } from "./cluster/free-port.ts";
