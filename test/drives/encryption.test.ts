@@ -131,7 +131,8 @@ describe.skipIf(whySkipped("encrypted drives") !== null)("encrypted drives", { t
     withTierBed({ nodes: 3, drives: 1, driveMiB: 256 }, async (bed) => {
       const { cluster, first } = bed;
       await writeSecrets(bed, "plain");
-      expect(await leaks(bed)).toEqual(expect.arrayContaining(["journal", "segments", "state"]));
+      // An fsync waits only for the journal. The state reaches the drives later.
+      await expect.poll(() => leaks(bed), { timeout: 90_000 }).toEqual(expect.arrayContaining(["journal", "segments", "state"]));
       for (const node of cluster.nodes) {
         await giveKey(node);
         await node.end("SIGTERM");
