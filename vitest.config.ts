@@ -65,7 +65,7 @@ export default defineConfig({
           name: "system",
           include: part === "first" ? firstSystemTests : ["test/**/*.test.ts"],
           exclude: part === "rest" ? firstSystemTests : [],
-          globalSetup: "test/machine.ts",
+          globalSetup: ["test/machine.ts", "test/bundled-program.ts"],
           setupFiles,
           expect,
           testTimeout: 180_000,

@@ -19,5 +19,5 @@ const simulator: Step = {
 const tests = (): Promise<number> => runSteps([{ name: "system tests", command: ["vitest", "run", "--project", "system", ...named] }]);
 
 process.chdir(here("../"));
-if (named.length === 0) process.env["CFS_SYSTEM_TESTS"] = "rest";
+if (named.length === 0) Object.assign(process.env, { CFS_SYSTEM_TESTS: "rest", CFS_TEST_BUNDLED: "1" });
 process.exitCode = await (named.length === 0 ? withIdleStep(simulator, tests) : tests());

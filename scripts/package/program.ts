@@ -19,7 +19,7 @@ export const binaryPaths: readonly string[] = ["node", addonPath, rocksEnvPath, 
 /** The code names these, but they are not copied as they are. */
 const notCopied = new Set([".git", "package.json", addonPath]);
 
-function launcherFlags(): string[] {
+export function launcherFlags(): string[] {
   const flags = /^flags="(.*)"$/m.exec(textOf("cfs"))?.[1];
   if (flags === undefined) throw new PackageProblem('the launcher ./cfs has no line flags="…"');
   return flags.split(" ");

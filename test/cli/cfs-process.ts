@@ -4,10 +4,9 @@ import { once } from "node:events";
 import { existsSync, lstatSync, mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { programArguments } from "@cfs/testkit";
 
-const program = fileURLToPath(new URL("../../packages/cli/src/main.ts", import.meta.url));
-const nodeFlags = ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning", program];
+const nodeFlags = programArguments([]);
 const startTimeoutMs = 60_000;
 
 export interface Ran {

@@ -4,6 +4,7 @@
  */
 import { globSync, renameSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
+import { sourceArguments } from "@cfs/testkit";
 import { expect, test } from "vitest";
 import { isLong } from "../settings.ts";
 import { Load, report } from "./load.ts";
@@ -81,9 +82,10 @@ test.skipIf(isSkipped())("restarts, clock jumps and an upgrade cause no error", 
       report(`stall when a clock jumps by ${seconds} s`, await load.stallMs(() => jumpClock(site, seconds)));
 
     const isRaised = (): boolean => site.servers.some((server) => server.logged("the shards of this node use new rules").length > 0);
-    const upgrade = ({ environment }: Server): void => {
+    const upgrade = (server: Server): void => {
       expect(isRaised(), "new rules while a node has the old release").toBe(false);
-      Object.assign(environment, { NODE_OPTIONS: nextRelease, LD_PRELOAD: "" });
+      server.program = [process.execPath, ...sourceArguments([])];
+      Object.assign(server.environment, { NODE_OPTIONS: nextRelease, LD_PRELOAD: "" });
     };
     report("stall in a rolling upgrade", ...(await roll(site, load, upgrade)));
     await site.until("all shards use the new rules", isRaised);

@@ -9,10 +9,9 @@ import { once } from "node:events";
 import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { fileURLToPath } from "node:url";
+import { programArguments } from "@cfs/testkit";
 
-const program = fileURLToPath(new URL("../../packages/cli/src/main.ts", import.meta.url));
-const nodeFlags = ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning", program];
+const nodeFlags = programArguments([]);
 const namespace = "cfs-trust-test";
 const devices = ["cfs-trust-a", "cfs-trust-b"] as const;
 const prefix = "10.213.77";

@@ -14,7 +14,7 @@ export { Kdc, whyNoKdc } from "./cluster/kdc.ts";
 export { driveKinds, TestDrive, whyNoDrives } from "./cluster/drive-bed.ts";
 export type { DriveKind } from "./cluster/drive-bed.ts";
 export { freePort } from "./cluster/free-port.ts";
-export { programArguments, run, scriptArguments, tail } from "./cluster/program.ts";
+export { programArguments, run, scriptArguments, sourceArguments, tail } from "./cluster/program.ts";
 export type { CommandResult } from "./cluster/program.ts";
 export { ioSuite } from "./conformance/io-suite.ts";
 export type { IoFixture } from "./conformance/io-suite.ts";

@@ -14,8 +14,14 @@ export interface CommandResult {
   readonly stderr: string;
 }
 
-/** Arguments for Node that run `cfs ARGS`. */
+/** Arguments for Node that run `cfs ARGS`: bundled, if test/bundled-program.ts has prepared that. */
 export function programArguments(args: readonly string[]): string[] {
+  const { CFS_TEST_PROGRAM: bundled, NODE_OPTIONS: options = "" } = process.env;
+  return bundled === undefined || options.includes("--import") ? sourceArguments(args) : [...(JSON.parse(bundled) as string[]), ...args];
+}
+
+/** The same from the sources, whose modules `node --import` can change. */
+export function sourceArguments(args: readonly string[]): string[] {
   return [...nodeFlags, programPath, ...args];
 }
 
