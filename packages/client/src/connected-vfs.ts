@@ -100,7 +100,7 @@ export async function connectVfs(
   const remote = await openSession(
     {
       connect: ways.session,
-      onServers: (serving, all) => ways.servers.learn(serving, all),
+      onServers: (...news) => ways.servers.learn(...news),
       clock,
       machineClock,
       logger,

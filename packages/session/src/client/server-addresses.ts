@@ -21,11 +21,17 @@ export function servedElsewhere(serving: string): CfsError {
 /** A server that has not answered for so long does not hold up the attempt at the next one. */
 const headStartMs = 250;
 
+function byText(addresses: readonly Address[]): Map<string, Address> {
+  return new Map(addresses.map((address) => [addressText(address), address]));
+}
+
 export class ServerAddresses {
   /** As the mount was told, and what servers have said since. */
   readonly #told: readonly Address[];
   readonly #clock: Pick<Clock, "after">;
-  #all: readonly Address[];
+  #all: Map<string, Address>;
+  /** The last list of a server. */
+  #listed: string | null = null;
   /** The one to try first. */
   #next: string;
   /** Each redirect in a row extends the head start, or a distant server could never be reached. */
@@ -35,36 +41,36 @@ export class ServerAddresses {
   constructor(told: readonly Address[], clock: Pick<Clock, "after">, remembered: readonly Address[] = []) {
     this.#clock = clock;
     this.#told = told;
-    this.#all = [...new Map([...told, ...remembered].map((address) => [addressText(address), address])).values()];
+    this.#all = byText([...told, ...remembered]);
     this.#next = told.map(addressText)[0] ?? "";
   }
 
   /** A server says who serves, empty where it does not know, and where all are. */
-  learn(serving: string, all: readonly string[]): void {
-    const known = new Map([...all.map(addressOf), ...this.#told].map((address) => [addressText(address), address]));
-    if (serving !== "") known.set(serving, addressOf(serving));
-    this.#all = [...known.values()];
+  learn(serving: string, all: readonly string[], isWelcomed = false): void {
+    // During a fail-over the same long list comes with each attempt.
+    const listed = all.join();
+    if (listed !== this.#listed) [this.#listed, this.#all] = [listed, byText([...all.map(addressOf), ...this.#told])];
+    if (serving !== "") this.#all.set(serving, addressOf(serving));
     // A coordinator names itself while it begins an epoch.
-    this.#redirectCount = serving === "" || serving === this.#next ? 0 : this.#redirectCount + 1;
+    this.#redirectCount = isWelcomed || serving === "" || serving === this.#next ? 0 : this.#redirectCount + 1;
     this.#next = serving === "" ? this.#after(this.#next) : serving;
   }
 
   #after(text: string): string {
-    const at = this.#all.findIndex((address) => addressText(address) === text);
-    const next = this.#all[(at + 1) % this.#all.length];
-    return next === undefined ? text : addressText(next);
+    const { all } = this;
+    return all[(all.indexOf(text) + 1) % all.length] ?? text;
   }
 
   /** HOST:PORT of each. */
   get all(): readonly string[] {
-    return this.#all.map(addressText);
+    return [...this.#all.keys()];
   }
 
   /** Connects to the coordinator, as far as it is known, or to any that is there. */
   async connect(connectTo: (address: Address) => Promise<Connection>): Promise<Connection> {
-    const first = Math.max(0, this.all.indexOf(this.#next));
+    const [all, first] = [[...this.#all.values()], Math.max(0, this.all.indexOf(this.#next))];
     const { address, connection } = await firstToConnect(this.#clock, {
-      ways: [...this.#all.slice(first), ...this.#all.slice(0, first)],
+      ways: [...all.slice(first), ...all.slice(0, first)],
       headStartMs: headStartMs * (1 + this.#redirectCount),
       connect: async (way) => ({ address: way, connection: await connectTo(way) }),
       discard: (surplus) => discardConnection(surplus.connection),

@@ -210,7 +210,7 @@ export class SessionClient extends ClusterFacts implements Remote {
         return this.#lanes?.send(lane, { type: "load", report: this.listener?.takeLoad?.() ?? noLoad }, "none");
       case "servers":
         this.hasOthers = message.all.length > 1;
-        this.#parts.onServers?.(message.serving, message.all);
+        this.#parts.onServers?.(message.serving, message.all, lane.answeredMs !== null);
         return lane.answeredMs === null ? this.#connections?.end(servedElsewhere(message.serving)) : undefined;
       case "pong":
         return this.#lanes !== null && this.#leaseClock.renew(this.#lanes) ? this.#claim() : undefined;

@@ -22,7 +22,7 @@ export interface SessionClientParts {
    * A server says where the others are. `serving`: the one to connect to, empty where nobody is
    * known.
    */
-  readonly onServers?: (serving: string, all: readonly string[]) => void;
+  readonly onServers?: (serving: string, all: readonly string[], isWelcomed: boolean) => void;
 }
 
 export interface SessionClientOptions {

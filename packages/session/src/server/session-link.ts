@@ -299,7 +299,7 @@ export class SessionLink {
     this.tellQuotas();
     this.#send(welcomeOf(this.#parts, message, { seq: isHeld ? message.durableSeq : seq, isSuspended }, this.#rules.tenant));
     if (isHeld) this.#durable(seq);
-    if (servers.length > 1) this.tellServers(servers, coordinator);
+    if (servers.length > 1 && this.#parts.others.isCoordinator) this.tellServers(servers, coordinator);
   }
 
   #openQueue(clientId: ClientId): CommandQueue {

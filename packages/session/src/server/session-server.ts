@@ -89,7 +89,7 @@ export class SessionServer {
   readonly #active: Map<ClientId, ActiveSession> = new Map();
   /**
    * Sessions from before the start whose clients have not come back yet, and until when others wait
-   * for them.
+   * for them. One that names this epoch has passed the coordinator, and a fence removes it here.
    */
   readonly #returning: Map<ClientId, number> = new Map();
   /** Sessions that are about to end: their clients must not come back to them. */
@@ -171,11 +171,11 @@ export class SessionServer {
     return [...known, ...[...this.#returning].map(([clientId, untilMs]) => notBackYet(clientId, nowMs < untilMs))];
   }
 
-  /** Clients hear at once where the servers of the cluster are now. */
+  /** Clients hear from the coordinator where the servers of the cluster are now. */
   setServers(addresses: readonly string[], coordinator: string): void {
     this.#coordinator = coordinator;
     this.#servers = addresses;
-    for (const { link } of this.#active.values()) link?.tellServers(addresses, coordinator);
+    if (this.#parts.others.isCoordinator) for (const { link } of this.#active.values()) link?.tellServers(addresses, coordinator);
   }
 
   tellQuotas(): void {
@@ -222,9 +222,7 @@ export class SessionServer {
     return active?.link === link ? active : null;
   }
 
-  /**
-   * Decides whether a client may have a session; the sequence number it goes on from. Throws BUSY.
-   */
+  /** Decides whether a client may have a session, and where it goes on. Throws BUSY. */
   async #admit(link: SessionLink, hello: Hello): Promise<Admission> {
     const { clock, others, sharing } = this.#parts;
     const { clientId } = hello;
@@ -240,7 +238,8 @@ export class SessionServer {
     if (others.isCoordinator) {
       if (!this.has(clientId) && !this.#returning.has(clientId)) this.#suspendAbsent();
       this.#mustFit(hello);
-    } else if (!(await others.hasSession(clientId))) throw new CfsError("AGAIN", "the coordinator does not know this client");
+    } else if (!this.#returning.has(clientId) && !(await others.hasSession(clientId)))
+      throw new CfsError("AGAIN", "the coordinator does not know this client");
     const before = this.#active.get(clientId);
     // What it still had under way has been applied when its old connection has ended: only then the
     // last command is known.
