@@ -81,7 +81,7 @@ export class Serving<Service extends Served> {
     this.coordinator = new Coordinator({
       ...parts,
       streams: this.streams,
-      isLost: (number) => this.current?.engine.others.list.some(({ node, isGivenUp }) => node === number && isGivenUp) === true,
+      isLost: (number) => this.current?.engine.others.isGivenUp(number) === true,
       isBusy: () => this.current?.isBusy === true,
     });
   }

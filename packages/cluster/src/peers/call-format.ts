@@ -13,10 +13,15 @@ import { readList } from "@cfs/namespace";
 
 const constants: readonly unknown[] = [undefined, null, false, true];
 const depthMax = 16;
+/** Most calls cost less than a new buffer. A writer that has grown beyond this is not kept. */
+const keptBytesMax = 16 << 10;
+let scratch = new ByteWriter();
 
 export function encodeValue(value: unknown): Uint8Array {
-  const writer = new ByteWriter();
+  const writer = scratch.begin();
   write(writer, value);
+  if (writer.length <= keptBytesMax) return writer.take();
+  scratch = new ByteWriter();
   return writer.lend();
 }
 

@@ -26,6 +26,9 @@ export interface MarkFrame {
 
 const version = 1;
 
+/** A node sends a mark to each other node every two seconds. */
+const scratch = new ByteWriter();
+
 function writeMark(writer: ByteWriter, { nodeId, incarnation, generation, startIndex, index }: JournalMark): ByteWriter {
   return writer.u8(version).latin1(nodeId).latin1(incarnation).varint(generation).varint(startIndex).varint(index);
 }
@@ -37,7 +40,7 @@ function readMark(reader: ByteReader): JournalMark {
 }
 
 export function encodeMark(mark: JournalMark): Uint8Array {
-  return writeMark(new ByteWriter(96), mark).take();
+  return writeMark(scratch.begin(), mark).take();
 }
 
 export function decodeMark(bytes: Uint8Array): JournalMark {
@@ -52,7 +55,7 @@ export function isMarkFrame(bytes: Uint8Array): boolean {
 }
 
 export function encodeMarkFrame({ sender, receiver }: MarkFrame): Uint8Array {
-  const writer = writeMark(new ByteWriter(192).u8(0), sender);
+  const writer = writeMark(scratch.begin().u8(0), sender);
   return (receiver === null ? writer : writeMark(writer, receiver)).take();
 }
 

@@ -83,6 +83,8 @@ export class ReplicaKeeper {
     const { replicas, groups, areOthersMoving } = this.#parts;
     const { driver, self } = replicas;
     const everybody = nodes.filter(({ state }) => state !== "removed").map(({ number }) => number);
+    // When hundreds of nodes join at once, they must not all get a copy of each shard.
+    const few = everybody.filter((node, at) => at < 8 || this.#isUp(node));
     const view = { nodes, leader: self, isUp: this.#isUp, isLost: (node: number) => beat.lost.includes(node) };
     const wanted = metadataNodes(nodes, view.isLost);
     const changes: (readonly [GroupId, GroupGoal])[] = [];
@@ -94,7 +96,7 @@ export class ReplicaKeeper {
       const isFirst = group === firstGroup;
       const chosen = isFirst || !areVotersSpread(nodes) ? beat.voters : chooseVoters({ ...view, voters, wanted }, group - 1);
       // The next leader takes the vote of this node away. The second node is on its way to vote.
-      const goal = { voters: [...new Set([...chosen, self])], learners: isFirst || chosen.length < 3 ? everybody : [] };
+      const goal = { voters: [...new Set([...chosen, self])], learners: isFirst ? everybody : chosen.length < 3 ? few : [] };
       const isMoving = !this.#isAt(group, goal);
       // The first shard changes last, so that its voters stand for a cluster that is ready.
       if (isMoving) changes.push([group, isFirst && areOthersMoving() ? { ...goal, voters } : goal]);

@@ -58,6 +58,10 @@ export class OtherNodes {
     return false;
   }
 
+  isGivenUp(node: number): boolean {
+    return this.#nodes.get(node)?.isGivenUp === true;
+  }
+
   get list(): readonly RemoteNode[] {
     return [...this.#nodes.values()];
   }
@@ -92,8 +96,11 @@ export class OtherNodes {
   /** A fail-over does not wait for the node that has caused it. */
   async #waitForMost(opening: readonly Promise<void>[]): Promise<void> {
     const most = Promise.withResolvers<void>();
+    let [triedCount, areMostOpen] = [0, false];
     const count = (): void => {
-      if (2 * this.list.filter(({ link }) => link.isOpen).length >= opening.length) most.resolve();
+      if (areMostOpen || 2 * ++triedCount < opening.length) return;
+      areMostOpen = 2 * this.list.filter(({ link }) => link.isOpen).length >= opening.length;
+      if (areMostOpen) most.resolve();
     };
     const all = Promise.all(opening.map((one) => one.then(count)));
     await Promise.race([all, most.promise]);
@@ -114,7 +121,8 @@ export class OtherNodes {
     const node = new RemoteNode(
       { ...parts, connect: (signal) => connect(number, signal) },
       { ...this.#options, node: number, downMs: parts.downMs?.(number) ?? 0 },
-      (drive, before) => this.onPresence?.(drive, before),
+      // At the end all drives go away, and the listener would plan all drives anew for each.
+      (drive, before) => (this.#isClosed ? undefined : this.onPresence?.(drive, before)),
     );
     this.#nodes.set(number, node);
     return { node, isNew: true };

@@ -58,7 +58,7 @@ export function domainOf({ node, domain }: PlacedDrive): string | number {
 /** k+m for these healthy drives of one or several nodes. */
 export function layoutOver(drives: readonly PlacedDrive[], memberCount: number = drives.length): Layout | null {
   // Six nodes that become five keep their two parity fragments.
-  const isFiveNodes = new Set(drives.map(({ node }) => node)).size === 5;
+  const isFiveNodes = drives.length === 5 && new Set(drives.map(({ node }) => node)).size === 5;
   const usual = layoutFor(drives.length, isFiveNodes ? 6 : memberCount);
   if (usual === null) return null;
   const layouts = [usual, ...forFewNodes];
@@ -91,9 +91,14 @@ export function fragmentsPerNode(drives: readonly PlacedDrive[], width: number):
 }
 
 function fragmentsPer(unitOf: (drive: PlacedDrive) => unknown, drives: readonly PlacedDrive[], width: number): number {
-  const units = [...Map.groupBy(drives, unitOf).values()];
+  const counts = new Map<unknown, number>();
+  for (const drive of drives) {
+    const unit = unitOf(drive);
+    // In a large cluster the first few drives decide.
+    if (counts.set(unit, (counts.get(unit) ?? 0) + 1).size >= width) return 1;
+  }
   for (let most = 1; most < width; most++) {
-    if (units.reduce((sum, { length }) => sum + Math.min(length, most), 0) >= width) return most;
+    if ([...counts.values()].reduce((sum, count) => sum + Math.min(count, most), 0) >= width) return most;
   }
   return width;
 }
