@@ -50,7 +50,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   readonly #group: GroupId;
   #head: StateHead;
   #space: KeySpace;
-  #state: KvState;
+  /** Null until an empty replica needs it. Most replicas of a large cluster never do. */
+  #state: KvState | null;
   #appliedIndex: number;
   #storedIndex: number;
   #payloadTerms: PayloadTerms;
@@ -74,8 +75,8 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.terms = new RecentTerms(parts.kv, group);
     this.#head = head;
     this.#space = stateSpace(parts.kv, group, head.generation);
-    this.#state = this.#openState();
     this.#appliedIndex = readIndex(this.#space);
+    this.#state = this.#appliedIndex === 0 ? null : this.#openState();
     this.#payloadTerms = readPayloadTerms(this.#space);
     this.#storedIndex = this.#appliedIndex;
   }
@@ -107,7 +108,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
 
   /** Another object after a snapshot was installed: not to be kept over a wait. */
   get state(): KvState {
-    return this.#state;
+    return (this.#state ??= this.#openState());
   }
 
   /** The records behind the state, for whoever reads all of them. */
@@ -124,10 +125,10 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     let isReleased = false;
     const outcomes = commands.map(({ index, term, command, payloadBytes }) => {
       if (payloadBytes !== null && term !== this.#payloadTerms.lastTerm)
-        this.#payloadTerms.begin(index, term, this.#state.usage().journalLiveBytes > 0);
+        this.#payloadTerms.begin(index, term, this.state.usage().journalLiveBytes > 0);
       const entry = decodeEntry(command);
       isReleased ||= entry.command.type === "finish";
-      return applyEntry(this.#state, entry, { index, term });
+      return applyEntry(this.state, entry, { index, term });
     });
     this.#appliedIndex = appliedIndex;
     this.#scheduleStore();
@@ -153,7 +154,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   }
 
   #scheduleStore(): void {
-    if (this.#state.dirtyCount >= storeRecordsMax) this.store();
+    if (this.state.dirtyCount >= storeRecordsMax) this.store();
     else this.#cancelStore ??= this.#parts.clock.after(storeIntervalMs, () => this.store());
   }
 
@@ -162,7 +163,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
     this.#cancelStore?.();
     this.#cancelStore = null;
     if (this.#storedIndex === this.#appliedIndex || this.#opening.size > 0) return;
-    const batch = this.#state.encodeDirty();
+    const batch = this.state.encodeDirty();
     batch.push({ key: appliedKey, value: this.#payloadTerms.write(new ByteWriter(32).varint(this.#appliedIndex)).take() });
     this.#parts.changedKeys?.()?.note({ group: this.#group, afterIndex: this.#storedIndex, index: this.#appliedIndex }, batch);
     this.#space.write(batch);
@@ -266,7 +267,7 @@ export class NamespaceMachine implements StateMachine<Outcome> {
   }
 
   isPayloadInUse(index: number): boolean {
-    return this.#state.logRun(runOf(index)) !== null || this.watcher?.needsPayload(index) === true;
+    return this.state.logRun(runOf(index)) !== null || this.watcher?.needsPayload(index) === true;
   }
 
   /** The state goes to the store; the store is closed by its owner. */

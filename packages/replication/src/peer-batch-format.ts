@@ -20,8 +20,11 @@ export const peerBatchVersion = 1;
 
 const kinds = { raft: 1, payloads: 2, held: 3, want: 4, trace: 5 } as const satisfies Readonly<Record<PeerItem["type"], number>>;
 
+/** Most batches are heartbeats, which cost less than a new buffer. */
+const writer = new ByteWriter();
+
 export function encodePeerBatch(batch: readonly PeerItem[]): Uint8Array {
-  const writer = new ByteWriter(256).u8(peerBatchVersion);
+  writer.begin().u8(peerBatchVersion);
   for (const item of batch) {
     writer.u8(kinds[item.type]).varint(item.group);
     switch (item.type) {
