@@ -27,7 +27,7 @@ export interface MemoryIoParts {
 export interface MemoryIoOptions {
   /** Default 16 MiB. */
   readonly poolBytes?: number;
-  /** NO_SPACE beyond it, counted in pages that were written; default: without bound. */
+  /** NO_SPACE beyond it, counted in blocks that were written or allocated; default: without bound. */
   readonly capacityBytes?: number;
 }
 
@@ -52,7 +52,8 @@ export class MemoryIo implements Io {
   readonly kind = "memory";
   readonly pool: BufferPool;
   readonly #parts: MemoryIoParts;
-  readonly #capacityBytes: number;
+  /** A test may change it, as other programs on a drive do. */
+  capacityBytes: number;
   readonly #tree: MemoryTree = new MemoryTree();
   readonly #files: Set<MemoryFile> = new Set();
   #bootCount = 1;
@@ -62,7 +63,7 @@ export class MemoryIo implements Io {
 
   constructor(parts: MemoryIoParts, options: MemoryIoOptions = {}) {
     this.#parts = parts;
-    this.#capacityBytes = options.capacityBytes ?? Number.MAX_SAFE_INTEGER;
+    this.capacityBytes = options.capacityBytes ?? Number.MAX_SAFE_INTEGER;
     this.pool = BufferPool.onHeap(options.poolBytes ?? 16 << 20);
   }
 
@@ -126,7 +127,7 @@ export class MemoryIo implements Io {
     const own = this.#ownWritable(file, "allocate", offsetBytes, lengthBytes);
     if (lengthBytes === 0) throw new CfsError("INVALID", `allocate ${own.path} at ${offsetBytes}: an empty range`);
     this.#checkSpace(own, offsetBytes, lengthBytes);
-    await this.#settleLater(own, "allocate", own.content.begin({ kind: "extend", sizeBytes: offsetBytes + lengthBytes }));
+    await this.#settleLater(own, "allocate", own.content.begin({ kind: "allocate", offsetBytes, lengthBytes }));
   }
 
   async punch(file: IoFile, offsetBytes: number, lengthBytes: number): Promise<void> {
@@ -174,7 +175,7 @@ export class MemoryIo implements Io {
   async freeBytes(path: string): Promise<number> {
     return this.#later(`statfs ${path}`, () => {
       if (this.#tree.find(path) === undefined) throw new CfsError("NOT_FOUND", `statfs ${path}: it is not there`);
-      return Math.max(0, this.#capacityBytes - this.#usedBytes());
+      return Math.max(0, this.capacityBytes - this.usedBytes);
     });
   }
 
@@ -193,15 +194,14 @@ export class MemoryIo implements Io {
     this.#files.clear();
   }
 
-  #usedBytes(): number {
+  get usedBytes(): number {
     return this.#tree.files().reduce((sum, file) => sum + file.storedBytes, 0);
   }
 
-  /** Pessimistic by what the range already holds: a full drive refuses early. */
   #checkSpace(file: MemoryFile, offsetBytes: number, lengthBytes: number): void {
-    if (this.#capacityBytes === Number.MAX_SAFE_INTEGER) return;
-    const growth = Math.max(0, offsetBytes + lengthBytes - file.content.storedBytes);
-    const freeBytes = this.#capacityBytes - this.#usedBytes();
+    if (this.capacityBytes === Number.MAX_SAFE_INTEGER) return;
+    const growth = file.content.growthBytes(offsetBytes, lengthBytes);
+    const freeBytes = Math.max(0, this.capacityBytes - this.usedBytes);
     if (growth <= freeBytes) return;
     throw new CfsError("NO_SPACE", `write ${file.path} at ${offsetBytes}, ${lengthBytes} bytes: ${freeBytes} bytes are free`);
   }

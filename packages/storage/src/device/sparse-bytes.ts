@@ -1,17 +1,18 @@
 /**
- * The bytes of a file in memory: pages that exist where something was written, zeros elsewhere.
+ * The bytes of a file in memory: pages that exist where other bytes than zeros were written, zeros elsewhere.
  *
  * Why sparse: a simulated node preallocates journals of hundreds of MiB and writes little of them.
  */
+import { UsedBlocks } from "./used-blocks.ts";
+
 const pageBytes = 65_536;
+const zeros = Buffer.alloc(pageBytes);
 
 export class SparseBytes {
   readonly #pages: Map<number, Uint8Array> = new Map();
+  /** What the file takes of its drive. */
+  blocks: UsedBlocks = new UsedBlocks();
   sizeBytes = 0;
-
-  get storedBytes(): number {
-    return this.#pages.size * pageBytes;
-  }
 
   /** Copies from `offsetBytes` into `target`; returns the bytes that lie before the end. */
   read(target: Uint8Array, offsetBytes: number): number {
@@ -27,14 +28,21 @@ export class SparseBytes {
   write(bytes: Uint8Array, offsetBytes: number): void {
     this.#eachPage(offsetBytes, bytes.byteLength, (page, from, count, done) => {
       let stored = this.#pages.get(page);
+      if (stored === undefined && zeros.compare(bytes, done, done + count, 0, count) === 0) return;
       if (stored === undefined) this.#pages.set(page, (stored = new Uint8Array(pageBytes)));
       stored.set(bytes.subarray(done, done + count), from);
     });
-    this.sizeBytes = Math.max(this.sizeBytes, offsetBytes + bytes.byteLength);
+    this.allocate(offsetBytes, bytes.byteLength);
+  }
+
+  allocate(offsetBytes: number, lengthBytes: number): void {
+    this.blocks.add(offsetBytes, offsetBytes + lengthBytes);
+    this.sizeBytes = Math.max(this.sizeBytes, offsetBytes + lengthBytes);
   }
 
   /** The range reads as zeros; the size stays. */
   clear(offsetBytes: number, lengthBytes: number): void {
+    this.blocks.remove(offsetBytes, offsetBytes + lengthBytes);
     this.#eachPage(offsetBytes, lengthBytes, (page, from, count) => {
       if (count === pageBytes) this.#pages.delete(page);
       else this.#pages.get(page)?.fill(0, from, from + count);
@@ -43,6 +51,7 @@ export class SparseBytes {
 
   truncate(sizeBytes: number): void {
     if (sizeBytes < this.sizeBytes) {
+      this.blocks.remove(sizeBytes, Number.POSITIVE_INFINITY);
       const first = Math.ceil(sizeBytes / pageBytes);
       for (const page of this.#pages.keys()) if (page >= first) this.#pages.delete(page);
       this.clear(sizeBytes, first * pageBytes - sizeBytes);
@@ -53,6 +62,7 @@ export class SparseBytes {
   clone(): SparseBytes {
     const copy = new SparseBytes();
     for (const [page, bytes] of this.#pages) copy.#pages.set(page, bytes.slice());
+    copy.blocks = this.blocks.clone();
     copy.sizeBytes = this.sizeBytes;
     return copy;
   }

@@ -16,7 +16,7 @@ const sectorBytes = 512;
 type Work =
   | { readonly kind: "write"; readonly offsetBytes: number; readonly bytes: Uint8Array }
   | { readonly kind: "punch"; readonly offsetBytes: number; readonly lengthBytes: number }
-  | { readonly kind: "extend"; readonly sizeBytes: number }
+  | { readonly kind: "allocate"; readonly offsetBytes: number; readonly lengthBytes: number }
   | { readonly kind: "truncate"; readonly sizeBytes: number };
 
 /** Unsettled changes are under way: their caller was told nothing, so a sync does not cover them. */
@@ -35,7 +35,12 @@ export class VolatileFile {
   }
 
   get storedBytes(): number {
-    return this.#current.storedBytes;
+    return this.#current.blocks.totalBytes;
+  }
+
+  /** The space that a write to this range would add. */
+  growthBytes(offsetBytes: number, lengthBytes: number): number {
+    return this.#current.blocks.missingBytes(offsetBytes, offsetBytes + lengthBytes);
   }
 
   /** Bytes that a crash may take. */
@@ -102,9 +107,8 @@ function apply(bytes: SparseBytes, work: Work): void {
       return bytes.write(work.bytes, work.offsetBytes);
     case "punch":
       return bytes.clear(work.offsetBytes, work.lengthBytes);
-    case "extend":
-      bytes.sizeBytes = Math.max(bytes.sizeBytes, work.sizeBytes);
-      return;
+    case "allocate":
+      return bytes.allocate(work.offsetBytes, work.lengthBytes);
     case "truncate":
       return bytes.truncate(work.sizeBytes);
   }
