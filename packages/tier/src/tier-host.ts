@@ -17,6 +17,7 @@ import type { Job } from "./job.ts";
 import { decodeSettings, encodeSettings } from "./settings.ts";
 import type { BucketAddress, TierSettings } from "./settings.ts";
 import type { TierAdmin } from "./tier-admin.ts";
+import type * as tierCode from "./tier-code.ts";
 import type { TierLead } from "./tier-lead.ts";
 import type { TierNode } from "./tier-node.ts";
 
@@ -30,6 +31,8 @@ export interface TierHostParts {
   readonly stateKeyOf?: (directory: string) => Buffer | undefined;
   /** Where a drill may make its scratch directory. */
   readonly drivePath: () => string;
+  /** The simulator cannot wait for modules to load, and has a bucket of its own. */
+  readonly code?: typeof tierCode;
   readonly clock: Clock;
   readonly random: Random;
   readonly logger: Logger;
@@ -101,8 +104,9 @@ export class TierHost {
     }
     if (settings === null || this.#isClosed) return this.#known.resolve();
     if (this.#node === null) {
-      const [{ TierNode }, { TierLead }] = await Promise.all([import("./tier-node.ts"), import("./tier-lead.ts")]);
-      this.#node = await TierNode.open(this.parts, settings, async () => this.lead?.sets.sync());
+      const { TierNode, TierLead, openBucket } = this.parts.code ?? (await import("./tier-code.ts"));
+      const bucket = await openBucket(this.parts, settings, settings.dataKeys);
+      this.#node = TierNode.open(this.parts, bucket, settings, async () => this.lead?.sets.sync());
       if (this.parts.engine.shards.team.isCoordinator) this.lead = new TierLead(this.#node);
     } else this.#node.follow(settings);
     this.#known.resolve();

@@ -9,6 +9,7 @@ import { parseNumberKey, shardOf, shardOfSegment } from "@cfs/namespace";
 import type { Segment, TierPolicy } from "@cfs/namespace";
 import type { Shard, StateWatcher } from "@cfs/replication";
 import { blobKey } from "./bucket/blob.ts";
+import type { Bucket } from "./bucket/bucket.ts";
 import { Keyring } from "./bucket/keyring.ts";
 import type { Chain } from "./bucket/stream.ts";
 import { Admission } from "./data/admission.ts";
@@ -18,7 +19,6 @@ import { Inventory } from "./data/inventory.ts";
 import type { BlobUse, Holdings } from "./data/inventory.ts";
 import type { BucketShare } from "./data/snapshot-data.ts";
 import { Uploader } from "./data/uploader.ts";
-import { openBucket } from "./open-bucket.ts";
 import { digestOf } from "./recovery/drill.ts";
 import type { Sample } from "./recovery/drill.ts";
 import { recordPages } from "./recovery/record-pages.ts";
@@ -128,8 +128,7 @@ export class TierNode {
   }
 
   /** `sync` is for the coordinator: it resolves when the bucket has a new set. */
-  static async open(parts: TierHostParts, settings: TierSettings, sync: () => Promise<void>): Promise<TierNode> {
-    const bucket = await openBucket(parts, settings, settings.dataKeys);
+  static open(parts: TierHostParts, bucket: Bucket, settings: TierSettings, sync: () => Promise<void>): TierNode {
     // The tier of the next epoch may watch the same states already.
     parts.engine.shards.team.mustLast();
     const node = new TierNode(new TierContext(parts, bucket, settings), sync);

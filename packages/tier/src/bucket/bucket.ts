@@ -15,7 +15,9 @@ import { Breaker } from "./breaker.ts";
 import type { Head } from "./catalog.ts";
 import { Keyring } from "./keyring.ts";
 
-const [compress, decompress] = [promisify(zstdCompress), promisify(zstdDecompress)];
+type Zstd = Readonly<Record<"compress" | "decompress", (bytes: Uint8Array) => Promise<Buffer>>>;
+
+const onThreads: Zstd = { compress: promisify(zstdCompress), decompress: promisify(zstdDecompress) };
 const verifyAttemptsMax = 8;
 const briefMs = 10_000;
 
@@ -23,6 +25,8 @@ export interface BucketParts {
   readonly store: ObjectStore;
   readonly clock: Clock;
   readonly random: Random;
+  /** The simulator gives one that uses no other thread. */
+  readonly zstd?: Zstd;
 }
 
 export class Bucket {
@@ -33,14 +37,16 @@ export class Bucket {
   readonly reads: Breaker;
   readonly writes: Breaker;
   readonly #deletes: Breaker;
+  readonly #zstd: Zstd;
   keyring: Keyring;
   /** Is called before each attempt of a PUT or a DELETE, and throws to forbid it. */
   mustOwn: () => Promise<void> = () => Promise.resolve();
   uploadedBytes = 0;
   downloadedBytes = 0;
 
-  constructor({ store, clock, random }: BucketParts, dataKeys: readonly string[] = []) {
+  constructor({ store, clock, random, zstd = onThreads }: BucketParts, dataKeys: readonly string[] = []) {
     this.store = store;
+    this.#zstd = zstd;
     this.clock = clock;
     this.random = random;
     this.reads = new Breaker(clock);
@@ -123,14 +129,14 @@ export class Bucket {
 
   /** Compresses and seals. Returns the size of the object. */
   async putSealed(key: string, bytes: Uint8Array): Promise<number> {
-    const sealed = Buffer.concat([...this.keyring.seal(key, [await compress(bytes)])]);
+    const sealed = Buffer.concat([...this.keyring.seal(key, [await this.#zstd.compress(bytes)])]);
     await this.put(key, sealed);
     return sealed.length;
   }
 
   async getSealed(key: string): Promise<Buffer | null> {
     const packed = await this.get(key, (sealed) => this.keyring.open(key, sealed));
-    return packed && decompress(packed);
+    return packed && this.#zstd.decompress(packed);
   }
 
   async putJson(key: string, value: object): Promise<void> {

@@ -1,2 +1,3 @@
 /** For tests only: a tier over a bucket in memory. */
 export { memoryTier, setOwner } from "./memory-tier.ts";
+export * as tierCode from "../tier-code.ts";
