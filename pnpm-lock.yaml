@@ -775,6 +775,9 @@ importers:
       '@cfs/storage':
         specifier: workspace:*
         version: link:../storage
+      '@cfs/tier':
+        specifier: workspace:*
+        version: link:../tier
       '@cfs/vfs':
         specifier: workspace:*
         version: link:../vfs

@@ -6,6 +6,8 @@ import { clusterFamily, feedFamily, mountFamily, shardedFamily, snapshotsFamily,
 import { raftFamily } from "./raft/raft-family.ts";
 import { shardFamily } from "./shard/shard-family.ts";
 import { sitesFamily } from "./sites/sites-family.ts";
+import { fullFamily } from "./space/full-family.ts";
+import { tierFamily } from "./space/tier-family.ts";
 import { swimFamily } from "./swim/swim-family.ts";
 import { transactionFamily } from "./transaction/transaction-family.ts";
 
@@ -21,6 +23,8 @@ export const families: readonly Family[] = [
   trashFamily,
   feedFamily,
   sitesFamily,
+  fullFamily,
+  tierFamily,
 ];
 
 export function familyOf(name: string): Family {

@@ -11,7 +11,7 @@ import type { EventQueue } from "./event-queue.ts";
 import type { SimProcess } from "./sim-process.ts";
 
 /** Where the simulated world begins: some day in 2023. */
-const wallStartMs = 1_700_000_000_000;
+export const wallStartMs = 1_700_000_000_000;
 
 export class SimClock implements Clock {
   readonly #process: SimProcess;

@@ -63,6 +63,15 @@ export class SimDisk {
     return this.#underWay === 0;
   }
 
+  get usedBytes(): number {
+    return this.#memory.usedBytes;
+  }
+
+  /** Files may take so much from now on. Default: there is no limit. */
+  limit(capacityBytes: number): void {
+    this.#memory.capacityBytes = capacityBytes;
+  }
+
   /** Requests that a rule changed. */
   get faultCount(): number {
     return this.#faulty.faultCount;

@@ -141,7 +141,7 @@ export class MountNode {
         const connect = ({ port }: Address): Promise<Connection> => wires.connect(process, port, "Session", signal);
         return wanted === undefined ? servers.connect(connect) : connect(addressOf(wanted));
       },
-      onServers: (serving: string, all: readonly string[]) => servers.learn(serving, all),
+      onServers: servers.learn.bind(servers),
       clock,
       machineClock,
       logger,

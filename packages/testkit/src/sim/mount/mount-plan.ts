@@ -41,6 +41,10 @@ export interface MountPlan {
   /** How the file system is divided. */
   readonly placement: Placement;
   readonly serverCount: number;
+  /** The servers stand in so many racks, in turn. Default: they have no labels. */
+  readonly rackCount?: number;
+  /** The size of each drive. With it, drives have a ballast, and report their true free space. */
+  readonly driveBytes?: number;
   /** So many servers join only during the trouble. */
   readonly lateCount: number;
   /** After this time the data of a server is rebuilt. */

@@ -30,12 +30,11 @@ import type { Simulation } from "../engine/simulation.ts";
 import type { MountPlan } from "./mount-plan.ts";
 import type { MountRules } from "./mount-rules.ts";
 import type { SimWires } from "./sim-connection.ts";
+import { endlessDriveBytes, openSimDrive } from "./sim-drive.ts";
 import { SimStore } from "./sim-store.ts";
 
-const clusterId = "c0".repeat(16);
-const driveBytes = 2 ** 40;
+export const clusterId: string = "c0".repeat(16);
 const caches = { inodes: 50, dirents: 100, regions: 50, segments: 10, xattrs: 10, others: 100 };
-const ballast = { bytes: 0, keep: async () => undefined, drop: async () => undefined };
 const membershipMs = 2_000;
 const callTimeoutUs = 3e6;
 
@@ -48,9 +47,11 @@ export interface ServerNodeParts {
   /** All servers, by number from 1. */
   readonly servers: readonly ServerNode[];
   /** A replica has applied a committed entry. */
-  readonly onApplied: (shard: number, entry: Entry, outcome: Outcome) => void;
+  readonly onApplied?: (shard: number, entry: Entry, outcome: Outcome) => void;
   /** The node is about to serve these shards. */
   readonly observe: (shards: Shards, sharing: Sharing) => void;
+  /** Starts the S3 tier of an engine. Default: there is none. */
+  readonly openTier?: (engine: Engine, parts: EngineParts, process: SimProcess) => Promise<{ close(): Promise<void> }>;
   readonly logger: (who: number) => Logger;
 }
 
@@ -69,18 +70,21 @@ export class ServerNode {
   readonly disk: SimDisk;
   serving: Serving<SimService> | null = null;
   replicas: Replicas | null = null;
-  /** What its drive reports. The disk takes writes in any case. */
-  freeBytes: number = driveBytes;
+  /** What its drive reports, unless the plan gives it a size. */
+  freeBytes: number = endlessDriveBytes;
+  onFailedStart: (reason: unknown) => void = (reason) => this.#parts.sim.fail(reason);
   #rebuilder: Rebuilder | null = null;
   readonly #parts: ServerNodeParts;
   readonly #store: SimStore;
   readonly #card: NodeCard;
+  readonly #entries = new WeakMap<NodeBook, Promise<unknown>>();
 
   constructor(parts: ServerNodeParts, number: number) {
     const { sim, random } = parts;
+    const { rackCount } = parts.plan;
     const id = String(number).padStart(32, "0");
     this.#parts = parts;
-    this.#card = { id, address: addressOf(number), labels: [], driveIds: [id] };
+    this.#card = { id, address: addressOf(number), labels: rackCount === undefined ? [] : [`rack=${number % rackCount}`], driveIds: [id] };
     this.process = new SimProcess(number, sim.queue, random.fork("pauses"));
     this.disk = new SimDisk({ queue: sim.queue, random: random.fork("disk") }, { poolBytes: 48 << 20 });
     this.#store = new SimStore(random.fork("store"));
@@ -109,7 +113,7 @@ export class ServerNode {
   #awaitDisk(): void {
     this.process.after(5_000, () => {
       if (!this.disk.isIdle) return this.#awaitDisk();
-      this.#boot().catch((reason: unknown) => this.#parts.sim.fail(reason));
+      this.#boot().catch((reason: unknown) => this.onFailedStart(reason));
     });
   }
 
@@ -121,9 +125,7 @@ export class ServerNode {
     const machineClock = new SimClock(process, sim.queue);
     const clock = new SteadyClock(machineClock);
     const io = this.disk.mount(process);
-    for (const path of ["/drive", "/drive/segments"]) await io.makeDirectory(path);
-    for (const path of ["/", "/drive"]) await io.syncDirectory(path);
-    const drives = [{ driveId: id, path: "/drive", ballast }];
+    const { drives, measure } = await openSimDrive(io, id, plan.driveBytes, () => this.freeBytes);
     const fileBytes = plan.logFileBytes;
     const sizes = { fileBytes, chunkBytes: plan.logChunkBytes ?? 64 << 10, cacheBytes: 1 << 20, reclaimBytes: 4 * fileBytes };
     const groupLog = await FileGroupLog.open({ io, crc32c, clock, random, logger }, { drives, clusterId, nodeId: id, ...sizes });
@@ -138,7 +140,6 @@ export class ServerNode {
       address,
       rulesVersion: rulesVersionMax,
     }));
-    const measure = async () => [{ driveId: id, device: 0, totalBytes: driveBytes, freeBytes: this.freeBytes }];
     const own = await OwnDrives.open({ io, log, drives, measure, clock, logger }, clusterId, (_drive, reason) => sim.fail(reason));
     const driving = { schedule: (run: () => void) => process.after(0, run), ...(rules.driver === null ? {} : { rules: rules.driver }) };
     const onMachine = (group: number, machine: NamespaceMachine): void => this.#watch(machine, group - 1);
@@ -175,10 +176,12 @@ export class ServerNode {
 
   #watch(machine: NamespaceMachine, shard: number): void {
     this.#parts.rules.machine(machine);
+    const { onApplied } = this.#parts;
+    if (onApplied === undefined) return;
     const apply = machine.apply.bind(machine);
     machine.apply = (commands, index) => {
       const outcomes = apply(commands, index);
-      commands.forEach(({ command }, at) => this.#parts.onApplied(shard, decodeEntry(command), outcomes[at] as Outcome));
+      commands.forEach(({ command }, at) => onApplied(shard, decodeEntry(command), outcomes[at] as Outcome));
       return outcomes;
     };
   }
@@ -230,7 +233,9 @@ export class ServerNode {
       { clusterId, rootUid: 0, rootGid: 0, clientIds, nodeGraceMs: plan.graceMs, sessionKeepMs: plan.sessionKeepMs, defragmenter },
     );
     rules.engine(engine);
-    return { engine, book: shards.team.isCoordinator ? new NodeBook(shards.first) : null, isBusy: false, close: () => engine.close() };
+    const tier = await this.#parts.openTier?.(engine, parts, this.process);
+    const close = (): Promise<void> => tier?.close().finally(() => engine.close()) ?? engine.close();
+    return { engine, book: shards.team.isCoordinator ? new NodeBook(shards.first) : null, isBusy: false, close };
   }
 
   /** A cut takes a few round trips. With slow nodes, work and faults get in between its steps. */
@@ -249,8 +254,16 @@ export class ServerNode {
     const { servers } = this.#parts;
     const coordinator = servers.find(({ service }) => service?.book);
     await this.#call(coordinator?.process.id ?? 1, ({ service }) =>
-      Promise.all(servers.slice(0, this.process.id).map(async (one) => service?.book?.enter(one.#card))),
+      Promise.all(servers.slice(0, this.process.id).map((one) => one.#enterIn(service?.book ?? null))),
     );
+  }
+
+  /** All later nodes ask for this too. */
+  async #enterIn(book: NodeBook | null): Promise<void> {
+    if (book === null) return;
+    const entering = this.#entries.get(book) ?? book.enter(this.#card).finally(() => this.#entries.delete(book));
+    this.#entries.set(book, entering);
+    await entering;
   }
 
   /** Stands for a unary call. */

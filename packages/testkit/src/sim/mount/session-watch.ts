@@ -2,7 +2,7 @@
  * Listens between the vfs of a mount and its session: which commands are sent, what is promised to
  * be durable, what is redone after a suspension, and what is lost with a session.
  */
-import { assert } from "@cfs/core";
+import { assert, errnoByCode } from "@cfs/core";
 import { homeShardOf } from "@cfs/namespace";
 import type { LateChange, LateList } from "@cfs/vfs";
 
@@ -31,7 +31,10 @@ export function watchSession(mounted: Mounted, parts: MountNodeParts): void {
       checked(parts, () => history.promised(session.clientId, durableSeq));
       listener.onProgress(progress);
     },
-    onRejected: ({ seq, message }) => sim.fail(new SafetyViolation("no errors", `command ${seq} of mount ${node.process.id}: ${message}`)),
+    onRejected: (rejected) => {
+      if (plan.driveBytes !== undefined && rejected.errno === errnoByCode.NO_SPACE) return listener.onRejected(rejected);
+      sim.fail(new SafetyViolation("no errors", `command ${rejected.seq} of mount ${node.process.id}: ${rejected.message}`));
+    },
     onSuspended: (hasLate) => {
       if (plan.keepsSessions) sim.fail(new SafetyViolation("sessions last", `the session of mount ${node.process.id} was suspended`));
       mounted.suspensionCount++;

@@ -13,6 +13,9 @@ import type { SimProcess } from "../engine/sim-process.ts";
 import type { SimRandom } from "../engine/sim-random.ts";
 import type { Simulation } from "../engine/simulation.ts";
 
+const noBytes = new Uint8Array(0);
+/** Its `then` is a microtask without the async resource of `queueMicrotask`. */
+const now = Promise.resolve();
 const delayMinUs = 30;
 const connectTimeoutUs = 1_000_000;
 /** A side that closes waits so long for the other one's consent. */
@@ -41,7 +44,7 @@ export class SimWires {
   /** Whether nothing gets from one process to the other. */
   areApart: (one: number, other: number) => boolean = () => false;
   /** Is notified of each message that leaves. */
-  onMessage: (from: number, frames: readonly ReceivedFrame[]) => void = () => undefined;
+  onMessage: (from: number, to: number, frames: readonly ReceivedFrame[]) => void = () => undefined;
 
   constructor(sim: Simulation, random: SimRandom, reorder: Reorder | null) {
     this.sim = sim;
@@ -126,7 +129,7 @@ class SimEnd implements Connection {
   #reason: CfsError | null = null;
   #outgoing: { readonly frame: ReceivedFrame; readonly onSent: (() => void) | null }[] = [];
   /** What has not arrived, oldest first. */
-  readonly #underWay: Set<Message> = new Set();
+  readonly #underWay: Message[] = [];
   /** Nothing arrives at the other end before this. */
   #arrivesAtUs = 0;
   /** What arrived while nobody reads. */
@@ -185,9 +188,9 @@ class SimEnd implements Connection {
 
   send({ head, payload }: Frame, onSent?: () => void): void {
     if (this.#state !== "open") throw new CfsError("UNREACHABLE", `the connection to ${this.peer} is closed`);
-    const frame = { head: Uint8Array.from(head), payload: new Uint8Array(Buffer.concat(payload)) };
+    const frame = { head: Buffer.from(head), payload: payload.length === 0 ? noBytes : Buffer.concat(payload) };
     // Everything of one turn leaves together.
-    if (this.#outgoing.length === 0) queueMicrotask(() => this.flush());
+    if (this.#outgoing.length === 0) void now.then(() => this.flush());
     this.#outgoing.push({ frame, onSent: onSent ?? null });
     this.queuedBytes += frame.head.length + frame.payload.length;
   }
@@ -197,11 +200,9 @@ class SimEnd implements Connection {
     const parcels = this.#outgoing;
     this.#outgoing = [];
     this.queuedBytes = 0;
-    queueMicrotask(() => {
-      for (const { onSent } of parcels) onSent?.();
-    });
+    for (const { onSent } of parcels) if (onSent !== null) void now.then(onSent);
     const frames = parcels.map(({ frame }) => frame);
-    this.#wires.onMessage(this.#process.id, frames);
+    this.#wires.onMessage(this.#process.id, this.#other.#process.id, frames);
     this.#carry(this.#isClient ? (this.#wires.reorder?.(frames) ?? frames) : frames);
   }
 
@@ -212,10 +213,10 @@ class SimEnd implements Connection {
     const other = this.#other;
     const message = { frames, keptCount: frames.length };
     this.#arrivesAtUs = Math.max(this.#arrivesAtUs, queue.nowUs + this.#wires.delayUs());
-    this.#underWay.add(message);
+    this.#underWay.push(message);
     queue.schedule(this.#arrivesAtUs - queue.nowUs, () => {
-      this.#underWay.delete(message);
-      const kept = frames.slice(0, message.keptCount);
+      this.#underWay.shift();
+      const kept = message.keptCount === frames.length ? frames : frames.slice(0, message.keptCount);
       if (frames.length === 0 && !this.#isCut) other.#process.arriveIn(other.#life, () => other.#peerCloses());
       else if (kept.length > 0) other.#process.arriveIn(other.#life, () => other.#take(kept));
     });

@@ -1,0 +1,29 @@
+/** The one drive of a simulated server. */
+import type { EngineDrive, OwnDrives } from "@cfs/drives";
+import { Ballast, openPlain } from "@cfs/storage";
+import type { Io } from "@cfs/storage";
+
+export const endlessDriveBytes: number = 2 ** 40;
+const path = "/drive";
+const noBallast = { bytes: 0, keep: async () => undefined, drop: async () => undefined };
+
+type SimDrive = Pick<Parameters<typeof OwnDrives.open>[0], "drives" | "measure">;
+
+/** Without `sizeBytes` it reports `claimedBytes` as free, and takes writes in any case. */
+export async function openSimDrive(io: Io, driveId: string, sizeBytes: number | undefined, claimedBytes: () => number): Promise<SimDrive> {
+  for (const directory of [path, `${path}/segments`]) await io.makeDirectory(directory);
+  for (const directory of ["/", path]) await io.syncDirectory(directory);
+  const drive = { driveId, device: 0, totalBytes: sizeBytes ?? endlessDriveBytes };
+  return {
+    drives: [{ driveId, path, ballast: sizeBytes === undefined ? noBallast : await openBallast(io) }],
+    measure: async () => [{ ...drive, freeBytes: sizeBytes === undefined ? claimedBytes() : await io.freeBytes(path) }],
+  };
+}
+
+/** As `Drive.open` does it. */
+async function openBallast(io: Io): Promise<EngineDrive["ballast"]> {
+  await io.close(await io.open(`${path}/identity.json`, { ...openPlain, create: true }));
+  const ballast = await Ballast.open(io, path);
+  if ((await io.freeBytes(path)) < ballast.bytes) await ballast.drop();
+  return ballast;
+}
