@@ -3,8 +3,11 @@
  * for a failure, an exit code.
  */
 import { spawnSync } from "node:child_process";
-import { expect, test } from "vitest";
+import { beforeAll, describe, expect, test } from "vitest";
 import { families, Trace } from "@cfs/testkit/sim";
+import { readArguments } from "./sim/arguments.ts";
+
+const timeoutMs = 400_000;
 
 interface Ran {
   readonly output: string;
@@ -15,27 +18,26 @@ function sim(...args: readonly string[]): Ran {
   const script = new URL("sim.ts", import.meta.url).pathname;
   const done = spawnSync(process.execPath, ["--conditions=cfs-source", "--disable-warning=ExperimentalWarning", script, ...args], {
     encoding: "utf8",
-    timeout: 100_000,
+    timeout: timeoutMs,
   });
   return { output: done.stdout + done.stderr, status: done.status };
 }
 
-const hashOf = ({ output }: Ran): string | undefined => /^trace ([0-9a-f]{16})$/m.exec(output)?.[1];
+/** These add nothing to `feed`, which runs all their code. */
+const contained = ["sharded", "cluster", "snapshots", "trash"];
+const compared = families.filter(({ name }) => !contained.includes(name));
 
-test.each(families.map(({ name }) => name))(
-  "%s: one seed is one trace, in another process and told as a story",
-  async (name) => {
-    const elsewhere = sim(`--${name}`, "--seed", "11");
-    expect(elsewhere.status).toBe(0);
-    expect(hashOf(elsewhere)).toMatch(/^[0-9a-f]{16}$/);
-    const family = families.find((other) => other.name === name);
+describe("one seed is one trace, in another process and told as a story", () => {
+  let elsewhere: Ran;
+  beforeAll(() => void (elsewhere = sim(...compared.map(({ name }) => `--${name}`), "--seed", "11")), timeoutMs);
+
+  test.each(compared)("$name", { timeout: timeoutMs }, async (family) => {
     const trace = new Trace({ isTold: true });
-    await family?.run(11, { trace, planted: null });
-    expect(trace.hash).toBe(hashOf(elsewhere));
+    expect((await family.run(11, { trace, planted: null })).violation).toBeNull();
+    expect(elsewhere.output).toMatch(new RegExp(`^${family.name} seed 11: .*\ntrace ${trace.hash}$`, "m"));
     expect(trace.story.length).toBeGreaterThan(20);
-  },
-  120_000,
-);
+  });
+});
 
 test("different seeds are different runs", async () => {
   const hashes = await Promise.all([11, 12].map(async (seed) => (await families[0]?.run(seed, { trace: null, planted: null }))?.hash));
@@ -76,13 +78,11 @@ test.each([
   "--planted --count 0",
   "--ci --workers x",
 ])("%s means nothing and is refused in one line", (line) => {
-  const { output, status } = sim("--raft", ...line.split(" "));
-  expect(output).toMatch(/^pnpm sim: --[^\n]+\n$/);
-  expect(status).toBe(2);
+  expect(readArguments(["--raft", ...line.split(" ")])).toMatch(/^--[^\n]+$/);
 });
 
 test("a run of no seeds is not green", () => {
-  const { output, status } = sim("--raft", "--minutes", "0.0000001");
+  const { output, status } = sim("--raft", "--minutes", "0.0000001", "--workers", "1");
   expect(output).toMatch(/^raft: no seed ran/m);
   expect(status).toBe(1);
 });
@@ -92,7 +92,11 @@ test.each([
   ["a bug that nobody planted", ["--raft", "--seed", "1", "--bug", "nonsense"]],
   ["a bug that nobody planted, for the table", ["--planted", "--bug", "nonsense"]],
   ["a bug of one family for all", ["--seed", "1", "--bug", "voteTwiceInATerm"]],
-])("%s is exit code 2 and one line", (_, args) => {
-  const { output, status } = sim(...args);
+])("%s is refused in one line", (_, args) => {
+  expect(readArguments(args)).toMatch(/^[^\n]+$/);
+});
+
+test("a refusal is exit code 2 and one line", () => {
+  const { output, status } = sim("--count", "abc");
   expect([status, output.trimEnd().split("\n").length]).toEqual([2, 1]);
 });

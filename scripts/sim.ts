@@ -10,8 +10,9 @@
  * Exit code 0: seeds ran and no promise was broken (with --planted: every bug was found). 1: not
  * so. 2: the arguments mean nothing, and nothing ran.
  */
-import { parseArgs } from "node:util";
 import { families, familyOf } from "@cfs/testkit/sim";
+import { readArguments } from "./sim/arguments.ts";
+import type { Arguments } from "./sim/arguments.ts";
 import { tellSeed } from "./sim/one-seed.ts";
 import { runPlanted } from "./sim/planted.ts";
 import { runSeeds } from "./sim/many-seeds.ts";
@@ -29,6 +30,8 @@ const ciSeeds: Readonly<Record<string, number>> = {
   trash: 4,
   feed: 4,
   sites: 4,
+  full: 2,
+  tier: 4,
 };
 /** These seeds found the rare planted bugs last time. `--planted` prints the present ones. */
 const firstSeeds: Readonly<Record<string, number>> = {
@@ -55,64 +58,8 @@ const firstSeeds: Readonly<Record<string, number>> = {
   "swim mixedValue": 12,
 };
 
-/** An option that nobody knows is exit code 2, as everything that means nothing. */
-function parsed() {
-  try {
-    return parseArgs({
-      options: {
-        seed: { type: "string" },
-        from: { type: "string", default: "1" },
-        count: { type: "string" },
-        minutes: { type: "string" },
-        workers: { type: "string", default: "2" },
-        trace: { type: "boolean", default: false },
-        planted: { type: "boolean", default: false },
-        bug: { type: "string" },
-        ci: { type: "boolean", default: false },
-        help: { type: "boolean", default: false },
-        ...Object.fromEntries(families.map(({ name }) => [name, { type: "boolean", default: false } as const])),
-      },
-    });
-  } catch (reason) {
-    console.error(`pnpm sim: ${reason instanceof Error ? reason.message : String(reason)}`);
-    process.exit(2);
-  }
-}
-
-const { values } = parsed();
-
-const chosen = families.filter(({ name }) => (values as Readonly<Record<string, unknown>>)[name] === true);
-const asked = chosen.length > 0 ? chosen : families;
-const workerCount = Number(values.workers);
-
-/**
- * Why the arguments mean nothing, in one line: else they would run no seed, and look like a
- * success.
- */
-function refusal(): string | null {
-  const isWhole = (text: string): boolean => /^\d+$/.test(text) && Number.isSafeInteger(Number(text));
-  for (const name of ["seed", "from"] as const) {
-    const text = values[name];
-    if (text !== undefined && !isWhole(text)) return `--${name} wants a whole number, not "${text}"`;
-  }
-  for (const name of ["count", "workers"] as const) {
-    const text = values[name];
-    if (text !== undefined && !(isWhole(text) && Number(text) > 0)) return `--${name} wants a whole number above 0, not "${text}"`;
-  }
-  const { minutes } = values;
-  if (minutes !== undefined && !(/^\d+(\.\d+)?$/.test(minutes) && Number(minutes) > 0))
-    return `--minutes wants a number above 0, not "${minutes}"`;
-  if (values.trace && values.seed === undefined) return "--trace tells the story of one seed: say which with --seed";
-  if (values.bug !== undefined && values.seed === undefined && !values.planted) return "--bug goes with --seed or --planted";
-  const { bug } = values;
-  const strangers = asked.filter(({ planted }) => bug !== undefined && !planted.includes(bug));
-  // The table takes a bug from whichever family has it; a seed needs it in each that runs.
-  if (strangers.length > (values.planted ? asked.length - 1 : 0))
-    return `--bug ${bug} is not planted in ${strangers.map(({ name }) => name).join(", ")}`;
-  return null;
-}
-
-async function main(): Promise<boolean> {
+async function main({ values, asked }: Arguments): Promise<boolean> {
+  const workerCount = Number(values.workers);
   if (values.help) {
     console.log(
       "pnpm sim [FAMILY…] [--seed N [--trace] [--bug NAME]] [--from N] [--count N | --minutes N] [--workers N] [--planted] [--ci]\n",
@@ -141,6 +88,6 @@ async function main(): Promise<boolean> {
   return runSeeds(plan, { workerCount, minutes });
 }
 
-const refused = refusal();
-if (refused !== null) console.error(`pnpm sim: ${refused}`);
-process.exitCode = refused !== null ? 2 : (await main()) ? 0 : 1;
+const read = readArguments(process.argv.slice(2));
+if (typeof read === "string") console.error(`pnpm sim: ${read}`);
+process.exitCode = typeof read === "string" ? 2 : (await main(read)) ? 0 : 1;

@@ -34,7 +34,7 @@ export async function runPlanted(families: readonly Family[], options: PlantedOp
       rows.push(await hunt(thread, task.family, task.bug, options));
     await thread.close();
   };
-  await Promise.all(Array.from({ length: options.workerCount }, work));
+  await Promise.all(Array.from({ length: Math.min(options.workerCount, wanted.length) }, work));
   rows.sort((one, other) => one.family.localeCompare(other.family) || one.bug.localeCompare(other.bug));
   console.log("| family | planted bug | seed | broken promise |\n|---|---|---|---|");
   for (const { text } of rows) console.log(text);

@@ -88,6 +88,8 @@ async function runShare(share: Share): Promise<ShareFigures> {
 }
 
 if (!isMainThread) {
+  // Only messages leave this thread. `--seed N --trace` shows the stack.
+  Error.stackTraceLimit = 0;
   parentPort?.on("message", (share: Share) => {
     runShare(share).then(
       (figures) => parentPort?.postMessage({ kind: "end", figures } satisfies Told),
