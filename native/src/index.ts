@@ -69,3 +69,6 @@ export type { Sketch, SurveyedChunk, SurveyOptions } from "./survey.ts";
 export { FabricEndpoint, loadFabric } from "./fabric.ts";
 export { pollBeforeSleep } from "./awake.ts";
 export { isPageMemory, pageMemory, SectorCipher } from "./sector-cipher.ts";
+export { accountIds } from "./accounts.ts";
+export { GssError, gssFaults, Keytab, offerTicket } from "./gss.ts";
+export type { AcceptedTicket, GssContext, GssFault, TicketOffer } from "./gss.ts";

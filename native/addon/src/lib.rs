@@ -14,6 +14,8 @@ mod fabric;
 #[cfg(not(test))]
 mod files;
 mod fuse;
+#[cfg(not(test))]
+mod gss;
 mod local;
 #[cfg(not(test))]
 mod memory;
