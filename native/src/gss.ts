@@ -38,8 +38,16 @@ interface GssAddon {
 }
 
 /** Why a ticket or a message does not count. */
-export const gssFaults = ["expired", "replayed", "foreign", "changed", "clock", "binding", "invalid"] as const;
-export type GssFault = (typeof gssFaults)[number];
+export const gssFaultTexts = {
+  expired: "an expired ticket",
+  replayed: "a replayed ticket or call",
+  foreign: "a foreign ticket, for which the keytab has no key",
+  changed: "a changed message",
+  clock: "a ticket from a machine whose clock differs too much",
+  binding: "a ticket that was made for another connection",
+  invalid: "a token that Kerberos cannot use",
+} as const;
+export type GssFault = keyof typeof gssFaultTexts;
 
 export class GssError extends CfsError {
   readonly fault: GssFault;

@@ -70,5 +70,5 @@ export { FabricEndpoint, loadFabric } from "./fabric.ts";
 export { pollBeforeSleep } from "./awake.ts";
 export { isPageMemory, pageMemory, SectorCipher } from "./sector-cipher.ts";
 export { accountIds } from "./accounts.ts";
-export { GssError, gssFaults, Keytab, offerTicket } from "./gss.ts";
+export { GssError, gssFaultTexts, Keytab, offerTicket } from "./gss.ts";
 export type { AcceptedTicket, GssContext, GssFault, TicketOffer } from "./gss.ts";

@@ -38,7 +38,7 @@ export interface Outcome {
   readonly reply: XdrReader;
 }
 
-export async function compound(rpc: RpcClient, ...operations: Field[][]): Promise<Outcome> {
+export async function compound(rpc: Pick<RpcClient, "call">, ...operations: Field[][]): Promise<Outcome> {
   const reply = await rpc.call(programs.nfs, 4, 1, encode("", 1, operations.length, ...operations.flat()));
   const status = statusName(reply.u32());
   reply.skip(16);
@@ -59,7 +59,7 @@ export interface RawSession {
 export const channel: readonly number[] = [0, 1 << 20, 1 << 20, 8192, 8, 1, 0];
 
 /** The client has not sent RECLAIM_COMPLETE. */
-export async function beginSession(rpc: RpcClient, name: string = randomUUID(), fore = channel): Promise<RawSession> {
+export async function beginSession(rpc: Pick<RpcClient, "call">, name: string = randomUUID(), fore = channel): Promise<RawSession> {
   const { status, reply } = await compound(rpc, [op.exchangeId, 1n, name, 0, 0, 0]);
   if (status !== "OK") throw new Error(status);
   const clientId = reply.bigint();
@@ -75,7 +75,7 @@ export async function beginSession(rpc: RpcClient, name: string = randomUUID(), 
   return session;
 }
 
-export async function openSession(rpc: RpcClient, name?: string): Promise<RawSession> {
+export async function openSession(rpc: Pick<RpcClient, "call">, name?: string): Promise<RawSession> {
   const session = await beginSession(rpc, name);
   await session.send([op.reclaimComplete, 0]);
   return session;

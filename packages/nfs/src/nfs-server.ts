@@ -3,6 +3,8 @@ import { CfsError, Periodic } from "@cfs/core";
 import type { CallFigures, Clock, Logger, PeriodicWork, Random } from "@cfs/core";
 import { CallCounts } from "./call-counts.ts";
 import type { CallCount } from "./call-counts.ts";
+import { GssAcceptor } from "./kerberos/gss-acceptor.ts";
+import type { KerberosConfig } from "./kerberos/kerberos-config.ts";
 import { Grace } from "./locks/grace.ts";
 import type { LockRecords } from "./locks/grace.ts";
 import { LockRegistry } from "./locks/lock-registry.ts";
@@ -45,6 +47,7 @@ export interface NfsServerOptions {
   readonly lockHoldersMax: number;
   /** The lease of NFSv4 clients, and the longest grace period. */
   readonly leaseSeconds: number;
+  readonly kerberos?: KerberosConfig | undefined;
 }
 
 export interface ClientReport {
@@ -66,12 +69,15 @@ export interface NfsReport {
   readonly graceSeconds: number;
   readonly bufferBytes: number;
   readonly evictedConnections: number;
+  /** By reason. Only a gateway with a keytab has them. */
+  readonly kerberosRefusals?: Readonly<Record<string, number>> | undefined;
 }
 
 export class NfsServer {
   readonly #options: NfsServerOptions;
   readonly #logger: Logger;
   readonly #counts: CallCounts;
+  readonly #kerberos: GssAcceptor | null;
   readonly #locks: LockRegistry;
   readonly #waiters: LockWaiters;
   readonly #clients: ClientTable;
@@ -85,7 +91,7 @@ export class NfsServer {
     const { clock, random, records, pool } = parts;
     const logger = sparingLogger(parts.logger, clock);
     const counts = new CallCounts(parts.calls);
-    const shares = new ShareTable(parts.shares, logger);
+    const shares = new ShareTable(parts.shares, logger, options.kerberos !== undefined);
     const locks = new LockRegistry(new Grace(records, options.leaseSeconds), logger, options.lockHoldersMax);
     const waiters = new LockWaiters(locks, logger);
     const monitor = new StatusMonitor(locks, logger, records.startCount);
@@ -107,7 +113,9 @@ export class NfsServer {
       nlmProgram({ shares, locks, waiters, monitor, logger }),
       monitor,
     ];
+    this.#kerberos = options.kerberos ? new GssAcceptor({ clock, random, logger, refusals: shares.refusals }, options.kerberos) : null;
     const dispatcher = new Dispatcher({
+      kerberos: this.#kerberos,
       programs: [...this.#programs, ...portmapPrograms(this.#programs, options.port)],
       counts,
       clock,
@@ -186,6 +194,7 @@ export class NfsServer {
       graceSeconds: this.#locks.grace.secondsLeft,
       bufferBytes: this.#rpc.heldBytes,
       evictedConnections: this.#rpc.evictedCount,
+      kerberosRefusals: this.#kerberos?.refusalCounts,
     };
   }
 

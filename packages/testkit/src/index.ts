@@ -11,6 +11,7 @@ export { Guest, whyNoGuests } from "./cluster/guest.ts";
 export type { GuestOptions } from "./cluster/guest.ts";
 export { Janitor, testbedVariable } from "./cluster/janitor.ts";
 export { Kdc, whyNoKdc } from "./cluster/kdc.ts";
+export { MovableClock } from "./cluster/movable-clock.ts";
 export { driveKinds, TestDrive, whyNoDrives } from "./cluster/drive-bed.ts";
 export type { DriveKind } from "./cluster/drive-bed.ts";
 export { freePort } from "./cluster/free-port.ts";

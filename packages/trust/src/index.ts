@@ -24,3 +24,4 @@ export type { SealedKey } from "./sealed-key.ts";
 export { keyringLabel } from "./keyring.ts";
 export type { Keyring, KeyringEntry } from "./keyring.ts";
 export { isGoodVoucher, makeVoucher } from "./voucher.ts";
+export { principalProblem } from "./principal-name.ts";

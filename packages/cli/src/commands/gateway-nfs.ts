@@ -11,8 +11,10 @@ import type * as Actions from "../nfs/actions.ts";
 import {
   durabilityLevels,
   parseConnectionsMax,
+  parseFlavor,
   parseListen,
   parseNetwork,
+  parsePrincipalUser,
   parseSharePath,
   parseStopTimeout,
   squashModes,
@@ -22,7 +24,7 @@ import { newCommand } from "./command.ts";
 
 const actions = (): Promise<typeof Actions> => import("../nfs/actions.ts");
 const serverFlags = ["server", "token", "path"];
-const shareFlags = ["name", "ro", "allow", "squash", "durability"];
+const shareFlags = ["name", "ro", "allow", "squash", "durability", "sec"];
 
 const exampleFile = `
 A configuration file:
@@ -45,6 +47,7 @@ export function nfsCommand(ui: Ui): Command {
       ["cfs gateway nfs /srv/photos --allow 192.168.1.0/24", "share a directory, with the files that are in it"],
       ["cfs gateway nfs --allow 192.168.1.0/24", "share the cfs server of this machine"],
       ["cfs gateway nfs --token TOKEN --path /home", "share a directory of a cluster"],
+      ["cfs gateway nfs --keytab /etc/krb5.keytab --sec krb5p --allow '*'", "only with Kerberos, and encrypted"],
       ["cfs gateway nfs --config nfs.yaml", "several shares; see: cfs gateway nfs check --help"],
     ],
   })
@@ -80,7 +83,7 @@ export function nfsCommand(ui: Ui): Command {
     .option("--state <directory>", "what the gateway keeps over a restart (default: ~/.local/state/cfs/nfs)", flag(parsePath))
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info");
   for (const child of subcommands(() => command.opts<Actions.NfsFlags>(), ui)) command.addCommand(child);
-  return withTraceFlags(command).action(async (given: string | undefined, flags: Actions.NfsFlags) => {
+  return withTraceFlags(withKerberosFlags(command)).action(async (given: string | undefined, flags: Actions.NfsFlags) => {
     const { config, contentPath: directory = given } = flags;
     if (given !== undefined && flags.contentPath !== undefined) throw new UsageError("name a directory or --content-path, not both");
     const excluded = config !== undefined ? [...serverFlags, ...shareFlags] : directory !== undefined ? serverFlags : [];
@@ -104,6 +107,13 @@ export function nfsCommand(ui: Ui): Command {
   });
 }
 
+function withKerberosFlags(command: Command): Command {
+  return command
+    .option("--keytab <file>", "offer Kerberos, with the key of nfs/HOST in this file", flag(parsePath))
+    .option("--sec <flavour>", "the weakest that clients may use: sys (default), krb5, krb5i or krb5p", flag(parseFlavor))
+    .option("--principal <mapping>", "PRINCIPAL=USER or PRINCIPAL=UID:GID; can be repeated", repeatedFlag(parsePrincipalUser));
+}
+
 function subcommands(flags: () => Actions.NfsFlags, ui: Ui): Command[] {
   return [
     newCommand({
@@ -115,7 +125,7 @@ function subcommands(flags: () => Actions.NfsFlags, ui: Ui): Command[] {
       .addHelpText("after", exampleFile)
       .action(async (file: string | undefined = flags().config) => {
         if (file === undefined) throw new UsageError("the file is missing", "see: cfs gateway nfs check --help");
-        (await actions()).check(file, ui);
+        await (await actions()).check(file, ui);
       }),
     newCommand({
       name: "schema",

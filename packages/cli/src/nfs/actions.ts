@@ -4,7 +4,7 @@ import { homedir } from "node:os";
 import { resolve } from "node:path";
 import { CfsError, formatBytes, formatCount, jsonLogger, shownText } from "@cfs/core";
 import type { LogLevel } from "@cfs/core";
-import { askGateway, checkPlaces, exitAfter, startNfsGateway } from "@cfs/nfs/gateway";
+import { askGateway, checkKerberos, checkPlaces, exitAfter, startNfsGateway } from "@cfs/nfs/gateway";
 import type { GatewayReport, ShareConfig } from "@cfs/nfs/gateway";
 import { startTraces } from "@cfs/traces";
 import { configText } from "../input/config-file.ts";
@@ -28,6 +28,7 @@ export interface NfsFlags extends Overrides {
   readonly allow?: readonly string[];
   readonly squash?: ShareConfig["squash"];
   readonly durability?: ShareConfig["durability"];
+  readonly sec?: ShareConfig["sec"];
   readonly logLevel: LogLevel;
 }
 
@@ -41,7 +42,7 @@ export function configOfFile(file: string, flags: Overrides): NfsConfig {
 
 export function configOfFlags(source: string | ServerAddress, flags: NfsFlags): NfsConfig {
   const { name, path, squash, durability, allow = [] } = flags;
-  const rules = { squash, durability, "read-only": flags.ro, allow: [...new Set([...allow, ...ownMachine])] };
+  const rules = { squash, durability, sec: flags.sec, "read-only": flags.ro, allow: [...new Set([...allow, ...ownMachine])] };
   const file =
     typeof source === "string" && flags.contentPath !== undefined
       ? {
@@ -94,10 +95,11 @@ export async function serve(config: NfsConfig, flags: NfsFlags, ui: Ui): Promise
   await gateway[Symbol.asyncDispose]();
 }
 
-export function check(file: string, ui: Ui): void {
+export async function check(file: string, ui: Ui): Promise<void> {
   const config = configOfFile(file, {});
   try {
     checkPlaces(config);
+    await checkKerberos(config.kerberos);
   } catch (reason) {
     named(reason);
   }
@@ -109,7 +111,7 @@ export function check(file: string, ui: Ui): void {
         share.isReadOnly ? "read" : "write",
         share.squash,
         share.durability,
-        share.allow.join(" "),
+        [...share.allow, ...(share.sec === undefined ? [] : [`(sec=${share.sec})`])].join(" "),
         sourceText(share, config),
       ]),
     );

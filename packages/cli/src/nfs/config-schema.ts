@@ -7,11 +7,13 @@ import { parseDuration, parseServers, parseSize } from "../input/parse.ts";
 import {
   durabilityLevels,
   parseConnectionsMax,
+  parseFlavor,
   parseListen,
   parseMetrics,
   parseNetwork,
   parseSharePath,
   parseStopTimeout,
+  parseUser,
   squashModes,
 } from "./values.ts";
 import type { Listen } from "./values.ts";
@@ -30,6 +32,7 @@ export interface ShareEntry {
   readonly "anonymous-gid"?: number | undefined;
   readonly allow?: string[] | undefined;
   readonly "privileged-ports": boolean;
+  readonly sec?: ReturnType<typeof parseFlavor> | undefined;
   readonly durability?: (typeof durabilityLevels)[number] | undefined;
 }
 
@@ -44,6 +47,8 @@ export interface ConfigFile {
   readonly "trace-ratio"?: number | undefined;
   readonly "trace-limit"?: number | undefined;
   readonly lease: number;
+  readonly keytab?: string | undefined;
+  readonly principals?: Readonly<Record<string, string>> | undefined;
   readonly stores: Readonly<Record<string, StoreEntry>>;
   readonly shares: readonly ShareEntry[];
 }
@@ -105,6 +110,9 @@ const share = keys({
     .optional()
     .describe("Addresses, networks or '*'. Default: this machine."),
   "privileged-ports": yesOrNo.default(false).describe("Accept only calls from ports below 1024."),
+  sec: parsed(parseFlavor, "expected one flavour, the weakest that clients may use")
+    .optional()
+    .describe("The weakest flavour: sys (default), krb5, krb5i or krb5p."),
   durability: z.enum(durabilityLevels).optional().describe("Default: the best level that the stores have."),
 });
 
@@ -122,6 +130,11 @@ export const configSchema: z.ZodType<ConfigFile> = keys({
     .refine((ms) => ms >= 5000 && ms <= 3_600_000, "expected 5s to 1h")
     .prefault("60s")
     .describe("The lease of NFSv4, and the longest grace period."),
+  keytab: parsed(uncheckedPath).optional().describe("A file with the key of nfs/HOST. With it, the gateway offers Kerberos."),
+  principals: z
+    .record(z.string(), parsed(parseUser), "expected users by their principals")
+    .optional()
+    .describe("The user, or UID:GID, of single principals."),
   stores: z.record(z.string(), store, "expected stores by their names").default({}),
   shares: z.array(share, "expected a list of shares").min(1, "expected at least one share"),
 });

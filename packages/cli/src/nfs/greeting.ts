@@ -4,7 +4,7 @@ import { hostname, networkInterfaces } from "node:os";
 import { shellWord, shownText } from "@cfs/core";
 import type { GatewayConfig, NfsGateway, ServedShare, ShareConfig } from "@cfs/nfs/gateway";
 import { formatAddress } from "../input/parse.ts";
-import { nfsPort, ownMachine } from "./values.ts";
+import { nfsPort, ownMachine, securityFlavors } from "./values.ts";
 
 export function sourceText({ source }: ShareConfig, { stores }: GatewayConfig): string {
   if ("directory" in source) return `the files in ${shownText(source.directory)}`;
@@ -25,15 +25,21 @@ export function greeting(config: GatewayConfig, gateway: NfsGateway, hasFile: bo
     const remedy = share.allow.every((network) => ownMachine.includes(network))
       ? setting("allow", "NETWORK")
       : setting("listen", String(port));
-    const host =
+    const { sec = "sys" } = share;
+    const address =
       config.host === null || ["0.0.0.0", "::"].includes(config.host) ? (isLocal ? "127.0.0.1" : addressFor(share)) : config.host;
+    // A client finds the principal of the gateway by its name.
+    const host = sec === "sys" ? address : hostname();
+    const words = [...(sec === "sys" ? [] : [`sec=${sec}`]), ...(port === nfsPort ? [] : [`port=${port}`])];
+    const warning = sec === "sys" ? `; ALSO WITHOUT KERBEROS, to change that use ${setting("sec", "krb5p")}` : "";
     lines.push(
       "",
       `${shownText(share.name)}${share.isReadOnly ? " (read-only)" : ""}`,
       `  shows    ${sourceText(share, config)}`,
       `  clients  ${isLocal ? `only this machine; for others use ${remedy}` : share.allow.join(", ")}`,
       `  users    ${usersText(share, gateway.shares[index] as ServedShare, setting("squash", "none"))}`,
-      `  mount    sudo mount -t nfs ${port === nfsPort ? "" : `-o port=${port} `}${shellWord(`${host.includes(":") ? `[${host}]` : host}:${share.name}`)} /mnt`,
+      ...(config.kerberos ? [`  sec      ${securityFlavors.slice(securityFlavors.indexOf(sec)).join(", ")}${warning}`] : []),
+      `  mount    sudo mount -t nfs ${words.length === 0 ? "" : `-o ${words.join(",")} `}${shellWord(`${host.includes(":") ? `[${host}]` : host}:${share.name}`)} /mnt`,
     );
   });
   const lacks = (program: string): boolean => gateway.unannounced?.includes(program) ?? true;
@@ -48,6 +54,7 @@ export function greeting(config: GatewayConfig, gateway: NfsGateway, hasFile: bo
 }
 
 function usersText(share: ShareConfig, { squash, anonymousUid, rootMay }: ServedShare, remedy: string): string {
+  if ((share.sec ?? "sys") !== "sys" && squash !== "all") return "a principal acts as its user on this machine, or else as nobody";
   if (squash === "none") return "all users keep their ids, also root";
   const who = squash === "all" ? `all users act as user ${anonymousUid}` : `root of a client acts as user ${anonymousUid}`;
   const limit = rootMay === "nothing" ? ", who CANNOT READ here" : rootMay === "read" && !share.isReadOnly ? ", who CANNOT WRITE here" : "";

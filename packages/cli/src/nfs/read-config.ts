@@ -5,6 +5,7 @@ import { resolve } from "node:path";
 import { typedPath } from "@cfs/core";
 import type { GatewayConfig, ShareConfig, StoreConfig } from "@cfs/nfs/gateway";
 import type { TraceOptions } from "@cfs/traces";
+import { principalProblem } from "@cfs/trust";
 import { isScalar, visit } from "yaml";
 import { checked, type Complain, parseYaml } from "../input/config-file.ts";
 import { configSchema } from "./config-schema.ts";
@@ -18,6 +19,8 @@ export type NfsConfig = GatewayConfig & TraceOptions;
 export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state">, TraceOptions {
   readonly maxConnections?: number;
   readonly stopTimeout?: number;
+  readonly keytab?: string;
+  readonly principal?: readonly (readonly [principal: string, user: string])[];
 }
 
 /** Relative paths begin at the directory of the file. */
@@ -63,9 +66,23 @@ export function configOf(value: unknown, base: string, overrides: Overrides, com
     traceRatio: overrides.traceRatio ?? file["trace-ratio"],
     traceLimit: overrides.traceLimit ?? file["trace-limit"],
     leaseSeconds: Math.ceil(file.lease / 1000),
+    kerberos: kerberosOf(file, base, overrides, complain),
     stores,
     shares,
   };
+}
+
+function kerberosOf(file: ConfigFile, base: string, overrides: Overrides, complain: Complain): GatewayConfig["kerberos"] {
+  const users = { ...file.principals, ...Object.fromEntries(overrides.principal ?? []) };
+  for (const principal of Object.keys(users)) {
+    const problem = principal.includes("*") ? "expected one principal without *" : principalProblem(principal);
+    if (problem !== null) complain(["principals", principal], problem);
+  }
+  if (overrides.keytab !== undefined) return { keytab: resolve(overrides.keytab), users };
+  if (file.keytab !== undefined) return { keytab: pathAt(base, file.keytab), users };
+  const missing = 'Kerberos needs the keys of the gateway: --keytab FILE, or "keytab" in the configuration';
+  for (const [index, { sec = "sys" }] of file.shares.entries()) if (sec !== "sys") complain(["shares", index, "sec"], missing);
+  return Object.keys(users).length > 0 ? complain([file.principals === undefined ? "principal" : "principals"], missing) : undefined;
 }
 
 function pathAt(base: string, text: string): string {
@@ -94,6 +111,7 @@ function shareOf(entry: ShareEntry, stores: GatewayConfig["stores"], base: strin
     anonymousUid: entry["anonymous-uid"] ?? null,
     anonymousGid: entry["anonymous-gid"] ?? null,
     needsPrivilegedPort: entry["privileged-ports"],
+    sec: entry.sec,
   };
 }
 

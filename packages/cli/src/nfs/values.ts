@@ -3,10 +3,12 @@ import { isIP } from "node:net";
 import { homedir } from "node:os";
 import { join } from "node:path";
 import { countBetween, parseAddress, parseDuration, UsageError } from "../input/parse.ts";
+import { parsePrincipal } from "../input/principal.ts";
 
 export const nfsPort = 2049;
 export const squashModes = ["none", "root", "all"] as const;
 export const durabilityLevels = ["memory", "local", "replicated"] as const;
+export const securityFlavors = ["sys", "krb5", "krb5i", "krb5p"] as const;
 export const ownMachine: readonly string[] = ["127.0.0.1", "::1"];
 
 export interface Listen {
@@ -43,6 +45,27 @@ export function parseSharePath(text: string): string {
   const isWrong = (name: string): boolean => name === "." || name === ".." || name.includes("\0") || Buffer.byteLength(name) > 255;
   if (text === "" || names.some(isWrong) || Buffer.byteLength(text) > 1000) throw new UsageError(`"${text}" is not a path such as /photos`);
   return `/${names.join("/")}`;
+}
+
+export function parseFlavor(text: string): (typeof securityFlavors)[number] {
+  const flavor = securityFlavors.find((name) => name === text.trim().toLowerCase());
+  if (flavor !== undefined) return flavor;
+  throw new UsageError(`"${text}" is not a flavour; name the weakest one that clients may use: ${securityFlavors.join(", ")}`);
+}
+
+/** The name of a user, or UID:GID. */
+export function parseUser(given: string): string {
+  const text = given.trim();
+  const isPair = /^\d+:\d+$/.test(text) && text.split(":").every((id) => Number(id) < 0xffff_ffff);
+  if (isPair || /^(?!\d+$)[^:\p{C}]{1,255}$/u.test(text)) return text;
+  throw new UsageError(`"${text}" is not a user; expected a name, or UID:GID such as 1000:1000`);
+}
+
+/** PRINCIPAL=USER. */
+export function parsePrincipalUser(text: string): readonly [principal: string, user: string] {
+  const at = text.lastIndexOf("=");
+  if (at < 0) throw new UsageError(`"${text}" names no user; expected PRINCIPAL=USER, such as alice@EXAMPLE.COM=alice`);
+  return [parsePrincipal(text.slice(0, at)), parseUser(text.slice(at + 1))];
 }
 
 /** 0 means as many as the limit of open files allows. */

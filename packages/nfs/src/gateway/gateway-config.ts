@@ -2,6 +2,8 @@
  * What an NFS gateway serves, after the command line or the file was checked. Paths are absolute.
  */
 import type { ServerAddress } from "@cfs/rpc";
+import type { Flavor } from "../kerberos/flavors.ts";
+import type { KerberosConfig } from "../kerberos/kerberos-config.ts";
 
 export type StoreConfig =
   | { readonly type: "memory"; readonly sizeBytes: number }
@@ -26,6 +28,8 @@ export interface ShareConfig {
   readonly anonymousGid: number | null;
   readonly allow: readonly string[];
   readonly needsPrivilegedPort: boolean;
+  /** The weakest flavour that it takes. Default: sys. */
+  readonly sec?: Flavor | undefined;
   /** Every level but "memory" is what the stores give anyway. */
   readonly durability: "memory" | "local" | "replicated";
 }
@@ -48,6 +52,7 @@ export interface GatewayConfig {
   readonly connectionsMax: number;
   readonly stopTimeoutMs: number;
   readonly leaseSeconds: number;
+  readonly kerberos?: KerberosConfig | undefined;
   readonly stores: ReadonlyMap<string, StoreConfig>;
   readonly shares: readonly ShareConfig[];
 }

@@ -17,6 +17,9 @@ export function addGatewayMetrics(set: MetricSet, newReport: () => GatewayReport
   byCall("cfs_nfs_calls_total", "Calls that were answered", "count");
   byCall("cfs_nfs_call_seconds_total", "The time of these calls", "seconds");
   set.counter("cfs_nfs_evicted_connections_total", "Connections that were closed at a limit", () => report().evictedConnections);
+  set.counter("cfs_nfs_kerberos_refusals_total", "Tickets and calls that were refused, by reason", () =>
+    Object.entries(report().kerberosRefusals ?? {}).map(([reason, count]) => [{ reason }, count]),
+  );
   set.gauge("cfs_nfs_connections", "Open connections", () => total("connections"));
   set.gauge("cfs_nfs_locks", "Locks that clients hold", () => total("locks"));
   set.gauge("cfs_nfs_grace_seconds", "How long new locks still wait", () => report().graceSeconds);

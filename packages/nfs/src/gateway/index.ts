@@ -4,6 +4,7 @@ export { askGateway } from "./gateway-control.ts";
 export type { GatewayReport } from "./gateway-control.ts";
 export { checkPlaces, startNfsGateway } from "./nfs-gateway.ts";
 export type { NfsGateway, ServedShare } from "./nfs-gateway.ts";
+export { checkKerberos } from "../kerberos/kerberos-config.ts";
 export { exitAfter } from "@cfs/native";
 export { version as nfsPackFormat } from "../store/pack-format.ts";
 export { version as nfsLogFormat } from "../store/log-format.ts";

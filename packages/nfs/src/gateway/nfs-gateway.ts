@@ -11,6 +11,7 @@ import { pollBeforeSleep } from "@cfs/native";
 import type { Time } from "@cfs/vfs";
 import { poolThreadsPerDisk } from "../directory/pool-share.ts";
 import { canActAsOthers } from "../directory/system-calls.ts";
+import { checkKerberos } from "../kerberos/kerberos-config.ts";
 import { NfsServer } from "../nfs-server.ts";
 import { BufferPool } from "../rpc/buffer-pool.ts";
 import { mayExecute, mayRead, mayWrite } from "../shares/file-tree.ts";
@@ -76,6 +77,7 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
   checkPlaces(config);
   // libuv reads this when it first needs a thread. The gateway keeps four for its own files.
   process.env["UV_THREADPOOL_SIZE"] ??= String(4 + poolThreadsPerDisk * new Set(config.shares.map(({ source }) => storageOf(source))).size);
+  await checkKerberos(config.kerberos);
   await makePrivateDirectory(stateDirectory);
   const other = await askGateway(config);
   if (other !== null) {

@@ -18,7 +18,9 @@ test("waits for no answer to a result, and keeps only the newest connections", a
   for (let count = 0; count < 70; count++) {
     const args = new XdrReader(Buffer.from(request, "latin1"));
     // UNLOCK_MSG is 9, and UNLOCK_RES is 14.
-    expect(await procedures[9]?.run({ peer, credentials: null, args, reply: new XdrWriter(), storage: null })).toBe("GRANTED");
+    expect(await procedures[9]?.run({ peer, credentials: null, principal: null, args, reply: new XdrWriter(), storage: null })).toBe(
+      "GRANTED",
+    );
   }
   expect(call.mock.calls.map(([, , procedure]) => procedure)).toEqual(Array.from({ length: 70 }, () => 14));
   expect(dispose).toHaveBeenCalledTimes(6);

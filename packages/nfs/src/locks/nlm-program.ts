@@ -55,7 +55,11 @@ export function nlmProgram(parts: NlmParts): Program {
 async function answer(parts: NlmParts, call: Call, handler: Handler): Promise<NlmStatus> {
   const { mark } = call.reply.string(call.args.string(objectBytesMax));
   call.reply.u32(0);
-  const status = await handler(parts, call).catch((reason: unknown) => byStatus[statusOf(reason, parts.logger)] ?? "FAILED");
+  // The lock service of Linux sends AUTH_SYS also for a mount with Kerberos.
+  const exempt = { ...call, isExempt: true };
+  const status = await handler(parts, parts.shares.hasKerberos ? exempt : call).catch(
+    (reason: unknown) => byStatus[statusOf(reason, parts.logger)] ?? "FAILED",
+  );
   call.reply.patch(mark, nlmStatuses.indexOf(status));
   return status;
 }

@@ -9,9 +9,11 @@ import { RecentMap } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
 import type { CallCounts } from "../call-counts.ts";
+import { senderOf } from "../kerberos/flavors.ts";
+import type { Principal } from "../kerberos/flavors.ts";
 import { andThen } from "../shares/file-tree.ts";
-import { acceptStatus, beginReply, readCall } from "./message-format.ts";
-import type { CallHeader, Credentials } from "./message-format.ts";
+import { acceptStatus, authDenial, authStatus, beginReply, readCall } from "./message-format.ts";
+import type { CallHeader, Credentials, GssCredential } from "./message-format.ts";
 import { XdrError, XdrReader, XdrWriter } from "./xdr-format.ts";
 
 export interface Peer {
@@ -26,6 +28,10 @@ export interface Peer {
 export interface Call {
   readonly peer: Peer;
   readonly credentials: Credentials | null;
+  /** Null without Kerberos. With it, the credentials are those of the principal's user. */
+  readonly principal: Principal | null;
+  /** The flavour that a share demands does not count for this call. */
+  readonly isExempt?: boolean;
   /** Its memory is borrowed until the procedure has ended. */
   readonly args: XdrReader;
   readonly reply: XdrWriter;
@@ -48,7 +54,16 @@ export interface Program {
   readonly procedures: Readonly<Record<number, Procedure>>;
 }
 
+/** Runs a call whose sender is known. */
+export type Serve = (args: XdrReader, credentials: Credentials | null, principal: Principal | null) => Awaitable<XdrWriter>;
+
+export interface GssLayer {
+  answer(header: CallHeader, gss: GssCredential, args: XdrReader, peer: Peer, serve: Serve): Promise<XdrWriter>;
+}
+
 export interface DispatcherParts {
+  /** Null without a keytab. */
+  readonly kerberos: GssLayer | null;
   readonly programs: readonly Program[];
   readonly counts: CallCounts;
   readonly clock: Clock;
@@ -74,15 +89,29 @@ export class Dispatcher {
     const args = new XdrReader(message);
     const header = readCall(args);
     if (header instanceof XdrWriter) return header;
-    const { xid, credentials } = header;
+    if (header.gss === undefined) return this.#serve(header, peer, args, header.credentials, null);
+    const { kerberos, logger } = this.#parts;
+    if (kerberos !== null) return kerberos.answer(header, header.gss, args, peer, this.#serve.bind(this, header, peer));
+    logger.info("a client has tried Kerberos, which needs --keytab", { client: peer.address });
+    return authDenial(header.xid, authStatus.badCredential);
+  }
+
+  #serve(
+    header: CallHeader,
+    peer: Peer,
+    args: XdrReader,
+    credentials: Credentials | null,
+    principal: Principal | null,
+  ): Awaitable<XdrWriter> {
+    const { xid } = header;
     const program = this.#parts.programs.find(({ number, version }) => number === header.program && version === header.version);
     if (program === undefined) return this.#unknown(header);
     if (peer.localAddress === null && !program.allowsUdp) return beginReply(xid, acceptStatus.noProgram);
     const procedure = header.procedure === 0 ? nullProcedure : program.procedures[header.procedure];
     if (procedure === undefined) return beginReply(xid, acceptStatus.noProcedure);
-    const call = { peer, credentials, args, reply: beginReply(xid, acceptStatus.success), storage: null };
+    const call = { peer, credentials, principal, args, reply: beginReply(xid, acceptStatus.success), storage: null };
     if (procedure.mustRunOnce !== true) return this.#run(program, procedure, call);
-    const key = `${peer.address} ${peer.port} ${xid} ${header.procedure} ${credentials?.uid} ${crc32(args.rest)}`;
+    const key = `${peer.address} ${peer.port} ${xid} ${header.procedure} ${credentials?.uid} ${crc32(args.rest)} ${senderOf(principal)}`;
     const atMs = this.#parts.clock.monotonicMs();
     const kept = this.#replies.get(key);
     if (kept !== undefined && atMs - kept.atMs < keptReplyMs) return andThen(kept.text, (text) => new XdrWriter().fixed(text));

@@ -1,5 +1,5 @@
 /**
- * The headers of ONC RPC calls and replies (RFC 5531), with AUTH_NONE and AUTH_SYS.
+ * The headers of ONC RPC calls and replies (RFC 5531), with AUTH_NONE, AUTH_SYS and RPCSEC_GSS.
  *
  * A written message begins with a free word for its record mark.
  */
@@ -8,6 +8,11 @@ import { XdrError, XdrReader, XdrWriter } from "./xdr-format.ts";
 export const programs = { portmap: 100_000, nfs: 100_003, mount: 100_005, nlm: 100_021, nsm: 100_024 } as const;
 export const acceptStatus = { success: 0, noProgram: 1, wrongVersion: 2, noProcedure: 3, garbage: 4, systemError: 5 } as const;
 export const authSys = 1;
+export const authGss = 6;
+export const authStatus = { badCredential: 1, noContext: 13, endedContext: 14 } as const;
+export const gssStep = { data: 0, begin: 1, goOn: 2, destroy: 3 } as const;
+/** What `beginReply` writes. */
+export const replyHeadBytes = 28;
 
 export interface Credentials {
   readonly uid: number;
@@ -15,13 +20,25 @@ export interface Credentials {
   readonly groups: readonly number[];
 }
 
+/** RFC 2203, section 5. Nothing of it is checked yet. */
+export interface GssCredential {
+  readonly step: number;
+  readonly sequence: number;
+  readonly service: number;
+  readonly handle: string;
+  /** The message up to its verifier. */
+  readonly signed: Buffer;
+  readonly signature: Buffer;
+}
+
 export interface CallHeader {
   readonly xid: number;
   readonly program: number;
   readonly version: number;
   readonly procedure: number;
-  /** Null for AUTH_NONE. */
+  /** Of AUTH_SYS. */
   readonly credentials: Credentials | null;
+  readonly gss?: GssCredential;
 }
 
 const authBytesMax = 400;
@@ -36,16 +53,25 @@ export function readCall(reader: XdrReader): CallHeader | XdrWriter {
   const version = reader.u32();
   const procedure = reader.u32();
   try {
-    const flavor = reader.upTo(authSys);
+    const flavor = reader.u32();
     const body = reader.bytes(authBytesMax);
+    if (flavor === authGss) return { xid, program, version, procedure, credentials: null, gss: readGss(new XdrReader(body), reader) };
+    if (flavor > authSys) return authDenial(xid, authStatus.badCredential);
     reader.u32();
     reader.skip(reader.upTo(authBytesMax));
     return { xid, program, version, procedure, credentials: flavor === authSys ? readCredentials(new XdrReader(body)) : null };
   } catch (reason) {
     if (!(reason instanceof XdrError)) throw reason;
-    // AUTH_ERROR, AUTH_BADCRED.
-    return denial(xid).u32(1).u32(1);
+    return authDenial(xid, authStatus.badCredential);
   }
+}
+
+function readGss(body: XdrReader, message: XdrReader): GssCredential {
+  if (body.u32() !== 1) throw new XdrError("only version 1 of RPCSEC_GSS is known");
+  const signed = message.passed;
+  message.u32();
+  const signature = message.bytes(authBytesMax);
+  return { step: body.upTo(gssStep.destroy), sequence: body.u32(), service: body.u32(), handle: body.string(), signed, signature };
 }
 
 export function readCredentials(reader: XdrReader): Credentials {
@@ -56,6 +82,15 @@ export function readCredentials(reader: XdrReader): Credentials {
 
 function denial(xid: number): XdrWriter {
   return new XdrWriter().u32(0).u32(xid).u32(1).u32(1);
+}
+
+export function authDenial(xid: number, status: number): XdrWriter {
+  return denial(xid).u32(1).u32(status);
+}
+
+/** The status comes next. */
+export function beginSignedReply(xid: number, signature: string): XdrWriter {
+  return new XdrWriter().u32(0).u32(xid).u32(1).u32(0).u32(authGss).string(signature);
 }
 
 export function beginReply(xid: number, status: number): XdrWriter {

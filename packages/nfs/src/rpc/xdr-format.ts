@@ -33,6 +33,11 @@ export class XdrReader {
     return this.#bytes.subarray(this.#at);
   }
 
+  /** What has been read. */
+  get passed(): Buffer {
+    return this.#bytes.subarray(0, this.#at);
+  }
+
   /** Passes bytes and their padding, and returns where they begin. */
   skip(lengthBytes: number): number {
     const begin = this.#at;
@@ -140,6 +145,10 @@ export class XdrWriter {
     return this;
   }
 
+  wordAt(mark: number): number {
+    return this.#bytes.readUInt32BE(mark);
+  }
+
   u32(value: number): this {
     return this.patch(this.#reserve(4), value);
   }
@@ -183,7 +192,11 @@ export class XdrWriter {
 
   /** Writes the data with its length. The writer owns it from now on. */
   attach(data: Attachment): this {
-    this.u32(data.lengthBytes);
+    return this.u32(data.lengthBytes).append(data);
+  }
+
+  /** As `attach`, without the length. Something must have been written before. */
+  append(data: Attachment): this {
     this.#attached.push({ at: this.#at, data });
     this.#attachedBytes += data.lengthBytes;
     return this.#pad(data.lengthBytes);

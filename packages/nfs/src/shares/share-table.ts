@@ -2,6 +2,10 @@
 import { RecentMap } from "@cfs/core";
 import type { Logger } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
+import { nobody } from "../kerberos/accounts.ts";
+import { flavorsFrom, isWeaker, senderOf } from "../kerberos/flavors.ts";
+import type { Flavor } from "../kerberos/flavors.ts";
+import { KerberosRefusals } from "../kerberos/refusals.ts";
 import type { Call, Peer } from "../rpc/dispatcher.ts";
 import { refusal, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
@@ -18,19 +22,46 @@ export interface Located {
 
 export class ShareTable {
   readonly list: readonly Share[];
+  readonly refusals: KerberosRefusals;
+  readonly hasKerberos: boolean;
   readonly #logger: Logger;
   readonly #verified = new RecentMap<string, Located>(16_384);
 
-  constructor(list: readonly Share[], logger: Logger) {
+  constructor(list: readonly Share[], logger: Logger, hasKerberos: boolean) {
+    this.refusals = new KerberosRefusals(logger);
+    this.hasKerberos = hasKerberos;
     this.list = list;
     this.#logger = logger;
   }
 
-  /** Checks the handle and the client, but not whether the file exists. */
+  /** Checks the handle, the client and its flavour, but not whether the file exists. */
   locate(handle: string, call: Call): Located {
-    const located = this.#verified.get(handle) ?? this.#verified.set(handle, this.#verify(handle));
-    if (!located.share.allows(call.peer)) this.refuse([located.share], call.peer);
-    return located;
+    const located = this.#find(handle);
+    const { share } = located;
+    if (!share.allows(call.peer)) this.refuse([share], call.peer);
+    if (!isWeaker(call.principal, share.sec) || call.isExempt === true) return located;
+    this.refusals.add("weak", { client: call.peer.address, sender: senderOf(call.principal), share: share.options.name, needs: share.sec });
+    throw refusal("WRONGSEC");
+  }
+
+  /** Null stands for the directories above the shares. */
+  flavorsOf(share: Share | null): readonly Flavor[] {
+    return this.hasKerberos ? flavorsFrom(share?.sec ?? "sys") : ["sys"];
+  }
+
+  /**
+   * For what a client asks before it knows the flavour of a share (RFC 2623, section 2.3.2). A call
+   * that is too weak passes as nobody. With "top", it passes only for the top directory.
+   */
+  exempt(handle: string, call: Call, where: "top" | "anywhere"): Call {
+    if (!this.hasKerberos) return call;
+    const { share, id } = this.#find(handle);
+    const isExempt = isWeaker(call.principal, share.sec) && (where === "anywhere" || id === share.root);
+    return isExempt ? { ...call, credentials: nobody, isExempt } : call;
+  }
+
+  #find(handle: string): Located {
+    return this.#verified.get(handle) ?? this.#verified.set(handle, this.#verify(handle));
   }
 
   #verify(handle: string): Located {
@@ -70,6 +101,11 @@ export class ShareTable {
 
   openRoot(share: Share, call: Call): Awaitable<SharedFile> {
     return this.open(share.handleOf(share.root), call);
+  }
+
+  /** As `openRoot`, with any flavour. */
+  showRoot(share: Share, call: Call): Awaitable<SharedFile> {
+    return this.openRoot(share, this.exempt(share.handleOf(share.root), call, "top"));
   }
 
   /** How many sessions with servers have been lost. */

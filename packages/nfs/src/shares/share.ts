@@ -10,6 +10,7 @@ import { BlockList, isIP } from "node:net";
 import { assert, RecentMap } from "@cfs/core";
 import type { CallFigures, Random } from "@cfs/core";
 import type { Caller } from "@cfs/vfs";
+import type { Flavor } from "../kerberos/flavors.ts";
 import type { Peer } from "../rpc/dispatcher.ts";
 import type { Credentials } from "../rpc/message-format.ts";
 import type { FileId, FileTree } from "./file-tree.ts";
@@ -26,6 +27,8 @@ export interface ShareOptions {
   readonly allow: readonly string[];
   /** Calls must come from a port below 1024, which only root of the client can use. */
   readonly needsPrivilegedPort: boolean;
+  /** The weakest flavour that it takes. Default: sys. */
+  readonly sec?: Flavor | undefined;
   /** Changes of names and attributes are durable before their reply. */
   readonly syncsChanges: boolean;
 }
@@ -65,6 +68,7 @@ export class Share {
   /** The name as bytes. */
   readonly path: string;
   readonly tag: string;
+  readonly sec: Flavor;
   readonly calls: CallFigures | undefined;
   readonly #sign: (id: FileId) => string;
   readonly #random: Random;
@@ -78,6 +82,7 @@ export class Share {
     this.tree = tree;
     this.root = root;
     this.calls = calls;
+    this.sec = options.sec ?? "sys";
     this.path = Buffer.from(options.name).toString("latin1");
     this.tag = tagOf(this.path);
     this.#sign = hmacWith(

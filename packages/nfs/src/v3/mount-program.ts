@@ -3,9 +3,11 @@
  * own mounts. The gateway's own machine sees everything.
  */
 import type { Logger } from "@cfs/core";
+import { flavorNumbers } from "../kerberos/flavors.ts";
 import type { Call, Peer, Program } from "../rpc/dispatcher.ts";
-import { authSys, programs } from "../rpc/message-format.ts";
+import { programs } from "../rpc/message-format.ts";
 import type { ShareTable } from "../shares/share-table.ts";
+import type { SharedFile } from "../shares/shared-file.ts";
 import { refusal, statusNumbers, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
 
@@ -39,8 +41,9 @@ export class MountProgram implements Program {
     const { address } = call.peer;
     const path = call.args.string(pathBytesMax);
     try {
-      const handle = await this.#handleOf(path, call);
-      call.reply.u32(statusNumbers.OK).string(handle).words([authSys]);
+      const { handle, share } = await this.#directoryAt(path, call);
+      const flavors = this.#shares.flavorsOf(share).map((flavor) => flavorNumbers[flavor]);
+      call.reply.u32(statusNumbers.OK).string(handle).words(flavors);
       this.#forget(address, path);
       if (this.mounts.push({ address, path }) > mountsMax) this.mounts.shift();
       return "OK";
@@ -51,7 +54,7 @@ export class MountProgram implements Program {
     }
   }
 
-  async #handleOf(path: string, call: Call): Promise<string> {
+  async #directoryAt(path: string, call: Call): Promise<SharedFile> {
     const names = namesOf(path);
     const share = this.#shares.list.find((one) => namesOf(one.path).every((name, index) => name === names[index]));
     if (share === undefined) {
@@ -59,10 +62,10 @@ export class MountProgram implements Program {
       this.#logger.warn("a client asked for a share that does not exist", { client: call.peer.address, path, shares });
       throw refusal("NOENT");
     }
-    let file = await this.#shares.openRoot(share, call);
+    let file = await this.#shares.showRoot(share, call);
     for (const name of names.slice(namesOf(share.path).length)) file = await file.lookup(name);
     if (file.status.kind !== "directory") throw refusal("NOTDIR");
-    return file.handle;
+    return file;
   }
 
   #forget(address: string, path: string | null): Status {

@@ -60,14 +60,17 @@ export function nfs3Program(shares: ShareTable, locks: LockRegistry): Program {
       const { epoch } = shares;
       let file: SharedFile | undefined;
       const fail = (reason: unknown): string => {
-        const status = shares.statusOf(reason, epoch);
+        const found = shares.statusOf(reason, epoch);
+        const status = found === "WRONGSEC" ? "ACCES" : found;
         reply.rewind(mark).u32(statusNumbers[status]);
         failure.forEach((describe, index) => describe(reply, index === 0 ? file : undefined));
         return status;
       };
       try {
         reply.u32(statusNumbers.OK);
-        const opened = shares.open(call.args.string(v3.handleBytesMax), call, handler === v3.getattr);
+        const handle = call.args.string(v3.handleBytesMax);
+        const isForMounts = handler === v3.getattr || handler === v3.fsinfo;
+        const opened = shares.open(handle, isForMounts ? shares.exempt(handle, call, "top") : call, handler === v3.getattr);
         const running =
           opened instanceof Promise ? opened.then((late) => handler((file = late), call, shares)) : handler((file = opened), call, shares);
         return running instanceof Promise ? running.then(() => "OK", fail) : "OK";

@@ -4,6 +4,7 @@
  */
 import type { FileSystemStatistics, Time } from "@cfs/vfs";
 import { fileBytesMax, linkCountMax, nameBytesMax, transferBytesMax } from "../limits.ts";
+import type { Call } from "../rpc/dispatcher.ts";
 import { XdrError, XdrReader } from "../rpc/xdr-format.ts";
 import type { XdrWriter } from "../rpc/xdr-format.ts";
 import type { FileStatus, StatusChange } from "../shares/file-tree.ts";
@@ -142,15 +143,15 @@ export function writeChangeInfo(out: XdrWriter, { before, status }: SharedFile):
   return writeChangeId(out, status);
 }
 
-export function readChange(args: XdrReader): { readonly change: StatusChange; readonly numbers: number[] } {
+export function readChange({ args, principal }: Call): { readonly change: StatusChange; readonly numbers: number[] } {
   const numbers = readBitmap(args);
   const values = new XdrReader(args.bytes());
   const change: StatusChange = {};
   for (const number of numbers) {
     if (number === attribute.size) change.sizeBytes = values.u64();
     else if (number === attribute.mode) change.mode = values.u32() & 0o7777;
-    else if (number === attribute.owner) change.uid = idOfOwner(values.string(), "/etc/passwd");
-    else if (number === attribute.group) change.gid = idOfOwner(values.string(), "/etc/group");
+    else if (number === attribute.owner) change.uid = idOfOwner(values.string(), "user", principal);
+    else if (number === attribute.group) change.gid = idOfOwner(values.string(), "group", principal);
     else if (number === attribute.setAtime) change.atime = readNewTime(values);
     else if (number === attribute.setMtime) change.mtime = readNewTime(values);
     else throw refusal(encoders.has(number) ? "INVAL" : "ATTRNOTSUPP");

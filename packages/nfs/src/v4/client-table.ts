@@ -5,8 +5,15 @@
 import type { Logger, Random } from "@cfs/core";
 import { wholeFile } from "../locks/lock-registry.ts";
 import type { LockOwner, LockRegistry } from "../locks/lock-registry.ts";
+import type { Peer } from "../rpc/dispatcher.ts";
 import type { Located } from "../shares/share-table.ts";
 import { refusal } from "../status.ts";
+
+export interface StateProtection {
+  readonly principal: string;
+  /** Null for SP4_NONE. */
+  readonly connections: WeakSet<Peer> | null;
+}
 
 export interface Client {
   readonly id: string;
@@ -16,6 +23,8 @@ export interface Client {
   readonly verifier: string;
   /** The user who made it, before any squashing. Null for AUTH_NONE. */
   readonly creatorUid: number | null;
+  /** Null without Kerberos. */
+  readonly protection: StateProtection | null;
   readonly sessions: Set<Session>;
   readonly states: Map<string, State>;
   address: string;
@@ -29,6 +38,8 @@ export interface Slot {
   sequence: number;
   isBusy: boolean;
   reply: string | null;
+  /** Of the last call. */
+  sender: string;
 }
 
 export interface Session {
@@ -103,7 +114,7 @@ export class ClientTable {
     return [...this.#parts.locks.grace.awaited].some((key) => key.startsWith(keyPrefix));
   }
 
-  add(identity: Pick<Client, "key" | "verifier" | "creatorUid" | "address">): Client {
+  add(identity: Pick<Client, "key" | "verifier" | "creatorUid" | "protection" | "address">): Client {
     const { key } = identity;
     for (const other of this.clients.values()) {
       if (other.creation.reply === null && (other.key === key || this.clients.size >= clientsMax)) this.clients.delete(other.id);
@@ -181,5 +192,5 @@ function isWaiting({ sessions }: Client): boolean {
 }
 
 export function newSlot(): Slot {
-  return { sequence: 0, isBusy: false, reply: null };
+  return { sequence: 0, isBusy: false, reply: null, sender: "" };
 }

@@ -41,10 +41,10 @@ function ownerOf(compound: Compound, name: string): LockOwner {
   return { share, id, client: compound.client.key, name };
 }
 
-function readCreation(args: XdrReader): Creation & { readonly numbers: number[] } {
+function readCreation({ args, call }: Compound): Creation & { readonly numbers: number[] } {
   const how = (["unchecked", "guarded", "exclusive", "exclusive with attributes"] as const)[args.upTo(3)];
   const verifier = how === "unchecked" || how === "guarded" ? null : readVerifier(args);
-  const { change, numbers } = how === "exclusive" ? { change: {}, numbers: [] } : readChange(args);
+  const { change, numbers } = how === "exclusive" ? { change: {}, numbers: [] } : readChange(call);
   // The client sets the attributes again that have stored the verifier.
   return {
     isGuarded: how === "guarded",
@@ -77,7 +77,7 @@ export async function open(compound: Compound): Promise<void> {
   const { args, reply } = compound;
   const [, wanted, deny, ownerName] = [args.u32(), args.u32(), args.u32(), readOwnerName(args)];
   const [access, delegation] = [wanted & 0xff, noDelegation[(wanted >> 8) & 0xff]];
-  const creation = args.bool() ? readCreation(args) : null;
+  const creation = args.bool() ? readCreation(compound) : null;
   const claim = args.u32();
   if (access < 1 || access > 3 || deny > 3 || (creation !== null && claim !== claims.name)) throw refusal("INVAL");
   if (delegation === undefined) throw refusal("INVAL");
@@ -207,7 +207,7 @@ export async function commit(compound: Compound): Promise<void> {
 }
 
 export async function setAttributes(compound: Compound): Promise<void> {
-  const [state, { change, numbers }] = [compound.readState(), readChange(compound.args)];
+  const [state, { change, numbers }] = [compound.readState(), readChange(compound.call)];
   if (change.sizeBytes !== undefined) await mustAllow(compound, state, writing, false);
   await compound.shared().change(change, change.sizeBytes !== undefined);
   compound.reply.words(bitmapOf(numbers));

@@ -1,7 +1,6 @@
 /** The operations of NFSv4.1 on handles, names and attributes (RFC 8881, section 18). */
 import type { Awaitable } from "@cfs/vfs";
 import { listingBytesMax } from "../limits.ts";
-import { authSys } from "../rpc/message-format.ts";
 import { XdrWriter } from "../rpc/xdr-format.ts";
 import type { Listed } from "../shares/file-tree.ts";
 import { readDevice, readKind } from "../shares/file-types.ts";
@@ -26,14 +25,20 @@ function isReserved(cookie: bigint): boolean {
   return cookie === 1n || cookie === 2n;
 }
 
-function enter({ parts, call }: Compound, child: PseudoDirectory | Share): Awaitable<Node> {
-  return child instanceof PseudoDirectory ? child : parts.shares.openRoot(child, call);
+function enter({ parts, call }: Compound, child: PseudoDirectory | Share, takesAnyFlavor = false): Awaitable<Node> {
+  if (child instanceof PseudoDirectory) return child;
+  return takesAnyFlavor ? parts.shares.showRoot(child, call) : parts.shares.openRoot(child, call);
+}
+
+/** SECINFO or SECINFO_NO_NAME comes next. Both drop the file, so any flavour may name it. */
+function asksForFlavors({ args, parts }: Compound): boolean {
+  return parts.shares.hasKerberos && args.rest.length >= 4 && [33, 52].includes(args.rest.readUInt32BE());
 }
 
 export async function putRoot(compound: Compound): Promise<void> {
   const { root } = compound.parts;
   // A share with the name "/" is the root.
-  compound.moveTo(await enter(compound, root.children.get("") ?? root));
+  compound.moveTo(await enter(compound, root.children.get("") ?? root, asksForFlavors(compound)));
 }
 
 export async function putHandle(compound: Compound): Promise<void> {
@@ -44,9 +49,10 @@ export async function putHandle(compound: Compound): Promise<void> {
     if (directory === undefined) throw refusal("STALE");
     return compound.moveTo(directory);
   }
-  const located = shares.locate(handle, compound.call);
+  const call = asksForFlavors(compound) ? shares.exempt(handle, compound.call, "anywhere") : compound.call;
+  const located = shares.locate(handle, call);
   try {
-    compound.moveTo(await shares.open(handle, compound.call));
+    compound.moveTo(await shares.open(handle, call));
   } catch (reason) {
     if (statusOf(reason) !== "STALE" || clients.opensOf(located).length === 0) throw reason;
     compound.moveTo(located);
@@ -69,9 +75,7 @@ export async function lookup(compound: Compound): Promise<void> {
   const [directory, name] = [compound.node(), compound.readName()];
   if (directory.status.kind === "symlink") throw refusal("SYMLINK");
   if (directory instanceof SharedFile) return compound.moveTo(await directory.lookup(name));
-  const child = directory.children.get(name);
-  if (child === undefined) throw refusal("NOENT");
-  compound.moveTo(await enter(compound, child));
+  compound.moveTo(await enter(compound, directory.child(name)));
 }
 
 export async function lookupParent(compound: Compound): Promise<void> {
@@ -81,19 +85,6 @@ export async function lookupParent(compound: Compound): Promise<void> {
   const parent = compound.parts.root.all().find(({ children }) => [...children.values()].some((child) => child === (node.share ?? node)));
   if (parent === undefined || node.share?.path === "/") throw refusal("NOENT");
   compound.moveTo(parent);
-}
-
-export async function securityOfName(compound: Compound): Promise<void> {
-  await lookup(compound);
-  compound.reply.words([authSys]);
-  compound.current = null;
-}
-
-export async function securityOfHandle(compound: Compound): Promise<void> {
-  compound.node();
-  if (compound.args.bool()) await lookupParent(compound);
-  compound.reply.words([authSys]);
-  compound.current = null;
 }
 
 export async function access(compound: Compound): Promise<void> {
@@ -135,7 +126,7 @@ export async function create(compound: Compound): Promise<void> {
   if (kind === "file") throw refusal("BADTYPE");
   const target = kind === "symlink" ? new Uint8Array(args.bytes()) : null;
   const rdev = kind === "block" || kind === "character" ? readDevice(args) : 0;
-  const [name, { change, numbers }] = [compound.readName(), readChange(args)];
+  const [name, { change, numbers }] = [compound.readName(), readChange(compound.call)];
   compound.moveTo(await directory.make(name, { kind, target, rdev }, change));
   writeChangeInfo(reply, directory).words(bitmapOf(numbers));
 }
@@ -189,7 +180,8 @@ export async function readDirectory(compound: Compound): Promise<void> {
   } else {
     // The cookies 0 to 2 are reserved.
     for (const [index, [name, child]] of [...directory.children].entries())
-      if (index + 3 > cookie && child.allows(compound.call.peer)) isEnd &&= add(BigInt(index + 3), name, await enter(compound, child));
+      if (index + 3 > cookie && child.allows(compound.call.peer))
+        isEnd &&= add(BigInt(index + 3), name, await enter(compound, child, true));
   }
   if (!isEnd && reply.mark === firstMark) throw refusal("TOOSMALL");
   reply.bool(false).bool(isEnd);

@@ -11,6 +11,7 @@ import { Compound } from "./compound.ts";
 import type { Nfs4Parts } from "./compound.ts";
 import * as files from "./file-operations.ts";
 import * as names from "./name-operations.ts";
+import * as security from "./security-operations.ts";
 import * as sessions from "./session-operations.ts";
 
 type Parts = Nfs4Parts & { readonly counts: CallCounts; readonly clock: Clock };
@@ -45,7 +46,7 @@ const operations: Readonly<Record<number, Operation>> = {
   29: ["RENAME", names.rename],
   31: ["RESTOREFH", names.restoreHandle],
   32: ["SAVEFH", names.saveHandle],
-  33: ["SECINFO", names.securityOfName],
+  33: ["SECINFO", security.securityOfName],
   34: ["SETATTR", files.setAttributes],
   37: ["VERIFY", (compound) => names.verify(compound, true)],
   38: ["WRITE", files.write],
@@ -55,7 +56,7 @@ const operations: Readonly<Record<number, Operation>> = {
   43: ["CREATE_SESSION", sessions.createSession, "alone"],
   44: ["DESTROY_SESSION", sessions.destroySession, "alone"],
   45: ["FREE_STATEID", files.freeState],
-  52: ["SECINFO_NO_NAME", names.securityOfHandle],
+  52: ["SECINFO_NO_NAME", security.securityOfHandle],
   53: ["SEQUENCE", sessions.sequence],
   55: ["TEST_STATEID", files.testStates],
   57: ["DESTROY_CLIENTID", sessions.destroyClient, "alone"],

@@ -3,12 +3,15 @@
  * name means the account of this machine, whatever its domain is.
  */
 import { readFileSync } from "node:fs";
+import type { Principal } from "../kerberos/flavors.ts";
 import { refusal } from "../status.ts";
 
-/** `table` is a file in the format of /etc/passwd or /etc/group. */
-export function idOfOwner(text: string, table: string): number {
-  const id = numberIn(text) ?? numberIn(lookUp(text.split("@", 1)[0] ?? "", table));
-  if (id === null) throw refusal("BADOWNER");
+const tables = { user: "/etc/passwd", group: "/etc/group" };
+
+/** Clients with Kerberos send names as a rule, and those may be of a directory server. */
+export function idOfOwner(text: string, kind: keyof typeof tables, principal: Principal | null): number {
+  const id = numberIn(text) ?? numberIn(lookUp(text.split("@", 1)[0] ?? "", tables[kind])) ?? principal?.accounts.idOfOwner(kind, text);
+  if (id === undefined) throw refusal("BADOWNER");
   return id;
 }
 

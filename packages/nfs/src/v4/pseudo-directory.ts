@@ -7,6 +7,7 @@ import type { Peer } from "../rpc/dispatcher.ts";
 import type { FileStatus } from "../shares/file-tree.ts";
 import { tagOf } from "../shares/share.ts";
 import type { Share } from "../shares/share.ts";
+import { refusal } from "../status.ts";
 
 export class PseudoDirectory {
   readonly share: null = null;
@@ -35,6 +36,12 @@ export class PseudoDirectory {
       mtime: time,
       ctime: time,
     };
+  }
+
+  child(name: string): PseudoDirectory | Share {
+    const child = this.children.get(name);
+    if (child === undefined) throw refusal("NOENT");
+    return child;
   }
 
   allows(peer: Peer): boolean {

@@ -4,14 +4,16 @@
  */
 import { CfsError } from "@cfs/core";
 import type { Logger } from "@cfs/core";
+import { senderOf } from "../kerberos/flavors.ts";
 import { recordBytesMax } from "../limits.ts";
-import { authSys, readCredentials } from "../rpc/message-format.ts";
+import { authGss, authSys, readCredentials } from "../rpc/message-format.ts";
 import { XdrError } from "../rpc/xdr-format.ts";
 import type { XdrReader } from "../rpc/xdr-format.ts";
 import { refusal } from "../status.ts";
 import { keyPrefix, newSlot } from "./client-table.ts";
 import type { Client, Session } from "./client-table.ts";
 import type { Compound } from "./compound.ts";
+import { mustOwn, readProtection, scopeOf, writeProtection } from "./state-protection.ts";
 
 export const ownerBytesMax = 1024;
 const sessionsPerClient = 4;
@@ -23,7 +25,6 @@ const backChannelMax = [...foreChannelMax.slice(0, 4), Infinity, Infinity];
 const exchangeFlag = { withoutPnfs: 0x1_0000, update: 0x4000_0000, confirmed: 0x8000_0000, allowed: 0x4007_0103 };
 const sessionFlagsMax = 7;
 const direction = { fore: 1, back: 2, foreOrBoth: 3, backOrBoth: 7 };
-const authGss = 6;
 const recordMarkBytes = 4;
 const sequenceReplyBytes = 36;
 
@@ -31,10 +32,9 @@ const sequenceReplyBytes = 36;
 export async function exchangeId({ args, reply, parts, call }: Compound): Promise<void> {
   const { clients, serverName } = parts;
   const { address } = call.peer;
-  const [verifier, key, flags] = [args.fixed(8), keyPrefix + args.string(ownerBytesMax), args.u32()];
+  const [verifier, key, flags] = [args.fixed(8), keyPrefix + scopeOf(call) + args.string(ownerBytesMax), args.u32()];
   if ((flags & ~exchangeFlag.allowed) !== 0) throw refusal("INVAL");
-  // Every kind of state protection needs Kerberos.
-  if (args.u32() !== 0) throw refusal("INVAL");
+  const protection = readProtection(call);
   if (args.bool()) {
     // The domain, name and date of the client's software.
     args.bytes();
@@ -43,6 +43,7 @@ export async function exchangeId({ args, reply, parts, call }: Compound): Promis
   }
   if (!parts.root.allows(call.peer)) parts.shares.refuse(parts.shares.list, call.peer);
   const known = clients.withKey(key).find(({ creation }) => creation.reply !== null);
+  if (known !== undefined) mustOwn({ call, parts }, known);
   const creatorUid = call.credentials?.uid ?? null;
   const isStranger = known !== undefined && known.creatorUid !== creatorUid;
   const isSame = known?.verifier === verifier && !isStranger;
@@ -52,10 +53,11 @@ export async function exchangeId({ args, reply, parts, call }: Compound): Promis
     parts.logger.warn("two clients have the same name; give them different host names", { client: address, other: known.address });
     throw refusal("CLID_INUSE");
   }
-  const client = isSame ? known : clients.add({ key, verifier, creatorUid, address });
+  const client = isSame ? known : clients.add({ key, verifier, creatorUid, protection, address });
   if (isStranger) await clients.remove(known);
   reply.fixed(client.id).u32(client.creation.sequence + 1);
-  reply.u32(exchangeFlag.withoutPnfs + (isSame ? exchangeFlag.confirmed : 0)).u32(0);
+  reply.u32(exchangeFlag.withoutPnfs + (isSame ? exchangeFlag.confirmed : 0));
+  writeProtection(reply, client);
   reply.u64(0).string(serverName).string(serverName).u32(0);
 }
 
@@ -63,15 +65,22 @@ function isInUse({ sessions, states }: Client): boolean {
   return sessions.size > 0 || states.size > 0;
 }
 
-function readClient({ args, parts }: Compound): Client {
+function readClient({ args, parts, call }: Compound): Client {
   const client = parts.clients.clients.get(args.fixed(8));
   if (client === undefined) throw refusal("STALE_CLIENTID");
+  mustOwn({ call, parts }, client);
   return client;
 }
 
 function readSession({ args, parts }: Compound): Session {
   const session = parts.clients.sessions.get(args.fixed(16));
   if (session === undefined) throw refusal("BADSESSION");
+  return session;
+}
+
+function readOwnSession(compound: Compound): Session {
+  const session = readSession(compound);
+  mustOwn(compound, session.client);
   return session;
 }
 
@@ -90,7 +99,7 @@ export function readCallback({ args }: Compound): void {
   for (let left = args.upTo(16); left > 0; left--) {
     const flavor = args.u32();
     if (flavor === authSys) readCredentials(args);
-    // The client names a context of Kerberos, and the gateway has none.
+    // The client names a context of Kerberos, and the gateway makes no calls with one.
     else if (flavor === authGss) throw refusal("NOENT");
     else if (flavor !== 0) throw new XdrError(`${flavor} is no security flavor`);
   }
@@ -134,14 +143,18 @@ export function checkReplySize(session: Session, mustKeepReply: boolean, lengthB
 export function sequence(compound: Compound): void {
   const { args, reply } = compound;
   const [session, number, index, , mustKeepReply] = [readSession(compound), args.u32(), args.u32(), args.u32(), args.bool()];
+  if (session.client.protection?.connections?.has(compound.call.peer) === false) throw refusal("CONN_NOT_BOUND_TO_SESSION");
   const slot = session.slots[index];
   if (slot === undefined) throw refusal("BADSLOT");
   if (compound.operationCount > session.operationsMax) throw refusal("TOO_MANY_OPS");
   if (args.lengthBytes > session.requestBytesMax) throw refusal("REQ_TOO_BIG");
   checkReplySize(session, mustKeepReply, reply.lengthBytes + sequenceReplyBytes);
   if (slot.isBusy) throw refusal(number === slot.sequence ? "DELAY" : "SEQ_MISORDERED");
+  const sender = senderOf(compound.call.principal);
+  if (number === slot.sequence && slot.reply !== null && slot.sender !== sender) throw refusal("SEQ_FALSE_RETRY");
   if (number === slot.sequence) compound.repeated = slot.reply;
-  else if (number === (slot.sequence + 1) >>> 0) compound.slot = Object.assign(slot, { sequence: number, isBusy: true, reply: null });
+  else if (number === (slot.sequence + 1) >>> 0)
+    compound.slot = Object.assign(slot, { sequence: number, isBusy: true, reply: null, sender });
   else throw refusal("SEQ_MISORDERED");
   compound.session = session;
   compound.mustKeepReply = mustKeepReply;
@@ -153,7 +166,7 @@ export function sequence(compound: Compound): void {
 
 export function bindConnection(compound: Compound): void {
   if (compound.operationCount > 1) throw refusal("NOT_ONLY_OP");
-  const [{ id }, wanted] = [readSession(compound), compound.args.u32(), compound.args.bool()];
+  const [{ id }, wanted] = [readOwnSession(compound), compound.args.u32(), compound.args.bool()];
   if (!Object.values(direction).includes(wanted)) throw refusal("INVAL");
   const isBack = wanted === direction.back || wanted === direction.backOrBoth;
   // The last word declines RDMA.
@@ -164,7 +177,7 @@ export function bindConnection(compound: Compound): void {
 }
 
 export function destroySession(compound: Compound): void {
-  compound.parts.clients.removeSession(readSession(compound));
+  compound.parts.clients.removeSession(readOwnSession(compound));
 }
 
 export async function destroyClient(compound: Compound): Promise<void> {
