@@ -70,6 +70,8 @@ export class Core {
    * Ticks since this replica heard from a leader; a voter keeps faith with it for electionTicks.
    */
   sinceLeaderTicks: number;
+  /** Since then, the host has had a sign that the leader is gone. */
+  isLeaderDoubted = false;
   /** The highest round of heartbeats seen in this term. */
   roundSeen = 0;
   rank: number;
@@ -172,7 +174,8 @@ export class Core {
    */
   get isLed(): boolean {
     const { leader, sinceLeaderTicks, options } = this;
-    const { electionTicks, readMode, checkQuorum } = options;
+    const { leaseTicks = options.electionTicks, readMode, checkQuorum } = options;
+    const electionTicks = this.isLeaderDoubted ? leaseTicks : options.electionTicks;
     if (!checkQuorum || this.isOnlyVoter) return false;
     return this.rules.isLed({ isLeaseMode: readMode === "lease", leader, sinceLeaderTicks, electionTicks });
   }
@@ -192,6 +195,7 @@ export class Core {
   heardFromLeader(leader: NodeId): void {
     this.leader = leader;
     this.sinceLeaderTicks = 0;
+    this.isLeaderDoubted = false;
     this.electionElapsed = 0;
   }
 

@@ -145,10 +145,10 @@ export function handleVoteReply(core: Core, message: VoteReplyMessage): void {
 }
 
 /** One tick of a replica that does not lead. */
-export function tickElection(core: Core): void {
+export function tickElection(core: Core, stretch: number): void {
   core.electionElapsed++;
   core.sinceLeaderTicks++;
-  if (core.electionElapsed < core.electionTimeoutTicks) return;
+  if (core.electionElapsed < core.electionTimeoutTicks * stretch) return;
   core.electionElapsed = 0;
   campaign(core, false);
 }

@@ -23,6 +23,7 @@ interface Clock {
 }
 
 interface Case {
+  readonly leaseTicks: number;
   readonly clockDriftTicks: number;
   readonly leader: Clock;
   readonly voter: Clock;
@@ -40,7 +41,7 @@ class Pair {
   #step = 0;
 
   constructor(drawn: Case) {
-    const options = { electionTicks, clockDriftTicks: drawn.clockDriftTicks, readMode: "lease" } as const;
+    const options = { electionTicks, leaseTicks: drawn.leaseTicks, clockDriftTicks: drawn.clockDriftTicks, readMode: "lease" } as const;
     this.#case = drawn;
     this.leader = alone({ ...options, preVote: false, heartbeatTicks: drawn.heartbeatTicks });
     this.voter = alone({ ...options, id: 2 });
@@ -73,6 +74,7 @@ class Pair {
 
   doesVoterHelp(): boolean {
     const { raft, log } = this.voter;
+    raft.doubtLeader();
     raft.step({ type: "vote", from: 3, to: 2, term: 2, preVote: true, force: false, lastIndex: 9, lastTerm: 1 });
     return settle(raft, log).some(({ messages }) => messages.some((message) => message.type === "voteReply" && message.granted));
   }
@@ -82,6 +84,7 @@ class Pair {
 const cases = fc
   .record({
     clockDriftTicks: fc.nat(electionTicks - 3),
+    leaseTicks: fc.integer({ min: 3, max: electionTicks }),
     voterSteps: fc.integer({ min: 10, max: 40 }),
     slowness: fc.double({ min: 0, max: 1, noNaN: true }),
     phases: fc.tuple(fc.nat(1_000), fc.nat(1_000)),
@@ -96,6 +99,7 @@ const cases = fc
       leader: { tickSteps: leaderSteps, phaseSteps: phases[0] % leaderSteps },
       voter: { tickSteps: voterSteps, phaseSteps: phases[1] % voterSteps },
       ...rest,
+      leaseTicks: Math.max(rest.leaseTicks, clockDriftTicks + 3),
     };
   });
 

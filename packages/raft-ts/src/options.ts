@@ -45,6 +45,11 @@ export interface RaftOptions {
    * to electionTicks - 3. Default 1.
    */
   readonly clockDriftTicks: number;
+  /**
+   * Lease mode: a lease relies on only so many ticks of the voters' faith, so that `doubtLeader`
+   * can end the rest. clockDriftTicks + 3 to electionTicks. Default: electionTicks.
+   */
+  readonly leaseTicks?: number;
   /** Entry bytes in one append; a larger entry travels alone. Default 256 KiB. */
   readonly messageBytesMax: number;
   /** Appends on their way to one follower. 1 to 4,096. Default 64. */
@@ -114,6 +119,8 @@ export function completeOptions(given: Partial<RaftOptions> & { readonly id: Nod
   assert(inRange(options.learnerHeartbeatStride, 1, options.electionTicks / options.heartbeatTicks), "learnerHeartbeatStride is in range");
   assert(options.readMode !== "lease" || options.checkQuorum, "leases need checkQuorum");
   assert(inRange(options.clockDriftTicks, 0, Math.max(0, options.electionTicks - 3)), "clockDriftTicks is in range");
+  const { leaseTicks, clockDriftTicks, electionTicks } = options;
+  assert(leaseTicks === undefined || inRange(leaseTicks, clockDriftTicks + 3, electionTicks), "leaseTicks is in range");
   assert(inRange(options.messageBytesMax, 1, 1 << 30), "messageBytesMax is in range");
   assert(inRange(options.inflightMessagesMax, 1, 4_096), "inflightMessagesMax is in range");
   assert(inRange(options.inflightBytesMax, 1, 2 ** 40), "inflightBytesMax is in range");

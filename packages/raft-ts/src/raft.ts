@@ -48,14 +48,15 @@ export class Raft {
 
   /**
    * Advances logical time by one tick; the host decides how many milliseconds a tick is. Does
-   * nothing while quiescent.
+   * nothing while quiescent. A host under load gives a `stretch` above 1: elections, the check of
+   * the quorum and transfers wait so many times longer. Leases and heartbeats stay as they are.
    */
-  tick(): void {
+  tick(stretch = 1): void {
     const core = this.#core;
     if (core.isQuiescent) return;
     core.tickCount++;
-    if (core.isLeader) tickLeader(core);
-    else tickElection(core);
+    if (core.isLeader) tickLeader(core, stretch);
+    else tickElection(core, stretch);
   }
 
   /**
@@ -162,6 +163,14 @@ export class Raft {
   }
 
   /**
+   * The leader may be gone: until it is heard again, this replica keeps faith only for leaseTicks.
+   * A wrong doubt is safe, if no replica of the group has a higher leaseTicks.
+   */
+  doubtLeader(): void {
+    this.#core.isLeaderDoubted = true;
+  }
+
+  /**
    * The connection to a peer broke: what was on its way to it counts as lost. Only a hint;
    * heartbeats find out too.
    */
@@ -264,11 +273,11 @@ function refused(core: Core, reason: ProposeRefusal): ProposeResult {
   return { ok: false, reason, leader: core.leader };
 }
 
-function tickLeader(core: Core): void {
+function tickLeader(core: Core, stretch: number): void {
   tickStreams(core);
-  tickTransfer(core);
+  tickTransfer(core, stretch);
   core.electionElapsed++;
-  if (core.electionElapsed >= core.options.electionTicks) {
+  if (core.electionElapsed >= core.options.electionTicks * stretch) {
     core.electionElapsed = 0;
     checkQuorum(core);
     if (!core.isLeader) return;

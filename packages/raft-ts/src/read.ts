@@ -127,11 +127,11 @@ export function releaseReads(core: Core): void {
 }
 
 export function isLeaseValid(core: Core): boolean {
-  const { electionTicks, clockDriftTicks, readMode } = core.options;
+  const { electionTicks, leaseTicks = electionTicks, clockDriftTicks, readMode } = core.options;
   if (readMode !== "lease") return false;
   const confirmed = confirmedRound(core);
   const sent = core.isLeaseLost ? undefined : core.roundTicks.findLast(({ round }) => round <= confirmed);
-  return core.rules.isLeaseValid({ tick: core.tickCount, sentTick: sent?.tick ?? null, electionTicks, clockDriftTicks });
+  return core.rules.isLeaseValid({ tick: core.tickCount, sentTick: sent?.tick ?? null, electionTicks: leaseTicks, clockDriftTicks });
 }
 
 /** A leader that knows what is committed, and that nobody can have replaced. */

@@ -28,8 +28,8 @@ export function continueTransfer(core: Core): void {
   } else core.areAppendsDue = true;
 }
 
-export function tickTransfer(core: Core): void {
+export function tickTransfer(core: Core, stretch: number): void {
   if (core.transferTarget === nobody) return;
   core.transferElapsed++;
-  if (core.transferElapsed >= core.options.electionTicks) core.transferTarget = nobody;
+  if (core.transferElapsed >= core.options.electionTicks * stretch) core.transferTarget = nobody;
 }
