@@ -9,7 +9,7 @@
  * Invariant: nobody serves in an epoch before all earlier epochs have lost all shards. Nothing here
  * is stored, and no timeout decides about safety.
  */
-import { CfsError, pause, Periodic, waitAtMost } from "@cfs/core";
+import { CfsError, patient, pause, Periodic, waitAtMost } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import { clientsOf, epochsPerTerm, firstGroup } from "@cfs/engine";
 import type { Replicas, Roster } from "@cfs/engine";
@@ -200,8 +200,8 @@ export class Coordinator {
       if (2 * offers.size > asked.length) most.resolve();
     };
     const all = Promise.allSettled(asked.map(ask));
-    await waitAtMost(clock, silenceMs, Promise.race([all, most.promise]));
-    await waitAtMost(clock, this.problem === "" && this.#wanted.length === 0 ? stragglerMs : silenceMs, all);
+    await waitAtMost(patient(clock), silenceMs, Promise.race([all, most.promise]));
+    await waitAtMost(patient(clock), this.problem === "" && this.#wanted.length === 0 ? stragglerMs : silenceMs, all);
     for (const node of asked) if (!offers.has(node)) streams.reset(node);
     if (replicas.leader !== replicas.self) throw new CfsError("AGAIN", "this node does not lead the first shard any more");
     return offers;
@@ -250,7 +250,7 @@ export class Coordinator {
     // A node without shards may still lead some, and has to give them away.
     for (const node of this.#up) if (!late.has(node)) this.#call(node, epoch, "lead", owners).catch(() => undefined);
     const leading = this.#each(round, (node) => this.#call(node, epoch, "lead", owners).then(() => late.delete(node)));
-    await (replicas.isOnlyVoter ? leading : waitAtMost(clock, leadMs * Math.min(++this.#failureCount, 8), leading));
+    await (replicas.isOnlyVoter ? leading : waitAtMost(patient(clock), leadMs * Math.min(++this.#failureCount, 8), leading));
     for (const node of late) this.#blame(round, node, "has not got its shards in time");
     if (late.size > 0) throw new CfsError("AGAIN", "some shards have no leader");
     // No later coordinator has begun before all nodes led, so its epoch will take their shards.
@@ -317,13 +317,15 @@ export class Coordinator {
 
   async #ask(round: Round, node: number, beat: Beat | null, text: string): Promise<void> {
     const { clock, streams } = this.#parts;
-    const cancel = clock.after(silenceMs * Math.max(1, this.#failureCount), () => {
+    const cancel = patient(clock).after(silenceMs * Math.max(1, this.#failureCount), () => {
       if (round === this.#round) streams.reset(node);
     });
     round.asking.add(node);
     try {
       const releases = round.overview.releasesOf(node, round.pulses.get(node)?.held ?? []);
-      const pulse = await this.#call(node, round.epoch, "beat", round.told.get(node) === text ? null : beat, releases);
+      const [sentMs, delayMs] = [clock.monotonicMs(), Math.round(clock.patience?.delayMs ?? 0)];
+      const pulse = await this.#call(node, round.epoch, "beat", round.told.get(node) === text ? null : beat, releases, delayMs);
+      if (round.owners.includes(node)) clock.patience?.noteRoundTrip(clock.monotonicMs() - sentMs);
       round.told.set(node, text);
       round.pulses.set(node, pulse);
       if (pulse.replicas !== null) round.overview.note(node, pulse.replicas);

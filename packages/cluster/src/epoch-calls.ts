@@ -77,8 +77,11 @@ export interface EpochCalls {
   lead(owners: readonly number[]): Promise<void>;
   /** All nodes lead. Resolves when this one takes mounts. */
   serve(clientIds: readonly ClientId[], mapEpoch: number): Promise<void>;
-  /** Null until all nodes serve, and when the node has this beat already. */
-  beat(beat: Beat | null, releases: readonly Release[]): Pulse;
+  /**
+   * `beat` is null until all nodes serve, and when the node has it already. `delayMs`: what the
+   * time limits of the coordinator follow.
+   */
+  beat(beat: Beat | null, releases: readonly Release[], delayMs?: number): Pulse;
 }
 
 export function basisOf(mapEpoch: number, { up, lost, voters }: Omit<Beat, "shares">): string {

@@ -5,7 +5,7 @@
  * Mounts that come at a wrong moment are sent to the coordinator. What the coordinator says to
  * mounts is held back while another node could be in its place (confirmed-connection.ts).
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, patient, stretchOf } from "@cfs/core";
 import type { ClientId } from "@cfs/core";
 import { firstGroup, isPassing, Team } from "@cfs/engine";
 import type { Shards } from "@cfs/engine";
@@ -15,6 +15,7 @@ import { Coordinator } from "./coordinator.ts";
 import { Duty } from "./duty.ts";
 import type { DutyParts, Served } from "./duty.ts";
 import type { Beat, EpochCalls, Offer, Pulse, Release } from "./epoch-calls.ts";
+import { Lobby } from "./lobby.ts";
 import { CallStreams } from "./peers/call-streams.ts";
 import type { CallStreamsParts } from "./peers/call-streams.ts";
 import { ConfirmedConnection } from "./peers/confirmed-connection.ts";
@@ -45,6 +46,7 @@ const slowRestMs = 30_000;
 export class Serving<Service extends Served> {
   readonly #parts: ServingParts<Service>;
   readonly #rest: Rest;
+  readonly #lobby: Lobby;
   readonly #spares: SpareReplicas;
   readonly #calls: EpochCalls;
   /** Engines of earlier epochs close beside the new one. They can change nothing any more. */
@@ -70,12 +72,16 @@ export class Serving<Service extends Served> {
   constructor(parts: ServingParts<Service>) {
     this.#parts = parts;
     this.#rest = new Rest(parts.clock, slowRestMs);
+    this.#lobby = new Lobby({ ...parts, hasAnswer: () => this.#knowsWhoServes, answer: (connection) => this.#admit(connection) });
     this.#spares = new SpareReplicas(parts);
     this.#calls = {
       offer: (lostMajority) => this.#offer(lostMajority),
       lead: (owners) => this.#lead(owners),
       serve: (clientIds, mapEpoch) => this.#serve(clientIds, mapEpoch),
-      beat: (beat, releases) => this.#beat(beat, releases),
+      beat: (beat, releases, delayMs = 0) => {
+        parts.clock.patience?.noteRoundTrip(delayMs);
+        return this.#beat(beat, releases);
+      },
     };
     this.streams = new CallStreams({ ...parts, self: parts.replicas.self, answer: (...call) => this.#answer(...call) });
     this.coordinator = new Coordinator({
@@ -206,12 +212,12 @@ export class Serving<Service extends Served> {
     const duty = this.#duty;
     this.#cancelForsaken();
     if (duty !== null) duty.beat = beat;
-    if (duty?.team.isCoordinator === false) this.#cancelForsaken = clock.after(forsakenMs, () => duty.team.end());
+    if (duty?.team.isCoordinator === false) this.#cancelForsaken = patient(clock).after(forsakenMs, () => duty.team.end());
     if (news !== null && Object.keys(news.shares).length > 0) this.shares = news.shares;
     // An engine that closes may still read its shards.
     if (this.#closing.size === 0) this.#spares.release(releases);
     const held = this.#spares.question(beat?.shares[replicas.self]?.replicas ?? Number.POSITIVE_INFINITY);
-    const unreached = beat?.up.filter((node) => downMs(node) > unreachedMs) ?? [];
+    const unreached = beat?.up.filter((node) => downMs(node) > unreachedMs * stretchOf(clock)) ?? [];
     return { hasLeft: duty === null, isResting: this.#rest.isOn, unreached, held, replicas: this.#newReport(news !== null) };
   }
 
@@ -239,6 +245,16 @@ export class Serving<Service extends Served> {
 
   /** A client wants a session. */
   accept(connection: Connection): void {
+    this.#lobby.enter(connection);
+  }
+
+  get #knowsWhoServes(): boolean {
+    const { replicas, isUp } = this.#parts;
+    const { leader, self } = replicas;
+    return this.#isClosed || (leader === self ? this.current !== null : leader !== 0 && isUp(leader));
+  }
+
+  #admit(connection: Connection): void {
     const { replicas, addressOf, logger } = this.#parts;
     const { current } = this;
     if (current !== null) return current.engine.sessions.accept(new ConfirmedConnection(connection, this.#certaintyOf(this.#present.team)));
@@ -265,6 +281,7 @@ export class Serving<Service extends Served> {
         team.mustLast();
         if (hasFailed()) throw new CfsError("UNREACHABLE", "the server cannot continue");
         await driver.readIndex(firstGroup);
+        team.mustLast();
       },
     };
   }

@@ -3,6 +3,7 @@
  *
  * Only the composition roots (server, client, cli) and tests construct the real ones.
  */
+import type { Patience } from "./patience.ts";
 
 /**
  * Wall time is for what people see, above all the times of files; it may jump. Monotonic time is
@@ -18,6 +19,8 @@ export interface Clock {
    * alive. A "loose" timer may come up to 125 ms earlier or later, to share a wake-up with others.
    */
   after(delayMs: number, callback: () => void, pace?: "loose"): () => void;
+  /** Only the steady clock of a server has it. Without it, time limits are fixed. */
+  readonly patience?: Patience | undefined;
 }
 
 export interface Random {

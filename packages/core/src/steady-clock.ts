@@ -10,6 +10,7 @@
  * Not for leases that this process was given by others: those end in real time, whether it runs or
  * not, so they need the clock below.
  */
+import { Patience } from "./patience.ts";
 import type { Clock } from "./ports.ts";
 import { SteadyTime } from "./steady-time.ts";
 
@@ -20,13 +21,15 @@ const stepMs = 500;
 export class SteadyClock implements Clock, Disposable {
   readonly #clock: Clock;
   readonly #time = new SteadyTime(stepMs);
+  readonly patience: Patience | undefined;
   #nowMs = 0;
   #lostMs = 0;
   #isStopped = false;
   #cancelBeat: () => void = () => undefined;
 
-  /** Beats until it is closed. */
-  constructor(clock: Clock) {
+  /** Beats until it is closed. `isPatient`: late beats stretch the time limits. */
+  constructor(clock: Clock, { isPatient = false }: { readonly isPatient?: boolean } = {}) {
+    this.patience = isPatient ? new Patience(this) : undefined;
     this.#clock = clock;
     this.#beat();
   }
@@ -42,6 +45,7 @@ export class SteadyClock implements Clock, Disposable {
     const ranMs = this.#time.nowMs - before;
     if (!this.#isStopped) this.#nowMs += ranMs;
     this.#lostMs += Math.max(0, lostMs) + (this.#isStopped ? ranMs : 0);
+    if (lostMs > 0) this.patience?.noteLag(ranMs + lostMs - beatMs);
   }
 
   wallTime(): { readonly sec: number; readonly nsec: number } {

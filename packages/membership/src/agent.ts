@@ -9,7 +9,7 @@
  * threw leaves the turn at its end) or calls the agent (what that brings about comes after the
  * events of now). A closed agent tells nothing more.
  */
-import { CfsError, type Clock, type Logger, type Random } from "@cfs/core";
+import { CfsError, type Clock, type Logger, type Random, stretchOf } from "@cfs/core";
 import type { Membership, MembershipStatus } from "./membership.ts";
 import type { PacketNetwork } from "./packet-network.ts";
 import type { SwimEvent } from "./swim/events.ts";
@@ -71,7 +71,7 @@ export class SwimAgent implements Membership {
 
   #tick(): void {
     this.#cancelTick = this.#parts.clock.after(this.#tickMs, () => this.#tick(), "loose");
-    this.#turn((clockMs) => this.#core.tick(clockMs));
+    this.#turn((clockMs) => this.#core.tick(clockMs, stretchOf(this.#parts.clock)));
   }
 
   #turn(input: (clockMs: number) => void): void {

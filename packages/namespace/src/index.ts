@@ -125,7 +125,7 @@ export { removeError } from "./operations/link-unlink.ts";
 export { renameExchange } from "./operations/rename.ts";
 export { segmentVersion as segmentFormat } from "./format/content-format.ts";
 export { tieredVersion as tieredSegmentFormat } from "./format/content-format.ts";
-export { rulesWithSnapshots } from "./rules-version.ts";
+export { rulesWithMaintenance, rulesWithShortLease, rulesWithSnapshots } from "./rules-version.ts";
 export { ownerOfKey, parseDirentKey, parseVersionKey, regionKey } from "./format/keys.ts";
 export { cloneBytesMax } from "./operations/copy-range.ts";
 export { isVersionNeeded } from "./snapshots/change-snapshots.ts";

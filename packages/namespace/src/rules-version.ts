@@ -31,6 +31,10 @@ export const rulesWithDedupe: number = 6;
 export const rulesWithSites: number = 6;
 /** The first version with tenants. An older node would issue certificates without their tenant. */
 export const rulesWithTenants: number = 6;
+/** The first version in which the lease of each coordinator is shorter than an election timeout. */
+export const rulesWithShortLease: number = 6;
+/** The first version in which a node can be in maintenance. */
+export const rulesWithMaintenance: number = 6;
 
 /** A node must stop rather than apply a log by other rules than its peers. */
 export function mustKnowRules(version: number): void {

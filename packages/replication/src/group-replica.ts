@@ -224,8 +224,8 @@ export class GroupReplica<Result> {
     this.#idleTicks = 0;
   }
 
-  tick(): void {
-    this.raft.tick();
+  tick(stretch: number): void {
+    this.raft.tick(stretch);
     this.waiters.tick();
     const isUp = (replica: number): boolean => this.#parts.ranks.isUp(this.#parts.driver.placement.peerOf(this.group, replica));
     const isIdle = this.desk.nearBytes > 0 && this.underWay.length === 0 && this.raft.status().lastIndex === this.#entries.lastIndex;

@@ -8,7 +8,7 @@
  * Invariants: a message that depends on something durable is sent, and a command applied, only after the write that holds it is done. A
  * failed write or state ends everything: nothing is answered any more. Order: style of raft-ts (`Ready`); thesis, section 10.2.
  */
-import { assert, CfsError, SteadyClock } from "@cfs/core";
+import { assert, CfsError, SteadyClock, stretchOf } from "@cfs/core";
 import { isSound, Raft } from "raft-ts";
 import type { Configuration, ConfigurationChange, HeartbeatMessage, LogPosition, Message } from "raft-ts";
 import { AppendUrgency } from "./append-urgency.ts";
@@ -242,7 +242,7 @@ export class MultiRaft<Result> {
         throw new CfsError("AGAIN", `group ${group} cannot confirm a read: ${result.reason}`, { details: { reason: result.reason } });
       const answered = replica.waiters.read(context);
       replica.touched();
-      this.#wake(replica);
+      this.#wake(replica, true);
       return answered;
     });
   }
@@ -257,7 +257,7 @@ export class MultiRaft<Result> {
   /** Changes who leads the group. */
   steer<T>(
     group: GroupId,
-    act: (raft: Pick<Raft, "campaign" | "nominate" | "resign" | "setRank" | "status" | "transferLeadership">) => T,
+    act: (raft: Pick<Raft, "campaign" | "doubtLeader" | "nominate" | "resign" | "setRank" | "status" | "transferLeadership">) => T,
   ): T {
     const replica = this.#group(group);
     this.#ticker.stir();
@@ -422,10 +422,10 @@ export class MultiRaft<Result> {
   }
 
   #tick(leaderTicks: number, otherTicks: number): void {
-    const isFull = this.#parts.log.isFull;
+    const [{ isFull }, stretch] = [this.#parts.log, stretchOf(this.#parts)];
     for (const replica of this.#awake) {
       const hasLease = replica.role === "leader" && !this.#isSpare(replica);
-      for (let count = hasLease ? leaderTicks : otherTicks; count > 0; count--) replica.tick();
+      for (let count = hasLease ? leaderTicks : otherTicks; count > 0; count--) replica.tick(stretch);
       if (isFull) replica.compact();
       if (replica.raft.hasReady) this.#turns.add(replica);
       else if (replica.raft.isQuiescent || (replica.isForsaken && this.#isSpare(replica))) this.#awake.delete(replica);

@@ -6,7 +6,7 @@ import type { GroupId, GroupLog } from "./group-log.ts";
 import type { PeerId, Peers, Placement } from "./peers.ts";
 import type { MachineOpener } from "./state-machine.ts";
 
-export interface MultiRaftParts<Result> {
+export interface MultiRaftParts<Result> extends Pick<Clock, "patience"> {
   /** Open; stays its owner's, who closes it after the driver. */
   readonly log: GroupLog;
   readonly peers: Peers;

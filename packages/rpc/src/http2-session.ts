@@ -7,7 +7,7 @@
  * use the sockets of security.ts.
  * Source: RFC 9113; network-transport.bench.ts for the sizes.
  */
-import { assert, CfsError } from "@cfs/core";
+import { assert, CfsError, patient } from "@cfs/core";
 import { connect as connectHttp2, constants } from "node:http2";
 import type { ClientHttp2Session, Settings } from "node:http2";
 import { connect as connectSocket } from "node:net";
@@ -83,7 +83,7 @@ export async function withDeadline<T>(
     stop.reject(reason);
     cancel();
   };
-  const cancelTimer = clock.after(timeoutMs, () =>
+  const cancelTimer = patient(clock).after(timeoutMs, () =>
     abort(new CfsError("TIMED_OUT", `${doing}: no answer within ${Math.round(timeoutMs)} ms`)),
   );
   const onAbort = (): void => abort(signal?.reason);

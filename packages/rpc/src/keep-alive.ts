@@ -8,11 +8,11 @@
  *
  * A peer that has announced its end (GOAWAY) gets no more pings. It has one interval to end.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, patient } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 
 export interface KeepAliveParts {
-  readonly clock: Pick<Clock, "after">;
+  readonly clock: Pick<Clock, "after" | "patience">;
   readonly peer: string;
   readonly ping: () => void;
   /** Must end the session. */
@@ -33,7 +33,8 @@ export class KeepAlive {
   }
 
   start(): void {
-    if (this.#intervalMs > 0) this.#cancel = this.#parts.clock.after(this.#intervalMs, () => setImmediate(() => this.#check()), "loose");
+    if (this.#intervalMs > 0)
+      this.#cancel = patient(this.#parts.clock).after(this.#intervalMs, () => setImmediate(() => this.#check()), "loose");
   }
 
   answered(): void {

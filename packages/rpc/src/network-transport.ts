@@ -7,7 +7,7 @@
  * losses, and admin calls must not wait behind bulk. A stock gRPC client can call the same method
  * (grpc-interop.test.ts).
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, patient } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import { localConnect } from "@cfs/native";
 import { closeSync } from "node:fs";
@@ -153,7 +153,7 @@ export class NetworkTransport implements Transport {
       return null;
     }
     const peer = addressText(address);
-    const after = (delayMs: number, call: () => void): (() => void) => this.#clock.after(delayMs, call);
+    const after = (delayMs: number, call: () => void): (() => void) => patient(this.#clock).after(delayMs, call);
     const end = new LocalEnd({ fd, peer, after, service: options.service ?? "Session" }, { keepAliveMs: this.#keepAliveMs });
     const connection = new StreamConnection({ end, pool: this.#pool, peer, after }, { closeTimeoutMs: this.#closeTimeoutMs });
     try {

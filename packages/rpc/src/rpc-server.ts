@@ -7,7 +7,7 @@
  * tells peers to go (GOAWAY), and cuts what is left after `closeTimeoutMs`.
  * Invariant: after `close` resolves no socket, stream or timer of this server is left.
  */
-import { assert, CfsError } from "@cfs/core";
+import { assert, CfsError, patient } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { PeerIdentity } from "@cfs/trust";
 import { createServer } from "node:net";
@@ -210,14 +210,16 @@ export class RpcServer implements Listener {
       },
       { keepAliveMs: this.#keepAliveMs },
     );
-    const cancelCut = this.#clock.after(handshakeMs, () => session.cut(new CfsError("TIMED_OUT", `no handshake within ${handshakeMs} ms`)));
+    const cancelCut = patient(this.#clock).after(handshakeMs, () =>
+      session.cut(new CfsError("TIMED_OUT", `no handshake within ${handshakeMs} ms`)),
+    );
     this.#sessions.set(session, null);
   }
 
   #acceptLocal(fd: number): void {
     const peer = "local";
     const isWelcome = this.#security === null || isSameUser(fd);
-    const after = (delayMs: number, call: () => void): (() => void) => this.#clock.after(delayMs, call);
+    const after = (delayMs: number, call: () => void): (() => void) => patient(this.#clock).after(delayMs, call);
     const onReleased = (): void => this.#forget(connection);
     const end = new LocalEnd({ fd, peer, after, onReleased, service: null }, { keepAliveMs: this.#keepAliveMs });
     const connection: StreamConnection = new StreamConnection(

@@ -125,7 +125,7 @@ export interface Address {
 export const streamServices = ["Session", "Raft", "Drives", "Blocks", "Shards", "Relay"] as const;
 export type StreamService = (typeof streamServices)[number];
 
-/** Must set `onFrames` and `onClosed` before it returns, or close the connection. */
+/** Must set `onClosed` before it returns and `onFrames` soon, or close the connection. */
 export type OnConnection = (connection: Connection, service: StreamService) => void;
 
 export interface ConnectOptions {

@@ -6,7 +6,7 @@
  * handler's promise is still awaited, so nothing of a call outlives the server. Invariant: every
  * call ends with exactly one status, or its stream is gone.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, patient } from "@cfs/core";
 import type { Clock } from "@cfs/core";
 import type { WireStream } from "@cfs/native";
 import { parseGrpcTimeout } from "./grpc-timeout.ts";
@@ -60,7 +60,7 @@ class ServedCall {
       const timeoutMs = parseGrpcTimeout(this.#call.headers["grpc-timeout"]);
       if (timeoutMs !== null) {
         const late = (): void => this.#abort.abort(new CfsError("TIMED_OUT", `${what} did not finish within ${timeoutMs} ms`));
-        cancelTimer = this.#clock.after(timeoutMs, late);
+        cancelTimer = patient(this.#clock).after(timeoutMs, late);
       }
       await this.#answer();
       this.#finish(null);

@@ -110,7 +110,7 @@ export async function startServer(asked: ServerOptions, { writeLog, onStopping, 
   await using stack = new AsyncDisposableStack();
   // Deadlines count time in which this process ran; those of drives only time in which one of them
   // answered.
-  const clock = stack.use(new SteadyClock(machineClock));
+  const clock = stack.use(new SteadyClock(machineClock, { isPatient: true }));
   const driveClock = stack.use(new SteadyClock(machineClock));
   const startedMs = clock.monotonicMs();
 

@@ -225,7 +225,7 @@ export class Node {
       rulesVersion: rulesVersionMax,
     }));
     const replicas = await openReplicas(
-      { log, store, machineClock, random, logger, peers: links },
+      { log, store, machineClock, patience: clock.patience, random, logger, peers: links },
       { self, shardCount: options.shardCount },
       onFailed,
     );

@@ -58,10 +58,11 @@ test("frames leave at once while it is certain, and wait in their order while it
   doubt.isCertain = true;
   send("c");
   expect(server.queuedBytes).toBe(2);
-  // The answer was right when it was given, and is not any more.
+  // The answer was right when it was given, and says nothing about the later frame.
   doubt.answer(false);
   await expect.poll(() => doubt.asked.length).toBe(1);
-  expect([heard, sent]).toEqual([["a"], ["a"]]);
+  await expect.poll(() => heard).toEqual(["a", "b"]);
+  expect(server.queuedBytes).toBe(1);
   doubt.answer(true);
   await expect.poll(() => heard).toEqual(["a", "b", "c"]);
   expect(sent).toEqual(["a", "b", "c"]);

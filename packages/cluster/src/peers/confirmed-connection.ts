@@ -81,21 +81,24 @@ export class ConfirmedConnection implements Connection {
   /** Rejects when this node does not serve any more. */
   async #release(): Promise<void> {
     while (this.#held.length > 0) {
+      const askedCount = this.#held.length;
       await this.#certainty.confirm();
-      // More may have come since the question, and time may have passed since the answer.
-      if (!this.#certainty.isCertain) continue;
-      for (const { frame, onSent } of this.#take()) this.#connection.send(frame, onSent);
+      // The answer covers the frames from before the question, however late it comes: a network
+      // could have delayed them too. So a node whose round trips outlast its lease still answers.
+      const count = this.#certainty.isCertain ? this.#held.length : askedCount;
+      for (const { frame, onSent } of this.#take(count)) this.#connection.send(frame, onSent);
       this.#connection.flush();
     }
   }
 
-  #take(): readonly Held[] {
-    this.#heldBytes = 0;
-    return this.#held.splice(0);
+  #take(count: number): readonly Held[] {
+    const taken = this.#held.splice(0, count);
+    for (const { sizeBytes } of taken) this.#heldBytes -= sizeBytes;
+    return taken;
   }
 
   #drop(): void {
-    for (const { onSent } of this.#take()) onSent?.();
+    for (const { onSent } of this.#take(this.#held.length)) onSent?.();
   }
 
   flush(): void {

@@ -83,7 +83,7 @@ export class Neighbours {
     }
     if (isUp || peer !== replicas.leader) return;
     const heirs = replicas.voters.filter((node) => this.isUp(node)).toSorted((one, other) => one - other);
-    replicas.succeed(Math.max(0, heirs.indexOf(replicas.self)));
+    replicas.succeed(Math.max(0, heirs.indexOf(replicas.self)), () => this.isUp(peer));
   }
 
   isUp(peer: PeerId): boolean {

@@ -5,7 +5,7 @@
  * second time. Bulk on its way stays within a budget; what goes beyond it waits here. Memory that
  * the connection still sends from, after the request was given up, is pinned until it is free.
  */
-import { CfsError, currentSpan, Fifo, Periodic, spanning, withTrace } from "@cfs/core";
+import { CfsError, currentSpan, Fifo, Periodic, spanning, stretchOf, withTrace } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
 import type { Connection, ReceivedFrame } from "@cfs/rpc";
 import type { BufferPool } from "@cfs/storage";
@@ -119,12 +119,14 @@ export class NodeLink {
     if (this.#connection === null) return this.#connect();
     if (this.#isOpen && this.#pending.size === 0 && ++this.#skippedTicks < (this.#parts.idleStride?.() ?? 1)) return;
     this.#skippedTicks = 0;
+    const stretch = stretchOf(this.#parts.clock);
     for (const pending of this.#pending.values()) {
-      if (--pending.ticksLeft > 0) continue;
+      pending.ticksLeft -= 1 / stretch;
+      if (pending.ticksLeft > 0) continue;
       this.#giveUp(pending, this.#unreachable("did not answer a request in time"));
     }
     const patience = this.#isOpen ? this.#options.silentTicks : this.#options.requestTicks;
-    if (++this.#silentTicks > patience) this.#lose(this.#connection, this.#unreachable("is silent"));
+    if (++this.#silentTicks > patience * stretch) this.#lose(this.#connection, this.#unreachable("is silent"));
     else if (this.#isOpen && ++this.#tickCount % pingTicks === 0) this.#ask({ kind: "ping" });
   }
 

@@ -72,7 +72,7 @@ const compactBytesMax = 8 << 20;
 /** Records in memory, of all shards together. */
 const stateCaches = { inodes: 24_000, dirents: 30_000, regions: 4_000, segments: 8_000, xattrs: 1_000, others: 32_000 };
 
-export interface NodeReplicasParts {
+export interface NodeReplicasParts extends Pick<Clock, "patience"> {
   readonly log: NodeLog;
   /** The states of all shards. */
   readonly store: SnapshotKv;
@@ -99,12 +99,12 @@ export function openReplicas(
   options: NodeReplicasOptions,
   onFailed: (error: CfsError) => void,
 ): Promise<Replicas> {
-  const { store, machineClock, random, logger, peers } = parts;
+  const { store, machineClock, patience, random, logger, peers } = parts;
   const { log, fileBytes } = parts.log;
   const { self = 1 } = options;
   const shardCount = shardCountOf(log, options.shardCount);
   return Replicas.open(
-    { log, kv: store, clock: machineClock, random, logger, ...(peers === undefined ? {} : { peers }) },
+    { log, kv: store, clock: machineClock, patience, random, logger, ...(peers === undefined ? {} : { peers }) },
     { self, shardCount, caches: sharedCaches(), compactBytes: Math.min(fileBytes, compactBytesMax) },
     onFailed,
   );

@@ -4,17 +4,19 @@
  * A node takes over the shards that the roster of an epoch gives to it (`lead`), and other leaders
  * give way to it.
  */
-import { CfsError, waitAtMost } from "@cfs/core";
-import type { Clock, Logger, Random } from "@cfs/core";
+import { CfsError, stretchOf, waitAtMost } from "@cfs/core";
+import type { Clock, Logger, Patience, Random } from "@cfs/core";
 import { crc32c } from "@cfs/native";
 import { ChangedKeys, MultiRaft, NamespaceMachine } from "@cfs/replication";
 import type { DriverRules, GroupId, GroupLog, LogPosition, MultiRaftListener, Peers, SoftState } from "@cfs/replication";
+import { rulesWithShortLease } from "@cfs/namespace";
 import type { KvStateOptions, Outcome, SnapshotKv, Superblock } from "@cfs/namespace";
+import { beginSuccession, leaseTicks } from "./succession.ts";
 import { TakeOver } from "./take-over.ts";
 import { epochsPerTerm } from "./team.ts";
 import type { Team } from "./team.ts";
 
-export interface ReplicasParts {
+export interface ReplicasParts extends Pick<Clock, "patience"> {
   readonly log: GroupLog;
   readonly kv: SnapshotKv;
   /** The machine's own, which goes on while this process stands still: for leases of leaders. */
@@ -59,10 +61,6 @@ const compactEntries = 20_000;
 /** A node that gives a leadership away tries again this often, milliseconds. */
 const lookAgainMs = 200;
 const takeOverLookMs = 50;
-/** Voters keep faith with a leader for ten ticks after they have heard from it. */
-const faithMs = 1_000;
-/** An election takes less. */
-const askAgainMs = 250;
 /** Without an answer the others elect somebody by themselves. */
 const handOverMs = 1_000;
 const nobody: SoftState = { role: "follower", leader: 0, term: 0 };
@@ -86,6 +84,7 @@ export class Replicas {
   /** In ascending order. */
   readonly groups: readonly GroupId[];
   readonly driver: MultiRaft<Outcome>;
+  readonly patience: Patience | undefined;
   readonly #clock: Clock;
   readonly #log: GroupLog;
   readonly #machines: ReadonlyMap<GroupId, NamespaceMachine>;
@@ -98,12 +97,16 @@ export class Replicas {
 
   private constructor(
     driver: MultiRaft<Outcome>,
-    parts: Pick<ReplicasParts, "clock" | "log"> & { readonly machines: ReadonlyMap<GroupId, NamespaceMachine>; readonly roles: Roles },
+    parts: Pick<ReplicasParts, "clock" | "log" | "patience"> & {
+      readonly machines: ReadonlyMap<GroupId, NamespaceMachine>;
+      readonly roles: Roles;
+    },
     self: number,
   ) {
     this.driver = driver;
     this.self = self;
     this.groups = [...driver.groups].toSorted((one, other) => one - other);
+    this.patience = parts.patience;
     this.#clock = parts.clock;
     this.#log = parts.log;
     this.#machines = parts.machines;
@@ -125,6 +128,8 @@ export class Replicas {
     const roles = new Roles();
     const driver = await openDriver(parts, options, machines, {
       onRole: (group, role) => roles.set(group, role),
+      // Voters answer heartbeats behind their writes.
+      onWritten: (_groupCount, durationMs) => parts.patience?.noteRoundTrip(durationMs),
       onBroken: (reason) => {
         roles.onLost(null);
         onFailed(reason);
@@ -239,7 +244,7 @@ export class Replicas {
       team?.mustLast();
       const missing = groups.filter((group) => this.#roles.of(group).role !== "leader");
       if (missing.length === 0) return;
-      for (const group of missing) takeOver.step(group, team?.others ?? []);
+      for (const group of missing) takeOver.step(group, team?.others ?? [], stretchOf(this));
       await this.changed(takeOverLookMs);
     }
   }
@@ -263,21 +268,13 @@ export class Replicas {
     return own.length > 0;
   }
 
-  /**
-   * The node that leads the first shard is gone. This one asks for votes as soon as others may give
-   * them, and not together with another one: `order` is its place among those that are left.
-   */
-  succeed(order: number): void {
-    const { leader } = this.#roles.of(firstGroup);
+  /** The coordinator is down. `order`: the place of this node among the voters that are left. */
+  succeed(order: number, isBack: () => boolean): void {
+    if (this.#isClosed) return;
+    const { driver, patience } = this;
+    const isLeaseShort = (this.map?.rulesVersion ?? 0) >= rulesWithShortLease;
     this.#cancelSuccession();
-    const ask = (): void => {
-      const { leader: now, role } = this.#roles.of(firstGroup);
-      if (this.#isClosed || this.driver.broken !== null || role === "leader" || (now !== leader && now !== 0)) return;
-      // Voters ignore the question while they keep faith, so a pre-candidate asks again.
-      if (role !== "candidate") this.driver.campaign(firstGroup);
-      this.#cancelSuccession = this.#clock.after(askAgainMs, ask);
-    };
-    this.#cancelSuccession = this.#clock.after(faithMs + order * askAgainMs, ask);
+    this.#cancelSuccession = beginSuccession({ driver, patience, clock: this.#clock, group: firstGroup, isLeaseShort, order, isBack });
   }
 
   /** Gives the leadership to one of these voters. Returns false when none of them follows. */
@@ -288,7 +285,7 @@ export class Replicas {
       .filter(({ node, state }) => state === "replicate" && heirs.includes(node))
       .toSorted((one, other) => Number(other.isActive) - Number(one.isActive) || other.match - one.match);
     if (heir === undefined || !driver.transferLeadership(firstGroup, heir.node)) return false;
-    const untilMs = this.#clock.monotonicMs() + handOverMs;
+    const untilMs = this.#clock.monotonicMs() + handOverMs * stretchOf(this);
     const isWaiting = (): boolean => !this.#isClosed && (this.leader === this.self || this.leader === 0);
     while (isWaiting() && this.#clock.monotonicMs() < untilMs) await this.changed(takeOverLookMs);
     // A leader that has tried a transfer gets no lease in that term, so it could answer no mount.
@@ -305,7 +302,7 @@ export class Replicas {
 }
 
 function openDriver(
-  { log, kv, clock, random, logger, peers, schedule, rules, onMachine }: ReplicasParts,
+  { log, kv, clock, patience, random, logger, peers, schedule, rules, onMachine }: ReplicasParts,
   { self = 1, caches, compactBytes }: ReplicasOptions,
   machines: Map<GroupId, NamespaceMachine>,
   events: MultiRaftListener,
@@ -317,6 +314,7 @@ function openDriver(
     {
       log,
       clock,
+      patience,
       random,
       logger,
       crc32c,
@@ -342,7 +340,7 @@ function openDriver(
       payloadBytesMax,
       nodePayloadBytesMax: payloadBytesMax,
       wakefulGroup: firstGroup,
-      raft: { readMode: "lease", learnerHeartbeatStride: 5 },
+      raft: { readMode: "lease", leaseTicks, learnerHeartbeatStride: 5 },
     },
     events,
   );

@@ -33,11 +33,11 @@ export class TakeOver {
    * Does what is due for a group that this node does not lead yet. `givers` transfer what they
    * lead.
    */
-  step(group: GroupId, givers: readonly number[]): void {
+  step(group: GroupId, givers: readonly number[], stretch: number): void {
     const attempt = this.#attempts.get(group);
     if (attempt === undefined) return this.#begin(group, 1, givers.includes(this.#driver.status(group).leader));
     const nowMs = this.#clock.monotonicMs();
-    const share = (nowMs - attempt.sinceMs) / (attempt.count * attemptMs);
+    const share = (nowMs - attempt.sinceMs) / (attempt.count * attemptMs * stretch);
     if (share < nominationShare) return;
     const { leader, refusedBy } = this.#driver.status(group);
     // That leader transfers the group.

@@ -27,7 +27,7 @@ export type Called<Calls> = {
 
 type Handler = (...args: readonly unknown[]) => unknown;
 
-const retryMs = 20;
+const retryMs = 5;
 const retryMaxMs = 500;
 /** No term of the first shard has more epochs. */
 export const epochsPerTerm: number = 2 ** 24;

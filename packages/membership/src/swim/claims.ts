@@ -174,10 +174,10 @@ export class Claims {
   }
 
   /** Ends suspicions and tombstones that have run out. */
-  tick(nowMs: number): void {
+  tick(nowMs: number, stretch: number): void {
     const { table } = this.#parts;
     for (const { member, suspicion } of [...table.suspects])
-      if (suspicion !== null && nowMs >= suspicion.deadlineMs) this.dead(member.name, suspicion.incarnation, this.#self, 0, nowMs);
+      if (suspicion !== null && suspicion.isOver(nowMs, stretch)) this.dead(member.name, suspicion.incarnation, this.#self, 0, nowMs);
     for (const member of table.expired(nowMs)) {
       table.delete(member.name);
       this.#parts.emit({ type: "reaped", member });

@@ -40,6 +40,11 @@ export class Suspicion {
     return this.#startMs + this.#rules.suspicionMs(minMs, maxMs, this.#confirmed, wanted);
   }
 
+  /** `stretch`: the suspect gets so many times longer, because answers are slow now. */
+  isOver(nowMs: number, stretch: number): boolean {
+    return nowMs >= this.deadlineMs + (stretch - 1) * (this.deadlineMs - this.#startMs);
+  }
+
   get confirmed(): number {
     return this.#confirmed;
   }

@@ -189,8 +189,8 @@ export class Swim {
     return { packets: this.#wire.take(), events };
   }
 
-  /** Moves time on. `clockMs` is any monotonic clock's. */
-  tick(clockMs: number): void {
+  /** Moves time on. `clockMs` is any monotonic clock's. Suspects get `stretch` times longer. */
+  tick(clockMs: number, stretch = 1): void {
     this.#advance(clockMs);
     if (this.#phase === "stopped") return;
     const nowMs = this.#time.nowMs;
@@ -200,7 +200,7 @@ export class Swim {
       this.#self.setSession(this.#guard.session);
     }
     if (this.#phase !== "joining") this.#prober.tick(nowMs);
-    this.#claims.tick(nowMs);
+    this.#claims.tick(nowMs, stretch);
     this.#pushPull.tick(nowMs, this.#phase !== "joining");
     this.#values.tick(nowMs);
     // A joining node keeps what it heard until it knows whom to tell.

@@ -1,5 +1,5 @@
 /** Whether a mount is connected, and its attempts to connect again. They go on without a limit. */
-import { CfsError, pause } from "@cfs/core";
+import { BackOff, CfsError, pause } from "@cfs/core";
 import type { Clock, ErrorCode, Logger } from "@cfs/core";
 import type { SessionState } from "./session-parts.ts";
 
@@ -8,6 +8,9 @@ import type { SessionState } from "./session-parts.ts";
  * is not final, because the clock of a machine that has slept may still be behind.
  */
 const finalCodes: ReadonlySet<ErrorCode> = new Set(["KEY_REVOKED", "KEY_REJECTED"]);
+
+/** Mostly the first server has only named the coordinator. */
+const firstPauseMs = 4;
 
 export interface ReconnectsParts {
   readonly clock: Clock;
@@ -52,11 +55,13 @@ export class Reconnects {
 
   async #reconnect(): Promise<void> {
     const { clock, logger, retryMs } = this.#parts;
+    const pauses = new BackOff(Math.min(firstPauseMs, retryMs), retryMs);
     while (this.#isAway) {
       // A server that welcomes this client and ends the connection at once is not asked in a loop.
       const pauseMs = this.#connectedMs + retryMs - clock.monotonicMs();
       await (pauseMs > 0 ? this.pause(pauseMs) : Promise.resolve());
       if (!this.#isAway) break;
+      const beganMs = clock.monotonicMs();
       try {
         await this.#parts.connect();
         logger.info("the server is back");
@@ -64,7 +69,9 @@ export class Reconnects {
         const error = CfsError.from(reason);
         if (finalCodes.has(error.code)) return this.#parts.onShutOut(error);
         if (this.state.kind === "connecting") this.state = { ...this.state, lastError: error.text };
-        await this.pause();
+        // A server that has let the mount wait has made the pause already.
+        if (clock.monotonicMs() - beganMs >= retryMs) pauses.reset();
+        await this.pause(pauses.next());
       }
     }
     this.attempts = null;

@@ -123,7 +123,7 @@ export class ServerNode {
     const { id, address } = this.#card;
     const [self, random, logger] = [process.id, this.#parts.random.fork(`life ${process.life}`), this.#parts.logger(process.id)];
     const machineClock = new SimClock(process, sim.queue);
-    const clock = new SteadyClock(machineClock);
+    const clock = new SteadyClock(machineClock, { isPatient: true });
     const io = this.disk.mount(process);
     const { drives, measure } = await openSimDrive(io, id, plan.driveBytes, () => this.freeBytes);
     const fileBytes = plan.logFileBytes;
@@ -144,7 +144,7 @@ export class ServerNode {
     const driving = { schedule: (run: () => void) => process.after(0, run), ...(rules.driver === null ? {} : { rules: rules.driver }) };
     const onMachine = (group: number, machine: NamespaceMachine): void => this.#watch(machine, group - 1);
     const replicas = await Replicas.open(
-      { log: groupLog, kv: store, clock: machineClock, random, logger, peers: links, onMachine, ...driving },
+      { log: groupLog, kv: store, clock: machineClock, patience: clock.patience, random, logger, peers: links, onMachine, ...driving },
       { self, shardCount: plan.placement.shardCount, caches: { ...caches, runsMax: plan.runsMax }, compactBytes: plan.compactBytes },
       onFailed,
     );
