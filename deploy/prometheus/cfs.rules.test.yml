@@ -25,6 +25,8 @@ tests:
       - { series: 'cfs_node_up{cluster="fine-CfsServerDown",node="1"}', values: 1x69 0 }
       - { series: 'cfs_node_up{cluster="fine-CfsServerDown",node="2"}', values: 0x70 }
       - { series: 'cfs_node_drained{cluster="fine-CfsServerDown",node="2"}', values: 1x70 }
+      - { series: 'cfs_node_up{cluster="fine-CfsServerDown",node="3"}', values: 0x70 }
+      - { series: 'cfs_node_maintenance{cluster="fine-CfsServerDown",node="3"}', values: 1x70 }
       - { series: 'cfs_spare_nodes_count{cluster="CfsNoSpareServer"}', values: 0x70 }
       - { series: 'cfs_node_up{cluster="CfsNoSpareServer",node="1"}', values: 1x70 }
       - { series: 'cfs_node_up{cluster="CfsNoSpareServer",node="2"}', values: 1x70 }

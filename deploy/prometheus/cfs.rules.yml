@@ -26,6 +26,7 @@ groups:
         expr: |
           max by (cluster, node, address) (cfs_node_up) == 0
           unless on (cluster, node) cfs_node_drained == 1
+          unless on (cluster, node) cfs_node_maintenance == 1
         for: 2m
         labels: { severity: warning }
         annotations:

@@ -7,6 +7,8 @@ export { ClusterDrives } from "./maintenance/cluster-drives.ts";
 export type { MoveDetails } from "./maintenance/cluster-drives.ts";
 export { ClusterNodes } from "./maintenance/cluster-nodes.ts";
 export type { DrainDetails } from "./maintenance/cluster-nodes.ts";
+export { maintenanceCalls } from "./maintenance/maintenance-calls.ts";
+export { keepMaintenance } from "./maintenance/maintenance-keeper.ts";
 export { NodeReports } from "./maintenance/node-reports.ts";
 export type { ConnectionDetails } from "./maintenance/node-reports.ts";
 export { Members } from "./members.ts";

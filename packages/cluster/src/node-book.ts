@@ -68,6 +68,17 @@ export class NodeBook {
     });
   }
 
+  /** `change` gets the present end of the maintenance, and returns the new one. Null: none. */
+  changeMaintenance(number: number, change: (untilSec: number | null) => number | null): Promise<void> {
+    return this.#turns.run(async () => {
+      const { maintenanceUntilSec: before = null, ...plain } = this.node(number);
+      const maintenanceUntilSec = change(before);
+      if (maintenanceUntilSec === before) return;
+      const node = maintenanceUntilSec === null ? plain : { ...plain, maintenanceUntilSec };
+      await this.#first.commit({ type: "setNode", node }, `the maintenance of server ${number} could not be changed`);
+    });
+  }
+
   enterDrive(id: string, node: number): Promise<DriveRecord> {
     return this.#turns.run(() => this.#enterDrive(id, node));
   }
@@ -89,7 +100,14 @@ export class NodeBook {
     if (known === undefined && nodes.filter(({ state }) => state !== "removed").length >= nodesMax)
       throw new CfsError("TOO_BIG", `a cluster has at most ${nodesMax} nodes`);
     const { id, address, labels } = card;
-    const node: NodeRecord = { number: known?.number ?? nodes.length + 1, id, address, labels: [...labels], state: known?.state ?? "ok" };
+    const node: NodeRecord = {
+      ...known,
+      number: known?.number ?? nodes.length + 1,
+      id,
+      address,
+      labels: [...labels],
+      state: known?.state ?? "ok",
+    };
     await this.#first.commit({ type: "setNode", node }, `node ${id} at ${address} could not be entered`);
     return node;
   }

@@ -48,6 +48,8 @@ const repeatable: ReadonlySet<string> = new Set([
   "rebalance",
   "nodeJoin",
   "nodeDrain",
+  "maintenanceStart",
+  "maintenanceStop",
   "encryptionRotate",
   "encryptionConvert",
 ]);

@@ -138,6 +138,12 @@ export class Serving<Service extends Served> {
     return this.#present.team.answer(name, args);
   }
 
+  /** A coordinator in maintenance gives its role away first, so that one new epoch does for all. */
+  get #isResting(): boolean {
+    const { inMaintenance, leader, self } = this.#parts.replicas;
+    return this.#rest.isOn || (leader !== self && inMaintenance.includes(self));
+  }
+
   get #present(): Duty<Service> {
     if (this.#duty === null) throw new CfsError("AGAIN", `server ${this.#parts.replicas.self} has no part in epoch ${this.#epoch}`);
     return this.#duty;
@@ -156,7 +162,7 @@ export class Serving<Service extends Served> {
         isLeader: role === "leader",
       };
     });
-    return { replicas, isResting: this.#rest.isOn };
+    return { replicas, isResting: this.#isResting };
   }
 
   #lead(owners: readonly number[]): Promise<void> {
@@ -218,7 +224,7 @@ export class Serving<Service extends Served> {
     if (this.#closing.size === 0) this.#spares.release(releases);
     const held = this.#spares.question(beat?.shares[replicas.self]?.replicas ?? Number.POSITIVE_INFINITY);
     const unreached = beat?.up.filter((node) => downMs(node) > unreachedMs * stretchOf(clock)) ?? [];
-    return { hasLeft: duty === null, isResting: this.#rest.isOn, unreached, held, replicas: this.#newReport(news !== null) };
+    return { hasLeft: duty === null, isResting: this.#isResting, unreached, held, replicas: this.#newReport(news !== null) };
   }
 
   /** A report has kilobytes and rarely changes. After a lost answer the next beat has news. */

@@ -60,6 +60,7 @@ export class DriveTable {
       {
         connect: parts.connectDrives,
         downMs: parts.downMs,
+        isInMaintenance: (node) => parts.replicas.inMaintenance.includes(node),
         segments: this.segments,
         pool: io.pool,
         release,
@@ -152,7 +153,7 @@ export class DriveTable {
         domain: domains.get(node),
         weight: 2 ** (Math.round(Math.log2(this.#spaces.get(index)?.totalBytes ?? 1) * weightStepsPerDoubling) / weightStepsPerDoubling),
         isFull: this.isFull(index),
-        isAvoided: this.isFull(index) || this.suspects.has(id),
+        isAvoided: this.isFull(index) || this.suspects.has(id) || nodes[node - 1]?.maintenanceUntilSec !== undefined,
         isLeaving: state === "draining" || nodes[node - 1]?.state === "draining",
         isExpected: !givenUp.has(node),
       })),

@@ -129,6 +129,10 @@ export class MultiRaft<Result> {
     return [...this.#awake].map(({ group }) => group);
   }
 
+  get ranks(): Pick<PeerRanks, "isUp" | "noteLate"> {
+    return this.#ranks;
+  }
+
   /** Why nothing goes on, or null. */
   get broken(): CfsError | null {
     return this.#broken;

@@ -138,6 +138,7 @@ export class Node {
     this.#relay = new Relay({ clock, pool: payloadPool(parts.io.pool), nodeAt: (address) => this.#nodeAt(address) }, { tunnelsMax });
     this.metrics = new NodeMetrics({
       identity: parts.drives,
+      clock,
       isAvailable: () => this.health.fatal === null,
       isCoordinating: () => (this.#serving.current?.admin ?? null) !== null,
       secrets: () => parts.trust()?.cluster.secrets ?? null,

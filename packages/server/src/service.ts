@@ -6,7 +6,7 @@ import { maintenanceService } from "@cfs/api";
 import { FileScan } from "@cfs/catalog";
 import type { Catalog } from "@cfs/catalog";
 import type { Beat, ReplicaOverview, Served, ServingCalls } from "@cfs/cluster";
-import { ClusterDrives, ClusterNodes, NodeBook, NodeReports } from "@cfs/cluster";
+import { ClusterDrives, ClusterNodes, keepMaintenance, maintenanceCalls, NodeBook, NodeReports } from "@cfs/cluster";
 import { CfsError, ownVersion, Serial, stopStep } from "@cfs/core";
 import type { Clock, InodeNumber, Logger, Random } from "@cfs/core";
 import type { BlockThreads, NodeCallsParts, OpenDrives, OwnDrives } from "@cfs/drives";
@@ -132,7 +132,7 @@ export async function openService(
   const turns = new Serial();
   const drives = new ClusterDrives({ ...parts, engine, self, driveSet: upkeep.driveSet, reports, calls: nodeCalls, book, turns });
   atStop("work on drives", () => drives.close());
-
+  stack.adopt(keepMaintenance({ ...parts, book }), (looks) => looks.close());
   const nodes = new ClusterNodes({ ...parts, engine, keeper, reports, book, turns, revoke: (id) => revoke(parts.trust(), id) });
   atStop("work on nodes", () => nodes.close());
   const status = new NodeStatus(
@@ -147,7 +147,7 @@ export async function openService(
   stack.defer(parts.sites.attach(cluster.pairs));
   const calls = adminHandlers({ ...parts, ...cluster, insight, layouts, engine, tier, status, waits });
   return built(
-    { status, calls: { ...calls, ...siteCalls({ ...parts, ...cluster }) } },
+    { status, calls: { ...calls, ...siteCalls({ ...parts, ...cluster }), ...maintenanceCalls({ ...parts, ...cluster, engine, turns }) } },
     new Metrics(engine, { webhooks, drives, status, sites: parts.sites }),
   );
 }

@@ -47,6 +47,7 @@ const ofAdministrators = [
     .split(" ")
     .map((name) => `Trust/${name}`),
   ..."Status Rotate Convert".split(" ").map((name) => `Admin/Encryption${name}`),
+  ...["Start", "Stop", "List"].map((verb) => `Admin/Maintenance${verb}`),
   ..."DriveAdd DriveRemove DriveReplace Scrub Fsck FileInfo ClientList ClientEvict NodeDrain Rebalance NodeRemove Shutdown"
     .split(" ")
     .map((name) => `Admin/${name}`),

@@ -141,6 +141,9 @@ export function adminHandlers(observed: Observed): Handlers<AdminService> {
     rateSet: async () => ({ rates: [] }),
     rateList: async () => ({ rates: [] }),
     nodeDrain: async () => ({}),
+    maintenanceStart: async () => ({ servers: [], risk: "" }),
+    maintenanceStop: async () => ({ servers: [], risk: "" }),
+    maintenanceList: async () => ({ servers: [], risk: "" }),
     workerList: async () => ({ workers: [], silentNodes: [] }),
     workerStart: async () => ({ nodes: [] }),
     rebalance: async () => ({ remainingBytes: 0 }),
@@ -165,6 +168,7 @@ export const node: Node = {
   shards: 1,
   drives: 6,
   isDraining: false,
+  maintenanceUntilSec: 0,
   isSelf: true,
 };
 

@@ -122,9 +122,9 @@ export function printNodes(nodes: readonly Node[], ui: Ui): void {
   ];
   ui.table(
     columns,
-    nodes.map(({ number, state, role, address, leads, replicas, shards, drives, labels, isDraining }) => [
+    nodes.map(({ number, state, role, address, leads, replicas, shards, drives, labels, isDraining, maintenanceUntilSec }) => [
       String(number),
-      state === "NODE_UP" ? ui.paint("green", "up") : ui.paint("red", "down"),
+      `${state === "NODE_UP" ? ui.paint("green", "up") : ui.paint("red", "down")}${maintenanceUntilSec > 0 ? ", maintenance" : ""}`,
       isDraining && role === "ROLE_LEARNS" ? "drains" : `${wordByRole[role]}${isDraining ? ", drains" : ""}`,
       shownText(address),
       `${leads} shard${leads === 1 ? "" : "s"}`,

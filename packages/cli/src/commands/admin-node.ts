@@ -67,7 +67,7 @@ export async function runNodeRemove(number: number, { server, wait, force }: Rem
   return end?.isDone ?? true;
 }
 
-function aboutNode(texts: Parameters<typeof newCommand>[0]): Command {
+export function aboutNode(texts: Parameters<typeof newCommand>[0]): Command {
   return newCommand(texts)
     .argument("<number>", "as in `cfs admin node list`", flag(countBetween(1, 1_000_000)))
     .addOption(serverOption());

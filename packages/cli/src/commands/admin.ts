@@ -17,6 +17,7 @@ import { adminFiguresCommand, adminSpaceCommand } from "./admin-figures.ts";
 import { adminIndexCommand } from "./admin-index.ts";
 import { adminFeedCommand, adminWebhookCommand } from "./admin-feed.ts";
 import { adminKeyCommand } from "./admin-key.ts";
+import { adminMaintenanceCommand } from "./admin-maintenance.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
 import { adminQuotaCommand } from "./admin-quota.ts";
@@ -84,6 +85,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminSpaceCommand(ui))
     .addCommand(adminFiguresCommand(ui))
     .addCommand(adminNodeCommand(ui, ended))
+    .addCommand(adminMaintenanceCommand(ui, ended))
     .addCommand(adminDriveCommand(ui, ended))
     .addCommand(adminEncryptionCommand(ui, ended))
     .addCommand(adminRebalanceCommand(ui, ended))

@@ -30,7 +30,7 @@ const pollMs = 500;
 const stuckLooksMax = 10;
 /** The command ends when no server has answered for so long. */
 const patienceMs = 60_000;
-const passingErrors: ReadonlySet<string> = new Set(["UNREACHABLE", "TIMED_OUT", "AGAIN", "INTERRUPTED"]);
+export const passingErrors: ReadonlySet<string> = new Set(["UNREACHABLE", "TIMED_OUT", "AGAIN", "INTERRUPTED"]);
 
 function isStuck({ repair, reencode, protection }: NodeDetails): boolean {
   if (repair.queued > 0 || !protection.isCurrent) return false;

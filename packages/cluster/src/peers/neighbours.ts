@@ -16,7 +16,7 @@ import { metadataNodes, metadataNodesMax } from "../replicas/replica-plan.ts";
 import type { PeerLinks } from "./peer-links.ts";
 
 export interface NeighboursParts {
-  readonly replicas: Pick<Replicas, "driver" | "heldGroups" | "leader" | "map" | "self" | "succeed" | "voters">;
+  readonly replicas: Pick<Replicas, "driver" | "heldGroups" | "inMaintenance" | "leader" | "map" | "self" | "succeed" | "voters">;
   readonly links: PeerLinks;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -82,7 +82,8 @@ export class Neighbours {
       this.#parts.onDown(peer);
     }
     if (isUp || peer !== replicas.leader) return;
-    const heirs = replicas.voters.filter((node) => this.isUp(node)).toSorted((one, other) => one - other);
+    const costOf = (node: number): number => Number(replicas.inMaintenance.includes(node));
+    const heirs = replicas.voters.filter((node) => this.isUp(node)).toSorted((one, other) => costOf(one) - costOf(other) || one - other);
     replicas.succeed(Math.max(0, heirs.indexOf(replicas.self)), () => this.isUp(peer));
   }
 
@@ -127,6 +128,8 @@ export class Neighbours {
     const facts = [mapEpoch, needsAll, voters].join();
     if (facts === this.#connectedFor) return;
     this.#connectedFor = facts;
+    // Payloads go to other nodes, so that no commit waits when one of these stops.
+    for (const node of replicas.inMaintenance) replicas.driver.ranks.noteLate(node);
     // Two nodes that only store fragments have nothing to say to each other.
     const needed = new Set([...voters, ...metadataNodes(nodes, () => false)]);
     let hasChanged = false;

@@ -67,14 +67,16 @@ function ServerCard({
   readonly isOpen: boolean;
 }): JSX.Element {
   const isUp = node.state === "NODE_UP";
+  const isPlanned = node.maintenanceUntilSec > 0;
   // Without a coordinator the drives are not known, and nobody serves.
   const duties = isUp && drives.length > 0 ? [roles[node.role], `serves ${counted(node.leads, "shard")}`] : [];
   return (
-    <article class={`server ${isUp ? "" : "critical"}`} aria-label={`Server ${node.number}`}>
+    <article class={`server ${isUp || isPlanned ? "" : "critical"}`} aria-label={`Server ${node.number}`}>
       <div class="head">
         <h3>Server {node.number}</h3>
         {node.isDraining && <Badge tone="warning">drains</Badge>}
-        <Badge tone={isUp ? "ok" : "critical"}>{isUp ? "up" : "down"}</Badge>
+        {isPlanned && <Badge tone="warning">maintenance</Badge>}
+        <Badge tone={isUp ? "ok" : isPlanned ? "plain" : "critical"}>{isUp ? "up" : "down"}</Badge>
       </div>
       <small>{shown([node.address, ...duties, ...node.labels].filter(Boolean).join(" · "))}</small>
       {drives.length === 0 ? (

@@ -9,12 +9,13 @@ import type { DriveRecord } from "@cfs/namespace";
 import type { Connection } from "@cfs/rpc";
 import type { DrivePresence, SegmentStore } from "@cfs/storage";
 import type { DriveRoom } from "../space/capacity.ts";
-import type { NodeLinkOptions, NodeLinkParts } from "./node-link.ts";
+import type { NodeLinkOptions } from "./node-link.ts";
 import type { RemoteDrive } from "./remote-drive.ts";
 import { RemoteNode } from "./remote-node.ts";
+import type { RemoteNodeParts } from "./remote-node.ts";
 import { RemotePayloads } from "./remote-payloads.ts";
 
-export interface OtherNodesParts extends Omit<NodeLinkParts, "connect"> {
+export interface OtherNodesParts extends Omit<RemoteNodeParts, "connect"> {
   /** Opens a "Drives" stream to a node. */
   readonly connect: (node: number, signal: AbortSignal) => Promise<Connection>;
   /** For how long a node has been down. Its grace time does not begin again with each epoch. */

@@ -14,6 +14,11 @@ import { NodeLink } from "./node-link.ts";
 import type { NodeLinkOptions, NodeLinkParts } from "./node-link.ts";
 import { RemoteDrive, replyOf } from "./remote-drive.ts";
 
+export interface RemoteNodeParts extends NodeLinkParts {
+  /** The grace time of such a node does not end. */
+  readonly isInMaintenance?: (node: number) => boolean;
+}
+
 export interface RemoteNodeOptions extends NodeLinkOptions {
   /** Default: 10 minutes. */
   readonly graceMs?: number;
@@ -30,9 +35,10 @@ export interface TableEntry {
 }
 
 const graceDefaultMs = 10 * 60_000;
+const maintenanceLookMs = 1_000;
 
 export class RemoteNode {
-  readonly #parts: NodeLinkParts;
+  readonly #parts: RemoteNodeParts;
   readonly #options: RemoteNodeOptions;
   readonly #onPresence: PresenceListener;
   readonly link: NodeLink;
@@ -47,7 +53,7 @@ export class RemoteNode {
   #graceEndsMs = 0;
   #spaces: readonly ReportedDrive[] = [];
 
-  constructor(parts: NodeLinkParts, options: RemoteNodeOptions, onPresence: PresenceListener) {
+  constructor(parts: RemoteNodeParts, options: RemoteNodeOptions, onPresence: PresenceListener) {
     this.#parts = parts;
     this.#options = options;
     this.#onPresence = onPresence;
@@ -121,8 +127,9 @@ export class RemoteNode {
     const leftMs = Math.max(0, graceMs - passedMs);
     this.#graceEndsMs = this.#parts.clock.monotonicMs() + leftMs;
     this.#cancelGrace = this.#parts.clock.after(leftMs, () => {
-      this.#parts.logger.error("a node has not answered for long; its data is rebuilt on the others", { node, graceMs });
       this.#cancelGrace = null;
+      if (this.#parts.isInMaintenance?.(node) === true) return this.#startGrace(graceMs - maintenanceLookMs);
+      this.#parts.logger.error("a node has not answered for long; its data is rebuilt on the others", { node, graceMs });
       this.#isGivenUp = true;
       this.#update();
     });

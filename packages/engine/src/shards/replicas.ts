@@ -171,6 +171,12 @@ export class Replicas {
     return this.machine(firstGroup).state.superblock();
   }
 
+  /** The nodes that should serve nothing, and whose absence starts no rebuild. */
+  get inMaintenance(): readonly number[] {
+    const found = this.map?.nodes.filter(({ state, maintenanceUntilSec }) => state !== "removed" && maintenanceUntilSec !== undefined);
+    return found?.map(({ number }) => number) ?? [];
+  }
+
   /** The coordinator; 0 when nobody is known. */
   get leader(): number {
     return this.#roles.of(firstGroup).leader;
@@ -244,7 +250,8 @@ export class Replicas {
       team?.mustLast();
       const missing = groups.filter((group) => this.#roles.of(group).role !== "leader");
       if (missing.length === 0) return;
-      for (const group of missing) takeOver.step(group, team?.others ?? [], stretchOf(this));
+      const givers = [...(team?.others ?? []), ...this.inMaintenance.filter((node) => driver.ranks.isUp(node))];
+      for (const group of missing) takeOver.step(group, givers, stretchOf(this));
       await this.changed(takeOverLookMs);
     }
   }

@@ -29,6 +29,8 @@ const shared = new ByteWriter(1024);
 /** The numbers are on disk: never changed. */
 const driveStates: readonly DriveState[] = ["ok", "failed", "draining", "removed"];
 const nodeStates: readonly NodeState[] = ["ok", "removed", "draining"];
+/** In the state of a node: the end of its maintenance follows the labels. */
+const maintenanceFlag = 0x80;
 /** Of drives in records of before there were several. */
 const onlyNode = 1;
 
@@ -98,15 +100,19 @@ export function readLoneDrive(reader: ByteReader): DriveRecord {
   return { index, id, node: onlyNode, state: driveStates[reader.u8()] ?? corrupt("the state of a drive is out of range") };
 }
 
-export function writeNode(writer: ByteWriter, { number, id, address, state, labels }: NodeRecord): void {
-  writer.varint(number).utf8(id).utf8(address).u8(nodeStates.indexOf(state)).varint(labels.length);
+export function writeNode(writer: ByteWriter, { number, id, address, state, labels, maintenanceUntilSec }: NodeRecord): void {
+  const code = nodeStates.indexOf(state) | (maintenanceUntilSec === undefined ? 0 : maintenanceFlag);
+  writer.varint(number).utf8(id).utf8(address).u8(code).varint(labels.length);
   for (const label of labels) writer.utf8(label);
+  if (maintenanceUntilSec !== undefined) writer.varint(maintenanceUntilSec);
 }
 
 export function readNode(reader: ByteReader): NodeRecord {
   const [number, id, address] = [reader.varint(), reader.utf8(), reader.utf8()];
-  const state = nodeStates[reader.u8()] ?? corrupt("the state of a node is out of range");
-  return { number, id, address, state, labels: readList(reader, reader.varint(), () => reader.utf8()) };
+  const code = reader.u8();
+  const state = nodeStates[code & ~maintenanceFlag] ?? corrupt("the state of a node is out of range");
+  const node = { number, id, address, state, labels: readList(reader, reader.varint(), () => reader.utf8()) };
+  return (code & maintenanceFlag) === 0 ? node : { ...node, maintenanceUntilSec: reader.varint() };
 }
 
 export function encodeSuperblock(superblock: Superblock): Uint8Array {

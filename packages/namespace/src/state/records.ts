@@ -254,6 +254,8 @@ export interface NodeRecord {
   /** Such as "rack=r7". */
   readonly labels: readonly string[];
   readonly state: NodeState;
+  /** The node is in maintenance until the coordinator removes this, at that time since 1970. */
+  readonly maintenanceUntilSec?: number;
 }
 
 export interface Superblock {

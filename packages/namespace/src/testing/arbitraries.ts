@@ -162,13 +162,17 @@ const drives: Arbitrary<DriveRecord> = fc.record({
   node: safe,
   state: fc.constantFrom("ok" as const, "failed" as const, "draining" as const, "removed" as const),
 });
-const nodes: Arbitrary<NodeRecord> = fc.record({
-  number: safe,
-  id: fc.string(),
-  address: fc.string(),
-  labels: fc.array(fc.string(), { maxLength: 3 }),
-  state: fc.constantFrom("ok" as const, "draining" as const, "removed" as const),
-});
+const nodes: Arbitrary<NodeRecord> = fc.record(
+  {
+    number: safe,
+    id: fc.string(),
+    address: fc.string(),
+    labels: fc.array(fc.string(), { maxLength: 3 }),
+    state: fc.constantFrom("ok" as const, "draining" as const, "removed" as const),
+    maintenanceUntilSec: safe,
+  },
+  { requiredKeys: ["number", "id", "address", "labels", "state"] },
+);
 const suspensions: Arbitrary<Suspension> = fc.record({
   sinceSec: safe,
   host: fc.string(),

@@ -49,7 +49,7 @@ export interface AdminParts
   readonly logger: Logger;
 }
 
-export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `site${string}`> {
+export function adminHandlers(parts: AdminParts): Omit<ServingCalls, `${"site" | "maintenance"}${string}`> {
   const { engine, drives, nodes, status } = parts;
   const scrubs = new Exclusive("a scrub");
   const checks = new Exclusive("a check of the file system");

@@ -18,6 +18,8 @@ export interface ServerFacts {
    */
   readonly graceLeftMs: number | null;
   readonly isGivenUp: boolean;
+  /** Only for a server in maintenance. */
+  readonly maintenanceLeftSec?: number | undefined;
 }
 
 export interface DetourFacts extends RelayReport {
@@ -86,7 +88,9 @@ function lossWarnings({ servers, voters, spareVoters, protection }: ClusterFacts
 
 export function clusterWarnings(facts: ClusterFacts): Reason[] {
   const { servers, protection } = facts;
-  const found = servers.filter(({ isUp, number }) => !isUp && !isDrained(facts, number)).map((server) => downReason(server, servers));
+  const found = servers
+    .filter(({ isUp, number, maintenanceLeftSec }) => !isUp && maintenanceLeftSec === undefined && !isDrained(facts, number))
+    .map((server) => downReason(server, servers));
   for (const subject of facts.lagging) {
     const text = `server ${subject} is behind with the journal and cannot take over`;
     found.push(reason("server-behind", text, { subject, advice: "if this lasts, see its log" }));
@@ -117,6 +121,14 @@ function drainReason({ node: subject, remainingBytes, hasVotes, isSafe }: DrainD
   return reason("server-draining", `server ${subject} is being drained: it still ${left}`, { subject });
 }
 
+function maintenanceReasons({ number: subject, isUp, maintenanceLeftSec }: ServerFacts): Reason[] {
+  if (maintenanceLeftSec === undefined) return [];
+  const command = `cfs admin maintenance stop ${subject}`;
+  const text = `server ${subject} is ${isUp ? "" : "down and "}in maintenance, for another ${formatDuration(maintenanceLeftSec)}`;
+  const advice = isUp ? `when the work is done: ${command}` : `its data is not rebuilt before that, or before: ${command}`;
+  return [reason("server-maintenance", text, { subject, command, advice })];
+}
+
 /** A line names so many machines. */
 const namedMachinesMax = 3;
 
@@ -134,7 +146,7 @@ function detourReasons({ servers, detours }: ClusterFacts): Reason[] {
 
 export function clusterNotes(facts: ClusterFacts): Reason[] {
   const { healing, drains, protection, spareVoters, isShortOfSpace } = facts;
-  const found = [...drains.map(drainReason), ...detourReasons(facts)];
+  const found = [...drains.map(drainReason), ...facts.servers.flatMap(maintenanceReasons), ...detourReasons(facts)];
   if (healing !== null) {
     const { doneBytes, remainingBytes, bytesPerSecond, remainingMs } = healing;
     const pace = remainingMs === null ? "" : ` at ${formatBytes(bytesPerSecond)}/s, about ${formatDuration(remainingMs / 1000)} left`;

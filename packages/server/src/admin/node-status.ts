@@ -185,9 +185,10 @@ export class NodeStatus {
   get #servers(): ClusterFacts["servers"] {
     const { engine, isUp } = this.#parts;
     const present = engine.table.nodes.filter(({ state }) => state !== "removed");
-    return present.map(({ number, address }) => {
+    return present.map(({ number, address, maintenanceUntilSec: untilSec }) => {
+      const maintenanceLeftSec = untilSec === undefined ? undefined : untilSec - this.#parts.clock.wallTime().sec;
       const { graceLeftMs = null, isGivenUp = false } = engine.table.others.list.find(({ node }) => node === number) ?? {};
-      return { number, address, isUp: isUp(number) && graceLeftMs === null && !isGivenUp, graceLeftMs, isGivenUp };
+      return { number, address, isUp: isUp(number) && graceLeftMs === null && !isGivenUp, graceLeftMs, isGivenUp, maintenanceLeftSec };
     });
   }
 

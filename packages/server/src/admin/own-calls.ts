@@ -32,13 +32,14 @@ export function nodesOf({ replicas, isUp, shares }: Pick<OwnCallsParts, "replica
   };
   return (map?.nodes ?? [])
     .filter(({ state }) => state !== "removed")
-    .map(({ number, id, address, labels, state: wanted }) => ({
+    .map(({ number, id, address, labels, state: wanted, maintenanceUntilSec = 0 }) => ({
       number,
       nodeId: id,
       address,
       labels,
       state: isUp(number) ? "NODE_UP" : "NODE_DOWN",
       isDraining: wanted === "draining",
+      maintenanceUntilSec,
       isSelf: number === replicas.self,
       role: roleOf(number),
       ...shareOf(number),

@@ -31,7 +31,7 @@ export type ReasonCode =
   | "drive-suspect" | "drive-full" | "space-low" | "data-degraded" | "data-at-risk" | "no-spare-server" | "no-redundancy"
   | "not-checked" | "repair-waits" | "no-place" | "state-copies" | "no-issuer" | "worker-stopped" | "tier" | "schedule"
   | "lock-overdue" | "cache-too-large" | "tenant-full" | "tenant-no-quota" | "partly-encrypted"
-  | "site-stopped" | "site-lag" | "site-conflicts" | "site-skew" | "site-paused"
+  | "site-stopped" | "site-lag" | "site-conflicts" | "site-skew" | "site-paused" | "server-maintenance"
   | "healing" | "server-draining" | "server-drained" | "drive-draining" | "drive-slow" | "mount-detour" | "mount-silent"
   | "one-parity" | "reencoding" | "reencoding-waits" | "votes-in-one-domain" | "slow-io" | "latency-missed" | "quota-full" | "quota-soft";
 
@@ -122,6 +122,7 @@ const kinds: Readonly<Record<ReasonCode, Kind>> = {
   "site-skew": { level: "warning", page: "sites.md#clocks", command: "cfs doctor", story: lasting("the clocks of the sites of % agree again") },
   "site-paused": { level: "note", page: "sites.md#watch-it", command: "cfs admin site resume" },
   "healing": { level: "note", page: fails, command: "cfs admin workers", story: sudden("no data is being rebuilt or moved any more") },
+  "server-maintenance": { level: "note", page: "servers.md#maintenance", command: "", story: sudden("the maintenance of server % has ended") },
   "server-draining": { level: "note", page: out, command: "", story: sudden(drainEnd) },
   "quota-full": { level: "note", page: "quotas.md#at-the-limit", command: "cfs admin quota list" },
   "quota-soft": { level: "note", page: "quotas.md#soft-limits", command: "cfs admin quota list" },

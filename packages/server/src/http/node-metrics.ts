@@ -1,7 +1,8 @@
 /** The metrics that every node has, whether it serves or not. */
 import { datesOf } from "@cfs/api";
 import type { IndexState } from "@cfs/api";
-import { ownVersion } from "@cfs/core";
+import { ownVersion, stretchOf } from "@cfs/core";
+import type { Clock } from "@cfs/core";
 import type { DriveSet, OwnEncryption } from "@cfs/drives";
 import { MetricSet } from "@cfs/metrics";
 import type { Relay } from "@cfs/rpc";
@@ -9,6 +10,7 @@ import type { NodeSecrets } from "@cfs/trust";
 
 export interface NodeMetricsParts {
   readonly identity: { readonly node: number; readonly clusterId: string };
+  readonly clock: Pick<Clock, "patience">;
   /** As /healthz judges it. */
   readonly isAvailable: () => boolean;
   readonly isCoordinating: () => boolean;
@@ -65,6 +67,7 @@ export class NodeMetrics {
     const labels = { node: parts.identity.node, cluster_id: parts.identity.clusterId, version: ownVersion() };
     set.gauge("cfs_server_info", "Always 1; the labels say which server this is", () => [[labels, 1]]);
     set.gauge("cfs_server_available", "1 if programs can work through this server", () => Number(parts.isAvailable()));
+    set.gauge("cfs_time_limit_ratio", "By how much load stretches the time limits of this server", () => stretchOf(parts.clock));
     set.gauge("cfs_coordinating", "1 if this server is the coordinator", () => Number(parts.isCoordinating()));
     set.gauge("cfs_drives_silent_seconds", "For how long no drive of this server has answered", () => (driveSet.silentMs ?? 0) / 1000);
     set.gauge(

@@ -78,6 +78,8 @@ export function auditedCalls(calls: Handlers<AdminService>, witnesses: Witnesses
     clientEvict: unary("evict client", calls.clientEvict),
     rateSet: unary("set rate", calls.rateSet),
     nodeDrain: unary("drain node", calls.nodeDrain),
+    maintenanceStart: unary("start maintenance", calls.maintenanceStart),
+    maintenanceStop: unary("stop maintenance", calls.maintenanceStop),
     nodeRemove: unary("remove node", calls.nodeRemove),
     workerStart: unary("start worker", calls.workerStart),
     rebalance: unary("rebalance", calls.rebalance),

@@ -43,6 +43,7 @@ export class SimProcess {
   readonly #queue: EventQueue;
   #state: "down" | "up" | "paused" = "down";
   #life = 0;
+  #pausedAtUs = 0;
   /** Is notified before each piece of work. */
   onRun: () => void = nothing;
   readonly #random: SimRandom;
@@ -61,6 +62,11 @@ export class SimProcess {
 
   get isUp(): boolean {
     return this.#state === "up";
+  }
+
+  /** For how long it has stood still. */
+  get pausedMs(): number {
+    return this.#state === "paused" ? (this.#queue.nowUs - this.#pausedAtUs) / 1000 : 0;
   }
 
   /** Counts starts. */
@@ -83,6 +89,7 @@ export class SimProcess {
   pause(): void {
     assert(this.#state === "up", "a process that pauses was up");
     this.#state = "paused";
+    this.#pausedAtUs = this.#queue.nowUs;
   }
 
   resume(): void {

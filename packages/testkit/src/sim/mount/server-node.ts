@@ -6,9 +6,9 @@
  * Each start is a new incarnation over the same disk and store.
  */
 import assert from "node:assert";
-import { JournalMarks, Neighbours, NodeBook, PeerLinks, Serving } from "@cfs/cluster";
+import { JournalMarks, keepMaintenance, Neighbours, NodeBook, PeerLinks, Serving } from "@cfs/cluster";
 import type { NodeCard, Served } from "@cfs/cluster";
-import { CfsError, Periodic, SteadyClock } from "@cfs/core";
+import { CfsError, Periodic, SteadyClock, stretchOf } from "@cfs/core";
 import type { ClientId, Logger } from "@cfs/core";
 import { BlockService, OwnDrives } from "@cfs/drives";
 import { Engine, OperationFigures, Rebuilder, Replicas } from "@cfs/engine";
@@ -36,6 +36,8 @@ import { SimStore } from "./sim-store.ts";
 export const clusterId: string = "c0".repeat(16);
 const caches = { inodes: 50, dirents: 100, regions: 50, segments: 10, xattrs: 10, others: 100 };
 const membershipMs = 2_000;
+/** The shortest one of SWIM. */
+const suspicionMs = 1_800;
 const callTimeoutUs = 3e6;
 
 export interface ServerNodeParts {
@@ -234,8 +236,10 @@ export class ServerNode {
     );
     rules.engine(engine);
     const tier = await this.#parts.openTier?.(engine, parts, this.process);
-    const close = (): Promise<void> => tier?.close().finally(() => engine.close()) ?? engine.close();
-    return { engine, book: shards.team.isCoordinator ? new NodeBook(shards.first) : null, isBusy: false, close };
+    const book = shards.team.isCoordinator ? new NodeBook(shards.first) : null;
+    const maintenance = book && keepMaintenance({ ...parts, book });
+    const close = async (): Promise<void> => void (await Promise.all([maintenance?.close(), tier?.close()]).finally(() => engine.close()));
+    return { engine, book, isBusy: false, close };
   }
 
   /** A cut takes a few round trips. With slow nodes, work and faults get in between its steps. */
@@ -289,7 +293,8 @@ export class ServerNode {
     const known = new Map<ServerNode, boolean>();
     const looks = new Periodic(parts, { intervalMs: membershipMs, failure: "membership failed" }, () => {
       for (const other of servers.slice(0, parts.replicas.map?.nodes.length)) {
-        const isAlive = other.process.isUp && !wires.areApart(this.process.id, other.process.id);
+        const isHeard = other.process.state !== "down" && other.process.pausedMs < suspicionMs * stretchOf(parts.clock);
+        const isAlive = isHeard && !wires.areApart(this.process.id, other.process.id);
         if (known.get(other) !== isAlive) onMember(other.#card.id, isAlive);
         known.set(other, isAlive);
       }

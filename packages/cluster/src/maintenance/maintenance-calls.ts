@@ -1,0 +1,91 @@
+/**
+ * The admin calls that begin, end and list the maintenance of nodes (docs/adr/0061-pauses.md).
+ *
+ * Invariant: each check counts all nodes in maintenance as stopped, because they may stop at any
+ * moment.
+ */
+import type { MaintenanceReply, MaintenanceStartRequest } from "@cfs/api";
+import { CfsError, pause } from "@cfs/core";
+import type { Clock, Serial } from "@cfs/core";
+import { failureDomains } from "@cfs/engine";
+import type { Engine, Replicas } from "@cfs/engine";
+import { rulesWithMaintenance } from "@cfs/namespace";
+import type { NodeBook } from "../node-book.ts";
+import type { ReplicaOverview } from "../replicas/replica-overview.ts";
+import type { ServingCalls } from "../serving-calls.ts";
+import type { ClusterNodes } from "./cluster-nodes.ts";
+import { riskOfStopping } from "./stop-risk.ts";
+
+export interface MaintenanceParts {
+  readonly engine: Pick<Engine, "table" | "overview" | "others" | "shards">;
+  readonly replicas: Pick<Replicas, "inMaintenance" | "map" | "voters">;
+  readonly keeper: Pick<ReplicaOverview, "hasExposedPayloads" | "shards">;
+  readonly nodes: Pick<ClusterNodes, "lagging">;
+  readonly book: NodeBook;
+  readonly isUp: (node: number) => boolean;
+  readonly turns: Serial;
+  readonly clock: Clock;
+}
+
+const durationMaxSec = 7 * 86_400;
+/** After a change of leaders or voters, their reports and the packer need a moment. */
+const settleMs = 15_000;
+const lookMs = 100;
+
+export function maintenanceCalls(parts: MaintenanceParts): Pick<ServingCalls, `maintenance${"Start" | "Stop" | "List"}`> {
+  const { book, turns } = parts;
+  return {
+    maintenanceStart: (request) => turns.run(() => start(parts, request)).then(() => list(parts)),
+    maintenanceStop: ({ number }) => book.changeMaintenance(number, () => null).then(() => list(parts)),
+    maintenanceList: async () => list(parts),
+  };
+}
+
+async function start(parts: MaintenanceParts, { number, durationSec, force }: MaintenanceStartRequest): Promise<void> {
+  const { engine, replicas, book, isUp, clock } = parts;
+  const refusal = (code: CfsError["code"], why: string, next: string): CfsError =>
+    new CfsError(code, `server ${number} cannot go into maintenance: ${why}`, { details: { next } });
+  const isNew = book.node(number).maintenanceUntilSec === undefined;
+  if (durationSec < 1 || durationSec > durationMaxSec) throw refusal("INVALID", `it would last ${durationSec} s`, "say 1s to 168h");
+  if ((replicas.map?.rulesVersion ?? 0) < rulesWithMaintenance)
+    throw refusal("NOT_SUPPORTED", "some servers run an earlier release", "upgrade them first; a restart also works without maintenance");
+  if (engine.others.list.some(({ node, isGivenUp }) => node === number && isGivenUp))
+    throw refusal("BUSY", "the others have begun to rebuild its data", `start it, or give it up: cfs admin node remove ${number}`);
+  const risk = isNew && !force && isUp(number) ? await settledRisk(parts, number) : null;
+  if (risk !== null)
+    throw refusal("BUSY", risk, "see cfs admin status and cfs admin maintenance list, or accept with --force that programs wait");
+  await book.changeMaintenance(number, () => clock.wallTime().sec + durationSec);
+}
+
+async function settledRisk(parts: MaintenanceParts, number: number): Promise<string | null> {
+  const { engine, replicas, keeper, clock } = parts;
+  const isSettled = (): boolean => replicas.voters.length === 1 || !keeper.hasExposedPayloads;
+  for (const untilMs = clock.monotonicMs() + settleMs; !isSettled(); await pause(clock, lookMs)) {
+    engine.shards.team.mustLast();
+    if (clock.monotonicMs() > untilMs) return "the last writes may not have all their copies yet";
+  }
+  await engine.overview.current();
+  return riskOf(parts, [number, ...replicas.inMaintenance]);
+}
+
+function riskOf({ engine, replicas, keeper, nodes: { lagging }, isUp }: MaintenanceParts, stopping: readonly number[]): string | null {
+  const { census } = engine.overview;
+  const domains = failureDomains(engine.table.nodes);
+  const facts = {
+    voterSets: [replicas.voters, ...keeper.shards.map(({ voters }) => voters)],
+    isWorking: (node: number) => isUp(node) && !lagging.includes(node),
+    tolerance: census.tolerance ?? census.planner.newTolerance,
+    domainOf: (node: number) => domains.get(node),
+  };
+  return riskOfStopping(facts, stopping.filter(isUp));
+}
+
+function list(parts: MaintenanceParts): MaintenanceReply {
+  const { engine, replicas, book, isUp, clock } = parts;
+  const servers = replicas.inMaintenance.map((number) => {
+    const { address, maintenanceUntilSec: untilSec = 0 } = book.node(number);
+    const leads = engine.shards.team.owners.filter((node) => node === number).length;
+    return { number, address, isUp: isUp(number), leads, untilSec, leftSec: Math.max(0, untilSec - clock.wallTime().sec) };
+  });
+  return { servers, risk: riskOf(parts, replicas.inMaintenance) ?? "" };
+}
