@@ -12,3 +12,4 @@ export type { ApplyProgress, ApplyResult } from "@cfs/vfs";
 export { addSessionMetrics } from "./session-metrics.ts";
 export { linesOfPage } from "@cfs/session";
 export type { FeedLine, FeedPage, WatchEvent } from "@cfs/session";
+export { enrolByTicket } from "./trade-ticket.ts";

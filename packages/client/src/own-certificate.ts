@@ -14,6 +14,7 @@ import type { Address, ClientSecurity, ServerAddress } from "@cfs/rpc";
 import { CredentialStore, isGrant, isLoopback, keyringLabel } from "@cfs/trust";
 import type { ClientCredentials } from "@cfs/trust";
 import { chooseCertificate } from "./choose-certificate.ts";
+import { renewByTicket } from "./trade-ticket.ts";
 
 export interface OwnCertificateParts {
   readonly clock: Clock;
@@ -23,6 +24,7 @@ export interface OwnCertificateParts {
 const lookEveryMs = 60_000;
 const firstLookMs = 5_000;
 const renewTimeoutMs = 10_000;
+const ticketAgainMs = 3_000;
 /** The clock of a server may be ahead by so much. */
 const endingSec = 300;
 
@@ -36,6 +38,7 @@ export class OwnCertificate {
   /** The certificate that the file had at the last look. */
   #saved: string | undefined;
   #security: ClientSecurity;
+  #noTicket: { readonly reason: unknown; readonly untilMs: number } | null = null;
 
   private constructor(parts: OwnCertificateParts, store: CredentialStore, server: ServerAddress, credentials: ClientCredentials) {
     this.#parts = parts;
@@ -77,7 +80,26 @@ export class OwnCertificate {
   async renewIfEnded(signal: AbortSignal): Promise<void> {
     this.#reload();
     if (this.#parts.clock.wallTime().sec < datesOf(this.#credentials.certificate).untilSec - endingSec) return;
-    await this.#renew({ timeoutMs: renewTimeoutMs, signal });
+    const options = { timeoutMs: renewTimeoutMs, signal };
+    await (this.#credentials.kerberosHosts === undefined ? this.#renew(options) : this.#awaitTicket(options));
+  }
+
+  /** A mount may wait days for kinit, so it pauses between attempts. Only a revocation ends that. */
+  async #awaitTicket(options: EnrolOptions): Promise<void> {
+    const nowMs = this.#parts.clock.monotonicMs();
+    if (this.#noTicket !== null && nowMs < this.#noTicket.untilMs) throw this.#noTicket.reason;
+    try {
+      await this.#renew(options);
+      this.#noTicket = null;
+    } catch (reason) {
+      if (this.#noTicket === null)
+        this.#parts.logger.warn("the certificate waits for a ticket; run kinit", { reason: CfsError.from(reason).text });
+      this.#noTicket = { reason, untilMs: nowMs + ticketAgainMs };
+      // Without a ticket there is nothing to ask, and each refusal would be a line of the audit log.
+      if (CfsError.from(reason).code === "NO_KEY") throw reason;
+      const standing = await this.#label(options).catch((refusal: unknown) => refusal);
+      throw standing instanceof CfsError && standing.code === "KEY_REVOKED" ? standing : reason;
+    }
   }
 
   /** For a new connection. The cluster counts on what any process of this user has got. */
@@ -139,10 +161,13 @@ export class OwnCertificate {
   /** Renews the certificate if that is due, or if the cluster has other authorities now. */
   async follow(options: EnrolOptions): Promise<void> {
     await this.#renewWhenDue(options);
+    if ((await this.#label(options)) !== keyringLabel(this.#credentials.authorities)) await this.#renew(options);
+  }
+
+  async #label(options: EnrolOptions): Promise<string> {
     const server = { ...this.#server, others: this.#servers.slice(1) };
     await using client = await UnaryClient.openAny({ clock: this.#parts.clock, security: this.security }, server, options);
-    const { label } = await client.call(trustService.keyring, {}, options);
-    if (label !== keyringLabel(this.#credentials.authorities)) await this.#renew(options);
+    return (await client.call(trustService.keyring, {}, options)).label;
   }
 
   async #renewWhenDue(options: EnrolOptions): Promise<void> {
@@ -150,10 +175,15 @@ export class OwnCertificate {
     if (this.#isDue()) await this.#renew(options);
   }
 
-  async #renew(options: EnrolOptions): Promise<void> {
+  async #next(options: EnrolOptions): Promise<ClientCredentials> {
+    if (this.#credentials.kerberosHosts !== undefined) return renewByTicket(this.#parts.clock, this.#servers, this.#credentials, options);
     const { key, certificate, authorities, grants, addresses } = await renew(this.#parts, this.#servers, this.#security, options);
     const all = [...new Set([...this.#credentials.addresses, ...addresses])];
-    this.#use({ ...this.#credentials, key, certificate, authorities, grants: grants.filter(isGrant), addresses: all });
+    return { ...this.#credentials, key, certificate, authorities, grants: grants.filter(isGrant), addresses: all };
+  }
+
+  async #renew(options: EnrolOptions): Promise<void> {
+    this.#use(await this.#next(options));
     this.#store.save(this.#credentials);
     this.#parts.logger.info("renewed the certificate of this machine");
   }

@@ -33,6 +33,7 @@ export { Patience, patient, stretchOf } from "./patience.ts";
 export { Periodic } from "./periodic.ts";
 export type { PeriodicWork } from "./periodic.ts";
 export { Serial } from "./serial.ts";
+export { sparingLogger } from "./sparing-logger.ts";
 export { SteadyClock } from "./steady-clock.ts";
 export { countedMs, SteadyTime } from "./steady-time.ts";
 export type { CountedMs } from "./steady-time.ts";

@@ -93,6 +93,8 @@ export { capabilityName, hasXattrNamespace, xattrListBytesMax, xattrNameBytesMax
 export type * from "./trust/access-key-records.ts";
 export { sitesMax } from "./trust/site-records.ts";
 export { accessKeysMax } from "./trust/access-key-records.ts";
+export type * from "./trust/principal-records.ts";
+export { principalRulesMax, ruleFor } from "./trust/principal-records.ts";
 export type * from "./trust/rate-records.ts";
 export { rateEntriesMax, setsNothing } from "./trust/rate-records.ts";
 export type * from "./trust/tenant-records.ts";
@@ -125,7 +127,7 @@ export { removeError } from "./operations/link-unlink.ts";
 export { renameExchange } from "./operations/rename.ts";
 export { segmentVersion as segmentFormat } from "./format/content-format.ts";
 export { tieredVersion as tieredSegmentFormat } from "./format/content-format.ts";
-export { rulesWithMaintenance, rulesWithShortLease, rulesWithSnapshots } from "./rules-version.ts";
+export { rulesWithKerberos, rulesWithMaintenance, rulesWithShortLease, rulesWithSnapshots } from "./rules-version.ts";
 export { ownerOfKey, parseDirentKey, parseVersionKey, regionKey } from "./format/keys.ts";
 export { cloneBytesMax } from "./operations/copy-range.ts";
 export { isVersionNeeded } from "./snapshots/change-snapshots.ts";

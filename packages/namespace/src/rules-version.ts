@@ -27,6 +27,8 @@ export const rulesWithTraces: number = 6;
 export const rulesWithDirectorySeries: number = 6;
 /** The first version with settings for dedupe and compression, and with fingerprints. */
 export const rulesWithDedupe: number = 6;
+/** The first version with rules for principals of Kerberos. */
+export const rulesWithKerberos: number = 6;
 /** The first version with other sites. */
 export const rulesWithSites: number = 6;
 /** The first version with tenants. An older node would issue certificates without their tenant. */

@@ -1,5 +1,5 @@
 /** An NFS server for a list of shares. It joins the programs, and serves them all on one port. */
-import { CfsError, Periodic } from "@cfs/core";
+import { CfsError, Periodic, sparingLogger } from "@cfs/core";
 import type { CallFigures, Clock, Logger, PeriodicWork, Random } from "@cfs/core";
 import { CallCounts } from "./call-counts.ts";
 import type { CallCount } from "./call-counts.ts";
@@ -19,7 +19,6 @@ import { portmapPort } from "./rpc/rpc-client.ts";
 import { RpcServer } from "./rpc/rpc-server.ts";
 import type { Share } from "./shares/share.ts";
 import { ShareTable } from "./shares/share-table.ts";
-import { sparingLogger } from "./sparing-logger.ts";
 import { MountProgram } from "./v3/mount-program.ts";
 import { nfs3Program } from "./v3/nfs3-program.ts";
 import { ClientTable } from "./v4/client-table.ts";

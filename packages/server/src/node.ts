@@ -143,6 +143,7 @@ export class Node {
       isCoordinating: () => (this.#serving.current?.admin ?? null) !== null,
       secrets: () => parts.trust()?.cluster.secrets ?? null,
       isServing: () => this.isServing,
+      kerberosRefusals: () => parts.trust()?.tickets.refusals ?? {},
       rejections: () => parts.trust()?.check.rejections ?? {},
       relay: this.#relay,
       upkeep,

@@ -17,6 +17,7 @@ const ofClients = [
   "Blocks/Stream",
   "Relay/Stream",
   "Trust/Enrol",
+  "Trust/EnrolByTicket",
   "Trust/Renew",
   "Trust/Keyring",
   "Admin/Status",
@@ -37,6 +38,7 @@ const ofAdministrators = [
   ..."Create Set List Remove".split(" ").map((name) => `Admin/Tenant${name}`),
   ..."Create List Revoke".split(" ").map((name) => `Admin/Key${name}`),
   ..."Token Add Set Promote Remove Verify Resolve Status Pause Resume ConflictList".split(" ").map((name) => `Admin/Site${name}`),
+  ..."Set Remove List".split(" ").map((name) => `Trust/Principal${name}`),
   ..."Set Show".split(" ").map((name) => `Admin/Trash${name}`),
   ..."Set Hold Release Remove Show List".split(" ").map((name) => `Admin/Retention${name}`),
   ..."Set Remove List".split(" ").map((name) => `Admin/Cache${name}`),
@@ -54,7 +56,7 @@ const ofAdministrators = [
 ];
 
 test.each<[string, PeerIdentity | null, string[]]>([
-  ["a machine without a certificate", null, ["Trust/Enrol"]],
+  ["a machine without a certificate", null, ["Trust/Enrol", "Trust/EnrolByTicket"]],
   ["a client", { role: "client", id, grants: [] }, ofClients],
   ["a client with root", { role: "client", id, grants: ["root"] }, [...ofClients, "Admin/KeyFetch"]],
   ["an administrator", { role: "client", id, grants: ["admin"] }, [...ofClients, ...ofAdministrators]],

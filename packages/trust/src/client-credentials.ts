@@ -19,6 +19,11 @@ export interface ClientCredentials {
   readonly authorities: readonly string[];
   readonly key: string;
   readonly certificate: string;
+  /**
+   * Only a ticket of Kerberos renews a certificate that has these. A server is cfs/HOST by its own
+   * name if that is listed, and otherwise by the first one.
+   */
+  readonly kerberosHosts?: readonly string[];
 }
 
 export function encodeCredentials(credentials: ClientCredentials): string {
@@ -38,5 +43,6 @@ export function decodeCredentials(text: string, path: string): ClientCredentials
     authorities: fields.texts("authorities"),
     key: fields.text("key"),
     certificate: fields.text("certificate"),
+    ...(fields.has("kerberosHosts") && { kerberosHosts: fields.texts("kerberosHosts") }),
   };
 }

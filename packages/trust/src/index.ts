@@ -25,3 +25,4 @@ export { keyringLabel } from "./keyring.ts";
 export type { Keyring, KeyringEntry } from "./keyring.ts";
 export { isGoodVoucher, makeVoucher } from "./voucher.ts";
 export { principalProblem } from "./principal-name.ts";
+export { kerberosService, ticketBinding } from "./ticket-binding.ts";

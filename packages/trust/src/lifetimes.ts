@@ -11,6 +11,8 @@ export const lifetimes = {
   tokenMax: 604_800,
   /** A day. */
   client: 86_400,
+  /** An hour, for a client that has come with a ticket of Kerberos. */
+  ticket: 3_600,
   /** 30 days. */
   node: 2_592_000,
   /** For 30 days after its end a certificate is good for a renewal only. */

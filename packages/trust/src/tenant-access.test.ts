@@ -17,6 +17,15 @@ test("a certificate names its tenant", () => {
 
 test("a tenant calls only what a mount or a gateway needs, whatever other grants it has", () => {
   const open = Object.keys(accessByMethod).filter((path) => mayCall(identity, path));
-  const names = ["Session/Stream", "Blocks/Stream", "Relay/Stream", "Trust/Enrol", "Trust/Renew", "Trust/Keyring", "Admin/KeyFetch"];
+  const names = [
+    "Session/Stream",
+    "Blocks/Stream",
+    "Relay/Stream",
+    "Trust/Enrol",
+    "Trust/EnrolByTicket",
+    "Trust/Renew",
+    "Trust/Keyring",
+    "Admin/KeyFetch",
+  ];
   expect(open).toEqual(names.map((name) => `/cfs.v1.${name}`));
 });

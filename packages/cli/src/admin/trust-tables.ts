@@ -13,7 +13,7 @@ function dateText(sec: number): string {
 }
 
 /** A tenant that was removed keeps its id. */
-function grantsText(grants: readonly string[], tenants: readonly Tenant[]): string {
+export function grantsText(grants: readonly string[], tenants: readonly Tenant[]): string {
   const named = (grant: string): string => {
     const tenant = tenants.find(({ id }) => tenantGrant(id) === grant);
     return tenant === undefined ? grant : `tenant:${tenant.name}`;
@@ -37,12 +37,12 @@ export function printTokens(tokens: readonly Token[], tenants: readonly Tenant[]
 export function printEnrolments(enrolments: readonly EnrolmentRecord[], tenants: readonly Tenant[], ui: Ui): void {
   ui.table(
     [{ title: "certificate" }, { title: "for" }, { title: "grants" }, { title: "since" }, { title: "machine" }, { title: "" }],
-    enrolments.map(({ id, role, grants, since, name, revoked }) => [
+    enrolments.map(({ id, role, grants, since, name, principal, revoked }) => [
       id.slice(0, 8),
       wordByRole[role],
       grantsText(grants, tenants),
       dateText(since),
-      shownText(name),
+      shownText(principal === "" ? name : `${name} (${principal})`),
       revoked === 0 ? "" : ui.paint("red", `revoked ${dateText(revoked)}`),
     ]),
   );

@@ -2,7 +2,7 @@
 import type { Token } from "@cfs/api";
 import { formatDuration, tenantGrant } from "@cfs/core";
 import { type Grant, grantNames, isGrant, lifetimes } from "@cfs/trust";
-import type { Command } from "commander";
+import { type Command, Option } from "commander";
 import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
 import { printTokens } from "../admin/trust-tables.ts";
 import { flag, parseDuration, repeatedFlag, UsageError } from "../input/parse.ts";
@@ -21,6 +21,13 @@ interface CreateFlags extends ServerFlags {
 function parseGrant(text: string): Grant {
   if (isGrant(text)) return text;
   throw new UsageError(`"${text}" is not a grant; expected ${grantNames.join(", ")} or ids:FIRST-LAST (from 1 on)`);
+}
+
+export function grantOption(): Option {
+  return new Option(
+    "--grant <name>",
+    "root: its root user is root in the file system; admin: it may manage the cluster; ids:FIRST-LAST: it has only these users and groups",
+  ).argParser(repeatedFlag(parseGrant));
 }
 
 export async function runTokenCreate({ server, client, node, ttl, grant = [], tenant }: CreateFlags, ui: Ui): Promise<void> {
@@ -72,11 +79,7 @@ function createCommand(ui: Ui): Command {
     .option("--tenant <name>", "the machine reaches only the directory of this tenant")
     .option("--node", "for a server that joins the cluster")
     .option("--ttl <duration>", "for how long it can be used, up to 7d (default: 1h)", flag(parseDuration))
-    .option(
-      "--grant <name>",
-      "root: its root user is root in the file system; admin: it may manage the cluster; ids:FIRST-LAST: it has only these users and groups",
-      repeatedFlag(parseGrant),
-    )
+    .addOption(grantOption())
     .action(async (flags: CreateFlags) => runTokenCreate(flags, ui));
 }
 

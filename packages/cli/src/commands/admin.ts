@@ -20,6 +20,7 @@ import { adminKeyCommand } from "./admin-key.ts";
 import { adminMaintenanceCommand } from "./admin-maintenance.ts";
 import { adminNodeCommand } from "./admin-node.ts";
 import { adminFindCommand, adminQueryCommand, adminStaleCommand } from "./admin-query.ts";
+import { adminPrincipalCommand } from "./admin-principal.ts";
 import { adminQuotaCommand } from "./admin-quota.ts";
 import { adminRateCommand } from "./admin-rate.ts";
 import { adminRebalanceCommand } from "./admin-rebalance.ts";
@@ -113,6 +114,7 @@ export function adminCommand(ui: Ui, ended: Ended): Command {
     .addCommand(adminDrillCommand(ui, ended))
     .addCommand(adminClientCommand(ui))
     .addCommand(adminTokenCommand(ui))
+    .addCommand(adminPrincipalCommand(ui))
     .addCommand(adminAuthorityCommand(ui))
     .addCommand(adminAuditCommand(ui, ended))
     .addCommand(adminShutdownCommand(ui));

@@ -9,6 +9,7 @@ import { resolve } from "node:path";
 import { CfsError, mountAt, placeOf, shellWord } from "@cfs/core";
 import { mountCfs, queryMount } from "@cfs/mount";
 import type { Command } from "commander";
+import { useTicket } from "../input/kerberos-flags.ts";
 import { fixedWords, flagsAmong } from "../mount/mount-flag-words.ts";
 import { type HelperRequest, parseHelperArguments } from "../mount/mount-helper-options.ts";
 import type { Ui } from "../output/output.ts";
@@ -60,6 +61,7 @@ export async function runMountHelper(request: HelperRequest, ui: Pick<Ui, "signa
   }
   const { server, mountpoint, dev, suid, cacheMode, directWrites, logLevel, transport, privateNetwork } = request;
   const isRoot = process.getuid?.() === 0;
+  await useTicket(server, request, ui.signal);
   const options = await mountOptions(mountpoint, {
     server,
     subdir: request.subdir,

@@ -11,6 +11,7 @@ import { certificateHome } from "../admin/certificate-home.ts";
 import { exitCodes } from "../exit.ts";
 import { chosenServer, tokenOption } from "../input/chosen-server.ts";
 import { type HttpFlags, httpOption } from "../input/http-option.ts";
+import { type KerberosFlags, useTicket, withKerberosFlags } from "../input/kerberos-flags.ts";
 import { countBetween, flag, parsePath, type ServerAddress } from "../input/parse.ts";
 import { parseLogLevel } from "../input/server-values.ts";
 import { withTraceFlags } from "../input/trace-flags.ts";
@@ -24,7 +25,7 @@ import { newCommand } from "./command.ts";
 /** uid_t without the one that means "unchanged". */
 const idMax = 4_294_967_294;
 
-export interface MountFlags extends TransportFlags, HttpFlags, TraceOptions {
+export interface MountFlags extends TransportFlags, HttpFlags, KerberosFlags, TraceOptions {
   readonly server: ServerAddress;
   /** Lets this machine into the cluster, once. */
   readonly token?: string;
@@ -113,6 +114,7 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
       ["cfs mount ./mnt", "mount the server of this machine"],
       ["cfs mount --token TOKEN /mnt/cfs", "the first time on another machine; cfs admin token create makes the token"],
       ["cfs mount --server 10.0.0.5:9400,10.0.0.6:9400 /mnt/cfs", "from then on; any of these servers will do"],
+      ["cfs mount --kerberos --server files.example.com /mnt/cfs", "after kinit, with a ticket in place of a token"],
       ["cfs mount --subdir /projects/a /mnt/a", "only this directory"],
       ["cfs mount --ro --log /var/log/cfs.log /mnt/cfs", "read only, with a log file"],
       ["cfs mount --http 127.0.0.1:9402 /mnt/cfs", "with metrics for Prometheus"],
@@ -145,8 +147,9 @@ export function mountCommand(ui: Ui, ended: Ended): Command {
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info")
     .addOption(httpOption().env("CFS_MOUNT_HTTP"))
     .option("--foreground", "stay in the foreground; Ctrl-C unmounts");
-  return withTraceFlags(withTransportFlags(command)).action(async (mountpoint: string, flags: MountFlags) => {
+  return withTraceFlags(withTransportFlags(withKerberosFlags(command))).action(async (mountpoint: string, flags: MountFlags) => {
     const server = await chosenServer(command, ui);
+    await useTicket(server, flags, ui.signal);
     const options = await mountOptions(mountpoint, { ...flags, server, dev: flags.dev && isRoot, suid: flags.suid && isRoot });
     const code = await runMount(options, flags.foreground ?? false, ui);
     if (code !== 0) ended.exitCode = exitCodes.failed;

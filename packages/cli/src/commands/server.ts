@@ -82,6 +82,7 @@ export interface ServerStartFlags extends BucketFlags, DriveKeyFlags, ServerInde
   readonly advertise?: readonly Address[];
   readonly label?: readonly string[];
   readonly authoritySecret?: string;
+  readonly keytab?: string;
   readonly strictAudit?: true;
   readonly rebuildAfter?: number;
   readonly evictAfter?: number;
@@ -144,6 +145,7 @@ export async function serverOptions(flags: ServerStartFlags, kind: "init" | "joi
     advertise: flags.advertise ?? file.advertise ?? [],
     labels: flags.label ?? file.labels ?? [],
     authoritySecret: flags.authoritySecret ?? (file.authoritySecret === undefined ? null : inFile(file.authoritySecret)),
+    keytab: flags.keytab ?? (file.keytab === undefined ? undefined : inFile(file.keytab)),
     isAuditStrict: flags.strictAudit ?? file.strictAudit,
     sessionKeepMs: flags.evictAfter ?? file.evictAfter,
     nodeGraceMs: flags.rebuildAfter ?? file.rebuildAfter,
@@ -269,6 +271,7 @@ export function withServerFlags(command: Command): Command {
       "a file with the secret that opens the key of the cluster's authority (default: a file in ~/.cfs)",
       flag(parsePath),
     )
+    .option("--keytab <file>", "let mounts in with Kerberos; the file has the key of cfs/HOST", flag(parsePath))
     .option("--strict-audit", "refuse admin commands and certificates while no drive takes the audit log")
     .option("--http <address>", "the address for the dashboard, /metrics and /healthz (default: off)", flag(parseAddress))
     .option("--config <file>", "a YAML file with these options as keys, such as data, listen, labels and rebuildAfter", flag(parsePath))

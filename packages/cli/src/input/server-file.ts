@@ -20,6 +20,7 @@ export interface ServerFile extends ServerIndexFlags, DriveKeyFlags {
   readonly advertise?: readonly Address[] | undefined;
   readonly labels?: readonly string[] | undefined;
   readonly authoritySecret?: string | undefined;
+  readonly keytab?: string | undefined;
   readonly strictAudit?: boolean | undefined;
   readonly rebuildAfter?: number | undefined;
   readonly evictAfter?: number | undefined;
@@ -43,6 +44,7 @@ const schema: z.ZodType<ServerFile> = keys({
   authoritySecret: parsed(parsePath),
   driveKeyFile: parsed(parsePath),
   driveKeyCommand: parsed(parseKeyCommand),
+  keytab: parsed(parsePath),
   strictAudit: parsed(parseSwitch),
   rebuildAfter: parsed(parseGrace),
   evictAfter: parsed(parseEvictAfter),

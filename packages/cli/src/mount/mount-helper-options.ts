@@ -12,6 +12,7 @@ import { type CacheMode, cacheModes } from "@cfs/mount";
 import { parseTraceEndpoint, parseTraceLimit, parseTraceRatio } from "@cfs/traces";
 import type { TraceOptions } from "@cfs/traces";
 import type { HttpFlags } from "../input/http-option.ts";
+import { type KerberosFlags, parseKerberosHost } from "../input/kerberos-flags.ts";
 import { countBetween, parsePath, parseServers, type ServerAddress, UsageError } from "../input/parse.ts";
 import { parseLogLevel } from "../input/server-values.ts";
 import { parseTransport, type TransportFlags } from "../input/transport-flags.ts";
@@ -19,7 +20,7 @@ import { parseMetrics } from "../nfs/values.ts";
 import { FlagWords } from "./mount-flag-words.ts";
 import { parseSubdir } from "./subdir.ts";
 
-export interface HelperRequest extends TransportFlags, HttpFlags, TraceOptions {
+export interface HelperRequest extends TransportFlags, HttpFlags, KerberosFlags, TraceOptions {
   readonly server: ServerAddress;
   readonly mountpoint: string;
   readonly subdir?: string;
@@ -68,6 +69,8 @@ interface Draft {
   logLevel: LogLevel;
   transport?: TransportFlags["transport"];
   privateNetwork?: true;
+  kerberos?: true;
+  kerberosHost?: string;
   http?: Address;
   traceEndpoint?: string;
   traceRatio?: number;
@@ -91,6 +94,7 @@ const wordEffects: Readonly<Record<string, (draft: Draft) => void>> = {
   noallow_other: (draft) => void (draft.allowOther = false),
   dev: (draft) => void (draft.dev = true),
   private_network: (draft) => void (draft.privateNetwork = true),
+  kerberos: (draft) => void (draft.kerberos = true),
   nodev: (draft) => void (draft.dev = false),
   suid: (draft) => void (draft.suid = true),
   nodirect_writes: (draft) => void (draft.directWrites = false),
@@ -103,6 +107,7 @@ const valueEffects: Readonly<Record<string, (draft: Draft, value: string) => voi
   gid: (draft, value) => void (draft.gid = parseId(value)),
   log: (draft, value) => void (draft.log = parsePath(value)),
   transport: (draft, value) => void (draft.transport = parseTransport(value)),
+  kerberos_host: (draft, value) => void (draft.kerberosHost = parseKerberosHost(value)),
   http: (draft, value) => void (draft.http = parseMetrics(value)),
   trace_endpoint: (draft, value) => void (draft.traceEndpoint = parseTraceEndpoint(value)),
   trace_ratio: (draft, value) => void (draft.traceRatio = parseTraceRatio(value)),

@@ -55,7 +55,12 @@ const accessKeys = fc.record({
   sealed: fc.string(),
 });
 
+const rules = fc.record({ pattern: fc.string(), grants, isDenied: fc.boolean() });
+const tickets = fc.record({ principal: fc.string(), untilSec: safe });
+
 export const trustBooks: Arbitrary<TrustBook> = fc.record({
+  principals: fc.array(rules, { maxLength: 1 }).map((list) => new Map(list.map((one) => [one.pattern, one]))),
+  tickets: fc.array(fc.tuple(hex(16), tickets), { maxLength: 1 }).map((list) => new Map(list)),
   accessKeys: fc.array(accessKeys, { maxLength: 2 }).map((list) => new Map(list.map((one) => [one.id, one]))),
   sites: fc.array(fc.tuple(hex(16), fc.string()), { maxLength: 2 }).map((list) => new Map(list)),
   tokens: fc.array(tokens, { maxLength: 4 }).map((list) => new Map(list.map((token) => [token.hash, token]))),
@@ -77,6 +82,9 @@ export const trustChanges: Arbitrary<TrustChange> = fc.oneof(
   fc.record({ kind: fc.constant("addKey" as const), key: accessKeys }),
   fc.record({ kind: fc.constant("dropKey" as const), id: fc.string() }),
   fc.record({ kind: fc.constant("setSite" as const), id: hex(16), text: fc.string() }),
+  fc.record({ kind: fc.constant("setPrincipal" as const), rule: rules }),
+  fc.record({ kind: fc.constant("dropPrincipal" as const), pattern: fc.string() }),
+  fc.record({ kind: fc.constant("enrolByTicket" as const), ticket: tickets, enrolment: enrolments }),
   fc.record({ kind: fc.constant("setRate" as const), entry: rates }),
   fc.record({ kind: fc.constant("addTenant" as const), tenant: tenants }),
   fc.record({ kind: fc.constant("limitTenant" as const), id: hex(16), limits: fc.record(limits) }),

@@ -4,10 +4,11 @@
  */
 import { tenantIdOf } from "@cfs/core";
 import { done, fail } from "../outcome.ts";
-import { rulesWithSites, rulesWithTenants } from "../rules-version.ts";
+import { rulesWithKerberos, rulesWithSites, rulesWithTenants } from "../rules-version.ts";
 import type { ContentState, Outcome, State } from "../state/state.ts";
 import { accessKeysMax } from "./access-key-records.ts";
 import type { AccessKeyRecord } from "./access-key-records.ts";
+import { changeRule, denyTenant, enrolByTicket, judgeRule, judgeTicket } from "./apply-principals.ts";
 import { rateEntriesMax, setsNothing } from "./rate-records.ts";
 import { sitesMax } from "./site-records.ts";
 import { tenantsMax } from "./tenant-records.ts";
@@ -24,6 +25,7 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
   const isNew = change.kind === "addTenant" || change.kind === "setRate" || change.kind === "addKey";
   if (isNew && (content.superblock()?.rulesVersion ?? 1) < rulesWithTenants) return fail("NOT_SUPPORTED");
   if (change.kind === "setSite" && (content.superblock()?.rulesVersion ?? 1) < rulesWithSites) return fail("NOT_SUPPORTED");
+  if (change.kind === "setPrincipal" && (content.superblock()?.rulesVersion ?? 1) < rulesWithKerberos) return fail("NOT_SUPPORTED");
   const book = content.trust();
   const outcome = judge(book, change, nowSec);
   if (outcome.errno !== 0) return outcome;
@@ -36,7 +38,7 @@ export function changeTrust(state: State, { change, nowSec }: ChangeTrust): Outc
 
 /** The keyring that the sender has used. A node whose copy is old must issue nothing from it. */
 function keyringOf(change: TrustChange): string | null {
-  if (change.kind === "enrol") return change.enrolment.keyring;
+  if (change.kind === "enrol" || change.kind === "enrolByTicket") return change.enrolment.keyring;
   if (change.kind === "keyring") return change.before;
   return change.kind === "renew" ? change.keyring : null;
 }
@@ -53,6 +55,11 @@ function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
       return rates.size < rateEntriesMax || rates.has(change.entry.key) || setsNothing(change.entry) ? done : fail("NO_SPACE");
     case "setSite":
       return book.sites.size < sitesMax || book.sites.has(change.id) ? done : fail("NO_SPACE");
+    case "setPrincipal":
+    case "dropPrincipal":
+      return judgeRule(book, change);
+    case "enrolByTicket":
+      return judgeTicket(book, change, nowSec);
     case "addKey":
       return judgeKey(book, change.key);
     case "dropKey":
@@ -81,6 +88,7 @@ function judge(book: TrustBook, change: TrustChange, nowSec: number): Outcome {
     case "revoke": {
       const known = enrolments.get(change.id);
       if (known === undefined) return fail("NOT_FOUND");
+      if (change.kind === "renew" && book.tickets.has(change.id)) return fail("NOT_PERMITTED");
       return known.revokedSec === null ? done : fail("KEY_REVOKED");
     }
   }
@@ -115,6 +123,11 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
       return void (setsNothing(change.entry) ? book.rates.delete(change.entry.key) : book.rates.set(change.entry.key, change.entry));
     case "setSite":
       return void (change.text === "" ? book.sites.delete(change.id) : book.sites.set(change.id, change.text));
+    case "setPrincipal":
+    case "dropPrincipal":
+      return changeRule(book, change, nowSec);
+    case "enrolByTicket":
+      return enrolByTicket(book, change, nowSec);
     case "addKey":
       return void book.accessKeys.set(change.key.id, change.key);
     case "dropKey":
@@ -124,6 +137,7 @@ function carryOut(content: ContentState, change: TrustChange, nowSec: number): v
     case "limitTenant":
       return void tenants.set(change.id, { ...(tenants.get(change.id) as Tenant), ...change.limits });
     case "dropTenant":
+      denyTenant(book, change.id);
       return dropTenant(book, change.id, nowSec);
     case "keyring":
       return void (book.keyring = change.keyring);
@@ -161,7 +175,8 @@ function dropTenant({ tokens, enrolments, tenants, accessKeys }: TrustBook, id: 
 }
 
 /** No certificate of a forgotten enrolment counts any more. */
-function forget({ tokens, enrolments }: TrustBook, nowSec: number): void {
+function forget({ tokens, enrolments, tickets }: TrustBook, nowSec: number): void {
   for (const { hash, untilSec } of tokens.values()) if (untilSec + tokenMemorySec < nowSec) tokens.delete(hash);
   for (const { id, untilSec } of enrolments.values()) if (untilSec < nowSec) enrolments.delete(id);
+  for (const id of tickets.keys()) if (!enrolments.has(id)) tickets.delete(id);
 }

@@ -6,6 +6,9 @@
  *                 version 3, only with tenants or rates: | count v | tenant | … | count v | rate | … |
  *                 version 4, only with access keys, goes on: | count v | access key | … |
  *                 version 5, only with sites, goes on: | count v | id, text | … |
+ *                 version 6, only with Kerberos: | count v | rule | … | count v | id 16, ticket | … |
+ *     rule        | pattern | grants | denied 1 |
+ *     ticket      | principal | until v |
  *     access key  | id | name | uid v | gid v | count v | group v | … | tenant 0 or 1, id 16 |
  *                 | read-only 1 | created v | sealed secret |
  *     rate        | key | name | limits |
@@ -22,6 +25,7 @@ import type { InodeNumber } from "@cfs/core";
 import { readList } from "../format/content-format.ts";
 import { corrupt } from "../format/record-format.ts";
 import type { AccessKeyRecord } from "./access-key-records.ts";
+import type { PrincipalRule, TicketRecord } from "./principal-records.ts";
 import type { RateEntry } from "./rate-records.ts";
 import type { Tenant, TenantLimits } from "./tenant-records.ts";
 import type { ChangeTrust, EnrolledRole, Enrolment, TokenRecord, TrustBook, TrustChange } from "./trust-records.ts";
@@ -30,6 +34,7 @@ const plainVersion = 2;
 const tenantVersion = 3;
 const keyVersion = 4;
 const siteVersion = 5;
+const kerberosVersion = 6;
 const hashBytes = 32;
 const idBytes = 16;
 const shared = new ByteWriter(1024);
@@ -50,6 +55,9 @@ const kinds: readonly TrustChange["kind"][] = [
   "addKey",
   "dropKey",
   "setSite",
+  "setPrincipal",
+  "dropPrincipal",
+  "enrolByTicket",
 ];
 
 function writeHex(writer: ByteWriter, text: string): ByteWriter {
@@ -175,6 +183,23 @@ function readKey(reader: ByteReader): AccessKeyRecord {
   };
 }
 
+function writeRule(writer: ByteWriter, { pattern, grants, isDenied }: PrincipalRule): void {
+  writeTexts(writer.utf8(pattern), grants);
+  writer.u8(Number(isDenied));
+}
+
+function readRule(reader: ByteReader): PrincipalRule {
+  return { pattern: reader.utf8(), grants: readTexts(reader), isDenied: readOptional(reader, () => true) ?? false };
+}
+
+function writeTicket(writer: ByteWriter, { principal, untilSec }: TicketRecord): ByteWriter {
+  return writer.utf8(principal).varint(untilSec);
+}
+
+function readTicket(reader: ByteReader): TicketRecord {
+  return { principal: reader.utf8(), untilSec: reader.varint() };
+}
+
 export function emptyTrustBook(): TrustBook {
   return {
     tokens: new Map(),
@@ -185,12 +210,20 @@ export function emptyTrustBook(): TrustBook {
     rates: new Map(),
     accessKeys: new Map(),
     sites: new Map(),
+    principals: new Map(),
+    tickets: new Map(),
   };
 }
 
-export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants, rates, accessKeys, sites }: TrustBook): Uint8Array {
-  const version =
-    sites.size > 0 ? siteVersion : accessKeys.size > 0 ? keyVersion : tenants.size + rates.size > 0 ? tenantVersion : plainVersion;
+/** The oldest one that has room for all, so that earlier releases can read it. */
+function versionOf({ tenants, rates, accessKeys, sites, principals, tickets }: TrustBook): number {
+  if (principals.size + tickets.size > 0) return kerberosVersion;
+  return sites.size > 0 ? siteVersion : accessKeys.size > 0 ? keyVersion : tenants.size + rates.size > 0 ? tenantVersion : plainVersion;
+}
+
+export function encodeTrustBook(book: TrustBook): Uint8Array {
+  const { tokens, enrolments, audited, keyring, tenants, rates, accessKeys, sites, principals, tickets } = book;
+  const version = versionOf(book);
   shared.begin().u8(version).varint(tokens.size);
   for (const token of tokens.values()) writeToken(shared, token);
   shared.varint(enrolments.size);
@@ -210,13 +243,18 @@ export function encodeTrustBook({ tokens, enrolments, audited, keyring, tenants,
   if (version === keyVersion) return shared.take();
   shared.varint(sites.size);
   for (const [id, text] of sites) shared.utf8(id).utf8(text);
+  if (version === siteVersion) return shared.take();
+  shared.varint(principals.size);
+  for (const rule of principals.values()) writeRule(shared, rule);
+  shared.varint(tickets.size);
+  for (const [id, ticket] of tickets) writeTicket(writeHex(shared, id), ticket);
   return shared.take();
 }
 
 export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const reader = new ByteReader(bytes, "the trust book");
   const version = reader.u8();
-  if (version < plainVersion || version > siteVersion) corrupt("the trust book has an unknown version");
+  if (version < plainVersion || version > kerberosVersion) corrupt("the trust book has an unknown version");
   const tokens = readList(reader, reader.varint(), readToken);
   const enrolments = readList(reader, reader.varint(), readEnrolment);
   const audited = new Map(readList(reader, reader.varint(), () => [readHex(reader, idBytes), reader.varint()] as const));
@@ -225,6 +263,9 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
   const rates = version === plainVersion ? [] : readList(reader, reader.varint(), readRate);
   const accessKeys = version >= keyVersion ? readList(reader, reader.varint(), readKey) : [];
   const sites = version >= siteVersion ? readList(reader, reader.varint(), () => [reader.utf8(), reader.utf8()] as const) : [];
+  const principals = version >= kerberosVersion ? readList(reader, reader.varint(), readRule) : [];
+  const tickets =
+    version >= kerberosVersion ? readList(reader, reader.varint(), () => [readHex(reader, idBytes), readTicket(reader)] as const) : [];
   reader.end();
   return {
     tokens: new Map(tokens.map((token) => [token.hash, token])),
@@ -235,6 +276,8 @@ export function decodeTrustBook(bytes: Uint8Array): TrustBook {
     rates: new Map(rates.map((one) => [one.key, one])),
     accessKeys: new Map(accessKeys.map((one) => [one.id, one])),
     sites: new Map(sites),
+    principals: new Map(principals.map((one) => [one.pattern, one])),
+    tickets: new Map(tickets),
   };
 }
 
@@ -274,6 +317,12 @@ export function writeChangeTrust(writer: ByteWriter, { nowSec, change }: ChangeT
       return void writer.utf8(change.id);
     case "setSite":
       return void writer.utf8(change.id).utf8(change.text);
+    case "setPrincipal":
+      return writeRule(writer, change.rule);
+    case "dropPrincipal":
+      return void writer.utf8(change.pattern);
+    case "enrolByTicket":
+      return writeEnrolment(writeTicket(writer, change.ticket), change.enrolment);
     case "setRate":
       return writeRate(writer, change.entry);
     case "addTenant":
@@ -311,6 +360,12 @@ function readChange(reader: ByteReader): TrustChange {
       return { kind, id: reader.utf8() };
     case "setSite":
       return { kind, id: reader.utf8(), text: reader.utf8() };
+    case "setPrincipal":
+      return { kind, rule: readRule(reader) };
+    case "dropPrincipal":
+      return { kind, pattern: reader.utf8() };
+    case "enrolByTicket":
+      return { kind, ticket: readTicket(reader), enrolment: readEnrolment(reader) };
     case "setRate":
       return { kind, entry: readRate(reader) };
     case "addTenant":

@@ -6,6 +6,7 @@
  * it shows.
  */
 import type { AccessKeyChange, AccessKeyRecord } from "./access-key-records.ts";
+import type { PrincipalChange, PrincipalRule, TicketRecord } from "./principal-records.ts";
 import type { RateChange, RateEntry } from "./rate-records.ts";
 import type { SiteChange } from "./site-records.ts";
 import type { Tenant, TenantChange } from "./tenant-records.ts";
@@ -60,6 +61,10 @@ export interface TrustBook {
   /** By id. */
   readonly accessKeys: Map<string, AccessKeyRecord>;
   readonly sites: Map<string, string>;
+  /** By pattern. */
+  readonly principals: Map<string, PrincipalRule>;
+  /** By the id of the enrolment. */
+  readonly tickets: Map<string, TicketRecord>;
 }
 
 /** The whole book is one record. */
@@ -67,6 +72,13 @@ export const tokensMax = 1_000;
 export const enrolmentsMax = 10_000;
 /** The shard keeps so many of the newest audit lines of each node. */
 export const auditLinesMax = 10_000;
+
+/** Makes the enrolment, or renews it. */
+export interface EnrolByTicket {
+  readonly kind: "enrolByTicket";
+  readonly enrolment: Enrolment;
+  readonly ticket: TicketRecord;
+}
 
 export type TrustChange =
   | { readonly kind: "addToken"; readonly token: TokenRecord }
@@ -80,6 +92,8 @@ export type TrustChange =
   | { readonly kind: "audit"; readonly node: string; readonly after: number; readonly lines: readonly string[] }
   | { readonly kind: "revoke"; readonly id: string }
   | AccessKeyChange
+  | EnrolByTicket
+  | PrincipalChange
   | SiteChange
   | RateChange
   | TenantChange;

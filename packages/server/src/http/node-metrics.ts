@@ -18,6 +18,7 @@ export interface NodeMetricsParts {
   readonly secrets: () => Pick<NodeSecrets, "certificate" | "authorities"> | null;
   readonly isServing: () => boolean;
   /** Connections and calls from other machines, by reason; empty without certificates. */
+  readonly kerberosRefusals: () => Readonly<Record<string, number>>;
   readonly rejections: () => Readonly<Record<string, number>>;
   readonly relay: Pick<Relay, "reports" | "relayedBytes">;
   readonly upkeep: {
@@ -44,6 +45,9 @@ export class NodeMetrics {
       "cfs_rebuilt_here_bytes_total",
       "Bytes of fragments that this server has rebuilt or fetched for its own drives",
       () => parts.upkeep.rebuilder.rebuiltBytes,
+    );
+    set.counter("cfs_kerberos_refusals_total", "Tickets that were refused, by reason", () =>
+      Object.entries(parts.kerberosRefusals()).map(([reason, count]) => [{ reason }, count]),
     );
     set.counter("cfs_rejections_total", "Connections and calls from other machines that were rejected, by reason", () =>
       Object.entries(parts.rejections()).map(([reason, count]) => [{ reason }, count]),

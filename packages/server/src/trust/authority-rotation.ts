@@ -38,7 +38,9 @@ export class AuthorityRotation {
     const { cluster, clock } = this.#parts;
     const { label } = cluster;
     const nowSec = clock.wallTime().sec;
-    return [...cluster.book.enrolments.values()].filter((one) => one.revokedSec === null && one.untilSec > nowSec && one.keyring !== label);
+    // A machine whose ticket has ended learns the authorities with its next one.
+    const endOf = (one: Enrolment): number => (cluster.book.tickets.get(one.id) ?? one).untilSec;
+    return [...cluster.book.enrolments.values()].filter((one) => one.revokedSec === null && endOf(one) > nowSec && one.keyring !== label);
   }
 
   /** `own`: an authority of the operator, perhaps below an offline root. Null makes a new one. */

@@ -7,6 +7,7 @@
  */
 import { CfsError, errnoByCode, isTenantGrant } from "@cfs/core";
 import type { Clock, ErrorCode, Random } from "@cfs/core";
+import { rulesWithKerberos } from "@cfs/namespace";
 import type { ChangeTrust, Enrolment, Outcome, TokenRecord, TrustBook, TrustChange } from "@cfs/namespace";
 import { formatToken, fingerprintOf, isGrant, issueCertificate, keyringLabel, lifetimes, newSecret, secretHash } from "@cfs/trust";
 import type { Grant, Keyring, KeyringEntry, NodeSecrets, PeerIdentity, Role } from "@cfs/trust";
@@ -15,6 +16,8 @@ import type { AuthorityKeys } from "./authority-secret.ts";
 /** The first shard, as this node reaches it. */
 export interface TrustLog {
   readonly book: TrustBook;
+  /** Default: the newest. */
+  readonly rulesVersion?: number;
   /** HOST:PORT of the other nodes. Default: there are none. */
   readonly others?: readonly string[];
   /** From the copy of the audit logs; null for a line that it does not have. */
@@ -65,6 +68,10 @@ export class ClusterTrust {
     return this.#parts.log.book;
   }
 
+  get knowsKerberos(): boolean {
+    return (this.#parts.log.rulesVersion ?? rulesWithKerberos) >= rulesWithKerberos;
+  }
+
   /** This node can issue certificates. */
   get isUnlocked(): boolean {
     return this.#keys.keyOf(this.keyring[0].key) !== null;
@@ -110,7 +117,7 @@ export class ClusterTrust {
     return this.#parts.clock.wallTime().sec;
   }
 
-  #newId(): string {
+  newId(): string {
     return Buffer.from(this.#parts.random.bytes(new Uint8Array(16))).toString("hex");
   }
 
@@ -126,12 +133,7 @@ export class ClusterTrust {
     if (ttlSec < 1 || ttlSec > lifetimes.tokenMax)
       throw new CfsError("INVALID", `a token is good for 1 second to ${lifetimes.tokenMax / 86_400} days`);
     if (role === "node" && grants.length > 0) throw new CfsError("INVALID", "grants are for clients; a node has all that it needs");
-    const others = grants.filter((grant) => !isTenantGrant(grant));
-    if (grants.length > others.length + 1) throw new CfsError("INVALID", "a token belongs to one tenant at most");
-    if (grants.length > others.length && others.includes("admin"))
-      throw new CfsError("INVALID", "the machine of a tenant cannot have the grant admin, which would lift its limit");
-    if (others.length > 1 && others.some((grant) => grant.startsWith("ids:")))
-      throw new CfsError("INVALID", "a range of ids must be the only grant, because any other one would lift its limit");
+    mustFitTogether(grants);
     const secret = newSecret(this.#parts.random);
     const createdSec = this.#nowSec;
     const token: TokenRecord = {
@@ -165,7 +167,7 @@ export class ClusterTrust {
     const token = this.book.tokens.get(tokenHash);
     // Nobody makes this node sign anything without a token. The log judges it again.
     if (token === undefined) throw tokenError("NOT_FOUND", token);
-    const identity = { role, id: id ?? this.#newId(), grants: token.grants.filter(isGrant) };
+    const identity = { role, id: id ?? this.newId(), grants: token.grants.filter(isGrant) };
     return this.#admit(identity, name, request, token);
   }
 
@@ -176,7 +178,7 @@ export class ClusterTrust {
 
   async #admit(identity: PeerIdentity, name: string, request: Uint8Array, token: TokenRecord | null): Promise<IssuedCertificate> {
     const nowSec = this.#nowSec;
-    const issued = await this.#issue(identity, request, nowSec);
+    const issued = await this.issue(identity, request, nowSec);
     const untilSec = nowSec + lifetimes[identity.role] + lifetimes.renewal;
     const enrolment: Enrolment = { ...identity, name, sinceSec: nowSec, untilSec, revokedSec: null, keyring: labelOf(issued.keyring) };
     const refusal = await this.change({ kind: "enrol", tokenHash: token?.hash ?? null, enrolment });
@@ -189,8 +191,9 @@ export class ClusterTrust {
     // As it is now: a certificate keeps no grant that the cluster has taken back.
     const known = this.book.enrolments.get(identity.id);
     if (known === undefined || known.role !== identity.role) throw unknownPeer(identity);
+    if (this.book.tickets.has(identity.id)) throw needsTicket(identity);
     const next = { ...identity, grants: known.grants.filter(isGrant) };
-    const issued = await this.#issue(next, request, nowSec);
+    const issued = await this.issue(next, request, nowSec);
     const untilSec = nowSec + lifetimes[identity.role] + lifetimes.renewal;
     const refusal = await this.change({ kind: "renew", id: identity.id, untilSec, keyring: labelOf(issued.keyring) });
     if (refusal === "KEY_REVOKED") throw revokedPeer(identity);
@@ -198,10 +201,11 @@ export class ClusterTrust {
     return issued;
   }
 
-  async #issue(identity: PeerIdentity, request: Uint8Array, nowSec: number): Promise<IssuedCertificate> {
+  /** The caller gives the certificate away only after the log has its owner. */
+  async issue(identity: PeerIdentity, request: Uint8Array, nowSec: number, untilSec?: number): Promise<IssuedCertificate> {
     const { keyring, secrets } = this;
     const parts = { authority: { key: this.mustBeUnlocked(), certificate: keyring[0].certificate }, random: this.#parts.random };
-    const validity = { fromSec: nowSec, untilSec: nowSec + lifetimes[identity.role] };
+    const validity = { fromSec: nowSec, untilSec: untilSec ?? nowSec + lifetimes[identity.role] };
     const certificate = await issueCertificate(parts, { clusterId: secrets.clusterId, ...identity }, request, validity);
     return { identity, certificate, keyring };
   }
@@ -222,21 +226,32 @@ export class ClusterTrust {
 
   /** Why the owner of a good certificate has no access any more; null when it has. */
   standing(identity: PeerIdentity): CfsError | null {
-    const { enrolments } = this.book;
+    const { enrolments, tickets } = this.book;
     const known = enrolments.get(identity.id);
     // A node that has just joined knows nobody. It learns the rest from other nodes, so these come
     // in by their certificates.
     if (enrolments.size === 0 && identity.role === "node") return null;
     if (known === undefined || known.role !== identity.role) return unknownPeer(identity);
-    return known.revokedSec === null ? null : revokedPeer(identity);
+    if (known.revokedSec !== null) return revokedPeer(identity);
+    const ticket = tickets.get(identity.id);
+    return ticket !== undefined && this.#nowSec >= ticket.untilSec ? needsTicket(identity) : null;
   }
+}
+
+export function mustFitTogether(grants: readonly Grant[]): void {
+  const others = grants.filter((grant) => !isTenantGrant(grant));
+  if (grants.length > others.length + 1) throw new CfsError("INVALID", "a token belongs to one tenant at most");
+  if (grants.length > others.length && others.includes("admin"))
+    throw new CfsError("INVALID", "the machine of a tenant cannot have the grant admin, which would lift its limit");
+  if (others.length > 1 && others.some((grant) => grant.startsWith("ids:")))
+    throw new CfsError("INVALID", "a range of ids must be the only grant, because any other one would lift its limit");
 }
 
 export function certificatesOf(keyring: Keyring): string[] {
   return keyring.map(({ certificate }) => certificate);
 }
 
-function labelOf(keyring: Keyring): string {
+export function labelOf(keyring: Keyring): string {
   return keyringLabel(certificatesOf(keyring));
 }
 
@@ -248,8 +263,12 @@ function unknownPeer(identity: PeerIdentity): CfsError {
   return new CfsError("KEY_REJECTED", `the cluster does not know ${peerName(identity)}; enrol it again with a token`);
 }
 
-function revokedPeer(identity: PeerIdentity): CfsError {
+export function revokedPeer(identity: PeerIdentity): CfsError {
   return new CfsError("KEY_REVOKED", `the certificate of ${peerName(identity)} was revoked`);
+}
+
+function needsTicket(identity: PeerIdentity): CfsError {
+  return new CfsError("KEY_EXPIRED", `${peerName(identity)} needs a new ticket of Kerberos; run kinit`);
 }
 
 function tokenError(code: ErrorCode, token: TokenRecord | undefined): CfsError {

@@ -10,12 +10,13 @@ import { randomBytes } from "node:crypto";
 import { hostname } from "node:os";
 import { datesOf, renew } from "@cfs/api";
 import type { NewCertificate } from "@cfs/api";
-import { CfsError, Periodic, waitAtMost } from "@cfs/core";
+import { CfsError, Periodic, sparingLogger, waitAtMost } from "@cfs/core";
 import type { Clock, Logger, Random } from "@cfs/core";
+import { Keytab } from "@cfs/native";
 import { addressOf, clusterSecurity } from "@cfs/rpc";
 import type { Address, ClientSecurity, RpcServer } from "@cfs/rpc";
 import type { TextCipher } from "@cfs/storage";
-import { createAuthority, createRequest, CredentialStore, keyringLabel, lifetimes } from "@cfs/trust";
+import { createAuthority, createRequest, CredentialStore, kerberosService, keyringLabel, lifetimes } from "@cfs/trust";
 import type { NodeSecrets, PeerIdentity } from "@cfs/trust";
 import { AuditLog } from "./audit-log.ts";
 import { shipAudit } from "./audit-shipper.ts";
@@ -27,6 +28,7 @@ import type { ClusterTrustParts } from "./cluster-trust.ts";
 import { PeerCheck } from "./peer-check.ts";
 import { localNames, reachableAt } from "./reachable.ts";
 import { SecretsFiles } from "./secrets-files.ts";
+import { TicketDesk } from "./ticket-desk.ts";
 
 export interface NodeTrustParts extends Omit<ClusterTrustParts, "addresses"> {
   readonly clock: Clock;
@@ -47,6 +49,8 @@ export interface NodeTrustOptions {
   readonly home: string;
   /** The file with the secret of the authority; null: the usual place. */
   readonly authoritySecret: string | null;
+  /** With it, the node trades tickets of Kerberos for certificates. */
+  readonly keytab?: string | undefined;
   /** Commands fail when the audit log cannot be written. Default: they run. */
   readonly isAuditStrict?: boolean | undefined;
   /** Where other machines reach this node; empty: at the addresses of this machine. */
@@ -73,6 +77,7 @@ export class NodeTrust {
   readonly audit: AuditLog;
   readonly check: PeerCheck;
   readonly rotation: AuthorityRotation;
+  readonly tickets: TicketDesk;
   readonly #keys: AuthorityKeys;
   readonly #shipments: Periodic;
   readonly #parts: NodeTrustParts;
@@ -95,7 +100,7 @@ export class NodeTrust {
     options: NodeTrustOptions,
     files: SecretsFiles,
     audit: AuditLog,
-    known: { readonly secrets: NodeSecrets; readonly keys: AuthorityKeys },
+    known: { readonly secrets: NodeSecrets; readonly keys: AuthorityKeys; readonly keytab: Keytab | null },
   ) {
     this.#parts = parts;
     this.#options = options;
@@ -111,6 +116,7 @@ export class NodeTrust {
     );
     this.cluster = cluster;
     this.audit = audit;
+    this.tickets = new TicketDesk({ ...parts, cluster, keytab: known.keytab, logger: sparingLogger(parts.logger, parts.clock) });
     this.check = new PeerCheck({ trust: cluster, clock: parts.clock, audit });
     this.#rechecks = new Periodic(parts, { intervalMs: recheckMs, failure: "checking connections failed" }, () => this.recheck());
     const admissions = { intervalMs: admitEveryMs, failure: "the user who runs this server got no certificate for cfs admin" };
@@ -124,21 +130,25 @@ export class NodeTrust {
   static async open(parts: NodeTrustParts, options: NodeTrustOptions): Promise<NodeTrust | null> {
     const files = new SecretsFiles(parts);
     const known = await files.read(options);
-    if (known === null && !options.isInit) return null;
+    if (known === null && !options.isInit) {
+      if (options.keytab !== undefined) parts.logger.warn("the keytab stays unused until this server is a cluster: cfs server init");
+      return null;
+    }
     if (known !== null && options.isInit) {
       throw new CfsError("EXISTS", "these drives belong to a cluster already", {
         details: { next: "start its server: cfs server start --data DIR" },
       });
     }
+    const keytab = options.keytab === undefined ? null : new Keytab(options.keytab, kerberosService);
     const audit = await AuditLog.open(parts, options.nodeId, options.isAuditStrict === true);
-    if (known === null) return NodeTrust.#create(parts, options, files, audit);
+    if (known === null) return NodeTrust.#create(parts, options, files, audit, keytab);
     const keys = new AuthorityKeys(parts.random, { ...options, file: options.authoritySecret });
     const failure = await keys.unlock(known.authorityKey);
     // After a rotation with a new secret, a node that has only the old one must still start.
     if (failure !== null && parts.log.book.keyring === null) throw failure;
     if (keys.keyOf(known.authorityKey) === null)
       parts.logger.warn("the key of the authority is locked: this node serves, but issues no certificates");
-    const trust = new NodeTrust(parts, options, files, audit, { secrets: known, keys });
+    const trust = new NodeTrust(parts, options, files, audit, { secrets: known, keys, keytab });
     // Drives that came later lack them.
     await files.write(known);
     try {
@@ -150,7 +160,13 @@ export class NodeTrust {
     return trust;
   }
 
-  static async #create(parts: NodeTrustParts, options: NodeTrustOptions, files: SecretsFiles, audit: AuditLog): Promise<NodeTrust> {
+  static async #create(
+    parts: NodeTrustParts,
+    options: NodeTrustOptions,
+    files: SecretsFiles,
+    audit: AuditLog,
+    keytab: Keytab | null,
+  ): Promise<NodeTrust> {
     const { random, clock } = parts;
     const { clusterId, nodeId } = options;
     const keys = new AuthorityKeys(random, { ...options, file: options.authoritySecret });
@@ -166,7 +182,7 @@ export class NodeTrust {
       authorityKey: await keys.seal(authority.key),
       gossipKey: randomBytes(32).toString("base64"),
     };
-    const trust = new NodeTrust(parts, options, files, audit, { secrets: draft, keys });
+    const trust = new NodeTrust(parts, options, files, audit, { secrets: draft, keys, keytab });
     const { certificate } = await trust.cluster.admit({ role: "node", id: nodeId, grants: [] }, hostname(), request);
     trust.cluster.secrets = { ...draft, certificate };
     // Last: from now on every start asks for certificates.

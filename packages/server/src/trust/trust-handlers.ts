@@ -24,9 +24,10 @@ import { replyOf } from "./certificate-reply.ts";
 import { peerName } from "./cluster-trust.ts";
 import type { ClusterTrust, IssuedCertificate } from "./cluster-trust.ts";
 import type { NodeTrust } from "./node-trust.ts";
+import type { TradedTicket } from "./ticket-desk.ts";
 
 export interface TrustHandlerParts {
-  readonly trust: Pick<NodeTrust, "cluster" | "audit" | "check" | "recheck" | "rotation" | "secretsFor">;
+  readonly trust: Pick<NodeTrust, "cluster" | "audit" | "check" | "recheck" | "rotation" | "secretsFor" | "tickets">;
   /** The mounts that have a session. */
   readonly mounts: () => readonly Client[];
 }
@@ -47,8 +48,9 @@ export function tokenRecord({ hash, role, grants, createdSec, untilSec, usedBy }
   return { id: hash.slice(0, 8), role: wireRoles[role], grants, created: createdSec, until: untilSec, usedBy };
 }
 
-function enrolmentRecord({ id, role, grants, name, sinceSec, untilSec, revokedSec }: Enrolment): EnrolmentRecord {
-  return { id, grants, name, role: wireRoles[role], since: sinceSec, until: untilSec, revoked: revokedSec ?? 0 };
+function enrolmentRecord({ book }: ClusterTrust, { id, role, grants, name, sinceSec, untilSec, revokedSec }: Enrolment): EnrolmentRecord {
+  const principal = book.tickets.get(id)?.principal ?? "";
+  return { id, grants, name, principal, role: wireRoles[role], since: sinceSec, until: untilSec, revoked: revokedSec ?? 0 };
 }
 
 /** People may name the mount instead of the certificate that it has shown. */
@@ -107,7 +109,7 @@ function authorityList({ cluster, rotation }: TrustHandlerParts["trust"]): Autho
     const { validFrom, validTo } = new X509Certificate(certificate);
     return { isNew, fingerprint: fingerprintOf(certificate), since: Date.parse(validFrom) / 1000, until: Date.parse(validTo) / 1000 };
   });
-  return { authorities, behind: rotation.behind.map(enrolmentRecord) };
+  return { authorities, behind: rotation.behind.map((one) => enrolmentRecord(cluster, one)) };
 }
 
 async function rotate({ rotation }: TrustHandlerParts["trust"], { step, force, certificate, key }: AuthorityRotateRequest): Promise<void> {
@@ -132,9 +134,43 @@ async function* auditPieces({ cluster, audit }: TrustHandlerParts["trust"]): Asy
 const ofIssued = ({ identity }: IssuedCertificate): string => peerName(identity);
 const ofToken = ({ hash }: TokenRecord): string => `token ${hash.slice(0, 8)}`;
 
+type KerberosMethod = "enrolByTicket" | "principalSet" | "principalRemove" | "principalList";
+
+function kerberosHandlers(trust: TrustHandlerParts["trust"]): Pick<Handlers<TrustService>, KerberosMethod> {
+  const { cluster, tickets } = trust;
+  const changeRule = async (
+    context: CallContext,
+    did: string,
+    object: string,
+    run: () => Promise<void>,
+  ): Promise<Record<string, never>> => {
+    await audited(trust, context, { did, object, run, nameOf: () => object });
+    trust.recheck();
+    return {};
+  };
+  return {
+    enrolByTicket: async (request, context) => {
+      const traded = await audited<TradedTicket>(trust, context, {
+        did: request.isRenewal ? "renew by ticket" : "enrol by ticket",
+        object: JSON.stringify(request.name.slice(0, 64)),
+        run: () => tickets.trade(request, context.peer),
+        nameOf: (one) => `${ofIssued(one)} of ${one.principal}`,
+      });
+      return { issued: replyOf(cluster, traded), answer: traded.answer, signature: traded.signature };
+    },
+    principalSet: (rule, context) => {
+      const object = [rule.pattern, ...rule.grants].join(" ").slice(0, 500);
+      return changeRule(context, rule.isDenied ? "deny principal" : "allow principal", object, () => tickets.setRule(rule));
+    },
+    principalRemove: ({ pattern }, context) => changeRule(context, "remove principal", pattern, () => tickets.dropRule(pattern)),
+    principalList: async () => ({ rules: tickets.list() }),
+  };
+}
+
 export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<TrustService> {
   const { cluster } = trust;
   return {
+    ...kerberosHandlers(trust),
     enrol: async ({ secret, role, name, certificateRequest: request, id, voucher }, context) => {
       const wish = { secret, role: roleOf(role), name, request, id: id === "" ? null : id };
       const object = JSON.stringify(name.slice(0, 64));
@@ -164,13 +200,13 @@ export function trustHandlers({ trust, mounts }: TrustHandlerParts): Handlers<Tr
       const run = (): Promise<TokenRecord> => cluster.dropToken(id);
       return { record: tokenRecord(await audited(trust, context, { did: "revoke token", object: id, run, nameOf: ofToken })) };
     },
-    enrolmentList: async () => ({ enrolments: [...cluster.book.enrolments.values()].map(enrolmentRecord) }),
+    enrolmentList: async () => ({ enrolments: [...cluster.book.enrolments.values()].map((one) => enrolmentRecord(cluster, one)) }),
     enrolmentRevoke: async ({ id }, context) => {
       const run = (): Promise<Enrolment> => revokeOnce(cluster, id, mounts());
       const nameOf = (revoked: Enrolment): string => `${revoked.role} ${revoked.id.slice(0, 8)}`;
       const revoked = await audited(trust, context, { did: "revoke", object: id, run, nameOf });
       trust.recheck();
-      return { enrolment: enrolmentRecord(revoked) };
+      return { enrolment: enrolmentRecord(cluster, revoked) };
     },
     keyring: async () => ({ label: cluster.label }),
     authorityList: async () => authorityList(trust),

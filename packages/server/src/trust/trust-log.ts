@@ -12,6 +12,9 @@ export function trustLogOf(replicas: Replicas, calls: Pick<ServingCalls, "trustC
     get book() {
       return replicas.machine(firstGroup).state.trust();
     },
+    get rulesVersion() {
+      return replicas.machine(firstGroup).state.superblock()?.rulesVersion ?? 1;
+    },
     get others() {
       return (replicas.map?.nodes ?? []).flatMap(({ number, state, address }) =>
         number === replicas.self || state === "removed" ? [] : [address],

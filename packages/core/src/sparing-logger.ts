@@ -1,7 +1,7 @@
 /**
  * Clients can cause log lines at will. This logger writes each message at most 10 times a minute.
  */
-import type { Clock, LogFields, Logger } from "@cfs/core";
+import type { Clock, LogFields, Logger } from "./ports.ts";
 
 export function sparingLogger(logger: Logger, clock: Clock): Logger {
   const windows = new Map<string, { readonly beganMs: number; count: number }>();

@@ -1,0 +1,94 @@
+/** `cfs admin principal allow|deny|remove|list`: who may mount with a ticket of Kerberos. */
+import { type PrincipalSetRequest, trustService } from "@cfs/api";
+import { formatCount, shownText, tenantGrant } from "@cfs/core";
+import type { Grant } from "@cfs/trust";
+import type { Command } from "commander";
+import { type ServerFlags, serverOption, withAdmin } from "../admin/admin-client.ts";
+import { grantsText } from "../admin/trust-tables.ts";
+import { flag } from "../input/parse.ts";
+import { parsePrincipals } from "../input/principal.ts";
+import type { Ui } from "../output/output.ts";
+import { tenantNamed, tenantsBehind } from "./admin-tenant.ts";
+import { grantOption } from "./admin-token.ts";
+import { newCommand } from "./command.ts";
+
+interface AllowFlags extends ServerFlags {
+  readonly tenant?: string;
+  readonly grant?: readonly Grant[];
+}
+
+async function setRule(rule: PrincipalSetRequest, { server }: ServerFlags, ui: Ui): Promise<void> {
+  await withAdmin(server, ui, (admin) => admin.call(trustService.principalSet, rule));
+  const effect = rule.isDenied ? "has no access any more; its mounts end now" : "may mount: cfs mount --kerberos --server HOST DIR";
+  ui.result(rule, () => ui.print(`${shownText(rule.pattern)} ${effect}`));
+}
+
+async function runAllow(pattern: string, { server, grant = [], tenant }: AllowFlags, ui: Ui): Promise<void> {
+  const grants = tenant === undefined ? grant : [...grant, tenantGrant((await tenantNamed(tenant, { server }, ui)).id)];
+  await setRule({ pattern, grants, isDenied: false }, { server }, ui);
+  if (grant.length === 0) ui.note("its machines can act as any user but root; to limit that, add --grant ids:FIRST-LAST");
+}
+
+async function runRemove(pattern: string, { server }: ServerFlags, ui: Ui): Promise<void> {
+  await withAdmin(server, ui, (admin) => admin.call(trustService.principalRemove, { pattern }));
+  ui.result({ pattern }, () => ui.print(`the rule ${shownText(pattern)} is gone; the other rules decide about its principals now`));
+}
+
+async function runList({ server }: ServerFlags, ui: Ui): Promise<void> {
+  const { rules } = await withAdmin(server, ui, (admin) => admin.call(trustService.principalList, {}));
+  const tenants = await tenantsBehind(rules, { server }, ui);
+  ui.result({ rules }, () => {
+    if (rules.length === 0) return ui.print("no principal may mount; allow one: cfs admin principal allow NAME@REALM");
+    ui.table(
+      [{ title: "principal" }, { title: "access" }, { title: "grants" }, { title: "machines", align: "right" }],
+      rules.map((rule) => [
+        shownText(rule.pattern),
+        rule.isDenied ? "denied" : "allowed",
+        grantsText(rule.grants, tenants),
+        formatCount(rule.machines),
+      ]),
+    );
+  });
+}
+
+function ruleCommand(texts: Parameters<typeof newCommand>[0]): Command {
+  return newCommand(texts)
+    .argument("<principal>", "NAME@REALM; * stands for any text without a slash", flag(parsePrincipals))
+    .addOption(serverOption());
+}
+
+export function adminPrincipalCommand(ui: Ui): Command {
+  const allow = ruleCommand({
+    name: "allow",
+    description: "let principals mount with these grants; mounts that lose a right end",
+    examples: [
+      ["cfs admin principal allow alice@EXAMPLE.COM --grant ids:1000-1000", "one person, as one user and group"],
+      ["cfs admin principal allow 'host/*@EXAMPLE.COM' --grant root", "all machines of a realm"],
+    ],
+  });
+  const deny = ruleCommand({
+    name: "deny",
+    description: "keep principals out that a wider rule allows, and end their mounts",
+    examples: [["cfs admin principal deny host/laptop.example.com@EXAMPLE.COM", "a machine that was lost"]],
+  });
+  const remove = ruleCommand({
+    name: "remove",
+    description: "remove a rule; mounts that lose a right end",
+    examples: [["cfs admin principal remove alice@EXAMPLE.COM", "name it as the list shows it"]],
+  });
+  const list = newCommand({
+    name: "list",
+    description: "list the rules, and how many machines use each",
+    examples: [["cfs admin principal list", "cfs admin client list shows the machines themselves"]],
+  });
+  allow.addOption(grantOption()).option("--tenant <name>", "they reach only the directory of this tenant");
+  return newCommand({
+    name: "principal",
+    description: "say who may mount with a Kerberos ticket",
+    examples: [["cfs admin principal allow alice@EXAMPLE.COM", "then she can use: cfs mount --kerberos"]],
+  })
+    .addCommand(allow.action((pattern: string, flags: AllowFlags) => runAllow(pattern, flags, ui)))
+    .addCommand(deny.action((pattern: string, flags: ServerFlags) => setRule({ pattern, grants: [], isDenied: true }, flags, ui)))
+    .addCommand(remove.action((pattern: string, flags: ServerFlags) => runRemove(pattern, flags, ui)))
+    .addCommand(list.addOption(serverOption()).action((flags: ServerFlags) => runList(flags, ui)));
+}
