@@ -3,13 +3,14 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import type { Service, Site } from "./site.ts";
 
-/** Shares a new directory as /ganesha. The site must have a network of its own. */
-export function startGanesha(site: Site): Promise<Service> {
+/** Shares /ganesha, with krb5p if it has a keytab. The site must have a network of its own. */
+export function startGanesha(site: Site, keytab?: string): Promise<Service> {
   const [file, log] = [join(site.base, "ganesha.conf"), join(site.base, "ganesha.log")];
   writeFileSync(
     file,
     `NFS_CORE_PARAM { Protocols = 3, 4; Enable_RQUOTA = false; mount_path_pseudo = true; }
      NFSv4 { Graceless = true; RecoveryRoot = /run; Only_Numeric_Owners = true; }
+     ${keytab === undefined ? "" : `NFS_KRB5 { KeytabPath = ${keytab}; CCacheDir = /run; } EXPORT_DEFAULTS { SecType = krb5p; }`}
      EXPORT { Export_Id = 1; Path = ${site.directory("ganesha")}; Pseudo = /ganesha;
               Access_Type = RW; Squash = none; FSAL { Name = VFS; } }`,
   );

@@ -72,6 +72,8 @@ test("records survive every division into fragments and reads", () => {
 test("any bytes give a result or an XdrError", () => {
   const decoders = [
     (input: Buffer) => readCall(new XdrReader(input)),
+    // The credential of RPCSEC_GSS, with 24 bytes and version 1.
+    (input: Buffer) => readCall(new XdrReader(Buffer.concat([...new XdrWriter().words([0, 2, 0, 0, 0, 6, 24, 1]).views(), input]))),
     (input: Buffer) => readReply(new XdrReader(input)),
     (input: Buffer) => recordsOf(input, 7),
   ];
