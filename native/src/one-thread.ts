@@ -1,4 +1,4 @@
-/** Calls that can hang take turns, so that they leave the other threads of Node's pool to drives. */
+/** Calls that can hang take turns, so they leave the other threads of Node's pool to drives. */
 import { CfsError } from "@cfs/core";
 
 const waitingMax = 1024;

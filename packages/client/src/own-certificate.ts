@@ -84,7 +84,7 @@ export class OwnCertificate {
     await (this.#credentials.kerberosHosts === undefined ? this.#renew(options) : this.#awaitTicket(options));
   }
 
-  /** A mount may wait days for kinit, so it pauses between attempts. Only a revocation ends that. */
+  /** A mount may wait days for kinit, so its attempts pause. Only a revocation ends that. */
   async #awaitTicket(options: EnrolOptions): Promise<void> {
     const nowMs = this.#parts.clock.monotonicMs();
     if (this.#noTicket !== null && nowMs < this.#noTicket.untilMs) throw this.#noTicket.reason;
@@ -95,7 +95,7 @@ export class OwnCertificate {
       if (this.#noTicket === null)
         this.#parts.logger.warn("the certificate waits for a ticket; run kinit", { reason: CfsError.from(reason).text });
       this.#noTicket = { reason, untilMs: nowMs + ticketAgainMs };
-      // Without a ticket there is nothing to ask, and each refusal would be a line of the audit log.
+      // Without a ticket there is nothing to ask, and each refusal would fill the audit log.
       if (CfsError.from(reason).code === "NO_KEY") throw reason;
       const standing = await this.#label(options).catch((refusal: unknown) => refusal);
       throw standing instanceof CfsError && standing.code === "KEY_REVOKED" ? standing : reason;

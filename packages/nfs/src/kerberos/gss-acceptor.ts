@@ -14,7 +14,7 @@ import type { CallHeader, Credentials, GssCredential } from "../rpc/message-form
 import { XdrError } from "../rpc/xdr-format.ts";
 import type { XdrReader, XdrWriter } from "../rpc/xdr-format.ts";
 import { accountMs, Accounts } from "./accounts.ts";
-import { openBody, sealBody, wordOf } from "./body-format.ts";
+import { openBody, sealBody, wordOf } from "./protected-body.ts";
 import { flavors } from "./flavors.ts";
 import { openKeytab } from "./kerberos-config.ts";
 import type { KerberosConfig } from "./kerberos-config.ts";

@@ -1,4 +1,4 @@
-/** Counts and logs what Kerberos refuses. Each reason has its own message, so none hides another. */
+/** Counts and logs what Kerberos refuses. Each reason has its own line, so none hides another. */
 import type { LogFields, Logger } from "@cfs/core";
 import { gssFaultTexts } from "@cfs/native";
 import type { GssFault } from "@cfs/native";

@@ -1,5 +1,5 @@
 /** What tests need to send calls that no ordinary client sends. */
-export { openBody, sealBody, wordOf } from "../kerberos/body-format.ts";
+export { openBody, sealBody, wordOf } from "../kerberos/protected-body.ts";
 export { flavors } from "../kerberos/flavors.ts";
 export type { Flavor } from "../kerberos/flavors.ts";
 export { beginCall, programs } from "../rpc/message-format.ts";

@@ -1,4 +1,4 @@
-/** SECINFO and SECINFO_NO_NAME tell a client which flavours a file takes (RFC 8881, section 2.6). */
+/** SECINFO and SECINFO_NO_NAME say which flavours a file takes (RFC 8881, section 2.6). */
 import { flavors, isWeaker } from "../kerberos/flavors.ts";
 import { authGss, authSys } from "../rpc/message-format.ts";
 import { Share } from "../shares/share.ts";
