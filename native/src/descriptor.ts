@@ -36,6 +36,17 @@ export interface DescriptorCalls {
    * F_OFD_GETLK or F_OFD_SETLK. `fields` has the kind, start and length, which a test overwrites.
    */
   fdLock(fd: number, isTest: boolean, fields: BigInt64Array): number;
+  /** lseek(2). */
+  fdSeek(fd: number, offsetBytes: number, whence: number): number;
+  /** fallocate(2). */
+  fdAllocate(fd: number, mode: number, offsetBytes: number, lengthBytes: number): number;
+  /** FICLONERANGE. */
+  fdCloneRange(source: number, sourceOffsetBytes: number, target: number, targetOffsetBytes: number, lengthBytes: number): number;
+  /** These four take a path, because the kernel refuses them for a descriptor with O_PATH. */
+  xattrGet(path: Uint8Array, name: Uint8Array, target: Uint8Array): number;
+  xattrList(path: Uint8Array, target: Uint8Array): number;
+  xattrSet(path: Uint8Array, name: Uint8Array, value: Uint8Array, flags: number): number;
+  xattrRemove(path: Uint8Array, name: Uint8Array): number;
   /** Sets the effective ids of this thread only. It needs a process of root. */
   threadActAs(uid: number, gid: number, groups: readonly number[]): number;
 }

@@ -152,6 +152,53 @@ pub fn fd_lock(fd: i32, is_test: bool, mut fields: BigInt64Array) -> i32 {
     result
 }
 
+#[napi]
+pub fn fd_seek(fd: i32, offset: i64, whence: i32) -> i64 {
+    // SAFETY: the call takes no pointers.
+    let place = unsafe { libc::lseek(fd, offset, whence) };
+    if place < 0 { outcome(place).into() } else { place }
+}
+
+#[napi]
+pub fn fd_allocate(fd: i32, mode: i32, offset: i64, length: i64) -> i32 {
+    // SAFETY: the call takes no pointers.
+    outcome(unsafe { libc::fallocate(fd, mode, offset, length) })
+}
+
+#[napi]
+pub fn fd_clone_range(source: i32, source_offset: i64, target: i32, target_offset: i64, length: i64) -> i32 {
+    const FICLONERANGE: libc::Ioctl = 0x4020_940d;
+    let range = [source.into(), source_offset, length, target_offset];
+    // SAFETY: the kernel reads the 32 bytes of struct file_clone_range.
+    outcome(unsafe { libc::ioctl(target, FICLONERANGE, range.as_ptr()) })
+}
+
+#[napi]
+pub fn xattr_get(env: Env, path: &[u8], name: &[u8], target: Unknown<'_>) -> Result<i32> {
+    let (address, length) = memory(env, target, 1)?;
+    // SAFETY: both texts are terminated, and the kernel writes at most `length` bytes.
+    Ok(outcome(unsafe { libc::getxattr(text(path)?, text(name)?, address.cast(), length) } as i64))
+}
+
+#[napi]
+pub fn xattr_list(env: Env, path: &[u8], target: Unknown<'_>) -> Result<i32> {
+    let (address, length) = memory(env, target, 1)?;
+    // SAFETY: the path is terminated, and the kernel writes at most `length` bytes.
+    Ok(outcome(unsafe { libc::listxattr(text(path)?, address.cast(), length) } as i64))
+}
+
+#[napi]
+pub fn xattr_set(path: &[u8], name: &[u8], value: &[u8], flags: i32) -> Result<i32> {
+    // SAFETY: both texts are terminated, and the kernel reads as many bytes as the value has.
+    Ok(outcome(unsafe { libc::setxattr(text(path)?, text(name)?, value.as_ptr().cast(), value.len(), flags) }))
+}
+
+#[napi]
+pub fn xattr_remove(path: &[u8], name: &[u8]) -> Result<i32> {
+    // SAFETY: both texts are terminated.
+    Ok(outcome(unsafe { libc::removexattr(text(path)?, text(name)?) }))
+}
+
 /// Sets the effective ids of this thread. The C library would set them for all threads.
 #[napi]
 pub fn thread_act_as(uid: u32, gid: u32, groups: Vec<u32>) -> i32 {

@@ -1,4 +1,4 @@
-/** The NFS gateway: versions 3 and 4.1, for a `Vfs` or an ordinary directory. */
+/** The NFS gateway: versions 3, 4.1 and 4.2, for a `Vfs` or an ordinary directory. */
 export { DirectoryTree } from "./directory/directory-tree.ts";
 export { DiskThread } from "./directory/disk-thread.ts";
 export { poolThreadsPerDisk } from "./directory/pool-share.ts";

@@ -9,3 +9,5 @@ export const listingBytesMax: number = 64 << 10;
 export const nameBytesMax = 255;
 export const fileBytesMax: number = Number.MAX_SAFE_INTEGER;
 export const linkCountMax = 0x7fff_ffff;
+/** Of the value of an extended attribute, and of all names together, as in Linux. */
+export const xattrBytesMax: number = 64 << 10;

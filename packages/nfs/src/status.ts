@@ -1,4 +1,4 @@
-/** The status codes of NFSv3 (RFC 1813) and NFSv4.1 (RFC 8881). They agree where both have one. */
+/** The status codes of NFSv3 (RFC 1813) and NFSv4 (RFC 8881). They agree where both have one. */
 import { CfsError } from "@cfs/core";
 import type { ErrorCode, Logger } from "@cfs/core";
 
@@ -54,10 +54,14 @@ export const statusNumbers = {
   BADOWNER: 10_039,
   BADNAME: 10_041,
   OP_ILLEGAL: 10_044,
+  BADIOMODE: 10_049,
+  BADLAYOUT: 10_050,
   BADSESSION: 10_052,
   BADSLOT: 10_053,
   COMPLETE_ALREADY: 10_054,
   CONN_NOT_BOUND_TO_SESSION: 10_055,
+  LAYOUTUNAVAILABLE: 10_059,
+  UNKNOWN_LAYOUTTYPE: 10_062,
   SEQ_MISORDERED: 10_063,
   SEQUENCE_POS: 10_064,
   REQ_TOO_BIG: 10_065,
@@ -71,6 +75,9 @@ export const statusNumbers = {
   NOT_ONLY_OP: 10_081,
   WRONG_CRED: 10_082,
   WRONG_TYPE: 10_083,
+  UNION_NOTSUPP: 10_090,
+  NOXATTR: 10_095,
+  XATTR2BIG: 10_096,
 } as const;
 
 export type Status = keyof typeof statusNumbers;

@@ -42,7 +42,7 @@ A configuration file:
 export function nfsCommand(ui: Ui): Command {
   const command = newCommand({
     name: "nfs",
-    description: "serve a directory or a cfs server over NFS 3 and 4.1",
+    description: "serve a directory or a cfs server over NFS 3, 4.1 and 4.2",
     examples: [
       ["cfs gateway nfs /srv/photos --allow 192.168.1.0/24", "share a directory, with the files that are in it"],
       ["cfs gateway nfs --allow 192.168.1.0/24", "share the cfs server of this machine"],

@@ -148,7 +148,7 @@ export async function listClients(flags: NfsFlags, ui: Ui): Promise<void> {
         address,
         ...[connections, calls, locks].map((count) => formatCount(count)),
         ...[receivedBytes, sentBytes].map((bytes) => formatBytes(bytes)),
-        shownText([...mounts, ...(sessions > 0 ? ["(NFS 4.1)"] : [])].join(" ")),
+        shownText([...mounts, ...(sessions > 0 ? ["(NFS 4)"] : [])].join(" ")),
       ]),
     );
   });

@@ -19,7 +19,7 @@ export function greeting(config: GatewayConfig, gateway: NfsGateway, hasFile: bo
   const { port } = config;
   const setting = (key: string, value: string): string =>
     hasFile ? `"${key}: ${key === "allow" ? `[${value}]` : value}"` : `--${key} ${value}`;
-  const lines = [`NFS 4.1 and 3 on port ${port} of ${config.host ?? "all addresses"}. Ctrl-C stops the gateway.`];
+  const lines = [`NFS 4.2, 4.1 and 3 on port ${port} of ${config.host ?? "all addresses"}. Ctrl-C stops the gateway.`];
   config.shares.forEach((share, index) => {
     const isLocal = config.host === "127.0.0.1" || share.allow.every((network) => ownMachine.includes(network));
     const remedy = share.allow.every((network) => ownMachine.includes(network))

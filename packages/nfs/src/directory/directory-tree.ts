@@ -11,12 +11,24 @@ import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult, Time
 import { nameBytesMax } from "../limits.ts";
 import type { RecordMemory } from "../rpc/record-format.ts";
 import { andThen, superuser } from "../shares/file-tree.ts";
-import type { FileId, FileStatus, FileTree, Found, Listed, Made, OwnerLocks, StatusChange } from "../shares/file-tree.ts";
+import type {
+  FileId,
+  FileRange,
+  FileStatus,
+  FileTree,
+  Found,
+  Listed,
+  Made,
+  OwnerLocks,
+  StatusChange,
+  XattrChange,
+} from "../shares/file-tree.ts";
 import { isDots, setIdBits } from "../shares/shared-file.ts";
 import { refusal, statusOf } from "../status.ts";
 import { FileFinder, isOnOwnMount } from "./file-finder.ts";
 import { HostFile } from "./host-file.ts";
 import { openHostLocks } from "./host-locks.ts";
+import { changeHostXattr, hostXattr, hostXattrNames } from "./host-xattrs.ts";
 import { openSyncRing } from "./sync-ring.ts";
 import {
   actingAs,
@@ -267,6 +279,33 @@ export class DirectoryTree implements FileTree {
     file.dirtyBytes += count;
     if (file.dirtyBytes >= writeBehindBytes) this.#writeBehind(file);
     return mustWait ? this.#lastWriteBehind.then(() => count) : count;
+  }
+
+  seek(id: FileId, offsetBytes: number, whence: number): number {
+    return checked(calls.fdSeek(this.#file(id).reader, offsetBytes, whence));
+  }
+
+  allocate(range: FileRange, mode: number, caller: Caller): void {
+    const { writer } = this.#file(range.id);
+    // Another thread would act as root, whom no quota limits.
+    checked(actingAs(caller, () => calls.fdAllocate(writer, mode, range.offsetBytes, range.lengthBytes)));
+  }
+
+  clone(source: FileRange, target: FileId, offsetBytes: number, caller: Caller): void {
+    const [{ reader }, { writer }] = [this.#file(source.id), this.#file(target)];
+    checked(actingAs(caller, () => calls.fdCloneRange(reader, source.offsetBytes, writer, offsetBytes, source.lengthBytes)));
+  }
+
+  getXattr(id: FileId, name: string): Uint8Array {
+    return hostXattr(this.#file(id).fd, name);
+  }
+
+  listXattrs(id: FileId): readonly string[] {
+    return hostXattrNames(this.#file(id).fd);
+  }
+
+  changeXattr(id: FileId, change: XattrChange, caller: Caller): void {
+    changeHostXattr(this.#file(id).fd, change, caller);
   }
 
   readonly #onLoss = (): void => void this.lossCount++;

@@ -60,7 +60,7 @@ const log = (level: keyof Logger) => (message: string, fields?: LogFields) => po
 const logger = { debug: log("debug"), info: log("info"), warn: log("warn"), error: log("error") };
 const parts = { pool: new BufferPool(), clock: systemClock(), logger };
 const trees = new Map<string, ServedTree>();
-const changes = new Set<keyof ServedTree>(["change", "make", "link", "remove", "rename", "write"]);
+const changes = new Set<keyof ServedTree>(["change", "make", "link", "remove", "rename", "write", "allocate", "clone", "changeXattr"]);
 
 /** Null if a file is gone or needs a search. */
 function statusesOf(tree: ServedTree, files: FileId[]): FileStatus[] | null {

@@ -11,6 +11,7 @@ import type { BufferPool } from "../rpc/buffer-pool.ts";
 import type {
   ByteLock,
   FileId,
+  FileRange,
   FileStatus,
   FileTree,
   Found,
@@ -19,6 +20,7 @@ import type {
   LockMethod,
   OwnerLocks,
   StatusChange,
+  XattrChange,
 } from "../shares/file-tree.ts";
 import { refusal } from "../status.ts";
 import type { DiskThread } from "./disk-thread.ts";
@@ -140,6 +142,30 @@ export class ThreadedTree implements FileTree {
     const entries = await this.#ask("page", [directory, cookie, withStatus, entriesPerPage], [directory]);
     const last = entries[entriesPerPage - 1];
     if (entries.every((entry) => take(entry)) && last !== undefined) await this.list(directory, last.cookie, withStatus, take);
+  }
+
+  seek(id: FileId, offsetBytes: number, whence: number): Promise<number> {
+    return this.#ask("seek", [id, offsetBytes, whence], [id]);
+  }
+
+  allocate(range: FileRange, mode: number, caller: Caller): Promise<void> {
+    return this.#ask("allocate", [range, mode, caller], [range.id]);
+  }
+
+  clone(source: FileRange, target: FileId, offsetBytes: number, caller: Caller): Promise<unknown> {
+    return this.#ask("clone", [source, target, offsetBytes, caller], [source.id, target]);
+  }
+
+  getXattr(id: FileId, name: string): Promise<Uint8Array> {
+    return this.#ask("getXattr", [id, name], [id]);
+  }
+
+  listXattrs(id: FileId): Promise<readonly string[]> {
+    return this.#ask("listXattrs", [id], [id]);
+  }
+
+  changeXattr(id: FileId, change: XattrChange, caller: Caller): Promise<void> {
+    return this.#ask("changeXattr", [id, change, caller], [id]);
   }
 
   sync(id: FileId): Promise<void> {

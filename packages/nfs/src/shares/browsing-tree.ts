@@ -11,7 +11,7 @@ import { live } from "@cfs/namespace";
 import { shownNumberOf, snapshotsName } from "@cfs/vfs";
 import type { Awaitable, Caller, FileSystemStatistics, NewNode, ReadResult, SnapshotFile, SnapshotFiles, SnapshotPlace } from "@cfs/vfs";
 import { refusal } from "../status.ts";
-import type { FileId, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange } from "./file-tree.ts";
+import type { FileId, FileRange, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange, XattrChange } from "./file-tree.ts";
 import { setIdBits } from "./shared-file.ts";
 import { inoOf } from "./vfs-tree.ts";
 import type { VfsTree } from "./vfs-tree.ts";
@@ -118,6 +118,31 @@ export class BrowsingTree implements FileTree {
 
   write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Awaitable<number> {
     return isLive(id) ? this.#live.write(id, offsetBytes, data, caller) : refuseChange();
+  }
+
+  seek(id: FileId, offsetBytes: number, whence: number): Awaitable<number> {
+    return isLive(id) ? this.#live.seek(id, offsetBytes, whence) : this.#files.seek(placeOf(id), offsetBytes, whence);
+  }
+
+  allocate(range: FileRange, mode: number, caller: Caller): Awaitable<void> {
+    return isLive(range.id) ? this.#live.allocate(range, mode, caller) : refuseChange();
+  }
+
+  clone(source: FileRange, target: FileId, offsetBytes: number, caller: Caller): Awaitable<unknown> {
+    if (!isLive(source.id)) throw refusal("XDEV");
+    return isLive(target) ? this.#live.clone(source, target, offsetBytes, caller) : refuseChange();
+  }
+
+  getXattr(id: FileId, name: string): Awaitable<Uint8Array> {
+    return isLive(id) ? this.#live.getXattr(id, name) : this.#files.xattr(placeOf(id), name);
+  }
+
+  listXattrs(id: FileId): Awaitable<readonly string[]> {
+    return isLive(id) ? this.#live.listXattrs(id) : this.#files.inode(placeOf(id)).then((inode) => inode?.xattrNames ?? []);
+  }
+
+  changeXattr(id: FileId, change: XattrChange, caller: Caller): Awaitable<void> {
+    return isLive(id) ? this.#live.changeXattr(id, change, caller) : refuseChange();
   }
 
   sync(id: FileId): Awaitable<void> {

@@ -54,6 +54,20 @@ export interface OwnerLocks {
 
 export type LockMethod = Exclude<keyof OwnerLocks, "isLost">;
 
+export interface FileRange {
+  readonly id: FileId;
+  readonly offsetBytes: number;
+  readonly lengthBytes: number;
+}
+
+export interface XattrChange {
+  readonly name: string;
+  /** Null removes the attribute. */
+  readonly value: Uint8Array | null;
+  /** As for setxattr(2). */
+  readonly flags: number;
+}
+
 export const mayRead = 4;
 export const mayWrite = 2;
 export const mayExecute = 1;
@@ -82,8 +96,17 @@ export interface FileTree {
   link(id: FileId, directory: FileId, name: Name, caller: Caller): Awaitable<unknown>;
   remove(directory: FileId, name: Name, isDirectory: boolean, caller: Caller): Awaitable<void>;
   rename(directory: FileId, name: Name, newDirectory: FileId, newName: Name, caller: Caller): Awaitable<void>;
+  changeXattr(id: FileId, change: XattrChange, caller: Caller): Awaitable<void>;
 
   // These check no permissions.
+  getXattr(id: FileId, name: string): Awaitable<Uint8Array>;
+  listXattrs(id: FileId): Awaitable<readonly string[]>;
+  /** `whence` is SEEK_DATA or SEEK_HOLE of lseek(2). */
+  seek(id: FileId, offsetBytes: number, whence: number): Awaitable<number>;
+  /** `mode` is that of fallocate(2). */
+  allocate(range: FileRange, mode: number, caller: Caller): Awaitable<void>;
+  /** The target shares the data of the source afterwards. */
+  clone(source: FileRange, target: FileId, offsetBytes: number, caller: Caller): Awaitable<unknown>;
   /** `caller` is only for the report of the load. */
   read(id: FileId, offsetBytes: number, lengthBytes: number, caller?: Caller): Awaitable<ReadResult>;
   /** `data` is borrowed until the write has ended. */

@@ -8,20 +8,21 @@ import { fileBytesMax, nameBytesMax, transferBytesMax } from "../limits.ts";
 import { refusal, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
 import { andThen, mayExecute, mayRead, mayWrite, superuser } from "./file-tree.ts";
-import type { FileId, FileStatus, FileTree, Found, Listed, StatusChange } from "./file-tree.ts";
+import type { FileId, FileRange, FileStatus, FileTree, Found, Listed, StatusChange, XattrChange } from "./file-tree.ts";
 import { noId } from "./share.ts";
 import type { Share, ShareCaller } from "./share.ts";
 
-/** The bits of the ACCESS call, by the permissions that they need. */
+/** The bits of ACCESS, by the permissions that they need. Those from 0x40 on are of RFC 8276. */
 const fileRights = [
-  [0x01, mayRead],
-  [0x0c, mayWrite],
+  [0x141, mayRead],
+  [0x8c, mayWrite],
   [0x20, mayExecute],
 ] as const;
 const directoryRights = [
-  [0x01, mayRead],
+  [0x141, mayRead],
   [0x02, mayExecute],
   [0x1c, mayWrite | mayExecute],
+  [0x80, mayWrite],
 ] as const;
 const noData: ReadResult = { lengthBytes: 0, parts: [], release: () => undefined };
 export const setIdBits = 0o6000;
@@ -157,6 +158,25 @@ export class SharedFile {
       if (this.share.calls !== undefined) this.share.calls.writtenBytes += count;
       return isStable ? this.#sync(this).then(() => ({ count, verifier })) : { count, verifier };
     });
+  }
+
+  /** The caller has checked the permission. No COMMIT follows, so the change is durable at once. */
+  async allocate(mode: number, offsetBytes: number, lengthBytes: number): Promise<void> {
+    if (offsetBytes + lengthBytes > fileBytesMax) throw refusal("FBIG");
+    await this.#changing(() => this.#tree.allocate({ id: this.id, offsetBytes, lengthBytes }, mode, this.caller));
+    await this.#sync(this);
+  }
+
+  /** As `allocate`. The source is in the same share. */
+  async cloneFrom(source: FileRange, offsetBytes: number): Promise<void> {
+    if (offsetBytes + source.lengthBytes > fileBytesMax) throw refusal("FBIG");
+    await this.#changing(() => this.#tree.clone(source, this.id, offsetBytes, this.caller));
+    await this.#sync(this);
+  }
+
+  async changeXattr(change: XattrChange): Promise<void> {
+    await this.#changing(() => this.#tree.changeXattr(this.id, change, this.caller));
+    await this.#settle(this);
   }
 
   /** Returns the write verifier. */

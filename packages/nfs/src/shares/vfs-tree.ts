@@ -9,7 +9,7 @@ import type { Awaitable, Caller, Entry, FileSystemStatistics, Finding, GuardedVf
 import { XdrWriter } from "../rpc/xdr-format.ts";
 import { refusal, statusOf } from "../status.ts";
 import { andThen, superuser } from "./file-tree.ts";
-import type { FileId, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange } from "./file-tree.ts";
+import type { FileId, FileRange, FileStatus, FileTree, Found, Listed, OwnerLocks, StatusChange, XattrChange } from "./file-tree.ts";
 import { VfsLocks } from "./vfs-locks.ts";
 
 export interface VfsTreeHooks {
@@ -17,6 +17,8 @@ export interface VfsTreeHooks {
   readonly beforeUse?: () => void;
   /** Whether no new file fits. The vfs checks only the space for data. */
   readonly isFull?: () => boolean;
+  /** A store must not: it frees a block when the file that has written it no longer has it. */
+  readonly mayClone?: boolean;
 }
 
 const readOnly = 0;
@@ -143,6 +145,40 @@ export class VfsTree implements FileTree {
 
   write(id: FileId, offsetBytes: number, data: Uint8Array, caller: Caller): Awaitable<number> {
     const options = { killSetId: caller.uid !== 0, fromPageCache: false, caller };
+    return this.#whileWriting(id, (handle) => this.#vfs.write(handle, offsetBytes, data, options));
+  }
+
+  seek(id: FileId, offsetBytes: number, whence: number): Awaitable<number> {
+    return this.#whileOpen(id, readOnly, (handle) => this.#vfs.seek(handle, offsetBytes, whence));
+  }
+
+  allocate(range: FileRange, mode: number, caller: Caller): Awaitable<void> {
+    return this.#whileWriting(range.id, (handle) => this.#vfs.allocate(handle, mode, range.offsetBytes, range.lengthBytes, caller));
+  }
+
+  clone(source: FileRange, target: FileId, offsetBytes: number, caller: Caller): Awaitable<unknown> {
+    if (this.#hooks.mayClone !== true) throw refusal("NOTSUPP");
+    return this.#whileOpen(source.id, readOnly, (from) =>
+      this.#whileWriting(target, (to) => this.#vfs.copyRange(from, source.offsetBytes, to, offsetBytes, source.lengthBytes, caller)),
+    );
+  }
+
+  getXattr(id: FileId, name: string): Awaitable<Uint8Array> {
+    return this.#vfs.getXattr(inoOf(id), name);
+  }
+
+  listXattrs(id: FileId): Awaitable<readonly string[]> {
+    return this.#vfs.listXattr(inoOf(id), superuser);
+  }
+
+  changeXattr(id: FileId, change: XattrChange, caller: Caller): Awaitable<void> {
+    const { name, value, flags } = change;
+    if (value === null) return this.#vfs.removeXattr(inoOf(id), name, caller);
+    if (this.#hooks.isFull?.()) throw refusal("NOSPC");
+    return this.#vfs.setXattr(inoOf(id), name, value, flags, false, caller);
+  }
+
+  #whileWriting<T>(id: FileId, use: (handle: number) => Awaitable<T>): Awaitable<T> {
     const locks = this.#locks.heldOn(inoOf(id));
     return this.#whileOpen(id, writeOnly, (handle) => {
       // The lock can be lost while the write waits. Its client then repeats it, and gets an error.
@@ -150,7 +186,7 @@ export class VfsTree implements FileTree {
         this.#vfs.guardChanges(handle, () => {
           if (locks.isLost) throw refusal("DELAY");
         });
-      return this.#vfs.write(handle, offsetBytes, data, options);
+      return use(handle);
     });
   }
 

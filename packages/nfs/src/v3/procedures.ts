@@ -16,6 +16,7 @@ import { refusal } from "../status.ts";
 import { readChange, readTime, writeAfter, writeAttributes, writeChange } from "./attributes.ts";
 
 export const handleBytesMax = 64;
+const accessBits = 0x3f;
 const unstable = 0;
 const fileSync = 2;
 
@@ -40,7 +41,7 @@ export function lookup(directory: SharedFile, { args, reply }: Call): Awaitable<
 }
 
 export async function access(file: SharedFile, { args, reply }: Call): Promise<void> {
-  writeAfter(reply, file).u32(await file.access(args.u32()));
+  writeAfter(reply, file).u32(await file.access(args.u32() & accessBits));
 }
 
 export async function readlink(file: SharedFile, { reply }: Call): Promise<void> {

@@ -1,5 +1,5 @@
 /**
- * The attributes of NFSv4.1 (RFC 8881, section 5). A bitmap names them, and their values follow in
+ * The attributes of NFSv4 (RFC 8881, section 5). A bitmap names them, and their values follow in
  * the order of their numbers. Replies have owners as numbers in text, as usual with AUTH_SYS.
  */
 import type { FileSystemStatistics, Time } from "@cfs/vfs";
@@ -15,6 +15,9 @@ import type { Node } from "./compound.ts";
 import { idOfOwner } from "./owner-names.ts";
 
 export interface Surroundings {
+  readonly minorVersion: number;
+  /** Known only if the client has asked for it. */
+  readonly hasXattrs: boolean;
   readonly leaseSeconds: number;
   readonly statistics: FileSystemStatistics | null;
 }
@@ -34,8 +37,11 @@ export const attribute = {
   mtime: 53,
   setMtime: 54,
   mountedOn: 55,
+  xattrSupport: 82,
 } as const;
 export const statisticsAttributes: readonly number[] = [21, 22, 23, 42, 43, 44];
+/** Higher numbers belong to NFSv4.2. */
+const lastOfMinor1 = 75;
 const bitmapWordsMax = 256;
 
 const word =
@@ -56,7 +62,11 @@ const time =
     out.u64(status[key].sec).u32(status[key].nsec);
 
 const table: Readonly<Record<string, readonly [number, Encoder]>> = {
-  supported_attrs: [0, (out) => out.words(bitmapOf([...encoders.keys(), attribute.setAtime, attribute.setMtime]))],
+  supported_attrs: [
+    0,
+    (out, _, { minorVersion }) =>
+      out.words(bitmapOf([...readable([...encoders.keys()], minorVersion), attribute.setAtime, attribute.setMtime])),
+  ],
   type: [1, (out, { status }) => out.u32(typeOf(status.kind))],
   fh_expire_type: [2, word(0)],
   change: [3, (out, { status }) => writeChangeId(out, status)],
@@ -100,6 +110,8 @@ const table: Readonly<Record<string, readonly [number, Encoder]>> = {
   time_modify: [53, time("mtime")],
   mounted_on_fileid: [55, (out, { id, share }) => out.fixed(id === share?.root ? share.tag : id, 8)],
   suppattr_exclcreat: [75, (out) => out.words(bitmapOf([attribute.size, attribute.mode, attribute.owner, attribute.group]))],
+  clone_blksize: [77, word(4096)],
+  xattr_support: [82, (out, _, { hasXattrs }) => out.bool(hasXattrs)],
 };
 const encoders: ReadonlyMap<number, Encoder> = new Map(Object.values(table));
 
@@ -121,9 +133,9 @@ export function readBitmap(args: XdrReader): number[] {
 }
 
 /** Leaves out the attributes that the gateway does not have. */
-export function readable(numbers: readonly number[]): number[] {
+export function readable(numbers: readonly number[], minorVersion: number): number[] {
   if (numbers.includes(attribute.setAtime) || numbers.includes(attribute.setMtime)) throw refusal("INVAL");
-  return numbers.filter((number) => encoders.has(number));
+  return numbers.filter((number) => encoders.has(number) && (number <= lastOfMinor1 || minorVersion > 1));
 }
 
 /** Writes the values with their length. */

@@ -36,6 +36,7 @@ export class Compound {
   readonly call: Call;
   readonly args: XdrReader;
   readonly reply: XdrWriter;
+  minorVersion = 0;
   operationCount = 0;
   session: Session | null = null;
   slot: Slot | null = null;
@@ -74,10 +75,10 @@ export class Compound {
     return node;
   }
 
-  regularFile(): SharedFile {
-    const { kind } = this.node().status;
+  regularFile(position: Position | null = this.current): SharedFile {
+    const { kind } = this.node(position).status;
     if (kind !== "file") throw refusal(kind === "directory" ? "ISDIR" : kind === "symlink" ? "SYMLINK" : "WRONG_TYPE");
-    return this.shared();
+    return this.shared(position);
   }
 
   readName(): string {
@@ -88,9 +89,9 @@ export class Compound {
     return name;
   }
 
-  readStateId(): StateId {
+  readStateId(position: Position | null = this.current): StateId {
     const id = { sequence: this.args.u32(), other: this.args.fixed(12) };
-    return id.other === zeros && id.sequence === 1 ? (this.current?.stateId ?? id) : id;
+    return id.other === zeros && id.sequence === 1 ? (position?.stateId ?? id) : id;
   }
 
   /** The state of the client that has this id. */
@@ -105,12 +106,12 @@ export class Compound {
   /**
    * Reads a state of the current file. Null stands for the special ids of access without an OPEN.
    */
-  readState(): State | null {
-    const id = this.readStateId();
-    if (this.current === null) throw refusal("NOFILEHANDLE");
+  readState(position: Position | null = this.current): State | null {
+    const id = this.readStateId(position);
+    if (position === null) throw refusal("NOFILEHANDLE");
     if ((id.other === zeros && id.sequence === 0) || id.other === ones) return null;
     const state = this.stateOf(id);
-    if (state.owner.id !== this.current.node.id || state.owner.share !== this.current.node.share) throw refusal("BAD_STATEID");
+    if (state.owner.id !== position.node.id || state.owner.share !== position.node.share) throw refusal("BAD_STATEID");
     return state;
   }
 

@@ -11,6 +11,7 @@ import { createFile, readVerifier } from "../shares/create-file.ts";
 import type { Creation } from "../shares/create-file.ts";
 import { mayRead, mayWrite } from "../shares/file-tree.ts";
 import type { ByteLock } from "../shares/file-tree.ts";
+import type { SharedFile } from "../shares/shared-file.ts";
 import { refusal, statusNumbers, statusOf } from "../status.ts";
 import type { Status } from "../status.ts";
 import { attribute, bitmapOf, readChange, writeChangeInfo } from "./attributes.ts";
@@ -20,8 +21,8 @@ import type { Compound } from "./compound.ts";
 import { lookup } from "./name-operations.ts";
 import { ownerBytesMax, warnOfRecords } from "./session-operations.ts";
 
-const reading = 1;
-const writing = 2;
+export const reading = 1;
+export const writing = 2;
 const claims = { name: 0, previous: 1, handle: 4 };
 /**
  * The answer to each wish for a delegation: none, read, write, any, no delegation, and cancel. 3 is
@@ -166,8 +167,13 @@ export async function close(compound: Compound): Promise<void> {
   compound.reply.u32(0xffff_ffff).fixed(zeros);
 }
 
-function mustAllow(compound: Compound, state: State | null, access: number, trustsOwner = true): Awaitable<void> {
-  const file = compound.regularFile();
+export function mustAllow(
+  compound: Compound,
+  state: State | null,
+  access: number,
+  trustsOwner = true,
+  file: SharedFile = compound.regularFile(),
+): Awaitable<void> {
   const opened = state?.kind === "lock" ? state.open : state;
   const mask = access === writing ? mayWrite : mayRead;
   if (opened !== null && (opened.access & access) !== 0) {

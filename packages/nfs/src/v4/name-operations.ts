@@ -12,6 +12,7 @@ import { attribute, bitmapOf, readable, readBitmap, readChange, statisticsAttrib
 import type { Surroundings } from "./attributes.ts";
 import type { Compound, Node } from "./compound.ts";
 import { PseudoDirectory } from "./pseudo-directory.ts";
+import { hasXattrs } from "./xattr-operations.ts";
 
 /**
  * NFSv4 reserves the cookies 1 and 2, but some file systems give them to entries. Clients see
@@ -20,6 +21,7 @@ import { PseudoDirectory } from "./pseudo-directory.ts";
 const cookieShift = 2n ** 63n - 4n;
 /** The verifier and the two words that end a listing. */
 const emptyListingBytes = 16;
+const xattrAccessBits = 0x1c0;
 
 function isReserved(cookie: bigint): boolean {
   return cookie === 1n || cookie === 2n;
@@ -90,18 +92,24 @@ export async function lookupParent(compound: Compound): Promise<void> {
 export async function access(compound: Compound): Promise<void> {
   const node = compound.node();
   // LOOKUP and DELETE have a meaning only for directories, and EXECUTE only for other files.
-  const wanted = compound.args.u32() & (node.status.kind === "directory" ? 0x1f : 0x2d);
+  const wanted =
+    compound.args.u32() & ((node.status.kind === "directory" ? 0x1f : 0x2d) | (compound.minorVersion > 1 ? xattrAccessBits : 0));
   compound.reply.u32(wanted).u32(node instanceof SharedFile ? await node.access(wanted) : wanted & 0x03);
 }
 
 async function surroundings(compound: Compound, numbers: readonly number[]): Promise<Surroundings> {
   const { share, id } = compound.node();
   const needsStatistics = share !== null && numbers.some((number) => statisticsAttributes.includes(number));
-  return { leaseSeconds: compound.parts.clients.leaseSeconds, statistics: needsStatistics ? await share.tree.statistics(id) : null };
+  return {
+    minorVersion: compound.minorVersion,
+    hasXattrs: numbers.includes(attribute.xattrSupport) && (await hasXattrs(compound.node())),
+    leaseSeconds: compound.parts.clients.leaseSeconds,
+    statistics: needsStatistics ? await share.tree.statistics(id) : null,
+  };
 }
 
 export async function getAttributes(compound: Compound): Promise<void> {
-  const [node, numbers] = [compound.node(), readable(readBitmap(compound.args))];
+  const [node, numbers] = [compound.node(), readable(readBitmap(compound.args), compound.minorVersion)];
   // The exact space costs a round trip to the server, which a WRITE should not wait for.
   if (node instanceof SharedFile && numbers.includes(attribute.spaceUsed) && numbers.includes(attribute.fileId)) await node.refresh(true);
   writeValues(compound.reply.words(bitmapOf(numbers)), numbers, node, await surroundings(compound, numbers));
@@ -110,7 +118,7 @@ export async function getAttributes(compound: Compound): Promise<void> {
 export async function verify(compound: Compound, mustBeSame: boolean): Promise<void> {
   const [numbers, expected] = [readBitmap(compound.args), compound.args.string()];
   if (numbers.includes(attribute.readError)) throw refusal("INVAL");
-  if (readable(numbers).length < numbers.length) throw refusal("ATTRNOTSUPP");
+  if (readable(numbers, compound.minorVersion).length < numbers.length) throw refusal("ATTRNOTSUPP");
   const actual = writeValues(new XdrWriter(), numbers, compound.node(), await surroundings(compound, numbers)).text(4);
   if ((actual === expected) !== mustBeSame) throw refusal(mustBeSame ? "NOT_SAME" : "SAME");
 }
@@ -158,7 +166,7 @@ export async function readDirectory(compound: Compound): Promise<void> {
   const bytesMax = Math.min(args.u32(), listingBytesMax);
   if (bytesMax < emptyListingBytes) throw refusal("TOOSMALL");
   const markMax = reply.mark + bytesMax - 8;
-  const numbers = readable(readBitmap(args));
+  const numbers = readable(readBitmap(args), compound.minorVersion);
   const around = await surroundings(compound, numbers);
   const idsOnly = numbers.filter((number) => number === attribute.fileId || number === attribute.mountedOn);
   const firstMark = reply.u64(0).mark;

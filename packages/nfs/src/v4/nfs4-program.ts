@@ -1,4 +1,4 @@
-/** The COMPOUND procedure of NFSv4.1: it runs operations in their order until one fails. */
+/** The COMPOUND procedure of NFSv4.1 and 4.2: it runs operations in their order until one fails. */
 import type { Clock } from "@cfs/core";
 import type { Awaitable } from "@cfs/vfs";
 import type { CallCounts } from "../call-counts.ts";
@@ -11,8 +11,10 @@ import { Compound } from "./compound.ts";
 import type { Nfs4Parts } from "./compound.ts";
 import * as files from "./file-operations.ts";
 import * as names from "./name-operations.ts";
+import * as ranges from "./range-operations.ts";
 import * as security from "./security-operations.ts";
 import * as sessions from "./session-operations.ts";
+import * as xattrs from "./xattr-operations.ts";
 
 type Parts = Nfs4Parts & { readonly counts: CallCounts; readonly clock: Clock };
 /**
@@ -61,6 +63,14 @@ const operations: Readonly<Record<number, Operation>> = {
   55: ["TEST_STATEID", files.testStates],
   57: ["DESTROY_CLIENTID", sessions.destroyClient, "alone"],
   58: ["RECLAIM_COMPLETE", sessions.reclaimComplete],
+  59: ["ALLOCATE", ranges.allocate],
+  62: ["DEALLOCATE", ranges.deallocate],
+  69: ["SEEK", ranges.seek],
+  71: ["CLONE", ranges.clone],
+  72: ["GETXATTR", xattrs.get],
+  73: ["SETXATTR", xattrs.set],
+  74: ["LISTXATTRS", xattrs.list],
+  75: ["REMOVEXATTR", xattrs.remove],
 };
 const unsupported: Operation = ["OTHER", () => "NOTSUPP"];
 
@@ -79,10 +89,9 @@ async function runCompound(parts: Parts, call: Call): Promise<Status> {
   const compound = new Compound(parts, call);
   const { mark } = reply;
   const countMark = reply.u32(0).string(args.string(1024)).mark;
-  const minorVersion = args.u32();
-  // Linux begins with 4.2 and then tries 4.1 by itself.
-  if (minorVersion === 0) parts.logger.warn("a client asked for NFS 4.0; it must use version 4.1 or 3", { client: call.peer.address });
-  let status: Status = minorVersion === 1 ? "OK" : "MINOR_VERS_MISMATCH";
+  const minorVersion = (compound.minorVersion = args.u32());
+  if (minorVersion === 0) parts.logger.warn("a client asked for NFS 4.0; it must use version 4.2, 4.1 or 3", { client: call.peer.address });
+  let status: Status = minorVersion === 1 || minorVersion === 2 ? "OK" : "MINOR_VERS_MISMATCH";
   compound.operationCount = args.u32();
   reply.u32(0);
   try {
@@ -105,7 +114,7 @@ async function runCompound(parts: Parts, call: Call): Promise<Status> {
 async function runOperation({ shares, counts, clock }: Parts, compound: Compound, index: number): Promise<Status> {
   const { args, reply } = compound;
   const number = args.u32();
-  if (number < 3 || number > 58) {
+  if (number < 3 || number > (compound.minorVersion === 1 ? 58 : 75)) {
     reply.u32(statusNumbers.OP_ILLEGAL).u32(statusNumbers.OP_ILLEGAL);
     return "OP_ILLEGAL";
   }

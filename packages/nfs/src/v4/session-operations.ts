@@ -21,19 +21,19 @@ const sessionsPerClient = 4;
 const foreChannelMax = [0, recordBytesMax, recordBytesMax, 8192, 32, 64];
 /** A server must not change the last two for the back channel. */
 const backChannelMax = [...foreChannelMax.slice(0, 4), Infinity, Infinity];
-/** `allowed` has all flags that a client may send. */
-const exchangeFlag = { withoutPnfs: 0x1_0000, update: 0x4000_0000, confirmed: 0x8000_0000, allowed: 0x4007_0103 };
+/** `allowed` has all flags that a client of NFSv4.1 may send. */
+const exchangeFlag = { fences: 4, withoutPnfs: 0x1_0000, update: 0x4000_0000, confirmed: 0x8000_0000, allowed: 0x4007_0103 };
 const sessionFlagsMax = 7;
 const direction = { fore: 1, back: 2, foreOrBoth: 3, backOrBoth: 7 };
 const recordMarkBytes = 4;
 const sequenceReplyBytes = 36;
 
 /** The cases are those of RFC 8881, section 18.35.4. */
-export async function exchangeId({ args, reply, parts, call }: Compound): Promise<void> {
+export async function exchangeId({ args, reply, parts, call, minorVersion }: Compound): Promise<void> {
   const { clients, serverName } = parts;
   const { address } = call.peer;
   const [verifier, key, flags] = [args.fixed(8), keyPrefix + scopeOf(call) + args.string(ownerBytesMax), args.u32()];
-  if ((flags & ~exchangeFlag.allowed) !== 0) throw refusal("INVAL");
+  if ((flags & ~(exchangeFlag.allowed | (minorVersion > 1 ? exchangeFlag.fences : 0))) !== 0) throw refusal("INVAL");
   const protection = readProtection(call);
   if (args.bool()) {
     // The domain, name and date of the client's software.
