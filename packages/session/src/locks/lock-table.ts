@@ -7,7 +7,7 @@
  * F_OFD_SETLK. Who has to wait is served in the order of the requests, and is refused with DEADLOCK
  * when its wait would close a circle of owners that wait for each other.
  */
-import { CfsError, overlaps, withRange } from "@cfs/core";
+import { CfsError, lockEndMax, overlaps, withRange } from "@cfs/core";
 import type { ClientId, InodeNumber, LockedRange, LockType } from "@cfs/core";
 
 export type LockKind = "range" | "whole";
@@ -50,11 +50,17 @@ function keyOf({ session, id }: LockOwner): string {
   return `${session} ${id}`;
 }
 
+const nobody: LockOwner = { session: "" as ClientId, id: "" };
+const withheld: HeldLock = { type: "write", begin: 0n, end: lockEndMax, pid: 0, owner: nobody };
+
 export class LockTable {
   readonly #files: Map<string, FileLocks> = new Map();
+  /** The session gets no lock on the file for now. Call `serveAll` when that may have ended. */
+  isWithheld: (session: ClientId, file: LockedFile) => boolean = () => false;
 
   /** The first lock of somebody else that stands in the way (F_GETLK); null when there is none. */
   conflict(request: LockRequest): HeldLock | null {
+    if (this.isWithheld(request.owner.session, request)) return withheld;
     const file = this.#files.get(fileKey(request));
     return file === undefined ? null : conflictIn(file, request);
   }
@@ -67,6 +73,11 @@ export class LockTable {
 
   /** Takes the lock when nobody stands in the way. */
   tryLock(request: LockRequest): boolean {
+    return !this.isWithheld(request.owner.session, request) && this.restore(request);
+  }
+
+  /** The same for a lock that its session has had all along. */
+  restore(request: LockRequest): boolean {
     const file = this.#file(request);
     if (conflictIn(file, request) !== null) return false;
     this.#set(file, request);
@@ -182,6 +193,10 @@ export class LockTable {
     return locks === undefined || (locks.queue.length === 0 && [...locks.owned.values()].every(({ owner }) => owner.session === session));
   }
 
+  serveAll(): void {
+    for (const [key, file] of this.#files) if (file.queue.length > 0) this.#serve(file, parseKey(key));
+  }
+
   #set(file: FileLocks, { owner, begin, end, type, pid }: LockRequest): void {
     const key = keyOf(owner);
     const [ranges, added] = [file.owned.get(key)?.ranges ?? [], { begin, end, type, pid }];
@@ -198,7 +213,7 @@ export class LockTable {
   #serve(file: FileLocks, where: LockedFile): void {
     for (let at = 0; at < file.queue.length;) {
       const { request, granted } = file.queue[at] as Waiting;
-      if (conflictIn(file, request) !== null) {
+      if (conflictIn(file, request) !== null || this.isWithheld(request.owner.session, request)) {
         at++;
         continue;
       }

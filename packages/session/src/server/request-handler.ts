@@ -25,6 +25,7 @@ import { encodeTrashPage } from "../format/trash-format.ts";
 import { encodeSnapshotsReply, isViewed } from "../format/view-format.ts";
 import { encodeWatchPage } from "../format/watch-format.ts";
 import type { LockRequest } from "../locks/lock-table.ts";
+import { honorReservations } from "../locks/reserved-locks.ts";
 import { NewNames } from "./new-names.ts";
 import type {
   FilePlanner,
@@ -105,6 +106,7 @@ export class RequestHandler {
     this.#names = new NewNames(parts.random);
     this.#sorted = new SortedPages(parts);
     this.#options = options;
+    honorReservations(parts, () => parts.shards.list[0]?.state ?? null);
   }
 
   /**

@@ -58,7 +58,7 @@ export class Sharing {
       const lost = new Set(lostLocks === "all" ? claim.locks.map(fileKey) : lostLocks.map(fileKey));
       const locks = claim.locks.filter((lock) => !lost.has(fileKey(lock))).map((lock) => requestOf(client, lock));
       this.#claimedLocks.set(client, locks);
-      if (claim.hasLate === true) for (const lock of locks) this.locks.tryLock(lock);
+      if (claim.hasLate === true) for (const lock of locks) this.locks.restore(lock);
       else this.redone(client);
     }
     this.leases.claim(client, claim.leases, (leases) => granted(leases, lostLocks));
@@ -190,6 +190,7 @@ export class Sharing {
   /** Lets the client decide on the locks of the file, if nobody else uses them. */
   delegate(client: ClientId, file: LockedFile): boolean {
     const areAllKnown = this.#expected.size === 0 && !this.suspendedLocks.mayHaveLocks(file);
+    if (this.locks.isWithheld(client, file)) return false;
     return areAllKnown && this.locks.isOnlyUser(client, file) && this.delegations.grant(client, file);
   }
 
