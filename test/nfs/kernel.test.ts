@@ -23,13 +23,13 @@ const shares = ["directory", "cluster"];
 let site: Site;
 let gateway: Service;
 let serverAddress: string;
-let guests: Record<"3" | "4.1", Guest>;
+let guests: Record<"3" | "4.2", Guest>;
 
 async function start(): Promise<void> {
   site = new Site();
   await site.isolate();
   const [server, old, modern] = await Promise.all([site.server(), site.guest(0), site.guest(1)]);
-  guests = { "3": old, "4.1": modern };
+  guests = { "3": old, "4.2": modern };
   serverAddress = `127.0.0.1:${server.port}`;
   const rules = { squash: "none", allow: [old.address, modern.address] };
   writeFileSync(join(site.directory("files"), "present"), "already here\n");
@@ -73,7 +73,7 @@ async function failedCases(version: keyof typeof guests, share: string): Promise
   const possible = all.filter((name) => !isLimitOfNfs(name, version));
   // The short run gives each pair of version and share another quarter of the cases.
   const part = (version === "3" ? 0 : 2) + shares.indexOf(share);
-  const partOf = (name: string): number => (isLimitOfNfs(name, "3") ? 2 : isLimitOfNfs(name, "4.1") ? 0 : all.indexOf(name) % 4);
+  const partOf = (name: string): number => (isLimitOfNfs(name, "3") ? 2 : isLimitOfNfs(name, "4.2") ? 0 : all.indexOf(name) % 4);
   const names = isLong ? possible : possible.filter((name) => !heavy.test(name) && partOf(name) === part);
   copyFileSync(program, join(guests[version].directory, share));
   const results = new Map<string, CaseResult>();
@@ -100,11 +100,11 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
       expect(await guest.must("cat /mnt/directory/present /proc/mounts")).toMatch(new RegExp(`^already here.*vers=${version},`, "s"));
     expect(await guests[3].must("showmount -e $HOST")).toContain("/srv/cluster");
     expect(await guests[3].must("rpcinfo -p $HOST; rpcinfo $HOST")).toMatch(/nlockmgr.*nlockmgr/s);
-    expect(await guests[4.1].must("mkdir all; mount $HOST:/ all; ls all/srv; umount all")).toBe("cluster\ndirectory\n");
+    expect(await guests[4.2].must("mkdir all; mount -o vers=4.1 $HOST:/ all; ls all/srv; umount all")).toBe("cluster\ndirectory\n");
   });
 
   test("passes the POSIX cases", { timeout: 2_600_000 }, async () => {
-    const runs = shares.flatMap((share) => [failedCases("3", share), failedCases("4.1", share)]);
+    const runs = shares.flatMap((share) => [failedCases("3", share), failedCases("4.2", share)]);
     expect((await Promise.all(runs)).flat()).toEqual([]);
   });
 
@@ -125,7 +125,7 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
     await expect.poll(() => all.every(([, guest]) => existsSync(join(guest.directory, "begun"))), patiently).toBe(true);
     await gateway.stop("SIGKILL");
     await Promise.all([...all.map(([, guest]) => release(guest, "go")), gateway.start(), ...writing]);
-    for (const [[version, writer], other] of all.map((one) => [one, one[0] === "3" ? guests[4.1] : guests[3]] as const)) {
+    for (const [[version, writer], other] of all.map((one) => [one, one[0] === "3" ? guests[4.2] : guests[3]] as const)) {
       expect(readFileSync(join(site.base, `files/data${version}`)).equals(readFileSync(join(writer.directory, "data")))).toBe(true);
       await other.must(`cmp /mnt/*/data${version}`);
       expect(await tryLocks(other, `lock${version}`)).toBe("1 1 ");
@@ -136,8 +136,8 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
       `import fcntl; fcntl.lockf(open("${site.base}/files/lock3", "w"), fcntl.LOCK_EX | fcntl.LOCK_NB)`,
     );
     expect(local.stderr).toContain("BlockingIOError");
-    await release(guests[4.1], "lock4.1");
-    await expect.poll(() => tryLocks(guests[3], "lock4.1"), patiently).toBe("");
+    await release(guests[4.2], "lock4.2");
+    await expect.poll(() => tryLocks(guests[3], "lock4.2"), patiently).toBe("");
   });
 
   test("reads a snapshot, and cannot change it", async () => {
@@ -160,12 +160,12 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
 
   test("loses its NLM locks when it reports a restart", async () => {
     await guests[3].must("sm-notify -f -d");
-    await expect.poll(() => tryLocks(guests[4.1], "lock3"), patiently).toBe("");
+    await expect.poll(() => tryLocks(guests[4.2], "lock3"), patiently).toBe("");
     expect(gateway.log).not.toContain('"error"');
   });
 
   test("mounts what the command of the README shares, with the command that the gateway prints", async () => {
-    const [guest, path] = [guests[4.1], site.directory("photos")];
+    const [guest, path] = [guests[4.2], site.directory("photos")];
     writeFileSync(join(path, "cat"), "a cat\n");
     chownSync(path, 1000, 1000);
     const single = await site.start(["gateway", "nfs", path, "--allow", guest.address, "--listen", "12050"], 12_050);
@@ -186,7 +186,7 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
     process.kill(gateway.pid, "SIGSTOP");
     const take =
       'import fcntl, sys\nfor path in sys.argv[1:]: file = open(path, "w"); fcntl.lockf(file, fcntl.LOCK_EX); file.write("theirs"); file.close()';
-    await site.must("python3", "-c", take, `${mount}/taken3`, `${mount}/taken4.1`).finally(() => process.kill(gateway.pid, "SIGCONT"));
+    await site.must("python3", "-c", take, `${mount}/taken3`, `${mount}/taken4.2`).finally(() => process.kill(gateway.pid, "SIGCONT"));
     for (const [version, guest] of all) {
       await release(guest, "back");
       expect(await guest.must("cat /tmp/result")).toMatch(/^ok\n.*Input\/output error\n$/);
@@ -204,8 +204,8 @@ describe.skipIf(whyNot !== null)("the client of Linux", () => {
   });
 
   test.runIf(isLong)("loses its NFSv4 locks when it dies", async () => {
-    await hold(guests[4.1], "last");
-    await guests[4.1].close();
+    await hold(guests[4.2], "last");
+    await guests[4.2].close();
     expect(await tryLocks(guests[3], "last")).toBe("1 1 ");
     await expect.poll(() => tryLocks(guests[3], "last"), patiently).toBe("");
   });

@@ -1,4 +1,4 @@
-/** A session of NFSv4.1 for calls that no ordinary client sends. */
+/** A session of NFSv4.1 or 4.2 for calls that no ordinary client sends. */
 import { randomUUID } from "node:crypto";
 import { programs } from "@cfs/nfs/testing";
 import type { RpcClient, XdrReader } from "@cfs/nfs/testing";
@@ -19,6 +19,7 @@ export const op = {
   read: 25,
   readDirectory: 26,
   remove: 28,
+  saveHandle: 32,
   setAttributes: 34,
   verify: 37,
   write: 38,
@@ -28,8 +29,21 @@ export const op = {
   createSession: 43,
   destroySession: 44,
   freeState: 45,
+  deviceInfo: 47,
+  layoutGet: 50,
+  layoutReturn: 51,
   sequence: 53,
   reclaimComplete: 58,
+  allocate: 59,
+  copy: 60,
+  deallocate: 62,
+  layoutError: 64,
+  seek: 69,
+  clone: 71,
+  getXattr: 72,
+  setXattr: 73,
+  listXattrs: 74,
+  removeXattr: 75,
 } as const;
 
 /** The reply begins behind the status of the first operation. */
@@ -38,8 +52,12 @@ export interface Outcome {
   readonly reply: XdrReader;
 }
 
-export async function compound(rpc: Pick<RpcClient, "call">, ...operations: Field[][]): Promise<Outcome> {
-  const reply = await rpc.call(programs.nfs, 4, 1, encode("", 1, operations.length, ...operations.flat()));
+export function compound(rpc: Pick<RpcClient, "call">, ...operations: Field[][]): Promise<Outcome> {
+  return compoundOf(1, rpc, ...operations);
+}
+
+async function compoundOf(minorVersion: number, rpc: Pick<RpcClient, "call">, ...operations: Field[][]): Promise<Outcome> {
+  const reply = await rpc.call(programs.nfs, 4, 1, encode("", minorVersion, operations.length, ...operations.flat()));
   const status = statusName(reply.u32());
   reply.skip(16);
   return { status, reply };
@@ -49,6 +67,7 @@ export interface RawSession {
   readonly id: { readonly fixed: string };
   readonly clientId: bigint;
   sequence: number;
+  minorVersion: number;
   /** Runs operations after a SEQUENCE that asks to keep the reply. */
   send(...operations: Field[][]): Promise<Outcome>;
   /** Runs one operation on a file. */
@@ -69,7 +88,8 @@ export async function beginSession(rpc: Pick<RpcClient, "call">, name: string = 
     id: { fixed: created.reply.fixed(16) },
     clientId,
     sequence: 0,
-    send: (...operations) => compound(rpc, [op.sequence, session.id, ++session.sequence, 0, 0, 1], ...operations),
+    minorVersion: 1,
+    send: (...operations) => compoundOf(session.minorVersion, rpc, [op.sequence, session.id, ++session.sequence, 0, 0, 1], ...operations),
     run: (handle, ...operation) => session.send([op.putHandle, handle], operation),
   };
   return session;
@@ -79,4 +99,13 @@ export async function openSession(rpc: Pick<RpcClient, "call">, name?: string): 
   const session = await beginSession(rpc, name);
   await session.send([op.reclaimComplete, 0]);
   return session;
+}
+
+/** The result of an operation on a file. It rejects with the name of any other status than OK. */
+export async function resultOf(session: RawSession, handle: string, ...operation: Field[]): Promise<XdrReader> {
+  const { status, reply } = await session.run(handle, ...operation);
+  if (status !== "OK") throw new Error(status);
+  // The results of SEQUENCE and PUTFH come first.
+  reply.skip(52);
+  return reply;
 }

@@ -22,12 +22,14 @@ import { ShareTable } from "./shares/share-table.ts";
 import { MountProgram } from "./v3/mount-program.ts";
 import { nfs3Program } from "./v3/nfs3-program.ts";
 import { ClientTable } from "./v4/client-table.ts";
+import type { Layouts } from "./v4/layouts.ts";
 import { nfs4Program } from "./v4/nfs4-program.ts";
 import { PseudoDirectory } from "./v4/pseudo-directory.ts";
 
 export interface NfsServerParts {
   readonly shares: readonly Share[];
   readonly records: LockRecords;
+  readonly layouts?: Layouts | null;
   readonly pool: RecordMemory;
   readonly clock: Clock;
   readonly random: Random;
@@ -87,7 +89,7 @@ export class NfsServer {
   #isRegistered = false;
 
   private constructor(parts: NfsServerParts, options: NfsServerOptions) {
-    const { clock, random, records, pool } = parts;
+    const { clock, random, records, pool, layouts = null } = parts;
     const logger = sparingLogger(parts.logger, clock);
     const counts = new CallCounts(parts.calls);
     const shares = new ShareTable(parts.shares, logger, options.kerberos !== undefined);
@@ -107,7 +109,7 @@ export class NfsServer {
     this.#mount = new MountProgram(shares, logger);
     this.#programs = [
       nfs3Program(shares, locks),
-      nfs4Program({ shares, clients, locks, logger, root, counts, clock, serverName: options.serverName }),
+      nfs4Program({ shares, clients, locks, layouts, logger, root, counts, clock, serverName: options.serverName }),
       this.#mount,
       nlmProgram({ shares, locks, waiters, monitor, logger }),
       monitor,
@@ -130,6 +132,7 @@ export class NfsServer {
       every(1000, () => clients.tick()),
       every(1000, () => locks.grace.tick()),
       every(1000, () => monitor.notifyClients()),
+      every(1000, () => records.keeper?.keep(locks) ?? "done"),
       every(250, () => waiters.retry()),
       every(5000, () => locks.forgetIdleClients()),
     ];

@@ -10,11 +10,13 @@ import { withTraceFlags } from "../input/trace-flags.ts";
 import type * as Actions from "../nfs/actions.ts";
 import {
   durabilityLevels,
+  parseAdvertised,
   parseConnectionsMax,
   parseFlavor,
   parseListen,
   parseNetwork,
   parsePrincipalUser,
+  parseServiceName,
   parseSharePath,
   parseStopTimeout,
   squashModes,
@@ -48,6 +50,7 @@ export function nfsCommand(ui: Ui): Command {
       ["cfs gateway nfs --allow 192.168.1.0/24", "share the cfs server of this machine"],
       ["cfs gateway nfs --token TOKEN --path /home", "share a directory of a cluster"],
       ["cfs gateway nfs --keytab /etc/krb5.keytab --sec krb5p --allow '*'", "only with Kerberos, and encrypted"],
+      ["cfs gateway nfs --pnfs --allow 192.168.1.0/24", "on several machines: clients read from all of them"],
       ["cfs gateway nfs --config nfs.yaml", "several shares; see: cfs gateway nfs check --help"],
     ],
   })
@@ -70,6 +73,13 @@ export function nfsCommand(ui: Ui): Command {
     .option("--path <path>", "the directory of the cfs server to share (default: /)", flag(parseSharePath))
     .option("--config <file>", "read stores and shares from a YAML file", flag(parsePath))
     .option("--listen <address>", "HOST:PORT or PORT (default: 2049)", flag(parseListen))
+    .option("--pnfs", "let clients read from all gateways of the cluster that have this flag")
+    .option(
+      "--advertise <address>",
+      "HOST or HOST:PORT, where pNFS clients reach this gateway (default: where it listens)",
+      flag(parseAdvertised),
+    )
+    .option("--service <name>", "of the gateways with this name one serves, and the next takes over with the locks", flag(parseServiceName))
     .option("--portmapper", "announce the port on port 111, which locks of NFS 3 need (default for port 2049)")
     .option("--no-portmapper", "leave port 111 alone")
     .addOption(httpOption("--http, --metrics <address>"))
@@ -132,6 +142,11 @@ function subcommands(flags: () => Actions.NfsFlags, ui: Ui): Command[] {
       description: "print the JSON schema of the configuration file",
       examples: [["cfs gateway nfs schema > nfs.schema.json", "for an editor"]],
     }).action(async () => (await actions()).printSchema(ui)),
+    newCommand({
+      name: "status",
+      description: "show the service, the grace period and the pNFS gateways of a running gateway",
+      examples: [["cfs gateway nfs status", "of the gateway on port 2049; --listen, --config and --state name another"]],
+    }).action(async () => (await actions()).showStatus(flags(), ui)),
     newCommand({
       name: "clients",
       description: "list the clients of a running gateway",

@@ -66,11 +66,13 @@ export async function serve(config: NfsConfig, flags: NfsFlags, ui: Ui): Promise
   // The timers of the gateway do not keep the process alive while it waits for a server.
   using _alive = setInterval(() => undefined, stopMs);
   await using _traces = await startTraces(logger, { ...config, service: "cfs-nfs" });
-  const gateway = await startNfsGateway(config, logger, homedir()).catch((reason: unknown) => {
+  const gateway = await startNfsGateway(config, logger, homedir(), ui.signal).catch((reason: unknown) => {
+    if (ui.signal.aborted && CfsError.from(reason).code === "INTERRUPTED") return null;
     if (flags.config !== undefined || config.stores.size === 0 || CfsError.from(reason).code !== "UNREACHABLE") named(reason);
     const next = "start the server, or name it with --server; to share an ordinary directory: cfs gateway nfs DIRECTORY";
     throw new CfsError("UNREACHABLE", CfsError.from(reason).text, { details: { next } });
   });
+  if (gateway === null) return;
   const { shares, unannounced, graceSeconds } = gateway;
   ui.result({ pid: process.pid, host: config.host, port: config.port, shares, unannounced, graceSeconds }, () => {
     for (const line of greeting(config, gateway, flags.config !== undefined)) ui.print(line);
@@ -83,7 +85,13 @@ export async function serve(config: NfsConfig, flags: NfsFlags, ui: Ui): Promise
     exitAfter(1000, 1, "");
     process.exit(1);
   };
-  const failed = gateway.failed.then((reason) => abandon("a store has failed; repair it and start the gateway again", reason));
+  const failed = gateway.failed.then((reason) => {
+    const isReplaced = typeof config.peers?.service === "string";
+    abandon(
+      isReplaced ? "this gateway was replaced; start it again as a standby" : "a store has failed; repair it and start the gateway again",
+      reason,
+    );
+  });
   if (!ui.signal.aborted) await Promise.race([once(ui.signal, "abort"), failed]);
   logger.info("stopping");
   using _limit = setTimeout(
@@ -133,6 +141,29 @@ async function ask(flags: NfsFlags, disconnected?: string): Promise<GatewayRepor
   const next = "run this command as the user of the gateway, with the same --config, --listen and --state";
   throw new CfsError("UNREACHABLE", `no gateway with its state in ${place.stateDirectory} runs on port ${place.port}`, {
     details: { next },
+  });
+}
+
+export async function showStatus(flags: NfsFlags, ui: Ui): Promise<void> {
+  const { pid, graceSeconds, service = null, pnfs = null } = await ask(flags);
+  ui.result({ pid, graceSeconds, service, pnfs }, () => {
+    ui.print(`process  ${pid}`);
+    ui.print(`service  ${service ?? "none; no other gateway can take over the locks"}`);
+    ui.print(`grace    ${graceSeconds === 0 ? "over" : `new locks wait up to ${graceSeconds} s for clients that had some`}`);
+    ui.print(`pNFS     ${pnfs === null ? "off" : "on"}`);
+    if (pnfs === null) return;
+    ui.print("");
+    const counts = ["layouts", "errors"].map((title) => ({ title, align: "right" as const }));
+    ui.table(
+      [{ title: "gateway" }, ...counts, { title: "common shares" }, { title: "addresses" }],
+      pnfs.gateways.map(({ host, port, layouts, errors, shares, addresses }) => [
+        shownText(`${host}:${port}`),
+        formatCount(layouts),
+        formatCount(errors),
+        shownText(shares.join(" ") || "none: names, paths or rules differ"),
+        addresses.join(" "),
+      ]),
+    );
   });
 }
 

@@ -6,11 +6,13 @@ import { keys, listOf, parsed, yesOrNo } from "../input/config-file.ts";
 import { parseDuration, parseServers, parseSize } from "../input/parse.ts";
 import {
   durabilityLevels,
+  parseAdvertised,
   parseConnectionsMax,
   parseFlavor,
   parseListen,
   parseMetrics,
   parseNetwork,
+  parseServiceName,
   parseSharePath,
   parseStopTimeout,
   parseUser,
@@ -41,6 +43,9 @@ export interface ConfigFile {
   readonly portmapper?: boolean | undefined;
   readonly metrics?: ReturnType<typeof parseMetrics> | undefined;
   readonly state?: string | undefined;
+  readonly pnfs?: boolean | undefined;
+  readonly advertise?: ReturnType<typeof parseAdvertised> | undefined;
+  readonly service?: string | undefined;
   readonly "max-connections": number;
   readonly "stop-timeout": number;
   readonly "trace-endpoint"?: string | undefined;
@@ -121,6 +126,9 @@ export const configSchema: z.ZodType<ConfigFile> = keys({
   portmapper: yesOrNo.optional().describe("Announce the port on port 111. Default: only for port 2049."),
   metrics: parsed(parseMetrics).optional().describe("HOST:PORT for Prometheus."),
   state: parsed(uncheckedPath).optional().describe("What the gateway keeps over a restart. Default: ~/.local/state/cfs/nfs."),
+  pnfs: yesOrNo.optional().describe("Clients read from all gateways of the cluster that have this."),
+  advertise: parsed(parseAdvertised).optional().describe("HOST or HOST:PORT, where pNFS clients reach this gateway."),
+  service: parsed(parseServiceName).optional().describe("Gateways with the same name take over from each other, with the locks."),
   "max-connections": parsed(parseConnectionsMax).prefault(16_384),
   "stop-timeout": parsed(parseStopTimeout).prefault("30s").describe("How long a stop waits for the stores."),
   "trace-endpoint": parsed(parseTraceEndpoint).optional().describe("The URL of an OpenTelemetry collector. Default: no traces."),

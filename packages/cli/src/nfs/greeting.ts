@@ -48,6 +48,9 @@ export function greeting(config: GatewayConfig, gateway: NfsGateway, hasFile: bo
     lines.push("", `Port 111 does not list all services of this gateway. NFS 3 needs: -o vers=3,tcp,${options.join(",")}`);
   else if (lacks("nsm"))
     lines.push("", "rpc.statd runs here. Locks of an NFS 3 client that crashes stay until: cfs gateway nfs disconnect");
+  const { pnfs = null, service = null } = config.peers ?? {};
+  if (pnfs !== null) lines.push("", "pNFS is on. To see the gateways that share the reads: cfs gateway nfs status");
+  if (service !== null) lines.push("", `This gateway has the service ${service} now. Clients must mount an address that moves with it.`);
   if (gateway.graceSeconds > 0)
     lines.push("", `New locks and opens may wait up to ${gateway.graceSeconds} s, until clients have taken their earlier ones again.`);
   return lines;

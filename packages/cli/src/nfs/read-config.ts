@@ -11,12 +11,14 @@ import { checked, type Complain, parseYaml } from "../input/config-file.ts";
 import { configSchema } from "./config-schema.ts";
 import type { ConfigFile, ShareEntry, StoreEntry } from "./config-schema.ts";
 import { fromDittoFs } from "./dittofs.ts";
+import { peersOf } from "./peers-config.ts";
+import type { PeersKeys } from "./peers-config.ts";
 import { defaultStateDirectory, nfsPort, ownMachine } from "./values.ts";
 
 export type NfsConfig = GatewayConfig & TraceOptions;
 
 /** Flags that go before the file. */
-export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state">, TraceOptions {
+export interface Overrides extends Pick<ConfigFile, "listen" | "portmapper" | "metrics" | "state">, PeersKeys, TraceOptions {
   readonly maxConnections?: number;
   readonly stopTimeout?: number;
   readonly keytab?: string;
@@ -54,9 +56,10 @@ export function configOf(value: unknown, base: string, overrides: Overrides, com
   }
   const { host = null, port = nfsPort } = overrides.listen ?? file.listen ?? {};
   const isLocal = shares.every(({ allow }) => allow.every((network) => ownMachine.includes(network)));
+  const listen = { host: host ?? (isLocal ? "127.0.0.1" : null), port };
   return {
-    host: host ?? (isLocal ? "127.0.0.1" : null),
-    port,
+    ...listen,
+    peers: peersOf(file, overrides, { ...listen, stores, shares }, complain),
     usesPortmapper: overrides.portmapper ?? file.portmapper ?? port === nfsPort,
     metrics: overrides.metrics ?? file.metrics ?? null,
     stateDirectory: overrides.state === undefined ? pathAt(base, file.state ?? defaultStateDirectory()) : resolve(overrides.state),

@@ -33,6 +33,21 @@ export function parseMetrics(text: string): { readonly host: string; readonly po
   return { host: host ?? "127.0.0.1", port };
 }
 
+/** The port is null unless the text has one. */
+export function parseAdvertised(text: string): { readonly host: string; readonly port: number | null } {
+  const { host, port } = isIP(text.trim()) === 0 ? parseListen(text.trim()) : { host: text.trim(), port: null };
+  if (host === null || host === "0.0.0.0" || host === "::" || host.includes("%"))
+    throw new UsageError(`"${text}" is not an address that clients can reach; expected one such as 192.168.1.5`);
+  return { host, port: /:\d+\s*$/.test(text) ? port : null };
+}
+
+/** As in a host name, the case of the letters does not count. */
+export function parseServiceName(text: string): string {
+  const name = text.trim().toLowerCase();
+  if (/^[a-z\d][\w.-]{0,62}$/.test(name)) return name;
+  throw new UsageError(`"${text}" is not a name of a service; expected up to 63 letters, digits, dots and dashes, such as office`);
+}
+
 export function parseNetwork(text: string): string {
   const [, address = "", bits = "0"] = /^([^/%]+)(?:\/(\d{1,3}))?$/.exec(text) ?? [];
   if (text === "*" || (isIP(address) !== 0 && Number(bits) <= (isIP(address) === 4 ? 32 : 128))) return text;

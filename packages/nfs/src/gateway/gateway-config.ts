@@ -42,6 +42,16 @@ export interface StoredSource {
   readonly path: string;
 }
 
+export interface PeersConfig {
+  /** The cluster in which the gateways find each other. */
+  readonly store: string;
+  /** The names of the shares that are directories of this cluster. */
+  readonly shares: readonly string[];
+  /** Where clients reach this gateway. A host of null means all its addresses. */
+  readonly pnfs: { readonly host: string | null; readonly port: number } | null;
+  readonly service: string | null;
+}
+
 export interface GatewayConfig {
   /** Null means all addresses. */
   readonly host: string | null;
@@ -53,6 +63,8 @@ export interface GatewayConfig {
   readonly stopTimeoutMs: number;
   readonly leaseSeconds: number;
   readonly kerberos?: KerberosConfig | undefined;
+  /** Null for a gateway that neither has pNFS nor is part of a service. */
+  readonly peers: PeersConfig | null;
   readonly stores: ReadonlyMap<string, StoreConfig>;
   readonly shares: readonly ShareConfig[];
 }

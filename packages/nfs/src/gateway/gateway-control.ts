@@ -9,11 +9,15 @@ import { CfsError } from "@cfs/core";
 import { askJson, isNobodyThere, listenOn } from "@cfs/rpc";
 import type { Endpoint } from "@cfs/rpc";
 import type { NfsReport } from "../nfs-server.ts";
+import type { PnfsReport } from "../v4/layouts.ts";
 import type { GatewayConfig } from "./gateway-config.ts";
 
 export interface GatewayReport extends NfsReport, SessionTroubles {
   readonly pid: number;
   readonly undurableBytes: number;
+  /** A gateway of an earlier release lacks these two. */
+  readonly service?: string | null;
+  readonly pnfs?: PnfsReport | null;
 }
 
 export interface Controlled {

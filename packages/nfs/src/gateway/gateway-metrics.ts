@@ -27,4 +27,12 @@ export function addGatewayMetrics(set: MetricSet, newReport: () => GatewayReport
   set.gauge("cfs_nfs_undurable_bytes", "Writes to stores that are not durable yet", () => report().undurableBytes);
   set.counter("cfs_nfs_conflicts_total", "Late changes that conflicted with another mount", () => report().conflictCount);
   set.gauge("cfs_nfs_detours", "Servers that are reached only through another one", () => report().detours.length);
+  if (!report().pnfs) return;
+  set.gauge(
+    "cfs_nfs_pnfs_gateways",
+    "Gateways that layouts can name, with this one",
+    () => report().pnfs?.gateways.filter(({ shares }) => shares.length > 0).length ?? 0,
+  );
+  set.counter("cfs_nfs_layouts_total", "Layouts that clients got", () => report().pnfs?.layouts ?? 0);
+  set.counter("cfs_nfs_layout_errors_total", "Failed reads from gateways, as clients report them", () => report().pnfs?.errors ?? 0);
 }

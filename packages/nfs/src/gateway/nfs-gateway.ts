@@ -13,6 +13,7 @@ import { poolThreadsPerDisk } from "../directory/pool-share.ts";
 import { canActAsOthers } from "../directory/system-calls.ts";
 import { checkKerberos } from "../kerberos/kerberos-config.ts";
 import { NfsServer } from "../nfs-server.ts";
+import type { ServerIdentity } from "../peers/service.ts";
 import { BufferPool } from "../rpc/buffer-pool.ts";
 import { mayExecute, mayRead, mayWrite } from "../shares/file-tree.ts";
 import { Share } from "../shares/share.ts";
@@ -21,6 +22,7 @@ import type { GatewayConfig, ShareConfig } from "./gateway-config.ts";
 import { askGateway, serveControl } from "./gateway-control.ts";
 import type { GatewayReport } from "./gateway-control.ts";
 import { addGatewayMetrics } from "./gateway-metrics.ts";
+import { joinPeers } from "./gateway-peers.ts";
 import { keyAt, makePrivateDirectory, openLockRecords } from "./gateway-state.ts";
 import { keepVerifiers } from "./kept-verifiers.ts";
 import { storageOf, StoreRegistry } from "./store-registry.ts";
@@ -72,7 +74,8 @@ function leadsThrough(path: string, directory: string): boolean {
   return path !== dirname(path) && leadsThrough(dirname(path), directory);
 }
 
-export async function startNfsGateway(config: GatewayConfig, logger: Logger, home: string): Promise<NfsGateway> {
+/** `signal` ends the wait for a service that another gateway has. */
+export async function startNfsGateway(config: GatewayConfig, logger: Logger, home: string, signal: AbortSignal): Promise<NfsGateway> {
   const { stateDirectory, port } = config;
   checkPlaces(config);
   // libuv reads this when it first needs a thread. The gateway keeps four for its own files.
@@ -93,19 +96,25 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
   const stores = new StoreRegistry({ clock, machineClock, logger, pool, home, owner, onFailure: failure.resolve }, config);
   const shares: Share[] = [];
   for (const share of config.shares) shares.push(await openShare(stores, share, metrics?.calls));
-  const serverName = createHmac("sha256", await keyAt(join(stateDirectory, "key")))
-    .update(`${hostname()} ${port}`)
-    .digest("hex");
-  const records = await openLockRecords(stateDirectory, port);
+  const peersParts = { stores, shares, clock, logger, owner, signal, onFailure: failure.resolve };
+  const { serverName, records, layouts, offer } = await joinPeers(peersParts, config, await ownIdentity(config));
   await keepVerifiers(owner, logger, join(stateDirectory, `verifiers-${port}`), shares);
   // Clients have applied their own.
   process.umask(0);
   const server = await NfsServer.open(
-    { shares, records, pool, clock, random: systemRandom(), logger, calls: metrics?.calls },
+    { shares, records, layouts, pool, clock, random: systemRandom(), logger, calls: metrics?.calls },
     { ...config, serverName, ...descriptorLimits(config) },
   );
   owner.defer(() => server.close());
-  const report = (): GatewayReport => ({ ...server.report(), ...stores.troubles, pid: process.pid, undurableBytes: stores.undurableBytes });
+  offer?.();
+  const report = (): GatewayReport => ({
+    ...server.report(),
+    ...stores.troubles,
+    pid: process.pid,
+    undurableBytes: stores.undurableBytes,
+    service: config.peers?.service ?? null,
+    pnfs: layouts?.report() ?? null,
+  });
   await serveControl(owner, config, { report, disconnect: (address) => server.disconnect(address) });
   if (metrics !== null) {
     addGatewayMetrics(metrics.set, report);
@@ -122,6 +131,11 @@ export async function startNfsGateway(config: GatewayConfig, logger: Logger, hom
     failed: failure.promise,
     [Symbol.asyncDispose]: () => running.disposeAsync(),
   };
+}
+
+async function ownIdentity({ stateDirectory, port }: GatewayConfig): Promise<ServerIdentity> {
+  const signer = createHmac("sha256", await keyAt(join(stateDirectory, "key")));
+  return { serverName: signer.update(`${hostname()} ${port}`).digest("hex"), records: await openLockRecords(stateDirectory, port) };
 }
 
 async function serveMetrics(owner: AsyncDisposableStack, config: GatewayConfig, logger: Logger): Promise<FrontEndMetrics | null> {

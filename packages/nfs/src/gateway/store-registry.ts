@@ -10,7 +10,7 @@ import { hostname } from "node:os";
 import { join } from "node:path";
 import { connectVfs, troublesOf } from "@cfs/client";
 import type { ConnectedVfs, SessionTroubles } from "@cfs/client";
-import { CfsError, rootInode } from "@cfs/core";
+import { CfsError, gatewayFolders, rootInode } from "@cfs/core";
 import type { Clock, Logger, Name } from "@cfs/core";
 import { serverText } from "@cfs/rpc";
 import type { ServerAddress } from "@cfs/rpc";
@@ -19,6 +19,7 @@ import type { Remote, RemoteListener, Vfs } from "@cfs/vfs";
 import { DirectoryTree } from "../directory/directory-tree.ts";
 import { DiskThread } from "../directory/disk-thread.ts";
 import { ThreadedTree } from "../directory/threaded-tree.ts";
+import type { MeetingPlace } from "../peers/meeting-place.ts";
 import type { BufferPool } from "../rpc/buffer-pool.ts";
 import { BrowsingTree } from "../shares/browsing-tree.ts";
 import { superuser } from "../shares/file-tree.ts";
@@ -117,18 +118,40 @@ export class StoreRegistry {
   }
 
   async #openClusterStore(name: string, server: ServerAddress): Promise<ClusterStore> {
+    const files = await this.#filesOf(name, server, gatewayFolders.nfsStores, `"${name}" together with another store`);
+    return ClusterStore.open(this.#parts, files);
+  }
+
+  /** Where the gateways of a cluster find each other. */
+  async meetingPlace(name: string): Promise<MeetingPlace> {
+    const { server } = this.#config.stores.get(name) as StoreConfig & { type: "cluster" };
+    const files = await this.#filesOf(name, server, gatewayFolders.nfsGateways, "--pnfs and --service");
+    const { remote } = await this.#connect(name, server);
+    if (remote.top !== undefined) {
+      const next = "use a token without a tenant, and name the directory with --path";
+      throw new CfsError("NOT_PERMITTED", "the gateway of a tenant cannot use --pnfs and --service", { details: { next } });
+    }
+    const ownKey = join(this.#config.stateDirectory, `key-${remote.clusterId}`);
+    if (existsSync(ownKey)) {
+      const next = `delete ${ownKey}, and mount again on all clients`;
+      throw new CfsError("INVALID", "the file handles of this gateway do not work on other gateways", { details: { next } });
+    }
+    return { files, remote, folder: await files.top() };
+  }
+
+  async #filesOf(name: string, server: ServerAddress, topName: string, purpose: string): Promise<ClusterFiles> {
     const { vfs, remote, mayBeRoot } = await this.#connect(name, server);
     if (!mayBeRoot) {
       const next = "get a token with the grant: cfs admin token create --client --grant root";
-      throw new CfsError("NOT_PERMITTED", `only root may use "${name}" together with another store`, { details: { next } });
+      throw new CfsError("NOT_PERMITTED", `only root may use ${purpose}`, { details: { next } });
     }
-    const files = new ClusterFiles(vfs, serverText(server), () => remote.checkLeases());
+    const files = new ClusterFiles(vfs, serverText(server), () => remote.checkLeases(), topName);
     hearLosses(remote, {
       onRejected: () => undefined,
       onLockTaken: () => void files.lockLossCount++,
       onSessionLost: () => files.onSessionLost(),
     });
-    return ClusterStore.open(this.#parts, files);
+    return files;
   }
 
   #connect(store: string, server: ServerAddress): Promise<ConnectedVfs> {

@@ -5,12 +5,26 @@
  * grace period does not happen if no client is recorded, and ends when all of them are back.
  */
 import { Serial } from "@cfs/core";
+import type { FileId } from "../shares/file-tree.ts";
+
+export interface LockedFiles {
+  readonly fileIds: readonly FileId[];
+  /** The gateway does not hold all locks of its clients: it has just begun, or is about to end. */
+  readonly isChangingHands: boolean;
+}
+
+/** Keeps others from locked files while no gateway holds their locks. */
+export interface LockKeeper {
+  /** To be called each second, and with `added` before each lock. That file is among the ids. */
+  keep(locked: LockedFiles, added?: FileId): Promise<void>;
+}
 
 export interface LockRecords {
   /** It is higher than at any earlier start that gave a lock. */
   readonly startCount: number;
   /** The clients that had locks or open files when it stopped. */
   readonly clients: readonly string[];
+  readonly keeper?: LockKeeper;
   save(clients: readonly string[]): Promise<void>;
 }
 
@@ -25,6 +39,10 @@ export class Grace {
     this.#records = records;
     this.awaited = new Set(records.clients);
     this.#secondsLeft = seconds;
+  }
+
+  get keeper(): LockKeeper | undefined {
+    return this.#records.keeper;
   }
 
   get secondsLeft(): number {

@@ -5,11 +5,11 @@
  */
 import { lockEndMax, overlaps, posixLockEndMax, Serial, withRange } from "@cfs/core";
 import type { LockedRange, Logger } from "@cfs/core";
-import type { ByteLock, OwnerLocks } from "../shares/file-tree.ts";
+import type { ByteLock, FileId, OwnerLocks } from "../shares/file-tree.ts";
 import type { Share } from "../shares/share.ts";
 import type { Located } from "../shares/share-table.ts";
 import { refusal } from "../status.ts";
-import type { Grace } from "./grace.ts";
+import type { Grace, LockedFiles } from "./grace.ts";
 
 export interface LockOwner extends Located {
   readonly client: string;
@@ -45,7 +45,7 @@ export function keyOf({ share, id, client, name }: LockOwner): string {
   return JSON.stringify([share.tag, id, client, name]);
 }
 
-export class LockRegistry {
+export class LockRegistry implements LockedFiles {
   readonly grace: Grace;
   onReleased: (file: Located) => void = () => undefined;
   /** These stay recorded without a lock. */
@@ -56,11 +56,20 @@ export class LockRegistry {
   /** The same holders, by the id of their file. */
   readonly #byFile = new Map<string, Set<Holder>>();
   readonly #queues = new Map<Share, Serial>();
+  #isClosing = false;
 
   constructor(grace: Grace, logger: Logger, holdersMax: number) {
     this.grace = grace;
     this.#logger = logger;
     this.#holdersMax = holdersMax;
+  }
+
+  get fileIds(): FileId[] {
+    return [...this.#byFile.keys()];
+  }
+
+  get isChangingHands(): boolean {
+    return this.#isClosing || this.grace.secondsLeft > 0;
   }
 
   /** How many ranges each client has locked. */
@@ -92,6 +101,7 @@ export class LockRegistry {
     return this.#with(owner, async (holder) => {
       if (holder.ranges.length >= rangesMax) throw this.#tooMany(owner, `${rangesMax} ranges of one process in one file`);
       await this.grace.remember(owner.client);
+      await this.grace.keeper?.keep(this, owner.id);
       const beyond = this.#conflictBeyondPosix(holder, lock);
       if (beyond !== null) return beyond;
       if (!(await holder.locks.set(lock))) return (await this.#conflict(holder, lock)) ?? { ...lock, pid: 0 };
@@ -189,6 +199,9 @@ export class LockRegistry {
 
   /** The records of clients with locks or open files stay, so that they can reclaim them. */
   async close(): Promise<void> {
+    if (this.#isClosing) return;
+    this.#isClosing = true;
+    await this.grace.keeper?.keep(this);
     await this.forgetIdleClients();
     const holders = [...this.#holders.values()];
     this.#holders.clear();

@@ -158,7 +158,7 @@ export class BrowsingTree implements FileTree {
   }
 }
 
-function isLive(id: FileId): boolean {
+export function isLive(id: FileId): boolean {
   return id.length !== idBytes;
 }
 

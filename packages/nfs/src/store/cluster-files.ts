@@ -1,6 +1,7 @@
 /**
  * The files below /.nfs-stores of a cluster, by paths of the form FOLDER/FILE. Only root can use
  * them. A share that has only its content or only its metadata in the cluster keeps it there.
+ * What gateways know of each other is below /.nfs-gateways in the same way.
  */
 import { constants } from "node:fs";
 import { CfsError, gatewayFolders, rootInode } from "@cfs/core";
@@ -15,12 +16,11 @@ export interface ClusterFile extends AsyncDisposable {
   readonly handle: number;
 }
 
-const topName = gatewayFolders.nfsStores;
 const transferBytes = 1 << 20;
 const plainWrite = { killSetId: false, fromPageCache: false } as const;
 
 /** Null if the work fails with this code. */
-async function unless<T>(code: ErrorCode, work: () => Awaitable<T>): Promise<T | null> {
+export async function unless<T>(code: ErrorCode, work: () => Awaitable<T>): Promise<T | null> {
   try {
     return await work();
   } catch (reason) {
@@ -38,13 +38,16 @@ export class ClusterFiles implements PackStore, PackFolders {
   /** The files whose writes are repeated when their sync fails, or else were never confirmed. */
   readonly repeated: Set<InodeNumber> = new Set();
   #sessionLossCount = 0;
+  readonly #topName: string;
   readonly #checkLeases: () => void;
 
-  constructor(vfs: GuardedVfs, server: string, checkLeases: () => void) {
+  constructor(vfs: GuardedVfs, server: string, checkLeases: () => void, topName: string = gatewayFolders.nfsStores) {
+    this.#topName = topName;
     this.vfs = vfs;
     this.location = `/${topName} of the cfs server ${server}`;
     this.#checkLeases = checkLeases;
-    vfs.conflicts.isRepeated = (command) => "ino" in command && this.repeated.has(command.ino);
+    const { isRepeated } = vfs.conflicts;
+    vfs.conflicts.isRepeated = (command, names) => ("ino" in command && this.repeated.has(command.ino)) || isRepeated(command, names);
   }
 
   onSessionLost(): void {
@@ -53,14 +56,21 @@ export class ClusterFiles implements PackStore, PackFolders {
   }
 
   /** With `last`, this makes the file and its folder if they are missing. */
-  async #find(path: string, last?: "file"): Promise<InodeNumber> {
+  async #find(path: string, last?: "file" | "directory"): Promise<InodeNumber> {
     const { vfs } = this;
-    const names = [topName, ...path.split("/").filter(Boolean)] as Name[];
+    const names = [this.#topName, ...path.split("/").filter(Boolean)] as Name[];
     let ino = vfs.root ?? rootInode;
     this.#checkLeases();
     for (const [index, name] of names.entries()) {
       const kind = index === names.length - 1 ? last : last && ("directory" as const);
-      const node = kind && { kind, mode: kind === "file" ? 0o600 : 0o700, umask: 0, rdev: 0, target: null };
+      const node = kind && {
+        kind,
+        mode: kind === "file" ? 0o600 : 0o700,
+        umask: 0,
+        rdev: 0,
+        target: null,
+        ...(last === "directory" && { beside: ino }),
+      };
       const made = node && (await unless("EXISTS", () => vfs.makeNode(ino, name, node, superuser)));
       const { attributes } = made ?? (await vfs.lookup(ino, name, superuser));
       vfs.forget((ino = attributes.ino), 1);
@@ -68,6 +78,11 @@ export class ClusterFiles implements PackStore, PackFolders {
         throw new CfsError("EXISTS", `${name} in ${this.location} does not belong to root`, { details: { next: "rename it in a mount" } });
     }
     return ino;
+  }
+
+  /** Makes the top folder in the shard of the root, if it is missing. */
+  top(): Promise<InodeNumber> {
+    return this.#find("", "directory");
   }
 
   async open(path: string, mode: "read" | "create"): Promise<ClusterFile> {

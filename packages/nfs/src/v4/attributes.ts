@@ -12,12 +12,15 @@ import { typeOf, writeDevice } from "../shares/file-types.ts";
 import type { SharedFile } from "../shares/shared-file.ts";
 import { refusal } from "../status.ts";
 import type { Node } from "./compound.ts";
+import { flexibleFiles } from "./layouts.ts";
+import type { Layouts } from "./layouts.ts";
 import { idOfOwner } from "./owner-names.ts";
 
 export interface Surroundings {
   readonly minorVersion: number;
   /** Known only if the client has asked for it. */
   readonly hasXattrs: boolean;
+  readonly layouts: Layouts | null;
   readonly leaseSeconds: number;
   readonly statistics: FileSystemStatistics | null;
 }
@@ -109,6 +112,10 @@ const table: Readonly<Record<string, readonly [number, Encoder]>> = {
   time_metadata: [52, time("ctime")],
   time_modify: [53, time("mtime")],
   mounted_on_fileid: [55, (out, { id, share }) => out.fixed(id === share?.root ? share.tag : id, 8)],
+  fs_layout_types: [
+    62,
+    (out, { share }, { layouts }) => out.words(share !== null && layouts?.fingerprints.has(share) === true ? [flexibleFiles] : []),
+  ],
   suppattr_exclcreat: [75, (out) => out.words(bitmapOf([attribute.size, attribute.mode, attribute.owner, attribute.group]))],
   clone_blksize: [77, word(4096)],
   xattr_support: [82, (out, _, { hasXattrs }) => out.bool(hasXattrs)],

@@ -1,5 +1,5 @@
 /**
- * What the gateway knows of NFSv4 clients: sessions, open files and owners of locks. All of it is
+ * What the gateway knows of NFSv4 clients: sessions, open files, locks and layouts. All of it is
  * in memory. Ids are random, so those from before a restart are unknown, and the client recovers.
  */
 import type { Logger, Random } from "@cfs/core";
@@ -27,6 +27,8 @@ export interface Client {
   readonly protection: StateProtection | null;
   readonly sessions: Set<Session>;
   readonly states: Map<string, State>;
+  /** Those of its states that are layouts, by their file. */
+  readonly layouts: Map<string, LayoutState>;
   address: string;
   /** The last CREATE_SESSION. It has no reply while the client is not confirmed. */
   readonly creation: Slot;
@@ -75,7 +77,12 @@ export interface LockState extends StateId {
   readonly open: OpenState;
 }
 
-export type State = OpenState | LockState;
+export interface LayoutState extends StateId {
+  readonly kind: "layout";
+  readonly owner: Located;
+}
+
+export type State = OpenState | LockState | LayoutState;
 
 /** Tells the keys of these clients from those of NLM. It is part of the records on disk. */
 export const keyPrefix = "nfs4 ";
@@ -125,6 +132,7 @@ export class ClientTable {
       ...identity,
       sessions: new Set(),
       states: new Map(),
+      layouts: new Map(),
       // A denied lock shows the id to other clients. Without this number, they get no session.
       creation: { ...newSlot(), sequence: Buffer.from(this.newId(4), "latin1").readUInt32BE() >>> 1 },
       hasReclaimed: false,
@@ -150,12 +158,17 @@ export class ClientTable {
     return this.#opensByFile.get(share.tag + id) ?? [];
   }
 
+  layoutOf(client: Client, { share, id }: Located): LayoutState | undefined {
+    return client.layouts.get(share.tag + id);
+  }
+
   addState<Added extends State>(client: Client, state: Added): Added {
     if (!this.clients.has(client.id)) throw refusal("BADSESSION");
     if (this.#stateCount >= statesMax || client.states.size >= statesPerClient) throw refusal("NOSPC");
     this.#stateCount++;
     client.states.set(state.other, state);
     if (state.kind === "lock") state.open.locks.add(state);
+    else if (state.kind === "layout") client.layouts.set(state.owner.share.tag + state.owner.id, state);
     else this.#opensByFile.set(state.owner.share.tag + state.owner.id, [...this.opensOf(state.owner), state]);
     return state;
   }
@@ -164,8 +177,11 @@ export class ClientTable {
     if (!client.states.delete(state.other)) return;
     this.#stateCount--;
     if (state.kind === "lock") return void state.open.locks.delete(state);
-    const others = this.opensOf(state.owner).filter((open) => open !== state);
     const key = state.owner.share.tag + state.owner.id;
+    if (state.kind === "layout") return void client.layouts.delete(key);
+    const others = this.opensOf(state.owner).filter((open) => open !== state);
+    const layout = client.layouts.get(key);
+    if (layout !== undefined && !others.some(({ owner }) => owner.client === client.key)) this.forget(client, layout);
     if (others.length === 0) this.#opensByFile.delete(key);
     else this.#opensByFile.set(key, others);
   }

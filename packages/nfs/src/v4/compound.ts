@@ -8,12 +8,15 @@ import type { Located, ShareTable } from "../shares/share-table.ts";
 import { isDots, SharedFile } from "../shares/shared-file.ts";
 import { refusal } from "../status.ts";
 import type { Client, ClientTable, Session, Slot, State, StateId } from "./client-table.ts";
+import type { Layouts } from "./layouts.ts";
 import { PseudoDirectory } from "./pseudo-directory.ts";
 
 export interface Nfs4Parts {
   readonly shares: ShareTable;
   readonly clients: ClientTable;
   readonly locks: LockRegistry;
+  /** Null without pNFS. */
+  readonly layouts: Layouts | null;
   readonly logger: Logger;
   readonly root: PseudoDirectory;
   /** Differs between gateways, and stays over restarts. */
@@ -98,7 +101,8 @@ export class Compound {
   stateOf({ sequence, other }: StateId): State {
     const state = this.client.states.get(other);
     if (state === undefined || sequence > state.sequence) throw refusal("BAD_STATEID");
-    if (sequence !== 0 && sequence < state.sequence) throw refusal("OLD_STATEID");
+    // Calls for one layout may overtake each other (RFC 8881, section 12.5.3).
+    if (sequence !== 0 && sequence < state.sequence && state.kind !== "layout") throw refusal("OLD_STATEID");
     if (state.kind === "lock" && this.parts.locks.isLost(state.owner)) throw refusal("EXPIRED");
     return state;
   }

@@ -30,7 +30,7 @@ const claims = { name: 0, previous: 1, handle: 4 };
  */
 const noDelegation = [[0], [3, 3], [3, 3], [3, 3], [3, 0], [3, 7]];
 const hasPosixLocks = 4;
-const toTheEnd = 0xffff_ffff_ffff_ffffn;
+export const toTheEnd = 0xffff_ffff_ffff_ffffn;
 
 function readOwnerName(args: XdrReader): string {
   args.skip(8);
@@ -174,6 +174,7 @@ export function mustAllow(
   trustsOwner = true,
   file: SharedFile = compound.regularFile(),
 ): Awaitable<void> {
+  if (state?.kind === "layout") throw refusal("BAD_STATEID");
   const opened = state?.kind === "lock" ? state.open : state;
   const mask = access === writing ? mayWrite : mayRead;
   if (opened !== null && (opened.access & access) !== 0) {
@@ -293,7 +294,7 @@ export async function freeState(compound: Compound): Promise<void> {
   const known = client.states.get(id.other);
   const isLost = known?.kind === "lock" && parts.locks.isLost(known.owner);
   const state = isLost ? known : compound.stateOf(id);
-  if (state.kind === "open" || (!isLost && parts.locks.rangesOf(state.owner).length > 0)) throw refusal("LOCKS_HELD");
+  if (state.kind !== "lock" || (!isLost && parts.locks.rangesOf(state.owner).length > 0)) throw refusal("LOCKS_HELD");
   parts.clients.forget(client, state);
   if (isLost) await parts.locks.unlock(state.owner, wholeFile);
 }

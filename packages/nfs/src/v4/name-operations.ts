@@ -103,6 +103,7 @@ async function surroundings(compound: Compound, numbers: readonly number[]): Pro
   return {
     minorVersion: compound.minorVersion,
     hasXattrs: numbers.includes(attribute.xattrSupport) && (await hasXattrs(compound.node())),
+    layouts: compound.parts.layouts,
     leaseSeconds: compound.parts.clients.leaseSeconds,
     statistics: needsStatistics ? await share.tree.statistics(id) : null,
   };

@@ -10,6 +10,7 @@ import type { Status } from "../status.ts";
 import { Compound } from "./compound.ts";
 import type { Nfs4Parts } from "./compound.ts";
 import * as files from "./file-operations.ts";
+import * as layouts from "./layout-operations.ts";
 import * as names from "./name-operations.ts";
 import * as ranges from "./range-operations.ts";
 import * as security from "./security-operations.ts";
@@ -58,6 +59,10 @@ const operations: Readonly<Record<number, Operation>> = {
   43: ["CREATE_SESSION", sessions.createSession, "alone"],
   44: ["DESTROY_SESSION", sessions.destroySession, "alone"],
   45: ["FREE_STATEID", files.freeState],
+  47: ["GETDEVICEINFO", layouts.describeDevice],
+  49: ["LAYOUTCOMMIT", layouts.commit],
+  50: ["LAYOUTGET", layouts.get],
+  51: ["LAYOUTRETURN", layouts.giveBack],
   52: ["SECINFO_NO_NAME", security.securityOfHandle],
   53: ["SEQUENCE", sessions.sequence],
   55: ["TEST_STATEID", files.testStates],
@@ -65,6 +70,7 @@ const operations: Readonly<Record<number, Operation>> = {
   58: ["RECLAIM_COMPLETE", sessions.reclaimComplete],
   59: ["ALLOCATE", ranges.allocate],
   62: ["DEALLOCATE", ranges.deallocate],
+  64: ["LAYOUTERROR", layouts.reportErrors],
   69: ["SEEK", ranges.seek],
   71: ["CLONE", ranges.clone],
   72: ["GETXATTR", xattrs.get],

@@ -22,7 +22,14 @@ const foreChannelMax = [0, recordBytesMax, recordBytesMax, 8192, 32, 64];
 /** A server must not change the last two for the back channel. */
 const backChannelMax = [...foreChannelMax.slice(0, 4), Infinity, Infinity];
 /** `allowed` has all flags that a client of NFSv4.1 may send. */
-const exchangeFlag = { fences: 4, withoutPnfs: 0x1_0000, update: 0x4000_0000, confirmed: 0x8000_0000, allowed: 0x4007_0103 };
+const exchangeFlag = {
+  fences: 4,
+  withoutPnfs: 0x1_0000,
+  withLayouts: 0x2_0000,
+  update: 0x4000_0000,
+  confirmed: 0x8000_0000,
+  allowed: 0x4007_0103,
+};
 const sessionFlagsMax = 7;
 const direction = { fore: 1, back: 2, foreOrBoth: 3, backOrBoth: 7 };
 const recordMarkBytes = 4;
@@ -56,7 +63,7 @@ export async function exchangeId({ args, reply, parts, call, minorVersion }: Com
   const client = isSame ? known : clients.add({ key, verifier, creatorUid, protection, address });
   if (isStranger) await clients.remove(known);
   reply.fixed(client.id).u32(client.creation.sequence + 1);
-  reply.u32(exchangeFlag.withoutPnfs + (isSame ? exchangeFlag.confirmed : 0));
+  reply.u32((parts.layouts === null ? exchangeFlag.withoutPnfs : exchangeFlag.withLayouts) + (isSame ? exchangeFlag.confirmed : 0));
   writeProtection(reply, client);
   reply.u64(0).string(serverName).string(serverName).u32(0);
 }
@@ -197,5 +204,7 @@ export async function reclaimComplete({ args, client, parts }: Compound): Promis
 
 export function warnOfRecords(logger: Logger, reason: unknown): void {
   if (!(reason instanceof CfsError)) throw reason;
-  logger.warn("the gateway cannot record its clients; check the disk of its state directory", { reason: reason.text });
+  logger.warn("the gateway cannot record its clients; check the disk of its state directory, or the cluster of its service", {
+    reason: reason.text,
+  });
 }
