@@ -1,10 +1,12 @@
 /** The rules of NFS 4.2 and of layouts that the client of Linux never puts to the test. Needs root. */
 import { chmodSync } from "node:fs";
+import { offerTicket } from "@cfs/native";
 import { XdrReader } from "@cfs/nfs/testing";
-import { freePort } from "@cfs/testkit";
+import { freePort, Kdc, whyNoKdc } from "@cfs/testkit";
 import fc from "fast-check";
-import { afterAll, beforeAll, describe, expect, test } from "vitest";
+import { afterAll, beforeAll, describe, expect, test, vi } from "vitest";
 import { isLong, seed, whySkipped } from "../settings.ts";
+import { GssClient } from "./gss-client.ts";
 import { encode, RawClient } from "./raw-client.ts";
 import type { Field } from "./raw-client.ts";
 import { op, openSession, resultOf } from "./raw-session.ts";
@@ -17,6 +19,7 @@ const anonymous = { fixed: "\0".repeat(16) };
 const toTheEnd = 2n ** 64n - 1n;
 const content = "x".repeat(256 << 10);
 let site: Site;
+let kdc: Kdc | null = null;
 let gateway: Service;
 let metricsPort: number;
 let client: RawClient;
@@ -31,7 +34,10 @@ async function connect(): Promise<void> {
 async function start(): Promise<void> {
   site = new Site();
   chmodSync(site.directory("files"), 0o777);
+  if (whyNoKdc() === null) kdc = await Kdc.start();
+  for (const [name, value] of Object.entries(kdc?.env ?? {})) vi.stubEnv(name, (site.env[name] = value));
   gateway = await site.gateway({
+    keytab: await kdc?.keytab("nfs/gateway"),
     pnfs: true,
     metrics: (metricsPort = await freePort()),
     stores: { disk: { type: "disk", path: "store" }, cluster: { type: "cluster", server: `127.0.0.1:${(await site.server()).port}` } },
@@ -99,6 +105,7 @@ const changes: Field[][] = [
 
 describe.skipIf(whySkipped("NFS") !== null)("NFS 4.2", () => {
   beforeAll(start);
+  afterAll(() => kdc?.[Symbol.asyncDispose]());
   afterAll(() => site[Symbol.asyncDispose]());
 
   test("holes, reserved space and attributes survive kill -9 without a COMMIT", async () => {
@@ -183,6 +190,16 @@ describe.skipIf(whySkipped("NFS") !== null)("NFS 4.2", () => {
       "BAD_STATEID OK OK BAD_STATEID",
     );
     expect(await metrics()).toMatch(/^cfs_nfs_layouts_total [1-9]/m);
+  });
+
+  test.runIf(whyNoKdc() === null)("a caller with Kerberos gets no layout", async () => {
+    const file = await newFile("cluster", content, 0o644);
+    using gss = new GssClient(gateway);
+    await gss.login(await offerTicket("nfs@gateway", { cache: (await kdc?.login("root"))?.KRB5CCNAME }));
+    const own = await openSession(gss);
+    const opened = await resultOf(own, file, op.open, 0, 1, 0, 0n, "opener", 0, 4);
+    expect((await own.run(file, ...layoutGet({ fixed: opened.fixed(16) }))).status).toBe("LAYOUTUNAVAILABLE");
+    expect(await statusesOf(file, layoutGet(await open(file)))).toBe("OK");
   });
 
   test("answers damaged calls", { timeout: 900_000 }, async () => {

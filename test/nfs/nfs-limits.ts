@@ -1,8 +1,12 @@
-/** The POSIX cases that the Linux client cannot pass over NFS 3 or 4.1, each with its reason. */
+/** The POSIX cases that the Linux client cannot pass over NFS 3 or 4.2, each with its reason. */
 
 const limits: readonly (readonly [cases: RegExp, reason: string, onlyVersion?: string])[] = [
-  [/^(acl|inode-flags)\/|xattr|capabilities-go/, "the protocols have no POSIX ACLs, extended attributes and file flags"],
-  [/fallocate|punch|zero-range|^seek\/(between|in-a-file-of-one|sees)|^signals\//, "fallocate and SEEK_HOLE need NFS 4.2"],
+  [/^(acl|inode-flags)\/|capabilities-go/, "the protocols have no POSIX ACLs, file capabilities and file flags"],
+  [/xattr/, "extended attributes need NFS 4.2", "3"],
+  [/fallocate|punch|zero-range|^seek\/(between|in-a-file-of-one|sees)|^signals\//, "fallocate and SEEK_HOLE need NFS 4.2", "3"],
+  [/zero-range|keep-size-allocates/, "NFS 4.2 lacks these modes of fallocate"],
+  [/^xattr\/(a-namespace-alone|security-|trusted-|user-only-on)/, "NFS 4.2 has only the attributes of users"],
+  [/^xattr\/value-of-(4096|16384|65536)-/, "a shared directory on ext4 has no room for such a value"],
   [/exchange|^rename\/(whiteout|noreplace.*nothing)/, "RENAME has no flags"],
   [/tmpfile/, "no call creates a file without a name"],
   [/^atime\//, "the server keeps access times, and the client reads from its cache"],
@@ -14,7 +18,7 @@ const limits: readonly (readonly [cases: RegExp, reason: string, onlyVersion?: s
   [/^ofd\/(and-posix|getlk)/, "the client reports a pid for the lock of an open file", "3"],
   [/before-1970|beyond-what-can-be-held/, "times have 32 bits without a sign", "3"],
   [/^open\/trunc-clears-set-id|after-truncate-to-the-same/, "the client does not send a size that stays the same"],
-  [/^open\/trunc-needs-write/, "the client sends nothing to truncate an empty file that it opens for reading", "4.1"],
+  [/^open\/trunc-needs-write/, "the client sends nothing to truncate an empty file that it opens for reading", "4.2"],
   [/agree-on-one-clock/, "files get the time of the server, and the client has another clock"],
   [/^direct\/append/, "the client rejects O_DIRECT with O_APPEND"],
   [/chown-that-keeps-both-owners/, "the client sends nothing for this chown"],
