@@ -1,4 +1,4 @@
-/** The rules of NFS 4.2 and of layouts that the client of Linux never puts to the test. Needs root. */
+/** The rules of NFS 4.2 and of layouts that Linux never puts to the test. Needs root. */
 import { chmodSync } from "node:fs";
 import { offerTicket } from "@cfs/native";
 import { XdrReader } from "@cfs/nfs/testing";

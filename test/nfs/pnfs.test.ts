@@ -1,6 +1,6 @@
 /**
- * The client of Linux with three gateways of one cluster: pNFS, NFS 4.2, and a takeover. Needs root,
- * FUSE, User-Mode Linux and nfs-common.
+ * The client of Linux with three gateways of one cluster: pNFS, NFS 4.2, and a takeover. Needs
+ * root, FUSE, User-Mode Linux and nfs-common.
  */
 import { hash, randomBytes } from "node:crypto";
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
@@ -64,9 +64,10 @@ describe.skipIf(whyNot !== null)("the client of Linux with three gateways", () =
   });
 
   test("reads what it has just written, and goes on after a chmod", async () => {
-    await guest.must(`head -c 1M /dev/urandom >new
+    const result = await guest.run(`head -c 1M /dev/urandom >new
       for i in 1 2 3; do cp new /mnt/new$i; dd if=/mnt/new$i iflag=direct bs=1M status=none | cmp - new; done
       chown 7 /mnt/new1; setpriv --reuid 7 sh -c 'exec </mnt/new1; chmod 0 /mnt/new1; dd iflag=direct bs=1M status=none' | cmp - new`);
+    expect(result).toEqual({ code: 0, stdout: "", stderr: "" });
   });
 
   test("makes holes, clones and attributes that a mount sees", async () => {

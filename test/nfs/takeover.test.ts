@@ -1,4 +1,4 @@
-/** Gateways of one service follow each other, and a stranger never gets the lock of their client. */
+/** Gateways of one service follow each other, and no stranger gets the lock of their client. */
 import { programs } from "@cfs/nfs/testing";
 import { afterAll, beforeAll, expect, test } from "vitest";
 import { isLong } from "../settings.ts";
@@ -57,7 +57,7 @@ afterAll(() => site[Symbol.asyncDispose]());
 test("a new service adopts the clients in the state directory", async () => {
   using client = await RawClient.connect(gateway);
   await lock(await openSession(client.rpc, "cli\u00e9nt"), false);
-  await gateway.stop();
+  expect(await gateway.stop()).toBe(0);
   const { port } = gateway;
   gateway = await site.start(["gateway", "nfs", "--config", `${site.base}/gateway-${port}.yaml`, "--service", "Office"], port);
   await reclaim();

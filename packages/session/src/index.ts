@@ -20,5 +20,11 @@ export { version as keptChangesFormat } from "./client/kept-changes.ts";
 export { linesOfPage } from "./format/feed-lines.ts";
 export type { FeedLine } from "./format/feed-lines.ts";
 export type { FeedPage, WatchEvent } from "@cfs/namespace";
-export { decodeReservation, encodeReservation, reservationPrefix, reservedFilesMax } from "./format/reservation-format.ts";
+export {
+  decodeReservation,
+  encodeReservation,
+  reservationPrefix,
+  reservedFilesMax,
+  version as reservationFormat,
+} from "./format/reservation-format.ts";
 export type { Reservation } from "./format/reservation-format.ts";

@@ -73,13 +73,6 @@ export function nfsCommand(ui: Ui): Command {
     .option("--path <path>", "the directory of the cfs server to share (default: /)", flag(parseSharePath))
     .option("--config <file>", "read stores and shares from a YAML file", flag(parsePath))
     .option("--listen <address>", "HOST:PORT or PORT (default: 2049)", flag(parseListen))
-    .option("--pnfs", "let clients read from all gateways of the cluster that have this flag")
-    .option(
-      "--advertise <address>",
-      "HOST or HOST:PORT, where pNFS clients reach this gateway (default: where it listens)",
-      flag(parseAdvertised),
-    )
-    .option("--service <name>", "of the gateways with this name one serves, and the next takes over with the locks", flag(parseServiceName))
     .option("--portmapper", "announce the port on port 111, which locks of NFS 3 need (default for port 2049)")
     .option("--no-portmapper", "leave port 111 alone")
     .addOption(httpOption("--http, --metrics <address>"))
@@ -92,6 +85,7 @@ export function nfsCommand(ui: Ui): Command {
     )
     .option("--state <directory>", "what the gateway keeps over a restart (default: ~/.local/state/cfs/nfs)", flag(parsePath))
     .option("--log-level <level>", `how much to log: ${logLevels.join(", ")}`, flag(parseLogLevel), "info");
+  addPeersFlags(command);
   for (const child of subcommands(() => command.opts<Actions.NfsFlags>(), ui)) command.addCommand(child);
   return withTraceFlags(withKerberosFlags(command)).action(async (given: string | undefined, flags: Actions.NfsFlags) => {
     const { config, contentPath: directory = given } = flags;
@@ -122,6 +116,21 @@ function withKerberosFlags(command: Command): Command {
     .option("--keytab <file>", "offer Kerberos, with the key of nfs/HOST in this file", flag(parsePath))
     .option("--sec <flavour>", "the weakest that clients may use: sys (default), krb5, krb5i or krb5p", flag(parseFlavor))
     .option("--principal <mapping>", "PRINCIPAL=USER or PRINCIPAL=UID:GID; can be repeated", repeatedFlag(parsePrincipalUser));
+}
+
+function addPeersFlags(command: Command): void {
+  command
+    .option("--pnfs", "let clients read from all gateways of the cluster that have this flag")
+    .option(
+      "--advertise <address>",
+      "HOST or HOST:PORT, where pNFS clients reach this gateway (default: where it listens)",
+      flag(parseAdvertised),
+    )
+    .option(
+      "--service <name>",
+      "of the gateways with this name one serves, and the next takes over with the locks",
+      flag(parseServiceName),
+    );
 }
 
 function subcommands(flags: () => Actions.NfsFlags, ui: Ui): Command[] {

@@ -42,6 +42,8 @@ async function ownFormats(): Promise<Record<string, number>> {
     poolLabel: pool.labelFormat,
     nfsPack: nfs.nfsPackFormat,
     nfsLog: nfs.nfsLogFormat,
+    nfsOffer: nfs.nfsOfferFormat,
+    nfsReservation: nfs.nfsReservationFormat,
     nfsMetadata: nfs.nfsMetadataFormat,
     s3Record: s3.s3RecordFormat,
   };

@@ -33,6 +33,6 @@ export function addGatewayMetrics(set: MetricSet, newReport: () => GatewayReport
     "Gateways that layouts can name, with this one",
     () => report().pnfs?.gateways.filter(({ shares }) => shares.length > 0).length ?? 0,
   );
-  set.counter("cfs_nfs_layouts_total", "Layouts that clients got", () => report().pnfs?.layouts ?? 0);
+  set.counter("cfs_nfs_layouts_total", "Layouts that were chosen for clients", () => report().pnfs?.layouts ?? 0);
   set.counter("cfs_nfs_layout_errors_total", "Failed reads from gateways, as clients report them", () => report().pnfs?.errors ?? 0);
 }

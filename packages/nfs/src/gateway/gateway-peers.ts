@@ -1,11 +1,11 @@
 /** Builds what a gateway does together with others of its cluster: pNFS, and a service. */
 import { hostname } from "node:os";
-import { networksOf } from "../peers/addresses.ts";
-import { Roster } from "../peers/roster.ts";
-import { takeService } from "../peers/service.ts";
-import type { ServerIdentity, ServiceParts } from "../peers/service.ts";
+import { sparingLogger } from "@cfs/core";
+import { networksOf } from "../v4/gateway-addresses.ts";
+import { Roster } from "./roster.ts";
+import { takeService } from "./service.ts";
+import type { ServerIdentity, ServiceParts } from "./service.ts";
 import type { Share } from "../shares/share.ts";
-import { sparingLogger } from "../sparing-logger.ts";
 import { Layouts } from "../v4/layouts.ts";
 import type { GatewayConfig } from "./gateway-config.ts";
 import type { StoreRegistry } from "./store-registry.ts";

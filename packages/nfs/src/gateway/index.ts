@@ -9,3 +9,5 @@ export { exitAfter } from "@cfs/native";
 export { version as nfsPackFormat } from "../store/pack-format.ts";
 export { version as nfsLogFormat } from "../store/log-format.ts";
 export { version as nfsMetadataFormat } from "../store/batch-format.ts";
+export { version as nfsOfferFormat } from "../v4/gateway-offer.ts";
+export { reservationFormat as nfsReservationFormat } from "@cfs/session";

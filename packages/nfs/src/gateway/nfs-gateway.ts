@@ -13,7 +13,7 @@ import { poolThreadsPerDisk } from "../directory/pool-share.ts";
 import { canActAsOthers } from "../directory/system-calls.ts";
 import { checkKerberos } from "../kerberos/kerberos-config.ts";
 import { NfsServer } from "../nfs-server.ts";
-import type { ServerIdentity } from "../peers/service.ts";
+import type { ServerIdentity } from "./service.ts";
 import { BufferPool } from "../rpc/buffer-pool.ts";
 import { mayExecute, mayRead, mayWrite } from "../shares/file-tree.ts";
 import { Share } from "../shares/share.ts";

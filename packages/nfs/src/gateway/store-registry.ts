@@ -19,7 +19,7 @@ import type { Remote, RemoteListener, Vfs } from "@cfs/vfs";
 import { DirectoryTree } from "../directory/directory-tree.ts";
 import { DiskThread } from "../directory/disk-thread.ts";
 import { ThreadedTree } from "../directory/threaded-tree.ts";
-import type { MeetingPlace } from "../peers/meeting-place.ts";
+import type { MeetingPlace } from "./meeting-place.ts";
 import type { BufferPool } from "../rpc/buffer-pool.ts";
 import { BrowsingTree } from "../shares/browsing-tree.ts";
 import { superuser } from "../shares/file-tree.ts";

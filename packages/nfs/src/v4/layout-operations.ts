@@ -2,8 +2,8 @@
  * pNFS with flexible file layouts (RFC 8881, section 12, and RFC 8435). A layout lets a client read
  * a whole file from one gateway by NFSv3, and ends when the client closes the file.
  *
- * Invariant: a layout grants nothing. It repeats ids that its caller has sent, and the other gateway
- * checks each READ as any other. So there is nothing to fence.
+ * Invariant: a layout grants nothing. It repeats ids that its caller has sent, and the other
+ * gateway checks each READ as any other. So there is nothing to fence.
  */
 import { isIPv6 } from "node:net";
 import { transferBytesMax } from "../limits.ts";

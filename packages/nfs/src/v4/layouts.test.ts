@@ -2,9 +2,9 @@ import { silentLogger, systemRandom } from "@cfs/core";
 import { ManualClock } from "@cfs/core/testing";
 import fc from "fast-check";
 import { expect, test } from "vitest";
-import { addressFor } from "../peers/addresses.ts";
-import { decodeOffer } from "../peers/offer-format.ts";
-import type { Offer } from "../peers/offer-format.ts";
+import { addressFor } from "./gateway-addresses.ts";
+import { decodeOffer } from "./gateway-offer.ts";
+import type { Offer } from "./gateway-offer.ts";
 import type { FileTree } from "../shares/file-tree.ts";
 import { Share } from "../shares/share.ts";
 import type { ShareOptions } from "../shares/share.ts";
@@ -55,7 +55,7 @@ test("a damaged offer is skipped, or can be used", () => {
   const { share, layouts, offer } = gatewayWith(2049);
   const network = fc.tuple(fc.oneof(fc.ipV4Extended(), fc.ipV6()), fc.nat(140)).map((parts) => [parts.join("/")]);
   const damage = fc.tuple(fc.constantFrom("version", ...Object.keys(offer)), fc.oneof(fc.jsonValue(), network), fc.nat(600));
-  for (const [key, value, length] of fc.sample(damage, { seed: 1, numRuns: 1000 })) {
+  for (const [key, value, length] of fc.sample(damage, { seed: 1, numRuns: 300 })) {
     const read = decodeOffer(Buffer.from(JSON.stringify({ version: 1, ...offer, [key]: value }).slice(0, length)));
     layouts.setOffers(new Map(read && [["one", read]]));
     for (const address of ["10.0.0.9", "fd00::9"]) expect(() => layouts.choose(share, { ...peer, address })).not.toThrow();

@@ -7,8 +7,8 @@
 import { hash } from "node:crypto";
 import { RecentMap } from "@cfs/core";
 import type { Clock, Logger } from "@cfs/core";
-import { addressFor, addressOf } from "../peers/addresses.ts";
-import type { Offer } from "../peers/offer-format.ts";
+import { addressFor, addressOf } from "./gateway-addresses.ts";
+import type { Offer } from "./gateway-offer.ts";
 import type { Peer } from "../rpc/dispatcher.ts";
 import type { Share } from "../shares/share.ts";
 

@@ -20,7 +20,7 @@ export interface Reservation {
 export const reservationPrefix = "trusted.cfs.reserved-locks.";
 /** A gateway with locks on more files reserves all. */
 export const reservedFilesMax = 1024;
-const version = 1;
+export const version = 1;
 const headBytes = 42;
 
 export function encodeReservation({ session, isChangingHands, untilSec, files }: Reservation): Uint8Array {

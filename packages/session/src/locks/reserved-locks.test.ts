@@ -28,7 +28,7 @@ function serverWith(reservation: Reservation) {
 }
 
 test("who waits for the lock of a dead gateway gets it when the reservation ends", async () => {
-  const [server, granted] = [serverWith(serving), vi.fn()];
+  const [server, granted] = [serverWith(serving), vi.fn<() => void>()];
   server.sharing.locks.tryLock(requestOf(gateway, lock));
   server.sharing.lock(mount, lock, granted);
   server.suspension = {};

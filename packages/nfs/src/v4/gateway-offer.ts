@@ -15,7 +15,7 @@ export interface Offer {
 }
 
 export const offerBytesMax: number = 64 << 10;
-const version = 1;
+export const version = 1;
 
 export function encodeOffer(offer: Offer): Uint8Array {
   return Buffer.from(JSON.stringify({ version, ...offer }));

@@ -16,9 +16,12 @@ function cluster() {
     getXattr: (_: number, name: string) => values.get(name) ?? null,
     removeXattr: (_: number, name: string) => values.delete(name),
     listXattr: () => [...values.keys()],
-    whenDurable: vi.fn(),
+    whenDurable: vi.fn<() => Promise<void>>(),
   };
-  const place = { files: { vfs, repeated: new Set() }, remote: { clientId: "a".repeat(32), testLock: vi.fn() } } as unknown as MeetingPlace;
+  const place = {
+    files: { vfs, repeated: new Set() },
+    remote: { clientId: "a".repeat(32), testLock: vi.fn<() => Promise<void>>() },
+  } as unknown as MeetingPlace;
   const start = (startCount: number) => new LockReservation(place, clock, { service: "office", startCount, keepSeconds: 60 });
   return { clock, start, reserved: () => [...values.values()].map((value) => decodeReservation(value)?.files) };
 }
@@ -27,7 +30,7 @@ test.each([
   [69, 0],
   [70, 1],
 ])("a successor that comes after %d s reports %d lapses", async (seconds, count) => {
-  const [{ clock, start }, onLapsed] = [cluster(), vi.fn()];
+  const [{ clock, start }, onLapsed] = [cluster(), vi.fn<() => Promise<void>>()];
   await start(1).keep({ fileIds: [file], isChangingHands: false }, file);
   clock.advance(1000 * seconds);
   await start(2).inherit(onLapsed);
@@ -38,7 +41,7 @@ test("the files stay reserved until the grace period ends, whatever the replaced
   const { clock, start, reserved } = cluster();
   const [old, successor] = [start(9), start(10)];
   await old.keep({ fileIds: [file], isChangingHands: false }, file);
-  await successor.inherit(vi.fn());
+  await successor.inherit(vi.fn<() => Promise<void>>());
   clock.advance(10_000);
   await successor.keep({ fileIds: [], isChangingHands: true });
   await old.keep({ fileIds: [], isChangingHands: false });

@@ -12,8 +12,8 @@ import { unless } from "../store/cluster-files.ts";
 import type { ClusterFile } from "../store/cluster-files.ts";
 import { exclusiveLock } from "./meeting-place.ts";
 import type { MeetingPlace } from "./meeting-place.ts";
-import { decodeOffer, encodeOffer, offerBytesMax } from "./offer-format.ts";
-import type { Offer } from "./offer-format.ts";
+import { decodeOffer, encodeOffer, offerBytesMax } from "../v4/gateway-offer.ts";
+import type { Offer } from "../v4/gateway-offer.ts";
 
 export interface RosterParts {
   readonly place: MeetingPlace;
