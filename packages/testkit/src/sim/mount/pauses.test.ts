@@ -79,6 +79,16 @@ test.each([[[1]], [[2]], [[1, 2, 3]]])("the epoch goes on while the servers %j g
   expect(await scene.stallMsIn(1)).toBeLessThan(100);
 });
 
+test("starved servers move shards with one new epoch", async () => {
+  const scene = await new Scene(3).start();
+  const [epoch = 0] = scene.epochs;
+  for (const number of [1, 2, 3]) scene.starve(number, 1_500, 60);
+  await scene.stallMsIn(12);
+  await scene.crowd.finish(scene.server(1).service?.book?.changeMaintenance(3, () => 2e9));
+  await scene.stallMsIn(40);
+  expect(scene.epochs).toEqual([epoch + 1, epoch + 1, undefined]);
+});
+
 test("a server that freezes under load still loses its shards", async () => {
   const scene = await new Scene(1).start();
   scene.starve(2, 2_000, 12);

@@ -126,6 +126,7 @@ export class ServerNode {
     const [self, random, logger] = [process.id, this.#parts.random.fork(`life ${process.life}`), this.#parts.logger(process.id)];
     const machineClock = new SimClock(process, sim.queue);
     const clock = new SteadyClock(machineClock, { isPatient: true });
+    wires.clocks.set(self, clock);
     const io = this.disk.mount(process);
     const { drives, measure } = await openSimDrive(io, id, plan.driveBytes, () => this.freeBytes);
     const fileBytes = plan.logFileBytes;

@@ -6,7 +6,8 @@
  * that at different times: until then one may still send to nobody, while the other has come back
  * on a new connection. What one life of a process opened never reaches the next one.
  */
-import { CfsError } from "@cfs/core";
+import { CfsError, stretchOf } from "@cfs/core";
+import type { Clock } from "@cfs/core";
 import type { Connection, Frame, PeerIdentity, ReceivedFrame, StreamService } from "@cfs/rpc";
 
 import type { SimProcess } from "../engine/sim-process.ts";
@@ -38,6 +39,8 @@ export class SimWires {
   readonly reorder: Reorder | null;
   /** The certificates of the processes that show one. */
   readonly identities: Map<number, PeerIdentity> = new Map();
+  /** Of the processes whose time to connect follows their load. */
+  readonly clocks: Map<number, Clock> = new Map();
   readonly #random: SimRandom;
   readonly #open: Set<SimEnd> = new Set();
   readonly #listening: Map<number, Listening> = new Map();
@@ -65,10 +68,20 @@ export class SimWires {
     const { life } = client;
     return new Promise((resolve, reject) => {
       const answer = (run: () => void): void => void this.sim.queue.schedule(this.delayUs(), () => client.arriveIn(life, run));
-      this.sim.queue.schedule(this.delayUs(), () => {
+      const endUs = this.sim.nowUs + connectTimeoutUs * stretchOf(this.clocks.get(client.id) ?? {});
+      const knock = (): void => {
         const listening = this.#listening.get(server) ?? null;
-        if (this.areApart(client.id, server) || (listening?.process.state === "paused" && this.#listening.size > 1))
-          return void this.sim.queue.schedule(connectTimeoutUs, () => answer(() => reject(new CfsError("UNREACHABLE", "nobody answers"))));
+        const isApart = this.areApart(client.id, server);
+        if (isApart || (listening?.process.state === "paused" && this.#listening.size > 1)) {
+          const giveUp = (): void => answer(() => reject(new CfsError("UNREACHABLE", "nobody answers")));
+          const timeout = this.sim.queue.schedule(Math.max(0, Math.ceil(endUs - this.sim.nowUs)), giveUp);
+          if (isApart) return;
+          return listening?.process.arrive(() => {
+            if (this.sim.nowUs >= endUs) return;
+            this.sim.queue.cancel(timeout);
+            knock();
+          });
+        }
         if (listening === null || listening.process.state === "down" || listening.process.life !== listening.life)
           return answer(() => reject(new CfsError("UNREACHABLE", "nobody listens there")));
         if (client.life !== life || client.state === "down") return;
@@ -79,7 +92,8 @@ export class SimWires {
           if (signal?.aborted === true) reject(new CfsError("INTERRUPTED", "nobody wants the connection any more"));
           else resolve(own);
         });
-      });
+      };
+      this.sim.queue.schedule(this.delayUs(), knock);
     });
   }
 
