@@ -137,6 +137,8 @@ export interface EngineOptions {
 const segmentGap = 4_096;
 /** A mount that ends waits for its requests, so they are short. */
 const watchWaitMs = 1_000;
+/** The first scans of all shards would slow the mounts down that come back in this time. */
+const reconnectMs = 300;
 const rebuildBytesPerSecondDefault = 200 << 20;
 
 export class Engine {
@@ -389,7 +391,7 @@ export class Engine {
     this.others.onPresence = (drive, before) => this.#drivePresence(drive, before);
     this.table.onOwnDrive = (drive) => this.#drivePresence(drive, "lost");
     const { repairer: _startedByHealer, defragmenter: _startedByWrites, packer, sweeper, ...later } = this.#own;
-    for (const worker of [packer, sweeper]) worker.start(0);
+    for (const worker of [packer, sweeper]) worker.start(this.shards.team.others.length > 0 ? reconnectMs : 0);
     for (const worker of Object.values(later)) worker.start();
     if (!this.shards.team.isCoordinator) return;
     await this.overview.start();

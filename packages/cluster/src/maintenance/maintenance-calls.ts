@@ -49,7 +49,7 @@ async function start(parts: MaintenanceParts, { number, durationSec, force }: Ma
   if (durationSec < 1 || durationSec > durationMaxSec) throw refusal("INVALID", `it would last ${durationSec} s`, "say 1s to 168h");
   if ((replicas.map?.rulesVersion ?? 0) < rulesWithMaintenance)
     throw refusal("NOT_SUPPORTED", "some servers run an earlier release", "upgrade them first; a restart also works without maintenance");
-  if (engine.others.list.some(({ node, isGivenUp }) => node === number && isGivenUp))
+  if (engine.others.isGivenUp(number))
     throw refusal("BUSY", "the others have begun to rebuild its data", `start it, or give it up: cfs admin node remove ${number}`);
   const risk = isNew && !force && isUp(number) ? await settledRisk(parts, number) : null;
   if (risk !== null)

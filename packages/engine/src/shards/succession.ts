@@ -30,7 +30,8 @@ const lookMs = 25;
 export function beginSuccession(parts: SuccessionParts): () => void {
   const { driver, clock, group, isLeaseShort, order, isBack } = parts;
   const before = driver.status(group);
-  const freeMs = clock.monotonicMs() + (isLeaseShort ? leaseMs : faithMs);
+  // Faith is counted in ticks, which come late under load.
+  const freeMs = clock.monotonicMs() + (isLeaseShort ? leaseMs : faithMs) * stretchOf(parts);
   let askMs = order === 0 ? 0 : freeMs + order * turnMs * stretchOf(parts);
   let seenTerm = before.term;
   const look = (): void => {

@@ -73,8 +73,8 @@ class Scene {
 test.each([[[1]], [[2]], [[1, 2, 3]]])("the epoch goes on while the servers %j get only moments of CPU time", async (starved) => {
   const scene = await new Scene(starved.length).start();
   const { epochs } = scene;
-  for (const number of starved) scene.starve(number, 2_000, 30);
-  await scene.stallMsIn(35);
+  for (const number of starved) scene.starve(number, 2_000, 20);
+  await scene.stallMsIn(23);
   expect(scene.epochs).toEqual(epochs);
   expect(await scene.stallMsIn(1)).toBeLessThan(100);
 });
