@@ -21,6 +21,7 @@ import { mountCommand } from "./commands/mount.ts";
 import { poolCommand } from "./commands/pool.ts";
 import { quotaCommand } from "./commands/quota.ts";
 import { repairCommand } from "./commands/repair.ts";
+import { salvageCommand } from "./commands/salvage.ts";
 import { serverCommand } from "./commands/server.ts";
 import { setupCommand } from "./commands/setup.ts";
 import { statusCommand } from "./commands/status.ts";
@@ -68,6 +69,7 @@ const commands: readonly CommandFactory[] = [
   watchCommand,
   warmupCommand,
   repairCommand,
+  salvageCommand,
   upgradeCommand,
   benchCommand,
   versionCommand,

@@ -105,6 +105,7 @@ export { auditLinesMax, enrolmentsMax, tokensMax } from "./trust/trust-records.t
 export { isOpenToOthers, needsRoot } from "./trust/without-root.ts";
 export { applyEntry } from "./apply-entry.ts";
 export type { Entry, EntryPlace } from "./apply-entry.ts";
+export { OverlayKv } from "./kv/overlay-kv.ts";
 export { KeySpace, snapshotBelow } from "./kv/key-space.ts";
 export { copyRecord, ownerOf } from "./transaction/record-copy.ts";
 export type { RecordCopy, RecordId } from "./transaction/record-copy.ts";
@@ -148,7 +149,7 @@ export { dateSecMax, isNoLock, keepItemsMax, keepRootsMax, noLock } from "./keep
 export type { CacheDirectory, Due, KeepChange, KeepRoot, KeepSettings, KeepSums, LockTarget } from "./keep/keep-records.ts";
 export type { RetentionDefault, RetentionLock, TopUse, WaitingFile, WaitingStep } from "./keep/keep-records.ts";
 export { isLockByClient, isOwnXattr, isRetained, legalHoldName, lockOf, retainUntilName, xattrLocks } from "./keep/retention.ts";
-export { trashEntryKey } from "./format/keys.ts";
+export { parseTrashEntryKey, trashEntryKey } from "./format/keys.ts";
 export { readTrashId, writeTrashId } from "./trash/trash-format.ts";
 export { isEntryOf, trashItemsMax, trashRootsMax } from "./trash/trash-records.ts";
 export type { TrashChange, TrashEntry, TrashId, TrashRoot, TrashSettings, TrashSums } from "./trash/trash-records.ts";

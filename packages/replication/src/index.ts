@@ -25,6 +25,7 @@ export {
   writeSnapshot,
 } from "./group-record-format.ts";
 export type { GroupRecord, PlacedPayload } from "./group-record-format.ts";
+export { GroupRemains } from "./group-remains.ts";
 export { GroupReplay } from "./group-replay.ts";
 export { standardRules } from "./driver-rules.ts";
 export type { DriverRules } from "./driver-rules.ts";

@@ -23,11 +23,16 @@ export class PhaseBars {
       this.#bar?.end();
       [this.#phase, this.#bar] = [phase, new Progress(this.#ui, { label: phase, unit: "bytes", total: totalBytes })];
     }
-    this.#bar?.update(doneBytes, totalBytes);
+    this.#bar?.update(doneBytes, totalBytes || null);
+  }
+
+  /** Makes room for a line. The next update draws the bar again. */
+  clear(): void {
+    this.#bar?.end();
   }
 
   [Symbol.dispose](): void {
-    this.#bar?.end();
+    this.clear();
   }
 }
 

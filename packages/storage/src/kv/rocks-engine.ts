@@ -29,6 +29,8 @@ export interface EngineOptions {
   readonly cacheBytes?: number;
   /** Memory that takes writes before they become a table; there can be two. Default 2 MiB. */
   readonly writeBufferBytes?: number;
+  /** It is only read: tables stay as they are, and a damaged one fails only its own reads. */
+  readonly isFrozen?: boolean;
   /** The key that encrypts a directory. Default: none. */
   readonly keyOf?: (directory: string) => Buffer | undefined;
 }
@@ -44,9 +46,9 @@ const nothing = new Uint8Array(0);
 const mebibyte = 1024 * 1024;
 
 /** Source: include/rocksdb/options.h, advanced_options.h and table.h. */
-function optionString({ cacheBytes = 8 * mebibyte, writeBufferBytes = 2 * mebibyte }: EngineOptions, checksum: string): string {
+function optionString({ cacheBytes = 8 * mebibyte, writeBufferBytes = 2 * mebibyte, isFrozen = false }: EngineOptions, checksum: string): string {
   return [
-    "create_if_missing=true;paranoid_checks=true;wal_recovery_mode=kPointInTimeRecovery",
+    `create_if_missing=true;paranoid_checks=${!isFrozen};disable_auto_compactions=${isFrozen};wal_recovery_mode=kPointInTimeRecovery`,
     // Distributions build RocksDB without the CRC instruction, so XXH3 is much faster.
     `block_based_table_factory={block_cache=${cacheBytes};checksum=${checksum};format_version=5;filter_policy=bloomfilter:10:false}`,
     `write_buffer_size=${writeBufferBytes};compression=kLZ4Compression;memtable_prefix_bloom_size_ratio=0.02;memtable_whole_key_filtering=true`,

@@ -1,0 +1,89 @@
+/**
+ * The journal files and containers of a drive that may be failing, or mounted read-only.
+ *
+ * Invariants: files are opened only for reading, and no lock is taken. A block that cannot be read
+ * gives zeros, so each reader must verify a checksum.
+ */
+import { open, readdir, stat } from "node:fs/promises";
+import type { SectorCipher } from "@cfs/native";
+import { blockBytes } from "../device/io.ts";
+import type { DriveIdentity } from "../device/identity.ts";
+import type { DriveCipher } from "../encryption/drive-cipher.ts";
+import type { DriveKeys } from "../encryption/drive-keys.ts";
+import { unconvertedName } from "../encryption/unconverted-files.ts";
+
+export interface RemainingFile {
+  readonly sizeBytes: number;
+  /** Decrypted. Both numbers are multiples of 4096. */
+  read(offsetBytes: number, lengthBytes: number): Promise<Buffer>;
+}
+
+export class DriveRemains {
+  readonly path: string;
+  /** Null if it is lost. Then the drive counts as plain. */
+  readonly identity: DriveIdentity | null;
+  /** By number. */
+  readonly journal: Map<number, RemainingFile> = new Map();
+  readonly containers: Map<number, RemainingFile> = new Map();
+  readonly states: { readonly directory: string; readonly key: Buffer | undefined }[] = [];
+  /** The first error of the drive. */
+  failure: string | null = null;
+
+  private constructor(path: string, identity: DriveIdentity | null) {
+    this.path = path;
+    this.identity = identity;
+  }
+
+  static async open(keys: DriveKeys, path: string, identity: DriveIdentity | null): Promise<DriveRemains> {
+    const drive = new DriveRemains(path, identity);
+    const cipher = identity?.wraps === undefined ? undefined : keys.unlock(path, identity);
+    // While the draft of a conversion exists, nothing is encrypted yet (unconverted-files.ts).
+    const draft = `${unconvertedName}.new`;
+    await drive.#find(path, (await drive.#namesIn(path)).includes(draft) ? undefined : cipher);
+    for (const name of [draft, unconvertedName]) await drive.#find(`${path}/${name}`, undefined);
+    return drive;
+  }
+
+  get journalBytes(): number {
+    return [...this.journal.values()].reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  }
+
+  #failed(reason: unknown): null {
+    const { code, message } = reason as NodeJS.ErrnoException;
+    if (code !== "ENOENT") this.failure ??= message;
+    return null;
+  }
+
+  async #namesIn(folder: string): Promise<string[]> {
+    return (await readdir(folder).catch((reason: unknown) => this.#failed(reason))) ?? [];
+  }
+
+  async #find(top: string, cipher: DriveCipher | undefined): Promise<void> {
+    for (const name of await this.#namesIn(`${top}/journal`))
+      if (/^\d+\.log$/.test(name)) this.journal.set(Number(name.slice(0, -4)), await this.#file(`${top}/journal/${name}`, cipher?.journal, 0));
+    for (const name of await this.#namesIn(`${top}/segments`)) {
+      const number = Number(name.slice(1, -4));
+      if (/^c\d+\.cfs$/.test(name)) this.containers.set(number, await this.#file(`${top}/segments/${name}`, cipher?.containers, number));
+    }
+    for (const directory of [`${top}/state/kv`, `${top}/state/kv-before-start`])
+      if ((await this.#namesIn(directory)).length > 0) this.states.push({ directory, key: cipher?.stateKey });
+  }
+
+  async #file(path: string, cipher: SectorCipher | undefined, number: number): Promise<RemainingFile> {
+    const sizeBytes = (await stat(path).catch((reason: unknown) => this.#failed(reason)))?.size ?? 0;
+    const read = async (offsetBytes: number, lengthBytes: number): Promise<Buffer> => {
+      const bytes = Buffer.alloc(lengthBytes);
+      await using file = await open(path, "r").catch((reason: unknown) => this.#failed(reason));
+      // One bad sector must not hide its neighbours, so an error makes the steps small.
+      for (let at = 0, stepBytes = lengthBytes; file !== null && at < Math.min(lengthBytes, sizeBytes - offsetBytes); ) {
+        const count = Math.min(stepBytes, lengthBytes - at);
+        const result = await file.read(bytes, at, count, offsetBytes + at).catch((reason: unknown) => this.#failed(reason));
+        if (result === null && stepBytes > blockBytes) stepBytes = blockBytes;
+        else at += result?.bytesRead || count;
+      }
+      await cipher?.decrypt(bytes, number, offsetBytes);
+      return bytes;
+    };
+    return { sizeBytes, read };
+  }
+}
