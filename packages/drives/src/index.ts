@@ -1,6 +1,7 @@
 /** The drives of this node and of the others: their health, their space, and access to them. */
 export { blankDrive, driveName, memberNamed, nameOfMember, takesData } from "./local/drive-record.ts";
 export type { Member, NamedMember } from "./local/drive-record.ts";
+export { readRegistry, writeRegistry } from "./local/drive-registry.ts";
 export { DriveSet } from "./local/drive-set.ts";
 export type { DrivePresence } from "./local/drive-set.ts";
 export { directoryError, newId, openDrives } from "./local/drives.ts";

@@ -26,6 +26,7 @@ export {
   parseXattrKey,
   payloadKey,
   segmentKey,
+  superblockKey,
   tierKey,
   tierStampsKey,
   trustKey,

@@ -241,7 +241,7 @@ function hasCertificates({ data, isInit, join }: ServerOptions): boolean {
 }
 
 /** Without certificates, everybody who reaches the port could read and delete all data. */
-function withSafeAddress(options: ServerOptions, logger: Logger): ServerOptions {
+export function withSafeAddress(options: ServerOptions, logger: Logger): ServerOptions {
   const { host, port } = options.listen;
   if ((host !== "0.0.0.0" && host !== "::") || hasCertificates(options)) return options;
   const next = "for other machines, make a cluster of it, with its data: cfs server init --data DIR";

@@ -15,6 +15,7 @@ import { clusterSecurity } from "@cfs/rpc";
 import type { DriveKeys } from "@cfs/storage";
 import type { NodeSecrets } from "@cfs/trust";
 import { mustNotBeOfCluster } from "./cluster-note.ts";
+import { mustBeRepaired } from "./force-quorum/unfinished.ts";
 import type { ServerOptions } from "./main.ts";
 import { keepSecrets } from "./trust/authority-secret.ts";
 import type { SecretPlace } from "./trust/authority-secret.ts";
@@ -30,6 +31,7 @@ export async function openOrJoin(
   parts: Parameters<typeof openDrives>[0] & { readonly keys: DriveKeys },
   { data, degraded: isDegraded, join, listen, advertise, labels, shardCount, tier, home, isInit, authoritySecret }: ServerOptions,
 ): Promise<{ readonly drives: OpenDrives; readonly shardCount: number | null }> {
+  mustBeRepaired(data);
   const isNew = !data.some((path) => existsSync(`${path}/identity.json`));
   if (isNew && join === null && !isInit) mustNotBeOfCluster(home, data);
   // A wrong bucket must leave new drives empty.

@@ -11,11 +11,12 @@ import type { Ended } from "../program.ts";
 import { keysForRestore, parseBucket, withBucketFlags } from "../tier/tier-key.ts";
 import { PhaseBars } from "../tier/tier-progress.ts";
 import { newCommand } from "./command.ts";
+import { runForceQuorum, withQuorumFlags } from "./repair-quorum.ts";
+import type { QuorumFlags } from "./repair-quorum.ts";
 import { runServerStart, serverOptions, sizeThreadPool, withServerFlags } from "./server.ts";
-import type { ServerStartFlags } from "./server.ts";
 
-interface RepairFlags extends ServerStartFlags {
-  readonly fromS3: string;
+interface RepairFlags extends QuorumFlags {
+  readonly fromS3?: string;
   readonly start?: true;
   readonly init?: true;
   readonly wait?: number;
@@ -23,7 +24,6 @@ interface RepairFlags extends ServerStartFlags {
   readonly list?: true;
   readonly copy?: true;
   readonly takeOver?: true;
-  readonly force?: true;
   readonly verify?: true;
 }
 
@@ -69,6 +69,7 @@ async function restoreWithProgress(options: RestoreOptions, ui: Ui): Promise<Res
 
 async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void> {
   const { fromS3: url, s3Endpoint: endpoint = "", at: atMs = null } = flags;
+  if (url === undefined) throw new UsageError("a repair needs --force-quorum or --from-s3 <url>", "see: cfs repair --help");
   const source = { url, endpoint, keys: () => keysForRestore(url, flags, ui) };
   // The pause between two attempts does not keep the process alive.
   using _alive = setInterval(() => undefined, 60_000);
@@ -113,13 +114,15 @@ async function runRepair(flags: RepairFlags, ui: Ui, ended: Ended): Promise<void
 export function repairCommand(ui: Ui, ended: Ended): Command {
   const command = newCommand({
     name: "repair",
-    description: "restore a file system from its S3 tier onto empty drives; after a kill, the same command goes on",
+    description: "make a cluster of the servers that are left, or from its S3 tier; after a kill, the same command goes on",
     examples: [
+      ["cfs repair --force-quorum --data /srv/d1 --data /srv/d2", "most servers are lost for good; it asks first"],
+      ["cfs repair --force-quorum --assist --data /srv/d1", "before that, on each other server that is left"],
       ["cfs repair --from-s3 s3://backup/cfs --key-file cfs.key --data /srv/d1", "the exit code is 3 if files lack data"],
       ["cfs repair --from-s3 s3://backup/cfs --data /srv/d1 --start", "mounts can read while the restore runs"],
       ["cfs repair --from-s3 s3://backup/cfs --at 2h --data /tmp/earlier", "a copy of the state two hours ago"],
     ],
-  }).requiredOption("--from-s3 <url>", "s3://BUCKET/PREFIX", flag(parseBucket));
+  }).option("--from-s3 <url>", "restore onto empty drives from s3://BUCKET/PREFIX", flag(parseBucket));
   withBucketFlags(command)
     .option("--start", "serve this machine: read-only at once, then as cfs server start does")
     .addOption(
@@ -130,7 +133,7 @@ export function repairCommand(ui: Ui, ended: Ended): Command {
     .option("--copy", "leave the bucket to its cluster; the new one only reads it")
     .addOption(new Option("--take-over", "with --at: the new cluster gets the bucket").conflicts("copy"))
     .option("--wait <duration>", "how long the old cluster must be silent before it loses the bucket (default: 30s)", flag(parseDuration))
-    .option("--force", "take the bucket without asking whether its cluster still runs")
+    .option("--force", "take the bucket without asking whether its cluster still runs; with --force-quorum: repair a majority that cannot start")
     .option("--verify", "also download and verify all file data");
-  return withServerFlags(command).action((flags: RepairFlags) => runRepair(flags, ui, ended));
+  return withServerFlags(withQuorumFlags(command)).action((flags: RepairFlags) => (flags.forceQuorum === true ? runForceQuorum : runRepair)(flags, ui, ended));
 }

@@ -22,7 +22,7 @@ const draftName = `${unconvertedName}.new`;
 const folders = ["journal", "segments", "state"];
 /** The files that go through `sealText`. */
 const textPattern = /^(?:audit\.log|history\.log|secrets\.json|stopped-[a-z-]+\.txt)$/;
-const leftoverPattern = /^(?:drill|(?:audit\.log|history\.log|secrets\.json)\.tmp)$/;
+const leftoverPattern = /^(?:drill|repair|before-repair|(?:audit\.log|history\.log|secrets\.json)\.tmp)$/;
 /** Spare journal files, and what RocksDB writes past its Env. */
 const needlessPattern = /^journal\/(?!\d+\.log$)|^state\/kv-standby\/|\/(?:LOCK|LOG[^/]*)$/;
 const containerPattern = /^segments\/c(\d{8})\.cfs$/;

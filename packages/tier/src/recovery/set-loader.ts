@@ -48,6 +48,8 @@ interface LoaderParts {
   readonly bucket: Bucket;
   readonly kv: SnapshotKv;
   readonly job: Job;
+  /** Some drives of the cluster are left, so the records stay as they are. */
+  readonly keepsPlaces?: boolean;
 }
 
 /** Its numbers count the parts of all streams of the set. */
@@ -128,7 +130,7 @@ export class SetLoader {
   }
 
   async #write(load: ShardLoad, at: number, section: Uint8Array = new Uint8Array(0)): Promise<void> {
-    const { kv, job } = this.#parts;
+    const { kv, job, keepsPlaces = false } = this.#parts;
     if (!needs(load, at)) return;
     const batch: KvWrite[] = [];
     const write = (): Promise<void> | null => {
@@ -137,7 +139,7 @@ export class SetLoader {
       return kv.whenRoom?.() ?? null;
     };
     for (const record of recordsOf(section))
-      if (!this.#isOwn(load.shard, record) && batch.push(withoutFragments(record)) === recordsPerBatch) await write();
+      if (!this.#isOwn(load.shard, record) && batch.push(keepsPlaces ? record : withoutFragments(record)) === recordsPerBatch) await write();
     if (batch.length > 0) await write();
     load.next = at + 1;
   }

@@ -1,0 +1,90 @@
+/**
+ * Makes one sound tree of shards that are of different moments, or empty, and reports each loss.
+ *
+ * Invariant: no inode that counts a link is dropped. Only names go that lead nowhere.
+ */
+import { rootInode, shownInode } from "@cfs/core";
+import { checkState, listSnapshots, live, nameOfLost, shardOf } from "@cfs/namespace";
+import { beginPhase } from "@cfs/tier/recovery";
+import type { Job } from "@cfs/tier/recovery";
+import type { Finding } from "../remains/finding.ts";
+import { applyOffline } from "../remains/open-transactions.ts";
+import { shownPath, TreeRemains } from "../remains/tree-remains.ts";
+import type { TreeVisitor } from "../remains/tree-remains.ts";
+import type { LostData } from "./lost-data.ts";
+import type { NewShard } from "./new-shard.ts";
+
+export interface MendParts {
+  readonly shards: readonly NewShard[];
+  readonly data: LostData;
+  readonly job: Job;
+  readonly report: (finding: Finding) => void;
+}
+
+const problemsMax = 100_000;
+/** One mend can uncover the next one: a name, then its counts, then their sums. */
+const roundsMax = 8;
+
+/** Returns the number of whole live files, and the highest inode count that a lost name had. */
+export async function mendTree(parts: MendParts): Promise<{ readonly fileCount: number; readonly lostCountMax: number }> {
+  const { shards, data, job, report } = parts;
+  const [first, states] = [shards[0] as NewShard, shards.map(({ state }) => state)];
+  const found = { fileCount: 0, lostCountMax: 0 };
+  const visitorOf = (tree: TreeRemains): TreeVisitor => ({
+    enter: async (inode, path) => {
+      job.signal.throwIfAborted();
+      job.progress.doneBytes += inode.allocatedBytes;
+      const { missingBytes, missingRanges } = await data.gapsOf(tree, inode);
+      if (missingBytes > 0) report({ kind: "incomplete", path: shownPath(path), reason: "no survivor has these parts", sizeBytes: inode.sizeBytes, missingBytes, missingRanges });
+      else if (tree.cut === live && inode.kind !== "directory") found.fileCount++;
+      return true;
+    },
+    leave: ({ ino }) => (shards[shardOf(ino, shards.length)] as NewShard).save(),
+    lost: (path, reason, name) => {
+      report({ kind: "lost", path: shownPath(path), reason });
+      if (name === undefined) return;
+      found.lostCountMax = Math.max(found.lostCountMax, shownInode(name.ino));
+      if (tree.cut === live) tree.stateOf(name.parent).setDirent(name.parent, name.name, null);
+    },
+  });
+  const snapshots = await listSnapshots(first.state);
+  for (const state of states) {
+    for (const { cut } of snapshots) applyOffline(state, { type: "changeSnapshots", change: { kind: "keep", cut } });
+    const { kept, dropped } = state.versions.cuts;
+    applyOffline(first.state, { type: "changeSnapshots", change: { kind: "reserve", cut: Math.max(0, ...kept, ...dropped) } });
+  }
+  beginPhase(job, "files", states.reduce((sum, state) => sum + state.usage().allocatedBytes, 0));
+  const tree = new TreeRemains(states);
+  await tree.walk(visitorOf(tree));
+  await tree.walkNameless(visitorOf(tree), ({ ino, kind }) => {
+    first.state.setDirent(rootInode, nameOfLost(ino), { ino, kind });
+    report({ kind: "nameless", path: `/${nameOfLost(ino)}`, reason: "its place in the tree is lost" });
+    return `/${nameOfLost(ino)}`;
+  });
+  beginPhase(job, "snapshots", 0);
+  for (const { name, cut, root, path } of snapshots) {
+    const view = new TreeRemains(states, cut);
+    await view.walk(visitorOf(view), root, `${path.replace(/\/$/, "")}/.snapshots/${name}`);
+    if (view.inode(root) === null) first.state.versions.setSnapshot(name, null);
+  }
+  await mendCounts(parts);
+  return found;
+}
+
+/** What `cfs fsck --repair` does on a server. */
+async function mendCounts({ shards, job, report }: MendParts): Promise<void> {
+  beginPhase(job, "check", 0);
+  // Readers of the feed must look at everything again.
+  for (const { state } of shards) applyOffline(state, { type: "mend", items: [] });
+  for (let round = 1; ; round++) {
+    job.signal.throwIfAborted();
+    for (const shard of shards) await shard.save();
+    const problems = await checkState(shards.map(({ space }) => space), { problemsMax });
+    const mends = problems.flatMap(({ shard, mends: own }) => own.filter(({ kind }) => kind !== "reconnect").map((mend) => ({ shard, mend })));
+    if (mends.length === 0 || round === roundsMax) {
+      for (const { what, id, message } of problems) report({ kind: "note", reason: `cfs fsck will report: ${what} ${id}: ${message}` });
+      return;
+    }
+    for (const { shard, mend } of mends) applyOffline((shards[shard] as NewShard).state, mend.kind === "reap" ? { type: "reap", ino: mend.ino } : { type: "mend", items: [mend] });
+  }
+}
